@@ -65,6 +65,8 @@ type journal struct {
 	done   atomic.Uint64 // the last round whose effect on its logs is complete
 	needed atomic.Uint64 // no log needs a round below it; set by the settler
 
+	making ioLock // held while a file is created
+
 	mu     sync.Mutex
 	spare  *journalFile // guarded by mu: filled and not used yet
 	made   int          // guarded by mu: files there are
@@ -84,7 +86,7 @@ type journalFile struct {
 
 // newJournal is one without files: they are made when there is a use for them.
 func newJournal(d *Disk) *journal {
-	j := &journal{d: d, live: map[TopicPartition]uint64{}, held: map[TopicPartition]uint64{}, limit: int(min(maxStaged, d.o.JournalFileBytes/4))}
+	j := &journal{d: d, making: newIOLock(), live: map[TopicPartition]uint64{}, held: map[TopicPartition]uint64{}, limit: int(min(maxStaged, d.o.JournalFileBytes/4))}
 	rand.Read(j.salt[:]) //nolint:errcheck // it never fails (Go 1.24)
 	j.oldest = 1
 	j.needed.Store(1)

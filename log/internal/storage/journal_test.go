@@ -99,6 +99,31 @@ func TestJournalIsChosen(t *testing.T) {
 	}
 }
 
+// TestJournalOnWaitsForItsFile: rounds went past the journal while its first file was
+// being created in the background.
+func TestJournalOnWaitsForItsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := vfs.NewMem()
+		n, logs := journalDisk(t, m, 1, func(o *Options) { o.Journal = JournalOn })
+		m.Inject(func(op vfs.Op, name string) error {
+			if op == vfs.OpCreate && strings.Contains(name, "/"+journalDir+"/") {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		n.journal.want()
+		synctest.Wait()
+		roundOver(t, logs)
+		synctest.Wait()
+		if n.journal.done.Load() == 0 {
+			t.Error("the round did not go to the journal")
+		}
+		if err := n.Close(-1); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
 // TestJournalStays: rounds are shorter with the journal and find fewer logs, which
 // must not send them back and forth.
 func TestJournalStays(t *testing.T) {

@@ -46,8 +46,11 @@ func (j *journal) takeSpare() *journalFile {
 }
 
 // provide makes the file that is wanted. Without room on the disk there is none,
-// and rounds sync segments.
+// and rounds sync segments. If another goroutine is creating the file, provide waits
+// for it: under JournalOn the commit loop counts on having it afterwards.
 func (j *journal) provide() {
+	j.making.lock()
+	defer j.making.unlock()
 	j.mu.Lock()
 	slot := j.made
 	wanted := j.wanted

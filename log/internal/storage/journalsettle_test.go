@@ -14,7 +14,6 @@ func TestSegmentsFollowTheJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
 		n, logs := journalDisk(t, m, 6, func(o *Options) { o.Journal, o.JournalAge, o.CheckpointInterval = JournalOn, 5*time.Second, time.Hour })
-		roundOver(t, logs) // segments: the file is made in this round
 		roundOver(t, logs)
 		calls := countJournal(m)
 		time.Sleep(4 * time.Second)
