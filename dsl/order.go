@@ -13,7 +13,7 @@ func (r *reader) order() {
 	s := sorter{drafts: drafts, state: map[*draft]visit{}, report: r.circle}
 	for _, k := range []Kind{Source, Operator, Sink} {
 		for _, d := range r.drafts {
-			if d.Kind == k {
+			if d.Kind == k && s.state[d] == unseen {
 				s.visit(d)
 			}
 		}
