@@ -27,6 +27,9 @@ var (
 	// ErrRecordRefused: the topic does not take this record, however often it is sent.
 	// A LogSink reports it as the row's error and goes on.
 	ErrRecordRefused = errors.New("the topic does not take the record")
+	// ErrNoReplay: a Replayer cannot read this split again. The error that wraps it gives the
+	// reason, and is shown after the source's name.
+	ErrNoReplay = errors.New("cannot be read again")
 )
 
 // ---- sources ----
@@ -142,9 +145,11 @@ type Resumer interface {
 }
 
 // Replayer is a Source that can be read again, for an operator whose state is rebuilt.
+// A Resumer is also asked for splits that it no longer lists, unless it is Whole.
 type Replayer interface {
 	// Replay opens a split for a Reader that ends (io.EOF) at the position until. From nil it
 	// brings all that a pipeline has read that stands there, as far as the source still has it.
+	// Any other from is a position that such a Reader has returned.
 	Replay(ctx context.Context, s Split, from, until []byte) (Reader, error)
 	// Extent is what Replay would read from nil. Until is nil if nothing was read.
 	Extent(ctx context.Context, s Split, until []byte) (Extent, error)
@@ -153,8 +158,11 @@ type Replayer interface {
 // Extent is how much there is to read again of a split.
 type Extent struct {
 	Rows    int64     // about
-	From    time.Time // when the first of them was written; zero if there is none
+	From    time.Time // when the first of them was written; zero if unknown
 	Deleted int64     // rows in front of them that are no longer there, about
+	Missing string    // names the files that held the deleted rows, if any
+	Changed bool      // a Whole table is no longer the one that was read; Replay reads the new one
+	Ended   bool      // a bounded split had been read to its end
 }
 
 // Split is one ordered part of a source: a topic's partition, a file.

@@ -38,11 +38,13 @@ type stop struct {
 //   - reading on from any position gives exactly the rows that were still to come,
 //     by the same source or another;
 //   - an ended context ends a read, and reading goes on at the same row;
+//   - a Replayer gives exactly the rows before a position, also if it is reopened;
 //   - Close may be called twice.
 func TestSource(t *testing.T, s Source) {
 	t.Run("rereads", s.rereads)
 	t.Run("resumes", s.resumes)
 	t.Run("survives an ended context", s.cancels)
+	t.Run("replays", s.replays)
 }
 
 func (s Source) open(t *testing.T, src connectors.Source, split connectors.Split, pos []byte) connectors.Reader {
@@ -196,6 +198,40 @@ func (s Source) resumes(t *testing.T) {
 			r.Close()
 			if other != src {
 				other.Close()
+			}
+		}
+	}
+}
+
+func (s Source) replays(t *testing.T) {
+	rng := random(t)
+	src := s.New(t)
+	defer src.Close()
+	again, ok := src.(connectors.Replayer)
+	if !ok {
+		return
+	}
+	for _, split := range s.splits(t, src) {
+		replay := func(from, until []byte) []stop {
+			r, err := again.Replay(t.Context(), split, from, until)
+			if err != nil {
+				t.Fatalf("replay split %s: %v", split.ID, err)
+			}
+			defer r.Close()
+			return s.readAll(t, r)
+		}
+		r := s.open(t, src, split, nil)
+		stops := s.readAll(t, r)
+		r.Close()
+		for _, i := range rng.Perm(len(stops))[:min(len(stops), 5)] {
+			until, want := stops[i].next, flatten(stops[:i+1])
+			got := replay(nil, until)
+			if len(got) > 0 && slices.Equal(flatten(got), want) {
+				cut := rng.IntN(len(got))
+				got = append(got[:cut+1], replay(got[cut].next, until)...)
+			}
+			if rows := flatten(got); !slices.Equal(rows, want) {
+				t.Fatalf("split %s up to %x: %d rows, want the first %d", split.ID, until, len(rows), len(want))
 			}
 		}
 	}

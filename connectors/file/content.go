@@ -29,6 +29,8 @@ type input struct {
 	form form
 	head []byte // the first bytes of the content, up to headBytes
 	told bool   // form is known
+
+	limit int64 // where a replay ends in the content; 0: no limit
 }
 
 var (
@@ -54,6 +56,17 @@ func openInput(path string) (*input, error) {
 	in := &input{content: f, path: path, file: f, info: info, born: born(f)}
 	in.unpack()
 	return in, nil
+}
+
+// ReadAt implements content, up to the limit.
+func (in *input) ReadAt(p []byte, off int64) (int, error) {
+	if in.limit > 0 {
+		if off >= in.limit {
+			return 0, io.EOF
+		}
+		p = p[:min(int64(len(p)), in.limit-off)]
+	}
+	return in.content.ReadAt(p, off)
 }
 
 // unpack has the content unpacked if the file's first bytes say that it is compressed.

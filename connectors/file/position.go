@@ -15,7 +15,7 @@ import (
 // bytes: offset and line.
 //
 // Version 3 is about all files of a table at once, see whole. Read as a stream, they are read
-// from their beginnings.
+// from their beginnings. Version 4 is a history followed by a position of version 2.
 type position struct {
 	offset int64 // in the file's content
 	line   int64 // line ends before it in its file
@@ -37,8 +37,22 @@ const (
 	identityBytes   = 6 * 8
 )
 
+// isStart reports whether no text precedes the position.
+func (p position) isStart() bool { return p.offset+p.skip+p.cut == 0 }
+
+// lines returns how many lines of its file were read at the position.
+func (p position) lines() int64 {
+	if p.cut > 0 || p.line == 0 && !p.isStart() {
+		return p.line + 1
+	}
+	return p.line
+}
+
 func (p position) bytes() []byte {
-	b := make([]byte, 0, positionFixed+identityBytes*(1+len(p.past)))
+	return p.append(make([]byte, 0, positionFixed+identityBytes*(1+len(p.past))))
+}
+
+func (p position) append(b []byte) []byte {
 	b = append(b, positionVersion)
 	for _, v := range []int64{p.offset, p.line, p.skip, p.cut} {
 		b = binary.BigEndian.AppendUint64(b, uint64(v))

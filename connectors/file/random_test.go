@@ -305,6 +305,22 @@ func (w *world) commit() {
 	w.epoch = nil
 	clear(w.reached)
 	w.note("commit")
+	if w.rand.IntN(4) == 0 {
+		w.compareReplay()
+	}
+}
+
+// compareReplay checks that a replay gives the committed rows.
+func (w *world) compareReplay() {
+	got, _ := w.replay()
+	want := slices.Clone(w.rows)
+	if w.path != "app.log" {
+		slices.Sort(got)
+		slices.Sort(want)
+	}
+	if !slices.Equal(got, want) {
+		w.t.Fatalf("a replay gives %.5s, want %.5s", got, want)
+	}
 }
 
 // abort reads again from the last commit on.

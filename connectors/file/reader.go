@@ -22,6 +22,7 @@ type reader struct {
 	framer     codec.Framer
 	decoder    codec.Decoder
 	parts      parts
+	history    history
 
 	lined  bool      // the last row was one line, so the next one may be too
 	headed bool      // what stands before the first row was read
@@ -41,11 +42,9 @@ const batchRows = 4096
 
 // start opens the file that the position is in.
 func (r *reader) start(at position) error {
-	var err error
-	if r.decoder, err = r.source.decoder(); err != nil {
+	if err := r.newDecoder(); err != nil {
 		return err
 	}
-	r.framer = codec.FramerOf(r.decoder)
 	info, err := os.Stat(r.path)
 	switch {
 	case err != nil && !isMissing(err):
@@ -79,6 +78,13 @@ func (r *reader) start(at position) error {
 	return err
 }
 
+func (r *reader) newDecoder() (err error) {
+	if r.decoder, err = r.source.decoder(); err == nil {
+		r.framer = codec.FramerOf(r.decoder)
+	}
+	return err
+}
+
 // lost says that the rest of a file cannot be found.
 func (r *reader) lost(id identity) {
 	if id.read == 0 {
@@ -106,6 +112,7 @@ func (r *reader) startOld(at position) error {
 	}
 	if at.offset > 0 && !readFull(in, make([]byte, 1), at.offset-1) {
 		r.lost(at.file)
+		r.history.forgotten += at.lines()
 		at = position{}
 	}
 	return r.begin(in, at)
@@ -172,7 +179,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 			break
 		}
 	}
-	next := r.position()
+	next := r.history.prepend(r.position())
 	if r.found() == 0 && string(next) == string(r.reported) {
 		if r.ended() {
 			return nil, io.EOF
@@ -250,7 +257,7 @@ func (r *reader) Committed(_ context.Context, pos []byte) error {
 	if !ok {
 		return nil
 	}
-	at, err := parsePosition(pos)
+	_, at, err := parseCommitted(pos)
 	if err == nil && at.file.inode == p.id {
 		p.forget(at.offset)
 	}

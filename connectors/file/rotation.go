@@ -13,6 +13,12 @@ func (r *reader) moveOn(cut bool) (bool, error) {
 	if _, ok := r.pipe(); ok {
 		return false, nil
 	}
+	if r.in != nil && r.in.limit > 0 { // a replay chooses its files itself
+		if cut {
+			return false, errRotated
+		}
+		return false, nil
+	}
 	info, err := os.Stat(r.path)
 	r.source.setIdle(r.path, err != nil)
 	if isMissing(err) {
@@ -47,9 +53,23 @@ func (r *reader) moveOn(cut bool) (bool, error) {
 	}
 	on, err := r.enterNext(files, found, at.file)
 	if cut && !ok && !on && err == nil {
-		return true, r.enter(r.path, position{past: at.past}) // emptied, by hand perhaps
+		return true, r.leaveFor(files, r.path, at.past) // emptied, by hand perhaps
 	}
 	return on, err
+}
+
+// leaveFor begins the file at path, and adds the one that was read so far to the history.
+func (r *reader) leaveFor(files *folder, path string, past []identity) error {
+	end, err := parsePosition(r.position())
+	if err != nil {
+		return err
+	}
+	in, err := openInput(path)
+	if err != nil {
+		return err
+	}
+	r.history.add(end, len(files.rotations(r.path, laterNameOf)))
+	return r.begin(in, position{past: past})
 }
 
 // reads says that the file at path is the one that is open.
@@ -100,7 +120,7 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		if holder, ok := holders[path]; ok && holder != r.path {
 			continue
 		}
-		if err := r.enter(path, position{past: past}); !isMissing(err) {
+		if err := r.leaveFor(files, path, past); !isMissing(err) {
 			return err == nil, err
 		}
 	}

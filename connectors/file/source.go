@@ -84,7 +84,7 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 func (s *source) Resume(committed map[string][]byte) {
 	positions := map[string]position{}
 	for split, b := range committed {
-		if at, err := parsePosition(b); err == nil { // Open reports the others
+		if _, at, err := parseCommitted(b); err == nil { // Open reports the others
 			positions[split] = at
 		}
 	}
@@ -272,12 +272,12 @@ func (s *source) holdersOf(matches []sibling) map[string]string {
 
 // Open implements connectors.Source.
 func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
-	at, err := parsePosition(pos)
+	earlier, at, err := parseCommitted(pos)
 	if err != nil {
 		return nil, fmt.Errorf("file %s: %w", split.ID, err)
 	}
 	path := s.names.pathOf(split.ID)
-	r := &reader{source: s, path: path, parts: newParts(s.record, path)}
+	r := &reader{source: s, path: path, parts: newParts(s.record, path), history: earlier}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
 	if err := r.start(at); err != nil {
 		return nil, errors.Join(explain(path, err), r.Close())

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -105,13 +106,51 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 
 // Open implements connectors.Source.
 func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
-	r := &reader{options: s.options, split: int64(split.Partition), wait: time.NewTimer(0)}
-	if pos != nil {
-		if len(pos) != 8 {
-			return nil, fmt.Errorf("position %x of split %s is not a row number", pos, split.ID)
-		}
-		r.row = int64(binary.BigEndian.Uint64(pos))
+	return s.open(split, pos, s.share(split))
+}
+
+// Replay implements connectors.Replayer. It ignores the rate.
+func (s *source) Replay(_ context.Context, split connectors.Split, from, until []byte) (connectors.Reader, error) {
+	end, err := rowAt(split, until)
+	if err != nil {
+		return nil, err
 	}
+	o := *s.options
+	o.rate = 0
+	return (&source{&o}).open(split, from, end)
+}
+
+// Extent implements connectors.Replayer.
+func (s *source) Extent(_ context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
+	end, err := rowAt(split, until)
+	return connectors.Extent{Rows: end, Ended: end >= s.share(split)}, err
+}
+
+// rowAt decodes a position.
+func rowAt(split connectors.Split, pos []byte) (int64, error) {
+	if pos == nil {
+		return 0, nil
+	}
+	if len(pos) != 8 {
+		return 0, fmt.Errorf("position %x of split %s is not a row number", pos, split.ID)
+	}
+	return int64(binary.BigEndian.Uint64(pos)), nil
+}
+
+// share returns how many rows a split makes.
+func (s *source) share(split connectors.Split) int64 {
+	if s.rows == 0 {
+		return math.MaxInt64
+	}
+	return (s.rows + s.splits - 1 - int64(split.Partition)) / s.splits
+}
+
+func (s *source) open(split connectors.Split, pos []byte, end int64) (connectors.Reader, error) {
+	row, err := rowAt(split, pos)
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{options: s.options, split: int64(split.Partition), row: row, end: end, wait: time.NewTimer(0)}
 	for _, f := range s.fields {
 		r.cols = append(r.cols, columnar.NewBuffer(f.typ, batchRows))
 	}
@@ -132,6 +171,7 @@ type reader struct {
 	*options
 	split int64
 	row   int64 // next
+	end   int64 // the first row that is not made
 	cols  []*columnar.Buffer
 	pos   columnar.Positions
 	read  connectors.Read
@@ -144,12 +184,9 @@ type reader struct {
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	left := int64(batchRows)
-	if r.rows > 0 {
-		left = min(left, r.share()-r.row)
-		if left <= 0 {
-			return nil, io.EOF
-		}
+	left := min(batchRows, r.end-r.row)
+	if left <= 0 {
+		return nil, io.EOF
 	}
 	n, err := r.due(ctx, left)
 	if err != nil {
@@ -174,11 +211,6 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	}
 	r.read = connectors.Read{Batch: &r.batch, Next: binary.BigEndian.AppendUint64(nil, uint64(r.row))}
 	return &r.read, nil
-}
-
-// share is how many rows this split makes.
-func (r *reader) share() int64 {
-	return (r.rows + r.splits - 1 - r.split) / r.splits
 }
 
 // due is how many rows may be made now; it waits until there is one, or for the

@@ -1,0 +1,237 @@
+package file
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Replay implements connectors.Replayer.
+func (s *source) Replay(_ context.Context, split connectors.Split, from, until []byte) (connectors.Reader, error) {
+	path := s.names.pathOf(split.ID)
+	h, err := replayed(path, until)
+	if err != nil {
+		return nil, err
+	}
+	r := &replayReader{source: s, path: path, partition: split.Partition, ends: h.ends}
+	if len(from) >= 8 {
+		r.index = next(&from)
+	}
+	if r.from, err = parsePosition(from); err != nil {
+		return nil, explain(path, err)
+	}
+	return r, nil
+}
+
+// Extent implements connectors.Replayer. It counts lines as rows.
+func (s *source) Extent(_ context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
+	path := s.names.pathOf(split.ID)
+	h, err := replayed(path, until)
+	if err != nil {
+		return connectors.Extent{}, err
+	}
+	e, files := connectors.Extent{Deleted: h.forgotten}, s.folderOf(path)
+	for _, end := range h.ends {
+		if _, ok := files.locate(path, end); ok {
+			e.Rows += end.lines()
+		} else {
+			e.Deleted += end.lines()
+		}
+	}
+	switch {
+	case e.Deleted > 0 && e.Rows > 0:
+		e.Missing = "rotated files of " + path
+	case e.Deleted > 0:
+		e.Missing = path
+	}
+	// A reader that stops before the end of its file has read ahead of its position.
+	last := h.ends[len(h.ends)-1]
+	e.Ended = !s.follow && until != nil && (last.cut > 0 || last.offset == last.file.read)
+	return e, nil
+}
+
+// replayed returns the history of a split, with until as its last end.
+func replayed(path string, until []byte) (history, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return history{}, fmt.Errorf("%w: %s is a pipe or a device", connectors.ErrNoReplay, path)
+	}
+	h, at, err := parseCommitted(until)
+	if err != nil {
+		return h, fmt.Errorf("%w: %w", connectors.ErrNoReplay, explain(path, err))
+	}
+	h.ends = append(h.ends, at)
+	return h, nil
+}
+
+// locate finds a file with the text that was read at path up to end. Unlike for find, any
+// copy will do, because nothing behind end is read.
+func (f *folder) locate(path string, end position) (string, bool) {
+	if end.old {
+		return path, end.offset > 0 && f.hasMore(path, position{offset: end.offset - 1})
+	}
+	if found, ok := f.find(path, end.file); ok {
+		return found, true
+	}
+	for _, s := range f.rotations(path, laterNameOf) {
+		if f.holds(s.path, end.file) {
+			return s.path, true
+		}
+	}
+	return "", false
+}
+
+// replayReader reads the files of a split again, each up to where the pipeline left it. Its
+// position is the index of a file (8 bytes) followed by the position in that file.
+type replayReader struct {
+	source    *source
+	path      string // that names the split
+	partition int32
+	ends      []position
+
+	index uint64   // in ends
+	from  position // where that file is entered
+	file  *reader  // nil until it is open
+}
+
+// Read implements connectors.Reader.
+func (r *replayReader) Read(ctx context.Context) (*connectors.Read, error) {
+	for ; r.index < uint64(len(r.ends)); r.index, r.from = r.index+1, (position{}) {
+		if r.file == nil {
+			if err := r.enter(r.ends[r.index]); err != nil {
+				return nil, errors.Join(explain(r.path, err), r.Close())
+			}
+		}
+		if r.file == nil {
+			continue
+		}
+		got, err := r.file.Read(ctx)
+		if err == nil {
+			got.Next = append(binary.BigEndian.AppendUint64(nil, r.index), got.Next...)
+			got.AtEnd = false // the split is not idle between two files
+		}
+		if !errors.Is(err, io.EOF) {
+			return got, err
+		}
+		if err := r.Close(); err != nil {
+			return nil, err
+		}
+	}
+	return nil, io.EOF
+}
+
+// errRotated makes the engine reopen the split, which locates the file again.
+var errRotated = fmt.Errorf("%w: it was rotated during the replay", connectors.ErrTransient)
+
+// enter opens the file that was read up to end, unless it is gone or had no rows.
+func (r *replayReader) enter(end position) error {
+	if end.isStart() {
+		return nil
+	}
+	found, ok := r.source.folderOf(r.path).locate(r.path, end)
+	if !ok {
+		r.source.logger.Warn("a file that was read before is gone or was rewritten; the rebuilt state lacks its rows", "file", r.path, "lines", end.lines())
+		return nil
+	}
+	in, err := openInput(found)
+	if isMissing(err) {
+		return errRotated
+	}
+	if err != nil {
+		return err
+	}
+	// A source of its own neither follows the file nor claims it.
+	alone := &source{sourceOptions: r.source.sourceOptions, logger: r.source.logger}
+	alone.follow = false
+	r.file = &reader{source: alone, path: r.path, parts: newParts(r.source.record, r.path), textReader: textReader{in: in}}
+	r.file.pos = columnar.Positions{Source: alone.name, Split: r.path, Partition: r.partition}
+	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.old && head != end.file.head {
+		return errRotated
+	}
+	if _, err := in.tell(false, alone.encoding); err != nil {
+		return err
+	}
+	if err := errors.Join(in.endAt(end), r.file.newDecoder()); err != nil {
+		return err
+	}
+	return r.file.begin(in, r.from)
+}
+
+// endAt hides the content behind the rows that were read at a position.
+func (in *input) endAt(end position) error {
+	rest := end.skip + end.cut // bytes of text behind the offset
+	if d := in.form.decoder; d != nil && rest > 0 {
+		raw := make([]byte, utf8.UTFMax*(rest+1))
+		n, err := in.ReadAt(raw, end.offset)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		_, used, _ := d.Transform(make([]byte, rest), raw[:n], true) // stops when the text is full
+		d.Reset()
+		rest = int64(used)
+	}
+	in.limit = end.offset + rest
+	return nil
+}
+
+// Committed implements connectors.Reader.
+func (r *replayReader) Committed(context.Context, []byte) error { return nil }
+
+// Close implements connectors.Reader.
+func (r *replayReader) Close() error {
+	if r.file == nil {
+		return nil
+	}
+	file := r.file
+	r.file = nil
+	return file.Close()
+}
+
+// Replay implements connectors.Replayer. Earlier versions of the files are gone, so it reads
+// them once as they are now.
+func (w *whole) Replay(ctx context.Context, split connectors.Split, from, _ []byte) (connectors.Reader, error) {
+	once := *w
+	once.env.Endless = false
+	return once.Open(ctx, split, from)
+}
+
+// Extent implements connectors.Replayer. It reads the table to count its rows.
+func (w *whole) Extent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
+	e := connectors.Extent{Ended: true}
+	now, err := w.look()
+	if err != nil {
+		return e, err
+	}
+	if len(now.paths) == 0 {
+		return e, fmt.Errorf("%w: %s is missing", connectors.ErrNoReplay, w.files.target)
+	}
+	e.Changed = len(until) > 0 && string(until) != string(wholePosition(now.mark))
+	r, err := w.Replay(ctx, split, nil, until)
+	if err != nil {
+		return e, err
+	}
+	defer r.Close()
+	for ctx.Err() == nil {
+		got, err := r.Read(ctx)
+		switch {
+		case errors.Is(err, io.EOF):
+			return e, nil
+		case err != nil:
+			return e, fmt.Errorf("%w: %w", connectors.ErrNoReplay, err)
+		case got.Batch != nil:
+			e.Rows += int64(got.Batch.Rows)
+		}
+	}
+	return e, ctx.Err()
+}
+
+var (
+	_ connectors.Replayer = (*source)(nil)
+	_ connectors.Replayer = (*whole)(nil)
+)
