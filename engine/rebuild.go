@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -67,6 +68,7 @@ type replay struct {
 	log    *shutLog
 	splits map[*dsl.Node][]connectors.Split
 	ends   map[splitKey]splitState // of the splits
+	free   map[splitKey]bool       // splits that no operator was waiting for
 	had    map[string]int64        // see Pipeline.written
 }
 
@@ -87,7 +89,7 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 		}
 	}
 	o.Graph, o.FS, o.StateDir = &g, vfs.NewMem(), "/replay"
-	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, p.written}
+	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.written}
 	r.client, r.writer, r.member, r.names, r.sinks = p.client, log, p.member, p.names, sinks
 	r.loadProvisional(newSplitsLog())
 	splits, err := p.discover(ctx)
@@ -95,16 +97,9 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 		return nil, err
 	}
 	for _, f := range r.plan.sources {
-		n := f.head
-		r.splits[n] = splits[n]
-		for _, s := range splits[n] {
-			at, key := splitState{watermark: p.arrival(n, splits)}, splitKey{n.Name, s.ID}
-			if known := p.positions[key]; known.known {
-				at = known
-			}
-			r.ends[key] = at
+		if err := r.addSource(ctx, p, f.head, splits); err != nil {
+			return nil, fmt.Errorf("source %s: %w", f.head.Name, err)
 		}
-		r.sources[n] = &replayedSource{p.sources[n].(connectors.Replayer), splits[n], n.Name, r.ends}
 	}
 	if err := r.openStates(); err != nil {
 		return nil, err
@@ -115,6 +110,85 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 		}
 	}
 	return r, nil
+}
+
+// addSource decides which splits of a source are replayed, and where each ends.
+func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed map[*dsl.Node][]connectors.Split) error {
+	src, unread := p.sources[n].(connectors.Replayer), p.startsAnew(n)
+	splits := withRetired(n, p.sources[n], listed[n], p.committed(n.Name))
+	if n.Source.Whole && unread && feedsTable(p.plan.graph, n, p.rebuilding) {
+		splits = nil // its rows arrive when the pipeline continues
+	}
+	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
+	arrival, reached := p.arrival(n, listed), p.sourceWatermark(n, listed[n])
+	letsGo := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see ending.go
+	for i, s := range splits {
+		key := splitKey{n.Name, s.ID}
+		at := p.positions[key]
+		if !at.known {
+			at.watermark = arrival
+		}
+		// A new or retired file did not hold windows open in the last epoch.
+		absent := n.Source.Topic == "" && !unread && (!at.known || i >= len(listed[n]))
+		if absent {
+			at.watermark = max(at.watermark, reached)
+		}
+		r.ends[key] = at
+		if letsGo {
+			e, err := src.Extent(ctx, s, at.position)
+			if err != nil {
+				return err
+			}
+			r.free[key] = e.Ended || absent
+		}
+	}
+	return nil
+}
+
+// sourceWatermark returns the least committed watermark of a source's listed splits. If all
+// that were read are retired, it returns the highest of theirs.
+func (p *Pipeline) sourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
+	watermark := columnar.MinTime
+	for key, at := range p.positions {
+		if key.source == n.Name {
+			watermark = max(watermark, at.since())
+		}
+	}
+	for _, s := range listed {
+		if at := p.positions[splitKey{n.Name, s.ID}]; at.known {
+			watermark = min(watermark, at.watermark)
+		}
+	}
+	return watermark
+}
+
+// withRetired returns the listed splits of a source, followed by those that were read and are
+// no longer listed, such as files that were renamed or deleted.
+func withRetired(n *dsl.Node, src connectors.Source, listed []connectors.Split, committed map[string][]byte) []connectors.Split {
+	if _, ok := src.(connectors.Resumer); !ok || n.Source.Whole {
+		return listed
+	}
+	all, retired := slices.Clone(listed), maps.Clone(committed)
+	for _, s := range listed {
+		delete(retired, s.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(retired)) {
+		all = append(all, connectors.Split{ID: id, Partition: int32(len(all))})
+	}
+	return all
+}
+
+// feedsTable reports whether one of the operators computes a table from the table of a source.
+// Such an operator must not be rebuilt from a newer version of a reference file: the pipeline
+// then sends it the difference between the versions, which it would count twice.
+func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
+	fed := map[*dsl.Node]bool{source: true}
+	for _, n := range g.Nodes {
+		for _, e := range slices.Concat(n.Inputs...) {
+			fed[n] = fed[n] || fed[e.From] && n.Table != nil
+		}
+	}
+	return slices.ContainsFunc(operators, func(n *dsl.Node) bool { return fed[n] })
 }
 
 // run reads to the end, whatever fails on the way that may work when it is tried again.
@@ -144,7 +218,7 @@ func (r *replay) generation(c *run) error {
 	}
 	for _, s := range g.splits {
 		s.last = max(r.ends[s.key].watermark, r.closing())
-		s.free.Store(false) // the end of time does not come
+		s.free.Store(r.free[s.key]) // for all others the end of time does not come
 	}
 	for _, t := range g.tasks {
 		if at, known := r.had[r.keptAs(t.node)]; known && t.node.Op.Timing != nil {

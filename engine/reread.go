@@ -16,18 +16,35 @@ import (
 // Reread is what a rebuild reads again of a source.
 type Reread struct {
 	Source string    `json:"source"`
-	Rows   int64     `json:"rows"` // about
-	From   time.Time `json:"from"` // when the first of them was written; zero if there is none
+	Rows   int64     `json:"rows"`          // about
+	From   time.Time `json:"from,omitzero"` // when the first of them was written; zero if unknown
 	// Deleted is how many rows in front of them are gone, so that they are in no result.
 	Deleted int64 `json:"deleted"`
+	// Missing names the files that held the deleted rows.
+	Missing []string `json:"missing,omitempty"`
+	// Changed is set for a reference file that is no longer the one that the pipeline has read.
+	Changed bool `json:"changed,omitempty"`
 }
 
 func (r Reread) String() string {
 	s := fmt.Sprintf("%s again from %s, about %s", r.Source, r.From.Format(time.RFC3339), rows(r.Rows))
+	if r.From.IsZero() {
+		s = fmt.Sprintf("%s again, about %s", r.Source, rows(r.Rows))
+	}
 	if r.Rows == 0 {
 		s = "nothing of " + r.Source
 	}
-	if r.Deleted > 0 {
+	switch {
+	case r.Changed:
+		s += " (its file has changed, and earlier rows are joined with the new version)"
+	case len(r.Missing) > 0:
+		const named = 3
+		files := strings.Join(r.Missing[:min(len(r.Missing), named)], ", ")
+		if more := len(r.Missing) - named; more > 0 {
+			files += fmt.Sprintf(" and %d more", more)
+		}
+		s += fmt.Sprintf(" (missing or rewritten: %s; results will lack about %s)", files, rows(r.Deleted))
+	case r.Deleted > 0:
 		s += fmt.Sprintf(" (%s before that are deleted, and will be missing in results)", rows(r.Deleted))
 	}
 	return s
@@ -162,6 +179,9 @@ func (p *Pipeline) rereads(ctx context.Context, changed map[*dsl.Node]bool, oper
 		if err != nil {
 			return nil, err
 		}
+		if r.Changed && feedsTable(p.plan.graph, n, operators) {
+			return nil, irreplaceable(fmt.Sprintf("the file of source %s has changed since it was read (run the previous version of the pipeline once more first)", n.Name))
+		}
 		all = append(all, r)
 	}
 	return all, nil
@@ -181,16 +201,32 @@ func (p *Pipeline) reread(ctx context.Context, n *dsl.Node, log *splitsLog) (Rer
 	if !ok {
 		return r, irreplaceable(fmt.Sprintf("source %s cannot be read again up to where the pipeline has stopped", n.Name))
 	}
+	committed := map[string][]byte{}
+	for k, at := range log.splits {
+		if k.source == p.keptAs(n) {
+			committed[k.split] = at.position
+		}
+	}
+	if resumer, ok := src.(connectors.Resumer); ok {
+		resumer.Resume(committed)
+	}
 	splits, err := src.Splits(ctx)
 	if err != nil {
 		return r, fmt.Errorf("source %s: list splits: %w", n.Name, err)
 	}
-	for _, s := range splits {
+	for _, s := range withRetired(n, src, splits, committed) {
 		e, err := again.Extent(ctx, s, p.stoppedAt(log, n, s))
+		if errors.Is(err, connectors.ErrNoReplay) {
+			return r, irreplaceable(fmt.Sprintf("source %s %v", n.Name, err))
+		}
 		if err != nil {
 			return r, fmt.Errorf("source %s: %w", n.Name, err)
 		}
 		r.Rows, r.Deleted = r.Rows+e.Rows, r.Deleted+e.Deleted
+		r.Changed = r.Changed || e.Changed
+		if e.Missing != "" {
+			r.Missing = append(r.Missing, e.Missing)
+		}
 		if r.From.IsZero() || !e.From.IsZero() && e.From.Before(r.From) {
 			r.From = e.From
 		}

@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// changingJob is a pipeline over the files of a directory (DIR) whose function (COMPUTE) changes.
+type changingJob struct {
+	t         *testing.T
+	dir, text string
+}
+
+func (j changingJob) path(name string) string { return filepath.Join(j.dir, name) }
+
+func (j changingJob) must(err error) {
+	j.t.Helper()
+	if err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func (j changingJob) write(name string, lines ...string) {
+	j.t.Helper()
+	j.must(os.WriteFile(j.path(name), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+}
+
+func (j changingJob) version(compute string) string {
+	return file(j.t, "p.yaml", strings.NewReplacer("DIR", j.dir, "COMPUTE", compute).Replace(j.text))
+}
+
+func (j changingJob) plan(compute string) outcome {
+	return millrace(j.t, "", "plan", j.version(compute), "--data", j.path("data"))
+}
+
+// run runs a version to its end and compares what it prints, in any order.
+func (j changingJob) run(compute string, want ...string) {
+	j.t.Helper()
+	o := millrace(j.t, "", "run", j.version(compute), "--data", j.path("data"), "--listen", "none", "--admin-listen", "none", "--rebuild-state", "all")
+	o.want(j.t, exitOK)
+	if got := slices.Sorted(strings.FieldsSeq(o.stdout)); !slices.Equal(got, want) {
+		j.t.Fatalf("%s prints %v, want %v", compute, got, want)
+	}
+}
+
+func saleAt(clock string, amount int) string {
+	return fmt.Sprintf(`{"shop":"a","amount":%d,"at":"2026-01-01T%s:00Z"}`, amount, clock)
+}
+
+const hourlySales = `pipeline: sales
+sources:
+  sales: {file: "DIR/*.log", format: json, schema: {amount: int64, at: timestamp}, event_time: at}
+operators:
+  hourly: {from: sales, aggregate: {window: {tumbling: 1h}, compute: {n: COMPUTE}}}
+  result: {from: hourly, map: {n: n}}
+sinks:
+  out: {from: result, stdout: {}, format: json}
+`
+
+// TestRebuildFromFiles: the open window gets its rows back from rotated files, including one that
+// the pattern no longer finds. The closed window is not written again.
+func TestRebuildFromFiles(t *testing.T) {
+	j := changingJob{t, t.TempDir(), hourlySales}
+	j.write("a.log", saleAt("00:10", 7), saleAt("01:10", 10))
+	j.write("b.log", saleAt("01:15", 100))
+	j.write("c.log", saleAt("01:15", 5))
+	j.run("count()", `{"n":1}`, `{"n":3}`)
+	j.must(os.Rename(j.path("a.log"), j.path("a.log.1")))
+	j.write("a.log", saleAt("01:20", 1000))
+	j.run("count()", `{"n":4}`)
+
+	j.must(os.Rename(j.path("b.log"), j.path("b.done")))
+	j.write("d.log", saleAt("01:30", 10000))
+	j.must(os.Remove(j.path("c.log")))
+	j.plan("sum(amount)").want(t, exitFailed, "sales again, about 4 rows", "missing or rewritten: "+j.path("c.log"), "lack about 1 row")
+	j.run("sum(amount)", `{"n":11110}`)
+	j.run("sum(amount)")
+
+	j.text = strings.Replace(j.text, "DIR/*.log", os.DevNull, 1)
+	j.plan("count()").want(t, exitFailed, "lost", "source sales cannot be read again", "pipe")
+}
+
+func TestRebuildWithReferenceFile(t *testing.T) {
+	j := changingJob{t, t.TempDir(), `pipeline: sales
+sources:
+  sales: {topic: sales, schema: {shop: string, amount: int64, at: timestamp}, event_time: {field: at, idle: never}}
+  shops: {file: DIR/shops.csv, format: csv, schema: {id: string, city: string}, table: {key: id}}
+operators:
+  joined: {from: {left: sales, right: shops}, join: {on: {left: shop, right: id}}}
+  hourly: {from: joined, aggregate: {by: [city], window: {tumbling: 1h}, compute: {n: COMPUTE}}}
+  result: {from: hourly, map: {city: city, n: n}}
+sinks:
+  out: {from: result, stdout: {}, format: json}
+`}
+	addr := freeAddress(t)
+	run := func(compute, want string, sales ...string) {
+		t.Helper()
+		b := start(t, "run", j.version(compute), "--data", j.path("data"), "--listen", addr, "--admin-listen", "none", "--rebuild-state", "all")
+		b.until(t, "running sales")
+		millrace(t, strings.Join(sales, "\n")+"\n", "produce", "sales", "--brokers", addr).want(t, exitOK)
+		b.untilRows(t)
+		if b.stop(t); strings.TrimSpace(b.stdout.String()) != want {
+			t.Fatalf("%s prints %s, want %s", compute, b.stdout.String(), want)
+		}
+	}
+	j.write("shops.csv", "id,city", "a,Oslo")
+	run("count()", `{"city":"Oslo","n":1}`, saleAt("00:10", 7), saleAt("01:10", 10), saleAt("01:20", 100))
+	j.plan("sum(amount)").want(t, exitFailed, "shops again, about 1 row")
+	run("sum(amount)", `{"city":"Oslo","n":1110}`, saleAt("01:30", 1000), saleAt("02:10", 5), saleAt("02:20", 6))
+
+	j.must(os.Remove(j.path("shops.csv")))
+	j.plan("min(amount)").want(t, exitFailed, "lost", "shops.csv is missing")
+	j.write("shops.csv", "id,city", "a,Oslo", "b,Rome")
+	j.plan("min(amount)").want(t, exitFailed, "rebuilt", "its file has changed")
+	run("min(amount)", `{"city":"Oslo","n":5}`, saleAt("03:10", 1))
+}
+
+// TestRebuildTotalsOfReferenceFile: totals are rebuilt only from the version that was read,
+// because the difference to a newer one is still to come.
+func TestRebuildTotalsOfReferenceFile(t *testing.T) {
+	j := changingJob{t, t.TempDir(), `pipeline: staff
+sources:
+  shops: {file: DIR/shops.csv, format: csv, schema: {id: string, city: string, staff: int64}, table: {key: id}}
+operators:
+  cities: {from: shops, aggregate: {by: [city], compute: {n: COMPUTE}}}
+sinks:
+  out: {from: cities, topic: cities}
+`}
+	j.write("shops.csv", "id,city,staff", "a,Oslo,10")
+	j.run("count()")
+	j.write("shops.csv", "id,city,staff", "a,Oslo,10", "b,Oslo,100")
+	j.plan("sum(staff)").want(t, exitFailed, "lost", "has changed since it was read")
+	j.run("count()")
+	j.run("sum(staff)")
+	j.write("shops.csv", "id,city,staff", "b,Oslo,100", "c,Oslo,1000")
+	j.run("sum(staff)")
+	addr, _ := server(t, j.path("data"))
+	millrace(t, "", "consume", "cities", "--brokers", addr).want(t, exitOK, `"n":110}`, `"n":1100}`)
+}
