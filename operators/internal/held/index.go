@@ -39,8 +39,9 @@ type Pane struct {
 	saved int     // how many rows state has: the first ones
 	heads []int32 // by the low bits of the hash: the last row, from 1 on
 	next  []int32 // by row: the one before it with these bits
-	// waiting is, by second of the pane, the rows that may be asked for as lonely.
+	// waiting holds the rows that may be asked for as lonely, in buckets of event time.
 	waiting [][]int32
+	width   int64 // of a bucket
 }
 
 // OpenIndex finds the rows that an earlier epoch has kept in the given space of an
@@ -178,16 +179,33 @@ func (x *Index) link(p *Pane) {
 // wait notes the new rows of a pane that may turn out lonely: those of a partition from
 // the time that since says on.
 func (x *Index) wait(p *Pane, since func(partition int32) int64) {
-	if p.waiting == nil {
-		p.waiting = make([][]int32, x.length/second)
+	// A pane can span months, so the buckets grow in number with its rows, up to one per second.
+	if buckets := min(int64(len(p.heads)), x.length/second); buckets > int64(len(p.waiting)) {
+		p.rebucket(buckets)
 	}
 	for i := len(p.Met); i < p.Len(); i++ {
 		p.Met = append(p.Met, false)
-		if t := p.Times[i]; t >= since(p.Keys.Partition[i]) {
-			at := &p.waiting[(t-p.Start)/second]
-			*at = append(*at, int32(i))
+		if p.Times[i] >= since(p.Keys.Partition[i]) {
+			p.enqueue(int32(i))
 		}
 	}
+}
+
+// rebucket spreads the waiting rows over n buckets.
+func (p *Pane) rebucket(n int64) {
+	old := p.waiting
+	p.waiting, p.width = make([][]int32, n), (p.End-p.Start+n-1)/n
+	for _, rows := range old {
+		for _, row := range rows {
+			p.enqueue(row)
+		}
+	}
+}
+
+// enqueue adds a row to the bucket of its event time.
+func (p *Pane) enqueue(row int32) {
+	at := &p.waiting[(p.Times[row]-p.Start)/p.width]
+	*at = append(*at, row)
 }
 
 // bitsFor is how many bits count up to n.
@@ -243,11 +261,11 @@ func (x *Index) Lonely(t int64, fn func(p *Pane, rows []int32) error) error {
 
 func (x *Index) leave(p *Pane, t int64, fn func(p *Pane, rows []int32) error) error {
 	first := int64(0)
-	if x.alone > p.Start {
-		first = min(int64(len(p.waiting)), (x.alone-p.Start)/second)
+	if x.alone > p.Start && len(p.waiting) > 0 {
+		first = min(int64(len(p.waiting)), (x.alone-p.Start)/p.width)
 	}
 	x.rows = x.rows[:0]
-	for s := first; s < int64(len(p.waiting)) && p.Start+s*second < t; s++ {
+	for s := first; s < int64(len(p.waiting)) && p.Start+s*p.width < t; s++ {
 		rest := p.waiting[s][:0]
 		for _, i := range p.waiting[s] {
 			switch {
