@@ -226,9 +226,6 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 		if w.fill != nil {
 			column.Type = w.fill.column(c.calls[i].formula, column.Type)
 		}
-		if early && column.Type.Kind == columnar.List {
-			return nil, spec.Errorf(entry.Value.Pos, "table-list", "%s is a list, which a table cannot hold; leave emit out", entry.Key)
-		}
 		columns = append(columns, column)
 	}
 	if early {

@@ -43,7 +43,6 @@ func TestEarlyFaults(t *testing.T) {
 		"emit:1:1: cumulative windows have results at each step anyway; leave emit out [emit]":           {"window": operatortest.Config{"cumulative": operatortest.Config{"size": "1d", "step": "1m"}}},
 		"fill:1:1: fill is for results that leave once, when their window is final [emit]":               {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"for": "1h"}},
 		"compute.final:1:1: column \"final\" is taken by emit: on_change [duplicate]":                    {"window": operatortest.Config{"tumbling": "1m"}, "compute": operatortest.Map{{"final", "count()"}}},
-		"compute.all:1:1: all is a list, which a table cannot hold; leave emit out [table-list]":         {"window": operatortest.Config{"tumbling": "1m"}, "compute": operatortest.Map{{"all", "collect(n)"}}},
 	} {
 		if config["emit"] = onChange; config["compute"] == nil {
 			config["compute"] = operatortest.Map{{"n", "count()"}}

@@ -10,20 +10,12 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
 
 // planLeaders plans top without a window: a table by key and rank.
 func planLeaders(in operators.PlanInput, by []columnar.Column, order *rowOrder, most int, output *columnar.Schema) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	for _, c := range schema.Columns {
-		if c.Type.Kind == columnar.List {
-			fault := spec.Errorf(in.Config.Pos, "table-list", "column %s is a list, which a table cannot hold", c.Name)
-			fault.Hint = "leave it out with drop, or give a window"
-			return nil, fault
-		}
-	}
 	key, _ := keyColumns(by, schema)
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: append(slices.Clone(key), rankColumn)},

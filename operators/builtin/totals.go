@@ -43,8 +43,6 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 		switch f := compute.calls[i].formula; {
 		case taken[e.Key]:
 			faults = append(faults, spec.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key))
-		case f.result.Kind == columnar.List:
-			faults = append(faults, spec.Errorf(e.Value.Pos, "table-list", "%s gives a list, which a table cannot hold", name))
 		case ofTable && f.positions:
 			fault := spec.Errorf(e.Value.Pos, "table-function", "%s goes by event time, and the rows of a table have none", name)
 			fault.Hint = "name a column to go by, for instance max_by(status, changed_at)"
