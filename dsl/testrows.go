@@ -141,7 +141,7 @@ func (r *testReader) read(c *testColumn, t *tree) error {
 			return err
 		}
 	}
-	value := appendJSON(nil, t, c.Type.Kind)
+	value := appendJSON(nil, t, c.Type, "")
 	if err := c.decode.Decode(fmt.Appendf(nil, `{"value":%s}`, value)); err != nil {
 		if t.shape == isNull {
 			return errors.New("this column cannot be null")
@@ -157,22 +157,26 @@ func (r *testReader) read(c *testColumn, t *tree) error {
 }
 
 // appendJSON writes a value as JSON. A single value is written as text, which columns of
-// every kind read; in a json column that would make a string of everything.
-func appendJSON(dst []byte, t *tree, kind columnar.Kind) []byte {
+// every kind read; in a json column that would make a string of everything. Inside an
+// element of a list, typ is the list's type and prefix is the path so far, such as "customer.".
+func appendJSON(dst []byte, t *tree, typ columnar.Type, prefix string) []byte {
 	switch t.shape {
 	case isScalar:
-		if kind == columnar.JSON && t.plain && json.Valid([]byte(t.text)) {
+		if typ.Kind == columnar.JSON && t.plain && json.Valid([]byte(t.text)) {
 			return append(dst, t.text...)
 		}
 		text, _ := json.Marshal(t.text)
 		return append(dst, text...)
 	case isList:
+		if typ.Kind == columnar.List && typ.Elem.Plain() {
+			typ = typ.Elem.Columns[0].Type
+		}
 		dst = append(dst, '[')
 		for i, item := range t.items {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendJSON(dst, item, kind)
+			dst = appendJSON(dst, item, typ, "")
 		}
 		return append(dst, ']')
 	case isMapping:
@@ -183,7 +187,11 @@ func appendJSON(dst []byte, t *tree, kind columnar.Kind) []byte {
 			}
 			key, _ := json.Marshal(m.key)
 			dst = append(append(dst, key...), ':')
-			dst = appendJSON(dst, m.value, kind)
+			if name := prefix + m.key; typ.Kind == columnar.List && typ.Elem.Index(name) >= 0 {
+				dst = appendJSON(dst, m.value, typ.Elem.Columns[typ.Elem.Index(name)].Type, "")
+			} else {
+				dst = appendJSON(dst, m.value, typ, name+".")
+			}
 		}
 		return append(dst, '}')
 	}
