@@ -22,7 +22,7 @@ type Difference struct {
 
 // compare finds the expected rows among those that came, in any order. A row is what was
 // expected if it has the values of all columns that the test names.
-func compare(expected *dsl.Rows, came *columnar.Batch) Check {
+func compare(expected *dsl.Rows, came *columnar.Batch, way Way) Check {
 	c := Check{Expected: expected, Came: came}
 	m := matching{of: make([]int, came.Rows)}
 	for i := range m.of {
@@ -31,7 +31,10 @@ func compare(expected *dsl.Rows, came *columnar.Batch) Check {
 	want, got := texts(expected.Batch), texts(came)
 	m.equal = func(e, g int) bool {
 		for _, col := range expected.Each[e].Named {
-			if !sameValue(want[e][col], got[g][col]) {
+			if way == Interleaved && isPosition(came.Schema, col) {
+				continue
+			}
+			if !sameValue(came.Schema.Columns[col].Type, want[e][col], got[g][col]) {
 				return false
 			}
 		}
@@ -55,7 +58,7 @@ func compare(expected *dsl.Rows, came *columnar.Batch) Check {
 			}
 			same := 0
 			for _, col := range expected.Each[e].Named {
-				if sameValue(want[e][col], got[g][col]) {
+				if sameValue(came.Schema.Columns[col].Type, want[e][col], got[g][col]) {
 					same++
 				}
 			}
@@ -74,6 +77,13 @@ func compare(expected *dsl.Rows, came *columnar.Batch) Check {
 		}
 	}
 	return c
+}
+
+// isPosition reports whether a column is the split or offset of an error row. Both change
+// when rows are spread over partitions.
+func isPosition(s *columnar.Schema, col int) bool {
+	name := s.Columns[col].Name
+	return s == dsl.ErrorSchema && (name == "split" || name == "offset")
 }
 
 // matching gives as many expected rows as possible a row that came. Taking the first that
@@ -114,13 +124,42 @@ func texts(b *columnar.Batch) [][]string {
 }
 
 // sameValue says whether a person would take two values for the same: 0.3 and
-// 0.30000000000000004 are, and objects with their members in another order.
-func sameValue(a, b string) bool {
+// 0.30000000000000004 are, and objects with their members in another order. Decimals are
+// compared exactly.
+func sameValue(t columnar.Type, a, b string) bool {
 	if a == b {
 		return true
 	}
 	va, vb := decoded(a), decoded(b)
-	return va != nil && vb != nil && sameJSON(va, vb)
+	return va != nil && vb != nil && sameJSON(va, vb) && sameDecimals(t, va, vb)
+}
+
+// sameDecimals reports whether all decimals in two values of the same shape are equal. A
+// decimal has only one JSON text.
+func sameDecimals(t columnar.Type, a, b any) bool {
+	if t.Kind != columnar.List {
+		return t.Kind != columnar.Decimal || a == b
+	}
+	as, _ := a.([]any)
+	bs, _ := b.([]any)
+	return slices.EqualFunc(as, bs, func(a, b any) bool {
+		return !slices.ContainsFunc(t.Elem.Columns, func(c columnar.Column) bool {
+			return !sameDecimals(c.Type, member(a, c), member(b, c))
+		})
+	})
+}
+
+// member returns the value of a column in an element of a list.
+func member(element any, c columnar.Column) any {
+	path := c.Path()
+	if path == nil && c.Name != "" {
+		path = []string{c.Name}
+	}
+	for _, name := range path {
+		object, _ := element.(map[string]any)
+		element = object[name]
+	}
+	return element
 }
 
 func decoded(text string) any {

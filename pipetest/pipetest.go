@@ -161,7 +161,7 @@ func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
 		case step.Expect != nil:
 			for j := range step.Expect {
 				e := &step.Expect[j]
-				r.Checks = append(r.Checks, compare(e, sinks[e.Node.Name].take()))
+				r.Checks = append(r.Checks, compare(e, sinks[e.Node.Name].take(), r.Way))
 			}
 		default:
 			for _, rows := range step.In {

@@ -64,7 +64,7 @@ func (c *Check) table(to *strings.Builder) {
 				cells = append(cells, "")
 			case d.Came < 0:
 				cells = append(cells, c.shown(want[d.Expected][col], col))
-			case named && !sameValue(want[d.Expected][col], got[d.Came][col]):
+			case named && !sameValue(c.Came.Schema.Columns[col].Type, want[d.Expected][col], got[d.Came][col]):
 				cells = append(cells, c.shown(got[d.Came][col], col)+", not "+c.shown(want[d.Expected][col], col))
 			default:
 				cells = append(cells, c.shown(got[d.Came][col], col))
