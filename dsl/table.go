@@ -90,7 +90,7 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 	switch {
 	case p.Timing != nil && !slices.ContainsFunc(tables, isStream):
 		r.faultf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
-			`group by a column, for instance set: {day: truncate(at, "1d")}`
+			`group by a column, for instance set: {day: 'truncate(at, "1d")'}`
 	case !s.Tables:
 		r.faultf(d.verbPos, "table-input", "%s is for streams, and %s is a table, whose rows are taken back when they change", d.Verb, from).Hint =
 			"put it in front of the table"

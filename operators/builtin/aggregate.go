@@ -59,7 +59,7 @@ since 1970-01-01T00:00:00Z. Days, weeks, months and years are those of the clock
 by the clocks, it begins with the first instant behind the gap; if they read it twice, at
 the first time.
 
-A window is final, and its rows leave in the order of the key, once the watermark has
+A window is final, and its rows leave (from each task in key order), once the watermark has
 reached its end plus ` + "`lateness`" + `. A row that comes when the first window that contains
 it is final goes to the ` + "`late`" + ` port. A window without rows gives no row, unless
 there is a ` + "`fill`" + `.

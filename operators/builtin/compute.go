@@ -118,6 +118,19 @@ func functionNames() []string {
 	return names
 }
 
+// functionHint suggests a replacement for an unknown function. For p80 the nearest name, p50,
+// would be another percentile.
+func functionHint(name string) string {
+	percent, ok := strings.CutPrefix(name, "p")
+	if _, err := strconv.ParseUint(percent, 10, 64); !ok || err != nil {
+		return spec.DidYouMean(name, functionNames())
+	}
+	if len(percent) > 2 && percent != "100" {
+		percent = percent[:2] + "." + percent[2:]
+	}
+	return fmt.Sprintf("write 'percentile(x, %s)'", percent)
+}
+
 // computation is the `compute` mapping, planned.
 type computation struct {
 	columns  []columnar.Column
@@ -186,7 +199,7 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	at := slices.IndexFunc(functions, func(f *function) bool { return f.name == parsed.Name })
 	if at < 0 {
 		fault := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "there is no aggregate function %s", parsed.Name)
-		fault.Hint = spec.DidYouMean(parsed.Name, functionNames())
+		fault.Hint = functionHint(parsed.Name)
 		return fault
 	}
 	f := functions[at]
@@ -217,6 +230,11 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	if f == countFunction && args[0].typ.Kind == columnar.Bool && parsed.Where.Text == "" {
 		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts the rows where that is not null, whether it is true or false", args[0].text)
 		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].text)
+		c.warnings = append(c.warnings, w)
+	}
+	if percent, _ := strconv.ParseFloat(args[1].text, 64); f == percentileFunction && percent >= 0.5 && percent < 1 {
+		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].text)
+		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
 		c.warnings = append(c.warnings, w)
 	}
 	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: formula.result})
@@ -449,10 +467,18 @@ func numeric(name string, arg columnar.Type) error {
 	if err := needsArgument(name, arg); err != nil {
 		return err
 	}
-	if arg.Kind != columnar.Int64 && arg.Kind != columnar.Float64 && arg.Kind != columnar.Decimal {
-		return fmt.Errorf("%s is of numbers, and this is %s", name, arg)
+	hint := ""
+	switch arg.Kind {
+	case columnar.Int64, columnar.Float64, columnar.Decimal:
+		return nil
+	case columnar.String, columnar.JSON:
+		hint = "; convert it with float(...)"
+	case columnar.Bool, columnar.Timestamp:
+		hint = "; convert it with int(...)"
+	case columnar.List:
+		hint = "; unnest it first"
 	}
-	return nil
+	return fmt.Errorf("%s is of numbers, and this is %s%s", name, arg, hint)
 }
 
 var (

@@ -31,7 +31,7 @@ var dedupSpec = &operators.Spec{
 time: of two equal rows the earlier one passes, whichever arrives first, and of two of one time that which comes first by
 source, partition and position. Nulls are values like any other.
 
-Rows wait for this until the watermark, less ` + "`lateness`" + `, has passed them, and leave in the order of event time. A row that
+Rows wait for this until the watermark, less ` + "`lateness`" + `, has passed them, and the rows of each key leave in the order of event time. A row that
 comes behind that goes to the ` + "`late`" + ` port. With ` + "`emit: on_arrival`" + ` none waits: the row that arrives first passes, and
 equal ones within the time before and after it do not.
 

@@ -27,7 +27,7 @@ const trailingDoc = `
 With ` + "`{last: 10m}`" + ` and ` + "`{last_rows: 100}`" + ` nothing is put together: each row leaves with all its columns, and ` + "`compute`" + ` adds
 columns over the rows of its key up to it. Of rows of one time, those that come first by source, partition and position
 are the earlier ones. A row that is exactly ` + "`last`" + ` older no longer counts. Rows wait until the watermark, less ` + "`lateness`" + `, has
-passed them, and leave in the order of event time.
+passed them, and the rows of each key leave in the order of event time.
 
 What a row costs does not grow with its window: each function merges about three states, in some hundred nanoseconds. Those
 whose state is a list take longer, ` + "`median` and `percentile`" + ` over more than 100 values tens of microseconds, and the list that

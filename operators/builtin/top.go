@@ -37,13 +37,22 @@ themselves be those of a table: then one that is replaced gives its place to the
 		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows of a key leave", Example: "3"},
 		{Name: "by", Type: spec.Names, Doc: "the columns whose values make the key; without them there is one key", Example: "[city]"},
 		{Name: "order", Type: spec.Names, Required: true, Doc: "by what rows rank: expressions, each with `desc` behind it if the highest comes first", Example: "[amount desc, at]"},
-		{Name: "window", Type: spec.Mapping, Fields: windowFields, Doc: "how event time is cut, into tumbling windows only; without it all rows count", Example: "{tumbling: 1d}"},
+		{Name: "window", Type: spec.Mapping, Fields: tumblingFields(), Doc: "how event time is cut, into tumbling windows only; without it all rows count", Example: "{tumbling: 1d}"},
 	},
 	Example: `best:
   from: sales
   top: {rows: 3, by: [city], order: amount desc, window: {tumbling: 1d, lateness: 10s}}
 `,
 	Plan: planTop,
+}
+
+// tumblingFields returns the fields of a window that can only be tumbling.
+func tumblingFields() []spec.Field {
+	fields := slices.DeleteFunc(slices.Clone(windowFields), func(f spec.Field) bool {
+		return !slices.Contains([]string{"tumbling", "offset", "zone", "lateness"}, f.Name)
+	})
+	fields[0].Required = true
+	return fields
 }
 
 func planTop(in operators.PlanInput) (*operators.Plan, error) {
@@ -57,10 +66,6 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	if err != nil {
 		faults = collect(faults, err)
-	} else if window.Set && !window.Sub.Get("tumbling").Set {
-		e := spec.Errorf(window.Pos, "window", "top has tumbling windows only")
-		e.Hint = "say {tumbling: 1h}"
-		faults = append(faults, e)
 	}
 	order := &rowOrder{}
 	for _, v := range in.Config.Get("order").Names {
@@ -126,6 +131,9 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 	}
 	if p.Type().Kind == columnar.JSON {
 		return spec.Errorf(v.Pos, "type-mismatch", "rows cannot rank by json; take a value out of it, for instance float(...)")
+	}
+	if p.Type().Kind == columnar.List {
+		return spec.Errorf(v.Pos, "type-mismatch", "rows cannot rank by a list; take a value out of it, for instance len(...)")
 	}
 	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, unspaced(text))
 	return nil

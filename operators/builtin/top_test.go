@@ -65,7 +65,7 @@ func TestTopOfLargeRows(t *testing.T) {
 }
 
 func TestTopFaults(t *testing.T) {
-	window, session := operatortest.Config{"tumbling": "1h"}, operatortest.Config{"session": "1h"}
+	window := operatortest.Config{"tumbling": "1h"}
 	for _, c := range []struct {
 		schema, order string
 		window        operatortest.Config
@@ -73,8 +73,8 @@ func TestTopFaults(t *testing.T) {
 	}{
 		{saleSchema, "amont desc", window, `unknown column "amont"; did you mean amount? [unknown-column]`},
 		{"rank: int64", "rank", window, `the rows have a column "rank", which top adds; rename it first [duplicate]`},
+		{"tags: [string]", "tags", window, `rows cannot rank by a list; take a value out of it, for instance len(...) [type-mismatch]`},
 		{"doc: json", "doc", window, `rows cannot rank by json; take a value out of it, for instance float(...) [type-mismatch]`},
-		{saleSchema, "amount", session, `top has tumbling windows only; say {tumbling: 1h} [window]`},
 	} {
 		_, err := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, c.schema), Config: operatortest.Config{"rows": 1, "order": c.order, "window": c.window}}.TryPlan()
 		if err == nil || !operatortest.Contains(err, c.want) {

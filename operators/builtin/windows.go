@@ -52,12 +52,12 @@ var windowFields = []spec.Field{
 // planWindows reads the `window` mapping.
 func planWindows(v spec.Value) (windows, error) {
 	kind, length, err := windowKind(v)
-	switch longest := v.Sub.Get("longest"); {
+	switch longest := v.Sub.Values["longest"]; {
 	case err != nil:
 		return windows{}, err
 	case kind == "session":
 		return planSessions(v)
-	case isTrailing(v):
+	case kind == lastTime || kind == lastRows:
 		return windows{}, spec.Errorf(length.Pos, "window", "windows of %s are for aggregate", kind)
 	case longest.Set:
 		return windows{}, spec.Errorf(longest.Pos, "window", "longest is for sessions")
@@ -97,7 +97,7 @@ var windowKinds = []string{"tumbling", "hopping", "cumulative", "session", lastT
 // windowKind is the one that is given.
 func windowKind(v spec.Value) (kind string, length spec.Value, err error) {
 	for _, k := range windowKinds {
-		switch given := v.Sub.Get(k); {
+		switch given := v.Sub.Values[k]; { // top declares only one kind
 		case given.Set && kind != "":
 			return "", given, spec.Errorf(given.Pos, "window", "a window is either %s or %s", kind, k)
 		case given.Set:
