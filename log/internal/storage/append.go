@@ -39,7 +39,9 @@ func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
 		return Ticket{}, l.settle("append to", err)
 	}
 	if !t.Duplicate {
-		l.disk.commit.add(l)
+		// stage has queued the log. If a round has taken it since, queueing it again would
+		// cause a round with nothing for the journal, which syncs the segment.
+		l.disk.commit.poke()
 	}
 	return t, nil
 }

@@ -104,7 +104,8 @@ func TestJournalIsChosen(t *testing.T) {
 func TestJournalOnWaitsForItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
-		n, logs := journalDisk(t, m, 1, func(o *Options) { o.Journal = JournalOn })
+		n, logs := journalDisk(t, m, 1, func(o *Options) { o.Journal, o.JournalFiles = JournalOn, 2 })
+		n.journal.made = 1 // so that the loop cannot create a second one instead
 		m.Inject(func(op vfs.Op, name string) error {
 			if op == vfs.OpCreate && strings.Contains(name, "/"+journalDir+"/") {
 				time.Sleep(time.Second)

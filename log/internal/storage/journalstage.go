@@ -53,18 +53,18 @@ func (s *staging) remove(logs map[TopicPartition]bool) {
 	})
 }
 
-// stage copies the planned batches, which are in the segment and shown, for the
-// journal. base is where the log ended before them. Needs writing, so that entries
-// of a log are in its order.
+// stage queues the log for the next round and copies the planned batches, which are in
+// the segment and shown, for the journal. base is where the log ended before them.
+// Needs writing, so that entries of a log are in its order.
 func (l *Log) stage(batches []byte, origin Origin, base int64) {
 	c := l.disk.commit
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.enqueue(l)
 	if c.journal == nil {
 		return
 	}
 	first, last := &l.planned[0].header, &l.planned[len(l.planned)-1].header
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.enqueue(l)
 	if l.unstaged || len(batches) > maxStagedAppend || len(c.staged.buf)+entryHeader+len(batches) > c.stageLimit {
 		l.unstaged = true
 		return
