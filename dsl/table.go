@@ -80,6 +80,25 @@ func (g *Graph) tableKey(source *Node) []string {
 // shown is the node's name as the file has it.
 func (n *Node) shown() string { return strings.TrimSuffix(n.Name, tableSuffix) }
 
+// TableInputs returns the nodes that bring the tables of which a keyed operator must have seen
+// every row. A gather has none, since it keeps nothing beyond an epoch.
+func (n *Node) TableInputs() []*Node {
+	if strings.HasSuffix(n.Name, gatherSuffix) {
+		return nil
+	}
+	var tables []*Node
+	for _, edges := range n.Inputs {
+		e := edges[0]
+		if e.From == nil || e.Port == errorsPort || e.From.IsLate(e.Port) {
+			continue
+		}
+		if e.From.Table != nil || n.ReadsChanges(e.From) || n.Name == e.From.Name+tableSuffix {
+			tables = append(tables, e.From)
+		}
+	}
+	return tables
+}
+
 func isTable(t *operators.Table) bool { return t != nil }
 
 func isStream(t *operators.Table) bool { return t == nil }

@@ -117,7 +117,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (ma
 			return nil, err
 		}
 	}
-	last := epochRecord{Epoch: o.epoch, Names: p.names, Dropped: p.dropped, Written: p.recordWritten(meet), Made: p.made, Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{}}
+	last := epochRecord{Epoch: o.epoch, Names: p.names, Dropped: p.dropped, Written: p.recordWritten(meet), Made: p.made, Views: p.tableViews(), Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{}}
 	if id := p.topicIDs[p.changelogTopic()]; id != "" && len(p.plan.stages) > 0 {
 		last.TopicIDs[p.changelogTopic()] = id
 	}

@@ -35,8 +35,9 @@ func (e *StateRefusal) Error() string {
 }
 
 // reviewState looks for state that this run would lose. For that it reads the whole
-// changelog, so it only does if operators have come or gone since the last epoch, if one has
-// found that it cannot read what it has, or if state shall be rebuilt.
+// changelog, so it only does if operators have come or gone since the last epoch, if one reads
+// a table through other expressions, if one has found
+// that it cannot read what it has, or if state shall be rebuilt.
 func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	if p.reviewed || log.epoch.Epoch == 0 {
 		return nil
@@ -44,7 +45,8 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	last := log.epoch.Names
 	if p.unreadable == nil {
 		p.reportSources(log)
-		if last != nil && len(p.options.RebuildState) == 0 && sameKeys(last.owners(dsl.Operator), p.names.owners(dsl.Operator)) {
+		same := sameKeys(last.owners(dsl.Operator), p.names.owners(dsl.Operator)) && maps.Equal(log.epoch.Views, p.tableViews())
+		if last != nil && len(p.options.RebuildState) == 0 && same {
 			p.reviewed = true
 			return nil
 		}

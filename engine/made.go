@@ -15,13 +15,17 @@ import (
 
 // madeBy is a hash of the expressions in front of a keyed operator.
 func madeBy(g *dsl.Graph, n *dsl.Node) string {
+	return hashExpressions(slices.DeleteFunc(inFront(g, []*dsl.Node{n}), func(front *dsl.Node) bool {
+		return front == n || front.Kind != dsl.Operator
+	}))
+}
+
+// hashExpressions returns a hash of the operators' expressions that ignores their order.
+func hashExpressions(operators []*dsl.Node) string {
 	var texts []string
-	for _, front := range inFront(g, []*dsl.Node{n}) {
-		if front == n || front.Kind != dsl.Operator {
-			continue
-		}
-		for _, note := range front.Op.Notes {
-			texts = append(texts, front.Verb+" "+note.Text+"\n")
+	for _, n := range operators {
+		for _, note := range n.Op.Notes {
+			texts = append(texts, n.Verb+" "+note.Text+"\n")
 		}
 	}
 	slices.Sort(texts)

@@ -50,6 +50,8 @@ type epochRecord struct {
 	Written map[string]int64 `json:"written,omitempty"`
 	// Made is by which expressions operators' state was made, by kept name; see madeBy.
 	Made map[string]string `json:"made,omitempty"`
+	// Views is through which expressions operators read their tables, by kept name; see tableView.
+	Views map[string]string `json:"views,omitempty"`
 	// Dropped are the kept names of operators' state that was given up. They are not used again.
 	Dropped []string `json:"dropped,omitempty"`
 }

@@ -109,7 +109,7 @@ func (s *OperatorState) follow(front *OperatorState) {
 }
 
 func (p *Pipeline) offerRebuild(ctx context.Context, s *OperatorState, log *splitsLog) error {
-	s.Remedy = "go back to what wrote it"
+	s.Remedy = "go back to the previous version of the file"
 	changed := behind(p.plan.graph, s.unreadable)
 	with := slices.DeleteFunc(slices.Clone(p.plan.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
 	reads, err := p.rereads(ctx, changed, with, log)
@@ -132,7 +132,7 @@ func (p *Pipeline) offerRebuild(ctx context.Context, s *OperatorState, log *spli
 	}
 	s.Fate, s.Reads, s.rebuilds = StateRebuilt, reads, with
 	for _, r := range reads {
-		s.warn = s.warn || r.Deleted > 0
+		s.warn = s.warn || r.Deleted > 0 || r.Changed
 	}
 	var texts []string
 	for _, r := range reads {

@@ -110,7 +110,13 @@ func (p *Pipeline) stateFates(ctx context.Context, log *splitsLog) ([]OperatorSt
 		nodes[p.keptAs(f.head)] = f.head
 	}
 	had := last.owners(dsl.Operator)
-	var all []OperatorState
+	all := p.incompleteStates(log)
+	for i := range all {
+		if state := left[all[i].as]; state != nil {
+			all[i].Entries = len(state.keys)
+			delete(left, all[i].as)
+		}
+	}
 	for as, state := range left {
 		n, was := nodes[as], had[as]
 		if len(state.keys) == 0 && !p.wantsRebuilt(n) || n == nil && last != nil && was == "" {

@@ -1,0 +1,94 @@
+package engine
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// An operator on a stream can start anywhere. One on a table cannot: the table retracts rows
+// that it emitted earlier, so the operator must have seen all of them, through the same
+// expressions. Otherwise its results stay wrong for good, and a run refuses to start.
+
+// incompleteStates returns the operators whose state lacks rows that earlier runs have read, if
+// they need those rows or Options.RebuildState names them.
+func (p *Pipeline) incompleteStates(log *splitsLog) []OperatorState {
+	if log.epoch.Names == nil {
+		return nil // the first release recorded no operators, and had no tables
+	}
+	var all []OperatorState
+	had := log.epoch.Names.owners(dsl.Operator)
+	for _, f := range p.plan.stages {
+		n := f.head
+		s := OperatorState{Operator: n.Name, as: p.keptAs(n), unreadable: n}
+		switch {
+		case p.retractsOtherRows(log, n):
+			s.Reason = "the expressions between it and its table have changed, so updates and deletes would not match the rows that it holds"
+		case had[s.as] != "":
+			continue
+		case p.hadInput(log, n.TableInputs()...):
+			s.Reason = "it is new, and lacks the table rows that earlier runs have read"
+		case slices.Contains(p.options.RebuildState, n.Name) && p.hadInput(log, n):
+			s.Reason = "it is new"
+		default:
+			continue
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// hadInput reports whether an earlier run has read a source that feeds one of the nodes.
+func (p *Pipeline) hadInput(log *splitsLog, nodes ...*dsl.Node) bool {
+	return slices.ContainsFunc(inFront(p.plan.graph, nodes), func(n *dsl.Node) bool {
+		if n.Kind != dsl.Source {
+			return false
+		}
+		for partition, offset := range log.epoch.Offsets {
+			if offset > 0 && strings.HasPrefix(partition, n.Source.Topic+"/") {
+				return true
+			}
+		}
+		for k, s := range log.splits {
+			if k.source == p.keptAs(n) && s.position != nil {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// retractsOtherRows reports whether the expressions between a table and an operator have
+// changed, so that retracted rows no longer match those that the operator has counted.
+func (p *Pipeline) retractsOtherRows(log *splitsLog, n *dsl.Node) bool {
+	was := log.epoch.Views[p.keptAs(n)]
+	return was != "" && was != tableView(n)
+}
+
+// tableView returns a hash of the expressions between a keyed operator and the tables that it
+// reads, "" if it reads none.
+func tableView(n *dsl.Node) string {
+	tables := n.TableInputs()
+	if len(tables) == 0 {
+		return ""
+	}
+	var between []*dsl.Node
+	for _, from := range tables {
+		for ; from.Kind == dsl.Operator && !keyed(from); from = from.Inputs[0][0].From {
+			between = append(between, from)
+		}
+	}
+	return hashExpressions(between)
+}
+
+// tableViews returns the tableView of each operator that has one, by kept name.
+func (p *Pipeline) tableViews() map[string]string {
+	views := map[string]string{}
+	for _, f := range p.plan.stages {
+		if view := tableView(f.head); view != "" {
+			views[p.keptAs(f.head)] = view
+		}
+	}
+	return views
+}
