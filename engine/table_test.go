@@ -54,6 +54,14 @@ sinks:
 sinks:
   out: {from: slim, topic: out}
 `, ordersWithUsers(1)},
+	{tableSource + `
+  odd: {from: mem, table: {key: key, delete: value % 2 == 0}}
+  others: {from: mem, table: {key: key, delete: value % 3 == 0}}
+  joined: {from: {left: odd, right: others}, join: {on: key, keep: full, prefix: other_}}
+  counted: {from: joined, aggregate: {by: [key], compute: {rows: count(), odd: max(value), other: max(other_value)}}}
+sinks:
+  out: {from: counted, topic: out}
+`, keysOfEither},
 }
 
 // parseOver reads a pipeline whose source `mem` is src.
@@ -154,6 +162,23 @@ func ordersWithUsers(alone int) func([][]memRow) map[string]string {
 		}
 		return want
 	}
+}
+
+// keysOfEither is the result of the full join: exactly one row for each key that either table has.
+func keysOfEither(splits [][]memRow) map[string]string {
+	want := map[string]string{}
+	for k, r := range latestBy(splits, func(r memRow) string { return r.key }) {
+		unless := func(divisor int64) any {
+			if r.value%divisor == 0 {
+				return "null"
+			}
+			return r.value
+		}
+		if r.value%6 != 0 {
+			want[k] = fmt.Sprintf(`{"key":%q,"rows":1,"odd":%v,"other":%v}`, k, unless(2), unless(3))
+		}
+	}
+	return want
 }
 
 // latestBy is the latest row of each key.

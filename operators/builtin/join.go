@@ -62,7 +62,10 @@ orders_with_user:
 ` + "```" + `
 
 One of them is matched by its key, here the users by their id, and the result has the key of the other, whose rows ` + "`keep`" + ` can keep without
-a partner. There is no ` + "`within`" + `. Both tables are held in memory.`,
+a partner. There is no ` + "`within`" + `. Both tables are held in memory.
+
+If both are matched by their keys, ` + "`keep: full`" + ` gives one row for each key that either table has. Null then counts as a key
+like any other, since the result cannot have two rows for it.`,
 	Inputs: []string{"left", "right"},
 	Fields: []spec.Field{
 		{Name: "on", Type: spec.Mapping, Required: true, Scalar: "columns", Doc: "the columns that must be equal", Example: "{left: id, right: order_id}", Fields: []spec.Field{

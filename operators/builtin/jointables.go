@@ -10,7 +10,8 @@ import (
 )
 
 // planTables plans a join of two tables. One of them is matched by its key, so that each row of
-// the other meets one row at most: the result has the other's key.
+// the other meets one row at most: the result has the other's key. If both are matched by their
+// keys, a row of either side has that key, so both sides can be kept.
 func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	on, faults := planOn(in.Config.Get("on"), in.Inputs)
 	for _, name := range []string{"within", "lateness"} {
@@ -35,6 +36,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	if !single[1] || single[0] && keep.Text == keepRight {
 		many = 1
 	}
+	full := keep.Text == keepFull && single[0] && single[1]
 	switch {
 	case !single[1-many]:
 		fault := spec.Errorf(in.Config.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left one is known by %s, the right one by %s",
@@ -43,18 +45,18 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, fault
 	case in.Tables[many].Key == nil:
 		return nil, spec.Errorf(in.Config.Pos, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", sides[many])
-	case keep.Text != keepInner && keep.Text != sides[many]:
+	case keep.Text != keepInner && keep.Text != sides[many] && !full:
 		fault := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table that meets none of the %s one would have no key", sides[1-many], sides[many])
-		fault.Hint = "say keep: " + sides[many]
+		fault.Hint = "say keep: " + sides[many] + ", or match both tables by their keys"
 		return nil, fault
 	}
 	kept := [2]bool{}
-	kept[many] = keep.Text != keepInner
+	kept[many], kept[1-many] = keep.Text != keepInner, full
 	shape, err := planPairs(in.Config, in.Inputs, on, kept)
 	if err != nil {
 		return nil, err
 	}
-	shapes := tablesShape{many: many, kept: kept[many], pairs: shape, inputs: in.Inputs}
+	shapes := tablesShape{many: many, kept: kept[many], full: full, pairs: shape, inputs: in.Inputs}
 	keys := make([][]string, 2)
 	for i := range on {
 		keys[i], shapes.on[i] = keyColumns(on[i], in.Inputs[i])

@@ -3,6 +3,7 @@ package builtin
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -13,6 +14,7 @@ import (
 type tablesShape struct {
 	many   int  // the input of which any number of rows may meet one row of the other
 	kept   bool // its rows leave without a partner, too
+	full   bool // so do those of the other input; both are matched by their keys
 	pairs  *pairShape
 	inputs []*columnar.Schema
 	on     [2][]int // columns
@@ -33,11 +35,12 @@ type tablesJoin struct {
 	keys    encoded
 	rows    encoded
 
-	out  tableChanges
-	into [2][]*columnar.Buffer // of out, by input and column; scratch for `on` of the single side
-	lone []*columnar.Buffer    // of out, those that only the single row brings
-	seen slotSet
-	near []statestore.Slot
+	out    tableChanges
+	into   [2][]*columnar.Buffer // of out, by input and column
+	own    [2][]*columnar.Buffer // of out, by input: those that only this input brings
+	paired []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
+	seen   slotSet
+	near   []statestore.Slot
 }
 
 // What is kept of a row: the length of the encoded values of `on` in its key, and the row.
@@ -47,17 +50,20 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 	j := &tablesJoin{tablesShape: s, out: newTableChanges(s.pairs.schema)}
 	for i, schema := range s.inputs {
 		j.columns[i] = allColumns(schema)
-		for _, c := range schema.Columns {
-			j.into[i] = append(j.into[i], columnar.NewBuffer(c.Type, 0))
+		j.into[i] = make([]*columnar.Buffer, len(schema.Columns))
+		for c, from := range s.pairs.from {
+			if from[i] >= 0 {
+				j.into[i][from[i]] = j.out.cols[c]
+			}
+			if from[1-i] < 0 {
+				j.own[i] = append(j.own[i], j.out.cols[c])
+			}
 		}
 	}
-	for c, from := range s.pairs.from {
-		if from[s.many] >= 0 {
-			j.into[s.many][from[s.many]] = j.out.cols[c]
-			continue
-		}
-		j.into[1-s.many][from[1-s.many]] = j.out.cols[c]
-		j.lone = append(j.lone, j.out.cols[c])
+	single := 1 - s.many
+	j.paired = slices.Clone(j.into[single])
+	for _, c := range s.on[single] {
+		j.paired[c] = columnar.NewBuffer(s.inputs[single].Columns[c].Type, 0)
 	}
 	return j
 }
@@ -82,22 +88,13 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 		keys = &j.keys.keys
 	}
 	for i := range b.Selected() {
-		if input != j.many && j.isNull(b, i) {
-			continue // null equals nothing
+		// Null equals nothing, except in a full join: the two rows alone would have the same key.
+		if input != j.many && !j.full && hasNull(b, j.on[input], i) {
+			continue
 		}
 		j.changes[input].add(b.Keys.Partition[i], keys.Hash[i], keys.Key(i), len(b.Keys.Key(i)), j.rows.keys.Key(i), b.Back != nil && b.Back[i])
 	}
 	return nil
-}
-
-// isNull says whether a row of the single side has a null in `on`.
-func (j *tablesJoin) isNull(b *columnar.Batch, row int32) bool {
-	for _, c := range j.on[1-j.many] {
-		if b.Cols[c].IsNull(int(row)) {
-			return true
-		}
-	}
-	return false
 }
 
 // apply brings a table up to the end of the epoch.
@@ -174,11 +171,22 @@ func (j *tablesJoin) Settle(out operators.Output) error {
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
+		if j.full {
+			delete(partners, string(key[:on])) // no other row meets this partner
+		}
 	}
 	for _, c := range changed {
 		key = single.Key(key[:0], c.Is)
-		p := partners[string(key)]
+		p, pending := partners[string(key)]
+		if !pending {
+			continue
+		}
 		j.near = many.Under(single.Partition(c.Is), key, j.near[:0])
+		if len(j.near) == 0 {
+			if err := j.emit(nil, nil, p, out); err != nil {
+				return err
+			}
+		}
 		for _, at := range j.near {
 			if row := many.Blob(at, 0); !j.seen.has(at) {
 				if err := j.emit(row, row, p, out); err != nil {
@@ -195,7 +203,7 @@ func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output)
 	if err := j.out.room(2, out); err != nil {
 		return err
 	}
-	had, has := before != nil && (p.was != nil || j.kept), after != nil && (p.is != nil || j.kept)
+	had, has := j.yields(before, p.was), j.yields(after, p.is)
 	if had && has && bytes.Equal(before, after) && bytes.Equal(p.was, p.is) && (p.was == nil) == (p.is == nil) {
 		return nil
 	}
@@ -210,23 +218,39 @@ func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output)
 	return nil
 }
 
-// pair adds a pair to what leaves. single is nil if there is none.
+// yields reports whether two rows give a row of the result. A missing row is nil.
+func (j *tablesJoin) yields(many, single []byte) bool {
+	if many == nil {
+		return single != nil && j.full
+	}
+	return single != nil || j.kept
+}
+
+// pair adds a row to the result. One of many and single can be nil.
 func (j *tablesJoin) pair(many, single []byte, back bool) error {
 	j.out.back = append(j.out.back, back)
+	switch {
+	case single == nil:
+		return j.alone(j.many, many)
+	case many == nil:
+		return j.alone(1-j.many, single)
+	}
 	for _, c := range j.on[1-j.many] {
-		col := j.into[1-j.many][c] // equals that of the many
+		col := j.paired[c] // equals that of the many
 		col.Reset(col.Type)
 	}
 	if err := columnar.DecodeKey(many, j.into[j.many]); err != nil {
 		return err
 	}
-	if single == nil {
-		for _, c := range j.lone {
-			c.AppendNull()
-		}
-		return nil
+	return columnar.DecodeKey(single, j.paired)
+}
+
+// alone appends a row of one input, with nulls in the columns of the other.
+func (j *tablesJoin) alone(input int, row []byte) error {
+	for _, c := range j.own[1-input] {
+		c.AppendNull()
 	}
-	return columnar.DecodeKey(single, j.into[1-j.many])
+	return columnar.DecodeKey(row, j.into[input])
 }
 
 func (*tablesJoin) Timer(int32, []byte, int64, operators.Output) error { return nil }
