@@ -11,8 +11,12 @@ import (
 // presentTable is a computed table as it is now.
 //
 // Rows that are taken back and added may come from several tasks, in any order: so a row goes
-// only if the very same is taken back.
+// only if the very same is taken back, and as often as it was added.
 type presentTable struct{ rows *latest }
+
+// presentCopies is the word that counts how often a row was added beyond the first time. Rows of
+// a computed table have no offset, so that word is free.
+const presentCopies = latestOffset
 
 func (p *presentTable) open(v *statestore.View) error {
 	return p.rows.Open(&operators.Context{State: v})
@@ -26,21 +30,32 @@ func (p *presentTable) take(b *columnar.Batch) error {
 	l.values.of(b, l.others)
 	for i := range b.Selected() {
 		row := l.values.keys.Key(i)
-		if b.Back != nil && b.Back[i] {
+		back := b.Back != nil && b.Back[i]
+		if back {
 			at, ok := l.rows.Find(b.Keys.Partition[i], b.Keys.Key(i))
-			if ok && bytes.Equal(l.rows.Blob(at, latestValues), row) {
+			if !ok || !bytes.Equal(l.rows.Blob(at, latestValues), row) {
+				continue
+			}
+			if l.rows.Words()[at+presentCopies] == 0 {
 				if err := l.rows.Remove(at); err != nil {
 					return err
 				}
+				continue
 			}
-			continue
 		}
 		if err := l.rows.Upsert((*statestore.Keys)(b.Keys), []int32{i}, l.one[:]); err != nil {
 			return err
 		}
-		l.rows.Words()[l.one[0]+latestKind] = holdsRow
-		if err := l.rows.SetBlob(l.one[0], latestValues, row); err != nil {
-			return err
+		switch words := l.rows.Words()[l.one[0]:]; {
+		case back:
+			words[presentCopies]--
+		case words[latestKind] == holdsRow && bytes.Equal(l.rows.Blob(l.one[0], latestValues), row):
+			words[presentCopies]++
+		default:
+			words[latestKind], words[presentCopies] = holdsRow, 0
+			if err := l.rows.SetBlob(l.one[0], latestValues, row); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
