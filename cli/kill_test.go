@@ -23,8 +23,9 @@ import (
 var killSeed = flag.Uint64("kill-seed", 0, "seed of the kill test; 0 draws one")
 
 // survivors is the pipeline that is killed: a filter, float sums in windows, rows
-// that are late, rows held until their time has come, sessions, a join, a table, four
-// partitions on either side. What the environment gives differs from life to life.
+// that are late, rows held until their time has come, sessions, tables, joins of streams and
+// tables, four partitions on either side. What the environment gives differs from life
+// to life.
 const survivors = `pipeline: survivors
 options: {epoch_max: "${EPOCH}", checkpoint: 300ms, state_partitions: 8}
 sources:
@@ -33,6 +34,11 @@ sources:
     format: json
     schema: {user: string, amount: float64, at: timestamp(ms)}
     event_time: {field: at, out_of_order: 2s, idle: never}
+  plans:
+    topic: {name: plans, batch_rows: "${READ}"}
+    schema: {user: string, plan: int64, since: timestamp(ms)}
+    event_time: {field: since, out_of_order: 0s}
+    table: {key: user, history: true}
 operators:
   large:
     from: events
@@ -54,16 +60,20 @@ operators:
     from: {left: high, right: low}
     join: {on: {left: user, right: user}, within: 5s, prefix: low_}
   latest: {from: high, table: {key: user}}
+  billed: {from: {left: low, right: plans}, join: {on: user, keep: left}}
+  accounts: {from: {left: latest, right: plans}, join: {on: user, keep: full}}
 sinks:
   totals: {from: per_user, topic: totals, key: user, format: json}
   late: {from: per_user.late, topic: late, format: json}
   visits: {from: visits, topic: visits}
   pairs: {from: pairs, topic: pairs}
   latest: {from: latest, topic: latest}
+  billed: {from: billed, topic: billed}
+  accounts: {from: accounts, topic: accounts}
 `
 
 // survivorTopics are its outputs.
-var survivorTopics = []string{"totals", "late", "visits", "pairs", "latest"}
+var survivorTopics = []string{"totals", "late", "visits", "pairs", "latest", "billed", "accounts"}
 
 // Size of the input, and how often the process is killed at least.
 const (
@@ -132,7 +142,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			t.Errorf("%s: %d rows after %d kills, %d undisturbed, or others; run again with the -kill-seed above", topic, len(got[topic]), kills, len(want[topic]))
 		}
 	}
-	for topic, least := range map[string]int{"totals": 1000, "late": 1, "visits": 1000, "pairs": 100, "latest": 100} {
+	for topic, least := range map[string]int{"totals": 1000, "late": 1, "visits": 1000, "pairs": 100, "latest": 100, "billed": 1000, "accounts": 120} {
 		if len(want[topic]) < least {
 			t.Errorf("the undisturbed run wrote %d rows to %s: the test tests nothing", len(want[topic]), topic)
 		}
@@ -261,7 +271,8 @@ func prepareInput(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	withNode(t, dir, func(ctx context.Context, cl *client.Client) {
-		if err := cl.EnsureTopics(ctx, client.TopicSpec{Name: "events", Partitions: killPartitions}, client.TopicSpec{Name: "totals", Partitions: killPartitions}); err != nil {
+		if err := cl.EnsureTopics(ctx, client.TopicSpec{Name: "events", Partitions: killPartitions}, client.TopicSpec{Name: "totals", Partitions: killPartitions},
+			client.TopicSpec{Name: "plans", Partitions: 1}); err != nil {
 			t.Fatal(err)
 		}
 		p := cl.NewProducer(client.ProducerOptions{})
@@ -278,6 +289,14 @@ func prepareInput(t *testing.T) string {
 				t.Fatal(err)
 			}
 		}
+		// The last change is later than all events, so no row still waits for the table at the end.
+		for i := range killEvents/500 + 2 {
+			since := base + int64(i)*500
+			plan := fmt.Sprintf(`{"user":"u%d","plan":%d,"since":%d}`, 20+i%100, i, since)
+			if err := p.Append("plans", 0, since, nil, []byte(plan)); err != nil {
+				t.Fatal(err)
+			}
+		}
 		if err := p.Flush(ctx); err != nil {
 			t.Fatal(err)
 		}
@@ -285,7 +304,7 @@ func prepareInput(t *testing.T) string {
 	return dir
 }
 
-// readOutput is what a read_committed consumer sees, sorted, by topic; of the table only
+// readOutput is what a read_committed consumer sees, sorted, by topic; of a table only
 // the last row of each key, since each epoch writes what it changed.
 func readOutput(t *testing.T, dir string, topics ...string) map[string][]string {
 	t.Helper()
@@ -296,7 +315,7 @@ func readOutput(t *testing.T, dir string, topics ...string) map[string][]string 
 		o := millrace(t, "", "consume", topic, "--brokers", addr)
 		o.want(t, 0)
 		lines := strings.Split(strings.TrimSuffix(o.stdout, "\n"), "\n")
-		if topic == "latest" {
+		if topic == "latest" || topic == "accounts" {
 			rows := map[string]string{}
 			for _, line := range lines {
 				user, _, _ := strings.Cut(line, ",")
