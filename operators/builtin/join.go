@@ -51,7 +51,11 @@ What the table's source held when the pipeline first started counts since ever, 
 Rows also wait until a file that is a table has been read; when it changes, they meet what it says then.
 
 A table that the pipeline computes (by ` + "`table`, `aggregate`" + ` or any verb behind a source's table) has no times: a row meets what is
-there when it comes. The same holds for a stream without event time.
+there when it comes. Such a table is empty until the first epoch has ended, so join with the source's table itself where you can, and
+filter or rename behind the join.
+
+Rows of a stream without event time meet the latest row of their key. They first wait until a source's table has been read, unless it
+has ` + "`history`" + `.
 
 **Two tables** give a table that is right after a change on either side:
 

@@ -11,7 +11,8 @@ import (
 )
 
 // planWithTable plans a join of a stream with a table. With a source's own table each row meets
-// the row that held at its event time, with any other the one that is there when it comes.
+// the row that held at its event time, with any other the one that is there when it comes. A row
+// without event time meets the latest row of a source's table, once that has been read.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	stream, table := 0, 1
 	if in.Tables[0] != nil {
@@ -59,9 +60,13 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	if in.EventTime[stream] {
 		plan.Timing = pointTiming(lateness, 0)
 	}
-	if in.EventTime[stream] && in.Changes[table] {
-		plan.Class, plan.Positions, plan.Changes = operators.Exact, true, make([]bool, 2)
+	if in.Changes[table] {
+		plan.Positions, plan.Changes = true, make([]bool, 2)
 		plan.Changes[table] = true
+		plan.Keeps = "the latest row of each key of the table; the stream's rows until the table has been read"
+	}
+	if in.EventTime[stream] && in.Changes[table] {
+		plan.Class = operators.Exact // package dsl lowers it for a file that is read again
 		plan.Keeps = "the latest row of each key of the table"
 		if lateness > 0 {
 			plan.Keeps += fmt.Sprintf(", and those of the last %v", micros(lateness))
@@ -71,10 +76,14 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan.New = func() (operators.Operator, error) {
 		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], kept: kept[stream], out: newMatches(shape, stream)}
-		if plan.Changes == nil {
-			j.table = &presentTable{rows: newLatest(in.Inputs[table], columns[table], nil, -1, -1)}
-		} else {
-			j.table = &pastTable{lateness: lateness, rows: newLatest(in.Inputs[table], columns[table], nil, -1, -1)}
+		rows := newLatest(in.Inputs[table], columns[table], nil, -1, -1)
+		switch {
+		case !in.Changes[table]:
+			j.table = &presentTable{rows: rows}
+		case in.EventTime[stream]:
+			j.table = &pastTable{lateness: lateness, rows: rows}
+		default:
+			return newUntimedJoin(j, rows), nil
 		}
 		return j, nil
 	}

@@ -1,0 +1,67 @@
+package builtin
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+)
+
+// untimedJoin joins a stream without event time with a source's table. Each row meets the
+// latest row of its key.
+//
+// Both sources start together, so the first rows would meet an empty table. They wait for the
+// table's first watermark, which follows everything that its source held at the start.
+type untimedJoin struct {
+	*tableJoin
+	latest  *latest
+	waiting *held.Rows
+	loaded  bool
+	zeros   []int64 // waiting rows all have the time 0, so they leave in the order of their positions
+}
+
+func newUntimedJoin(j *tableJoin, rows *latest) *untimedJoin {
+	j.table = &presentTable{rows: rows}
+	return &untimedJoin{tableJoin: j, latest: rows}
+}
+
+func (j *untimedJoin) Open(ctx *operators.Context) (err error) {
+	if err := j.tableJoin.Open(ctx); err != nil {
+		return err
+	}
+	j.waiting, err = held.Open(ctx.State, waitingSpace, j.schema, j.key)
+	return err
+}
+
+func (j *untimedJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
+	switch {
+	case input != j.stream:
+		return j.latest.Process(0, b, out)
+	case j.loaded:
+		return j.join(b, out)
+	}
+	j.zeros = slices.Grow(j.zeros[:0], b.Rows)[:b.Rows]
+	timed := *b
+	timed.EventTime = j.zeros
+	return j.waiting.Add(&timed)
+}
+
+// Complete implements operators.Completer.
+func (j *untimedJoin) Complete(reading int64) error { return j.latest.Complete(reading) }
+
+// TableWatermark implements operators.TableWatcher.
+func (j *untimedJoin) TableWatermark(t int64, out operators.Output) error {
+	if err := j.latest.Watermark(t, out); err != nil || j.loaded {
+		return err
+	}
+	j.loaded = true
+	return j.waiting.Pass(columnar.MaxTime, func(b *columnar.Batch) error {
+		untimed := *b
+		untimed.EventTime = nil
+		return j.join(&untimed, out)
+	})
+}
+
+// Settle implements operators.Settler.
+func (j *untimedJoin) Settle(operators.Output) error { return j.waiting.Settle() }
