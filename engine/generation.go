@@ -76,21 +76,23 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 
 func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Split) error {
 	g.build.makeStages(splits)
-	peers := map[*dsl.Node]*splitPeers{}
+	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.plan.sources {
-		group := g.groups[f.head]
-		if peers[group] == nil {
-			peers[group] = &splitPeers{}
-		}
+		peers[f.head] = &splitPeers{}
 		arrival := p.arrival(f.head, splits)
 		for _, s := range splits[f.head] {
-			t, err := g.build.split(f, p.sources[f.head], s, peers[group], arrival)
+			t, err := g.build.split(f, p.sources[f.head], s, peers[f.head], arrival)
 			if err != nil {
 				return err
 			}
 			g.splits = append(g.splits, t)
-			if t.table == nil {
-				peers[group].seen = append(peers[group].seen, &t.seen)
+		}
+	}
+	for source, of := range peers {
+		sources := p.plan.peerSources(source, g.groups)
+		for _, t := range g.splits {
+			if sources[t.node] {
+				of.seen = append(of.seen, &t.seen)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
@@ -22,6 +23,33 @@ func (p *splitPeers) least() int64 {
 		}
 	}
 	return least
+}
+
+// peerSources returns the sources whose watermarks the splits of a source follow. A table that
+// joins read follows only the streams of those joins: any other source of its group can be quiet
+// for months. Record times are not compared with event times.
+func (p *plan) peerSources(source *dsl.Node, groups map[*dsl.Node]*dsl.Node) map[*dsl.Node]bool {
+	peers := map[*dsl.Node]bool{}
+	if !p.tables[source] {
+		for _, f := range p.sources {
+			n := f.head
+			peers[n] = groups[n] == groups[source] && !p.tables[n] && n.RecordTimes == source.RecordTimes
+		}
+		return peers
+	}
+	feeds := map[*dsl.Node]bool{} // the node's rows reach such a join as a stream
+	for _, n := range slices.Backward(p.graph.Nodes) {
+		if !feeds[n] && !(n.ReadsChanges(source) && n.HasEventTime) {
+			continue
+		}
+		peers[n] = n.Kind == dsl.Source
+		for _, e := range slices.Concat(n.Inputs...) {
+			if !isTable(e) && !p.tables[e.From] {
+				feeds[e.From] = true
+			}
+		}
+	}
+	return peers
 }
 
 // groups gives sources whose rows can meet, and the keyed operators where they do, the
