@@ -204,12 +204,13 @@ type matches struct {
 	cols  []*columnar.Buffer
 	table []*columnar.Buffer // of cols, those of the table, in its order
 	rows  []int32
+	timed bool // the stream has event time; other times in its batches are not passed on
 	times []int64
 	batch columnar.Batch
 }
 
-func newMatches(shape *pairShape, stream int) matches {
-	m := matches{batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
+func newMatches(shape *pairShape, stream int, timed bool) matches {
+	m := matches{timed: timed, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
 	for i, c := range shape.schema.Columns {
 		col := columnar.NewBuffer(c.Type, 0)
 		m.cols, m.from = append(m.cols, col), append(m.from, shape.from[i][stream])
@@ -250,7 +251,7 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 		m.batch.Cols[i] = col.Array()
 	}
 	m.batch.Rows, m.batch.EventTime = len(m.rows), nil
-	if b.EventTime != nil {
+	if m.timed && b.EventTime != nil {
 		m.times = m.times[:0]
 		for _, i := range m.rows {
 			m.times = append(m.times, b.EventTime[i])

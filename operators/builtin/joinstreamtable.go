@@ -75,7 +75,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", keyText(on[stream]), in.Inputs[table])
 	}
 	plan.New = func() (operators.Operator, error) {
-		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], kept: kept[stream], out: newMatches(shape, stream)}
+		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], kept: kept[stream], out: newMatches(shape, stream, in.EventTime[stream])}
 		rows := newLatest(in.Inputs[table], columns[table], nil, -1, -1)
 		switch {
 		case !in.Changes[table]:

@@ -56,11 +56,7 @@ func (j *untimedJoin) TableWatermark(t int64, out operators.Output) error {
 		return err
 	}
 	j.loaded = true
-	return j.waiting.Pass(columnar.MaxTime, func(b *columnar.Batch) error {
-		untimed := *b
-		untimed.EventTime = nil
-		return j.join(&untimed, out)
-	})
+	return j.waiting.Pass(columnar.MaxTime, func(b *columnar.Batch) error { return j.join(b, out) })
 }
 
 // Settle implements operators.Settler.

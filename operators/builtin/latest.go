@@ -20,7 +20,8 @@ import (
 //
 // Rows are ordered by what `order` gives, then by time, source and partition, offset, and at
 // last by their bytes, for rows behind a keyed operator have no position. That is one order for
-// all rows, so the greatest of them is the same however they come in.
+// all rows, so the greatest of them is the same however they come in. Rows with neither a time nor
+// a position have only their order of arrival: the last one counts.
 //
 // A key that was deleted stays in state as long as an older row for it may come: until the
 // watermark has passed the delete, for from then on every row is later. With `order` that is
@@ -129,7 +130,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
 		return err
 	}
-	next := latestRow{words: [latestWords]uint64{latestOrigin: originOf(b.Pos)}}
+	next := latestRow{words: [latestWords]uint64{latestOrigin: originOf(b.Pos)}, byArrival: b.EventTime == nil && b.Pos == nil}
 	for j, i := range sel {
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.keys.Key(i), nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
@@ -161,6 +162,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 type latestRow struct {
 	words        [latestWords]uint64
 	values, rank []byte
+	byArrival    bool // it wins a tie
 }
 
 // take keeps a row if it is later than what its key has.
@@ -168,7 +170,10 @@ func (l *latest) take(s statestore.Slot, next *latestRow) error {
 	have := l.rows.Words()[s:][:latestWords]
 	if have[latestKind] != 0 {
 		order := cmp.Or(bytes.Compare(next.rank, l.rows.Blob(s, latestRank)), slices.Compare(next.words[latestTime:], have[latestTime:]))
-		if cmp.Or(order, bytes.Compare(next.values, l.rows.Blob(s, latestValues))) < 0 {
+		if order == 0 && !next.byArrival {
+			order = bytes.Compare(next.values, l.rows.Blob(s, latestValues))
+		}
+		if order < 0 {
 			return nil
 		}
 	}

@@ -25,7 +25,8 @@ several times leaves once.
 
 The latest row of a partition is the one that was read last, and its time counts as no earlier than that of the rows before it.
 Between partitions the later time decides, then the higher partition. The time is the event time, and that of the record where the source
-declares none. So the table is the same however the partitions interleave, and there are no late rows.
+declares none. So the table is the same however the partitions interleave, and there are no late rows. Behind a join, rows have
+no partition: of those without event time the last to arrive counts, and of those with the same event time always the same one, but any.
 
 With ` + "`order`" + ` the value of an expression decides first, for instance a version: a row whose value is lower than that of the row
 held changes nothing. Null is lower than all others.
