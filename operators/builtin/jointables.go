@@ -71,8 +71,8 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	return &operators.Plan{
 		Output: shape.schema, Table: known, Class: operators.Convergent, Key: keys,
 		StateVersion: 1,
-		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s", keyText(on[0]), keyText(on[1]), sides[many],
-			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1]),
+		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", keyText(on[0]), keyText(on[1]), sides[many],
+			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1], keep.Text),
 		New: func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
 	}, nil
 }
