@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/log/client"
 )
@@ -31,7 +32,8 @@ func lookup(ctx context.Context, b *bed) error {
 	if err := b.writeAuctions(ctx, table); err != nil {
 		return err
 	}
-	verb := comparison{yaml: strings.Replace(lookupYAML, "AUCTIONS", table, 1)}
+	// Rows wait until the table has been quiet for a second.
+	verb := comparison{yaml: strings.Replace(lookupYAML, "AUCTIONS", table, 1), drain: 2 * time.Second}
 	join := verb.millrace(ctx, b, "join", input, b.rows+auctions, exactlyOnce, &sameness{b: b})
 	join.events = b.rows
 	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &sameness{b: b})

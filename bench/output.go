@@ -18,7 +18,7 @@ func (c comparison) sameOutput(ctx context.Context, b *bed, input string, n int)
 	if err != nil {
 		return err
 	}
-	if err := b.millrace(ctx, c.yaml, input, ours, n, exactlyOnce); err != nil {
+	if err := b.millrace(ctx, c, input, ours, n, exactlyOnce); err != nil {
 		return err
 	}
 	theirs, err := b.output(ctx)

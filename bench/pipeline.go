@@ -23,10 +23,9 @@ const (
 	atLeastOnce guarantee = true
 )
 
-// millrace runs a pipeline, a format with places for its name, its input and its
-// output, in this process until it has read and committed n events.
-func (b *bed) millrace(ctx context.Context, yaml, input, output string, n int, g guarantee) error {
-	p, closer, err := b.open(fmt.Sprintf(yaml, b.unique("bench"), input, output), g)
+// millrace runs the pipeline of c in this process until it has read and committed n events.
+func (b *bed) millrace(ctx context.Context, c comparison, input, output string, n int, g guarantee) error {
+	p, closer, err := b.open(fmt.Sprintf(c.yaml, b.unique("bench"), input, output), g)
 	if err != nil {
 		return err
 	}
@@ -38,6 +37,7 @@ func (b *bed) millrace(ctx context.Context, yaml, input, output string, n int, g
 		for ctx.Err() == nil && p.Stats().RowsIn < int64(n) {
 			time.Sleep(time.Millisecond)
 		}
+		time.Sleep(c.drain)
 		cancel()
 	}()
 	err = p.Run(ctx)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 )
 
 var scenarios = []scenario{
@@ -87,6 +88,8 @@ type comparison struct {
 	naive naiveProgram
 	// scale multiplies the naive program's events.
 	scale int
+	// drain is how long the pipeline keeps running after the last event, for rows that wait.
+	drain time.Duration
 }
 
 // windows counts and sums per key in tumbling windows.
@@ -151,7 +154,7 @@ func (c comparison) millrace(ctx context.Context, b *bed, name, input string, n 
 			if out, err = b.output(ctx); err != nil {
 				return err
 			}
-			return b.millrace(ctx, c.yaml, input, out, n, g)
+			return b.millrace(ctx, c, input, out, n, g)
 		},
 		check: func() error { return same.check(ctx, out) },
 	}
