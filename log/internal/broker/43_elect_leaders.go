@@ -81,21 +81,21 @@ func electAll(im *meta.Image, kind int8) []kmsg.ElectLeadersResponseTopic {
 
 // elect says why a partition keeps the leader that it has. No other can be elected:
 // the only node that can be in sync is this one.
-func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Refusal {
+func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
 	t := im.TopicByName(topic)
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
-		return &meta.Refusal{Code: kerr.UnknownTopicOrPartition, Reason: fmt.Sprintf("there is no partition %s-%d", topic, index)}
+		return &meta.Error{Code: kerr.UnknownTopicOrPartition, Reason: fmt.Sprintf("there is no partition %s-%d", topic, index)}
 	}
 	switch p := t.Partitions[index]; {
 	case kind == electPreferred && p.Leader == p.Replicas[0].NodeID, kind == electUnclean && p.Leader >= 0:
-		return &meta.Refusal{Code: kerr.ElectionNotNeeded, Reason: fmt.Sprintf("node %d leads the partition already", p.Leader)}
+		return &meta.Error{Code: kerr.ElectionNotNeeded, Reason: fmt.Sprintf("node %d leads the partition already", p.Leader)}
 	case kind == electPreferred:
-		return &meta.Refusal{Code: kerr.PreferredLeaderNotAvailable, Reason: fmt.Sprintf("node %d is not in sync", p.Replicas[0].NodeID)}
+		return &meta.Error{Code: kerr.PreferredLeaderNotAvailable, Reason: fmt.Sprintf("node %d is not in sync", p.Replicas[0].NodeID)}
 	}
-	return &meta.Refusal{Code: kerr.EligibleLeadersNotAvailable, Reason: "no replica is there to lead"}
+	return &meta.Error{Code: kerr.EligibleLeadersNotAvailable, Reason: "no replica is there to lead"}
 }
 
-func election(index int32, err *meta.Refusal) kmsg.ElectLeadersResponseTopicPartition {
+func election(index int32, err *meta.Error) kmsg.ElectLeadersResponseTopicPartition {
 	ep := kmsg.NewElectLeadersResponseTopicPartition()
 	ep.Partition = index
 	ep.ErrorCode, ep.ErrorMessage = refusal(err)

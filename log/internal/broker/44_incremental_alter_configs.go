@@ -136,4 +136,4 @@ func (a *alterResource) unclear() string {
 	return ""
 }
 
-func refused(code *kerr.Error, reason string) error { return &meta.Refusal{Code: code, Reason: reason} }
+func refused(code *kerr.Error, reason string) error { return &meta.Error{Code: code, Reason: reason} }

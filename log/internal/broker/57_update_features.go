@@ -77,9 +77,9 @@ func (c *call) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesReque
 }
 
 // checkUpdate says why a feature cannot get the level that it is to have.
-func (c *call) checkUpdate(version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) *meta.Refusal {
-	no := func(format string, args ...any) *meta.Refusal {
-		return &meta.Refusal{Code: kerr.InvalidUpdateVersion, Reason: fmt.Sprintf(format, args...)}
+func (c *call) checkUpdate(version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) *meta.Error {
+	no := func(format string, args ...any) *meta.Error {
+		return &meta.Error{Code: kerr.InvalidUpdateVersion, Reason: fmt.Sprintf(format, args...)}
 	}
 	finalized, supported := c.feature(u.Feature)
 	kind := u.UpgradeType

@@ -18,7 +18,7 @@ func refusal(err error) (code int16, message *string) {
 		return 0, nil
 	}
 	text := err.Error()
-	var refused *meta.Refusal
+	var refused *meta.Error
 	var known *kerr.Error
 	switch {
 	case errors.As(err, &refused):

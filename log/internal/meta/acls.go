@@ -105,7 +105,7 @@ func (b *batch) applyACL(r *ACL) error {
 }
 
 // CreateACLs adds entries, each for itself; one that is there already is no error. The
-// answer is a []error in the same order, of nil or *Refusal.
+// answer is a []error in the same order, of nil or *Error.
 type CreateACLs struct{ Entries []acl.Entry }
 
 // DeleteACLs removes entries. The answer is a []ACLDeletion, one for each filter.
@@ -113,7 +113,7 @@ type DeleteACLs struct{ Filters []acl.Filter }
 
 // ACLDeletion is what became of one filter.
 type ACLDeletion struct {
-	// Err is nil or a *Refusal.
+	// Err is nil or an *Error.
 	Err error
 	// Deleted are the entries that the filter selected, in order.
 	Deleted []acl.Entry
@@ -141,14 +141,14 @@ func (c *Controller) createACLs(req CreateACLs) (any, []Record) {
 	acls := c.image.acls
 	for i, e := range req.Entries {
 		if err := e.Check(); err != nil {
-			results[i] = refuse(kerr.InvalidRequest, "%v", err)
+			results[i] = Errorf(kerr.InvalidRequest, "%v", err)
 			continue
 		}
 		if _, there := acls.entries.get(e); there {
 			continue
 		}
 		if acls.entries.len() >= c.opts.MaxACLs {
-			results[i] = refuse(kerr.PolicyViolation, "there are %d ACLs already: delete some, or use prefixes", acls.entries.len())
+			results[i] = Errorf(kerr.PolicyViolation, "there are %d ACLs already: delete some, or use prefixes", acls.entries.len())
 			continue
 		}
 		r := &ACL{ID: NewID(c.opts.Source), Entry: e}
@@ -165,7 +165,7 @@ func (c *Controller) deleteACLs(req DeleteACLs) (any, []Record) {
 	for i := range req.Filters {
 		f := &req.Filters[i]
 		if err := f.Check(); err != nil {
-			results[i].Err = refuse(kerr.InvalidRequest, "%v", err)
+			results[i].Err = Errorf(kerr.InvalidRequest, "%v", err)
 			continue
 		}
 		for e, r := range c.image.acls.entries.all() {

@@ -34,14 +34,14 @@ func (c *Controller) registerBroker(req RegisterBroker) ([]Record, error) {
 func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 	switch {
 	case b.NodeID < 1:
-		return refuse(kerr.InvalidRequest, "node ids start at 1, not %d", b.NodeID)
+		return Errorf(kerr.InvalidRequest, "node ids start at 1, not %d", b.NodeID)
 	case b.Directory.IsZero() || b.Incarnation.IsZero():
-		return refuse(kerr.InvalidRequest, "node %d registers without directory id or incarnation", b.NodeID)
+		return Errorf(kerr.InvalidRequest, "node %d registers without directory id or incarnation", b.NodeID)
 	case old != nil && old.Directory != b.Directory:
-		return refuse(kerr.DuplicateBrokerRegistration, "node id %d belongs to data directory %s, this one is %s: give this node another id",
+		return Errorf(kerr.DuplicateBrokerRegistration, "node id %d belongs to data directory %s, this one is %s: give this node another id",
 			b.NodeID, old.Directory, b.Directory)
 	case old == nil && known != 0 || old != nil && known != old.Epoch:
-		return refuse(kerr.StaleBrokerEpoch, "node %d was registered since epoch %d, or never", b.NodeID, known)
+		return Errorf(kerr.StaleBrokerEpoch, "node %d was registered since epoch %d, or never", b.NodeID, known)
 	}
 	level := c.image.Feature(FeatureVersion)
 	for _, f := range b.Features {
@@ -49,7 +49,7 @@ func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 			return nil
 		}
 	}
-	return refuse(kerr.UnsupportedVersion, "node %d cannot run at %s %d, which is finalized", b.NodeID, FeatureVersion, level)
+	return Errorf(kerr.UnsupportedVersion, "node %d cannot run at %s %d, which is finalized", b.NodeID, FeatureVersion, level)
 }
 
 // internalConfigs are those of the log's own topics: compacted, in segments that
@@ -134,7 +134,7 @@ func without(nodes []int32, node int32) []int32 {
 func (c *Controller) alterPartition(req AlterPartition) (any, []Record) {
 	p := c.image.Partition(req.Topic, req.Index)
 	if err := c.checkAlteration(req, p); err != nil {
-		return asRefusal(err), nil
+		return asError(err), nil
 	}
 	next := *p
 	next.ISR = slices.Sorted(slices.Values(req.ISR))
@@ -149,13 +149,13 @@ func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
 	}
 	switch {
 	case p == nil:
-		return refuse(kerr.UnknownTopicID, "no partition %d of topic %s", req.Index, req.Topic)
+		return Errorf(kerr.UnknownTopicID, "no partition %d of topic %s", req.Index, req.Topic)
 	case p.Leader != req.NodeID || p.LeaderEpoch != req.LeaderEpoch:
-		return refuse(kerr.FencedLeaderEpoch, "node %d leads it in epoch %d, not node %d in %d", p.Leader, p.LeaderEpoch, req.NodeID, req.LeaderEpoch)
+		return Errorf(kerr.FencedLeaderEpoch, "node %d leads it in epoch %d, not node %d in %d", p.Leader, p.LeaderEpoch, req.NodeID, req.LeaderEpoch)
 	case p.Epoch != req.PartitionEpoch:
-		return refuse(kerr.InvalidUpdateVersion, "the partition is at epoch %d, not %d", p.Epoch, req.PartitionEpoch)
+		return Errorf(kerr.InvalidUpdateVersion, "the partition is at epoch %d, not %d", p.Epoch, req.PartitionEpoch)
 	case !slices.Contains(req.ISR, req.NodeID):
-		return refuse(kerr.InvalidRequest, "an ISR without its leader %d", req.NodeID)
+		return Errorf(kerr.InvalidRequest, "an ISR without its leader %d", req.NodeID)
 	}
 	for i, n := range req.ISR {
 		known := slices.ContainsFunc(p.Replicas, func(r Replica) bool {
@@ -163,7 +163,7 @@ func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
 			return r.NodeID == n && b != nil && b.Directory == r.Directory
 		})
 		if !known || slices.Contains(req.ISR[:i], n) {
-			return refuse(kerr.IneligibleReplica, "node %d is no replica, or is given twice", n)
+			return Errorf(kerr.IneligibleReplica, "node %d is no replica, or is given twice", n)
 		}
 	}
 	return nil
@@ -188,9 +188,9 @@ func eligible(p *Partition, isr []int32, minInSync int) []int32 {
 func (c *Controller) checkBrokerEpoch(node int32, epoch int64) error {
 	switch b := c.image.Broker(node); {
 	case b == nil:
-		return refuse(kerr.BrokerIDNotRegistered, "node %d is not registered", node)
+		return Errorf(kerr.BrokerIDNotRegistered, "node %d is not registered", node)
 	case b.Epoch != epoch:
-		return refuse(kerr.StaleBrokerEpoch, "node %d has registered since, with epoch %d, not %d", node, b.Epoch, epoch)
+		return Errorf(kerr.StaleBrokerEpoch, "node %d has registered since, with epoch %d, not %d", node, b.Epoch, epoch)
 	}
 	return nil
 }
@@ -213,11 +213,11 @@ func (c *Controller) markOpened(req MarkOpened) ([]Record, error) {
 
 func (c *Controller) allocateProducerIDs(req AllocateProducerIDs) (any, []Record) {
 	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return asRefusal(err), nil
+		return asError(err), nil
 	}
 	first := c.image.NextProducerID()
 	if first > 1<<63-1-producerIDBlock {
-		return refuse(kerr.UnknownServerError, "all producer ids are given out"), nil
+		return Errorf(kerr.UnknownServerError, "all producer ids are given out"), nil
 	}
 	return ProducerIDs{First: first, Count: producerIDBlock},
 		[]Record{&ProducerIDBlock{Next: first + producerIDBlock, NodeID: req.NodeID, BrokerEpoch: req.BrokerEpoch}}

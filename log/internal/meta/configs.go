@@ -122,23 +122,23 @@ func findTopicConfig(key string) (TopicConfig, bool) {
 
 // TopicConfigValue is the value of a topic config as it is kept: without spaces around
 // it, numbers and booleans in one form. It refuses a config that topics do not have, or
-// a value that it cannot have. The error is a *Refusal.
+// a value that it cannot have. The error is an *Error.
 func TopicConfigValue(key, value string) (string, error) {
 	c, ok := findTopicConfig(key)
 	if !ok {
-		return "", refuse(kerr.InvalidConfig, "topics have no config %q", key)
+		return "", Errorf(kerr.InvalidConfig, "topics have no config %q", key)
 	}
 	return c.parse(value)
 }
 
-// parse is the value as it is kept. The error is a *Refusal.
+// parse is the value as it is kept. The error is an *Error.
 func (c TopicConfig) parse(value string) (string, error) {
 	if len(value) > maxStringBytes {
-		return "", refuse(kerr.InvalidConfig, "%s: %d bytes are too long", c.Key, len(value))
+		return "", Errorf(kerr.InvalidConfig, "%s: %d bytes are too long", c.Key, len(value))
 	}
 	kept, err := c.clean(strings.TrimSpace(value))
 	if err != nil {
-		return "", refuse(kerr.InvalidConfig, "%s=%q: %v", c.Key, value, err)
+		return "", Errorf(kerr.InvalidConfig, "%s=%q: %v", c.Key, value, err)
 	}
 	return kept, nil
 }
@@ -270,7 +270,7 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 	after := func(key string) string { return t.value(key) }
 	for _, ch := range change.Changes {
 		if named[ch.Key] {
-			return nil, refuse(kerr.InvalidRequest, "config %s of topic %q is changed twice", ch.Key, t.Name)
+			return nil, Errorf(kerr.InvalidRequest, "config %s of topic %q is changed twice", ch.Key, t.Name)
 		}
 		named[ch.Key] = true
 		r := &Config{Resource: ResourceTopic, Topic: t.ID, NodeID: -1, Key: ch.Key}
@@ -283,7 +283,7 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 		}
 		def, ok := findTopicConfig(ch.Key)
 		if !ok {
-			return nil, refuse(kerr.InvalidConfig, "topics have no config %q", ch.Key)
+			return nil, Errorf(kerr.InvalidConfig, "topics have no config %q", ch.Key)
 		}
 		var err error
 		if r.Value, err = def.changed(ch, func() string { return t.value(ch.Key) }); err != nil {
@@ -300,7 +300,7 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 		}
 	}
 	if slices.ContainsFunc(records, func(r Record) bool { return t.Fixed(r.(*Config).Key) }) {
-		return nil, refuse(kerr.InvalidRequest, "topic %q is the log's own: its configs are fixed", t.Name)
+		return nil, Errorf(kerr.InvalidRequest, "topic %q is the log's own: its configs are fixed", t.Name)
 	}
 	if named[minLag] || named[maxLag] {
 		return records, checkLags(after)
@@ -324,7 +324,7 @@ const (
 func checkLags(value func(key string) string) error {
 	least, _ := strconv.ParseInt(value(minLag), 10, 64)
 	if most, _ := strconv.ParseInt(value(maxLag), 10, 64); least > most {
-		return refuse(kerr.InvalidConfig, "%s=%d is more than %s=%d", minLag, least, maxLag, most)
+		return Errorf(kerr.InvalidConfig, "%s=%d is more than %s=%d", minLag, least, maxLag, most)
 	}
 	return nil
 }
@@ -340,18 +340,18 @@ func with(values func(string) string, key, value string) func(string) string {
 }
 
 // changed is the value that a change, which is no removal, gives a config. The error is a
-// *Refusal.
+// *Error.
 func (c TopicConfig) changed(ch ConfigChange, now func() string) (string, error) {
 	switch ch.Op {
 	case ConfigSet:
 		return c.parse(ch.Value)
 	case ConfigAppend, ConfigSubtract:
 		if c.Type != ConfigList {
-			return "", refuse(kerr.InvalidConfig, "%s is no list: it can be set or deleted", ch.Key)
+			return "", Errorf(kerr.InvalidConfig, "%s is no list: it can be set or deleted", ch.Key)
 		}
 		return c.parse(strings.Join(changedList(splitList(now()), ch), ","))
 	}
-	return "", refuse(kerr.InvalidRequest, "no config operation %d", ch.Op)
+	return "", Errorf(kerr.InvalidRequest, "no config operation %d", ch.Op)
 }
 
 func changedList(list []string, ch ConfigChange) []string {

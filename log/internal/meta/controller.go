@@ -116,7 +116,7 @@ func (c *Controller) bootstrap() []Record {
 
 func (c *Controller) request(r Request, out *core.Duties) {
 	if !c.leading {
-		out.Add(core.Reply{ID: r.ID, Response: refuse(kerr.NotController, "this node does not lead the metadata quorum")})
+		out.Add(core.Reply{ID: r.ID, Response: Errorf(kerr.NotController, "this node does not lead the metadata quorum")})
 		return
 	}
 	response, records := c.decide(r.Body)
@@ -126,7 +126,7 @@ func (c *Controller) request(r Request, out *core.Duties) {
 	}
 	token, err := c.propose(out, records)
 	if err != nil {
-		out.Add(core.Reply{ID: r.ID, Response: refuse(kerr.InvalidRequest, "%v", err)})
+		out.Add(core.Reply{ID: r.ID, Response: Errorf(kerr.InvalidRequest, "%v", err)})
 		return
 	}
 	if reg, ok := r.Body.(RegisterBroker); ok {
@@ -177,7 +177,7 @@ func (c *Controller) decide(body any) (any, []Record) {
 // answerOf is nil or the refusal as the answer.
 func answerOf(records []Record, err error) (any, []Record) {
 	if err != nil {
-		return asRefusal(err), nil
+		return asError(err), nil
 	}
 	return nil, records
 }
@@ -220,7 +220,7 @@ func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Recor
 			next, err = c.image.Apply(committed.Index()+1, records)
 		}
 		if err != nil {
-			results[i].Err = asRefusal(err)
+			results[i].Err = asError(err)
 			continue
 		}
 		if results[i].Topic = next.Topic(id); results[i].Topic == nil {
@@ -234,9 +234,9 @@ func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Recor
 	return results, all
 }
 
-func asRefusal(err error) *Refusal {
-	if r := (*Refusal)(nil); errors.As(err, &r) {
+func asError(err error) *Error {
+	if r := (*Error)(nil); errors.As(err, &r) {
 		return r
 	}
-	return refuse(kerr.InvalidRequest, "%v", err)
+	return Errorf(kerr.InvalidRequest, "%v", err)
 }

@@ -355,11 +355,11 @@ func (b *bench) Reply(r core.Reply, err error) {
 	switch a := r.Response.(type) {
 	case nil:
 		fmt.Fprintf(&b.out, "  reply %d", r.ID)
-	case *Refusal:
+	case *Error:
 		fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, a.Code.Message, a.Reason)
 	case []TopicResult:
 		if a[0].Err != nil {
-			refusal := a[0].Err.(*Refusal)
+			refusal := a[0].Err.(*Error)
 			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, refusal.Code.Message, refusal.Reason)
 			break
 		}
@@ -368,19 +368,19 @@ func (b *bench) Reply(r core.Reply, err error) {
 		fmt.Fprintf(&b.out, "  reply %d", r.ID)
 		for _, u := range a {
 			fmt.Fprintf(&b.out, " %q", u.User)
-			if refusal, ok := u.Err.(*Refusal); ok {
+			if refusal, ok := u.Err.(*Error); ok {
 				fmt.Fprintf(&b.out, " refused %s: %s;", refusal.Code.Message, refusal.Reason)
 			}
 		}
 	case []ACLDeletion:
 		if a[0].Err != nil {
-			refusal := a[0].Err.(*Refusal)
+			refusal := a[0].Err.(*Error)
 			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, refusal.Code.Message, refusal.Reason)
 			break
 		}
 		fmt.Fprintf(&b.out, "  reply %d of %d entries", r.ID, len(a[0].Deleted))
 	case []error:
-		if refusal, ok := a[0].(*Refusal); ok {
+		if refusal, ok := a[0].(*Error); ok {
 			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, refusal.Code.Message, refusal.Reason)
 			break
 		}

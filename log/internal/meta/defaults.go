@@ -104,7 +104,7 @@ func (b *batch) applyDefault(r *Config) {
 }
 
 // AlterDefaults changes configs of all nodes, or of one, all or none. The answer is nil
-// or a *Refusal.
+// or an *Error.
 type AlterDefaults struct {
 	// Node is the node whose configs change; 0 means all nodes.
 	Node int32
@@ -123,7 +123,7 @@ func (c *Controller) alterDefaults(req AlterDefaults) ([]Record, error) {
 	named := map[string]bool{}
 	for _, ch := range req.Changes {
 		if named[ch.Key] {
-			return nil, refuse(kerr.InvalidRequest, "config %s is changed twice", ch.Key)
+			return nil, Errorf(kerr.InvalidRequest, "config %s is changed twice", ch.Key)
 		}
 		named[ch.Key] = true
 		r, err := c.changedDefault(node, ch)
@@ -164,9 +164,9 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 	switch {
 	case rate:
 	case node != clusterNode:
-		return nil, refuse(kerr.InvalidRequest, "%s of one node cannot be changed while it runs: what it is given at its start is changed there (--config), and the defaults of topics for all nodes at once, naming none", ch.Key)
+		return nil, Errorf(kerr.InvalidRequest, "%s of one node cannot be changed while it runs: what it is given at its start is changed there (--config), and the defaults of topics for all nodes at once, naming none", ch.Key)
 	case !ok:
-		return nil, refuse(kerr.InvalidRequest, "%s cannot be changed while nodes run: only the defaults of topics can, and the rest is given at a node's start (--config)", ch.Key)
+		return nil, Errorf(kerr.InvalidRequest, "%s cannot be changed while nodes run: only the defaults of topics can, and the rest is given at a node's start (--config)", ch.Key)
 	default:
 		def, _ = findTopicConfig(key)
 		def.Key = ch.Key // for messages
@@ -175,7 +175,7 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 	r.Remove = false
 	r.Value, err = def.changed(ch, func() string { return (&Topic{defaults: c.image.defaults}).value(key) })
 	if err != nil && (ch.Op == ConfigSet || def.Type == ConfigList) { // else the operation is wrong, not the value
-		err = refuse(kerr.InvalidRequest, "%v", err)
+		err = Errorf(kerr.InvalidRequest, "%v", err)
 	}
 	return r, err
 }

@@ -6,20 +6,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Refusal is why the controller does not do what was asked: Kafka's code for the
-// client, and a reason for the person behind it. errors.Is with a kerr error tells
-// which it is. Nothing has happened.
-type Refusal struct {
+// Error is a rejected request: a Kafka error code for the client and a message for
+// the user. errors.Is matches it against the kerr error. A request that the
+// controller rejects has changed nothing.
+type Error struct {
 	Code   *kerr.Error
 	Reason string
 }
 
-// Error is the reason.
-func (r *Refusal) Error() string { return r.Reason }
-
-// Unwrap is the code.
-func (r *Refusal) Unwrap() error { return r.Code }
-
-func refuse(code *kerr.Error, format string, args ...any) *Refusal {
-	return &Refusal{Code: code, Reason: fmt.Sprintf(format, args...)}
+// Errorf returns an Error with the given code and a formatted reason.
+func Errorf(code *kerr.Error, format string, args ...any) *Error {
+	return &Error{Code: code, Reason: fmt.Sprintf(format, args...)}
 }
+
+// Error returns the reason.
+func (e *Error) Error() string { return e.Reason }
+
+// Unwrap returns the code.
+func (e *Error) Unwrap() error { return e.Code }

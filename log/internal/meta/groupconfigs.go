@@ -103,7 +103,7 @@ func (b *batch) applyGroupConfig(r *GroupConfig) error {
 }
 
 // AlterGroupConfigs changes configs of groups, the groups each for itself. The answer
-// is a []error in the same order, of nil or *Refusal.
+// is a []error in the same order, of nil or *Error.
 type AlterGroupConfigs struct {
 	Groups []GroupConfigChanges
 	// ValidateOnly answers as if, and does nothing.
@@ -139,7 +139,7 @@ func (c *Controller) alterGroupConfigs(req AlterGroupConfigs) (any, []Record) {
 			}
 		}
 		if err == nil && count+added > maxGroupConfigs {
-			err = refuse(kerr.PolicyViolation, "groups have %d configs already, %d is the limit: remove some", count, maxGroupConfigs)
+			err = Errorf(kerr.PolicyViolation, "groups have %d configs already, %d is the limit: remove some", count, maxGroupConfigs)
 		}
 		if err != nil {
 			results[i] = err
@@ -159,16 +159,16 @@ func (c *Controller) alterGroupConfigs(req AlterGroupConfigs) (any, []Record) {
 // changedGroup are the records of one group's changes: none for what is so already.
 func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, error) {
 	if change.Group == "" {
-		return nil, refuse(kerr.InvalidRequest, "configs of groups belong to one group: the name is empty")
+		return nil, Errorf(kerr.InvalidRequest, "configs of groups belong to one group: the name is empty")
 	}
 	if len(change.Group) > maxStringBytes {
-		return nil, refuse(kerr.InvalidRequest, "the group's name has %d bytes", len(change.Group))
+		return nil, Errorf(kerr.InvalidRequest, "the group's name has %d bytes", len(change.Group))
 	}
 	var records []*GroupConfig
 	named := map[string]bool{}
 	for _, ch := range change.Changes {
 		if named[ch.Key] {
-			return nil, refuse(kerr.InvalidRequest, "config %s of group %q is changed twice", ch.Key, change.Group)
+			return nil, Errorf(kerr.InvalidRequest, "config %s of group %q is changed twice", ch.Key, change.Group)
 		}
 		named[ch.Key] = true
 		value, err := GroupConfigValue(ch)
@@ -196,7 +196,7 @@ func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, er
 // GroupConfigValue is the value that a change gives a config of a group; "" if it removes
 // it, which may have any name. It refuses a config that groups do not have, and a value
 // that no node takes. Whether it is within a node's bounds is for the node to say. The
-// error is a *Refusal.
+// error is an *Error.
 func GroupConfigValue(ch ConfigChange) (string, error) {
 	if ch.Op == ConfigDelete {
 		return "", nil
@@ -208,5 +208,5 @@ func GroupConfigValue(ch ConfigChange) (string, error) {
 		}
 		known = append(known, def.Key)
 	}
-	return "", refuse(kerr.InvalidConfig, "groups have no config %q, only %s", ch.Key, strings.Join(known, " and "))
+	return "", Errorf(kerr.InvalidConfig, "groups have no config %q, only %s", ch.Key, strings.Join(known, " and "))
 }

@@ -30,7 +30,7 @@ func TestGroupConfigsAreBounded(t *testing.T) {
 	}})
 	var refused []bool
 	for _, err := range results.([]error) {
-		r := (*Refusal)(nil)
+		r := (*Error)(nil)
 		refused = append(refused, errors.As(err, &r) && r.Code == kerr.PolicyViolation)
 	}
 	if !slices.Equal(refused, []bool{false, true, false}) || len(records) != 2 {

@@ -174,7 +174,7 @@ func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
 }
 
 // Propose adds records and returns when they are in Image. It and the requests
-// above are the only ways to change metadata. An error that is a *Refusal means
+// above are the only ways to change metadata. An error that is an *Error means
 // that nothing happened; after any other it is not known.
 func (m *Meta) Propose(ctx context.Context, records ...Record) error {
 	_, err := ask[any](ctx, m, ProposeRecords{Records: records})
@@ -191,7 +191,7 @@ func ask[T any](ctx context.Context, m *Meta, body any) (T, error) {
 	if err != nil {
 		return none, err
 	}
-	if refusal, ok := response.(*Refusal); ok {
+	if refusal, ok := response.(*Error); ok {
 		return none, refusal
 	}
 	if response == nil {

@@ -89,7 +89,7 @@ func (im *Image) quotaRecords() []Record {
 }
 
 // AlterClientQuotas changes quotas, the entities each for itself. The answer is a
-// []error in the same order, of nil or *Refusal.
+// []error in the same order, of nil or *Error.
 type AlterClientQuotas struct {
 	Entities []QuotaChanges
 	// ValidateOnly answers as if, and does nothing.
@@ -125,9 +125,9 @@ func (c *Controller) alterClientQuotas(req AlterClientQuotas) (any, []Record) {
 		records, err := c.changedQuotas(change)
 		switch {
 		case seen[change.Entity]:
-			err = refuse(kerr.InvalidRequest, "%v is changed twice", change.Entity)
+			err = Errorf(kerr.InvalidRequest, "%v is changed twice", change.Entity)
 		case err == nil && entities+len(seen) >= maxQuotaEntities && len(records) > 0 && !c.hasQuotas(change.Entity):
-			err = refuse(kerr.InvalidRequest, "%d entities have quotas: remove some, or use defaults", maxQuotaEntities)
+			err = Errorf(kerr.InvalidRequest, "%d entities have quotas: remove some, or use defaults", maxQuotaEntities)
 		}
 		seen[change.Entity] = true
 		if err != nil {
@@ -152,19 +152,19 @@ func (c *Controller) hasQuotas(e quota.Entity) bool {
 // changedQuotas are the records of one entity's changes: none for what is so already.
 func (c *Controller) changedQuotas(change QuotaChanges) ([]Record, error) {
 	if err := change.Entity.Check(); err != nil {
-		return nil, refuse(kerr.InvalidRequest, "%v", err)
+		return nil, Errorf(kerr.InvalidRequest, "%v", err)
 	}
 	seen := map[quota.Key]bool{}
 	for _, ch := range change.Changes {
 		if seen[ch.Key] {
-			return nil, refuse(kerr.InvalidRequest, "%s of %v is changed twice", ch.Key, change.Entity)
+			return nil, Errorf(kerr.InvalidRequest, "%s of %v is changed twice", ch.Key, change.Entity)
 		}
 		seen[ch.Key] = true
 		if ch.Remove {
 			continue
 		}
 		if err := change.Entity.CheckValue(ch.Key, ch.Value); err != nil {
-			return nil, refuse(kerr.InvalidRequest, "%v", err)
+			return nil, Errorf(kerr.InvalidRequest, "%v", err)
 		}
 	}
 	var records []Record

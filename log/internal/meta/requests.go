@@ -36,7 +36,7 @@ type ConfigValue struct {
 
 // TopicResult is what became of one topic of a request.
 type TopicResult struct {
-	// Err is nil or a *Refusal.
+	// Err is nil or an *Error.
 	Err error
 	// Topic is the topic as it will be after the change (nil if refused): for a
 	// deletion, as it was.
@@ -112,7 +112,7 @@ type RegisterBroker struct {
 
 // AlterPartition changes the ISR of a partition, asked by its leader. It is a
 // compare-and-set on the partition epoch. The answer is the new *Partition or a
-// *Refusal.
+// *Error.
 type AlterPartition struct {
 	NodeID         int32
 	BrokerEpoch    int64
@@ -125,7 +125,7 @@ type AlterPartition struct {
 
 // MarkOpened says that a node has opened partitions for the first time: see
 // Partition.Opened. Those that are gone or were marked before are passed over. The answer
-// is nil or a *Refusal.
+// is nil or an *Error.
 type MarkOpened struct {
 	NodeID      int32
 	BrokerEpoch int64
@@ -139,7 +139,7 @@ type PartitionRef struct {
 }
 
 // AllocateProducerIDs hands a block of producer ids to a broker, never to be given
-// again. The answer is a ProducerIDs or a *Refusal.
+// again. The answer is a ProducerIDs or an *Error.
 type AllocateProducerIDs struct {
 	NodeID      int32
 	BrokerEpoch int64
@@ -151,7 +151,7 @@ type ProducerIDs struct {
 	Count int32
 }
 
-// FinalizeFeature raises the level of a feature. The answer is nil or a *Refusal.
+// FinalizeFeature raises the level of a feature. The answer is nil or an *Error.
 type FinalizeFeature struct {
 	Name         string
 	Level        int16
@@ -159,7 +159,7 @@ type FinalizeFeature struct {
 }
 
 // ProposeRecords adds records as they are, if they fit the image. The answer is nil
-// or a *Refusal.
+// or an *Error.
 type ProposeRecords struct{ Records []Record }
 
 // Lead tells the Controller that its node leads the quorum and that Image has

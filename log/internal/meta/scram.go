@@ -143,7 +143,7 @@ type ScramUpsertion struct {
 	Iterations     int
 }
 
-// UserResult is what became of a user's changes: Err is nil or a *Refusal.
+// UserResult is what became of a user's changes: Err is nil or an *Error.
 type UserResult struct {
 	User string
 	Err  error
@@ -163,7 +163,7 @@ type userChanges struct {
 }
 
 // add takes a change of a user's, or why there is none.
-func (u *userChanges) add(key credentialKey, r *ScramCredential, err *Refusal) {
+func (u *userChanges) add(key credentialKey, r *ScramCredential, err *Error) {
 	i, ok := u.index[key.user]
 	if !ok {
 		i = len(u.results)
@@ -171,7 +171,7 @@ func (u *userChanges) add(key credentialKey, r *ScramCredential, err *Refusal) {
 		u.results = append(u.results, UserResult{User: key.user})
 	}
 	if err == nil && u.named[key] {
-		err = refuse(kerr.DuplicateResource, "a credential is changed twice in one request")
+		err = Errorf(kerr.DuplicateResource, "a credential is changed twice in one request")
 	}
 	u.named[key] = true
 	if err != nil && u.results[i].Err == nil {
@@ -193,7 +193,7 @@ func (c *Controller) alterScramCredentials(req AlterUserScramCredentials) (any, 
 		credential, err := checkScramUpsertion(up)
 		if _, there := c.image.credentials.get(key); !there {
 			if added++; err == nil && c.image.credentials.len()+added > maxCredentials {
-				err = refuse(kerr.PolicyViolation, "there are %d credentials already: delete some", c.image.credentials.len())
+				err = Errorf(kerr.PolicyViolation, "there are %d credentials already: delete some", c.image.credentials.len())
 			}
 		}
 		u.add(key, &ScramCredential{User: up.User, Mechanism: up.Mechanism, Credential: credential}, err)
@@ -209,30 +209,30 @@ func (c *Controller) alterScramCredentials(req AlterUserScramCredentials) (any, 
 	return u.results, records
 }
 
-func (c *Controller) checkScramDeletion(key credentialKey) *Refusal {
+func (c *Controller) checkScramDeletion(key credentialKey) *Error {
 	_, there := c.image.credentials.get(key)
 	switch {
 	case key.user == "":
-		return refuse(kerr.UnacceptableCredential, "the user name is empty")
+		return Errorf(kerr.UnacceptableCredential, "the user name is empty")
 	case !key.mechanism.Scram():
-		return refuse(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(key.mechanism))
+		return Errorf(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(key.mechanism))
 	case !there:
-		return refuse(kerr.ResourceNotFound, "user %q has no %v credential to delete", key.user, key.mechanism)
+		return Errorf(kerr.ResourceNotFound, "user %q has no %v credential to delete", key.user, key.mechanism)
 	}
 	return nil
 }
 
-func checkScramUpsertion(up ScramUpsertion) (sasl.Credential, *Refusal) {
+func checkScramUpsertion(up ScramUpsertion) (sasl.Credential, *Error) {
 	if err := sasl.CheckUser(up.User); err != nil {
-		return sasl.Credential{}, refuse(kerr.UnacceptableCredential, "%v", err)
+		return sasl.Credential{}, Errorf(kerr.UnacceptableCredential, "%v", err)
 	}
 	if !up.Mechanism.Scram() {
-		return sasl.Credential{}, refuse(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(up.Mechanism))
+		return sasl.Credential{}, Errorf(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(up.Mechanism))
 	}
 	// The request's bytes are the caller's.
 	c, err := sasl.FromSalted(up.Mechanism, up.SaltedPassword, bytes.Clone(up.Salt), up.Iterations)
 	if err != nil {
-		return sasl.Credential{}, refuse(kerr.UnacceptableCredential, "%v", err)
+		return sasl.Credential{}, Errorf(kerr.UnacceptableCredential, "%v", err)
 	}
 	return c, nil
 }

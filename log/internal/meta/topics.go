@@ -33,11 +33,11 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 		return ID{}, nil, err
 	}
 	if old := c.image.TopicByName(t.Name); old != nil {
-		return ID{}, nil, refuse(kerr.TopicAlreadyExists, "topic %q exists, with id %s", t.Name, old.ID)
+		return ID{}, nil, Errorf(kerr.TopicAlreadyExists, "topic %q exists, with id %s", t.Name, old.ID)
 	}
 	if key, ok := alikeKey(t.Name); ok {
 		if id, taken := c.image.alike.get(key); taken {
-			return ID{}, nil, refuse(kerr.InvalidTopicException, "topic %q is too much like %q: '.' and '_' count as the same", t.Name, c.image.Topic(id).Name)
+			return ID{}, nil, Errorf(kerr.InvalidTopicException, "topic %q is too much like %q: '.' and '_' count as the same", t.Name, c.image.Topic(id).Name)
 		}
 	}
 	configs, err := c.newConfigs(t)
@@ -67,9 +67,9 @@ func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 	for _, v := range t.Configs {
 		switch {
 		case seen[v.Key]:
-			return nil, refuse(kerr.InvalidConfig, "config %s of topic %q is given twice", v.Key, t.Name)
+			return nil, Errorf(kerr.InvalidConfig, "config %s of topic %q is given twice", v.Key, t.Name)
 		case v.Null:
-			return nil, refuse(kerr.InvalidConfig, "config %s of topic %q cannot be null", v.Key, t.Name)
+			return nil, Errorf(kerr.InvalidConfig, "config %s of topic %q cannot be null", v.Key, t.Name)
 		}
 		seen[v.Key] = true
 		var err error
@@ -88,18 +88,18 @@ func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 func checkTopicName(name string) error {
 	switch {
 	case name == "":
-		return refuse(kerr.InvalidTopicException, "a topic needs a name")
+		return Errorf(kerr.InvalidTopicException, "a topic needs a name")
 	case name == "__cluster_metadata":
-		return refuse(kerr.InvalidRequest, "%s is the name of Kafka's metadata log, and no topic", name)
+		return Errorf(kerr.InvalidRequest, "%s is the name of Kafka's metadata log, and no topic", name)
 	case name == "." || name == "..":
-		return refuse(kerr.InvalidTopicException, "a topic cannot be named %q", name)
+		return Errorf(kerr.InvalidTopicException, "a topic cannot be named %q", name)
 	case len(name) > maxTopicName:
-		return refuse(kerr.InvalidTopicException, "a topic name has at most %d characters, this one %d", maxTopicName, len(name))
+		return Errorf(kerr.InvalidTopicException, "a topic name has at most %d characters, this one %d", maxTopicName, len(name))
 	}
 	for _, r := range name {
 		ok := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 		if !ok {
-			return refuse(kerr.InvalidTopicException, "topic %q: %q is not one of a-z, A-Z, 0-9, '.', '_' and '-'", name, r)
+			return Errorf(kerr.InvalidTopicException, "topic %q: %q is not one of a-z, A-Z, 0-9, '.', '_' and '-'", name, r)
 		}
 	}
 	return nil
@@ -115,7 +115,7 @@ func alikeKey(name string) (string, bool) {
 func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	if len(t.Assignments) > 0 {
 		if t.Partitions != -1 || t.ReplicationFactor != -1 {
-			return nil, refuse(kerr.InvalidRequest, "topic %q: give assignments, or numbers of partitions and replicas, not both", t.Name)
+			return nil, Errorf(kerr.InvalidRequest, "topic %q: give assignments, or numbers of partitions and replicas, not both", t.Name)
 		}
 		return t.Assignments, c.checkAssignments(t.Name, t.Assignments)
 	}
@@ -128,11 +128,11 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	}
 	switch {
 	case factor < 1:
-		return nil, refuse(kerr.InvalidReplicationFactor, "topic %q: a topic has at least 1 replica, not %d", t.Name, factor)
+		return nil, Errorf(kerr.InvalidReplicationFactor, "topic %q: a topic has at least 1 replica, not %d", t.Name, factor)
 	case partitions < 1:
-		return nil, refuse(kerr.InvalidPartitions, "topic %q: a topic has at least 1 partition, not %d", t.Name, partitions)
+		return nil, Errorf(kerr.InvalidPartitions, "topic %q: a topic has at least 1 partition, not %d", t.Name, partitions)
 	case factor > c.image.brokers.len():
-		return nil, refuse(kerr.InvalidReplicationFactor, "topic %q: replication factor %d, and there are %d nodes", t.Name, factor, c.image.brokers.len())
+		return nil, Errorf(kerr.InvalidReplicationFactor, "topic %q: replication factor %d, and there are %d nodes", t.Name, factor, c.image.brokers.len())
 	}
 	if err := c.checkPartitionCount(t.Name, int(partitions)); err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 // checkPartitionCount refuses what would go over the limit of the cluster.
 func (c *Controller) checkPartitionCount(name string, more int) error {
 	if have := c.image.PartitionCount(); have+more > c.opts.MaxPartitions {
-		return refuse(kerr.PolicyViolation, "topic %q: with %d more partitions there would be %d, and the limit is %d (--max-partitions of millrace server)",
+		return Errorf(kerr.PolicyViolation, "topic %q: with %d more partitions there would be %d, and the limit is %d (--max-partitions of millrace server)",
 			name, more, have+more, c.opts.MaxPartitions)
 	}
 	return nil
@@ -157,11 +157,11 @@ func (c *Controller) checkAssignments(name string, assignments [][]int32) error 
 	}
 	for i, nodes := range assignments {
 		if len(nodes) == 0 || len(nodes) > maxReplicas || len(nodes) != len(assignments[0]) {
-			return refuse(kerr.InvalidReplicaAssignment, "topic %q partition %d: %d replicas, as many as all others and at least 1 are needed", name, i, len(nodes))
+			return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: %d replicas, as many as all others and at least 1 are needed", name, i, len(nodes))
 		}
 		for j, n := range nodes {
 			if c.image.Broker(n) == nil || slices.Contains(nodes[:j], n) {
-				return refuse(kerr.InvalidReplicaAssignment, "topic %q partition %d: node %d is unknown or given twice", name, i, n)
+				return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: node %d is unknown or given twice", name, i, n)
 			}
 		}
 	}
@@ -202,12 +202,12 @@ func (c *Controller) find(ref TopicRef) (*Topic, error) {
 		if t := c.image.Topic(ref.ID); t != nil {
 			return t, nil
 		}
-		return nil, refuse(kerr.UnknownTopicID, "no topic has the id %s", ref.ID)
+		return nil, Errorf(kerr.UnknownTopicID, "no topic has the id %s", ref.ID)
 	}
 	if t := c.image.TopicByName(ref.Name); t != nil {
 		return t, nil
 	}
-	return nil, refuse(kerr.UnknownTopicOrPartition, "no topic is named %q", ref.Name)
+	return nil, Errorf(kerr.UnknownTopicOrPartition, "no topic is named %q", ref.Name)
 }
 
 func (c *Controller) deleteTopics(req DeleteTopics) (any, []Record) {
@@ -217,7 +217,7 @@ func (c *Controller) deleteTopics(req DeleteTopics) (any, []Record) {
 			return ID{}, nil, err
 		}
 		if t.Internal {
-			return ID{}, nil, refuse(kerr.InvalidRequest, "topic %q is the log's own and cannot be deleted", t.Name)
+			return ID{}, nil, Errorf(kerr.InvalidRequest, "topic %q is the log's own and cannot be deleted", t.Name)
 		}
 		return t.ID, []Record{&TopicRemoval{ID: t.ID}}, nil
 	})
@@ -246,11 +246,11 @@ func (c *Controller) moreAssignments(t *Topic, more MorePartitions) ([][]int32, 
 	add := int(more.Count) - have
 	switch {
 	case t.Internal:
-		return nil, refuse(kerr.InvalidPartitions, "topic %q is the log's own: its number of partitions is fixed", t.Name)
+		return nil, Errorf(kerr.InvalidPartitions, "topic %q is the log's own: its number of partitions is fixed", t.Name)
 	case add <= 0:
-		return nil, refuse(kerr.InvalidPartitions, "topic %q has %d partitions: it can only grow, not become %d", t.Name, have, more.Count)
+		return nil, Errorf(kerr.InvalidPartitions, "topic %q has %d partitions: it can only grow, not become %d", t.Name, have, more.Count)
 	case more.Assignments != nil && len(more.Assignments) != add:
-		return nil, refuse(kerr.InvalidReplicaAssignment, "topic %q: %d assignments for %d new partitions", t.Name, len(more.Assignments), add)
+		return nil, Errorf(kerr.InvalidReplicaAssignment, "topic %q: %d assignments for %d new partitions", t.Name, len(more.Assignments), add)
 	case more.Assignments != nil:
 		return more.Assignments, c.checkAssignments(t.Name, more.Assignments)
 	}

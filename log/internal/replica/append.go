@@ -143,7 +143,7 @@ type queued struct {
 
 // Enqueue appends in the order of the calls, from a goroutine of its own, and calls
 // done exactly once, from any goroutine: when the append is acknowledged, or with
-// why not; only a *meta.Refusal that is not NOT_LEADER_OR_FOLLOWER says that nothing
+// why not; only a *meta.Error that is not NOT_LEADER_OR_FOLLOWER says that nothing
 // was appended. It does not block, so that cores may call it, and keeps batches
 // until then. done must not block.
 func (p *Partition) Enqueue(batches []byte, o AppendOptions, done func(Result, error)) {

@@ -16,7 +16,7 @@ var errNewEpoch = refuse(kerr.NotLeaderForPartition, "the leader epoch ended")
 
 // refuse is a reason why a partition does not do what was asked, with Kafka's code.
 func refuse(code *kerr.Error, format string, args ...any) error {
-	return &meta.Refusal{Code: code, Reason: fmt.Sprintf(format, args...)}
+	return &meta.Error{Code: code, Reason: fmt.Sprintf(format, args...)}
 }
 
 // codes are Kafka's for the kinds of storage's errors. The first that fits counts.

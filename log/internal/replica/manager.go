@@ -154,7 +154,7 @@ func (m *Manager) register(ctx context.Context) error {
 func (m *Manager) Broker() *meta.Broker { return m.broker }
 
 // Partition is a partition that this node leads. If it does not, the error is a
-// *meta.Refusal that says why: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION,
+// *meta.Error that says why: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION,
 // NOT_LEADER_OR_FOLLOWER, or KAFKA_STORAGE_ERROR for one that is out of service. What
 // was created at an index of the metadata is there after Sync of that index.
 func (m *Manager) Partition(id meta.ID, index int32) (*Partition, error) {

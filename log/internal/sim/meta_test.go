@@ -113,7 +113,7 @@ func (w *world) ask(from *machine, body any, answered func(any)) {
 	for _, to := range w.machines {
 		w.s.Send(from.node, to.node, func() {
 			to.controller.Call(func(id uint64) core.Input { return meta.Request{ID: id, Body: body} }, func(response any, err error) {
-				if _, refused := response.(*meta.Refusal); err == nil && !refused {
+				if _, refused := response.(*meta.Error); err == nil && !refused {
 					answered(response)
 				}
 			})
