@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -139,7 +140,7 @@ func askFeatures(ctx context.Context, conn *client.Connection) ([]featureInfo, e
 func askQuorum(ctx context.Context, conn *client.Connection) (*quorumInfo, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = "__cluster_metadata"
+	topic.Topic = topicname.ClusterMetadata
 	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
 	req.Topics = append(req.Topics, topic)
 	resp, err := conn.Cluster().Request(ctx, req)

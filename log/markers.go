@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -32,7 +33,7 @@ func (w *markerWriter) WriteMarkers(ctx context.Context, markers []coord.Marker)
 			errs[i] = err
 			done <- struct{}{}
 		}
-		if m.Topic == coord.GroupTopic {
+		if m.Topic == topicname.ConsumerOffsets {
 			go func() { finish(w.groups.WriteMarker(ctx, m)) }()
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"sync"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -168,8 +169,8 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	l := &leadership{
 		node: n.opts.NodeID, meta: n.meta, replicas: n.replicas, groups: n.groups, logger: n.opts.Logger,
 		topics: []coordinated{
-			{coord.GroupTopic, n.groups, map[int32]int32{}},
-			{coord.TransactionTopic, n.txns, map[int32]int32{}},
+			{topicname.ConsumerOffsets, n.groups, map[int32]int32{}},
+			{topicname.TransactionState, n.txns, map[int32]int32{}},
 		},
 	}
 	if err := l.update(ctx); err != nil {

@@ -7,12 +7,12 @@ package topic
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -184,20 +184,14 @@ func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, *spec.Error) {
 	return found, nil
 }
 
-// maxNameLength is Kafka's bound on a topic's name, which is also a directory's.
-const maxNameLength = 249
-
 // topicName checks a name by Kafka's rules.
 func topicName(v spec.Value) (string, *spec.Error) {
-	bad := func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-')
-	}
 	name := v.Text
-	switch i := strings.IndexFunc(name, bad); {
+	switch i := topicname.IndexIllegal(name); {
 	case i >= 0:
 		return "", spec.Errorf(v.At(len([]rune(name[:i]))), "topic-name", "a topic's name has letters, digits, and . _ - only, but %q has %q", name, []rune(name[i:])[0])
-	case name == "" || name == "." || name == ".." || len(name) > maxNameLength:
-		return "", spec.Errorf(v.Pos, "topic-name", "%q cannot be the name of a topic: 1 to %d characters, not . or ..", name, maxNameLength)
+	case !topicname.Valid(name):
+		return "", spec.Errorf(v.Pos, "topic-name", "%q cannot be the name of a topic: 1 to %d characters, not . or ..", name, topicname.MaxLength)
 	}
 	return name, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 )
@@ -104,7 +105,7 @@ func (c *call) createMissing(ctx context.Context, topics []kmsg.MetadataRequestT
 	im := c.image()
 	asked, failed := map[string]bool{}, map[string]int16{}
 	for _, rt := range topics {
-		if rt.Topic == nil || rt.TopicID != [16]byte{} || asked[*rt.Topic] || !validTopicName(*rt.Topic) || im.TopicByName(*rt.Topic) != nil {
+		if rt.Topic == nil || rt.TopicID != [16]byte{} || asked[*rt.Topic] || !topicname.Valid(*rt.Topic) || im.TopicByName(*rt.Topic) != nil {
 			continue
 		}
 		if !c.sees(acl.Describe, acl.Topic, *rt.Topic) {
@@ -172,7 +173,7 @@ func (c *call) lookUpTopic(im *meta.Image, version int16, rt kmsg.MetadataReques
 		code = kerr.TopicAuthorizationFailed.Code
 	case failed[*rt.Topic] != 0:
 		code = failed[*rt.Topic]
-	case !validTopicName(*rt.Topic):
+	case !topicname.Valid(*rt.Topic):
 		code = kerr.InvalidTopicException.Code
 	default:
 		t, code = im.TopicByName(*rt.Topic), kerr.UnknownTopicOrPartition.Code

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
-	"github.com/millrace/millrace/log/internal/coord"
 )
 
 // FindCoordinator (key 10): which node keeps a group or a transactional id. That
@@ -65,12 +65,12 @@ func (c *call) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorResponse
 		if !c.allowed(acl.Describe, acl.Group, key) {
 			return fail(kerr.GroupAuthorizationFailed, "no right to describe the group")
 		}
-		topic, partition = coord.GroupTopic, c.opts.Groups.Partition(key)
+		topic, partition = topicname.ConsumerOffsets, c.opts.Groups.Partition(key)
 	case coordinatorTransaction:
 		if !c.allowed(acl.Describe, acl.TransactionalID, key) {
 			return fail(kerr.TransactionalIDAuthorizationFailed, "no right to describe the transactional id")
 		}
-		topic, partition = coord.TransactionTopic, c.opts.Transactions.Partition(key)
+		topic, partition = topicname.TransactionState, c.opts.Transactions.Partition(key)
 	default:
 		return fail(kerr.InvalidRequest, "only groups and transactional ids have coordinators here")
 	}

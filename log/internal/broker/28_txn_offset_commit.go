@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
-	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/txn"
 )
@@ -67,7 +67,7 @@ func (c *call) commitInTxn(ctx context.Context, req *kmsg.TxnOffsetCommitRequest
 	}
 	write := txn.Write{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
-		Topic: coord.GroupTopic, Partition: c.opts.Groups.Partition(req.Group), Version: 1,
+		Topic: topicname.ConsumerOffsets, Partition: c.opts.Groups.Partition(req.Group), Version: 1,
 	}
 	if req.Version >= 5 {
 		write.Version = 2

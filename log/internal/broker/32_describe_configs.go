@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
@@ -86,7 +87,7 @@ func (c *call) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEnt
 	}
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
-		if !validTopicName(name) {
+		if !topicname.Valid(name) {
 			return nil, kerr.InvalidTopicException, "no topic can have this name"
 		}
 		if t := c.image().TopicByName(name); t != nil {

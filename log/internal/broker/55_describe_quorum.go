@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 )
@@ -27,9 +28,6 @@ func init() {
 	}, describeQuorum)
 }
 
-// metadataTopic is what Kafka's tools call the metadata log.
-const metadataTopic = "__cluster_metadata"
-
 func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{}
@@ -38,7 +36,7 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp, nil
 	}
-	metadata := len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic &&
+	metadata := len(req.Topics) == 1 && req.Topics[0].Topic == topicname.ClusterMetadata &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 	for _, rt := range req.Topics {
 		qt := kmsg.NewDescribeQuorumResponseTopic()
@@ -48,7 +46,7 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 			if metadata {
 				c.fillQuorum(&qp)
 			} else {
-				qp.ErrorCode, qp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new("only partition 0 of "+metadataTopic+" has a quorum")
+				qp.ErrorCode, qp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new("only partition 0 of "+topicname.ClusterMetadata+" has a quorum")
 			}
 			qt.Partitions = append(qt.Partitions, qp)
 		}

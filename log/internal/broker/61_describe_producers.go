@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
@@ -44,7 +45,7 @@ func describeProducers(_ context.Context, c *call, req *kmsg.DescribeProducersRe
 func (c *call) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
 	pp := kmsg.NewDescribeProducersResponseTopicPartition()
 	pp.Partition, pp.ActiveProducers = index, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
-	if !validTopicName(topic) {
+	if !topicname.Valid(topic) {
 		pp.ErrorCode, pp.ErrorMessage = kerr.InvalidTopicException.Code, new("no topic can have this name")
 		return pp
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 )
@@ -98,7 +99,7 @@ func (p *page) add(name string, first int32) bool {
 	switch {
 	case !p.allowed(acl.Describe, acl.Topic, name):
 		err = kerr.TopicAuthorizationFailed
-	case t == nil && !validTopicName(name):
+	case t == nil && !topicname.Valid(name):
 		err = kerr.InvalidTopicException
 	case t == nil:
 		err = kerr.UnknownTopicOrPartition

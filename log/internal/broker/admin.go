@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -53,11 +52,4 @@ func duplicates(names []string) map[string]bool {
 		}
 	}
 	return twice
-}
-
-// validTopicName is the rule of Kafka: 1 to 249 of a-z, A-Z, 0-9, '.', '_', '-', and
-// neither "." nor "..".
-func validTopicName(name string) bool {
-	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-	return name != "" && len(name) <= 249 && name != "." && name != ".." && strings.Trim(name, allowed) == ""
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/txn"
 )
@@ -53,10 +54,10 @@ func (b *Broker) brokerConfigs() []configEntry {
 		startConfig("max.connections.per.ip.overrides", meta.ConfigString, o.Limits.overrides(), "", "addresses with another bound"),
 		{TopicConfig: meta.TopicConfig{Key: "node.id", Type: meta.ConfigInt, Effect: "this node"}, value: id, source: kmsg.ConfigSourceStaticBrokerConfig, readOnly: true},
 		startConfig("num.partitions", meta.ConfigInt, number(int(o.DefaultPartitions)), "1", "partitions of a topic that does not say"),
-		startConfig("offsets.topic.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+meta.OffsetsTopic),
+		startConfig("offsets.topic.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.ConsumerOffsets),
 		startConfig("queued.max.request.bytes", meta.ConfigLong, strconv.FormatInt(o.Limits.RequestBytes, 10), strconv.FormatInt(d.RequestBytes, 10), "frames of all connections that are being read or handled"),
 		startConfig("socket.request.max.bytes", meta.ConfigInt, number(o.Limits.ProduceBytes), number(d.ProduceBytes), "the largest request"),
-		startConfig("transaction.state.log.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+meta.TransactionsTopic),
+		startConfig("transaction.state.log.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.TransactionState),
 	}
 	if o.Groups != nil {
 		entries = append(entries, groupConfigs(o.Groups.Config())...)

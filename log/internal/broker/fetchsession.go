@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/topicname"
 )
 
 // fetchSessions are the fetch sessions of all clients (KIP-227). It may be used
@@ -40,7 +42,6 @@ const (
 	maxFetchSessions     = 1000
 	maxSessionPartitions = 100_000
 	sessionRest          = 2 * time.Minute
-	maxSessionTopicName  = 249
 )
 
 // sessionAnswerBytes is what a partition that a request does not name takes while the
@@ -242,7 +243,7 @@ func (fs *fetchSession) update(req *kmsg.FetchRequest) (named bool) {
 	named = true
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		named = named && len(t.Topic) <= maxSessionTopicName
+		named = named && len(t.Topic) <= topicname.MaxLength
 		for j := range t.Partitions {
 			want := t.Partitions[j]
 			want.UnknownTags = kmsg.Tags{} // they refer to the frame

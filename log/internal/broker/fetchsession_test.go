@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/topicname"
 )
 
 // sessionCall is a caller with so much memory to decode requests.
@@ -139,7 +141,7 @@ func TestFetchSessionsKeepNoLongNames(t *testing.T) {
 	b := &Broker{decodeMemory: newMemory(1<<20, time.Second)}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	req, resp := fullFetch(1)
-	req.Topics[0].Topic = strings.Repeat("x", maxSessionTopicName+1)
+	req.Topics[0].Topic = strings.Repeat("x", topicname.MaxLength+1)
 	s.leave(nil, "User:a", req, resp)
 	if resp.SessionID != 0 || s.partitions != 0 {
 		t.Errorf("at first: session %d, %d partitions", resp.SessionID, s.partitions)

@@ -18,12 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The internal topics, by Kafka's names, so that other tools find them.
-const (
-	GroupTopic       = "__consumer_offsets"
-	TransactionTopic = "__transaction_state"
-)
-
 // Meta says who sent a request.
 type Meta struct {
 	// ClientID is the client.id of the request's header.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/group"
@@ -145,7 +146,7 @@ func (p *pipeline) sendMarkers(m txn.Markers, answer func(core.Input)) {
 
 // writeMarker appends a marker on node 2 and replies nil or an error.
 func (p *pipeline) writeMarker(m coord.Marker, reply func(any)) {
-	if m.Topic != coord.GroupTopic {
+	if m.Topic != topicname.ConsumerOffsets {
 		p.out[m.Partition].end(m, reply)
 		return
 	}

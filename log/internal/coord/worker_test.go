@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/sim"
@@ -286,7 +287,7 @@ func (w *worker) produce(to int32, r outputRecord, tries int, done func(ok bool)
 }
 
 func (w *worker) commitOffset(in int32, at int64) {
-	offsets := txn.TopicPartition{Topic: coord.GroupTopic}
+	offsets := txn.TopicPartition{Topic: topicname.ConsumerOffsets}
 	w.add(offsets, func(ok bool) {
 		if !ok {
 			w.next()

@@ -22,6 +22,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 )
@@ -56,7 +57,7 @@ func NewCoordinator(o Options) *Coordinator {
 		c.logger = slog.Default()
 	}
 	c.host = coord.NewHost(coord.HostOptions{
-		Topic: coord.GroupTopic, Driver: o.Driver, Logger: o.Logger,
+		Topic: topicname.ConsumerOffsets, Driver: o.Driver, Logger: o.Logger,
 		New: func(_, _ int32, wall time.Time) coord.Replayable {
 			groups := NewCore(o.Config, wall, newRand())
 			if o.Topics != nil {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/log/internal/coord"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/core"
 )
 
@@ -66,7 +66,7 @@ func (c *Coordinator) Snapshot(ctx context.Context) ([]Summary, error) {
 			defer mu.Unlock()
 			all = append(all, part...)
 			if err != nil {
-				errs = append(errs, fmt.Errorf("groups of %s/%d: %w", coord.GroupTopic, p, err))
+				errs = append(errs, fmt.Errorf("groups of %s/%d: %w", topicname.ConsumerOffsets, p, err))
 			}
 		})
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/topicname"
 )
 
 // producerIDBlock is how many producer ids a broker gets at a time, as in Kafka: a
@@ -65,7 +67,7 @@ func (c *Controller) internalTopics(records []Record, b *Broker) ([]Record, erro
 	before := c.image
 	c.image = registered
 	defer func() { c.image = before }()
-	for _, name := range []string{OffsetsTopic, TransactionsTopic} {
+	for _, name := range []string{topicname.ConsumerOffsets, topicname.TransactionState} {
 		if c.image.TopicByName(name) != nil {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -72,7 +73,7 @@ func TestFirstStart(t *testing.T) {
 	if b.Epoch == 0 || b.Epoch != int64(m.Image().Index()) {
 		t.Errorf("broker epoch %d at index %d", b.Epoch, m.Image().Index())
 	}
-	for _, name := range []string{OffsetsTopic, TransactionsTopic} {
+	for _, name := range []string{topicname.ConsumerOffsets, topicname.TransactionState} {
 		topic := m.Image().TopicByName(name)
 		if topic == nil || len(topic.Partitions) != 16 || !topic.Internal || !topic.Cleans("compact") || topic.Cleans("delete") {
 			t.Fatalf("topic %s: %+v", name, topic)

@@ -5,19 +5,14 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/topicname"
 )
 
-// Names of the log's own topics. They exist from the first start, with this many
-// partitions for ever: the coordinator of a group or a transactional id is a hash
-// modulo it.
-const (
-	OffsetsTopic       = "__consumer_offsets"
-	TransactionsTopic  = "__transaction_state"
-	InternalPartitions = 16
-)
-
-// maxTopicName is Kafka's limit, which file systems once made.
-const maxTopicName = 249
+// InternalPartitions is the partition count of the internal topics, which are created
+// at the first start. It never changes: a group or transactional id hashes to its
+// coordinator modulo this count.
+const InternalPartitions = 16
 
 // maxReplicas bounds the copies of a partition.
 const maxReplicas = 1 << 10
@@ -29,8 +24,11 @@ func (c *Controller) createTopics(req CreateTopics) (any, []Record) {
 }
 
 func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error) {
-	if err := checkTopicName(t.Name); err != nil {
-		return ID{}, nil, err
+	if err := topicname.Check(t.Name); err != nil {
+		return ID{}, nil, Errorf(kerr.InvalidTopicException, "%v", err)
+	}
+	if t.Name == topicname.ClusterMetadata {
+		return ID{}, nil, Errorf(kerr.InvalidRequest, "%s is reserved for the metadata log", t.Name)
 	}
 	if old := c.image.TopicByName(t.Name); old != nil {
 		return ID{}, nil, Errorf(kerr.TopicAlreadyExists, "topic %q exists, with id %s", t.Name, old.ID)
@@ -82,27 +80,6 @@ func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 		return kept, checkLags(values)
 	}
 	return kept, nil
-}
-
-// checkTopicName keeps Kafka's rules.
-func checkTopicName(name string) error {
-	switch {
-	case name == "":
-		return Errorf(kerr.InvalidTopicException, "a topic needs a name")
-	case name == "__cluster_metadata":
-		return Errorf(kerr.InvalidRequest, "%s is the name of Kafka's metadata log, and no topic", name)
-	case name == "." || name == "..":
-		return Errorf(kerr.InvalidTopicException, "a topic cannot be named %q", name)
-	case len(name) > maxTopicName:
-		return Errorf(kerr.InvalidTopicException, "a topic name has at most %d characters, this one %d", maxTopicName, len(name))
-	}
-	for _, r := range name {
-		ok := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
-		if !ok {
-			return Errorf(kerr.InvalidTopicException, "topic %q: %q is not one of a-z, A-Z, 0-9, '.', '_' and '-'", name, r)
-		}
-	}
-	return nil
 }
 
 // alikeKey is what names have in common that Kafka takes for too much alike, since its

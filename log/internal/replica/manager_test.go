@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -18,7 +19,7 @@ import (
 
 func TestPartitionsFollowTheMetadata(t *testing.T) {
 	n := startNode(t, vfs.NewMem())
-	for _, name := range []string{meta.OffsetsTopic, meta.TransactionsTopic} {
+	for _, name := range []string{topicname.ConsumerOffsets, topicname.TransactionState} {
 		for i := range int32(meta.InternalPartitions) {
 			if _, err := n.manager.PartitionByName(name, i); err != nil {
 				t.Fatal(err)

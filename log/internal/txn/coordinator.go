@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 )
@@ -69,7 +70,7 @@ func NewCoordinator(o Options) *Coordinator {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.writer = newWriter(c.ctx, o.Markers, c.guards, &c.wg, o.Logger)
 	c.host = coord.NewHost(coord.HostOptions{
-		Topic: coord.TransactionTopic, Driver: o.Driver, Logger: o.Logger,
+		Topic: topicname.TransactionState, Driver: o.Driver, Logger: o.Logger,
 		New: func(_, epoch int32, wall time.Time) coord.Replayable {
 			return NewCore(o.Config, epoch, wall)
 		},

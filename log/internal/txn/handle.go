@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
@@ -86,7 +87,7 @@ func (c *Coordinator) endTxn(ctx context.Context, meta coord.Meta, req *kmsg.End
 // group. 2: PRODUCER_FENCED is an error of its own.
 func (c *Coordinator) addOffsets(ctx context.Context, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
-	p := TopicPartition{coord.GroupTopic, coord.PartitionFor(req.Group, c.opts.OffsetsPartitions)}
+	p := TopicPartition{topicname.ConsumerOffsets, coord.PartitionFor(req.Group, c.opts.OffsetsPartitions)}
 	codes, err := c.add(ctx, Add{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID,
 		ProducerEpoch: req.ProducerEpoch, Partitions: []TopicPartition{p}, Version: 1})
 	switch err := err.(type) {

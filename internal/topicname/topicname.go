@@ -1,0 +1,44 @@
+// Package topicname holds Kafka's rules for topic names and the names of its internal topics.
+package topicname
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// The internal topics have Kafka's names, so that its tools find them.
+const (
+	ConsumerOffsets  = "__consumer_offsets"
+	TransactionState = "__transaction_state"
+	ClusterMetadata  = "__cluster_metadata" // the metadata log; reserved, not a real topic
+)
+
+// MaxLength is Kafka's limit, which stems from its use of topic names in directory names.
+const MaxLength = 249
+
+// Check returns an error that explains why name is not a legal topic name, or nil.
+func Check(name string) error {
+	switch {
+	case name == "":
+		return errors.New("a topic needs a name")
+	case name == "." || name == "..":
+		return fmt.Errorf("a topic cannot be named %q", name)
+	case len(name) > MaxLength:
+		return fmt.Errorf("a topic name has at most %d characters, this one %d", MaxLength, len(name))
+	}
+	if i := IndexIllegal(name); i >= 0 {
+		return fmt.Errorf("topic %q: %q is not one of a-z, A-Z, 0-9, '.', '_' and '-'", name, []rune(name[i:])[0])
+	}
+	return nil
+}
+
+// Valid reports whether name is a legal topic name.
+func Valid(name string) bool { return Check(name) == nil }
+
+// IndexIllegal returns the index of the first character not allowed in a topic name, or -1.
+func IndexIllegal(name string) int {
+	return strings.IndexFunc(name, func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-')
+	})
+}
