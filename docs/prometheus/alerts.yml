@@ -9,16 +9,16 @@ groups:
       - alert: MillraceDiskFailed
         expr: millrace_disk_failed == 1
         annotations:
-          summary: "{{ $labels.instance }} acknowledges nothing since a sync failed: see to the disk, start the process again"
+          summary: "{{ $labels.instance }} stopped acknowledging after a failed sync: check the disk and restart the node"
       - alert: MillraceCertificateExpires
         expr: millrace_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         annotations:
-          summary: "the certificate of {{ $labels.instance }}, listener {{ $labels.listener }}, expires in {{ $value | humanizeDuration }}: replace its files, the node reads them again by itself"
+          summary: "the certificate of {{ $labels.instance }}, listener {{ $labels.listener }}, expires in {{ $value | humanizeDuration }}: replace its files; the node reloads them"
       - alert: MillraceDiskNearlyFull
         expr: millrace_disk_free_bytes / millrace_disk_size_bytes < 0.1
         for: 5m
         annotations:
-          summary: "less than a tenth of {{ $labels.instance }}'s disk is free: lower retention.ms or retention.bytes, delete topics, or make it larger"
+          summary: "less than a tenth of {{ $labels.instance }}'s disk is free: lower retention.ms or retention.bytes, delete topics, or grow the disk"
       - alert: MillracePartitionsOffline
         expr: millrace_partitions_offline > 0
         for: 1m
@@ -28,17 +28,17 @@ groups:
         expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[10m]) > 0
         for: 10m
         annotations:
-          summary: "group {{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }} and falls back further"
+          summary: "group {{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }} and the lag is growing"
       - alert: TransactionStuck
         expr: kafka_topic_partition_current_offset - millrace_partition_last_stable_offset > 0 and changes(millrace_partition_last_stable_offset[15m]) == 0
         for: 5m
         annotations:
-          summary: "a transaction has been open for 15 minutes in {{ $labels.topic }}/{{ $labels.partition }}: millrace txn list shows whose it is"
+          summary: "a transaction has been open for 15 minutes in {{ $labels.topic }}/{{ $labels.partition }}: millrace txn list shows its producer"
       - alert: RequestsRefusedForRights
         expr: sum by (instance, api) (rate(millrace_request_errors_total{error=~".*_AUTHORIZATION_FAILED"}[5m])) > 1
         for: 5m
         annotations:
-          summary: "{{ $labels.api }} requests are refused on {{ $labels.instance }}: lines of \"request refused\" in its log say whose"
+          summary: "{{ $labels.api }} requests are refused on {{ $labels.instance }}: search its log for \"request refused\""
       - alert: SlowSyncs
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(millrace_storage_sync_duration_seconds_bucket[5m]))) > 0.5
         for: 10m
