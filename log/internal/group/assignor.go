@@ -42,32 +42,31 @@ func (s *subscriber) reads(topic [16]byte) bool {
 
 // updateTarget computes who shall have what in the group's present epoch, and notes
 // what differs from before.
-func (c *Core) updateTarget(g *group, topics coord.Topics) {
-	cg := g.consumers
-	if cg.epoch <= cg.targetEpoch {
+func (g *consumerGroup) updateTarget(topics coord.Topics) {
+	if g.epoch <= g.targetEpoch {
 		return
 	}
 	counts := map[[16]byte]int32{}
-	subscribers := make([]subscriber, 0, len(cg.members))
-	for _, id := range cg.sortedIDs() {
-		m := cg.members[id]
-		s := subscriber{id: id, instance: m.instance, topics: cg.subscribedIDs(m, topics), owned: cg.target[id]}
+	subscribers := make([]subscriber, 0, len(g.members))
+	for _, id := range g.sortedIDs() {
+		m := g.members[id]
+		s := subscriber{id: id, instance: m.instance, topics: g.subscribedIDs(m, topics), owned: g.target[id]}
 		subscribers = append(subscribers, s)
 	}
-	for _, name := range cg.topics() {
+	for _, name := range g.topics() {
 		if id, n, ok := topics.Topic(name); ok {
 			counts[id] = n
 		}
 	}
-	for i, p := range assignors[cg.assignorName()](subscribers, counts) {
+	for i, p := range assignors[g.assignorName()](subscribers, counts) {
 		id := subscribers[i].id
-		if old, ok := cg.target[id]; !ok || !old.sameKeys(p) {
-			cg.target[id] = p
-			c.note(consumerKey(memberTargetKey, g.id, id), targetValue(p))
+		if old, ok := g.target[id]; !ok || !old.sameKeys(p) {
+			g.target[id] = p
+			g.note(memberTargetKey, id, targetValue(p))
 		}
 	}
-	cg.targetEpoch = cg.epoch
-	c.note(consumerKey(targetEpochKey, g.id, ""), targetEpochValue(cg.targetEpoch))
+	g.targetEpoch = g.epoch
+	g.note(targetEpochKey, "", targetEpochValue(g.targetEpoch))
 }
 
 // existing are the partitions of a set that exist and that the subscriber reads.

@@ -14,28 +14,40 @@ import (
 // gets by its sync what it may read now; it never leads and waits for nobody. So a
 // join is one step of reconcile, and its generation is the member's epoch.
 
-// joinConsumers serves JoinGroup in a consumer group that has members.
-func (c *Core) joinConsumers(g *group, r coord.Request, req *kmsg.JoinGroupRequest) {
-	cg := g.consumers
-	sub, err := c.mayJoinConsumers(cg, req)
+// join converts an empty group to the classic protocol. A group with members stays a
+// consumer group and gains a classic member.
+func (g *consumerGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
+	switch {
+	case !g.empty():
+		g.joinClassicMember(r, req)
+	case req.MemberID != "":
+		g.reject(r, kerr.UnknownMemberID)
+	default:
+		g.noteTombstones()
+		g.append()
+		g.resetToClassic().join(r, req)
+	}
+}
+
+func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRequest) {
+	sub, err := g.mayJoinConsumers(req)
 	if err != nil {
-		c.replyJoinError(g, r, err)
+		g.reject(r, err)
 		return
 	}
 	if req.MemberID == "" && req.InstanceID == nil && req.Version >= 4 {
 		resp := joinResponse(req)
-		resp.MemberID, resp.ErrorCode = c.memberID(r.Meta.ClientID), kerr.MemberIDRequired.Code
-		c.reply(g, r, resp)
+		resp.MemberID, resp.ErrorCode = g.env.memberID(r.Meta.ClientID), kerr.MemberIDRequired.Code
+		g.reply(r, resp)
 		return
 	}
-	if old := c.lastConsumer(cg, req); old != nil {
+	if old := g.lastConsumer(req); old != nil {
 		// The static member whose place it takes was the last of the consumer protocol.
-		c.becomeClassic(g, []*consumerMember{old})
-		c.joinNew(g, r, req)
+		g.becomeClassic([]*consumerMember{old}).joinNew(r, req)
 		return
 	}
-	m := c.classicOf(g, r, req)
-	topics := c.catalog(r)
+	m := g.classicOf(r, req)
+	topics := g.env.catalog(r)
 	p := m.profile
 	p.clientID, p.host, p.topics, p.regex, p.assignor = r.Meta.ClientID, r.Meta.ClientHost, names(sub.Topics), "", nil
 	if req.InstanceID != nil {
@@ -49,32 +61,29 @@ func (c *Core) joinConsumers(g *group, r coord.Request, req *kmsg.JoinGroupReque
 	if req.Version >= 1 && req.RebalanceTimeoutMillis > 0 {
 		p.rebalanceTimeout = millis(req.RebalanceTimeoutMillis)
 	}
-	resubscribed := c.setProfile(g, m, p, topics, r.Meta)
-	c.updateTarget(g, topics)
-	c.reconcile(g, m, ownedPartitions(sub, topics), resubscribed, topics)
-	c.touchConsumer(g, m)
-	c.timers.Clear(timerKey{revokeTimer, g.id, m.id})
-	c.timers.Clear(timerKey{rejoinTimer, g.id, m.id})
-	c.timers.Set(timerKey{memberSyncTimer, g.id, m.id}, c.now+m.rebalanceTimeout)
-	c.append(g)
+	resubscribed := g.setProfile(m, p, topics, r.Meta)
+	g.updateTarget(topics)
+	g.reconcile(m, ownedPartitions(sub, topics), resubscribed, topics)
+	g.touch(m)
+	g.clearTimer(revokeTimer, m.id)
+	g.clearTimer(rejoinTimer, m.id)
+	g.setTimer(memberSyncTimer, m.id, m.rebalanceTimeout)
+	g.append()
 	resp := joinResponse(req)
 	resp.Generation, resp.MemberID = m.epoch, m.id
 	resp.ProtocolType = new(consumerProtocol)
 	resp.Protocol = new(p.classic.protocol())
-	c.reply(g, r, resp)
+	g.reply(r, resp)
 }
 
 // mayJoinConsumers reads the member's subscription, or says why it may not join.
-func (c *Core) mayJoinConsumers(cg *consumerGroup, req *kmsg.JoinGroupRequest) (sub kmsg.ConsumerMemberMetadata, err error) {
-	m := cg.members[req.MemberID]
-	var old *consumerMember
-	if req.InstanceID != nil {
-		old = cg.static[*req.InstanceID]
-	}
+func (g *consumerGroup) mayJoinConsumers(req *kmsg.JoinGroupRequest) (sub kmsg.ConsumerMemberMetadata, err error) {
+	m := g.members[req.MemberID]
+	old := g.staticMember(req.InstanceID)
 	switch {
-	case m == nil && old == nil && len(cg.members) >= c.cfg.MaxSize:
+	case m == nil && old == nil && len(g.members) >= g.env.cfg.MaxSize:
 		return sub, kerr.GroupMaxSizeReached
-	case req.ProtocolType != consumerProtocol || !cg.supportsClassic(req):
+	case req.ProtocolType != consumerProtocol || !g.supportsClassic(req):
 		return sub, kerr.InconsistentGroupProtocol
 	case sub.ReadFrom(req.Protocols[0].Metadata) != nil:
 		return sub, kerr.InconsistentGroupProtocol
@@ -89,7 +98,7 @@ func (c *Core) mayJoinConsumers(cg *consumerGroup, req *kmsg.JoinGroupRequest) (
 
 // supportsClassic reports whether the member shares a protocol with all others of the
 // classic protocol, so that the group can become a classic one.
-func (cg *consumerGroup) supportsClassic(req *kmsg.JoinGroupRequest) bool {
+func (cg *consumerState) supportsClassic(req *kmsg.JoinGroupRequest) bool {
 	for _, p := range req.Protocols {
 		common := true
 		for _, m := range cg.members {
@@ -115,7 +124,7 @@ func (p *classicProfile) supports(name string) bool {
 
 // lastConsumer is the static member that the join replaces, if it is the last of the
 // consumer protocol.
-func (c *Core) lastConsumer(cg *consumerGroup, req *kmsg.JoinGroupRequest) *consumerMember {
+func (cg *consumerState) lastConsumer(req *kmsg.JoinGroupRequest) *consumerMember {
 	if req.InstanceID == nil || req.MemberID != "" {
 		return nil
 	}
@@ -128,14 +137,14 @@ func (c *Core) lastConsumer(cg *consumerGroup, req *kmsg.JoinGroupRequest) *cons
 
 // classicOf is the member that joins, made if it is new. A static member's process
 // that has been replaced by this one has nothing any more.
-func (c *Core) classicOf(g *group, r coord.Request, req *kmsg.JoinGroupRequest) *consumerMember {
+func (g *consumerGroup) classicOf(r coord.Request, req *kmsg.JoinGroupRequest) *consumerMember {
 	id := req.MemberID
 	if id == "" && req.InstanceID != nil {
-		id = c.memberID(*req.InstanceID)
+		id = g.env.memberID(*req.InstanceID)
 	} else if id == "" {
-		id = c.memberID(r.Meta.ClientID)
+		id = g.env.memberID(r.Meta.ClientID)
 	}
-	return c.consumerOf(g, id, req.InstanceID, true)
+	return g.consumerOf(id, req.InstanceID, true)
 }
 
 // ownedPartitions is what the member says that it still has. Members of the eager
@@ -153,7 +162,7 @@ func ownedPartitions(sub kmsg.ConsumerMemberMetadata, topics coord.Topics) owner
 }
 
 // classicMember finds a member of the classic protocol of a consumer group.
-func (cg *consumerGroup) classicMember(id string, instance *string, generation int32) (*consumerMember, error) {
+func (cg *consumerState) classicMember(id string, instance *string, generation int32) (*consumerMember, error) {
 	m := cg.members[id]
 	if instance != nil {
 		static := cg.static[*instance]
@@ -174,57 +183,54 @@ func (cg *consumerGroup) classicMember(id string, instance *string, generation i
 }
 
 // mustRejoin starts the time in which a member has to join again.
-func (c *Core) mustRejoin(g *group, m *consumerMember) {
-	key := timerKey{rejoinTimer, g.id, m.id}
-	if !c.timers.Has(key) {
-		c.timers.Set(key, c.now+m.rebalanceTimeout)
+func (g *consumerGroup) mustRejoin(m *consumerMember) {
+	if !g.env.timers.Has(timerKey{rejoinTimer, g.id, m.id}) {
+		g.setTimer(rejoinTimer, m.id, m.rebalanceTimeout)
 	}
 }
 
-// syncConsumers serves SyncGroup in a consumer group.
-func (c *Core) syncConsumers(g *group, r coord.Request, req *kmsg.SyncGroupRequest) {
-	cg := g.consumers
+// sync serves SyncGroup in a consumer group.
+func (g *consumerGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
 	resp.MemberAssignment = []byte{}
-	m, err := cg.classicMember(req.MemberID, req.InstanceID, req.Generation)
+	m, err := g.classicMember(req.MemberID, req.InstanceID, req.Generation)
 	switch {
 	case err != nil:
 	case req.ProtocolType != nil && *req.ProtocolType != consumerProtocol,
 		req.Protocol != nil && *req.Protocol != m.classic.protocol():
 		err = kerr.InconsistentGroupProtocol
-	case cg.epoch > m.epoch && m.state != memberUnrevoked:
-		c.mustRejoin(g, m)
+	case g.epoch > m.epoch && m.state != memberUnrevoked:
+		g.mustRejoin(m)
 		err = kerr.RebalanceInProgress
 	default:
-		c.timers.Clear(timerKey{memberSyncTimer, g.id, m.id})
-		c.touchConsumer(g, m)
+		g.clearTimer(memberSyncTimer, m.id)
+		g.touch(m)
 		resp.ProtocolType = new(consumerProtocol)
 		resp.Protocol = new(m.classic.protocol())
-		resp.MemberAssignment = assignmentBytes(m.assigned, m.classic.protocols[0].Metadata, c.catalog(r))
+		resp.MemberAssignment = assignmentBytes(m.assigned, m.classic.protocols[0].Metadata, g.env.catalog(r))
 	}
 	resp.ErrorCode = code(err)
-	c.reply(g, r, resp)
+	g.reply(r, resp)
 }
 
-// beatConsumers is Heartbeat in a consumer group: the member must join again when the
+// heartbeat is Heartbeat in a consumer group: the member must join again when the
 // group has a new epoch, when it has to give something up, or when what it waits for
 // is free.
-func (c *Core) beatConsumers(g *group, req *kmsg.HeartbeatRequest) error {
-	cg := g.consumers
-	m, err := cg.classicMember(req.MemberID, req.InstanceID, req.Generation)
+func (g *consumerGroup) heartbeat(req *kmsg.HeartbeatRequest) error {
+	m, err := g.classicMember(req.MemberID, req.InstanceID, req.Generation)
 	if err != nil {
 		return err
 	}
-	c.touchConsumer(g, m)
-	if m.epoch < cg.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !cg.waits(m) {
-		c.mustRejoin(g, m)
+	g.touch(m)
+	if m.epoch < g.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !g.waits(m) {
+		g.mustRejoin(m)
 		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
 // waits reports whether something of the member's target is still with another.
-func (cg *consumerGroup) waits(m *consumerMember) bool {
+func (cg *consumerState) waits(m *consumerMember) bool {
 	for tp := range cg.target[m.id] {
 		if !m.assigned.has(tp) && !cg.free(tp, m) {
 			return true
@@ -233,17 +239,16 @@ func (cg *consumerGroup) waits(m *consumerMember) bool {
 	return false
 }
 
-// leaveConsumers serves LeaveGroup in a consumer group, for members of both
+// leave serves LeaveGroup in a consumer group, for members of both
 // protocols.
-func (c *Core) leaveConsumers(g *group, leaving []kmsg.LeaveGroupRequestMember) []error {
-	cg := g.consumers
+func (g *consumerGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
 	errs := make([]error, len(leaving))
 	var gone []*consumerMember
 	seen := map[*consumerMember]bool{}
 	for i, l := range leaving {
-		m := cg.members[l.MemberID]
+		m := g.members[l.MemberID]
 		if l.InstanceID != nil {
-			static := cg.static[*l.InstanceID]
+			static := g.static[*l.InstanceID]
 			switch {
 			case static == nil:
 				m = nil
@@ -261,17 +266,17 @@ func (c *Core) leaveConsumers(g *group, leaving []kmsg.LeaveGroupRequestMember) 
 		seen[m] = true
 		gone = append(gone, m)
 	}
-	c.fence(g, gone...)
-	c.append(g)
+	g.fence(gone...)
+	g.append()
 	return errs
 }
 
 // catalog is the metadata as the sender of a request saw it, or as it was seen last.
-func (c *Core) catalog(r coord.Request) coord.Catalog {
+func (e *env) catalog(r coord.Request) coord.Catalog {
 	if t, ok := r.Topics.(coord.Catalog); ok {
-		c.latest = t
+		e.latest = t
 	}
-	return c.latest
+	return e.latest
 }
 
 // nowhere is the metadata before the first request has brought any.

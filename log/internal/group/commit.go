@@ -14,23 +14,24 @@ import (
 func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
 	g, err := c.commitGroup(r, req)
 	resp := commitResponse(req, r.Topics, func(t topicInfo, p kmsg.OffsetCommitRequestTopicPartition) int16 {
-		if err := c.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
+		if err := c.env.cfg.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
 			return code(err)
 		}
 		o := committed{offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text(p.Metadata),
-			commitMs: c.wall(), expireMs: -1, topicID: t.id}
+			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
 		if req.Version <= 4 && req.RetentionTimeMillis >= 0 {
 			o.expireMs = o.commitMs + req.RetentionTimeMillis
 		}
-		c.noteOffset(offsetKey{req.Group, t.name, p.Partition}, &o)
-		g.store(t.name, p.Partition, o)
+		k := offsetKey{req.Group, t.name, p.Partition}
+		c.offsets.noteOffset(k, &o)
+		c.offsets.store(k, o)
 		return 0
 	})
 	if g != nil {
-		c.append(g)
+		g.append()
 		c.tidy(g)
 	}
-	c.reply(g, r, resp)
+	c.env.reply(g, r, resp)
 }
 
 // commitResponse answers every partition of a commit with what one gives for it.
@@ -59,37 +60,27 @@ func (c *Core) commitGroup(r coord.Request, req *kmsg.OffsetCommitRequest) (*gro
 	g := c.groups[req.Group]
 	switch {
 	case g == nil && req.Generation < 0:
-		return c.group(req.Group), c.checkCommitSize(req)
+		return c.group(req.Group), c.env.cfg.checkCommitSize(req)
 	case g == nil && req.Version >= 9:
 		return nil, kerr.GroupIDNotFound
 	case g == nil:
 		return nil, kerr.IllegalGeneration
 	}
-	if g.consumers != nil {
-		if err := g.consumers.mayCommit(r, req); err != nil {
-			return g, err
-		}
-		return g, c.checkCommitSize(req)
-	}
-	m, err := g.mayCommit(req.MemberID, req.InstanceID, req.Generation, false)
-	if err != nil {
+	if err := g.membership.validateCommit(r, req); err != nil {
 		return g, err
 	}
-	if m != nil {
-		c.touch(g, m)
-	}
-	return g, c.checkCommitSize(req)
+	return g, c.env.cfg.checkCommitSize(req)
 }
 
 // checkCommitSize bounds the records of a commit before any of them is made.
-func (c *Core) checkCommitSize(req *kmsg.OffsetCommitRequest) error {
+func (c *Config) checkCommitSize(req *kmsg.OffsetCommitRequest) error {
 	size := 0
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			size += offsetRecordOverhead + len(req.Group) + len(t.Topic) + len(text(p.Metadata))
 		}
 	}
-	if size > c.cfg.MaxCommitBytes {
+	if size > c.MaxCommitBytes {
 		return kerr.InvalidCommitOffsetSize
 	}
 	return nil
@@ -97,7 +88,7 @@ func (c *Core) checkCommitSize(req *kmsg.OffsetCommitRequest) error {
 
 // mayCommit says who commits: a member, or nobody (nil) if the group is empty or, in
 // a transaction, the client's protocol is older than KIP-447.
-func (g *group) mayCommit(memberID string, instance *string, generation int32, inTxn bool) (*member, error) {
+func (g *classicState) mayCommit(memberID string, instance *string, generation int32, inTxn bool) (*member, error) {
 	if generation < 0 && g.state == Empty {
 		return nil, nil
 	}
@@ -121,7 +112,7 @@ func (g *group) mayCommit(memberID string, instance *string, generation int32, i
 
 // checkOffset decides over one partition of a commit; what is wrong with the
 // partition goes before what is wrong with the request.
-func (c *Core) checkOffset(t topicInfo, partition int32, metadata *string, err error) error {
+func (c *Config) checkOffset(t topicInfo, partition int32, metadata *string, err error) error {
 	switch {
 	case t.err != nil:
 		return t.err
@@ -129,7 +120,7 @@ func (c *Core) checkOffset(t topicInfo, partition int32, metadata *string, err e
 		return kerr.UnknownTopicOrPartition
 	case err != nil:
 		return err
-	case len(text(metadata)) > c.cfg.MaxMetadataBytes:
+	case len(text(metadata)) > c.MaxMetadataBytes:
 		return kerr.OffsetMetadataTooLarge
 	}
 	return nil

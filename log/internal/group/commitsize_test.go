@@ -24,14 +24,14 @@ func TestAllPartitionsFitIntoOneCommit(t *testing.T) {
 		}
 		req.Topics = append(req.Topics, rt)
 	}
-	if err := newCore().checkCommitSize(req); err != nil {
+	if err := newCore().env.cfg.checkCommitSize(req); err != nil {
 		t.Error(err)
 	}
 	for i := range req.Topics {
 		req.Topics[i].Topic = strings.Repeat("t", 249)
 	}
 	req.Group = strings.Repeat("g", 1000)
-	if err := newCore().checkCommitSize(req); err != kerr.InvalidCommitOffsetSize {
+	if err := newCore().env.cfg.checkCommitSize(req); err != kerr.InvalidCommitOffsetSize {
 		t.Errorf("records of 28 MB: %v", err)
 	}
 }

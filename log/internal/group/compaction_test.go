@@ -105,22 +105,25 @@ func dumpLog(records []coord.Record) string {
 // dump is everything that a core remembers, but for the epochs of idle producers.
 func (c *Core) dump() string {
 	var s strings.Builder
-	for _, id := range c.sortedIDs() {
+	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
-		fmt.Fprintf(&s, "%s %s %s %s gen=%d %s/%s leader=%s at %d\n", id, g.protocolName(), g.stateName(), g.protocolType, g.generation, g.protocolType, g.protocol, g.leader, g.stateMs)
-		for _, m := range g.members {
-			fmt.Fprintf(&s, "  member %s %s %s %s %v %v %q %q\n", m.id, text(m.instance), m.clientID, m.host, m.session, m.rebalanceTimeout, m.metadata(g.protocol), m.assignment)
+		fmt.Fprintf(&s, "%s %+v\n", id, g.membership.summary())
+		if g := g.classic(); g != nil {
+			fmt.Fprintf(&s, "  leader=%s at %d\n", g.leader, g.stateMs)
+			for _, m := range g.members {
+				fmt.Fprintf(&s, "  member %s %s %s %s %v %v %q %q\n", m.id, text(m.instance), m.clientID, m.host, m.session, m.rebalanceTimeout, m.metadata(g.protocol), m.assignment)
+			}
 		}
-		if cg := g.consumers; cg != nil {
+		if cg := g.consumer(); cg != nil {
 			cg.dump(&s)
 		}
-		for _, topic := range g.topics() {
-			for _, p := range g.partitions(topic) {
-				fmt.Fprintf(&s, "  %s/%d %+v\n", topic, p, g.offsets[topic][p])
+		for _, topic := range c.offsets.topics(id) {
+			for _, p := range c.offsets.partitions(id, topic) {
+				fmt.Fprintf(&s, "  %s/%d %+v\n", topic, p, c.offsets.visible[id][topic][p])
 			}
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(c.pending), compareKeys) {
+	for _, k := range slices.SortedFunc(maps.Keys(c.offsets.pending), compareKeys) {
 		fmt.Fprintf(&s, "pending %v\n", k)
 	}
 	return s.String()

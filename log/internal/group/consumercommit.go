@@ -7,14 +7,14 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// mayCommit decides whether a commit may be of a consumer group: of a member in its
+// validateCommit decides whether a commit may be of a consumer group: of a member in its
 // epoch, or of anybody while there are no members.
 //
 // A member learns of its new epoch only with the answer to its heartbeat, so a commit
 // that was sent before may come with the old one. It is as good as before if the
 // member has had the partitions since that epoch (KIP-1251): nobody else can have
 // committed in between.
-func (cg *consumerGroup) mayCommit(r coord.Request, req *kmsg.OffsetCommitRequest) error {
+func (cg *consumerState) validateCommit(r coord.Request, req *kmsg.OffsetCommitRequest) error {
 	if req.Generation < 0 && len(cg.members) == 0 {
 		return nil
 	}
@@ -37,9 +37,9 @@ func (cg *consumerGroup) mayCommit(r coord.Request, req *kmsg.OffsetCommitReques
 	})
 }
 
-// mayCommitInTransaction is mayCommit for a transaction, whose client knows nothing of
+// validateTxnCommit is mayCommit for a transaction, whose client knows nothing of
 // epochs: all it can do about a wrong one is to start again.
-func (cg *consumerGroup) mayCommitInTransaction(r coord.Request, req *kmsg.TxnOffsetCommitRequest) error {
+func (cg *consumerState) validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) error {
 	if req.Generation < 0 && (len(cg.members) == 0 || req.MemberID == "" && req.InstanceID == nil) {
 		return nil
 	}
@@ -82,13 +82,13 @@ func (m *consumerMember) mayCommit(epoch int32, each func(func(topicPartition) b
 	return nil
 }
 
-// mayFetch decides whether a fetch of offsets that names a member, or nobody, may be
+// validateFetch decides whether a fetch of offsets that names a member, or nobody, may be
 // answered. Only consumer groups ask.
-func (g *group) mayFetch(id *string, epoch int32) error {
-	if g == nil || g.consumers == nil || id == nil && epoch < 0 {
+func (cg *consumerState) validateFetch(id *string, epoch int32) error {
+	if id == nil && epoch < 0 {
 		return nil
 	}
-	m := g.consumers.members[text(id)]
+	m := cg.members[text(id)]
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID

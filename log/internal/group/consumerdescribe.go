@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/core"
 )
 
 // ConsumerGroupDescribe, versions 0-1 (KIP-848). 1: which protocol a member speaks.
@@ -15,22 +14,21 @@ func (c *Core) consumerDescribe(r coord.Request, req *kmsg.ConsumerGroupDescribe
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	resp.Groups = []kmsg.ConsumerGroupDescribeResponseGroup{}
 	for _, id := range req.Groups {
-		resp.Groups = append(resp.Groups, c.describeConsumers(id, c.catalog(r)))
+		resp.Groups = append(resp.Groups, describeConsumers(c.groups[id], id, c.env.catalog(r)))
 	}
-	c.out.AddAfter(c.token, core.Reply{ID: r.ID, Response: resp})
+	c.env.replyAfterAll(r.ID, resp)
 }
 
-func (c *Core) describeConsumers(id string, topics coord.Topics) kmsg.ConsumerGroupDescribeResponseGroup {
-	g := c.groups[id]
+func describeConsumers(g *group, id string, topics coord.Topics) kmsg.ConsumerGroupDescribeResponseGroup {
+	cg := g.consumer()
 	switch {
 	case id == "":
 		return consumerUnknown(id, kerr.InvalidGroupID.Code, "The group id is empty.")
 	case g == nil:
 		return consumerUnknown(id, kerr.GroupIDNotFound.Code, "Group "+id+" not found.")
-	case g.consumers == nil:
+	case cg == nil:
 		return consumerUnknown(id, kerr.GroupIDNotFound.Code, "Group "+id+" is not a consumer group.")
 	}
-	cg := g.consumers
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
 	d.Group, d.State, d.Epoch = id, cg.state(), cg.epoch
 	d.AssignmentEpoch, d.AssignorName = cg.targetEpoch, cg.assignorName()

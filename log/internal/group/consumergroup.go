@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// consumerGroup is what a group of the consumer protocol (KIP-848) has besides its
+// consumerState is what a group of the consumer protocol (KIP-848) has besides its
 // committed offsets.
 //
 // In the classic protocol the members stop, agree, and start again: nobody reads
@@ -26,7 +26,7 @@ import (
 //  3. Everything but the fields under "soft" is in the log, each under its own key,
 //     and Replay of any order in which each key's last record wins gives it back:
 //     a compacted log has other records than the one that was written.
-type consumerGroup struct {
+type consumerState struct {
 	epoch       int32 // of the group, from 1
 	hash        int64 // of the subscribed topics, when epoch was raised
 	targetEpoch int32 // of target
@@ -86,21 +86,21 @@ func (p partitions) sameKeys(q partitions) bool {
 	return true
 }
 
-func newConsumerGroup() *consumerGroup {
-	return &consumerGroup{members: map[string]*consumerMember{}, target: map[string]partitions{}, regexes: map[string]*regex{},
+func newConsumerState() *consumerState {
+	return &consumerState{members: map[string]*consumerMember{}, target: map[string]partitions{}, regexes: map[string]*regex{},
 		static: map[string]*consumerMember{}, owner: map[topicPartition]string{}, names: map[string]int{}}
 }
 
 // bare reports whether replay has left nothing of the group but emptied records.
-func (cg *consumerGroup) bare() bool {
+func (cg *consumerState) bare() bool {
 	return cg.epoch == 0 && len(cg.members) == 0 && len(cg.target) == 0 && len(cg.regexes) == 0 && cg.targetEpoch == 0 && !cg.legacy
 }
 
 // sortedIDs are the ids of the members, in order.
-func (cg *consumerGroup) sortedIDs() []string { return slices.Sorted(maps.Keys(cg.members)) }
+func (cg *consumerState) sortedIDs() []string { return slices.Sorted(maps.Keys(cg.members)) }
 
 // state is the state by the name that Kafka's tools show.
-func (cg *consumerGroup) state() string {
+func (cg *consumerState) state() string {
 	switch {
 	case len(cg.members) == 0:
 		return "Empty"
@@ -116,7 +116,7 @@ func (cg *consumerGroup) state() string {
 }
 
 // classicMembers is how many members speak the classic protocol.
-func (cg *consumerGroup) classicMembers() int {
+func (cg *consumerState) classicMembers() int {
 	n := 0
 	for _, m := range cg.members {
 		if m.classic != nil {
@@ -128,7 +128,7 @@ func (cg *consumerGroup) classicMembers() int {
 
 // assignorName is the assignor that most members with a wish want; of equals the
 // default goes first, then the earlier name.
-func (cg *consumerGroup) assignorName() string {
+func (cg *consumerState) assignorName() string {
 	votes := map[string]int{}
 	for _, m := range cg.members {
 		if m.assignor != nil {
@@ -145,13 +145,13 @@ func (cg *consumerGroup) assignorName() string {
 }
 
 // free reports whether nobody but the member has the partition.
-func (cg *consumerGroup) free(tp topicPartition, m *consumerMember) bool {
+func (cg *consumerState) free(tp topicPartition, m *consumerMember) bool {
 	id, owned := cg.owner[tp]
 	return !owned || id == m.id
 }
 
 // disown takes all partitions from a member.
-func (cg *consumerGroup) disown(m *consumerMember) {
+func (cg *consumerState) disown(m *consumerMember) {
 	for _, p := range []partitions{m.assigned, m.revoking} {
 		for tp := range p {
 			if cg.owner[tp] == m.id {
@@ -163,7 +163,7 @@ func (cg *consumerGroup) disown(m *consumerMember) {
 
 // own gives the member what it has. It drops from it what another member has, which
 // only a log that somebody else wrote can say.
-func (cg *consumerGroup) own(m *consumerMember) {
+func (cg *consumerState) own(m *consumerMember) {
 	for _, p := range []partitions{m.assigned, m.revoking} {
 		for _, tp := range p.sorted() {
 			if cg.free(tp, m) {
@@ -176,7 +176,7 @@ func (cg *consumerGroup) own(m *consumerMember) {
 }
 
 // derive computes what is not in the log, after replay.
-func (cg *consumerGroup) derive() {
+func (cg *consumerState) derive() {
 	for _, id := range cg.sortedIDs() {
 		m := cg.members[id]
 		if m.instance != nil {
@@ -189,7 +189,7 @@ func (cg *consumerGroup) derive() {
 }
 
 // subscribe counts a member's topics, or with -1 takes them back.
-func (cg *consumerGroup) subscribe(topics []string, by int) {
+func (cg *consumerState) subscribe(topics []string, by int) {
 	for _, t := range topics {
 		if cg.names[t] += by; cg.names[t] <= 0 {
 			delete(cg.names, t)
@@ -198,8 +198,8 @@ func (cg *consumerGroup) subscribe(topics []string, by int) {
 	cg.recheck = true
 }
 
-// reads reports whether a member subscribes to the topic.
-func (cg *consumerGroup) reads(topic string) bool {
+// subscribed reports whether a member subscribes to the topic.
+func (cg *consumerState) subscribed(topic string) bool {
 	if cg.names[topic] > 0 {
 		return true
 	}
@@ -212,11 +212,41 @@ func (cg *consumerGroup) reads(topic string) bool {
 }
 
 // topics are the names that the group subscribes to, in order.
-func (cg *consumerGroup) topics() []string {
+func (cg *consumerState) topics() []string {
 	all := slices.Collect(maps.Keys(cg.names))
 	for _, r := range cg.regexes {
 		all = append(all, r.topics...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+// consumerGroup runs the consumer protocol (KIP-848) on a consumerState.
+type consumerGroup struct {
+	*group
+	*consumerState
+}
+
+// note stages one of the group's records; see consumerKey.
+func (g *consumerGroup) note(kind int16, of string, value []byte) {
+	g.env.note(consumerKey(kind, g.id, of), value)
+}
+
+func (cg *consumerState) empty() bool { return len(cg.members) == 0 }
+
+func (cg *consumerState) retentionStart(topic string, commitMs int64) (int64, bool) {
+	return commitMs, !cg.subscribed(topic)
+}
+
+func (cg *consumerState) summary() Summary {
+	return Summary{Type: "consumer", State: cg.state(), ProtocolType: consumerProtocol,
+		Protocol: cg.assignorName(), Epoch: cg.epoch, Members: len(cg.members)}
+}
+
+// staticMember returns the member with that instance ID, or nil. instance may be nil.
+func (cg *consumerState) staticMember(instance *string) *consumerMember {
+	if instance == nil {
+		return nil
+	}
+	return cg.static[*instance]
 }

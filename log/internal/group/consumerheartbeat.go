@@ -17,19 +17,22 @@ import (
 // up, get others and leave with it.
 
 func (c *Core) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
-	err := checkConsumerHeartbeat(req)
+	if err := checkConsumerHeartbeat(req); err != nil {
+		c.env.reply(nil, r, consumerRefusal(req, code(err), err.Error()))
+		return
+	}
+	var err error
+	g := c.groups[req.Group]
 	switch {
-	case err != nil:
-		c.refuseConsumer(nil, r, err)
-	case req.MemberEpoch < joiningEpoch:
-		c.consumerLeave(r, req)
+	case req.MemberEpoch >= joiningEpoch:
+		err = c.admit(g, r, req)
+	case g.consumer() != nil:
+		err = g.consumer().consumerLeave(r, req)
 	default:
-		g, m, owned, err := c.admit(r, req)
-		if err != nil {
-			c.refuseConsumer(c.groups[req.Group], r, err)
-			return
-		}
-		c.consumerBeat(g, m, owned, r, req)
+		err = refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
+	}
+	if err != nil {
+		c.env.reply(g, r, consumerRefusal(req, code(err), err.Error()))
 	}
 }
 
@@ -60,46 +63,39 @@ func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	return nil
 }
 
-// admit finds or makes the group and the member. Nothing is changed unless the
-// request will be served.
-func (c *Core) admit(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) (*group, *consumerMember, ownership, error) {
-	owned := ownedBy(req)
-	joining := req.MemberEpoch == joiningEpoch
-	g := c.groups[req.Group]
-	if err := c.mayBecomeConsumers(g, req.Group, joining); err != nil {
-		return nil, nil, nil, err
+// admit serves the heartbeat of a member that joins or stays, creating or upgrading the
+// group if needed. g may be nil. If admit returns an error, nothing has changed.
+func (c *Core) admit(g *group, r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
+	err := c.env.cfg.mayBecomeConsumers(g, req.Group, req.MemberEpoch == joiningEpoch)
+	if err != nil {
+		return err
 	}
-	if req.SubscribedTopicRegex != nil && *req.SubscribedTopicRegex != "" && !g.knowsRegex(*req.SubscribedTopicRegex) {
-		if err := checkRegex(*req.SubscribedTopicRegex, c.catalog(r)); err != nil {
-			return nil, nil, nil, err
+	cg, owned := g.consumer(), ownedBy(req)
+	if pattern := text(req.SubscribedTopicRegex); pattern != "" && (cg == nil || cg.regexes[pattern] == nil) {
+		if err := checkRegex(pattern, c.env.catalog(r)); err != nil {
+			return err
 		}
 	}
-	if joining {
-		g = c.group(req.Group)
+	if cg != nil {
+		err = cg.checkMember(req, owned)
+	} else {
+		cg, err = c.group(req.Group).classic().becomeConsumers(c.env.catalog(r))
 	}
-	if g.consumers != nil {
-		if err := c.checkMember(g.consumers, req, owned); err != nil {
-			return nil, nil, nil, err
-		}
-	} else if err := c.becomeConsumers(g, c.catalog(r)); err != nil {
-		return nil, nil, nil, err
+	if err == nil {
+		cg.consumerBeat(r, req, owned)
 	}
-	id := req.MemberID
-	if id == "" {
-		id = c.uuid()
-	}
-	return g, c.consumerOf(g, id, req.InstanceID, joining), owned, nil
+	return err
 }
 
 // checkMember decides whether the request is of a member, or may make one.
-func (c *Core) checkMember(cg *consumerGroup, req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) error {
-	m := cg.members[req.MemberID]
+func (g *consumerGroup) checkMember(req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) error {
+	m := g.members[req.MemberID]
 	joining := req.MemberEpoch == joiningEpoch
-	if m == nil && len(cg.members) >= c.cfg.MaxSize && (req.InstanceID == nil || cg.static[*req.InstanceID] == nil) {
-		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", c.cfg.MaxSize)
+	if m == nil && len(g.members) >= g.env.cfg.MaxSize && g.staticMember(req.InstanceID) == nil {
+		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.env.cfg.MaxSize)
 	}
 	if req.InstanceID != nil {
-		old := cg.static[*req.InstanceID]
+		old := g.static[*req.InstanceID]
 		switch {
 		case old == nil && !joining:
 			return refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
@@ -131,50 +127,51 @@ func (c *Core) checkMember(cg *consumerGroup, req *kmsg.ConsumerGroupHeartbeatRe
 
 // consumerOf is the member, made if it joins: anew, or in the place of the static
 // member whose instance it is.
-func (c *Core) consumerOf(g *group, id string, instance *string, joining bool) *consumerMember {
-	cg := g.consumers
-	if m := cg.members[id]; m != nil {
+func (g *consumerGroup) consumerOf(id string, instance *string, joining bool) *consumerMember {
+	if m := g.members[id]; m != nil {
 		if m.epoch == leavingForNowEpoch {
 			m.epoch, m.previous = joiningEpoch, joiningEpoch // the same process, after all
 		}
 		return m
 	}
-	if instance != nil && joining {
-		if old := cg.static[*instance]; old != nil {
-			return c.replaceConsumer(g, old, id)
-		}
+	if old := g.staticMember(instance); old != nil && joining {
+		return g.replaceConsumer(old, id)
 	}
 	m := newConsumerMember(id)
-	cg.members[id] = m
+	g.members[id] = m
 	return m
 }
 
 // replaceConsumer puts a member with another id in the place of a static one. It gets
 // what the old one had at once: the process that had it is gone.
-func (c *Core) replaceConsumer(g *group, old *consumerMember, id string) *consumerMember {
-	cg := g.consumers
-	target := cg.target[old.id]
+func (g *consumerGroup) replaceConsumer(old *consumerMember, id string) *consumerMember {
+	target := g.target[old.id]
 	m := newConsumerMember(id)
 	m.profile = old.profile
 	m.standing = standing{state: old.state, assigned: maps.Clone(old.assigned), revoking: maps.Clone(old.revoking)}
-	c.dropConsumer(g, old)
-	cg.members[id] = m
-	cg.static[*m.instance] = m
-	cg.subscribe(m.topics, 1)
-	c.note(consumerKey(memberProfileKey, g.id, id), profileValue(&m.profile))
+	g.dropConsumer(old)
+	g.members[id] = m
+	g.static[*m.instance] = m
+	g.subscribe(m.topics, 1)
+	g.note(memberProfileKey, id, profileValue(&m.profile))
 	if target != nil {
-		cg.target[id] = target
-		c.note(consumerKey(memberTargetKey, g.id, id), targetValue(target))
+		g.target[id] = target
+		g.note(memberTargetKey, id, targetValue(target))
 	}
-	c.stand(g, m, m.standing)
+	g.stand(m, m.standing)
 	return m
 }
 
 // consumerBeat takes over what the heartbeat says and answers where the member stands.
-func (c *Core) consumerBeat(g *group, m *consumerMember, owned ownership, r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
+func (g *consumerGroup) consumerBeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) {
+	id := req.MemberID
+	if id == "" {
+		id = g.env.uuid()
+	}
+	m := g.consumerOf(id, req.InstanceID, req.MemberEpoch == joiningEpoch)
 	before := maps.Clone(m.assigned)
-	c.timers.Clear(timerKey{rejoinTimer, g.id, m.id})
-	c.timers.Clear(timerKey{memberSyncTimer, g.id, m.id})
+	g.clearTimer(rejoinTimer, m.id)
+	g.clearTimer(memberSyncTimer, m.id)
 	p := m.profile
 	p.clientID, p.host, p.classic = r.Meta.ClientID, r.Meta.ClientHost, nil
 	if req.InstanceID != nil {
@@ -195,63 +192,60 @@ func (c *Core) consumerBeat(g *group, m *consumerMember, owned ownership, r coor
 	if req.SubscribedTopicRegex != nil {
 		p.regex = *req.SubscribedTopicRegex
 	}
-	topics := c.catalog(r)
-	resubscribed := c.setProfile(g, m, p, topics, r.Meta)
-	c.updateTarget(g, topics)
-	c.reconcile(g, m, owned, resubscribed, topics)
-	c.touchConsumer(g, m)
-	c.append(g)
+	topics := g.env.catalog(r)
+	resubscribed := g.setProfile(m, p, topics, r.Meta)
+	g.updateTarget(topics)
+	g.reconcile(m, owned, resubscribed, topics)
+	g.touch(m)
+	g.append()
 
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	resp.MemberID, resp.MemberEpoch = &m.id, m.epoch
-	resp.HeartbeatIntervalMillis = int32(c.times(g).Heartbeat.Milliseconds())
+	resp.HeartbeatIntervalMillis = int32(g.times().Heartbeat.Milliseconds())
 	full := req.RebalanceTimeoutMillis >= 0 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && req.Topics != nil
 	if req.MemberEpoch == joiningEpoch || full || !m.assigned.sameKeys(before) {
 		resp.Assignment = wireAssignment(m.assigned)
 	}
-	c.reply(g, r, resp)
+	g.reply(r, resp)
 }
 
 // setProfile takes over what a member says of itself, raises the group's epoch if
 // that, or the topics, ask for it, and reports whether the member's subscription has
 // changed.
-func (c *Core) setProfile(g *group, m *consumerMember, p profile, topics coord.Catalog, meta coord.Meta) (resubscribed bool) {
-	cg := g.consumers
+func (g *consumerGroup) setProfile(m *consumerMember, p profile, topics coord.Catalog, meta coord.Meta) (resubscribed bool) {
 	resubscribed = !p.sameSubscription(&m.profile)
-	raise := resubscribed || cg.epoch == 0
+	raise := resubscribed || g.epoch == 0
 	if !p.equal(&m.profile) {
-		cg.subscribe(m.topics, -1)
+		g.subscribe(m.topics, -1)
 		m.profile = p
-		cg.subscribe(m.topics, 1)
+		g.subscribe(m.topics, 1)
 		if m.instance != nil {
-			cg.static[*m.instance] = m
+			g.static[*m.instance] = m
 		}
-		c.note(consumerKey(memberProfileKey, g.id, m.id), profileValue(&m.profile))
+		g.note(memberProfileKey, m.id, profileValue(&m.profile))
 	}
-	raise = c.updateRegexes(g, topics, meta) || raise
-	c.raiseIfTopicsChanged(g, raise, topics)
+	raise = g.updateRegexes(topics, meta) || raise
+	g.raiseIfTopicsChanged(raise, topics)
 	return resubscribed
 }
 
-// touchConsumer is a sign of life.
-func (c *Core) touchConsumer(g *group, m *consumerMember) {
-	session := c.times(g).Session
+// touch is a sign of life.
+func (g *consumerGroup) touch(m *consumerMember) {
+	session := g.times().Session
 	if m.classic != nil {
 		session = m.classic.session
 	}
-	c.timers.Set(timerKey{sessionTimer, g.id, m.id}, c.now+session)
+	g.setTimer(sessionTimer, m.id, session)
 }
 
-// restartClocks starts the clocks of a member that was replayed.
-func (c *Core) restartClocks(g *group, m *consumerMember) {
-	c.touchConsumer(g, m)
-	if m.classic == nil && m.state == memberUnrevoked {
-		c.timers.Set(timerKey{revokeTimer, g.id, m.id}, c.now+m.rebalanceTimeout)
+func (g *consumerGroup) startTimers() {
+	for _, id := range g.sortedIDs() {
+		m := g.members[id]
+		g.touch(m)
+		if m.classic == nil && m.state == memberUnrevoked {
+			g.setTimer(revokeTimer, m.id, m.rebalanceTimeout)
+		}
 	}
-}
-
-func (c *Core) refuseConsumer(g *group, r coord.Request, err error) {
-	c.reply(g, r, consumerRefusal(r.Body.(*kmsg.ConsumerGroupHeartbeatRequest), code(err), err.Error()))
 }
 
 func consumerRefusal(req *kmsg.ConsumerGroupHeartbeatRequest, code int16, why string) *kmsg.ConsumerGroupHeartbeatResponse {

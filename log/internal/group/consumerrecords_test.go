@@ -132,9 +132,10 @@ func TestConsumerValuesOfOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.raiseEpoch(c.groups["g"])
-	if len(c.batch) != 2 || hex.EncodeToString(c.batch[1].Key) != "0004"+goldenGroup || c.batch[1].Value != nil {
-		t.Errorf("noted %x", c.batch)
+	c.begin(0)
+	c.groups["g"].consumer().raiseEpoch()
+	if len(c.env.batch) != 2 || hex.EncodeToString(c.env.batch[1].Key) != "0004"+goldenGroup || c.env.batch[1].Value != nil {
+		t.Errorf("noted %x", c.env.batch)
 	}
 }
 

@@ -8,23 +8,19 @@ func (c *Core) replayConsumer(version int16, key, value []byte) (group string, e
 	if err != nil {
 		return group, err
 	}
-	g := c.groups[group]
-	if g == nil || g.consumers == nil {
-		if value == nil {
-			return group, nil
-		}
-		g = c.group(group)
-		g.consumers = newConsumerGroup()
+	cg := c.replayed[group]
+	if cg == nil {
+		cg = newConsumerState()
+		c.replayed[group] = cg
 	}
-	err = g.consumers.replay(version, of, value)
-	if g.consumers.bare() {
-		g.consumers = nil
-		c.tidy(g)
+	err = cg.replay(version, of, value)
+	if cg.bare() {
+		delete(c.replayed, group)
 	}
 	return group, err
 }
 
-func (cg *consumerGroup) replay(version int16, of string, value []byte) (err error) {
+func (cg *consumerState) replay(version int16, of string, value []byte) (err error) {
 	gone := value == nil
 	switch version {
 	case groupEpochKey:
@@ -56,7 +52,7 @@ func (cg *consumerGroup) replay(version int16, of string, value []byte) (err err
 }
 
 // replayMember keeps a member for as long as one of its two records is there.
-func (cg *consumerGroup) replayMember(version int16, id string, value []byte) (err error) {
+func (cg *consumerState) replayMember(version int16, id string, value []byte) (err error) {
 	m := cg.members[id]
 	if m == nil {
 		if value == nil {
@@ -83,14 +79,9 @@ func (cg *consumerGroup) replayMember(version int16, id string, value []byte) (e
 	return err
 }
 
-// settle decides what was replayed of a group: the protocol whose records are whole.
-// A group that moved from one protocol to the other has left tombstones of the first,
-// in the same batch as the records of the second.
-func (c *Core) settle(g *group) {
-	cg := g.consumers
-	if cg == nil {
-		return
-	}
+// finishReplay drops members and targets whose records are incomplete and rebuilds the
+// indexes.
+func (cg *consumerState) finishReplay() {
 	for id, m := range cg.members {
 		if !m.hasProfile {
 			delete(cg.members, id)
@@ -101,13 +92,5 @@ func (c *Core) settle(g *group) {
 			delete(cg.target, id)
 		}
 	}
-	if cg.epoch == 0 {
-		g.consumers = nil
-		c.tidy(g)
-		return
-	}
 	cg.derive()
-	for _, id := range cg.sortedIDs() {
-		c.restartClocks(g, cg.members[id])
-	}
 }

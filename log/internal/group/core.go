@@ -3,7 +3,6 @@ package group
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,30 +32,33 @@ import (
 //  5. Every write to the partition comes from here, markers included, so the core
 //     knows the order of everything in it.
 type Core struct {
+	env     *env
+	groups  map[string]*group
+	offsets *offsetStore
+	sweep   []string // groups that the current offset expiry sweep has yet to visit
+
+	// replayed collects consumer groups during replay, where a compacted log can
+	// interleave the records of both protocols. The first Step installs them and sets
+	// replayed to nil.
+	replayed map[string]*consumerState
+	skipped  int // replayed records of unknown kinds
+}
+
+// env is what the groups and the offset store of a partition share: the clock, the
+// timers, cluster metadata, and the records and replies of the current step.
+type env struct {
 	cfg    Config
 	rng    *rand.Rand
 	wallMs int64 // Unix time at now = 0
-
-	groups    map[string]*group
-	producers map[int64]*producer
-	// pending and pendingGroups count the open transactions that have committed an
-	// offset, or any offset of a group.
-	pending       map[offsetKey]int
-	pendingGroups map[string]int
-	timers        coord.Timers[timerKey]
-	token         core.Token // newest append
-	// position rises with every record, replayed or appended, and follows the log's
-	// order. Replayed records have their offsets.
+	timers coord.Timers[timerKey]
+	token  core.Token // latest append
+	// position increases with every record, replayed or appended, in log order. For a
+	// replayed record it is the offset.
 	position int64
-	begun    bool // the first Step has been
-	skipped  int  // replayed records of unknown kinds
-	// latest is the newest metadata that a request has brought.
-	latest coord.Catalog
-	// settings are the newest configs of groups that the metadata has brought; nil before.
-	settings Settings
-	sweep    []string // groups that the present search for expired offsets has not seen
+	latest   coord.Catalog // latest metadata that a request carried
+	settings Settings      // latest per-group configs; nil until metadata provides them
 
-	// Of the running Step.
+	// Valid during a Step.
 	now     time.Duration
 	out     *core.Duties
 	batch   []coord.KV
@@ -91,9 +93,8 @@ const (
 // dates records. Member ids are drawn from rng. Replay may follow, then Step.
 func NewCore(cfg Config, wall time.Time, rng *rand.Rand) *Core {
 	cfg.setDefaults()
-	return &Core{cfg: cfg, rng: rng, wallMs: wall.UnixMilli(), latest: nowhere{},
-		groups: map[string]*group{}, producers: map[int64]*producer{},
-		pending: map[offsetKey]int{}, pendingGroups: map[string]int{}}
+	e := &env{cfg: cfg, rng: rng, wallMs: wall.UnixMilli(), latest: nowhere{}}
+	return &Core{env: e, groups: map[string]*group{}, offsets: newOffsetStore(e), replayed: map[string]*consumerState{}}
 }
 
 // TopicsDeleted is the input that drops the committed offsets of topics. The core
@@ -113,8 +114,8 @@ type WriteMarker struct {
 // Step implements core.Core. Inputs are coord.Request, WriteMarker, TopicsDeleted,
 // core.Tick and core.Done.
 func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
-	c.now, c.out = now, out
-	if !c.begun {
+	c.env.now, c.env.out = now, out
+	if c.replayed != nil {
 		c.begin(now)
 	}
 	switch in := in.(type) {
@@ -125,26 +126,26 @@ func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 	case TopicsDeleted:
 		c.topicsDeleted(in)
 	case listIDs:
-		c.out.Add(core.Reply{ID: in.id, Response: c.sortedIDs()})
+		c.env.out.Add(core.Reply{ID: in.id, Response: sortedKeys(c.groups)})
 	case summarize:
 		c.summarize(in)
 	case core.Tick, core.Done:
 	default:
 		panic(fmt.Sprintf("group core: unknown input %T", in))
 	}
-	for key, ok := c.timers.Due(now); ok; key, ok = c.timers.Due(now) {
+	for key, ok := c.env.timers.Due(now); ok; key, ok = c.env.timers.Due(now) {
 		c.expire(key)
 	}
-	if len(c.batch) > 0 {
+	if len(c.env.batch) > 0 {
 		panic("group core: records were noted and not appended")
 	}
-	c.flushNotices()
-	out.WakeAt = c.timers.Next()
-	c.out = nil
+	c.env.flushNotices()
+	out.WakeAt = c.env.timers.Next()
+	c.env.out = nil
 }
 
 func (c *Core) request(r coord.Request) {
-	c.learn(r.Topics)
+	c.env.learn(r.Topics)
 	switch req := r.Body.(type) {
 	case *kmsg.JoinGroupRequest:
 		c.join(r, req)
@@ -178,68 +179,55 @@ func (c *Core) request(r coord.Request) {
 }
 
 func (c *Core) expire(key timerKey) {
-	switch key.kind {
-	case producerTimer:
-		c.forgetProducers()
-		return
-	case expiryTimer:
+	switch g := c.groups[key.group]; {
+	case key.kind == producerTimer:
+		c.offsets.forgetProducers()
+	case key.kind == expiryTimer:
 		c.expireOffsets()
-		return
-	}
-	g := c.groups[key.group]
-	if g == nil {
-		return
-	}
-	if g.consumers != nil {
-		c.consumerExpired(g, key)
-		return
-	}
-	switch key.kind {
-	case sessionTimer:
-		c.sessionExpired(g, key.member)
-	case pendingTimer:
-		c.pendingExpired(g, key.member)
-	case rebalanceTimer, initialTimer:
-		g.initialLimit = 0
-		c.completeJoin(g)
-	case syncTimer:
-		c.syncExpired(g)
+	case g != nil:
+		g.membership.expire(key)
+		c.tidy(g)
 	}
 }
 
 // wall is the present time of day in milliseconds, for records.
-func (c *Core) wall() int64 { return c.wallMs + c.now.Milliseconds() }
+func (e *env) wall() int64 { return e.wallMs + e.now.Milliseconds() }
 
 // reply answers a request once everything that was appended for g is committed.
 // Without a group it answers at once.
-func (c *Core) reply(g *group, r coord.Request, resp any) {
+func (e *env) reply(g *group, r coord.Request, resp any) {
 	var after core.Token
 	if g != nil {
 		after = g.token
 	}
-	c.out.AddAfter(after, core.Reply{ID: r.ID, Response: resp})
+	e.out.AddAfter(after, core.Reply{ID: r.ID, Response: resp})
+}
+
+// replyAfterAll responds once every append so far, of any group, is committed.
+func (e *env) replyAfterAll(id uint64, resp any) {
+	e.out.AddAfter(e.token, core.Reply{ID: id, Response: resp})
 }
 
 // note adds a record to the batch of this step; a nil value is a tombstone.
-func (c *Core) note(key, value []byte) {
-	c.batch = append(c.batch, coord.KV{Key: key, Value: value})
-	c.position++
+func (e *env) note(key, value []byte) {
+	e.batch = append(e.batch, coord.KV{Key: key, Value: value})
+	e.position++
 }
 
 // append writes what was noted, if anything, on behalf of the groups given.
-func (c *Core) append(groups ...*group) {
-	if len(c.batch) == 0 {
+func (e *env) append(groups ...*group) {
+	if len(e.batch) == 0 {
 		return
 	}
-	c.emit(coord.Batch{TimestampMs: c.wall(), ProducerID: -1, ProducerEpoch: -1, Records: c.batch}, groups...)
+	e.emit(coord.Batch{TimestampMs: e.wall(), ProducerID: -1, ProducerEpoch: -1, Records: e.batch}, groups...)
 }
 
-func (c *Core) emit(b coord.Batch, groups ...*group) {
-	c.token++
-	c.out.Add(core.Append{Token: c.token, Batch: b.Encode()})
-	c.batch = c.batch[:0]
+func (e *env) emit(b coord.Batch, groups ...*group) {
+	e.token++
+	e.out.Add(core.Append{Token: e.token, Batch: b.Encode()})
+	e.batch = e.batch[:0]
 	for _, g := range groups {
-		g.token = c.token
+		g.token = e.token
 	}
 }
 
@@ -247,7 +235,8 @@ func (c *Core) emit(b coord.Batch, groups ...*group) {
 func (c *Core) group(id string) *group {
 	g := c.groups[id]
 	if g == nil {
-		g = newGroup(id)
+		g = &group{env: c.env, offsets: c.offsets, id: id}
+		g.resetToClassic()
 		c.groups[id] = g
 	}
 	return g
@@ -255,18 +244,7 @@ func (c *Core) group(id string) *group {
 
 // tidy forgets a group of which nothing is left, neither here nor in the log.
 func (c *Core) tidy(g *group) {
-	if len(g.members) == 0 && len(g.pending) == 0 && len(g.offsets) == 0 &&
-		g.state == Empty && !g.written && g.consumers == nil && c.pendingGroups[g.id] == 0 {
+	if cl := g.classic(); cl != nil && cl.empty() && !cl.written && !c.offsets.has(g.id) {
 		delete(c.groups, g.id)
 	}
-}
-
-// sortedIDs are the ids of all groups, in order.
-func (c *Core) sortedIDs() []string {
-	ids := make([]string, 0, len(c.groups))
-	for id := range c.groups {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
 }

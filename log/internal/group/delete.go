@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/core"
 )
 
 // DeleteGroups, versions 0-2 (KIP-229). OffsetDelete, version 0 (KIP-496).
@@ -20,8 +19,8 @@ func (c *Core) deleteGroups(r coord.Request, req *kmsg.DeleteGroupsRequest) {
 		d.Group, d.ErrorCode = id, code(c.deleteGroup(id))
 		resp.Groups = append(resp.Groups, d)
 	}
-	c.append()
-	c.out.AddAfter(c.token, core.Reply{ID: r.ID, Response: resp})
+	c.env.append()
+	c.env.replyAfterAll(r.ID, resp)
 }
 
 func (c *Core) deleteGroup(id string) error {
@@ -29,12 +28,10 @@ func (c *Core) deleteGroup(id string) error {
 	switch {
 	case g == nil:
 		return kerr.GroupIDNotFound
-	case !g.empty():
+	case !g.membership.empty():
 		return kerr.NonEmptyGroup
 	}
-	for _, k := range c.keys(g, func(offsetKey) bool { return true }) {
-		c.forget(k)
-	}
+	c.offsets.deleteFunc(id, func(offsetKey) bool { return true })
 	c.forgetGroup(g)
 	return nil
 }
@@ -42,12 +39,7 @@ func (c *Core) deleteGroup(id string) error {
 // forgetGroup drops a group without members, offsets excepted, and notes the
 // tombstones.
 func (c *Core) forgetGroup(g *group) {
-	if g.consumers != nil {
-		c.dropConsumers(g)
-	}
-	if g.written {
-		c.note(metadataKey(g.id), nil)
-	}
+	g.membership.noteTombstones()
 	delete(c.groups, g.id)
 }
 
@@ -60,51 +52,46 @@ func (c *Core) deleteOffsets(r coord.Request, req *kmsg.OffsetDeleteRequest) {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
 	case g == nil:
 		resp.ErrorCode = kerr.GroupIDNotFound.Code
-	case !g.empty() && g.consumers == nil && g.protocolType != consumerProtocol:
+	case !g.membership.empty() && g.membership.summary().ProtocolType != consumerProtocol:
 		resp.ErrorCode = kerr.NonEmptyGroup.Code
 	}
 	if resp.ErrorCode != 0 {
-		c.reply(g, r, resp)
+		c.env.reply(g, r, resp)
 		return
 	}
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetDeleteResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetDeleteResponseTopicPartition{}
-		subscribed := g.subscribed(t.Topic)
+		subscribed := g.membership.subscribed(t.Topic)
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetDeleteResponseTopicPartition()
 			rp.Partition = p.Partition
 			if subscribed {
 				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			} else {
-				c.forget(offsetKey{g.id, t.Topic, p.Partition})
+				c.offsets.forget(offsetKey{g.id, t.Topic, p.Partition})
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	c.append(g)
+	g.append()
 	c.tidy(g)
-	c.reply(g, r, resp)
+	c.env.reply(g, r, resp)
 }
 
 // topicsDeleted drops what is committed for topics that are gone, so that a topic of
 // the same name starts without a past.
 func (c *Core) topicsDeleted(in TopicsDeleted) {
 	var changed []*group
-	for _, id := range c.sortedIDs() {
-		g := c.groups[id]
-		before := len(c.batch)
-		for _, k := range c.keys(g, func(k offsetKey) bool { return slices.Contains(in.Names, k.topic) }) {
-			c.forget(k)
-		}
-		if len(c.batch) > before {
-			changed = append(changed, g)
+	for _, id := range sortedKeys(c.groups) {
+		if c.offsets.deleteFunc(id, func(k offsetKey) bool { return slices.Contains(in.Names, k.topic) }) > 0 {
+			changed = append(changed, c.groups[id])
 		}
 	}
-	c.append(changed...)
+	c.env.append(changed...)
 	for _, g := range changed {
 		c.tidy(g)
 	}
-	c.out.AddAfter(c.token, core.Reply{ID: in.ID})
+	c.env.replyAfterAll(in.ID, nil)
 }

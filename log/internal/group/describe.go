@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/core"
 )
 
 // DescribeGroups, versions 0-6. 3: authorized operations, which the broker fills in.
@@ -18,20 +17,23 @@ func (c *Core) describe(r coord.Request, req *kmsg.DescribeGroupsRequest) {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	resp.Groups = []kmsg.DescribeGroupsResponseGroup{}
 	for _, id := range req.Groups {
-		resp.Groups = append(resp.Groups, c.describeOne(id, req.Version))
+		resp.Groups = append(resp.Groups, describeOne(c.groups[id], id, req.Version))
 	}
-	c.out.AddAfter(c.token, core.Reply{ID: r.ID, Response: resp})
+	c.env.replyAfterAll(r.ID, resp)
 }
 
-func (c *Core) describeOne(id string, version int16) kmsg.DescribeGroupsResponseGroup {
+func describeOne(found *group, id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	d := kmsg.NewDescribeGroupsResponseGroup()
 	d.Group, d.Members = id, []kmsg.DescribeGroupsResponseGroupMember{}
-	g := c.groups[id]
-	if g == nil || g.consumers != nil {
+	g := found.classic()
+	if g == nil {
 		d.State = "Dead"
 		if version >= 6 {
 			d.ErrorCode = kerr.GroupIDNotFound.Code
-			d.ErrorMessage = new(notClassic(g, id))
+			d.ErrorMessage = new("Group " + id + " not found.")
+			if found != nil {
+				d.ErrorMessage = new("Group " + id + " is not a classic group.")
+			}
 		}
 		return d
 	}
@@ -53,32 +55,22 @@ func (c *Core) describeOne(id string, version int16) kmsg.DescribeGroupsResponse
 	return d
 }
 
-func notClassic(g *group, id string) string {
-	if g == nil {
-		return "Group " + id + " not found."
-	}
-	return "Group " + id + " is not a classic group."
-}
-
 // ListGroups, versions 0-5. 4: filter by state. 5: by type.
 
 func (c *Core) list(r coord.Request, req *kmsg.ListGroupsRequest) {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	resp.Groups = []kmsg.ListGroupsResponseGroup{}
-	for _, id := range c.sortedIDs() {
-		g := c.groups[id]
-		if !wanted(req.StatesFilter, g.stateName()) || !wanted(req.TypesFilter, g.protocolName()) {
+	for _, id := range sortedKeys(c.groups) {
+		s := c.groups[id].membership.summary()
+		if !wanted(req.StatesFilter, s.State) || !wanted(req.TypesFilter, s.Type) {
 			continue
 		}
 		l := kmsg.NewListGroupsResponseGroup()
-		l.Group, l.ProtocolType = id, g.protocolType
-		if g.consumers != nil {
-			l.ProtocolType = consumerProtocol
-		}
-		l.GroupState, l.GroupType = g.stateName(), g.protocolName()
+		l.Group, l.ProtocolType = id, s.ProtocolType
+		l.GroupState, l.GroupType = s.State, s.Type
 		resp.Groups = append(resp.Groups, l)
 	}
-	c.out.AddAfter(c.token, core.Reply{ID: r.ID, Response: resp})
+	c.env.replyAfterAll(r.ID, resp)
 }
 
 // wanted reports whether a filter lets a name through; an empty filter does.

@@ -16,7 +16,7 @@ const (
 // at a time, and for groups of which nothing is left.
 func (c *Core) expireOffsets() {
 	if len(c.sweep) == 0 {
-		c.sweep = c.sortedIDs()
+		c.sweep = sortedKeys(c.groups)
 	}
 	n := min(sweepGroups, len(c.sweep))
 	for _, id := range c.sweep[:n] {
@@ -24,68 +24,47 @@ func (c *Core) expireOffsets() {
 			c.expireGroup(g)
 		}
 	}
-	next := c.cfg.OffsetsCheck
+	next := c.env.cfg.OffsetsCheck
 	if c.sweep = c.sweep[n:]; len(c.sweep) > 0 {
 		next = sweepPause
 	}
-	c.timers.Set(timerKey{kind: expiryTimer}, c.now+next)
+	c.env.timers.Set(timerKey{kind: expiryTimer}, c.env.now+next)
 }
 
 // expireGroup drops the expired offsets of a group, and the group if it has no
 // members and nothing else is left of it.
 func (c *Core) expireGroup(g *group) {
-	expired := c.keys(g, func(k offsetKey) bool { return c.expired(g, k) })
-	for _, k := range expired {
-		c.forget(k)
-	}
-	gone := g.empty() && len(g.offsets) == 0 && c.pendingGroups[g.id] == 0
+	expired := c.offsets.deleteFunc(g.id, func(k offsetKey) bool { return c.offsets.expired(k, g.membership) })
+	gone := g.membership.empty() && !c.offsets.has(g.id)
 	if gone {
 		c.forgetGroup(g)
 	}
-	if len(expired) > 0 {
-		c.tell(OffsetsExpired{Group: g.id, Offsets: len(expired), Deleted: gone})
+	if expired > 0 {
+		c.env.tell(OffsetsExpired{Group: g.id, Offsets: expired, Deleted: gone})
 	}
-	c.append(g)
+	g.append()
 }
 
-// expired reports whether a committed offset may go, by Kafka's rules:
-//
-//   - Not while an open transaction may replace it.
-//   - Not while a member of the group subscribes to its topic.
-//   - A commit of an old client that asked for a retention of its own: at its end.
-//   - In a classic group of consumers without members: the retention after the last
-//     member left, however old the commit is.
-//   - Else the retention after the commit: of a client that manages itself, of a
-//     topic that the members do not read any more, of a consumer group.
-//   - A classic group whose members are about to agree, or are no consumers: never.
-func (c *Core) expired(g *group, k offsetKey) bool {
-	o, ok := g.offsets[k.topic][k.partition]
-	if !ok || c.pending[k] > 0 {
+// expired reports whether an offset has outlived its retention, which an old client may
+// have chosen itself. It never has while an open transaction could replace it.
+func (s *offsetStore) expired(k offsetKey, m membership) bool {
+	o, ok := s.get(k)
+	if !ok || s.pending[k] > 0 {
 		return false
 	}
-	base := o.commitMs
-	switch {
-	case g.consumers != nil:
-		if g.consumers.reads(k.topic) {
-			return false
-		}
-	case g.state == Empty && g.protocolType != "":
-		if g.stateMs > 0 {
-			base = g.stateMs
-		}
-	case g.state == Empty && len(g.pending) == 0:
-	case g.state != Stable || g.protocolType != consumerProtocol || g.mayRead(k.topic):
+	base, expires := m.retentionStart(k.topic, o.commitMs)
+	if !expires {
 		return false
 	}
 	if o.expireMs >= 0 {
-		return c.wall() >= o.expireMs
+		return s.env.wall() >= o.expireMs
 	}
-	return c.wall()-base >= c.cfg.OffsetsRetention.Milliseconds()
+	return s.env.wall()-base >= s.env.cfg.OffsetsRetention.Milliseconds()
 }
 
 // mayRead reports whether a member of a classic group of consumers subscribes to the
 // topic, or says something that cannot be understood.
-func (g *group) mayRead(topic string) bool {
+func (g *classicState) mayRead(topic string) bool {
 	for _, m := range g.members {
 		if sub, err := m.subscription(); err != nil {
 			return true

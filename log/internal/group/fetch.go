@@ -21,12 +21,11 @@ func (c *Core) fetch(r coord.Request, req *kmsg.OffsetFetchRequest) {
 		return
 	}
 	resp.Topics = []kmsg.OffsetFetchResponseTopic{}
-	g := c.groups[req.Group]
 	wanted := req.Topics
-	if wanted == nil && g != nil {
-		for _, topic := range g.topics() {
+	if wanted == nil {
+		for _, topic := range c.offsets.topics(req.Group) {
 			t := kmsg.NewOffsetFetchRequestTopic()
-			t.Topic, t.Partitions = topic, g.partitions(topic)
+			t.Topic, t.Partitions = topic, c.offsets.partitions(req.Group, topic)
 			wanted = append(wanted, t)
 		}
 	}
@@ -35,43 +34,42 @@ func (c *Core) fetch(r coord.Request, req *kmsg.OffsetFetchRequest) {
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetFetchResponseTopicPartition{}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			a := c.answer(g, req.Group, t.Topic, p, req.RequireStable, r.Topics)
+			a := c.offsets.answer(offsetKey{req.Group, t.Topic, p}, req.RequireStable, r.Topics)
 			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p, a.offset, a.leaderEpoch, &a.metadata, a.code
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	c.reply(g, r, resp)
+	c.env.reply(c.groups[req.Group], r, resp)
 }
 
 func (c *Core) fetchGroups(r coord.Request, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
 	resp.Groups = []kmsg.OffsetFetchResponseGroup{}
 	var after core.Token
 	for _, rg := range req.Groups {
-		g := c.groups[rg.Group]
-		if g != nil {
-			after = max(after, g.token)
-		}
 		out := kmsg.NewOffsetFetchResponseGroup()
 		out.Group, out.Topics = rg.Group, []kmsg.OffsetFetchResponseGroupTopic{}
-		if err := g.mayFetch(rg.MemberID, rg.MemberEpoch); err != nil {
-			out.ErrorCode = code(err)
+		if g := c.groups[rg.Group]; g != nil {
+			after = max(after, g.token)
+			out.ErrorCode = code(g.membership.validateFetch(rg.MemberID, rg.MemberEpoch))
+		}
+		if out.ErrorCode != 0 {
 			resp.Groups = append(resp.Groups, out)
 			continue
 		}
 		wanted := rg.Topics
-		if wanted == nil && g != nil {
-			wanted = g.everything(req.Version >= 10, r.Topics)
+		if wanted == nil {
+			wanted = c.offsets.everything(rg.Group, req.Version >= 10, r.Topics)
 		}
 		for _, t := range wanted {
-			out.Topics = append(out.Topics, c.fetchTopic(g, rg.Group, t, req, r.Topics))
+			out.Topics = append(out.Topics, c.offsets.fetchTopic(rg.Group, t, req, r.Topics))
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
-	c.out.AddAfter(after, core.Reply{ID: r.ID, Response: resp})
+	c.env.out.AddAfter(after, core.Reply{ID: r.ID, Response: resp})
 }
 
-func (c *Core) fetchTopic(g *group, id string, t kmsg.OffsetFetchRequestGroupTopic, req *kmsg.OffsetFetchRequest, topics coord.Topics) kmsg.OffsetFetchResponseGroupTopic {
+func (s *offsetStore) fetchTopic(group string, t kmsg.OffsetFetchRequestGroupTopic, req *kmsg.OffsetFetchRequest, topics coord.Topics) kmsg.OffsetFetchResponseGroupTopic {
 	rt := kmsg.NewOffsetFetchResponseGroupTopic()
 	rt.Topic, rt.TopicID, rt.Partitions = t.Topic, t.TopicID, []kmsg.OffsetFetchResponseGroupTopicPartition{}
 	name, unknown := t.Topic, int16(0)
@@ -83,7 +81,7 @@ func (c *Core) fetchTopic(g *group, id string, t kmsg.OffsetFetchRequestGroupTop
 		rp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		a := nothing
 		if unknown == 0 {
-			a = c.answer(g, id, name, p, req.RequireStable, topics)
+			a = s.answer(offsetKey{group, name, p}, req.RequireStable, topics)
 		} else {
 			a.code = unknown
 		}
@@ -95,11 +93,11 @@ func (c *Core) fetchTopic(g *group, id string, t kmsg.OffsetFetchRequestGroupTop
 
 // everything asks for all that the group has committed. By id, topics that have none
 // any more are left out.
-func (g *group) everything(byID bool, topics coord.Topics) []kmsg.OffsetFetchRequestGroupTopic {
+func (s *offsetStore) everything(group string, byID bool, topics coord.Topics) []kmsg.OffsetFetchRequestGroupTopic {
 	var all []kmsg.OffsetFetchRequestGroupTopic
-	for _, topic := range g.topics() {
+	for _, topic := range s.topics(group) {
 		t := kmsg.NewOffsetFetchRequestGroupTopic()
-		t.Topic, t.Partitions = topic, g.partitions(topic)
+		t.Topic, t.Partitions = topic, s.partitions(group, topic)
 		if byID {
 			known := resolve(topics, false, topic, t.TopicID)
 			if known.err != nil {
@@ -122,17 +120,14 @@ type fetched struct {
 
 var nothing = fetched{offset: -1, leaderEpoch: -1}
 
-func (c *Core) answer(g *group, id, topic string, partition int32, stable bool, topics coord.Topics) fetched {
-	if stable && c.pending[offsetKey{id, topic, partition}] > 0 {
+func (s *offsetStore) answer(k offsetKey, stable bool, topics coord.Topics) fetched {
+	if stable && s.pending[k] > 0 {
 		a := nothing
 		a.code = kerr.UnstableOffsetCommit.Code
 		return a
 	}
-	if g == nil {
-		return nothing
-	}
-	o, ok := g.offsets[topic][partition]
-	if !ok || ofAnotherTopic(o, topic, topics) {
+	o, ok := s.get(k)
+	if !ok || ofAnotherTopic(o, k.topic, topics) {
 		return nothing
 	}
 	return fetched{offset: o.offset, leaderEpoch: o.leaderEpoch, metadata: o.metadata}

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/core"
 )
 
 // State is where a group stands in the classic protocol.
@@ -32,9 +31,9 @@ var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance
 // String is the state's name as Kafka's tools show it.
 func (s State) String() string { return stateNames[s] }
 
-// group is one group of clients and what they have committed. Members of a classic group are in the order in which they joined.
-type group struct {
-	id      string
+// classicState holds the generation and members of a classic group. Its methods use no
+// clock, write no records and send no responses.
+type classicState struct {
 	state   State
 	stateMs int64 // time of day when state was entered
 
@@ -43,7 +42,7 @@ type group struct {
 	protocol     string // chosen for this generation
 	leader       string // member id, "" if none
 
-	members []*member
+	members []*member           // in join order
 	static  map[string]*member  // by group.instance.id
 	pending map[string]struct{} // member ids given out and not used yet (KIP-394)
 
@@ -51,18 +50,7 @@ type group struct {
 	// this is not a first rebalance.
 	initialLimit time.Duration
 
-	// consumers is what a group of the consumer protocol has instead of everything
-	// above; nil for a classic one.
-	consumers *consumerGroup
-
-	offsets map[string]map[int32]committed // by topic, partition
-	written bool                           // the log has a metadata record of the group
-	token   core.Token                     // newest append that changed the group
-}
-
-func newGroup(id string) *group {
-	return &group{id: id, static: map[string]*member{}, pending: map[string]struct{}{},
-		offsets: map[string]map[int32]committed{}}
+	written bool // the log has a metadata record for the group
 }
 
 // member is one member of a group.
@@ -81,7 +69,7 @@ type member struct {
 	syncing   *coord.Request // the SyncGroup that waits, or nil
 }
 
-func (g *group) member(id string) *member {
+func (g *classicState) member(id string) *member {
 	for _, m := range g.members {
 		if m.id == id {
 			return m
@@ -90,7 +78,7 @@ func (g *group) member(id string) *member {
 	return nil
 }
 
-func (g *group) add(m *member) {
+func (g *classicState) add(m *member) {
 	g.members = append(g.members, m)
 	if m.instance != nil {
 		g.static[*m.instance] = m
@@ -100,7 +88,7 @@ func (g *group) add(m *member) {
 	}
 }
 
-func (g *group) remove(m *member) {
+func (g *classicState) remove(m *member) {
 	g.members = slices.DeleteFunc(g.members, func(x *member) bool { return x == m })
 	if m.instance != nil && g.static[*m.instance] == m {
 		delete(g.static, *m.instance)
@@ -113,37 +101,18 @@ func (g *group) remove(m *member) {
 	}
 }
 
-// stateName is the group's state as Kafka's tools show it.
-func (g *group) stateName() string {
-	if g.consumers != nil {
-		return g.consumers.state()
-	}
-	return g.state.String()
-}
-
-// protocolName says which protocol the members speak, as ListGroups has it.
-func (g *group) protocolName() string {
-	if g.consumers != nil {
-		return "consumer"
-	}
-	return "classic"
-}
-
 // empty reports whether the group has no members, nor any that are about to be.
-func (g *group) empty() bool {
-	if g.consumers != nil {
-		return len(g.consumers.members) == 0
-	}
+func (g *classicState) empty() bool {
 	return g.state == Empty && len(g.pending) == 0
 }
 
 // moveTo enters a state.
-func (c *Core) moveTo(g *group, s State) {
-	g.state, g.stateMs = s, c.wall()
+func (g *classicGroup) moveTo(s State) {
+	g.state, g.stateMs = s, g.env.wall()
 }
 
 // rebalanceTimeout is the longest that a member asked for.
-func (g *group) rebalanceTimeout() time.Duration {
+func (g *classicState) rebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range g.members {
 		d = max(d, m.rebalanceTimeout)
@@ -152,13 +121,13 @@ func (g *group) rebalanceTimeout() time.Duration {
 }
 
 // allJoined reports whether nobody is missing for the next generation.
-func (g *group) allJoined() bool {
+func (g *classicState) allJoined() bool {
 	return len(g.pending) == 0 && !slices.ContainsFunc(g.members, func(m *member) bool { return m.joining == nil })
 }
 
 // supports reports whether a member with these protocols can be in the group: it
 // must share one with everybody.
-func (g *group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
+func (g *classicState) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if len(g.members) == 0 {
 		return protocolType != "" && len(protocols) > 0
 	}
@@ -166,7 +135,7 @@ func (g *group) supports(protocolType string, protocols []kmsg.JoinGroupRequestP
 		func(p kmsg.JoinGroupRequestProtocol) bool { return g.allSupport(p.Name) })
 }
 
-func (g *group) allSupport(protocol string) bool {
+func (g *classicState) allSupport(protocol string) bool {
 	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.supports(protocol) })
 }
 
@@ -187,7 +156,7 @@ func (m *member) metadata(protocol string) []byte {
 
 // selectProtocol holds the vote: each member is for the first of its protocols that
 // everybody knows. Equal votes go to the earliest in the leader's order.
-func (g *group) selectProtocol() string {
+func (g *classicState) selectProtocol() string {
 	votes := map[string]int{}
 	for _, m := range g.members {
 		for _, p := range m.protocols {

@@ -17,43 +17,38 @@ import (
 // skip the assignment (KIP-814).
 
 func (c *Core) join(r coord.Request, req *kmsg.JoinGroupRequest) {
-	if err := c.checkJoin(req); err != nil {
-		c.replyJoinError(nil, r, err)
+	err := c.env.cfg.checkJoin(req)
+	if err == nil && req.MemberID != "" && c.groups[req.Group] == nil {
+		err = kerr.UnknownMemberID
+	}
+	if err != nil {
+		c.env.reply(nil, r, refusal(req, code(err)))
 		return
 	}
-	g := c.groups[req.Group]
-	switch {
-	case g != nil && g.consumers != nil && !g.empty():
-		c.joinConsumers(g, r, req)
-		return
-	case req.MemberID != "" && (g == nil || g.consumers != nil):
-		c.replyJoinError(g, r, kerr.UnknownMemberID)
-		return
-	case g == nil:
-		g = c.group(req.Group)
-	case g.consumers != nil:
-		c.dropConsumers(g)
-		c.append(g)
-	}
-	switch {
-	case !c.hasRoom(g, req):
-		c.replyJoinError(g, r, kerr.GroupMaxSizeReached)
-	case !g.supports(req.ProtocolType, req.Protocols) && !g.alone(req):
-		c.replyJoinError(g, r, kerr.InconsistentGroupProtocol)
-	case req.MemberID == "":
-		c.joinNew(g, r, req)
-	default:
-		c.joinAgain(g, r, req)
-	}
+	g := c.group(req.Group)
+	g.membership.join(r, req)
 	c.tidy(g)
 }
 
-func (c *Core) checkJoin(req *kmsg.JoinGroupRequest) error {
+func (g *classicGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
+	switch {
+	case !g.hasRoom(req, g.env.cfg.MaxSize):
+		g.reject(r, kerr.GroupMaxSizeReached)
+	case !g.supports(req.ProtocolType, req.Protocols) && !g.alone(req):
+		g.reject(r, kerr.InconsistentGroupProtocol)
+	case req.MemberID == "":
+		g.joinNew(r, req)
+	default:
+		g.joinAgain(r, req)
+	}
+}
+
+func (c *Config) checkJoin(req *kmsg.JoinGroupRequest) error {
 	session := time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 	switch {
 	case req.Group == "":
 		return kerr.InvalidGroupID
-	case session < c.cfg.MinSession || session > c.cfg.MaxSession:
+	case session < c.MinSession || session > c.MaxSession:
 		return kerr.InvalidSessionTimeout
 	case req.ProtocolType == "" || len(req.Protocols) == 0:
 		return kerr.InconsistentGroupProtocol
@@ -63,19 +58,19 @@ func (c *Core) checkJoin(req *kmsg.JoinGroupRequest) error {
 
 // hasRoom reports whether the group may take the member. One that is in it already
 // always may come back, as long as those that came back before left it a place.
-func (c *Core) hasRoom(g *group, req *kmsg.JoinGroupRequest) bool {
+func (g *classicState) hasRoom(req *kmsg.JoinGroupRequest, maxSize int) bool {
 	if req.InstanceID != nil && g.static[*req.InstanceID] != nil {
 		return true
 	}
 	if _, ok := g.pending[req.MemberID]; ok || g.member(req.MemberID) != nil {
 		return true
 	}
-	return len(g.members)+len(g.pending) < c.cfg.MaxSize
+	return len(g.members)+len(g.pending) < maxSize
 }
 
 // alone reports whether the only member of the group is the one that joins again,
 // which may then choose other protocols.
-func (g *group) alone(req *kmsg.JoinGroupRequest) bool {
+func (g *classicState) alone(req *kmsg.JoinGroupRequest) bool {
 	if len(g.members) != 1 {
 		return false
 	}
@@ -84,92 +79,90 @@ func (g *group) alone(req *kmsg.JoinGroupRequest) bool {
 }
 
 // joinNew serves a join without a member id.
-func (c *Core) joinNew(g *group, r coord.Request, req *kmsg.JoinGroupRequest) {
+func (g *classicGroup) joinNew(r coord.Request, req *kmsg.JoinGroupRequest) {
 	if req.InstanceID != nil {
-		id := c.memberID(*req.InstanceID)
+		id := g.env.memberID(*req.InstanceID)
 		if old := g.static[*req.InstanceID]; old != nil {
-			c.replaceStatic(g, old, id, r, req)
+			g.replaceStatic(old, id, r, req)
 			return
 		}
-		c.addMember(g, id, r, req)
+		g.addMember(id, r, req)
 		return
 	}
-	id := c.memberID(r.Meta.ClientID)
+	id := g.env.memberID(r.Meta.ClientID)
 	if req.Version >= 4 {
 		g.pending[id] = struct{}{}
-		c.timers.Set(timerKey{pendingTimer, g.id, id}, c.now+millis(req.SessionTimeoutMillis))
+		g.setTimer(pendingTimer, id, millis(req.SessionTimeoutMillis))
 		resp := joinResponse(r.Body)
 		resp.MemberID, resp.ErrorCode = id, kerr.MemberIDRequired.Code
-		c.reply(g, r, resp)
+		g.reply(r, resp)
 		return
 	}
-	c.addMember(g, id, r, req)
+	g.addMember(id, r, req)
 }
 
 // joinAgain serves a join with a member id.
-func (c *Core) joinAgain(g *group, r coord.Request, req *kmsg.JoinGroupRequest) {
+func (g *classicGroup) joinAgain(r coord.Request, req *kmsg.JoinGroupRequest) {
 	if _, ok := g.pending[req.MemberID]; ok && req.InstanceID == nil {
-		c.clearPending(g, req.MemberID)
-		c.addMember(g, req.MemberID, r, req)
+		g.clearPending(req.MemberID)
+		g.addMember(req.MemberID, r, req)
 		return
 	}
 	m, err := g.validate(req.MemberID, req.InstanceID)
 	if err != nil {
-		c.replyJoinError(g, r, err)
+		g.reject(r, err)
 		return
 	}
 	same := m.sameProtocols(req.Protocols)
+	g.update(m, r, req)
 	switch {
 	case g.state == CompletingRebalance && same:
 		// The answer was lost. Say it again; the generation stands.
-		c.update(g, m, r, req)
-		c.replyJoined(g, m, r)
+		g.replyJoined(m, r)
 	case g.state == Stable && same && m.id != g.leader:
-		c.update(g, m, r, req)
-		c.replyJoined(g, m, r)
+		g.replyJoined(m, r)
 	default:
 		// A leader that joins again wants a new assignment, since only it sees that
 		// topics have changed.
-		c.update(g, m, r, req)
-		c.park(m, r)
-		c.rebalance(g)
+		g.park(m, r)
+		g.rebalance()
 	}
 }
 
 // addMember takes a new member in and starts a rebalance.
-func (c *Core) addMember(g *group, id string, r coord.Request, req *kmsg.JoinGroupRequest) {
+func (g *classicGroup) addMember(id string, r coord.Request, req *kmsg.JoinGroupRequest) {
 	m := &member{id: id, instance: req.InstanceID, isNew: true}
 	g.add(m)
-	c.update(g, m, r, req)
-	c.park(m, r)
-	c.touch(g, m)
-	c.rebalance(g)
+	g.update(m, r, req)
+	g.park(m, r)
+	g.touch(m)
+	g.rebalance()
 	if g.initialLimit != 0 {
-		c.extendInitial(g)
+		g.extendInitial()
 	}
 }
 
 // replaceStatic puts a static member that came back under a new member id in the
 // place of the one it was. If the protocol stays the same nobody else notices.
-func (c *Core) replaceStatic(g *group, old *member, id string, r coord.Request, req *kmsg.JoinGroupRequest) {
-	c.failWaiting(g, old, kerr.FencedInstanceID)
-	c.timers.Clear(timerKey{sessionTimer, g.id, old.id})
+func (g *classicGroup) replaceStatic(old *member, id string, r coord.Request, req *kmsg.JoinGroupRequest) {
+	g.failWaiting(old, kerr.FencedInstanceID)
+	g.clearTimer(sessionTimer, old.id)
 	oldID, wasLeader := old.id, g.leader == old.id
 	m := old
 	m.id = id
 	if wasLeader {
 		g.leader = id
 	}
-	c.update(g, m, r, req)
-	c.touch(g, m)
+	g.update(m, r, req)
+	g.touch(m)
 	if g.state != Stable || g.selectProtocol() != g.protocol {
-		c.park(m, r)
-		c.rebalance(g)
+		g.park(m, r)
+		g.rebalance()
 		return
 	}
-	c.writeMetadata(g)
-	c.append(g)
-	resp := c.joined(g, m, r)
+	g.writeMetadata()
+	g.append()
+	resp := g.joined(m, r)
 	switch {
 	case wasLeader && req.Version >= 9:
 		resp.SkipAssignment = true
@@ -178,12 +171,12 @@ func (c *Core) replaceStatic(g *group, old *member, id string, r coord.Request, 
 		// that they lead.
 		resp.LeaderID, resp.Members = oldID, []kmsg.JoinGroupResponseMember{}
 	}
-	c.reply(g, r, resp)
+	g.reply(r, resp)
 }
 
 // update takes over what a join says about the member. An only member decides what
 // kind of group this is.
-func (c *Core) update(g *group, m *member, r coord.Request, req *kmsg.JoinGroupRequest) {
+func (g *classicState) update(m *member, r coord.Request, req *kmsg.JoinGroupRequest) {
 	if len(g.members) == 1 {
 		g.protocolType = req.ProtocolType
 	}
@@ -198,20 +191,20 @@ func (c *Core) update(g *group, m *member, r coord.Request, req *kmsg.JoinGroupR
 
 // park keeps a join until the rebalance is complete. An earlier one of the same
 // member was given up by its client.
-func (c *Core) park(m *member, r coord.Request) {
+func (g *classicGroup) park(m *member, r coord.Request) {
 	if m.joining != nil {
-		c.replyJoinError(nil, *m.joining, kerr.UnknownMemberID)
+		g.env.reply(nil, *m.joining, refusal(m.joining.Body, kerr.UnknownMemberID.Code))
 	}
 	m.joining = &r
 }
 
 // replyJoined answers a join with the present generation.
-func (c *Core) replyJoined(g *group, m *member, r coord.Request) {
-	c.touch(g, m)
-	c.reply(g, r, c.joined(g, m, r))
+func (g *classicGroup) replyJoined(m *member, r coord.Request) {
+	g.touch(m)
+	g.reply(r, g.joined(m, r))
 }
 
-func (c *Core) joined(g *group, m *member, r coord.Request) *kmsg.JoinGroupResponse {
+func (g *classicState) joined(m *member, r coord.Request) *kmsg.JoinGroupResponse {
 	resp := joinResponse(r.Body)
 	resp.Generation = g.generation
 	resp.ProtocolType = new(g.protocolType)
@@ -240,16 +233,9 @@ func joinResponse(req kmsg.Request) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-func (c *Core) replyJoinError(g *group, r coord.Request, err error) {
-	resp := joinResponse(r.Body)
-	resp.ErrorCode = code(err)
-	resp.MemberID = r.Body.(*kmsg.JoinGroupRequest).MemberID
-	c.reply(g, r, resp)
-}
-
 // validate finds a member by id, or says why it is none: unknown, or a static member
 // that another process has replaced.
-func (g *group) validate(id string, instance *string) (*member, error) {
+func (g *classicState) validate(id string, instance *string) (*member, error) {
 	if instance != nil {
 		m := g.static[*instance]
 		switch {
@@ -267,12 +253,12 @@ func (g *group) validate(id string, instance *string) (*member, error) {
 }
 
 // memberID makes an id that nobody has: the client's own name and a random UUID.
-func (c *Core) memberID(prefix string) string { return prefix + "-" + c.uuid() }
+func (e *env) memberID(prefix string) string { return prefix + "-" + e.uuid() }
 
-func (c *Core) uuid() string {
+func (e *env) uuid() string {
 	var u [16]byte
-	binary.BigEndian.PutUint64(u[:8], c.rng.Uint64())
-	binary.BigEndian.PutUint64(u[8:], c.rng.Uint64())
+	binary.BigEndian.PutUint64(u[:8], e.rng.Uint64())
+	binary.BigEndian.PutUint64(u[8:], e.rng.Uint64())
 	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
 	h := hex.EncodeToString(u[:])
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,7 +17,7 @@ func (c *Core) leave(r coord.Request, req *kmsg.LeaveGroupRequest) {
 	resp.Members = []kmsg.LeaveGroupResponseMember{}
 	if req.Group == "" {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
-		c.reply(nil, r, resp)
+		c.env.reply(nil, r, resp)
 		return
 	}
 	g := c.groups[req.Group]
@@ -25,7 +27,11 @@ func (c *Core) leave(r coord.Request, req *kmsg.LeaveGroupRequest) {
 		one.MemberID = req.MemberID
 		leaving = []kmsg.LeaveGroupRequestMember{one}
 	}
-	errs := c.leaveAll(g, leaving)
+	errs := slices.Repeat([]error{kerr.UnknownMemberID}, len(leaving))
+	if g != nil {
+		errs = g.membership.leave(leaving)
+		c.tidy(g)
+	}
 	for i, l := range leaving {
 		m := kmsg.NewLeaveGroupResponseMember()
 		m.MemberID, m.InstanceID, m.ErrorCode = l.MemberID, l.InstanceID, code(errs[i])
@@ -35,45 +41,32 @@ func (c *Core) leave(r coord.Request, req *kmsg.LeaveGroupRequest) {
 		resp.ErrorCode = resp.Members[0].ErrorCode
 		resp.Members = []kmsg.LeaveGroupResponseMember{}
 	}
-	c.reply(g, r, resp)
+	c.env.reply(g, r, resp)
 }
 
-// leaveAll removes members and says of each why it could not be.
-func (c *Core) leaveAll(g *group, leaving []kmsg.LeaveGroupRequestMember) []error {
-	if g != nil && g.consumers != nil {
-		return c.leaveConsumers(g, leaving)
-	}
+// leave removes members and says of each why it could not be.
+func (g *classicGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
 	errs := make([]error, len(leaving))
-	removed := false
 	for i, l := range leaving {
-		errs[i] = kerr.UnknownMemberID
-		if g != nil {
-			errs[i] = c.leaveOne(g, l)
-		}
-		removed = removed || errs[i] == nil
+		errs[i] = g.leaveOne(l)
 	}
-	if removed {
-		c.afterRemoval(g)
+	if slices.Contains(errs, nil) {
+		g.afterRemoval()
 	}
 	return errs
 }
 
-func (c *Core) leaveOne(g *group, l kmsg.LeaveGroupRequestMember) error {
+func (g *classicGroup) leaveOne(l kmsg.LeaveGroupRequestMember) error {
 	if _, ok := g.pending[l.MemberID]; ok && l.InstanceID == nil {
-		c.clearPending(g, l.MemberID)
+		g.clearPending(l.MemberID)
 		return nil
 	}
-	if l.InstanceID != nil && l.MemberID == "" {
-		m := g.static[*l.InstanceID]
-		if m == nil {
-			return kerr.UnknownMemberID
-		}
-		c.removeMember(g, m, kerr.UnknownMemberID)
-		return nil
+	if l.InstanceID != nil && l.MemberID == "" && g.static[*l.InstanceID] != nil {
+		l.MemberID = g.static[*l.InstanceID].id // an administrator names only the instance
 	}
 	m, err := g.validate(l.MemberID, l.InstanceID)
 	if err == nil {
-		c.removeMember(g, m, kerr.UnknownMemberID)
+		g.removeMember(m)
 	}
 	return err
 }

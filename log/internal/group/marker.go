@@ -12,50 +12,40 @@ import (
 // transaction before and comes twice (KIP-1228).
 func (c *Core) writeMarker(in WriteMarker) {
 	m := in.Marker
-	p := c.producers[m.ProducerID]
+	p := c.offsets.producers[m.ProducerID]
 	switch {
 	case p != nil && (m.ProducerEpoch < p.epoch || m.CoordinatorEpoch < p.coordinatorEpoch),
 		p != nil && m.ProducerEpoch == p.epoch && p.open && m.Version >= 2:
-		c.out.Add(core.Reply{ID: in.ID, Response: coord.ErrMarkerFenced})
+		c.env.out.Add(core.Reply{ID: in.ID, Response: coord.ErrMarkerFenced})
 		return
 	case p != nil && m.ProducerEpoch == p.epoch && !p.open:
-		c.out.AddAfter(c.token, core.Reply{ID: in.ID})
+		c.env.replyAfterAll(in.ID, nil)
 		return
 	}
-	c.token++
-	c.position++
-	c.out.Add(core.Append{Token: c.token, Batch: coord.EncodeMarker(c.wall(), m)})
-	for _, g := range c.decide(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Commit) {
-		g.token = c.token
+	c.env.token++
+	c.env.position++
+	c.env.out.Add(core.Append{Token: c.env.token, Batch: coord.EncodeMarker(c.env.wall(), m)})
+	for id := range c.offsets.decide(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Commit) {
+		g := c.group(id)
+		g.token = c.env.token
 		c.tidy(g)
 	}
-	c.out.AddAfter(c.token, core.Reply{ID: in.ID})
+	c.env.replyAfterAll(in.ID, nil)
 }
 
 // decide ends a producer's transaction: its offsets become visible or are dropped. It
 // returns the groups concerned, in no order.
-func (c *Core) decide(id int64, epoch int16, coordinatorEpoch int32, commit bool) []*group {
-	p := c.producer(id)
+func (s *offsetStore) decide(id int64, epoch int16, coordinatorEpoch int32, commit bool) map[string]bool {
+	p := s.producer(id)
 	p.epoch, p.coordinatorEpoch, p.open = max(p.epoch, epoch), max(p.coordinatorEpoch, coordinatorEpoch), false
-	changed := map[*group]bool{}
+	changed := map[string]bool{}
 	for k, o := range p.offsets {
-		c.unpend(k)
-		g := c.groups[k.group]
-		if g == nil && commit {
-			g = c.group(k.group)
-		}
-		if g == nil {
-			continue
-		}
+		s.unpend(k)
 		if commit {
-			g.store(k.topic, k.partition, o)
+			s.store(k, o)
 		}
-		changed[g] = true
+		changed[k.group] = true
 	}
 	clear(p.offsets)
-	groups := make([]*group, 0, len(changed))
-	for g := range changed {
-		groups = append(groups, g)
-	}
-	return groups
+	return changed
 }

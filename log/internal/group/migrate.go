@@ -21,30 +21,30 @@ import (
 
 // mayBecomeConsumers decides whether a heartbeat of the consumer protocol may be of
 // this group, which may be nil.
-func (c *Core) mayBecomeConsumers(g *group, id string, joining bool) error {
-	switch {
+func (c *Config) mayBecomeConsumers(g *group, id string, joining bool) error {
+	switch cl := g.classic(); {
 	case g == nil && !joining:
 		return refuse(kerr.GroupIDNotFound, "Consumer group %s not found.", id)
-	case g == nil || g.consumers != nil || joining && len(g.members) == 0 && g.state == Empty:
+	case cl == nil || joining && cl.state == Empty:
 		return nil
 	case !joining:
 		return refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
-	case g.protocolType != consumerProtocol:
+	case cl.protocolType != consumerProtocol:
 		return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because the group does not use the consumer embedded protocol.", id)
-	case len(g.members) >= c.cfg.MaxSize:
-		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", c.cfg.MaxSize)
+	case len(cl.members) >= c.MaxSize:
+		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", c.MaxSize)
 	}
 	return nil
 }
 
 // becomeConsumers makes a classic group, with members or without, one of the consumer
 // protocol. Nothing has changed if there is an error.
-func (c *Core) becomeConsumers(g *group, topics coord.Topics) error {
-	cg := newConsumerGroup()
+func (g *classicGroup) becomeConsumers(topics coord.Topics) (*consumerGroup, error) {
+	cg := &consumerGroup{g.group, newConsumerState()}
 	for _, m := range g.members {
 		cm, err := consumerFrom(g, m, topics)
 		if err != nil {
-			return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %v.", g.id, err)
+			return nil, refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %v.", g.id, err)
 		}
 		cg.members[m.id] = cm
 	}
@@ -53,31 +53,26 @@ func (c *Core) becomeConsumers(g *group, topics coord.Topics) error {
 	}
 	cg.derive()
 	for _, m := range g.members {
-		c.failWaiting(g, m, kerr.RebalanceInProgress)
-		c.timers.Clear(timerKey{sessionTimer, g.id, m.id})
+		g.failWaiting(m, kerr.RebalanceInProgress)
+		g.clearTimer(sessionTimer, m.id)
 	}
 	for _, id := range sortedKeys(g.pending) {
-		c.clearPending(g, id)
+		g.clearPending(id)
 	}
 	for _, kind := range []timerKind{rebalanceTimer, initialTimer, syncTimer} {
-		c.timers.Clear(timerKey{kind: kind, group: g.id})
+		g.clearTimer(kind, "")
 	}
-	if g.written {
-		c.note(metadataKey(g.id), nil)
+	g.noteTombstones()
+	g.membership = cg
+	if !cg.empty() {
+		cg.noteConsumers()
+		g.env.tell(GroupMoved{Group: g.id, To: "consumer", Members: len(cg.members)})
 	}
-	upgraded := len(g.members) > 0
-	g.forgetClassic()
-	g.consumers = cg
-	if !upgraded {
-		return nil
-	}
-	c.noteConsumers(g)
-	c.tell(GroupMoved{Group: g.id, To: "consumer", Members: len(cg.members)})
-	return nil
+	return cg, nil
 }
 
 // consumerFrom is a member of the classic protocol as a consumer group keeps it.
-func consumerFrom(g *group, m *member, topics coord.Topics) (*consumerMember, error) {
+func consumerFrom(g *classicGroup, m *member, topics coord.Topics) (*consumerMember, error) {
 	sub, err := m.subscription()
 	if err != nil {
 		return nil, err
@@ -102,29 +97,27 @@ func consumerFrom(g *group, m *member, topics coord.Topics) (*consumerMember, er
 
 // noteConsumers notes all records of a group that has just become one of consumers.
 // What each member has is also what it shall have.
-func (c *Core) noteConsumers(g *group) {
-	cg := g.consumers
-	ids := cg.sortedIDs()
+func (g *consumerGroup) noteConsumers() {
+	ids := g.sortedIDs()
 	for _, id := range ids {
-		c.note(consumerKey(memberProfileKey, g.id, id), profileValue(&cg.members[id].profile))
+		g.note(memberProfileKey, id, profileValue(&g.members[id].profile))
 	}
-	c.note(consumerKey(groupEpochKey, g.id, ""), epochValue(cg.epoch, cg.hash))
+	g.note(groupEpochKey, "", epochValue(g.epoch, g.hash))
 	for _, id := range ids {
-		cg.target[id] = maps.Clone(cg.members[id].assigned)
-		c.note(consumerKey(memberTargetKey, g.id, id), targetValue(cg.target[id]))
+		g.target[id] = maps.Clone(g.members[id].assigned)
+		g.note(memberTargetKey, id, targetValue(g.target[id]))
 	}
-	c.note(consumerKey(targetEpochKey, g.id, ""), targetEpochValue(cg.targetEpoch))
+	g.note(targetEpochKey, "", targetEpochValue(g.targetEpoch))
 	for _, id := range ids {
-		m := cg.members[id]
-		c.note(consumerKey(memberStandingKey, g.id, id), standingValue(&m.standing))
-		c.touchConsumer(g, m)
+		m := g.members[id]
+		g.note(memberStandingKey, id, standingValue(&m.standing))
+		g.touch(m)
 	}
 }
 
 // mayBecomeClassic decides whether the members that leave are the last of the
 // consumer protocol, and others stay.
-func (c *Core) mayBecomeClassic(g *group, leaving []*consumerMember) bool {
-	cg := g.consumers
+func (cg *consumerState) mayBecomeClassic(leaving []*consumerMember) bool {
 	gone := 0
 	for _, m := range leaving {
 		if m.classic != nil {
@@ -137,61 +130,53 @@ func (c *Core) mayBecomeClassic(g *group, leaving []*consumerMember) bool {
 
 // becomeClassic makes the group one of the classic protocol, without the members that
 // leave. Who stays keeps what it has until the next rebalance.
-func (c *Core) becomeClassic(g *group, leaving []*consumerMember) {
-	cg := g.consumers
+func (g *consumerGroup) becomeClassic(leaving []*consumerMember) *classicGroup {
 	for _, m := range leaving {
-		c.dropConsumer(g, m)
+		g.dropConsumer(m)
 	}
-	g.protocolType, g.generation = consumerProtocol, cg.epoch
-	for _, id := range cg.sortedIDs() {
-		m := cg.members[id]
-		c.clearConsumerTimers(g, m)
-		g.add(&member{id: m.id, instance: m.instance, clientID: m.clientID, host: m.host, session: m.classic.session,
+	cl := g.resetToClassic()
+	cl.protocolType, cl.generation = consumerProtocol, g.epoch
+	for _, id := range g.sortedIDs() {
+		m := g.members[id]
+		g.clearConsumerTimers(m)
+		cl.add(&member{id: m.id, instance: m.instance, clientID: m.clientID, host: m.host, session: m.classic.session,
 			rebalanceTimeout: m.rebalanceTimeout, protocols: m.classic.protocols})
 	}
-	g.protocol = g.selectProtocol()
-	for _, m := range g.members {
-		m.assignment = assignmentBytes(cg.members[m.id].assigned, m.metadata(g.protocol), c.latest)
-		c.touch(g, m)
+	cl.protocol = cl.selectProtocol()
+	for _, m := range cl.members {
+		m.assignment = assignmentBytes(g.members[m.id].assigned, m.metadata(cl.protocol), g.env.latest)
+		cl.touch(m)
 	}
-	c.dropConsumers(g)
-	c.moveTo(g, Stable)
-	c.writeMetadata(g)
-	c.append(g)
-	c.tell(GroupMoved{Group: g.id, To: "classic", Members: len(g.members)})
+	g.noteTombstones()
+	cl.moveTo(Stable)
+	cl.writeMetadata()
+	g.append()
+	g.env.tell(GroupMoved{Group: g.id, To: "classic", Members: len(cl.members)})
+	return cl
 }
 
-// dropConsumers takes all records of the consumer protocol away. What is left is an
+// noteTombstones takes all records of the consumer protocol away. What is left is an
 // empty classic group.
-func (c *Core) dropConsumers(g *group) {
-	cg := g.consumers
-	ids := cg.sortedIDs()
+func (g *consumerGroup) noteTombstones() {
+	ids := g.sortedIDs()
 	for _, kind := range []int16{memberStandingKey, memberTargetKey} {
 		for _, id := range ids {
-			c.note(consumerKey(kind, g.id, id), nil)
+			g.note(kind, id, nil)
 		}
 	}
-	if cg.targetEpoch != 0 {
-		c.note(consumerKey(targetEpochKey, g.id, ""), nil)
+	if g.targetEpoch != 0 {
+		g.note(targetEpochKey, "", nil)
 	}
 	for _, id := range ids {
-		c.note(consumerKey(memberProfileKey, g.id, id), nil)
+		g.note(memberProfileKey, id, nil)
 	}
-	for _, pattern := range sortedKeys(cg.regexes) {
-		c.note(consumerKey(regexKey, g.id, pattern), nil)
+	for _, pattern := range sortedKeys(g.regexes) {
+		g.note(regexKey, pattern, nil)
 	}
-	if cg.legacy {
-		c.note(consumerKey(partitionMetadataKey, g.id, ""), nil)
+	if g.legacy {
+		g.note(partitionMetadataKey, "", nil)
 	}
-	c.note(consumerKey(groupEpochKey, g.id, ""), nil)
-	g.consumers = nil
-}
-
-// forgetClassic drops what the group was in the classic protocol.
-func (g *group) forgetClassic() {
-	g.members, g.static = nil, map[string]*member{}
-	g.state, g.generation, g.protocolType, g.protocol, g.leader = Empty, 0, "", "", ""
-	g.initialLimit, g.written = 0, false
+	g.note(groupEpochKey, "", nil)
 }
 
 // subscription is what a member says that it reads. It says the same along with each

@@ -25,14 +25,14 @@ type (
 )
 
 // tell queues a notice until the present step's changes are appended.
-func (c *Core) tell(notice any) { c.notices = append(c.notices, notice) }
+func (e *env) tell(notice any) { e.notices = append(e.notices, notice) }
 
 // flushNotices gives out the notices of the step.
-func (c *Core) flushNotices() {
-	for _, n := range c.notices {
-		c.out.AddAfter(c.token, core.Install{State: n})
+func (e *env) flushNotices() {
+	for _, n := range e.notices {
+		e.out.AddAfter(e.token, core.Install{State: n})
 	}
-	c.notices = c.notices[:0]
+	e.notices = e.notices[:0]
 }
 
 // install carries a notice to the log.

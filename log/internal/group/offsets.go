@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,41 +35,76 @@ type committed struct {
 	position int64
 }
 
-// store makes a commit visible, unless a later one is.
-func (g *group) store(topic string, partition int32, o committed) {
-	byPartition := g.offsets[topic]
+// offsetStore holds the offsets of a partition's groups: those that are visible and those
+// pending in open transactions. It knows groups only by ID.
+type offsetStore struct {
+	env           *env
+	visible       map[string]groupOffsets // by group
+	producers     map[int64]*producer
+	pending       map[offsetKey]int // number of open transactions that committed the offset
+	pendingGroups map[string]int    // the same, summed by group
+}
+
+type groupOffsets map[string]map[int32]committed // by topic and partition
+
+func newOffsetStore(e *env) *offsetStore {
+	return &offsetStore{env: e, visible: map[string]groupOffsets{}, producers: map[int64]*producer{},
+		pending: map[offsetKey]int{}, pendingGroups: map[string]int{}}
+}
+
+// get returns a visible offset.
+func (s *offsetStore) get(k offsetKey) (committed, bool) {
+	o, ok := s.visible[k.group][k.topic][k.partition]
+	return o, ok
+}
+
+// hasCommitted reports whether the group has visible offsets.
+func (s *offsetStore) hasCommitted(group string) bool { return len(s.visible[group]) > 0 }
+
+// has reports whether the group has visible or pending offsets.
+func (s *offsetStore) has(group string) bool {
+	return s.hasCommitted(group) || s.pendingGroups[group] > 0
+}
+
+// store makes an offset visible, unless a later commit already is.
+func (s *offsetStore) store(k offsetKey, o committed) {
+	byPartition := s.visible[k.group][k.topic]
 	if byPartition == nil {
+		if s.visible[k.group] == nil {
+			s.visible[k.group] = groupOffsets{}
+		}
 		byPartition = map[int32]committed{}
-		g.offsets[topic] = byPartition
+		s.visible[k.group][k.topic] = byPartition
 	}
-	if old, ok := byPartition[partition]; !ok || old.position < o.position {
-		byPartition[partition] = o
+	if old, ok := byPartition[k.partition]; !ok || old.position < o.position {
+		byPartition[k.partition] = o
 	}
 }
 
-// drop removes a visible commit and reports whether there was one.
-func (g *group) drop(topic string, partition int32) bool {
-	_, ok := g.offsets[topic][partition]
-	delete(g.offsets[topic], partition)
-	if len(g.offsets[topic]) == 0 {
-		delete(g.offsets, topic)
+// drop removes an offset, visible or pending, and reports whether it existed.
+func (s *offsetStore) drop(k offsetKey) bool {
+	_, ok := s.get(k)
+	byTopic := s.visible[k.group]
+	delete(byTopic[k.topic], k.partition)
+	if len(byTopic[k.topic]) == 0 {
+		delete(byTopic, k.topic)
 	}
-	return ok
+	if len(byTopic) == 0 {
+		delete(s.visible, k.group)
+	}
+	return s.dropPending(k) || ok
 }
 
 // topics are the topics with committed offsets, in order.
-func (g *group) topics() []string { return slices.Sorted(maps.Keys(g.offsets)) }
+func (s *offsetStore) topics(group string) []string { return sortedKeys(s.visible[group]) }
 
 // partitions are the partitions of a topic with committed offsets, in order.
-func (g *group) partitions(topic string) []int32 {
-	return slices.Sorted(maps.Keys(g.offsets[topic]))
+func (s *offsetStore) partitions(group, topic string) []int32 {
+	return sortedKeys(s.visible[group][topic])
 }
 
 // subscribed reports whether a member of a consumer group reads the topic.
-func (g *group) subscribed(topic string) bool {
-	if g.consumers != nil {
-		return g.consumers.reads(topic)
-	}
+func (g *classicState) subscribed(topic string) bool {
 	if g.protocolType != consumerProtocol {
 		return false
 	}
@@ -87,31 +121,31 @@ func (g *group) subscribed(topic string) bool {
 
 // forget drops an offset, visible or waiting for its transaction, and notes the
 // tombstone.
-func (c *Core) forget(k offsetKey) {
-	had := false
-	if g := c.groups[k.group]; g != nil {
-		had = g.drop(k.topic, k.partition)
-	}
-	had = c.dropPending(k) || had
-	if had {
-		c.note(offsetRecordKey(k), nil)
+func (s *offsetStore) forget(k offsetKey) {
+	if s.drop(k) {
+		s.env.note(offsetRecordKey(k), nil)
 	}
 }
 
-// keys are the offsets of a group, visible or waiting, that match, in order.
-func (c *Core) keys(g *group, match func(offsetKey) bool) []offsetKey {
+// deleteFunc deletes the group's matching offsets, visible or pending, in key order and
+// returns their number.
+func (s *offsetStore) deleteFunc(group string, match func(offsetKey) bool) int {
 	var keys []offsetKey
-	for topic, byPartition := range g.offsets {
+	for topic, byPartition := range s.visible[group] {
 		for p := range byPartition {
-			keys = append(keys, offsetKey{g.id, topic, p})
+			keys = append(keys, offsetKey{group, topic, p})
 		}
 	}
-	for k := range c.pending {
-		if k.group == g.id {
+	for k := range s.pending {
+		if k.group == group {
 			keys = append(keys, k)
 		}
 	}
 	keys = slices.DeleteFunc(keys, func(k offsetKey) bool { return !match(k) })
 	slices.SortFunc(keys, compareKeys)
-	return slices.Compact(keys)
+	keys = slices.Compact(keys)
+	for _, k := range keys {
+		s.forget(k)
+	}
+	return len(keys)
 }

@@ -17,34 +17,34 @@ type producer struct {
 }
 
 // addPending keeps an offset until its transaction is decided.
-func (c *Core) addPending(id int64, epoch int16, k offsetKey, o committed) {
-	p := c.producer(id)
+func (s *offsetStore) addPending(id int64, epoch int16, k offsetKey, o committed) {
+	p := s.producer(id)
 	p.epoch, p.open = max(p.epoch, epoch), true
 	if _, ok := p.offsets[k]; !ok {
-		c.pending[k]++
-		c.pendingGroups[k.group]++
+		s.pending[k]++
+		s.pendingGroups[k.group]++
 	}
 	p.offsets[k] = o
 }
 
 // dropPending takes an offset out of every open transaction and reports whether there
 // was one.
-func (c *Core) dropPending(k offsetKey) bool {
-	if c.pending[k] == 0 {
+func (s *offsetStore) dropPending(k offsetKey) bool {
+	if s.pending[k] == 0 {
 		return false
 	}
-	for _, p := range c.producers {
+	for _, p := range s.producers {
 		if _, ok := p.offsets[k]; ok {
 			delete(p.offsets, k)
-			c.unpend(k)
+			s.unpend(k)
 		}
 	}
 	return true
 }
 
-func (c *Core) unpend(k offsetKey) {
-	decrement(c.pending, k)
-	decrement(c.pendingGroups, k.group)
+func (s *offsetStore) unpend(k offsetKey) {
+	decrement(s.pending, k)
+	decrement(s.pendingGroups, k.group)
 }
 
 func decrement[K comparable](m map[K]int, k K) {
@@ -53,22 +53,22 @@ func decrement[K comparable](m map[K]int, k K) {
 	}
 }
 
-func (c *Core) producer(id int64) *producer {
-	p := c.producers[id]
+func (s *offsetStore) producer(id int64) *producer {
+	p := s.producers[id]
 	if p == nil {
 		p = &producer{epoch: -1, coordinatorEpoch: -1, offsets: map[offsetKey]committed{}}
-		c.producers[id] = p
+		s.producers[id] = p
 	}
-	p.lastUsed = c.now
+	p.lastUsed = s.env.now
 	return p
 }
 
 // forgetProducers drops the epochs of producers that have been idle for long.
-func (c *Core) forgetProducers() {
-	for id, p := range c.producers {
-		if !p.open && c.now-p.lastUsed >= producerRetention {
-			delete(c.producers, id)
+func (s *offsetStore) forgetProducers() {
+	for id, p := range s.producers {
+		if !p.open && s.env.now-p.lastUsed >= producerRetention {
+			delete(s.producers, id)
 		}
 	}
-	c.timers.Set(timerKey{kind: producerTimer}, c.now+producerRetention/24)
+	s.env.timers.Set(timerKey{kind: producerTimer}, s.env.now+producerRetention/24)
 }

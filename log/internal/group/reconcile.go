@@ -40,17 +40,17 @@ func (o ownership) within(p partitions) bool {
 // reconcile brings a member as near to the target as it can come now, and notes where
 // it stands. resubscribed says that what the member subscribes to has changed, which
 // takes from it what it does not read any more even where the target is as it was.
-func (c *Core) reconcile(g *group, m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) {
-	if !resubscribed && m.reached(g.consumers.targetEpoch) {
+func (g *consumerGroup) reconcile(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) {
+	if !resubscribed && m.reached(g.targetEpoch) {
 		return
 	}
-	if next := g.consumers.next(m, owned, resubscribed, topics); !next.equal(&m.standing) {
-		c.stand(g, m, next)
+	if next := g.next(m, owned, resubscribed, topics); !next.equal(&m.standing) {
+		g.stand(m, next)
 	}
 }
 
 // next is where the member can stand, given what it has given up.
-func (cg *consumerGroup) next(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) standing {
+func (cg *consumerState) next(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) standing {
 	switch {
 	case m.state == memberStable && m.epoch == cg.targetEpoch,
 		m.state == memberUnrevoked && owned.hasAnyOf(m.revoking):
@@ -64,7 +64,7 @@ func (cg *consumerGroup) next(m *consumerMember, owned ownership, resubscribed b
 
 // advance goes towards the target: give up first, then enter its epoch and take what
 // is free.
-func (cg *consumerGroup) advance(m *consumerMember, owned ownership, topics coord.Topics) standing {
+func (cg *consumerState) advance(m *consumerMember, owned ownership, topics coord.Topics) standing {
 	wanted := cg.wanted(m, topics)
 	keep, give := partitions{}, partitions{}
 	for tp, since := range m.assigned {
@@ -91,7 +91,7 @@ func (cg *consumerGroup) advance(m *consumerMember, owned ownership, topics coor
 }
 
 // wanted is the part of the target that the member still subscribes to.
-func (cg *consumerGroup) wanted(m *consumerMember, topics coord.Topics) partitions {
+func (cg *consumerState) wanted(m *consumerMember, topics coord.Topics) partitions {
 	ids := cg.subscribedIDs(m, topics)
 	wanted := partitions{}
 	for tp := range cg.target[m.id] {
@@ -103,7 +103,7 @@ func (cg *consumerGroup) wanted(m *consumerMember, topics coord.Topics) partitio
 }
 
 // shrink takes from the member the topics that it does not subscribe to any more.
-func (cg *consumerGroup) shrink(m *consumerMember, owned ownership, topics coord.Topics) standing {
+func (cg *consumerState) shrink(m *consumerMember, owned ownership, topics coord.Topics) standing {
 	ids := cg.subscribedIDs(m, topics)
 	keep, give := partitions{}, partitions{}
 	maps.Copy(give, m.revoking)
@@ -127,17 +127,16 @@ func (cg *consumerGroup) shrink(m *consumerMember, owned ownership, topics coord
 
 // stand puts a member where it can stand, and sets the time that it has to give up
 // what it must.
-func (c *Core) stand(g *group, m *consumerMember, next standing) {
-	g.consumers.disown(m)
+func (g *consumerGroup) stand(m *consumerMember, next standing) {
+	g.disown(m)
 	m.standing = next
-	g.consumers.own(m)
-	c.note(consumerKey(memberStandingKey, g.id, m.id), standingValue(&m.standing))
-	key := timerKey{revokeTimer, g.id, m.id}
+	g.own(m)
+	g.note(memberStandingKey, m.id, standingValue(&m.standing))
 	switch {
 	case m.classic != nil: // it has a time to join and a time to sync instead
 	case m.state == memberUnrevoked:
-		c.timers.Set(key, c.now+m.rebalanceTimeout)
+		g.setTimer(revokeTimer, m.id, m.rebalanceTimeout)
 	default:
-		c.timers.Clear(key)
+		g.clearTimer(revokeTimer, m.id)
 	}
 }

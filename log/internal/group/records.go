@@ -42,9 +42,9 @@ func offsetRecordValue(o *committed) []byte {
 }
 
 // noteOffset notes an offset's record and gives the offset its place.
-func (c *Core) noteOffset(k offsetKey, o *committed) {
-	c.note(offsetRecordKey(k), offsetRecordValue(o))
-	o.position = c.position
+func (s *offsetStore) noteOffset(k offsetKey, o *committed) {
+	s.env.note(offsetRecordKey(k), offsetRecordValue(o))
+	o.position = s.env.position
 }
 
 func metadataKey(group string) []byte {
@@ -54,7 +54,7 @@ func metadataKey(group string) []byte {
 }
 
 // writeMetadata notes the group's present generation and members.
-func (c *Core) writeMetadata(g *group) {
+func (g *classicGroup) writeMetadata() {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = metadataValueVersion
 	v.ProtocolType, v.Generation = g.protocolType, g.generation
@@ -75,7 +75,7 @@ func (c *Core) writeMetadata(g *group) {
 		vm.Subscription, vm.Assignment = m.metadata(g.protocol), m.assignment
 		v.Members = append(v.Members, vm)
 	}
-	c.note(metadataKey(g.id), v.AppendTo(nil))
+	g.env.note(metadataKey(g.id), v.AppendTo(nil))
 	g.written = true
 }
 

@@ -61,7 +61,7 @@ func TestGoldenGroup(t *testing.T) {
 	if err := c.Replay(coord.Record{Key: unhex(t, goldenGroupKey), Value: unhex(t, goldenGroup3)}); err != nil {
 		t.Fatal(err)
 	}
-	g := c.groups["g"]
+	g := c.groups["g"].classic()
 	if g.state != Stable || g.generation != 7 || g.protocol != "range" || g.leader != "a" || g.static["i"] == nil {
 		t.Fatalf("replayed %+v", g)
 	}
@@ -69,11 +69,11 @@ func TestGoldenGroup(t *testing.T) {
 	if string(m.assignment) != "ab" || string(m.metadata("range")) != "s" || m.session != millis(10_000) || m.rebalanceTimeout != millis(60_000) {
 		t.Fatalf("replayed member %+v", m)
 	}
-	c.writeMetadata(g)
-	if got := hex.EncodeToString(c.batch[0].Key); got != goldenGroupKey {
+	g.writeMetadata()
+	if got := hex.EncodeToString(c.env.batch[0].Key); got != goldenGroupKey {
 		t.Errorf("key %s, want %s", got, goldenGroupKey)
 	}
-	if got := hex.EncodeToString(c.batch[0].Value); got != goldenGroup3 {
+	if got := hex.EncodeToString(c.env.batch[0].Value); got != goldenGroup3 {
 		t.Errorf("value\n%s, want\n%s", got, goldenGroup3)
 	}
 }

@@ -14,15 +14,15 @@ import (
 // the record. Records of kinds that it does not know are skipped and counted: a newer
 // release may have written them, and the other groups need not suffer.
 func (c *Core) Replay(r coord.Record) error {
-	c.position = r.Offset
+	c.env.position = r.Offset
 	if r.Control {
-		for _, g := range c.decide(r.ProducerID, r.ProducerEpoch, r.CoordinatorEpoch, r.Commit) {
-			c.tidy(g)
+		for id := range c.offsets.decide(r.ProducerID, r.ProducerEpoch, r.CoordinatorEpoch, r.Commit) {
+			c.tidy(c.group(id))
 		}
 		return nil
 	}
 	if r.Transactional {
-		p := c.producer(r.ProducerID)
+		p := c.offsets.producer(r.ProducerID)
 		p.epoch, p.open = max(p.epoch, r.ProducerEpoch), true
 	}
 	k, isGroup, unknown, err := decodeKey(r.Key)
@@ -50,11 +50,8 @@ func (c *Core) Skipped() int { return c.skipped }
 
 func (c *Core) replayOffset(k offsetKey, r coord.Record) error {
 	if r.Value == nil {
-		c.dropPending(k)
-		if g := c.groups[k.group]; g != nil {
-			g.drop(k.topic, k.partition)
-			c.tidy(g)
-		}
+		c.offsets.drop(k)
+		c.tidy(c.groups[k.group])
 		return nil
 	}
 	o, err := decodeOffset(r.Value)
@@ -62,20 +59,19 @@ func (c *Core) replayOffset(k offsetKey, r coord.Record) error {
 		return err
 	}
 	o.position = r.Offset
-	g := c.group(k.group)
+	c.group(k.group) // an offset implies its group
 	if r.Transactional {
-		c.addPending(r.ProducerID, r.ProducerEpoch, k, o)
+		c.offsets.addPending(r.ProducerID, r.ProducerEpoch, k, o)
 		return nil
 	}
-	g.store(k.topic, k.partition, o)
+	c.offsets.store(k, o)
 	return nil
 }
 
 func (c *Core) replayMetadata(id string, value []byte) error {
 	if value == nil {
 		if g := c.groups[id]; g != nil {
-			g.become(kmsg.GroupMetadataValue{})
-			g.written = false
+			g.resetToClassic()
 			c.tidy(g)
 		}
 		return nil
@@ -84,7 +80,7 @@ func (c *Core) replayMetadata(id string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	g := c.group(id)
+	g := c.group(id).resetToClassic()
 	g.become(v)
 	g.written = true
 	return nil
@@ -92,11 +88,9 @@ func (c *Core) replayMetadata(id string, value []byte) error {
 
 // become takes over a generation as it was written. A group with members is stable:
 // only assigned generations are written.
-func (g *group) become(v kmsg.GroupMetadataValue) {
-	g.members, g.static = nil, map[string]*member{}
+func (g *classicState) become(v kmsg.GroupMetadataValue) {
 	g.generation, g.protocolType = v.Generation, v.ProtocolType
-	g.protocol, g.leader, g.stateMs = text(v.Protocol), "", v.CurrentStateTimestamp
-	g.state = Empty
+	g.protocol, g.stateMs = text(v.Protocol), v.CurrentStateTimestamp
 	for _, vm := range v.Members {
 		g.add(&member{
 			id: vm.MemberID, instance: vm.InstanceID, clientID: vm.ClientID, host: vm.ClientHost,
@@ -115,19 +109,22 @@ func (g *group) become(v kmsg.GroupMetadataValue) {
 // begin starts the clocks of what was replayed. Everybody gets a whole session: how
 // much of it had passed is not known.
 func (c *Core) begin(now time.Duration) {
-	c.begun = true
-	for _, id := range c.sortedIDs() {
-		g := c.groups[id]
-		c.settle(g)
-		for _, m := range g.members {
-			c.touch(g, m)
+	for id, state := range c.replayed {
+		if state.epoch != 0 { // otherwise the group was deleted or downgraded
+			state.finishReplay()
+			g := c.group(id)
+			g.membership = &consumerGroup{g, state}
 		}
 	}
-	for _, p := range c.producers {
+	c.replayed = nil
+	for _, id := range sortedKeys(c.groups) {
+		c.groups[id].membership.startTimers()
+	}
+	for _, p := range c.offsets.producers {
 		p.lastUsed = now
 	}
-	c.timers.Set(timerKey{kind: producerTimer}, now+producerRetention/24)
-	if c.cfg.OffsetsRetention >= 0 {
-		c.timers.Set(timerKey{kind: expiryTimer}, now+c.cfg.OffsetsCheck)
+	c.env.timers.Set(timerKey{kind: producerTimer}, now+producerRetention/24)
+	if c.env.cfg.OffsetsRetention >= 0 {
+		c.env.timers.Set(timerKey{kind: expiryTimer}, now+c.env.cfg.OffsetsCheck)
 	}
 }

@@ -106,22 +106,19 @@ func (c *Core) summarize(in summarize) {
 	var after core.Token
 	for _, id := range in.groups {
 		if g := c.groups[id]; g != nil {
-			all = append(all, g.summary())
+			all = append(all, g.snapshot())
 			after = max(after, g.token)
 		}
 	}
-	c.out.AddAfter(after, core.Reply{ID: in.id, Response: all})
+	c.env.out.AddAfter(after, core.Reply{ID: in.id, Response: all})
 }
 
-func (g *group) summary() Summary {
-	s := Summary{ID: g.id, Type: g.protocolName(), State: g.stateName(), ProtocolType: g.protocolType,
-		Protocol: g.protocol, Epoch: g.generation, Members: len(g.members)}
-	if cg := g.consumers; cg != nil {
-		s.ProtocolType, s.Protocol, s.Epoch, s.Members = consumerProtocol, cg.assignorName(), cg.epoch, len(cg.members)
-	}
-	for _, topic := range g.topics() {
-		for _, p := range g.partitions(topic) {
-			o := g.offsets[topic][p]
+func (g *group) snapshot() Summary {
+	s := g.membership.summary()
+	s.ID = g.id
+	for _, topic := range g.offsets.topics(g.id) {
+		for _, p := range g.offsets.partitions(g.id, topic) {
+			o, _ := g.offsets.get(offsetKey{g.id, topic, p})
 			s.Offsets = append(s.Offsets, Offset{Topic: topic, Partition: p, Offset: o.offset,
 				LeaderEpoch: o.leaderEpoch, Metadata: o.metadata, CommitMs: o.commitMs})
 		}

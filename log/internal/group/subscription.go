@@ -68,11 +68,6 @@ func checkRegex(pattern string, topics coord.Catalog) error {
 	return err
 }
 
-// knowsRegex reports whether members subscribe to the pattern already.
-func (g *group) knowsRegex(pattern string) bool {
-	return g != nil && g.consumers != nil && g.consumers.regexes[pattern] != nil
-}
-
 // letters is the length of all topic names together.
 func letters(topics coord.Catalog) int {
 	n := 0
@@ -107,24 +102,23 @@ func (r *regex) resolve(pattern string, topics coord.Catalog, meta coord.Meta) (
 
 // updateRegexes resolves the patterns of a group that are new, and all of them when
 // topics may have come or gone. It reports whether the group reads other topics now.
-func (c *Core) updateRegexes(g *group, topics coord.Catalog, meta coord.Meta) (changed bool) {
-	cg := g.consumers
+func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (changed bool) {
 	wanted := map[string]bool{}
-	for _, m := range cg.members {
+	for _, m := range g.members {
 		if m.regex != "" {
 			wanted[m.regex] = true
 		}
 	}
-	for _, pattern := range sortedKeys(cg.regexes) {
+	for _, pattern := range sortedKeys(g.regexes) {
 		if !wanted[pattern] {
-			delete(cg.regexes, pattern)
-			c.note(consumerKey(regexKey, g.id, pattern), nil)
+			delete(g.regexes, pattern)
+			g.note(regexKey, pattern, nil)
 			changed = true
 		}
 	}
-	refresh := !cg.everyMatch || c.now-cg.matchedAt >= regexRefresh
+	refresh := !g.everyMatch || g.env.now-g.matchedAt >= regexRefresh
 	for _, pattern := range sortedKeys(wanted) {
-		r := cg.regexes[pattern]
+		r := g.regexes[pattern]
 		isNew := r == nil
 		if !isNew && (!refresh || r.version == topics.Version()) {
 			continue
@@ -137,21 +131,21 @@ func (c *Core) updateRegexes(g *group, topics coord.Catalog, meta coord.Meta) (c
 			continue // of a log that somebody else wrote: it matches nothing
 		}
 		if isNew || different {
-			r.resolvedMs = c.wall()
-			cg.regexes[pattern] = r
-			c.note(consumerKey(regexKey, g.id, pattern), regexValue(r))
+			r.resolvedMs = g.env.wall()
+			g.regexes[pattern] = r
+			g.note(regexKey, pattern, regexValue(r))
 			changed = true
 		}
 	}
 	if refresh && len(wanted) > 0 {
-		cg.matchedAt, cg.everyMatch = c.now, true
+		g.matchedAt, g.everyMatch = g.env.now, true
 	}
-	cg.recheck = cg.recheck || changed
+	g.recheck = g.recheck || changed
 	return changed
 }
 
 // subscribedIDs are the topics that a member subscribes to and that exist, in order.
-func (cg *consumerGroup) subscribedIDs(m *consumerMember, topics coord.Topics) [][16]byte {
+func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [][16]byte {
 	var ids [][16]byte
 	add := func(names []string) {
 		for _, name := range names {
@@ -170,7 +164,7 @@ func (cg *consumerGroup) subscribedIDs(m *consumerMember, topics coord.Topics) [
 
 // metadataHash is a number that changes when a subscribed topic comes, goes, is made
 // anew or gets partitions; 0 if there is none. Only this program compares it.
-func (cg *consumerGroup) metadataHash(topics coord.Topics) int64 {
+func (cg *consumerState) metadataHash(topics coord.Topics) int64 {
 	h := fnv.New64a()
 	any := false
 	for _, name := range cg.topics() {
@@ -190,26 +184,24 @@ func (cg *consumerGroup) metadataHash(topics coord.Topics) int64 {
 
 // raiseIfTopicsChanged raises the group's epoch if it must be, or if the subscribed
 // topics are others than when it was raised last.
-func (c *Core) raiseIfTopicsChanged(g *group, must bool, topics coord.Catalog) {
-	cg := g.consumers
-	if !must && !cg.recheck && cg.seen == topics.Version() {
+func (g *consumerGroup) raiseIfTopicsChanged(must bool, topics coord.Catalog) {
+	if !must && !g.recheck && g.seen == topics.Version() {
 		return
 	}
-	cg.seen, cg.recheck = topics.Version(), false
-	hash := cg.metadataHash(topics)
-	if must || hash != cg.hash {
-		cg.hash = hash
-		c.raiseEpoch(g)
+	g.seen, g.recheck = topics.Version(), false
+	hash := g.metadataHash(topics)
+	if must || hash != g.hash {
+		g.hash = hash
+		g.raiseEpoch()
 	}
 }
 
 // raiseEpoch begins a new epoch of the group: the target must be computed anew.
-func (c *Core) raiseEpoch(g *group) {
-	cg := g.consumers
-	cg.epoch++
-	c.note(consumerKey(groupEpochKey, g.id, ""), epochValue(cg.epoch, cg.hash))
-	if cg.legacy {
-		cg.legacy = false
-		c.note(consumerKey(partitionMetadataKey, g.id, ""), nil)
+func (g *consumerGroup) raiseEpoch() {
+	g.epoch++
+	g.note(groupEpochKey, "", epochValue(g.epoch, g.hash))
+	if g.legacy {
+		g.legacy = false
+		g.note(partitionMetadataKey, "", nil)
 	}
 }

@@ -23,7 +23,7 @@ func TestPatternsShowWhatMayBeSeen(t *testing.T) {
 	beat.SubscribedTopicRegex, beat.Topics = new("t-.*"), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	meta := coord.Meta{Visible: func(topic string) bool { return topic == "t-open" }}
 	c.Step(0, coord.Request{ID: 1, Body: beat, Topics: topics, Meta: meta}, &out)
-	if got := c.groups["g"].consumers.topics(); len(got) != 1 || got[0] != "t-open" {
+	if got := c.groups["g"].consumer().topics(); len(got) != 1 || got[0] != "t-open" {
 		t.Errorf("the group reads %v", got)
 	}
 }

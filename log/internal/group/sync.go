@@ -11,61 +11,70 @@ import (
 // believes in, and is told.
 
 func (c *Core) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
-	if g := c.groups[req.Group]; g != nil && g.consumers != nil {
-		c.syncConsumers(g, r, req)
+	g, err := c.memberGroup(req.Group)
+	if err != nil {
+		c.env.reply(nil, r, refusal(req, code(err)))
 		return
 	}
-	g, m, err := c.validateSync(req)
+	g.membership.sync(r, req)
+}
+
+// memberGroup returns the group that the sender of a request claims to be a member of.
+func (c *Core) memberGroup(id string) (*group, error) {
+	g := c.groups[id]
+	switch {
+	case id == "":
+		return nil, kerr.InvalidGroupID
+	case g == nil:
+		return nil, kerr.UnknownMemberID
+	}
+	return g, nil
+}
+
+func (g *classicGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
+	m, err := g.validateSync(req)
 	if err != nil {
-		c.replySync(g, nil, r, err)
+		g.reject(r, err)
 		return
 	}
 	if m.syncing != nil {
-		c.replySync(g, m, *m.syncing, kerr.RebalanceInProgress)
+		g.reject(*m.syncing, kerr.RebalanceInProgress)
 		m.syncing = nil
 	}
 	m.needsSync = false
 	if g.state == Stable {
-		c.touch(g, m)
-		c.replySync(g, m, r, nil)
+		g.replySync(m, r)
 		return
 	}
 	m.syncing = &r
 	if m.id == g.leader {
-		c.assign(g, req.GroupAssignment)
+		g.assign(req.GroupAssignment)
 	}
 }
 
-func (c *Core) validateSync(req *kmsg.SyncGroupRequest) (*group, *member, error) {
-	if req.Group == "" {
-		return nil, nil, kerr.InvalidGroupID
-	}
-	g := c.groups[req.Group]
-	if g == nil || g.state == Empty {
-		return g, nil, kerr.UnknownMemberID
-	}
+func (g *classicState) validateSync(req *kmsg.SyncGroupRequest) (*member, error) {
 	m, err := g.validate(req.MemberID, req.InstanceID)
 	switch {
 	case err != nil:
-		return g, nil, err
+		return nil, err
 	case req.Generation > g.generation:
 		// A crash took the generation away, between the join and the first sync that
 		// would have kept it. Kafka says ILLEGAL_GENERATION, which clients pass on.
-		return g, nil, kerr.RebalanceInProgress
+		return nil, kerr.RebalanceInProgress
 	case req.Generation != g.generation:
-		return g, nil, kerr.IllegalGeneration
+		return nil, kerr.IllegalGeneration
 	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType,
 		req.Protocol != nil && *req.Protocol != g.protocol:
-		return g, nil, kerr.InconsistentGroupProtocol
+		return nil, kerr.InconsistentGroupProtocol
 	case g.state == PreparingRebalance:
-		return g, nil, kerr.RebalanceInProgress
+		return nil, kerr.RebalanceInProgress
 	}
-	return g, m, nil
+	return m, nil
 }
 
 // assign makes the generation stable with the leader's assignment. Members that it
 // does not name get nothing.
-func (c *Core) assign(g *group, parts []kmsg.SyncGroupRequestGroupAssignment) {
+func (g *classicGroup) assign(parts []kmsg.SyncGroupRequestGroupAssignment) {
 	for _, m := range g.members {
 		m.assignment = []byte{}
 	}
@@ -74,27 +83,22 @@ func (c *Core) assign(g *group, parts []kmsg.SyncGroupRequestGroupAssignment) {
 			m.assignment = p.MemberAssignment
 		}
 	}
-	c.moveTo(g, Stable)
-	c.writeMetadata(g)
-	c.append(g)
+	g.moveTo(Stable)
+	g.writeMetadata()
+	g.append()
 	for _, m := range g.members {
 		if m.syncing != nil {
-			c.touch(g, m)
-			c.replySync(g, m, *m.syncing, nil)
+			g.replySync(m, *m.syncing)
 			m.syncing = nil
 		}
 	}
 }
 
-// replySync answers a sync with the member's assignment or an error.
-func (c *Core) replySync(g *group, m *member, r coord.Request, err error) {
+// replySync responds to a SyncGroup with the member's assignment.
+func (g *classicGroup) replySync(m *member, r coord.Request) {
+	g.touch(m)
 	resp := r.Body.ResponseKind().(*kmsg.SyncGroupResponse)
-	resp.MemberAssignment = []byte{}
-	resp.ErrorCode = code(err)
-	if err == nil {
-		resp.ProtocolType = new(g.protocolType)
-		resp.Protocol = new(g.protocol)
-		resp.MemberAssignment = append(resp.MemberAssignment, m.assignment...)
-	}
-	c.reply(g, r, resp)
+	resp.ProtocolType, resp.Protocol = new(g.protocolType), new(g.protocol)
+	resp.MemberAssignment = append([]byte{}, m.assignment...)
+	g.reply(r, resp)
 }

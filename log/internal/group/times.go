@@ -70,17 +70,17 @@ func (c Config) effective(set Times) Times {
 }
 
 // learn takes over what was set for groups, if the metadata has it.
-func (c *Core) learn(topics coord.Topics) {
+func (e *env) learn(topics coord.Topics) {
 	if s, ok := topics.(Settings); ok {
-		c.settings = s
+		e.settings = s
 	}
 }
 
 // times are those of a group's members.
-func (c *Core) times(g *group) Times {
+func (g *consumerGroup) times() Times {
 	var set Times
-	if c.settings != nil {
-		set = c.settings.GroupTimes(g.id)
+	if g.env.settings != nil {
+		set = g.env.settings.GroupTimes(g.id)
 	}
-	return c.cfg.effective(set)
+	return g.env.cfg.effective(set)
 }

@@ -16,24 +16,22 @@ import (
 func (c *Core) txnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) {
 	g, err := c.txnCommitGroup(r, req)
 	resp := txnCommitResponse(req, r.Topics, func(t topicInfo, p kmsg.TxnOffsetCommitRequestTopicPartition) int16 {
-		if err := c.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
+		if err := c.env.cfg.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
 			return code(err)
 		}
 		o := committed{offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text(p.Metadata),
-			commitMs: c.wall(), expireMs: -1, topicID: t.id}
+			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
 		k := offsetKey{req.Group, t.name, p.Partition}
-		c.noteOffset(k, &o)
-		c.addPending(req.ProducerID, req.ProducerEpoch, k, o)
+		c.offsets.noteOffset(k, &o)
+		c.offsets.addPending(req.ProducerID, req.ProducerEpoch, k, o)
 		return 0
 	})
-	if len(c.batch) > 0 {
-		c.emit(coord.Batch{TimestampMs: c.wall(), ProducerID: req.ProducerID,
-			ProducerEpoch: req.ProducerEpoch, Transactional: true, Records: c.batch}, g)
+	if len(c.env.batch) > 0 {
+		c.env.emit(coord.Batch{TimestampMs: c.env.wall(), ProducerID: req.ProducerID,
+			ProducerEpoch: req.ProducerEpoch, Transactional: true, Records: c.env.batch}, g)
 	}
-	if g != nil {
-		c.tidy(g)
-	}
-	c.reply(g, r, resp)
+	c.tidy(g)
+	c.env.reply(g, r, resp)
 }
 
 // txnCommitResponse answers every partition of a commit with what one gives for it.
@@ -67,10 +65,10 @@ func (c *Core) txnCommitGroup(r coord.Request, req *kmsg.TxnOffsetCommitRequest)
 			size += offsetRecordOverhead + len(req.Group) + len(t.Topic) + len(text(p.Metadata))
 		}
 	}
-	if size > c.cfg.MaxCommitBytes {
+	if size > c.env.cfg.MaxCommitBytes {
 		return nil, kerr.InvalidCommitOffsetSize
 	}
-	if p := c.producers[req.ProducerID]; p != nil && req.ProducerEpoch < p.epoch {
+	if p := c.offsets.producers[req.ProducerID]; p != nil && req.ProducerEpoch < p.epoch {
 		return nil, kerr.InvalidProducerEpoch
 	}
 	g := c.groups[req.Group]
@@ -80,9 +78,5 @@ func (c *Core) txnCommitGroup(r coord.Request, req *kmsg.TxnOffsetCommitRequest)
 		}
 		return c.group(req.Group), nil
 	}
-	if g.consumers != nil {
-		return g, g.consumers.mayCommitInTransaction(r, req)
-	}
-	_, err := g.mayCommit(req.MemberID, req.InstanceID, req.Generation, true)
-	return g, err
+	return g, g.membership.validateTxnCommit(r, req)
 }

@@ -1,8 +1,6 @@
 package group
 
-import (
-	"slices"
-)
+import "slices"
 
 // uniform gives every member equally many partitions, one more or less, and moves as
 // few as that takes. Where members subscribe to different topics, equal is what their
