@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -59,36 +61,112 @@ func (g *classicGroup) validateCommit(_ coord.Request, req *kmsg.OffsetCommitReq
 	return err
 }
 
-func (g *classicState) validateTxnCommit(_ coord.Request, req *kmsg.TxnOffsetCommitRequest) error {
-	_, err := g.mayCommit(req.MemberID, req.InstanceID, req.Generation, true)
-	return err
-}
-
-func (g *classicState) validateFetch(*string, int32) error { return nil }
-
-// retentionStart follows Kafka. Once all members have left, retention counts from when
-// the last one did, however old the commit is. It counts from the commit for standalone
-// consumers and for topics that a stable group no longer subscribes to. Nothing expires
-// during a rebalance or if the members are not consumers.
-func (g *classicState) retentionStart(topic string, commitMs int64) (int64, bool) {
-	switch {
-	case g.state != Empty:
-		return commitMs, g.state == Stable && g.protocolType == consumerProtocol && !g.mayRead(topic)
-	case g.protocolType == "":
-		return commitMs, len(g.pending) == 0
-	case g.stateMs > 0:
-		return g.stateMs, true
-	}
-	return commitMs, true
-}
-
-func (g *classicState) summary() Summary {
-	return Summary{Type: "classic", State: g.state.String(), ProtocolType: g.protocolType,
-		Protocol: g.protocol, Epoch: g.generation, Members: len(g.members)}
-}
-
 func (g *classicGroup) noteTombstones() {
 	if g.written {
 		g.env.note(metadataKey(g.id), nil)
 	}
+}
+
+// moveTo enters a state.
+func (g *classicGroup) moveTo(s State) {
+	g.state, g.stateMs = s, g.env.wall()
+}
+
+func (g *classicGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
+	m, err := g.validateSync(req)
+	if err != nil {
+		g.reject(r, err)
+		return
+	}
+	if m.syncing != nil {
+		g.reject(*m.syncing, kerr.RebalanceInProgress)
+		m.syncing = nil
+	}
+	m.needsSync = false
+	if g.state == Stable {
+		g.replySync(m, r)
+		return
+	}
+	m.syncing = &r
+	if m.id == g.leader {
+		g.assign(req.GroupAssignment)
+	}
+}
+
+func (g *classicState) validateSync(req *kmsg.SyncGroupRequest) (*member, error) {
+	m, err := g.validate(req.MemberID, req.InstanceID)
+	switch {
+	case err != nil:
+		return nil, err
+	case req.Generation > g.generation:
+		// A crash took the generation away, between the join and the first sync that
+		// would have kept it. Kafka says ILLEGAL_GENERATION, which clients pass on.
+		return nil, kerr.RebalanceInProgress
+	case req.Generation != g.generation:
+		return nil, kerr.IllegalGeneration
+	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType,
+		req.Protocol != nil && *req.Protocol != g.protocol:
+		return nil, kerr.InconsistentGroupProtocol
+	case g.state == PreparingRebalance:
+		return nil, kerr.RebalanceInProgress
+	}
+	return m, nil
+}
+
+// assign makes the generation stable with the leader's assignment. Members that it
+// does not name get nothing.
+func (g *classicGroup) assign(parts []kmsg.SyncGroupRequestGroupAssignment) {
+	for _, m := range g.members {
+		m.assignment = []byte{}
+	}
+	for _, p := range parts {
+		if m := g.member(p.MemberID); m != nil {
+			m.assignment = p.MemberAssignment
+		}
+	}
+	g.moveTo(Stable)
+	g.writeMetadata()
+	g.append()
+	for _, m := range g.members {
+		if m.syncing != nil {
+			g.replySync(m, *m.syncing)
+			m.syncing = nil
+		}
+	}
+}
+
+// replySync responds to a SyncGroup with the member's assignment.
+func (g *classicGroup) replySync(m *member, r coord.Request) {
+	g.touch(m)
+	resp := r.Body.ResponseKind().(*kmsg.SyncGroupResponse)
+	resp.ProtocolType, resp.Protocol = new(g.protocolType), new(g.protocol)
+	resp.MemberAssignment = append([]byte{}, m.assignment...)
+	g.reply(r, resp)
+}
+
+// leave removes members and says of each why it could not be.
+func (g *classicGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
+	errs := make([]error, len(leaving))
+	for i, l := range leaving {
+		errs[i] = g.leaveOne(l)
+	}
+	if slices.Contains(errs, nil) {
+		g.afterRemoval()
+	}
+	return errs
+}
+
+func (g *classicGroup) leaveOne(l kmsg.LeaveGroupRequestMember) error {
+	if _, ok := g.pending[l.MemberID]; ok && l.InstanceID == nil {
+		g.clearPending(l.MemberID)
+		return nil
+	}
+	if l.InstanceID != nil && l.MemberID == "" && g.static[*l.InstanceID] != nil {
+		l.MemberID = g.static[*l.InstanceID].id // an administrator names only the instance
+	}
+	m, err := g.validate(l.MemberID, l.InstanceID)
+	if err == nil {
+		g.removeMember(m)
+	}
+	return err
 }

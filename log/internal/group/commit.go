@@ -86,30 +86,6 @@ func (c *Config) checkCommitSize(req *kmsg.OffsetCommitRequest) error {
 	return nil
 }
 
-// mayCommit says who commits: a member, or nobody (nil) if the group is empty or, in
-// a transaction, the client's protocol is older than KIP-447.
-func (g *classicState) mayCommit(memberID string, instance *string, generation int32, inTxn bool) (*member, error) {
-	if generation < 0 && g.state == Empty {
-		return nil, nil
-	}
-	if generation < 0 && memberID == "" && instance == nil {
-		if inTxn {
-			return nil, nil
-		}
-		return nil, kerr.UnknownMemberID
-	}
-	m, err := g.validate(memberID, instance)
-	switch {
-	case err != nil:
-		return nil, err
-	case generation != g.generation:
-		return nil, kerr.IllegalGeneration
-	case !inTxn && g.state == CompletingRebalance:
-		return nil, kerr.RebalanceInProgress
-	}
-	return m, nil
-}
-
 // checkOffset decides over one partition of a commit; what is wrong with the
 // partition goes before what is wrong with the request.
 func (c *Config) checkOffset(t topicInfo, partition int32, metadata *string, err error) error {

@@ -229,31 +229,6 @@ func (g *consumerGroup) setProfile(m *consumerMember, p profile, topics coord.Ca
 	return resubscribed
 }
 
-// touch is a sign of life.
-func (g *consumerGroup) touch(m *consumerMember) {
-	session := g.times().Session
-	if m.classic != nil {
-		session = m.classic.session
-	}
-	g.setTimer(sessionTimer, m.id, session)
-}
-
-func (g *consumerGroup) startTimers() {
-	for _, id := range g.sortedIDs() {
-		m := g.members[id]
-		g.touch(m)
-		if m.classic == nil && m.state == memberUnrevoked {
-			g.setTimer(revokeTimer, m.id, m.rebalanceTimeout)
-		}
-	}
-}
-
-func consumerRefusal(req *kmsg.ConsumerGroupHeartbeatRequest, code int16, why string) *kmsg.ConsumerGroupHeartbeatResponse {
-	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-	resp.ErrorCode, resp.ErrorMessage = code, &why
-	return resp
-}
-
 // ownedBy is what the member says that it has.
 func ownedBy(req *kmsg.ConsumerGroupHeartbeatRequest) ownership {
 	if req.Topics == nil {

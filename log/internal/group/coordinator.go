@@ -147,3 +147,7 @@ func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta
 	}
 	return r.(kmsg.Response), nil
 }
+
+// Loading is how many of the partitions of __consumer_offsets that this node leads are
+// still being replayed, and how many it leads.
+func (c *Coordinator) Loading() (loading, led int) { return c.host.Loading() }

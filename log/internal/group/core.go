@@ -44,51 +44,6 @@ type Core struct {
 	skipped  int // replayed records of unknown kinds
 }
 
-// env is what the groups and the offset store of a partition share: the clock, the
-// timers, cluster metadata, and the records and replies of the current step.
-type env struct {
-	cfg    Config
-	rng    *rand.Rand
-	wallMs int64 // Unix time at now = 0
-	timers coord.Timers[timerKey]
-	token  core.Token // latest append
-	// position increases with every record, replayed or appended, in log order. For a
-	// replayed record it is the offset.
-	position int64
-	latest   coord.Catalog // latest metadata that a request carried
-	settings Settings      // latest per-group configs; nil until metadata provides them
-
-	// Valid during a Step.
-	now     time.Duration
-	out     *core.Duties
-	batch   []coord.KV
-	notices []any
-}
-
-// timerKey names a deadline: of a member's session, or of a whole group.
-type timerKey struct {
-	kind   timerKind
-	group  string
-	member string
-}
-
-type timerKind uint8
-
-const (
-	sessionTimer   timerKind = iota // no sign of life from a member
-	pendingTimer                    // a member id was given out and not used
-	rebalanceTimer                  // members have not come back to join
-	initialTimer                    // the quiet time before a first rebalance is over
-	syncTimer                       // members have not asked for their assignment
-	producerTimer                   // time to forget idle producers
-	expiryTimer                     // time to look for expired offsets
-
-	// Of members of consumer groups.
-	revokeTimer     // partitions have not been given up
-	rejoinTimer     // a member of the classic protocol has not joined again
-	memberSyncTimer // nor asked for what it may read
-)
-
 // NewCore returns a core without groups. wall is the time of day when now is 0; it
 // dates records. Member ids are drawn from rng. Replay may follow, then Step.
 func NewCore(cfg Config, wall time.Time, rng *rand.Rand) *Core {
@@ -187,47 +142,6 @@ func (c *Core) expire(key timerKey) {
 	case g != nil:
 		g.membership.expire(key)
 		c.tidy(g)
-	}
-}
-
-// wall is the present time of day in milliseconds, for records.
-func (e *env) wall() int64 { return e.wallMs + e.now.Milliseconds() }
-
-// reply answers a request once everything that was appended for g is committed.
-// Without a group it answers at once.
-func (e *env) reply(g *group, r coord.Request, resp any) {
-	var after core.Token
-	if g != nil {
-		after = g.token
-	}
-	e.out.AddAfter(after, core.Reply{ID: r.ID, Response: resp})
-}
-
-// replyAfterAll responds once every append so far, of any group, is committed.
-func (e *env) replyAfterAll(id uint64, resp any) {
-	e.out.AddAfter(e.token, core.Reply{ID: id, Response: resp})
-}
-
-// note adds a record to the batch of this step; a nil value is a tombstone.
-func (e *env) note(key, value []byte) {
-	e.batch = append(e.batch, coord.KV{Key: key, Value: value})
-	e.position++
-}
-
-// append writes what was noted, if anything, on behalf of the groups given.
-func (e *env) append(groups ...*group) {
-	if len(e.batch) == 0 {
-		return
-	}
-	e.emit(coord.Batch{TimestampMs: e.wall(), ProducerID: -1, ProducerEpoch: -1, Records: e.batch}, groups...)
-}
-
-func (e *env) emit(b coord.Batch, groups ...*group) {
-	e.token++
-	e.out.Add(core.Append{Token: e.token, Batch: b.Encode()})
-	e.batch = e.batch[:0]
-	for _, g := range groups {
-		g.token = e.token
 	}
 }
 

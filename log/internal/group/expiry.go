@@ -1,9 +1,6 @@
 package group
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // sweepGroups is how many groups one step looks through for expired offsets, and
 // sweepPause the time between two such steps, so that members need not wait.
@@ -60,17 +57,4 @@ func (s *offsetStore) expired(k offsetKey, m membership) bool {
 		return s.env.wall() >= o.expireMs
 	}
 	return s.env.wall()-base >= s.env.cfg.OffsetsRetention.Milliseconds()
-}
-
-// mayRead reports whether a member of a classic group of consumers subscribes to the
-// topic, or says something that cannot be understood.
-func (g *classicState) mayRead(topic string) bool {
-	for _, m := range g.members {
-		if sub, err := m.subscription(); err != nil {
-			return true
-		} else if slices.Contains(sub.Topics, topic) {
-			return true
-		}
-	}
-	return false
 }

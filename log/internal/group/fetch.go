@@ -142,30 +142,3 @@ func ofAnotherTopic(o committed, topic string, topics coord.Topics) bool {
 	id, _, ok := topics.Topic(topic)
 	return ok && id != o.topicID
 }
-
-// fetchRefusal answers a fetch for one group with an error and nothing else.
-func fetchRefusal(req *kmsg.OffsetFetchRequest, err *kerr.Error) *kmsg.OffsetFetchResponse {
-	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
-	resp.Topics, resp.ErrorCode = []kmsg.OffsetFetchResponseTopic{}, err.Code
-	if req.Version >= 8 {
-		g := kmsg.NewOffsetFetchResponseGroup()
-		g.Group, g.ErrorCode, g.Topics = req.Groups[0].Group, err.Code, []kmsg.OffsetFetchResponseGroupTopic{}
-		resp.Groups = []kmsg.OffsetFetchResponseGroup{g}
-		return resp
-	}
-	if req.Version >= 2 {
-		return resp
-	}
-	for _, t := range req.Topics { // version 1 has errors only here
-		rt := kmsg.NewOffsetFetchResponseTopic()
-		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetFetchResponseTopicPartition{}
-		for _, p := range t.Partitions {
-			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.LeaderEpoch = p, -1, -1
-			rp.Metadata, rp.ErrorCode = new(""), err.Code
-			rt.Partitions = append(rt.Partitions, rp)
-		}
-		resp.Topics = append(resp.Topics, rt)
-	}
-	return resp
-}

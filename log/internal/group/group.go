@@ -1,183 +1,87 @@
 package group
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
+	"github.com/millrace/millrace/log/internal/core"
 )
 
-// State is where a group stands in the classic protocol.
-//
-//	Empty --join--> PreparingRebalance --all joined or time is up--> CompletingRebalance
-//	  ^                 |        ^                                        |
-//	  +---nobody left---+        +--- member joins, leaves, expires ---+  | leader syncs
-//	                                                                   |  v
-//	                                                                   Stable
-type State uint8
-
-// The states. A deleted group is not kept.
-const (
-	Empty State = iota
-	PreparingRebalance
-	CompletingRebalance
-	Stable
-)
-
-var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}
-
-// String is the state's name as Kafka's tools show it.
-func (s State) String() string { return stateNames[s] }
-
-// classicState holds the generation and members of a classic group. Its methods use no
-// clock, write no records and send no responses.
-type classicState struct {
-	state   State
-	stateMs int64 // time of day when state was entered
-
-	generation   int32
-	protocolType string
-	protocol     string // chosen for this generation
-	leader       string // member id, "" if none
-
-	members []*member           // in join order
-	static  map[string]*member  // by group.instance.id
-	pending map[string]struct{} // member ids given out and not used yet (KIP-394)
-
-	// initialLimit is when a first rebalance ends although members keep coming; 0 if
-	// this is not a first rebalance.
-	initialLimit time.Duration
-
-	written bool // the log has a metadata record for the group
+// group is the part of a group that survives a change of protocol.
+type group struct {
+	env        *env
+	offsets    *offsetStore
+	id         string
+	token      core.Token // latest append that changed the group or its offsets
+	membership membership // never nil: a group with only offsets is an empty classic group
 }
 
-// member is one member of a group.
-type member struct {
-	id               string
-	instance         *string // group.instance.id of a static member (KIP-345)
-	clientID, host   string
-	session          time.Duration
-	rebalanceTimeout time.Duration
-	protocols        []kmsg.JoinGroupRequestProtocol // in order of preference
-	assignment       []byte
+// membership is a group protocol: *classicGroup or *consumerGroup. Both serve the
+// classic requests, because a consumer group has classic members during a migration.
+// join, leave and expire may migrate the group, which replaces group.membership.
+type membership interface {
+	// join and sync respond to r, in this step or a later one.
+	join(r coord.Request, req *kmsg.JoinGroupRequest)
+	sync(r coord.Request, req *kmsg.SyncGroupRequest)
+	heartbeat(req *kmsg.HeartbeatRequest) error
+	// leave removes members and returns one result for each.
+	leave(members []kmsg.LeaveGroupRequestMember) []error
+	// startTimers starts the members' timers after replay; expire handles one that fired.
+	startTimers()
+	expire(key timerKey)
 
-	isNew     bool           // has not ended its first rebalance
-	needsSync bool           // has not asked for its assignment in this generation
-	joining   *coord.Request // the JoinGroup that waits, or nil
-	syncing   *coord.Request // the SyncGroup that waits, or nil
+	// The validate methods check that the sender may commit or fetch the group's offsets.
+	validateCommit(r coord.Request, req *kmsg.OffsetCommitRequest) error
+	validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) error
+	validateFetch(memberID *string, epoch int32) error
+	// subscribed reports whether any member subscribes to the topic.
+	subscribed(topic string) bool
+	// retentionStart returns the time from which retention counts for an offset
+	// committed at commitMs, or false if the offset must not expire.
+	retentionStart(topic string, commitMs int64) (startMs int64, expires bool)
+
+	// empty reports whether the group has no members, joined or pending.
+	empty() bool
+	// summary describes the group, except for its ID and offsets.
+	summary() Summary
+	// noteTombstones deletes the protocol's records from the log.
+	noteTombstones()
 }
 
-func (g *classicState) member(id string) *member {
-	for _, m := range g.members {
-		if m.id == id {
-			return m
-		}
+// classic returns the group as a classic group, or nil if it is not one. g may be nil.
+func (g *group) classic() (cl *classicGroup) {
+	if g != nil {
+		cl, _ = g.membership.(*classicGroup)
 	}
-	return nil
+	return cl
 }
 
-func (g *classicState) add(m *member) {
-	g.members = append(g.members, m)
-	if m.instance != nil {
-		g.static[*m.instance] = m
+// consumer returns the group as a consumer group, or nil if it is not one. g may be nil.
+func (g *group) consumer() (cg *consumerGroup) {
+	if g != nil {
+		cg, _ = g.membership.(*consumerGroup)
 	}
-	if g.leader == "" {
-		g.leader = m.id
-	}
+	return cg
 }
 
-func (g *classicState) remove(m *member) {
-	g.members = slices.DeleteFunc(g.members, func(x *member) bool { return x == m })
-	if m.instance != nil && g.static[*m.instance] == m {
-		delete(g.static, *m.instance)
-	}
-	if g.leader == m.id {
-		g.leader = ""
-		if len(g.members) > 0 {
-			g.leader = g.members[0].id
-		}
-	}
+// resetToClassic replaces the membership with an empty classic group.
+func (g *group) resetToClassic() *classicGroup {
+	cl := &classicGroup{g, classicState{static: map[string]*member{}, pending: map[string]struct{}{}}}
+	g.membership = cl
+	return cl
 }
 
-// empty reports whether the group has no members, nor any that are about to be.
-func (g *classicState) empty() bool {
-	return g.state == Empty && len(g.pending) == 0
+// setTimer starts or restarts a member's timer, or the group's if member is "".
+func (g *group) setTimer(kind timerKind, member string, d time.Duration) {
+	g.env.timers.Set(timerKey{kind, g.id, member}, g.env.now+d)
 }
 
-// moveTo enters a state.
-func (g *classicGroup) moveTo(s State) {
-	g.state, g.stateMs = s, g.env.wall()
+func (g *group) clearTimer(kind timerKind, member string) {
+	g.env.timers.Clear(timerKey{kind, g.id, member})
 }
 
-// rebalanceTimeout is the longest that a member asked for.
-func (g *classicState) rebalanceTimeout() time.Duration {
-	var d time.Duration
-	for _, m := range g.members {
-		d = max(d, m.rebalanceTimeout)
-	}
-	return d
-}
-
-// allJoined reports whether nobody is missing for the next generation.
-func (g *classicState) allJoined() bool {
-	return len(g.pending) == 0 && !slices.ContainsFunc(g.members, func(m *member) bool { return m.joining == nil })
-}
-
-// supports reports whether a member with these protocols can be in the group: it
-// must share one with everybody.
-func (g *classicState) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
-	if len(g.members) == 0 {
-		return protocolType != "" && len(protocols) > 0
-	}
-	return protocolType == g.protocolType && slices.ContainsFunc(protocols,
-		func(p kmsg.JoinGroupRequestProtocol) bool { return g.allSupport(p.Name) })
-}
-
-func (g *classicState) allSupport(protocol string) bool {
-	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.supports(protocol) })
-}
-
-func (m *member) supports(protocol string) bool {
-	return slices.ContainsFunc(m.protocols,
-		func(p kmsg.JoinGroupRequestProtocol) bool { return p.Name == protocol })
-}
-
-// metadata is what the member said along with a protocol.
-func (m *member) metadata(protocol string) []byte {
-	for _, p := range m.protocols {
-		if p.Name == protocol {
-			return p.Metadata
-		}
-	}
-	return []byte{}
-}
-
-// selectProtocol holds the vote: each member is for the first of its protocols that
-// everybody knows. Equal votes go to the earliest in the leader's order.
-func (g *classicState) selectProtocol() string {
-	votes := map[string]int{}
-	for _, m := range g.members {
-		for _, p := range m.protocols {
-			if g.allSupport(p.Name) {
-				votes[p.Name]++
-				break
-			}
-		}
-	}
-	best := ""
-	for _, p := range g.member(g.leader).protocols {
-		if votes[p.Name] > votes[best] {
-			best = p.Name
-		}
-	}
-	return best
-}
-
-// sameProtocols reports whether a join says nothing new.
-func (m *member) sameProtocols(protocols []kmsg.JoinGroupRequestProtocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a, b kmsg.JoinGroupRequestProtocol) bool {
-		return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
-	})
-}
+func (g *group) append()                           { g.env.append(g) }
+func (g *group) reply(r coord.Request, resp any)   { g.env.reply(g, r, resp) }
+func (g *group) reject(r coord.Request, err error) { g.reply(r, refusal(r.Body, code(err))) }

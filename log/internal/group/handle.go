@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
@@ -142,67 +141,4 @@ func (c *Coordinator) listGroups(ctx context.Context, meta coord.Meta, req *kmsg
 	}
 	slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
 	return resp, nil
-}
-
-// refusal is a response that says nothing but the error code, at every place where
-// clients of its version look for one. A request for several groups has one here.
-func refusal(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		resp := joinResponse(req)
-		resp.ErrorCode, resp.MemberID = code, req.MemberID
-		return resp
-	case *kmsg.SyncGroupRequest:
-		resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
-		resp.ErrorCode, resp.MemberAssignment = code, []byte{}
-		return resp
-	case *kmsg.HeartbeatRequest:
-		resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
-		resp.ErrorCode = code
-		return resp
-	case *kmsg.LeaveGroupRequest:
-		resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
-		resp.ErrorCode, resp.Members = code, []kmsg.LeaveGroupResponseMember{}
-		return resp
-	case *kmsg.OffsetDeleteRequest:
-		resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
-		resp.ErrorCode, resp.Topics = code, []kmsg.OffsetDeleteResponseTopic{}
-		return resp
-	case *kmsg.ListGroupsRequest:
-		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
-		resp.ErrorCode, resp.Groups = code, []kmsg.ListGroupsResponseGroup{}
-		return resp
-	case *kmsg.DescribeGroupsRequest:
-		resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-		d := kmsg.NewDescribeGroupsResponseGroup()
-		d.ErrorCode, d.Group, d.Members = code, req.Groups[0], []kmsg.DescribeGroupsResponseGroupMember{}
-		resp.Groups = []kmsg.DescribeGroupsResponseGroup{d}
-		return resp
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return consumerRefusal(req, code, kerr.ErrorForCode(code).(*kerr.Error).Description)
-	case *kmsg.ConsumerGroupDescribeRequest:
-		resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-		resp.Groups = []kmsg.ConsumerGroupDescribeResponseGroup{consumerUnknown(req.Groups[0], code, kerr.ErrorForCode(code).(*kerr.Error).Description)}
-		return resp
-	case *kmsg.DeleteGroupsRequest:
-		resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
-		d := kmsg.NewDeleteGroupsResponseGroup()
-		d.ErrorCode, d.Group = code, req.Groups[0]
-		resp.Groups = []kmsg.DeleteGroupsResponseGroup{d}
-		return resp
-	}
-	return offsetRefusal(req, code)
-}
-
-// offsetRefusal is refusal for commits and fetches.
-func offsetRefusal(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.OffsetCommitRequest:
-		return commitResponse(req, nil, func(topicInfo, kmsg.OffsetCommitRequestTopicPartition) int16 { return code })
-	case *kmsg.TxnOffsetCommitRequest:
-		return txnCommitResponse(req, nil, func(topicInfo, kmsg.TxnOffsetCommitRequestTopicPartition) int16 { return code })
-	case *kmsg.OffsetFetchRequest:
-		return fetchRefusal(req, kerr.ErrorForCode(code).(*kerr.Error))
-	}
-	panic(fmt.Sprintf("group coordinator: no refusal for %T", req))
 }

@@ -1,87 +1,128 @@
 package group
 
 import (
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/core"
 )
 
-// group is the part of a group that survives a change of protocol.
-type group struct {
-	env        *env
-	offsets    *offsetStore
-	id         string
-	token      core.Token // latest append that changed the group or its offsets
-	membership membership // never nil: a group with only offsets is an empty classic group
-}
+// JoinGroup, versions 0-9. 1: a rebalance timeout of its own. 4: a first join gets a
+// member id and an error (KIP-394). 5: static members (KIP-345). 7: the protocol
+// type in the answer. 8: a reason. 9: a static leader that comes back may be told to
+// skip the assignment (KIP-814).
 
-// membership is a group protocol: *classicGroup or *consumerGroup. Both serve the
-// classic requests, because a consumer group has classic members during a migration.
-// join, leave and expire may migrate the group, which replaces group.membership.
-type membership interface {
-	// join and sync respond to r, in this step or a later one.
-	join(r coord.Request, req *kmsg.JoinGroupRequest)
-	sync(r coord.Request, req *kmsg.SyncGroupRequest)
-	heartbeat(req *kmsg.HeartbeatRequest) error
-	// leave removes members and returns one result for each.
-	leave(members []kmsg.LeaveGroupRequestMember) []error
-	// startTimers starts the members' timers after replay; expire handles one that fired.
-	startTimers()
-	expire(key timerKey)
-
-	// The validate methods check that the sender may commit or fetch the group's offsets.
-	validateCommit(r coord.Request, req *kmsg.OffsetCommitRequest) error
-	validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) error
-	validateFetch(memberID *string, epoch int32) error
-	// subscribed reports whether any member subscribes to the topic.
-	subscribed(topic string) bool
-	// retentionStart returns the time from which retention counts for an offset
-	// committed at commitMs, or false if the offset must not expire.
-	retentionStart(topic string, commitMs int64) (startMs int64, expires bool)
-
-	// empty reports whether the group has no members, joined or pending.
-	empty() bool
-	// summary describes the group, except for its ID and offsets.
-	summary() Summary
-	// noteTombstones deletes the protocol's records from the log.
-	noteTombstones()
-}
-
-// classic returns the group as a classic group, or nil if it is not one. g may be nil.
-func (g *group) classic() (cl *classicGroup) {
-	if g != nil {
-		cl, _ = g.membership.(*classicGroup)
+func (c *Core) join(r coord.Request, req *kmsg.JoinGroupRequest) {
+	err := c.env.cfg.checkJoin(req)
+	if err == nil && req.MemberID != "" && c.groups[req.Group] == nil {
+		err = kerr.UnknownMemberID
 	}
-	return cl
-}
-
-// consumer returns the group as a consumer group, or nil if it is not one. g may be nil.
-func (g *group) consumer() (cg *consumerGroup) {
-	if g != nil {
-		cg, _ = g.membership.(*consumerGroup)
+	if err != nil {
+		c.env.reply(nil, r, refusal(req, code(err)))
+		return
 	}
-	return cg
+	g := c.group(req.Group)
+	g.membership.join(r, req)
+	c.tidy(g)
 }
 
-// resetToClassic replaces the membership with an empty classic group.
-func (g *group) resetToClassic() *classicGroup {
-	cl := &classicGroup{g, classicState{static: map[string]*member{}, pending: map[string]struct{}{}}}
-	g.membership = cl
-	return cl
+func (c *Config) checkJoin(req *kmsg.JoinGroupRequest) error {
+	session := time.Duration(req.SessionTimeoutMillis) * time.Millisecond
+	switch {
+	case req.Group == "":
+		return kerr.InvalidGroupID
+	case session < c.MinSession || session > c.MaxSession:
+		return kerr.InvalidSessionTimeout
+	case req.ProtocolType == "" || len(req.Protocols) == 0:
+		return kerr.InconsistentGroupProtocol
+	}
+	return nil
 }
 
-// setTimer starts or restarts a member's timer, or the group's if member is "".
-func (g *group) setTimer(kind timerKind, member string, d time.Duration) {
-	g.env.timers.Set(timerKey{kind, g.id, member}, g.env.now+d)
+// joinResponse is an answer without anything that a client could trip over.
+func joinResponse(req kmsg.Request) *kmsg.JoinGroupResponse {
+	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
+	resp.Generation = -1
+	resp.Members = []kmsg.JoinGroupResponseMember{}
+	if resp.Version < 7 {
+		resp.Protocol = new("")
+	}
+	return resp
 }
 
-func (g *group) clearTimer(kind timerKind, member string) {
-	g.env.timers.Clear(timerKey{kind, g.id, member})
+// SyncGroup, versions 0-5. 3: static members. 5: the client says which protocol it
+// believes in, and is told.
+
+func (c *Core) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
+	g, err := c.memberGroup(req.Group)
+	if err != nil {
+		c.env.reply(nil, r, refusal(req, code(err)))
+		return
+	}
+	g.membership.sync(r, req)
 }
 
-func (g *group) append()                           { g.env.append(g) }
-func (g *group) reply(r coord.Request, resp any)   { g.env.reply(g, r, resp) }
-func (g *group) reject(r coord.Request, err error) { g.reply(r, refusal(r.Body, code(err))) }
+// Heartbeat, versions 0-4. 3: static members.
+
+// heartbeat answers at once, before what the group has appended is committed: the
+// answer shows nothing but whether to rejoin, and a log that stands still for a
+// moment should not end sessions.
+func (c *Core) heartbeat(r coord.Request, req *kmsg.HeartbeatRequest) {
+	g, err := c.memberGroup(req.Group)
+	if err == nil {
+		err = g.membership.heartbeat(req)
+	}
+	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
+	resp.ErrorCode = code(err)
+	c.env.reply(nil, r, resp)
+}
+
+// LeaveGroup, versions 0-5. 3: several members at once, named by instance too, so
+// that an administrator can remove them (KIP-345). 5: a reason.
+
+func (c *Core) leave(r coord.Request, req *kmsg.LeaveGroupRequest) {
+	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
+	resp.Members = []kmsg.LeaveGroupResponseMember{}
+	if req.Group == "" {
+		resp.ErrorCode = kerr.InvalidGroupID.Code
+		c.env.reply(nil, r, resp)
+		return
+	}
+	g := c.groups[req.Group]
+	leaving := req.Members
+	if req.Version < 3 {
+		one := kmsg.NewLeaveGroupRequestMember()
+		one.MemberID = req.MemberID
+		leaving = []kmsg.LeaveGroupRequestMember{one}
+	}
+	errs := slices.Repeat([]error{kerr.UnknownMemberID}, len(leaving))
+	if g != nil {
+		errs = g.membership.leave(leaving)
+		c.tidy(g)
+	}
+	for i, l := range leaving {
+		m := kmsg.NewLeaveGroupResponseMember()
+		m.MemberID, m.InstanceID, m.ErrorCode = l.MemberID, l.InstanceID, code(errs[i])
+		resp.Members = append(resp.Members, m)
+	}
+	if req.Version < 3 {
+		resp.ErrorCode = resp.Members[0].ErrorCode
+		resp.Members = []kmsg.LeaveGroupResponseMember{}
+	}
+	c.env.reply(g, r, resp)
+}
+
+// memberGroup returns the group that the sender of a request claims to be a member of.
+func (c *Core) memberGroup(id string) (*group, error) {
+	g := c.groups[id]
+	switch {
+	case id == "":
+		return nil, kerr.InvalidGroupID
+	case g == nil:
+		return nil, kerr.UnknownMemberID
+	}
+	return g, nil
+}

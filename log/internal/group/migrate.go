@@ -155,30 +155,6 @@ func (g *consumerGroup) becomeClassic(leaving []*consumerMember) *classicGroup {
 	return cl
 }
 
-// noteTombstones takes all records of the consumer protocol away. What is left is an
-// empty classic group.
-func (g *consumerGroup) noteTombstones() {
-	ids := g.sortedIDs()
-	for _, kind := range []int16{memberStandingKey, memberTargetKey} {
-		for _, id := range ids {
-			g.note(kind, id, nil)
-		}
-	}
-	if g.targetEpoch != 0 {
-		g.note(targetEpochKey, "", nil)
-	}
-	for _, id := range ids {
-		g.note(memberProfileKey, id, nil)
-	}
-	for _, pattern := range sortedKeys(g.regexes) {
-		g.note(regexKey, pattern, nil)
-	}
-	if g.legacy {
-		g.note(partitionMetadataKey, "", nil)
-	}
-	g.note(groupEpochKey, "", nil)
-}
-
 // subscription is what a member says that it reads. It says the same along with each
 // of its protocols.
 func (m *member) subscription() (kmsg.ConsumerMemberMetadata, error) {

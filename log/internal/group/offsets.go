@@ -3,8 +3,6 @@ package group
 import (
 	"cmp"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // consumerProtocol is the protocol type of consumers. Only for it the coordinator
@@ -101,22 +99,6 @@ func (s *offsetStore) topics(group string) []string { return sortedKeys(s.visibl
 // partitions are the partitions of a topic with committed offsets, in order.
 func (s *offsetStore) partitions(group, topic string) []int32 {
 	return sortedKeys(s.visible[group][topic])
-}
-
-// subscribed reports whether a member of a consumer group reads the topic.
-func (g *classicState) subscribed(topic string) bool {
-	if g.protocolType != consumerProtocol {
-		return false
-	}
-	for _, m := range g.members {
-		for _, p := range m.protocols {
-			var meta kmsg.ConsumerMemberMetadata
-			if meta.ReadFrom(p.Metadata) == nil && slices.Contains(meta.Topics, topic) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // forget drops an offset, visible or waiting for its transaction, and notes the

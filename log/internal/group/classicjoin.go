@@ -1,8 +1,6 @@
 package group
 
 import (
-	"encoding/binary"
-	"encoding/hex"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,25 +8,6 @@ import (
 
 	"github.com/millrace/millrace/log/internal/coord"
 )
-
-// JoinGroup, versions 0-9. 1: a rebalance timeout of its own. 4: a first join gets a
-// member id and an error (KIP-394). 5: static members (KIP-345). 7: the protocol
-// type in the answer. 8: a reason. 9: a static leader that comes back may be told to
-// skip the assignment (KIP-814).
-
-func (c *Core) join(r coord.Request, req *kmsg.JoinGroupRequest) {
-	err := c.env.cfg.checkJoin(req)
-	if err == nil && req.MemberID != "" && c.groups[req.Group] == nil {
-		err = kerr.UnknownMemberID
-	}
-	if err != nil {
-		c.env.reply(nil, r, refusal(req, code(err)))
-		return
-	}
-	g := c.group(req.Group)
-	g.membership.join(r, req)
-	c.tidy(g)
-}
 
 func (g *classicGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 	switch {
@@ -41,19 +20,6 @@ func (g *classicGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 	default:
 		g.joinAgain(r, req)
 	}
-}
-
-func (c *Config) checkJoin(req *kmsg.JoinGroupRequest) error {
-	session := time.Duration(req.SessionTimeoutMillis) * time.Millisecond
-	switch {
-	case req.Group == "":
-		return kerr.InvalidGroupID
-	case session < c.MinSession || session > c.MaxSession:
-		return kerr.InvalidSessionTimeout
-	case req.ProtocolType == "" || len(req.Protocols) == 0:
-		return kerr.InconsistentGroupProtocol
-	}
-	return nil
 }
 
 // hasRoom reports whether the group may take the member. One that is in it already
@@ -220,48 +186,6 @@ func (g *classicState) joined(m *member, r coord.Request) *kmsg.JoinGroupRespons
 		resp.Members = append(resp.Members, jm)
 	}
 	return resp
-}
-
-// joinResponse is an answer without anything that a client could trip over.
-func joinResponse(req kmsg.Request) *kmsg.JoinGroupResponse {
-	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
-	resp.Generation = -1
-	resp.Members = []kmsg.JoinGroupResponseMember{}
-	if resp.Version < 7 {
-		resp.Protocol = new("")
-	}
-	return resp
-}
-
-// validate finds a member by id, or says why it is none: unknown, or a static member
-// that another process has replaced.
-func (g *classicState) validate(id string, instance *string) (*member, error) {
-	if instance != nil {
-		m := g.static[*instance]
-		switch {
-		case m == nil:
-			return nil, kerr.UnknownMemberID
-		case m.id != id:
-			return nil, kerr.FencedInstanceID
-		}
-		return m, nil
-	}
-	if m := g.member(id); m != nil {
-		return m, nil
-	}
-	return nil, kerr.UnknownMemberID
-}
-
-// memberID makes an id that nobody has: the client's own name and a random UUID.
-func (e *env) memberID(prefix string) string { return prefix + "-" + e.uuid() }
-
-func (e *env) uuid() string {
-	var u [16]byte
-	binary.BigEndian.PutUint64(u[:8], e.rng.Uint64())
-	binary.BigEndian.PutUint64(u[8:], e.rng.Uint64())
-	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
-	h := hex.EncodeToString(u[:])
-	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
 func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -1,8 +1,6 @@
 package group
 
 import (
-	"iter"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -270,19 +268,3 @@ func (g *consumerGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
 	g.append()
 	return errs
 }
-
-// catalog is the metadata as the sender of a request saw it, or as it was seen last.
-func (e *env) catalog(r coord.Request) coord.Catalog {
-	if t, ok := r.Topics.(coord.Catalog); ok {
-		e.latest = t
-	}
-	return e.latest
-}
-
-// nowhere is the metadata before the first request has brought any.
-type nowhere struct{}
-
-func (nowhere) Name([16]byte) (string, bool)         { return "", false }
-func (nowhere) Topic(string) ([16]byte, int32, bool) { return [16]byte{}, 0, false }
-func (nowhere) Names() iter.Seq[string]              { return func(func(string) bool) {} }
-func (nowhere) Version() uint64                      { return 1 }
