@@ -62,11 +62,11 @@ func (g *consumerGroup) updateTarget(topics coord.Topics) {
 		id := subscribers[i].id
 		if old, ok := g.target[id]; !ok || !old.sameKeys(p) {
 			g.target[id] = p
-			g.note(memberTargetKey, id, targetValue(p))
+			g.stage(memberTargetKey, id, targetValue(p))
 		}
 	}
 	g.targetEpoch = g.epoch
-	g.note(targetEpochKey, "", targetEpochValue(g.targetEpoch))
+	g.stage(targetEpochKey, "", targetEpochValue(g.targetEpoch))
 }
 
 // existing are the partitions of a set that exist and that the subscriber reads.
@@ -148,7 +148,7 @@ func uniform(subscribers []subscriber, counts map[[16]byte]int32) []partitions {
 		return nil
 	}
 	if sameTopics(subscribers) {
-		return uniformAlike(subscribers, counts)
+		return uniformHomogeneous(subscribers, counts)
 	}
 	return newBalance(subscribers, counts).run()
 }
@@ -162,10 +162,10 @@ func sameTopics(subscribers []subscriber) bool {
 	return true
 }
 
-// uniformAlike serves members that all read the same topics. Each keeps what it has up
+// uniformHomogeneous serves members that all read the same topics. Each keeps what it has up
 // to its quota, and what is over goes round among those below theirs. The places for
 // one more go to those first who have more already.
-func uniformAlike(subscribers []subscriber, counts map[[16]byte]int32) []partitions {
+func uniformHomogeneous(subscribers []subscriber, counts map[[16]byte]int32) []partitions {
 	total := 0
 	for _, topic := range subscribers[0].topics {
 		total += int(counts[topic])
@@ -197,7 +197,7 @@ func uniformAlike(subscribers []subscriber, counts map[[16]byte]int32) []partiti
 		}
 	}
 	next := 0
-	for _, tp := range everyPartition(subscribers[0].topics, counts) {
+	for _, tp := range allPartitions(subscribers[0].topics, counts) {
 		if taken[tp] {
 			continue
 		}
@@ -210,8 +210,8 @@ func uniformAlike(subscribers []subscriber, counts map[[16]byte]int32) []partiti
 	return out
 }
 
-// everyPartition are the partitions of topics, in order.
-func everyPartition(topics [][16]byte, counts map[[16]byte]int32) []topicPartition {
+// allPartitions are the partitions of topics, in order.
+func allPartitions(topics [][16]byte, counts map[[16]byte]int32) []topicPartition {
 	var all []topicPartition
 	for _, topic := range topics {
 		for i := range counts[topic] {

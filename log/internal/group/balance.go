@@ -35,8 +35,8 @@ type balance struct {
 
 // holders are the members that have partitions of a topic.
 type holders struct {
-	members []int                    // rising
-	of      map[int][]topicPartition // by member, in the order in which it got them
+	members  []int                    // rising
+	byMember map[int][]topicPartition // by member, in the order in which it got them
 }
 
 // balanceWork is about a fifth of a second.
@@ -49,7 +49,7 @@ func newBalance(subscribers []subscriber, counts map[[16]byte]int32) *balance {
 		for _, topic := range s.topics {
 			if b.readers[topic] == nil {
 				b.topics = append(b.topics, topic)
-				b.held[topic] = &holders{of: map[int][]topicPartition{}}
+				b.held[topic] = &holders{byMember: map[int][]topicPartition{}}
 			}
 			b.readers[topic] = append(b.readers[topic], i)
 		}
@@ -76,21 +76,21 @@ func (b *balance) run() []partitions {
 	for _, topic := range byReaders {
 		for i := range b.counts[topic] {
 			if tp := (topicPartition{topic, i}); !taken[tp] {
-				b.give(b.least(b.readers[topic]), tp)
+				b.give(b.leastLoaded(b.readers[topic]), tp)
 			}
 		}
 	}
-	b.even()
+	b.equalize()
 	return b.out
 }
 
 func (b *balance) give(to int, tp topicPartition) {
 	h := b.held[tp.topic]
-	if len(h.of[to]) == 0 {
+	if len(h.byMember[to]) == 0 {
 		at, _ := slices.BinarySearch(h.members, to)
 		h.members = slices.Insert(h.members, at, to)
 	}
-	h.of[to] = append(h.of[to], tp)
+	h.byMember[to] = append(h.byMember[to], tp)
 	b.withLoad[len(b.out[to])]--
 	b.out[to][tp] = 0
 	for len(b.withLoad) <= len(b.out[to]) {
@@ -103,9 +103,9 @@ func (b *balance) give(to int, tp topicPartition) {
 // one that it did not have before, if there is one.
 func (b *balance) take(from int, topic [16]byte) topicPartition {
 	h := b.held[topic]
-	tps := h.of[from]
+	tps := h.byMember[from]
 	tp := tps[len(tps)-1]
-	if h.of[from] = tps[:len(tps)-1]; len(tps) == 1 {
+	if h.byMember[from] = tps[:len(tps)-1]; len(tps) == 1 {
 		at, _ := slices.BinarySearch(h.members, from)
 		h.members = slices.Delete(h.members, at, at+1)
 	}
@@ -115,23 +115,23 @@ func (b *balance) take(from int, topic [16]byte) topicPartition {
 	return tp
 }
 
-// most is what the member with most has.
-func (b *balance) most() int {
+// maxLoad is what the member with most has.
+func (b *balance) maxLoad() int {
 	for b.withLoad[len(b.withLoad)-1] == 0 {
 		b.withLoad = b.withLoad[:len(b.withLoad)-1]
 	}
 	return len(b.withLoad) - 1
 }
 
-// least is the member with the fewest partitions, of equals the first.
-func (b *balance) least(members []int) int {
+// leastLoaded is the member with the fewest partitions, of equals the first.
+func (b *balance) leastLoaded(members []int) int {
 	b.work -= len(members)
 	return slices.MinFunc(members, func(x, y int) int { return cmp.Compare(len(b.out[x]), len(b.out[y])) })
 }
 
-// even moves partitions along paths, to the members with least first, until no path
+// equalize moves partitions along paths, to the members with least first, until no path
 // is left.
-func (b *balance) even() {
+func (b *balance) equalize() {
 	order := make([]int, len(b.subscribers))
 	for i := range order {
 		order[i] = i
@@ -149,7 +149,7 @@ func (b *balance) even() {
 
 // fill brings one partition to a member over the shortest path, if there is one.
 func (b *balance) fill(to int) bool {
-	if b.most() < len(b.out[to])+2 {
+	if b.maxLoad() < len(b.out[to])+2 {
 		return false
 	}
 	type step struct {

@@ -18,7 +18,7 @@ type classicGroup struct {
 
 func (g *classicGroup) startTimers() {
 	for _, m := range g.members {
-		g.touch(m)
+		g.renewSession(m)
 	}
 }
 
@@ -30,7 +30,7 @@ func (g *classicGroup) expire(key timerKey) {
 		g.clearPending(key.member)
 		g.tryCompleteJoin()
 	case rebalanceTimer, initialTimer:
-		g.initialLimit = 0
+		g.initialDeadline = 0
 		g.completeJoin()
 	case syncTimer:
 		g.syncExpired()
@@ -45,7 +45,7 @@ func (g *classicGroup) heartbeat(req *kmsg.HeartbeatRequest) error {
 	case req.Generation != g.generation:
 		return kerr.IllegalGeneration
 	}
-	g.touch(m)
+	g.renewSession(m)
 	if g.state == PreparingRebalance {
 		return kerr.RebalanceInProgress
 	}
@@ -54,22 +54,22 @@ func (g *classicGroup) heartbeat(req *kmsg.HeartbeatRequest) error {
 
 // validateCommit also counts a member's commit as a heartbeat.
 func (g *classicGroup) validateCommit(_ coord.Request, req *kmsg.OffsetCommitRequest) error {
-	m, err := g.mayCommit(req.MemberID, req.InstanceID, req.Generation, false)
+	m, err := g.checkCommit(req.MemberID, req.InstanceID, req.Generation, false)
 	if m != nil {
-		g.touch(m)
+		g.renewSession(m)
 	}
 	return err
 }
 
-func (g *classicGroup) noteTombstones() {
+func (g *classicGroup) stageTombstones() {
 	if g.written {
-		g.env.note(metadataKey(g.id), nil)
+		g.env.stage(metadataKey(g.id), nil)
 	}
 }
 
-// moveTo enters a state.
-func (g *classicGroup) moveTo(s State) {
-	g.state, g.stateMs = s, g.env.wall()
+// transitionTo enters a state.
+func (g *classicGroup) transitionTo(s State) {
+	g.state, g.stateMs = s, g.env.wallClock()
 }
 
 func (g *classicGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
@@ -124,9 +124,9 @@ func (g *classicGroup) assign(parts []kmsg.SyncGroupRequestGroupAssignment) {
 			m.assignment = p.MemberAssignment
 		}
 	}
-	g.moveTo(Stable)
-	g.writeMetadata()
-	g.append()
+	g.transitionTo(Stable)
+	g.stageMetadata()
+	g.flush()
 	for _, m := range g.members {
 		if m.syncing != nil {
 			g.replySync(m, *m.syncing)
@@ -137,7 +137,7 @@ func (g *classicGroup) assign(parts []kmsg.SyncGroupRequestGroupAssignment) {
 
 // replySync responds to a SyncGroup with the member's assignment.
 func (g *classicGroup) replySync(m *member, r coord.Request) {
-	g.touch(m)
+	g.renewSession(m)
 	resp := r.Body.ResponseKind().(*kmsg.SyncGroupResponse)
 	resp.ProtocolType, resp.Protocol = new(g.protocolType), new(g.protocol)
 	resp.MemberAssignment = append([]byte{}, m.assignment...)

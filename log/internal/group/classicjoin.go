@@ -11,20 +11,20 @@ import (
 
 func (g *classicGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 	switch {
-	case !g.hasRoom(req, g.env.cfg.MaxSize):
+	case !g.hasCapacity(req, g.env.cfg.MaxSize):
 		g.reject(r, kerr.GroupMaxSizeReached)
-	case !g.supports(req.ProtocolType, req.Protocols) && !g.alone(req):
+	case !g.supports(req.ProtocolType, req.Protocols) && !g.isSoleMember(req):
 		g.reject(r, kerr.InconsistentGroupProtocol)
 	case req.MemberID == "":
 		g.joinNew(r, req)
 	default:
-		g.joinAgain(r, req)
+		g.rejoin(r, req)
 	}
 }
 
-// hasRoom reports whether the group may take the member. One that is in it already
+// hasCapacity reports whether the group may take the member. One that is in it already
 // always may come back, as long as those that came back before left it a place.
-func (g *classicState) hasRoom(req *kmsg.JoinGroupRequest, maxSize int) bool {
+func (g *classicState) hasCapacity(req *kmsg.JoinGroupRequest, maxSize int) bool {
 	if req.InstanceID != nil && g.static[*req.InstanceID] != nil {
 		return true
 	}
@@ -34,9 +34,9 @@ func (g *classicState) hasRoom(req *kmsg.JoinGroupRequest, maxSize int) bool {
 	return len(g.members)+len(g.pending) < maxSize
 }
 
-// alone reports whether the only member of the group is the one that joins again,
+// isSoleMember reports whether the only member of the group is the one that joins again,
 // which may then choose other protocols.
-func (g *classicState) alone(req *kmsg.JoinGroupRequest) bool {
+func (g *classicState) isSoleMember(req *kmsg.JoinGroupRequest) bool {
 	if len(g.members) != 1 {
 		return false
 	}
@@ -67,8 +67,8 @@ func (g *classicGroup) joinNew(r coord.Request, req *kmsg.JoinGroupRequest) {
 	g.addMember(id, r, req)
 }
 
-// joinAgain serves a join with a member id.
-func (g *classicGroup) joinAgain(r coord.Request, req *kmsg.JoinGroupRequest) {
+// rejoin serves a join with a member id.
+func (g *classicGroup) rejoin(r coord.Request, req *kmsg.JoinGroupRequest) {
 	if _, ok := g.pending[req.MemberID]; ok && req.InstanceID == nil {
 		g.clearPending(req.MemberID)
 		g.addMember(req.MemberID, r, req)
@@ -101,10 +101,10 @@ func (g *classicGroup) addMember(id string, r coord.Request, req *kmsg.JoinGroup
 	g.add(m)
 	g.update(m, r, req)
 	g.park(m, r)
-	g.touch(m)
+	g.renewSession(m)
 	g.rebalance()
-	if g.initialLimit != 0 {
-		g.extendInitial()
+	if g.initialDeadline != 0 {
+		g.extendInitialDelay()
 	}
 }
 
@@ -120,15 +120,15 @@ func (g *classicGroup) replaceStatic(old *member, id string, r coord.Request, re
 		g.leader = id
 	}
 	g.update(m, r, req)
-	g.touch(m)
+	g.renewSession(m)
 	if g.state != Stable || g.selectProtocol() != g.protocol {
 		g.park(m, r)
 		g.rebalance()
 		return
 	}
-	g.writeMetadata()
-	g.append()
-	resp := g.joined(m, r)
+	g.stageMetadata()
+	g.flush()
+	resp := g.joinResult(m, r)
 	switch {
 	case wasLeader && req.Version >= 9:
 		resp.SkipAssignment = true
@@ -159,18 +159,18 @@ func (g *classicState) update(m *member, r coord.Request, req *kmsg.JoinGroupReq
 // member was given up by its client.
 func (g *classicGroup) park(m *member, r coord.Request) {
 	if m.joining != nil {
-		g.env.reply(nil, *m.joining, refusal(m.joining.Body, kerr.UnknownMemberID.Code))
+		g.env.reply(nil, *m.joining, errorResponse(m.joining.Body, kerr.UnknownMemberID.Code))
 	}
 	m.joining = &r
 }
 
 // replyJoined answers a join with the present generation.
 func (g *classicGroup) replyJoined(m *member, r coord.Request) {
-	g.touch(m)
-	g.reply(r, g.joined(m, r))
+	g.renewSession(m)
+	g.reply(r, g.joinResult(m, r))
 }
 
-func (g *classicState) joined(m *member, r coord.Request) *kmsg.JoinGroupResponse {
+func (g *classicState) joinResult(m *member, r coord.Request) *kmsg.JoinGroupResponse {
 	resp := joinResponse(r.Body)
 	resp.Generation = g.generation
 	resp.ProtocolType = new(g.protocolType)

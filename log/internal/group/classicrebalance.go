@@ -18,19 +18,19 @@ func (g *classicGroup) rebalance() {
 	}
 	g.clearTimer(syncTimer, "")
 	first := g.state == Empty
-	g.moveTo(PreparingRebalance)
+	g.transitionTo(PreparingRebalance)
 	if first && g.env.cfg.InitialDelay > 0 {
-		g.initialLimit = g.env.now + min(g.env.cfg.InitialDelayMax, g.rebalanceTimeout())
-		g.extendInitial()
+		g.initialDeadline = g.env.now + min(g.env.cfg.InitialDelayMax, g.rebalanceTimeout())
+		g.extendInitialDelay()
 		return
 	}
 	g.setTimer(rebalanceTimer, "", g.rebalanceTimeout())
 	g.tryCompleteJoin()
 }
 
-// extendInitial starts the quiet time before a first rebalance again.
-func (g *classicGroup) extendInitial() {
-	g.setTimer(initialTimer, "", min(g.env.cfg.InitialDelay, g.initialLimit-g.env.now))
+// extendInitialDelay starts the quiet time before a first rebalance again.
+func (g *classicGroup) extendInitialDelay() {
+	g.setTimer(initialTimer, "", min(g.env.cfg.InitialDelay, g.initialDeadline-g.env.now))
 }
 
 // dropAssignment gives up a generation whose members have not synced.
@@ -45,7 +45,7 @@ func (g *classicGroup) dropAssignment() {
 }
 
 func (g *classicGroup) tryCompleteJoin() {
-	if g.state == PreparingRebalance && g.initialLimit == 0 && g.allJoined() {
+	if g.state == PreparingRebalance && g.initialDeadline == 0 && g.allJoined() {
 		g.completeJoin()
 	}
 }
@@ -75,7 +75,7 @@ func (g *classicGroup) completeJoin() {
 	}
 	g.generation++
 	g.protocol = g.selectProtocol()
-	g.moveTo(CompletingRebalance)
+	g.transitionTo(CompletingRebalance)
 	for _, m := range g.members {
 		m.isNew, m.needsSync, m.assignment = false, true, nil
 		if m.joining == nil {
@@ -106,18 +106,18 @@ func (g *classicState) electLeader() bool {
 // becomeEmpty ends the last generation of a group that everybody has left.
 func (g *classicGroup) becomeEmpty() {
 	g.generation++
-	g.protocol, g.leader, g.initialLimit = "", "", 0
+	g.protocol, g.leader, g.initialDeadline = "", "", 0
 	g.clearTimer(syncTimer, "")
-	g.moveTo(Empty)
+	g.transitionTo(Empty)
 	if g.written || g.offsets.hasCommitted(g.id) {
-		g.writeMetadata()
-		g.append()
+		g.stageMetadata()
+		g.flush()
 	}
 }
 
-// touch is a sign of life. A new member cannot give another before its first
+// renewSession is a sign of life. A new member cannot give another before its first
 // rebalance is over, so it gets longer.
-func (g *classicGroup) touch(m *member) {
+func (g *classicGroup) renewSession(m *member) {
 	d := m.session
 	if m.isNew {
 		d = max(d, g.env.cfg.NewMemberTimeout)
@@ -162,13 +162,13 @@ func (g *classicGroup) removeMember(m *member) {
 	g.remove(m)
 }
 
-func (g *classicGroup) failWaiting(m *member, why error) {
+func (g *classicGroup) failWaiting(m *member, reason error) {
 	if m.joining != nil {
-		g.reject(*m.joining, why)
+		g.reject(*m.joining, reason)
 		m.joining = nil
 	}
 	if m.syncing != nil {
-		g.reject(*m.syncing, why)
+		g.reject(*m.syncing, reason)
 		m.syncing = nil
 	}
 }

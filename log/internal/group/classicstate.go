@@ -47,9 +47,9 @@ type classicState struct {
 	static  map[string]*member  // by group.instance.id
 	pending map[string]struct{} // member ids given out and not used yet (KIP-394)
 
-	// initialLimit is when a first rebalance ends although members keep coming; 0 if
+	// initialDeadline is when a first rebalance ends although members keep coming; 0 if
 	// this is not a first rebalance.
-	initialLimit time.Duration
+	initialDeadline time.Duration
 
 	written bool // the log has a metadata record for the group
 }
@@ -197,9 +197,9 @@ func (g *classicState) validate(id string, instance *string) (*member, error) {
 	return nil, kerr.UnknownMemberID
 }
 
-// mayCommit says who commits: a member, or nobody (nil) if the group is empty or, in
+// checkCommit says who commits: a member, or nobody (nil) if the group is empty or, in
 // a transaction, the client's protocol is older than KIP-447.
-func (g *classicState) mayCommit(memberID string, instance *string, generation int32, inTxn bool) (*member, error) {
+func (g *classicState) checkCommit(memberID string, instance *string, generation int32, inTxn bool) (*member, error) {
 	if generation < 0 && g.state == Empty {
 		return nil, nil
 	}
@@ -222,7 +222,7 @@ func (g *classicState) mayCommit(memberID string, instance *string, generation i
 }
 
 func (g *classicState) validateTxnCommit(_ coord.Request, req *kmsg.TxnOffsetCommitRequest) error {
-	_, err := g.mayCommit(req.MemberID, req.InstanceID, req.Generation, true)
+	_, err := g.checkCommit(req.MemberID, req.InstanceID, req.Generation, true)
 	return err
 }
 
@@ -235,7 +235,7 @@ func (g *classicState) validateFetch(*string, int32) error { return nil }
 func (g *classicState) retentionStart(topic string, commitMs int64) (int64, bool) {
 	switch {
 	case g.state != Empty:
-		return commitMs, g.state == Stable && g.protocolType == consumerProtocol && !g.mayRead(topic)
+		return commitMs, g.state == Stable && g.protocolType == consumerProtocol && !g.mightSubscribe(topic)
 	case g.protocolType == "":
 		return commitMs, len(g.pending) == 0
 	case g.stateMs > 0:
@@ -260,9 +260,9 @@ func (g *classicState) subscribed(topic string) bool {
 	return false
 }
 
-// mayRead reports whether a member of a classic group of consumers subscribes to the
+// mightSubscribe reports whether a member of a classic group of consumers subscribes to the
 // topic, or says something that cannot be understood.
-func (g *classicState) mayRead(topic string) bool {
+func (g *classicState) mightSubscribe(topic string) bool {
 	for _, m := range g.members {
 		if sub, err := m.subscription(); err != nil {
 			return true

@@ -15,21 +15,21 @@ func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
 	g, err := c.commitGroup(r, req)
 	resp := commitResponse(req, r.Topics, func(t topicInfo, p kmsg.OffsetCommitRequestTopicPartition) int16 {
 		if err := c.env.cfg.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
-			return code(err)
+			return errorCode(err)
 		}
 		o := committed{offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text(p.Metadata),
-			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
+			commitMs: c.env.wallClock(), expireMs: -1, topicID: t.id}
 		if req.Version <= 4 && req.RetentionTimeMillis >= 0 {
 			o.expireMs = o.commitMs + req.RetentionTimeMillis
 		}
 		k := offsetKey{req.Group, t.name, p.Partition}
-		c.offsets.noteOffset(k, &o)
+		c.offsets.stageOffset(k, &o)
 		c.offsets.store(k, o)
 		return 0
 	})
 	if g != nil {
-		g.append()
-		c.tidy(g)
+		g.flush()
+		c.removeIfUnused(g)
 	}
 	c.env.reply(g, r, resp)
 }

@@ -21,14 +21,14 @@ func (g *consumerGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 	case req.MemberID != "":
 		g.reject(r, kerr.UnknownMemberID)
 	default:
-		g.noteTombstones()
-		g.append()
+		g.stageTombstones()
+		g.flush()
 		g.resetToClassic().join(r, req)
 	}
 }
 
 func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRequest) {
-	sub, err := g.mayJoinConsumers(req)
+	sub, err := g.checkClassicJoin(req)
 	if err != nil {
 		g.reject(r, err)
 		return
@@ -41,12 +41,12 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 	}
 	if old := g.lastConsumer(req); old != nil {
 		// The static member whose place it takes was the last of the consumer protocol.
-		g.becomeClassic([]*consumerMember{old}).joinNew(r, req)
+		g.downgrade([]*consumerMember{old}).joinNew(r, req)
 		return
 	}
-	m := g.classicOf(r, req)
+	m := g.ensureClassicMember(r, req)
 	topics := g.env.catalog(r)
-	p := m.profile
+	p := m.memberMetadata
 	p.clientID, p.host, p.topics, p.regex, p.assignor = r.Meta.ClientID, r.Meta.ClientHost, names(sub.Topics), "", nil
 	if req.InstanceID != nil {
 		p.instance = req.InstanceID
@@ -54,19 +54,19 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 	if sub.Rack != nil {
 		p.rack = sub.Rack
 	}
-	p.classic = &classicProfile{millis(req.SessionTimeoutMillis), req.Protocols}
+	p.classic = &classicMetadata{millis(req.SessionTimeoutMillis), req.Protocols}
 	p.rebalanceTimeout = p.classic.session
 	if req.Version >= 1 && req.RebalanceTimeoutMillis > 0 {
 		p.rebalanceTimeout = millis(req.RebalanceTimeoutMillis)
 	}
-	resubscribed := g.setProfile(m, p, topics, r.Meta)
+	resubscribed := g.updateMember(m, p, topics, r.Meta)
 	g.updateTarget(topics)
 	g.reconcile(m, ownedPartitions(sub, topics), resubscribed, topics)
-	g.touch(m)
+	g.renewSession(m)
 	g.clearTimer(revokeTimer, m.id)
 	g.clearTimer(rejoinTimer, m.id)
 	g.setTimer(memberSyncTimer, m.id, m.rebalanceTimeout)
-	g.append()
+	g.flush()
 	resp := joinResponse(req)
 	resp.Generation, resp.MemberID = m.epoch, m.id
 	resp.ProtocolType = new(consumerProtocol)
@@ -74,8 +74,8 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 	g.reply(r, resp)
 }
 
-// mayJoinConsumers reads the member's subscription, or says why it may not join.
-func (g *consumerGroup) mayJoinConsumers(req *kmsg.JoinGroupRequest) (sub kmsg.ConsumerMemberMetadata, err error) {
+// checkClassicJoin reads the member's subscription, or says why it may not join.
+func (g *consumerGroup) checkClassicJoin(req *kmsg.JoinGroupRequest) (sub kmsg.ConsumerMemberMetadata, err error) {
 	m := g.members[req.MemberID]
 	old := g.staticMember(req.InstanceID)
 	switch {
@@ -111,7 +111,7 @@ func (cg *consumerState) supportsClassic(req *kmsg.JoinGroupRequest) bool {
 	return false
 }
 
-func (p *classicProfile) supports(name string) bool {
+func (p *classicMetadata) supports(name string) bool {
 	for _, q := range p.protocols {
 		if q.Name == name {
 			return true
@@ -133,16 +133,16 @@ func (cg *consumerState) lastConsumer(req *kmsg.JoinGroupRequest) *consumerMembe
 	return old
 }
 
-// classicOf is the member that joins, made if it is new. A static member's process
+// ensureClassicMember is the member that joins, made if it is new. A static member's process
 // that has been replaced by this one has nothing any more.
-func (g *consumerGroup) classicOf(r coord.Request, req *kmsg.JoinGroupRequest) *consumerMember {
+func (g *consumerGroup) ensureClassicMember(r coord.Request, req *kmsg.JoinGroupRequest) *consumerMember {
 	id := req.MemberID
 	if id == "" && req.InstanceID != nil {
 		id = g.env.memberID(*req.InstanceID)
 	} else if id == "" {
 		id = g.env.memberID(r.Meta.ClientID)
 	}
-	return g.consumerOf(id, req.InstanceID, true)
+	return g.ensureMember(id, req.InstanceID, true)
 }
 
 // ownedPartitions is what the member says that it still has. Members of the eager
@@ -180,8 +180,8 @@ func (cg *consumerState) classicMember(id string, instance *string, generation i
 	return m, nil
 }
 
-// mustRejoin starts the time in which a member has to join again.
-func (g *consumerGroup) mustRejoin(m *consumerMember) {
+// startRejoinTimer starts the time in which a member has to join again.
+func (g *consumerGroup) startRejoinTimer(m *consumerMember) {
 	if !g.env.timers.Has(timerKey{rejoinTimer, g.id, m.id}) {
 		g.setTimer(rejoinTimer, m.id, m.rebalanceTimeout)
 	}
@@ -198,16 +198,16 @@ func (g *consumerGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 		req.Protocol != nil && *req.Protocol != m.classic.protocol():
 		err = kerr.InconsistentGroupProtocol
 	case g.epoch > m.epoch && m.state != memberUnrevoked:
-		g.mustRejoin(m)
+		g.startRejoinTimer(m)
 		err = kerr.RebalanceInProgress
 	default:
 		g.clearTimer(memberSyncTimer, m.id)
-		g.touch(m)
+		g.renewSession(m)
 		resp.ProtocolType = new(consumerProtocol)
 		resp.Protocol = new(m.classic.protocol())
 		resp.MemberAssignment = assignmentBytes(m.assigned, m.classic.protocols[0].Metadata, g.env.catalog(r))
 	}
-	resp.ErrorCode = code(err)
+	resp.ErrorCode = errorCode(err)
 	g.reply(r, resp)
 }
 
@@ -219,16 +219,16 @@ func (g *consumerGroup) heartbeat(req *kmsg.HeartbeatRequest) error {
 	if err != nil {
 		return err
 	}
-	g.touch(m)
-	if m.epoch < g.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !g.waits(m) {
-		g.mustRejoin(m)
+	g.renewSession(m)
+	if m.epoch < g.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !g.awaitsRelease(m) {
+		g.startRejoinTimer(m)
 		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
-// waits reports whether something of the member's target is still with another.
-func (cg *consumerState) waits(m *consumerMember) bool {
+// awaitsRelease reports whether something of the member's target is still with another.
+func (cg *consumerState) awaitsRelease(m *consumerMember) bool {
 	for tp := range cg.target[m.id] {
 		if !m.assigned.has(tp) && !cg.free(tp, m) {
 			return true
@@ -265,6 +265,6 @@ func (g *consumerGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
 		gone = append(gone, m)
 	}
 	g.fence(gone...)
-	g.append()
+	g.flush()
 	return errs
 }

@@ -25,7 +25,7 @@ func (cg *consumerState) validateCommit(r coord.Request, req *kmsg.OffsetCommitR
 	case m.classic == nil && req.Version < 9:
 		return kerr.UnsupportedVersion
 	}
-	return m.mayCommit(req.Generation, func(yield func(topicPartition) bool) {
+	return m.checkCommit(req.Generation, func(yield func(topicPartition) bool) {
 		for _, t := range req.Topics {
 			known := resolve(r.Topics, req.Version >= 10, t.Topic, t.TopicID)
 			for _, p := range t.Partitions {
@@ -37,7 +37,7 @@ func (cg *consumerState) validateCommit(r coord.Request, req *kmsg.OffsetCommitR
 	})
 }
 
-// validateTxnCommit is mayCommit for a transaction, whose client knows nothing of
+// validateTxnCommit is checkCommit for a transaction, whose client knows nothing of
 // epochs: all it can do about a wrong one is to start again.
 func (cg *consumerState) validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) error {
 	if req.Generation < 0 && (len(cg.members) == 0 || req.MemberID == "" && req.InstanceID == nil) {
@@ -47,7 +47,7 @@ func (cg *consumerState) validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetC
 	if m == nil {
 		return kerr.UnknownMemberID
 	}
-	err := m.mayCommit(req.Generation, func(yield func(topicPartition) bool) {
+	err := m.checkCommit(req.Generation, func(yield func(topicPartition) bool) {
 		for _, t := range req.Topics {
 			known := resolve(r.Topics, req.Version >= 6, t.Topic, t.TopicID)
 			for _, p := range t.Partitions {
@@ -63,7 +63,7 @@ func (cg *consumerState) validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetC
 	return nil
 }
 
-func (m *consumerMember) mayCommit(epoch int32, each func(func(topicPartition) bool)) error {
+func (m *consumerMember) checkCommit(epoch int32, each func(func(topicPartition) bool)) error {
 	stale := error(kerr.StaleMemberEpoch)
 	if m.classic != nil {
 		stale = kerr.IllegalGeneration

@@ -15,23 +15,23 @@ type consumerGroup struct {
 	*consumerState
 }
 
-// note stages one of the group's records; see consumerKey.
-func (g *consumerGroup) note(kind int16, of string, value []byte) {
-	g.env.note(consumerKey(kind, g.id, of), value)
+// stage stages one of the group's records; see consumerKey.
+func (g *consumerGroup) stage(kind int16, subkey string, value []byte) {
+	g.env.stage(consumerKey(kind, g.id, subkey), value)
 }
 
 func (g *consumerGroup) startTimers() {
 	for _, id := range g.sortedIDs() {
 		m := g.members[id]
-		g.touch(m)
+		g.renewSession(m)
 		if m.classic == nil && m.state == memberUnrevoked {
 			g.setTimer(revokeTimer, m.id, m.rebalanceTimeout)
 		}
 	}
 }
 
-// touch is a sign of life.
-func (g *consumerGroup) touch(m *consumerMember) {
+// renewSession is a sign of life.
+func (g *consumerGroup) renewSession(m *consumerMember) {
 	session := g.times().Session
 	if m.classic != nil {
 		session = m.classic.session
@@ -52,41 +52,41 @@ func (g *consumerGroup) times() Times {
 // -2 a static one leaves for now and keeps its partitions for its session. franz-go
 // sends -2 without the instance id; who the member is says its own id.
 func (g *consumerGroup) consumerLeave(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
-	m, err := g.leaver(req)
+	m, err := g.leavingMember(req)
 	if err != nil {
 		return err
 	}
-	if req.MemberEpoch == leavingForNowEpoch {
-		next := m.standing
-		next.epoch, next.revoking = leavingForNowEpoch, partitions{}
-		g.stand(m, next)
+	if req.MemberEpoch == staticLeaveEpoch {
+		next := m.currentAssignment
+		next.epoch, next.revoking = staticLeaveEpoch, partitions{}
+		g.setAssignment(m, next)
 	} else {
 		g.fence(m)
 	}
-	g.append()
+	g.flush()
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	resp.MemberID, resp.MemberEpoch = &req.MemberID, req.MemberEpoch
 	g.reply(r, resp)
 	return nil
 }
 
-// leaver is the member that wants to leave.
-func (cg *consumerState) leaver(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerMember, error) {
+// leavingMember is the member that wants to leave.
+func (cg *consumerState) leavingMember(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerMember, error) {
 	m := cg.members[req.MemberID]
 	if req.InstanceID != nil {
 		static := cg.static[*req.InstanceID]
 		switch {
 		case static == nil:
-			return nil, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
+			return nil, errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
 		case static != m:
-			return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, static.id)
+			return nil, errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, static.id)
 		}
 	}
 	switch {
 	case m == nil:
-		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, req.Group)
-	case req.MemberEpoch == leavingForNowEpoch && m.instance == nil:
-		return nil, refuse(kerr.InvalidRequest, "InstanceId can't be null.")
+		return nil, errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, req.Group)
+	case req.MemberEpoch == staticLeaveEpoch && m.instance == nil:
+		return nil, errorf(kerr.InvalidRequest, "InstanceId can't be null.")
 	}
 	return m, nil
 }
@@ -97,38 +97,38 @@ func (g *consumerGroup) fence(members ...*consumerMember) {
 	if len(members) == 0 {
 		return
 	}
-	if g.mayBecomeClassic(members) {
-		g.becomeClassic(members).rebalance()
+	if g.shouldDowngrade(members) {
+		g.downgrade(members).rebalance()
 		return
 	}
 	for _, m := range members {
-		g.dropConsumer(m)
+		g.removeMember(m)
 	}
 	g.dropRegexes()
-	if _, unknown := g.env.latest.(nowhere); unknown {
-		g.raiseEpoch() // the next heartbeat brings the topics to compare
+	if _, unknown := g.env.latest.(emptyCatalog); unknown {
+		g.bumpEpoch() // the next heartbeat brings the topics to compare
 		return
 	}
-	g.raiseIfTopicsChanged(true, g.env.latest)
+	g.maybeBumpEpoch(true, g.env.latest)
 }
 
-// dropConsumer takes a member out. Its records go in the order in which Kafka's replay
+// removeMember takes a member out. Its records go in the order in which Kafka's replay
 // wants them gone.
-func (g *consumerGroup) dropConsumer(m *consumerMember) {
-	g.clearConsumerTimers(m)
-	g.disown(m)
+func (g *consumerGroup) removeMember(m *consumerMember) {
+	g.clearMemberTimers(m)
+	g.release(m)
 	g.subscribe(m.topics, -1)
 	delete(g.members, m.id)
 	delete(g.target, m.id)
 	if m.instance != nil && g.static[*m.instance] == m {
 		delete(g.static, *m.instance)
 	}
-	for _, kind := range []int16{memberStandingKey, memberTargetKey, memberProfileKey} {
-		g.note(kind, m.id, nil)
+	for _, kind := range []int16{currentAssignmentKey, memberTargetKey, memberMetadataKey} {
+		g.stage(kind, m.id, nil)
 	}
 }
 
-func (g *consumerGroup) clearConsumerTimers(m *consumerMember) {
+func (g *consumerGroup) clearMemberTimers(m *consumerMember) {
 	for _, kind := range []timerKind{sessionTimer, revokeTimer, rejoinTimer, memberSyncTimer} {
 		g.clearTimer(kind, m.id)
 	}
@@ -139,7 +139,7 @@ func (g *consumerGroup) dropRegexes() {
 	for _, pattern := range sortedKeys(g.regexes) {
 		if !slices.ContainsFunc(g.sortedIDs(), func(id string) bool { return g.members[id].regex == pattern }) {
 			delete(g.regexes, pattern)
-			g.note(regexKey, pattern, nil)
+			g.stage(regexKey, pattern, nil)
 			g.recheck = true
 		}
 	}
@@ -152,9 +152,9 @@ func (g *consumerGroup) expire(key timerKey) {
 	if m == nil || key.kind == revokeTimer && m.state != memberUnrevoked {
 		return
 	}
-	g.env.tell(MemberExpired{Group: g.id, Member: m.id, Why: expiryReasons[key.kind]})
+	g.env.notify(MemberExpired{Group: g.id, Member: m.id, Reason: expiryReasons[key.kind]})
 	g.fence(m)
-	g.append()
+	g.flush()
 }
 
 var expiryReasons = map[timerKind]string{
@@ -164,26 +164,26 @@ var expiryReasons = map[timerKind]string{
 	memberSyncTimer: "not synced within the rebalance timeout",
 }
 
-// noteTombstones takes all records of the consumer protocol away. What is left is an
+// stageTombstones takes all records of the consumer protocol away. What is left is an
 // empty classic group.
-func (g *consumerGroup) noteTombstones() {
+func (g *consumerGroup) stageTombstones() {
 	ids := g.sortedIDs()
-	for _, kind := range []int16{memberStandingKey, memberTargetKey} {
+	for _, kind := range []int16{currentAssignmentKey, memberTargetKey} {
 		for _, id := range ids {
-			g.note(kind, id, nil)
+			g.stage(kind, id, nil)
 		}
 	}
 	if g.targetEpoch != 0 {
-		g.note(targetEpochKey, "", nil)
+		g.stage(targetEpochKey, "", nil)
 	}
 	for _, id := range ids {
-		g.note(memberProfileKey, id, nil)
+		g.stage(memberMetadataKey, id, nil)
 	}
 	for _, pattern := range sortedKeys(g.regexes) {
-		g.note(regexKey, pattern, nil)
+		g.stage(regexKey, pattern, nil)
 	}
 	if g.legacy {
-		g.note(partitionMetadataKey, "", nil)
+		g.stage(partitionMetadataKey, "", nil)
 	}
-	g.note(groupEpochKey, "", nil)
+	g.stage(groupEpochKey, "", nil)
 }

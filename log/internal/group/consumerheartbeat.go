@@ -18,28 +18,28 @@ import (
 
 func (c *Core) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	if err := checkConsumerHeartbeat(req); err != nil {
-		c.env.reply(nil, r, consumerRefusal(req, code(err), err.Error()))
+		c.env.reply(nil, r, consumerErrorResponse(req, errorCode(err), err.Error()))
 		return
 	}
 	var err error
 	g := c.groups[req.Group]
 	switch {
 	case req.MemberEpoch >= joiningEpoch:
-		err = c.admit(g, r, req)
+		err = c.routeHeartbeat(g, r, req)
 	case g.consumer() != nil:
 		err = g.consumer().consumerLeave(r, req)
 	default:
-		err = refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
+		err = errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
 	}
 	if err != nil {
-		c.env.reply(g, r, consumerRefusal(req, code(err), err.Error()))
+		c.env.reply(g, r, consumerErrorResponse(req, errorCode(err), err.Error()))
 	}
 }
 
 // checkConsumerHeartbeat is what can be said of a request without its group.
 func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	e := req.MemberEpoch
-	bad := func(why string) error { return refuse(kerr.InvalidRequest, "%s", why) }
+	bad := func(reason string) error { return errorf(kerr.InvalidRequest, "%s", reason) }
 	switch {
 	case req.MemberID == "" && (req.Version >= 1 || e > joiningEpoch || e < joiningEpoch):
 		return bad("MemberId can't be empty.")
@@ -49,7 +49,7 @@ func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 		return bad("InstanceId can't be empty.")
 	case req.RackID != nil && *req.RackID == "":
 		return bad("RackId can't be empty.")
-	case e < leavingForNowEpoch:
+	case e < staticLeaveEpoch:
 		return bad("MemberEpoch is invalid.")
 	case e == joiningEpoch && req.RebalanceTimeoutMillis < 0:
 		return bad("RebalanceTimeoutMs must be provided in first request.")
@@ -58,15 +58,15 @@ func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	case e == joiningEpoch && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
 		return bad("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case req.ServerAssignor != nil && assignors[*req.ServerAssignor] == nil:
-		return refuse(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %v.", *req.ServerAssignor, assignorNames)
+		return errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %v.", *req.ServerAssignor, assignorNames)
 	}
 	return nil
 }
 
-// admit serves the heartbeat of a member that joins or stays, creating or upgrading the
+// routeHeartbeat serves the heartbeat of a member that joins or stays, creating or upgrading the
 // group if needed. g may be nil. If admit returns an error, nothing has changed.
-func (c *Core) admit(g *group, r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
-	err := c.env.cfg.mayBecomeConsumers(g, req.Group, req.MemberEpoch == joiningEpoch)
+func (c *Core) routeHeartbeat(g *group, r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
+	err := c.env.cfg.checkUpgrade(g, req.Group, req.MemberEpoch == joiningEpoch)
 	if err != nil {
 		return err
 	}
@@ -79,10 +79,10 @@ func (c *Core) admit(g *group, r coord.Request, req *kmsg.ConsumerGroupHeartbeat
 	if cg != nil {
 		err = cg.checkMember(req, owned)
 	} else {
-		cg, err = c.group(req.Group).classic().becomeConsumers(c.env.catalog(r))
+		cg, err = c.group(req.Group).classic().upgrade(c.env.catalog(r))
 	}
 	if err == nil {
-		cg.consumerBeat(r, req, owned)
+		cg.consumerHeartbeat(r, req, owned)
 	}
 	return err
 }
@@ -92,18 +92,18 @@ func (g *consumerGroup) checkMember(req *kmsg.ConsumerGroupHeartbeatRequest, own
 	m := g.members[req.MemberID]
 	joining := req.MemberEpoch == joiningEpoch
 	if m == nil && len(g.members) >= g.env.cfg.MaxSize && g.staticMember(req.InstanceID) == nil {
-		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.env.cfg.MaxSize)
+		return errorf(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.env.cfg.MaxSize)
 	}
 	if req.InstanceID != nil {
 		old := g.static[*req.InstanceID]
 		switch {
 		case old == nil && !joining:
-			return refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
+			return errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
 		case old == nil || old.id == req.MemberID:
 		case !joining:
-			return refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, old.id)
-		case old.classic == nil && old.epoch != leavingForNowEpoch:
-			return refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
+			return errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, old.id)
+		case old.classic == nil && old.epoch != staticLeaveEpoch:
+			return errorf(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
 				req.MemberID, *req.InstanceID, old.id)
 		}
 	}
@@ -111,68 +111,68 @@ func (g *consumerGroup) checkMember(req *kmsg.ConsumerGroupHeartbeatRequest, own
 		return nil
 	}
 	if m == nil {
-		return refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, req.Group)
+		return errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, req.Group)
 	}
 	switch e := req.MemberEpoch; {
 	case e == m.epoch, e == m.previous && e < m.epoch && owned.within(m.assigned):
 		return nil // the epoch before: the answer with the next one was lost
 	case e > m.epoch:
-		return refuse(kerr.FencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
+		return errorf(kerr.FencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
 			"The member must abandon all its partitions and rejoin.", e, m.epoch)
 	default:
-		return refuse(kerr.FencedMemberEpoch, "The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). "+
+		return errorf(kerr.FencedMemberEpoch, "The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). "+
 			"The member must abandon all its partitions and rejoin.", e, m.epoch)
 	}
 }
 
-// consumerOf is the member, made if it joins: anew, or in the place of the static
+// ensureMember is the member, made if it joins: anew, or in the place of the static
 // member whose instance it is.
-func (g *consumerGroup) consumerOf(id string, instance *string, joining bool) *consumerMember {
+func (g *consumerGroup) ensureMember(id string, instance *string, joining bool) *consumerMember {
 	if m := g.members[id]; m != nil {
-		if m.epoch == leavingForNowEpoch {
+		if m.epoch == staticLeaveEpoch {
 			m.epoch, m.previous = joiningEpoch, joiningEpoch // the same process, after all
 		}
 		return m
 	}
 	if old := g.staticMember(instance); old != nil && joining {
-		return g.replaceConsumer(old, id)
+		return g.replaceStatic(old, id)
 	}
 	m := newConsumerMember(id)
 	g.members[id] = m
 	return m
 }
 
-// replaceConsumer puts a member with another id in the place of a static one. It gets
+// replaceStatic puts a member with another id in the place of a static one. It gets
 // what the old one had at once: the process that had it is gone.
-func (g *consumerGroup) replaceConsumer(old *consumerMember, id string) *consumerMember {
+func (g *consumerGroup) replaceStatic(old *consumerMember, id string) *consumerMember {
 	target := g.target[old.id]
 	m := newConsumerMember(id)
-	m.profile = old.profile
-	m.standing = standing{state: old.state, assigned: maps.Clone(old.assigned), revoking: maps.Clone(old.revoking)}
-	g.dropConsumer(old)
+	m.memberMetadata = old.memberMetadata
+	m.currentAssignment = currentAssignment{state: old.state, assigned: maps.Clone(old.assigned), revoking: maps.Clone(old.revoking)}
+	g.removeMember(old)
 	g.members[id] = m
 	g.static[*m.instance] = m
 	g.subscribe(m.topics, 1)
-	g.note(memberProfileKey, id, profileValue(&m.profile))
+	g.stage(memberMetadataKey, id, memberMetadataValue(&m.memberMetadata))
 	if target != nil {
 		g.target[id] = target
-		g.note(memberTargetKey, id, targetValue(target))
+		g.stage(memberTargetKey, id, targetValue(target))
 	}
-	g.stand(m, m.standing)
+	g.setAssignment(m, m.currentAssignment)
 	return m
 }
 
-// consumerBeat takes over what the heartbeat says and answers where the member stands.
-func (g *consumerGroup) consumerBeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) {
+// consumerHeartbeat takes over what the heartbeat says and answers where the member stands.
+func (g *consumerGroup) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) {
 	id := req.MemberID
 	if id == "" {
 		id = g.env.uuid()
 	}
-	m := g.consumerOf(id, req.InstanceID, req.MemberEpoch == joiningEpoch)
+	m := g.ensureMember(id, req.InstanceID, req.MemberEpoch == joiningEpoch)
 	before := maps.Clone(m.assigned)
 	g.clearTimer(rejoinTimer, m.id)
 	g.clearTimer(memberSyncTimer, m.id)
-	p := m.profile
+	p := m.memberMetadata
 	p.clientID, p.host, p.classic = r.Meta.ClientID, r.Meta.ClientHost, nil
 	if req.InstanceID != nil {
 		p.instance = req.InstanceID
@@ -193,11 +193,11 @@ func (g *consumerGroup) consumerBeat(r coord.Request, req *kmsg.ConsumerGroupHea
 		p.regex = *req.SubscribedTopicRegex
 	}
 	topics := g.env.catalog(r)
-	resubscribed := g.setProfile(m, p, topics, r.Meta)
+	resubscribed := g.updateMember(m, p, topics, r.Meta)
 	g.updateTarget(topics)
 	g.reconcile(m, owned, resubscribed, topics)
-	g.touch(m)
-	g.append()
+	g.renewSession(m)
+	g.flush()
 
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	resp.MemberID, resp.MemberEpoch = &m.id, m.epoch
@@ -209,23 +209,23 @@ func (g *consumerGroup) consumerBeat(r coord.Request, req *kmsg.ConsumerGroupHea
 	g.reply(r, resp)
 }
 
-// setProfile takes over what a member says of itself, raises the group's epoch if
+// updateMember takes over what a member says of itself, raises the group's epoch if
 // that, or the topics, ask for it, and reports whether the member's subscription has
 // changed.
-func (g *consumerGroup) setProfile(m *consumerMember, p profile, topics coord.Catalog, meta coord.Meta) (resubscribed bool) {
-	resubscribed = !p.sameSubscription(&m.profile)
-	raise := resubscribed || g.epoch == 0
-	if !p.equal(&m.profile) {
+func (g *consumerGroup) updateMember(m *consumerMember, p memberMetadata, topics coord.Catalog, meta coord.Meta) (resubscribed bool) {
+	resubscribed = !p.sameSubscription(&m.memberMetadata)
+	bump := resubscribed || g.epoch == 0
+	if !p.equal(&m.memberMetadata) {
 		g.subscribe(m.topics, -1)
-		m.profile = p
+		m.memberMetadata = p
 		g.subscribe(m.topics, 1)
 		if m.instance != nil {
 			g.static[*m.instance] = m
 		}
-		g.note(memberProfileKey, m.id, profileValue(&m.profile))
+		g.stage(memberMetadataKey, m.id, memberMetadataValue(&m.memberMetadata))
 	}
-	raise = g.updateRegexes(topics, meta) || raise
-	g.raiseIfTopicsChanged(raise, topics)
+	bump = g.updateRegexes(topics, meta) || bump
+	g.maybeBumpEpoch(bump, topics)
 	return resubscribed
 }
 

@@ -23,35 +23,35 @@ const (
 
 // Epochs that say something else in a heartbeat.
 const (
-	joiningEpoch       = 0  // join, or come back after being fenced
-	leavingEpoch       = -1 // leave
-	leavingForNowEpoch = -2 // leave; a process with the same instance id will be back
+	joiningEpoch     = 0  // join, or come back after being fenced
+	leavingEpoch     = -1 // leave
+	staticLeaveEpoch = -2 // leave; a process with the same instance id will be back
 )
 
-// profile is what a member says of itself.
-type profile struct {
+// memberMetadata is what a member says of itself.
+type memberMetadata struct {
 	instance, rack   *string
 	clientID, host   string
 	topics           []string // subscribed by name, sorted, each once
 	regex            string   // subscribed by pattern; "" none
 	rebalanceTimeout time.Duration
 	assignor         *string
-	classic          *classicProfile // nil for members of the consumer protocol
+	classic          *classicMetadata // nil for members of the consumer protocol
 }
 
-// classicProfile is what a member that speaks the classic protocol says besides.
-type classicProfile struct {
+// classicMetadata is what a member that speaks the classic protocol says besides.
+type classicMetadata struct {
 	session   time.Duration
 	protocols []kmsg.JoinGroupRequestProtocol // in order of preference
 }
 
-func (p *profile) equal(q *profile) bool {
+func (p *memberMetadata) equal(q *memberMetadata) bool {
 	return equalStrings(p.instance, q.instance) && equalStrings(p.rack, q.rack) && p.clientID == q.clientID && p.host == q.host &&
 		slices.Equal(p.topics, q.topics) && p.regex == q.regex && p.rebalanceTimeout == q.rebalanceTimeout &&
 		equalStrings(p.assignor, q.assignor) && p.classic.equal(q.classic)
 }
 
-func (p *classicProfile) equal(q *classicProfile) bool {
+func (p *classicMetadata) equal(q *classicMetadata) bool {
 	if p == nil || q == nil {
 		return p == q
 	}
@@ -68,20 +68,20 @@ func equalStrings(a, b *string) bool {
 }
 
 // sameSubscription reports whether both subscribe to the same.
-func (p *profile) sameSubscription(q *profile) bool {
+func (p *memberMetadata) sameSubscription(q *memberMetadata) bool {
 	return slices.Equal(p.topics, q.topics) && p.regex == q.regex
 }
 
-// standing is where a member stands.
-type standing struct {
-	epoch    int32 // the target's that it has reached, or leavingForNowEpoch
+// currentAssignment is where a member stands.
+type currentAssignment struct {
+	epoch    int32 // the target's that it has reached, or staticLeaveEpoch
 	previous int32 // the epoch before, which it may still name if an answer was lost
 	state    memberState
 	assigned partitions // what it may read
 	revoking partitions // what it must give up and has not
 }
 
-func (s *standing) equal(q *standing) bool {
+func (s *currentAssignment) equal(q *currentAssignment) bool {
 	return s.epoch == q.epoch && s.previous == q.previous && s.state == q.state &&
 		maps.Equal(s.assigned, q.assigned) && maps.Equal(s.revoking, q.revoking)
 }
@@ -89,13 +89,13 @@ func (s *standing) equal(q *standing) bool {
 // consumerMember is a member of a group of the consumer protocol.
 type consumerMember struct {
 	id string
-	profile
-	standing
-	hasProfile, hasStanding bool // of replay: which of its two records is there
+	memberMetadata
+	currentAssignment
+	hasMetadata, hasAssignment bool // of replay: which of its two records is there
 }
 
 func newConsumerMember(id string) *consumerMember {
-	return &consumerMember{id: id, standing: standing{assigned: partitions{}, revoking: partitions{}}}
+	return &consumerMember{id: id, currentAssignment: currentAssignment{assigned: partitions{}, revoking: partitions{}}}
 }
 
 // reached reports whether the member has all that the target of that epoch gives it.
@@ -114,7 +114,7 @@ func (m *consumerMember) heldSince(tp topicPartition) (epoch int32, ok bool) {
 
 // protocol is the one that a member of the classic protocol is told to use. The
 // assignment comes from here, so its choice matters only to its own side.
-func (p *classicProfile) protocol() string { return p.protocols[0].Name }
+func (p *classicMetadata) protocol() string { return p.protocols[0].Name }
 
 // names are topic names as a member keeps them: sorted, each once.
 func names(topics []string) []string {

@@ -28,12 +28,12 @@ func TestRandomConsumers(t *testing.T) {
 		first, last = *seedFlag, *seedFlag
 	}
 	for seed := first; seed <= last; seed++ {
-		w := newCrowd(seed)
+		w := newSimulation(seed)
 		for range 900 {
 			w.disturb()
 			w.step(200 * time.Millisecond)
 		}
-		w.settle()
+		w.converge()
 		if w.failure == "" {
 			w.checkReplay()
 		}
@@ -46,8 +46,8 @@ func TestRandomConsumers(t *testing.T) {
 	}
 }
 
-// crowd is the world of the random test.
-type crowd struct {
+// simulation is the world of the random test.
+type simulation struct {
 	rng     *rand.Rand
 	bench   *coordtest.Bench
 	core    *Core // that bench runs
@@ -83,8 +83,8 @@ type clientSim struct {
 	mustJoin bool
 }
 
-func newCrowd(seed uint64) *crowd {
-	w := &crowd{rng: rand.New(rand.NewPCG(seed, 11)), waiting: map[uint64]*clientSim{}, topics: testTopics{topics: map[string]testTopic{}, version: 1}}
+func newSimulation(seed uint64) *simulation {
+	w := &simulation{rng: rand.New(rand.NewPCG(seed, 11)), waiting: map[uint64]*clientSim{}, topics: testTopics{topics: map[string]testTopic{}, version: 1}}
 	w.bench = &coordtest.Bench{OnReply: w.reply, New: func() coord.Replayable {
 		w.life++
 		w.core = NewCore(Config{InitialDelay: -1}, start, rand.New(rand.NewPCG(seed, w.life)))
@@ -97,14 +97,14 @@ func newCrowd(seed uint64) *crowd {
 	return w
 }
 
-func (w *crowd) fail(format string, args ...any) {
+func (w *simulation) fail(format string, args ...any) {
 	if w.failure == "" {
 		w.failure = fmt.Sprintf("at %v: ", w.bench.Now) + fmt.Sprintf(format, args...)
 	}
 }
 
 // disturb does something that groups have to live with.
-func (w *crowd) disturb() {
+func (w *simulation) disturb() {
 	switch k := w.rng.IntN(160); {
 	case k < 6 && len(w.members) < 6:
 		w.join()
@@ -131,7 +131,7 @@ func (w *crowd) disturb() {
 	}
 }
 
-func (w *crowd) join() {
+func (w *simulation) join() {
 	w.names++
 	m := &clientSim{name: fmt.Sprintf("m%d", w.names), classic: w.rng.IntN(3) == 0, owned: map[topicPartition]bool{}, giving: map[topicPartition]bool{}}
 	if !m.classic {
@@ -145,7 +145,7 @@ func (w *crowd) join() {
 	w.members = append(w.members, m)
 }
 
-func (w *crowd) subscription(classic bool) []string {
+func (w *simulation) subscription(classic bool) []string {
 	all := slices.Sorted(maps.Keys(w.topics.topics))
 	var topics []string
 	for _, name := range all {
@@ -156,7 +156,7 @@ func (w *crowd) subscription(classic bool) []string {
 	return append(topics, "t0")
 }
 
-func (w *crowd) changeTopics() {
+func (w *simulation) changeTopics() {
 	next := testTopics{topics: maps.Clone(w.topics.topics), version: w.topics.version + 1}
 	name := fmt.Sprintf("t%d", w.rng.IntN(4))
 	old, ok := next.topics[name]
@@ -176,13 +176,13 @@ func (w *crowd) changeTopics() {
 	}
 }
 
-func (w *crowd) drop(m *clientSim) {
+func (w *simulation) drop(m *clientSim) {
 	w.members = slices.DeleteFunc(w.members, func(x *clientSim) bool { return x == m })
 }
 
 // restart ends the core, by a crash or a failed append. Answers that were on their
 // way are lost.
-func (w *crowd) restart(fail bool) {
+func (w *simulation) restart(fail bool) {
 	if fail && w.bench.Held() > 0 {
 		w.bench.Fail(w.rng.IntN(w.bench.Held() + 1))
 	}
@@ -201,7 +201,7 @@ func (m *clientSim) lose() {
 	}
 }
 
-func (w *crowd) step(d time.Duration) {
+func (w *simulation) step(d time.Duration) {
 	w.bench.Advance(d)
 	for _, m := range slices.Clone(w.members) {
 		if !m.busy && m.at <= w.bench.Now && w.failure == "" {
@@ -211,13 +211,13 @@ func (w *crowd) step(d time.Duration) {
 	w.checkOwners()
 }
 
-func (w *crowd) send(m *clientSim, req kmsg.Request) {
+func (w *simulation) send(m *clientSim, req kmsg.Request) {
 	w.n++
 	w.waiting[w.n], m.busy = m, true
 	w.bench.Input(coord.Request{ID: w.n, Body: req, Topics: w.topics, Meta: coord.Meta{ClientID: m.name}})
 }
 
-func (w *crowd) act(m *clientSim) {
+func (w *simulation) act(m *clientSim) {
 	m.at = w.bench.Now + time.Second
 	if len(m.giving) > 0 && w.bench.Now >= m.givenAt {
 		for tp := range m.giving {
@@ -237,7 +237,7 @@ func (w *crowd) act(m *clientSim) {
 }
 
 // leave is the last that is heard of a member; whether it arrives is not known.
-func (w *crowd) leave(m *clientSim) {
+func (w *simulation) leave(m *clientSim) {
 	w.drop(m)
 	if m.classic {
 		req := kmsg.NewPtrLeaveGroupRequest()
@@ -251,7 +251,7 @@ func (w *crowd) leave(m *clientSim) {
 	w.send(m, req)
 }
 
-func (w *crowd) beat(m *clientSim) {
+func (w *simulation) beat(m *clientSim) {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.MemberEpoch, req.InstanceID = 1, "g", m.id, m.epoch, m.instance
 	if m.full || !m.joined {
@@ -272,7 +272,7 @@ func (w *crowd) beat(m *clientSim) {
 
 // actClassic is a member of the classic, eager protocol: it gives up everything before
 // it joins.
-func (w *crowd) actClassic(m *clientSim) {
+func (w *simulation) actClassic(m *clientSim) {
 	switch {
 	case m.toSync != nil:
 		req := kmsg.NewPtrSyncGroupRequest()
@@ -297,7 +297,7 @@ func (w *crowd) actClassic(m *clientSim) {
 }
 
 // lead is the assignment of a leader: partitions go round.
-func (w *crowd) lead(join *kmsg.JoinGroupResponse) []kmsg.SyncGroupRequestGroupAssignment {
+func (w *simulation) lead(join *kmsg.JoinGroupResponse) []kmsg.SyncGroupRequestGroupAssignment {
 	var out []kmsg.SyncGroupRequestGroupAssignment
 	assigned := make([]kmsg.ConsumerMemberAssignment, len(join.Members))
 	subs := make([]kmsg.ConsumerMemberMetadata, len(join.Members))
@@ -322,7 +322,7 @@ func (w *crowd) lead(join *kmsg.JoinGroupResponse) []kmsg.SyncGroupRequestGroupA
 	return out
 }
 
-func (w *crowd) reply(id uint64, resp any, err error) {
+func (w *simulation) reply(id uint64, resp any, err error) {
 	m := w.waiting[id]
 	delete(w.waiting, id)
 	if m == nil {
@@ -362,7 +362,7 @@ func (w *crowd) reply(id uint64, resp any, err error) {
 	}
 }
 
-func (w *crowd) replyBeat(m *clientSim, resp *kmsg.ConsumerGroupHeartbeatResponse) {
+func (w *simulation) replyBeat(m *clientSim, resp *kmsg.ConsumerGroupHeartbeatResponse) {
 	if resp.ErrorCode != 0 {
 		m.forget(resp.ErrorCode)
 		return
@@ -397,7 +397,7 @@ func (m *clientSim) forget(code int16) {
 
 // assign takes what the member was given: it begins to give up what is not in it, and
 // has what is new at once.
-func (w *crowd) assign(m *clientSim, p partitions) {
+func (w *simulation) assign(m *clientSim, p partitions) {
 	for tp := range m.owned {
 		if !p.has(tp) && !m.giving[tp] {
 			m.giving[tp] = true
@@ -417,7 +417,7 @@ func (w *crowd) assign(m *clientSim, p partitions) {
 }
 
 // checkOwners: nobody shares a partition.
-func (w *crowd) checkOwners() {
+func (w *simulation) checkOwners() {
 	owner := map[topicPartition]*clientSim{}
 	for _, m := range w.members {
 		for tp := range m.owned {
@@ -429,9 +429,9 @@ func (w *crowd) checkOwners() {
 	}
 }
 
-// settle lets nothing more happen, then lets a topic change alone, and checks that
+// converge lets nothing more happen, then lets a topic change alone, and checks that
 // everything is read.
-func (w *crowd) settle() {
+func (w *simulation) converge() {
 	w.bench.Hold, w.calm = false, true
 	w.bench.Commit(-1)
 	for range 2 {
@@ -447,7 +447,7 @@ func (w *crowd) settle() {
 	w.checkRead()
 }
 
-func (w *crowd) checkRead() {
+func (w *simulation) checkRead() {
 	has := map[topicPartition]bool{}
 	for _, m := range w.members {
 		for tp := range m.owned {
@@ -467,13 +467,13 @@ func (w *crowd) checkRead() {
 }
 
 // checkReplay: who loads the log now knows what the coordinator knows that wrote it.
-func (w *crowd) checkReplay() {
+func (w *simulation) checkReplay() {
 	if live, loaded := w.core.dump(), dumpLog(w.bench.Records()); live != loaded {
 		w.fail("the coordinator knows\n%s\nand its log says\n%s", live, loaded)
 	}
 }
 
-func (w *crowd) checkCompaction() {
+func (w *simulation) checkCompaction() {
 	records := w.bench.Records()
 	whole := dumpLog(records)
 	for range 5 {

@@ -14,10 +14,10 @@ import (
 const (
 	groupEpochKey        = 3  // ConsumerGroupMetadata
 	partitionMetadataKey = 4  // ConsumerGroupPartitionMetadata, of Kafka 4.0
-	memberProfileKey     = 5  // ConsumerGroupMemberMetadata
+	memberMetadataKey    = 5  // ConsumerGroupMemberMetadata
 	targetEpochKey       = 6  // ConsumerGroupTargetAssignmentMetadata
 	memberTargetKey      = 7  // ConsumerGroupTargetAssignmentMember
-	memberStandingKey    = 8  // ConsumerGroupCurrentMemberAssignment
+	currentAssignmentKey = 8  // ConsumerGroupCurrentMemberAssignment
 	regexKey             = 16 // ConsumerGroupRegularExpression
 
 	consumerValueVersion = 0
@@ -25,18 +25,18 @@ const (
 
 // consumerKey encodes a key; of is a member id or an expression, for the kinds that
 // have one.
-func consumerKey(version int16, group, of string) []byte {
+func consumerKey(version int16, group, subkey string) []byte {
 	b := kbin.AppendInt16(nil, version)
 	b = kbin.AppendString(b, group)
-	if keyNamesMore(version) {
-		b = kbin.AppendString(b, of)
+	if hasSubkey(version) {
+		b = kbin.AppendString(b, subkey)
 	}
 	return b
 }
 
-func keyNamesMore(version int16) bool {
+func hasSubkey(version int16) bool {
 	switch version {
-	case memberProfileKey, memberTargetKey, memberStandingKey, regexKey:
+	case memberMetadataKey, memberTargetKey, currentAssignmentKey, regexKey:
 		return true
 	}
 	return false
@@ -44,20 +44,20 @@ func keyNamesMore(version int16) bool {
 
 // isConsumerKey reports whether keys of that version are of this file.
 func isConsumerKey(version int16) bool {
-	return version >= groupEpochKey && version <= memberStandingKey || version == regexKey
+	return version >= groupEpochKey && version <= currentAssignmentKey || version == regexKey
 }
 
-func decodeConsumerKey(key []byte) (group, of string, err error) {
+func decodeConsumerKey(key []byte) (group, subkey string, err error) {
 	b := kbin.Reader{Src: key}
 	version := b.Int16()
 	group = b.String()
-	if keyNamesMore(version) {
-		of = b.String()
+	if hasSubkey(version) {
+		subkey = b.String()
 	}
 	if err := b.Complete(); err != nil {
 		return "", "", fmt.Errorf("key of version %d: %w", version, err)
 	}
-	return group, of, nil
+	return group, subkey, nil
 }
 
 // valueWriter builds a value.
@@ -97,9 +97,9 @@ func targetValue(target partitions) []byte {
 	return noTags(b)
 }
 
-// standingValue has the epochs in which partitions were assigned in tag 0 of each
+// currentAssignmentValue has the epochs in which partitions were assigned in tag 0 of each
 // topic (KIP-1251).
-func standingValue(s *standing) []byte {
+func currentAssignmentValue(s *currentAssignment) []byte {
 	b := kbin.AppendInt32(valueWriter(), s.epoch)
 	b = kbin.AppendInt32(b, s.previous)
 	b = kbin.AppendInt8(b, int8(s.state))
@@ -146,8 +146,8 @@ func appendTopic(b []byte, t topicPartitions) []byte {
 	return b
 }
 
-// profileValue has what a member of the classic protocol says besides in tag 0.
-func profileValue(p *profile) []byte {
+// memberMetadataValue has what a member of the classic protocol says besides in tag 0.
+func memberMetadataValue(p *memberMetadata) []byte {
 	b := kbin.AppendCompactNullableString(valueWriter(), p.instance)
 	b = kbin.AppendCompactNullableString(b, p.rack)
 	b = kbin.AppendCompactString(b, p.clientID)
@@ -283,7 +283,7 @@ func decodeTarget(value []byte) (partitions, error) {
 	return p, b.Complete()
 }
 
-func decodeStanding(value []byte) (s standing, err error) {
+func decodeCurrentAssignment(value []byte) (s currentAssignment, err error) {
 	b, err := readValue(value)
 	if err != nil {
 		return s, err
@@ -294,7 +294,7 @@ func decodeStanding(value []byte) (s standing, err error) {
 	return s, b.Complete()
 }
 
-func decodeProfile(value []byte) (p profile, err error) {
+func decodeMemberMetadata(value []byte) (p memberMetadata, err error) {
 	b, err := readValue(value)
 	if err != nil {
 		return p, err
@@ -308,7 +308,7 @@ func decodeProfile(value []byte) (p profile, err error) {
 	var inner error
 	b.tags(func(tag uint32, field *valueReader) {
 		if tag == 0 && field.Int8() == 1 {
-			p.classic, inner = decodeClassicProfile(field)
+			p.classic, inner = decodeClassicMetadata(field)
 		}
 	})
 	if inner != nil {
@@ -317,8 +317,8 @@ func decodeProfile(value []byte) (p profile, err error) {
 	return p, b.Complete()
 }
 
-func decodeClassicProfile(b *valueReader) (*classicProfile, error) {
-	c := &classicProfile{session: time.Duration(b.Int32()) * time.Millisecond}
+func decodeClassicMetadata(b *valueReader) (*classicMetadata, error) {
+	c := &classicMetadata{session: time.Duration(b.Int32()) * time.Millisecond}
 	for range max(b.CompactArrayLen(), 0) {
 		p := kmsg.NewJoinGroupRequestProtocol()
 		p.Name, p.Metadata = b.CompactString(), b.CompactBytes()

@@ -148,8 +148,8 @@ func (m *machine) showConsumerRecord(version int16, r coord.Record) string {
 	if err != nil {
 		return err.Error()
 	}
-	kind := map[int16]string{groupEpochKey: "epoch", partitionMetadataKey: "partition-metadata", memberProfileKey: "member",
-		targetEpochKey: "target-epoch", memberTargetKey: "target", memberStandingKey: "standing", regexKey: "regex"}[version]
+	kind := map[int16]string{groupEpochKey: "epoch", partitionMetadataKey: "partition-metadata", memberMetadataKey: "member",
+		targetEpochKey: "target-epoch", memberTargetKey: "target", currentAssignmentKey: "standing", regexKey: "regex"}[version]
 	s := strings.TrimSpace(fmt.Sprintf("%s %s %s", kind, group, m.name(of)))
 	if r.Value == nil {
 		return s + " tombstone"
@@ -173,16 +173,16 @@ func (m *machine) showConsumerValue(version int16, value []byte) string {
 		var p partitions
 		p, err = decodeTarget(value)
 		s = m.showPartitions(p)
-	case memberStandingKey:
-		var st standing
-		st, err = decodeStanding(value)
+	case currentAssignmentKey:
+		var st currentAssignment
+		st, err = decodeCurrentAssignment(value)
 		s = fmt.Sprintf("%d (%d) %s %s", st.epoch, st.previous, [...]string{"stable", "unrevoked", "unreleased"}[st.state], m.showPartitions(st.assigned))
 		if len(st.revoking) > 0 {
 			s += " revoking " + m.showPartitions(st.revoking)
 		}
-	case memberProfileKey:
-		var p profile
-		p, err = decodeProfile(value)
+	case memberMetadataKey:
+		var p memberMetadata
+		p, err = decodeMemberMetadata(value)
 		s = fmt.Sprintf("topics=%s%s", strings.Join(p.topics, ","), p.regex)
 		if p.instance != nil {
 			s += " instance=" + *p.instance

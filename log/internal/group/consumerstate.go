@@ -44,10 +44,10 @@ type consumerState struct {
 	names  map[string]int             // subscribed by name -> by how many members
 
 	// Soft.
-	seen       uint64 // version of the metadata that hash was compared with last; 0 none
-	recheck    bool   // the subscribed topics have changed since
-	matchedAt  time.Duration
-	everyMatch bool // matchedAt is set
+	seen        uint64 // version of the metadata that hash was compared with last; 0 none
+	recheck     bool   // the subscribed topics have changed since
+	matchedAt   time.Duration
+	everMatched bool // matchedAt is set
 }
 
 // topicPartition is a partition of a topic, which may have been deleted since.
@@ -91,8 +91,8 @@ func newConsumerState() *consumerState {
 		static: map[string]*consumerMember{}, owner: map[topicPartition]string{}, names: map[string]int{}}
 }
 
-// bare reports whether replay has left nothing of the group but emptied records.
-func (cg *consumerState) bare() bool {
+// isZero reports whether replay has left nothing of the group but emptied records.
+func (cg *consumerState) isZero() bool {
 	return cg.epoch == 0 && len(cg.members) == 0 && len(cg.target) == 0 && len(cg.regexes) == 0 && cg.targetEpoch == 0 && !cg.legacy
 }
 
@@ -150,8 +150,8 @@ func (cg *consumerState) free(tp topicPartition, m *consumerMember) bool {
 	return !owned || id == m.id
 }
 
-// disown takes all partitions from a member.
-func (cg *consumerState) disown(m *consumerMember) {
+// release takes all partitions from a member.
+func (cg *consumerState) release(m *consumerMember) {
 	for _, p := range []partitions{m.assigned, m.revoking} {
 		for tp := range p {
 			if cg.owner[tp] == m.id {
@@ -161,9 +161,9 @@ func (cg *consumerState) disown(m *consumerMember) {
 	}
 }
 
-// own gives the member what it has. It drops from it what another member has, which
+// claim gives the member what it has. It drops from it what another member has, which
 // only a log that somebody else wrote can say.
-func (cg *consumerState) own(m *consumerMember) {
+func (cg *consumerState) claim(m *consumerMember) {
 	for _, p := range []partitions{m.assigned, m.revoking} {
 		for _, tp := range p.sorted() {
 			if cg.free(tp, m) {
@@ -175,14 +175,14 @@ func (cg *consumerState) own(m *consumerMember) {
 	}
 }
 
-// derive computes what is not in the log, after replay.
-func (cg *consumerState) derive() {
+// buildIndexes computes what is not in the log, after replay.
+func (cg *consumerState) buildIndexes() {
 	for _, id := range cg.sortedIDs() {
 		m := cg.members[id]
 		if m.instance != nil {
 			cg.static[*m.instance] = m
 		}
-		cg.own(m)
+		cg.claim(m)
 		cg.subscribe(m.topics, 1)
 	}
 	cg.recheck = true

@@ -61,11 +61,11 @@ func NewCoordinator(o Options) *Coordinator {
 		New: func(_, _ int32, wall time.Time) coord.Replayable {
 			groups := NewCore(o.Config, wall, newRand())
 			if o.Topics != nil {
-				groups.env.learn(o.Topics()) // for the clocks of members that are replayed
+				groups.env.updateSettings(o.Topics()) // for the clocks of members that are replayed
 			}
 			return groups
 		},
-		Install: c.install,
+		Install: c.logNotice,
 	})
 	return c
 }

@@ -46,9 +46,9 @@ type Core struct {
 
 // NewCore returns a core without groups. wall is the time of day when now is 0; it
 // dates records. Member ids are drawn from rng. Replay may follow, then Step.
-func NewCore(cfg Config, wall time.Time, rng *rand.Rand) *Core {
+func NewCore(cfg Config, wallClock time.Time, rng *rand.Rand) *Core {
 	cfg.setDefaults()
-	e := &env{cfg: cfg, rng: rng, wallMs: wall.UnixMilli(), latest: nowhere{}}
+	e := &env{cfg: cfg, rng: rng, wallMs: wallClock.UnixMilli(), latest: emptyCatalog{}}
 	return &Core{env: e, groups: map[string]*group{}, offsets: newOffsetStore(e), replayed: map[string]*consumerState{}}
 }
 
@@ -100,7 +100,7 @@ func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 }
 
 func (c *Core) request(r coord.Request) {
-	c.env.learn(r.Topics)
+	c.env.updateSettings(r.Topics)
 	switch req := r.Body.(type) {
 	case *kmsg.JoinGroupRequest:
 		c.join(r, req)
@@ -136,12 +136,12 @@ func (c *Core) request(r coord.Request) {
 func (c *Core) expire(key timerKey) {
 	switch g := c.groups[key.group]; {
 	case key.kind == producerTimer:
-		c.offsets.forgetProducers()
+		c.offsets.expireProducers()
 	case key.kind == expiryTimer:
 		c.expireOffsets()
 	case g != nil:
 		g.membership.expire(key)
-		c.tidy(g)
+		c.removeIfUnused(g)
 	}
 }
 
@@ -156,8 +156,8 @@ func (c *Core) group(id string) *group {
 	return g
 }
 
-// tidy forgets a group of which nothing is left, neither here nor in the log.
-func (c *Core) tidy(g *group) {
+// removeIfUnused forgets a group of which nothing is left, neither here nor in the log.
+func (c *Core) removeIfUnused(g *group) {
 	if cl := g.classic(); cl != nil && cl.empty() && !cl.written && !c.offsets.has(g.id) {
 		delete(c.groups, g.id)
 	}

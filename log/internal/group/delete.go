@@ -16,10 +16,10 @@ func (c *Core) deleteGroups(r coord.Request, req *kmsg.DeleteGroupsRequest) {
 	resp.Groups = []kmsg.DeleteGroupsResponseGroup{}
 	for _, id := range req.Groups {
 		d := kmsg.NewDeleteGroupsResponseGroup()
-		d.Group, d.ErrorCode = id, code(c.deleteGroup(id))
+		d.Group, d.ErrorCode = id, errorCode(c.deleteGroup(id))
 		resp.Groups = append(resp.Groups, d)
 	}
-	c.env.append()
+	c.env.flush()
 	c.env.replyAfterAll(r.ID, resp)
 }
 
@@ -32,14 +32,14 @@ func (c *Core) deleteGroup(id string) error {
 		return kerr.NonEmptyGroup
 	}
 	c.offsets.deleteFunc(id, func(offsetKey) bool { return true })
-	c.forgetGroup(g)
+	c.removeGroup(g)
 	return nil
 }
 
-// forgetGroup drops a group without members, offsets excepted, and notes the
+// removeGroup drops a group without members, offsets excepted, and notes the
 // tombstones.
-func (c *Core) forgetGroup(g *group) {
-	g.membership.noteTombstones()
+func (c *Core) removeGroup(g *group) {
+	g.membership.stageTombstones()
 	delete(c.groups, g.id)
 }
 
@@ -69,14 +69,14 @@ func (c *Core) deleteOffsets(r coord.Request, req *kmsg.OffsetDeleteRequest) {
 			if subscribed {
 				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			} else {
-				c.offsets.forget(offsetKey{g.id, t.Topic, p.Partition})
+				c.offsets.delete(offsetKey{g.id, t.Topic, p.Partition})
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	g.append()
-	c.tidy(g)
+	g.flush()
+	c.removeIfUnused(g)
 	c.env.reply(g, r, resp)
 }
 
@@ -89,9 +89,9 @@ func (c *Core) topicsDeleted(in TopicsDeleted) {
 			changed = append(changed, c.groups[id])
 		}
 	}
-	c.env.append(changed...)
+	c.env.flush(changed...)
 	for _, g := range changed {
-		c.tidy(g)
+		c.removeIfUnused(g)
 	}
 	c.env.replyAfterAll(in.ID, nil)
 }

@@ -17,12 +17,12 @@ func (c *Core) describe(r coord.Request, req *kmsg.DescribeGroupsRequest) {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	resp.Groups = []kmsg.DescribeGroupsResponseGroup{}
 	for _, id := range req.Groups {
-		resp.Groups = append(resp.Groups, describeOne(c.groups[id], id, req.Version))
+		resp.Groups = append(resp.Groups, describeClassic(c.groups[id], id, req.Version))
 	}
 	c.env.replyAfterAll(r.ID, resp)
 }
 
-func describeOne(found *group, id string, version int16) kmsg.DescribeGroupsResponseGroup {
+func describeClassic(found *group, id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	d := kmsg.NewDescribeGroupsResponseGroup()
 	d.Group, d.Members = id, []kmsg.DescribeGroupsResponseGroupMember{}
 	g := found.classic()
@@ -94,11 +94,11 @@ func describeConsumers(g *group, id string, topics coord.Topics) kmsg.ConsumerGr
 	cg := g.consumer()
 	switch {
 	case id == "":
-		return consumerUnknown(id, kerr.InvalidGroupID.Code, "The group id is empty.")
+		return consumerDescribeError(id, kerr.InvalidGroupID.Code, "The group id is empty.")
 	case g == nil:
-		return consumerUnknown(id, kerr.GroupIDNotFound.Code, "Group "+id+" not found.")
+		return consumerDescribeError(id, kerr.GroupIDNotFound.Code, "Group "+id+" not found.")
 	case cg == nil:
-		return consumerUnknown(id, kerr.GroupIDNotFound.Code, "Group "+id+" is not a consumer group.")
+		return consumerDescribeError(id, kerr.GroupIDNotFound.Code, "Group "+id+" is not a consumer group.")
 	}
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
 	d.Group, d.State, d.Epoch = id, cg.state(), cg.epoch
@@ -137,10 +137,10 @@ func describeAssignment(p partitions, topics coord.Topics) kmsg.Assignment {
 	return a
 }
 
-// consumerUnknown says why a group is not described.
-func consumerUnknown(id string, code int16, why string) kmsg.ConsumerGroupDescribeResponseGroup {
+// consumerDescribeError says why a group is not described.
+func consumerDescribeError(id string, code int16, reason string) kmsg.ConsumerGroupDescribeResponseGroup {
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
-	d.Group, d.ErrorCode, d.ErrorMessage = id, code, &why
+	d.Group, d.ErrorCode, d.ErrorMessage = id, code, &reason
 	d.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 	return d
 }

@@ -56,8 +56,8 @@ const (
 	memberSyncTimer // nor asked for what it may read
 )
 
-// wall is the present time of day in milliseconds, for records.
-func (e *env) wall() int64 { return e.wallMs + e.now.Milliseconds() }
+// wallClock is the present time of day in milliseconds, for records.
+func (e *env) wallClock() int64 { return e.wallMs + e.now.Milliseconds() }
 
 // reply answers a request once everything that was appended for g is committed.
 // Without a group it answers at once.
@@ -74,18 +74,18 @@ func (e *env) replyAfterAll(id uint64, resp any) {
 	e.out.AddAfter(e.token, core.Reply{ID: id, Response: resp})
 }
 
-// note adds a record to the batch of this step; a nil value is a tombstone.
-func (e *env) note(key, value []byte) {
+// stage adds a record to the batch of this step; a nil value is a tombstone.
+func (e *env) stage(key, value []byte) {
 	e.batch = append(e.batch, coord.KV{Key: key, Value: value})
 	e.position++
 }
 
-// append writes what was noted, if anything, on behalf of the groups given.
-func (e *env) append(groups ...*group) {
+// flush writes what was noted, if anything, on behalf of the groups given.
+func (e *env) flush(groups ...*group) {
 	if len(e.batch) == 0 {
 		return
 	}
-	e.emit(coord.Batch{TimestampMs: e.wall(), ProducerID: -1, ProducerEpoch: -1, Records: e.batch}, groups...)
+	e.emit(coord.Batch{TimestampMs: e.wallClock(), ProducerID: -1, ProducerEpoch: -1, Records: e.batch}, groups...)
 }
 
 func (e *env) emit(b coord.Batch, groups ...*group) {
@@ -109,8 +109,8 @@ func (e *env) uuid() string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// learn takes over what was set for groups, if the metadata has it.
-func (e *env) learn(topics coord.Topics) {
+// updateSettings takes over what was set for groups, if the metadata has it.
+func (e *env) updateSettings(topics coord.Topics) {
 	if s, ok := topics.(Settings); ok {
 		e.settings = s
 	}
@@ -124,10 +124,10 @@ func (e *env) catalog(r coord.Request) coord.Catalog {
 	return e.latest
 }
 
-// nowhere is the metadata before the first request has brought any.
-type nowhere struct{}
+// emptyCatalog is the metadata before the first request has brought any.
+type emptyCatalog struct{}
 
-func (nowhere) Name([16]byte) (string, bool)         { return "", false }
-func (nowhere) Topic(string) ([16]byte, int32, bool) { return [16]byte{}, 0, false }
-func (nowhere) Names() iter.Seq[string]              { return func(func(string) bool) {} }
-func (nowhere) Version() uint64                      { return 1 }
+func (emptyCatalog) Name([16]byte) (string, bool)         { return "", false }
+func (emptyCatalog) Topic(string) ([16]byte, int32, bool) { return [16]byte{}, 0, false }
+func (emptyCatalog) Names() iter.Seq[string]              { return func(func(string) bool) {} }
+func (emptyCatalog) Version() uint64                      { return 1 }

@@ -8,25 +8,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// refused is why a request of the consumer protocol is not served, in words too: its
+// requestError is why a request of the consumer protocol is not served, in words too: its
 // responses have a place for them.
-type refused struct {
-	kind *kerr.Error
-	why  string
+type requestError struct {
+	kind   *kerr.Error
+	reason string
 }
 
-func refuse(kind *kerr.Error, format string, args ...any) error {
-	return &refused{kind, fmt.Sprintf(format, args...)}
+func errorf(kind *kerr.Error, format string, args ...any) error {
+	return &requestError{kind, fmt.Sprintf(format, args...)}
 }
 
 // Error is the sentence for the client.
-func (r *refused) Error() string { return r.why }
+func (r *requestError) Error() string { return r.reason }
 
 // Unwrap is the error of the protocol.
-func (r *refused) Unwrap() error { return r.kind }
+func (r *requestError) Unwrap() error { return r.kind }
 
-// code is the error code of an error that wraps a Kafka error, 0 for nil.
-func code(err error) int16 {
+// errorCode is the error code of an error that wraps a Kafka error, 0 for nil.
+func errorCode(err error) int16 {
 	if err == nil {
 		return 0
 	}
@@ -40,11 +40,11 @@ func code(err error) int16 {
 // Refuse is the answer to a request that the coordinator is not asked: err at every
 // place where clients of its version look for one. A request for several groups has
 // one here, or none.
-func Refuse(req kmsg.Request, err *kerr.Error) kmsg.Response { return refusal(req, err.Code) }
+func Refuse(req kmsg.Request, err *kerr.Error) kmsg.Response { return errorResponse(req, err.Code) }
 
-// refusal is a response that says nothing but the error code, at every place where
+// errorResponse is a response that says nothing but the error code, at every place where
 // clients of its version look for one. A request for several groups has one here.
-func refusal(req kmsg.Request, code int16) kmsg.Response {
+func errorResponse(req kmsg.Request, code int16) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
 		resp := joinResponse(req)
@@ -77,10 +77,10 @@ func refusal(req kmsg.Request, code int16) kmsg.Response {
 		resp.Groups = []kmsg.DescribeGroupsResponseGroup{d}
 		return resp
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return consumerRefusal(req, code, kerr.ErrorForCode(code).(*kerr.Error).Description)
+		return consumerErrorResponse(req, code, kerr.ErrorForCode(code).(*kerr.Error).Description)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-		resp.Groups = []kmsg.ConsumerGroupDescribeResponseGroup{consumerUnknown(req.Groups[0], code, kerr.ErrorForCode(code).(*kerr.Error).Description)}
+		resp.Groups = []kmsg.ConsumerGroupDescribeResponseGroup{consumerDescribeError(req.Groups[0], code, kerr.ErrorForCode(code).(*kerr.Error).Description)}
 		return resp
 	case *kmsg.DeleteGroupsRequest:
 		resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
@@ -89,30 +89,30 @@ func refusal(req kmsg.Request, code int16) kmsg.Response {
 		resp.Groups = []kmsg.DeleteGroupsResponseGroup{d}
 		return resp
 	}
-	return offsetRefusal(req, code)
+	return offsetErrorResponse(req, code)
 }
 
-// offsetRefusal is refusal for commits and fetches.
-func offsetRefusal(req kmsg.Request, code int16) kmsg.Response {
+// offsetErrorResponse is refusal for commits and fetches.
+func offsetErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
 		return commitResponse(req, nil, func(topicInfo, kmsg.OffsetCommitRequestTopicPartition) int16 { return code })
 	case *kmsg.TxnOffsetCommitRequest:
 		return txnCommitResponse(req, nil, func(topicInfo, kmsg.TxnOffsetCommitRequestTopicPartition) int16 { return code })
 	case *kmsg.OffsetFetchRequest:
-		return fetchRefusal(req, kerr.ErrorForCode(code).(*kerr.Error))
+		return fetchErrorResponse(req, kerr.ErrorForCode(code).(*kerr.Error))
 	}
 	panic(fmt.Sprintf("group coordinator: no refusal for %T", req))
 }
 
-func consumerRefusal(req *kmsg.ConsumerGroupHeartbeatRequest, code int16, why string) *kmsg.ConsumerGroupHeartbeatResponse {
+func consumerErrorResponse(req *kmsg.ConsumerGroupHeartbeatRequest, code int16, reason string) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-	resp.ErrorCode, resp.ErrorMessage = code, &why
+	resp.ErrorCode, resp.ErrorMessage = code, &reason
 	return resp
 }
 
-// fetchRefusal answers a fetch for one group with an error and nothing else.
-func fetchRefusal(req *kmsg.OffsetFetchRequest, err *kerr.Error) *kmsg.OffsetFetchResponse {
+// fetchErrorResponse answers a fetch for one group with an error and nothing else.
+func fetchErrorResponse(req *kmsg.OffsetFetchRequest, err *kerr.Error) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	resp.Topics, resp.ErrorCode = []kmsg.OffsetFetchResponseTopic{}, err.Code
 	if req.Version >= 8 {

@@ -34,12 +34,12 @@ func (c *Core) expireGroup(g *group) {
 	expired := c.offsets.deleteFunc(g.id, func(k offsetKey) bool { return c.offsets.expired(k, g.membership) })
 	gone := g.membership.empty() && !c.offsets.has(g.id)
 	if gone {
-		c.forgetGroup(g)
+		c.removeGroup(g)
 	}
 	if expired > 0 {
-		c.env.tell(OffsetsExpired{Group: g.id, Offsets: expired, Deleted: gone})
+		c.env.notify(OffsetsExpired{Group: g.id, Offsets: expired, Deleted: gone})
 	}
-	g.append()
+	g.flush()
 }
 
 // expired reports whether an offset has outlived its retention, which an old client may
@@ -54,7 +54,7 @@ func (s *offsetStore) expired(k offsetKey, m membership) bool {
 		return false
 	}
 	if o.expireMs >= 0 {
-		return s.env.wall() >= o.expireMs
+		return s.env.wallClock() >= o.expireMs
 	}
-	return s.env.wall()-base >= s.env.cfg.OffsetsRetention.Milliseconds()
+	return s.env.wallClock()-base >= s.env.cfg.OffsetsRetention.Milliseconds()
 }

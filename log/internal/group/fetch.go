@@ -34,7 +34,7 @@ func (c *Core) fetch(r coord.Request, req *kmsg.OffsetFetchRequest) {
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetFetchResponseTopicPartition{}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			a := c.offsets.answer(offsetKey{req.Group, t.Topic, p}, req.RequireStable, r.Topics)
+			a := c.offsets.fetch(offsetKey{req.Group, t.Topic, p}, req.RequireStable, r.Topics)
 			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p, a.offset, a.leaderEpoch, &a.metadata, a.code
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -51,7 +51,7 @@ func (c *Core) fetchGroups(r coord.Request, req *kmsg.OffsetFetchRequest, resp *
 		out.Group, out.Topics = rg.Group, []kmsg.OffsetFetchResponseGroupTopic{}
 		if g := c.groups[rg.Group]; g != nil {
 			after = max(after, g.token)
-			out.ErrorCode = code(g.membership.validateFetch(rg.MemberID, rg.MemberEpoch))
+			out.ErrorCode = errorCode(g.membership.validateFetch(rg.MemberID, rg.MemberEpoch))
 		}
 		if out.ErrorCode != 0 {
 			resp.Groups = append(resp.Groups, out)
@@ -59,7 +59,7 @@ func (c *Core) fetchGroups(r coord.Request, req *kmsg.OffsetFetchRequest, resp *
 		}
 		wanted := rg.Topics
 		if wanted == nil {
-			wanted = c.offsets.everything(rg.Group, req.Version >= 10, r.Topics)
+			wanted = c.offsets.allTopics(rg.Group, req.Version >= 10, r.Topics)
 		}
 		for _, t := range wanted {
 			out.Topics = append(out.Topics, c.offsets.fetchTopic(rg.Group, t, req, r.Topics))
@@ -75,13 +75,13 @@ func (s *offsetStore) fetchTopic(group string, t kmsg.OffsetFetchRequestGroupTop
 	name, unknown := t.Topic, int16(0)
 	if req.Version >= 10 {
 		known := resolve(topics, true, "", t.TopicID)
-		name, unknown = known.name, code(known.err)
+		name, unknown = known.name, errorCode(known.err)
 	}
 	for _, p := range t.Partitions {
 		rp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-		a := nothing
+		a := noOffset
 		if unknown == 0 {
-			a = s.answer(offsetKey{group, name, p}, req.RequireStable, topics)
+			a = s.fetch(offsetKey{group, name, p}, req.RequireStable, topics)
 		} else {
 			a.code = unknown
 		}
@@ -91,9 +91,9 @@ func (s *offsetStore) fetchTopic(group string, t kmsg.OffsetFetchRequestGroupTop
 	return rt
 }
 
-// everything asks for all that the group has committed. By id, topics that have none
+// allTopics asks for all that the group has committed. By id, topics that have none
 // any more are left out.
-func (s *offsetStore) everything(group string, byID bool, topics coord.Topics) []kmsg.OffsetFetchRequestGroupTopic {
+func (s *offsetStore) allTopics(group string, byID bool, topics coord.Topics) []kmsg.OffsetFetchRequestGroupTopic {
 	var all []kmsg.OffsetFetchRequestGroupTopic
 	for _, topic := range s.topics(group) {
 		t := kmsg.NewOffsetFetchRequestGroupTopic()
@@ -118,24 +118,24 @@ type fetched struct {
 	code        int16
 }
 
-var nothing = fetched{offset: -1, leaderEpoch: -1}
+var noOffset = fetched{offset: -1, leaderEpoch: -1}
 
-func (s *offsetStore) answer(k offsetKey, stable bool, topics coord.Topics) fetched {
+func (s *offsetStore) fetch(k offsetKey, stable bool, topics coord.Topics) fetched {
 	if stable && s.pending[k] > 0 {
-		a := nothing
+		a := noOffset
 		a.code = kerr.UnstableOffsetCommit.Code
 		return a
 	}
 	o, ok := s.get(k)
-	if !ok || ofAnotherTopic(o, k.topic, topics) {
-		return nothing
+	if !ok || topicRecreated(o, k.topic, topics) {
+		return noOffset
 	}
 	return fetched{offset: o.offset, leaderEpoch: o.leaderEpoch, metadata: o.metadata}
 }
 
-// ofAnotherTopic reports whether an offset was committed for a topic of the same name
+// topicRecreated reports whether an offset was committed for a topic of the same name
 // that has been deleted since.
-func ofAnotherTopic(o committed, topic string, topics coord.Topics) bool {
+func topicRecreated(o committed, topic string, topics coord.Topics) bool {
 	if topics == nil || o.topicID == ([16]byte{}) {
 		return false
 	}

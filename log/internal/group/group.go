@@ -46,8 +46,8 @@ type membership interface {
 	empty() bool
 	// summary describes the group, except for its ID and offsets.
 	summary() Summary
-	// noteTombstones deletes the protocol's records from the log.
-	noteTombstones()
+	// stageTombstones deletes the protocol's records from the log.
+	stageTombstones()
 }
 
 // classic returns the group as a classic group, or nil if it is not one. g may be nil.
@@ -82,6 +82,6 @@ func (g *group) clearTimer(kind timerKind, member string) {
 	g.env.timers.Clear(timerKey{kind, g.id, member})
 }
 
-func (g *group) append()                           { g.env.append(g) }
+func (g *group) flush()                            { g.env.flush(g) }
 func (g *group) reply(r coord.Request, resp any)   { g.env.reply(g, r, resp) }
-func (g *group) reject(r coord.Request, err error) { g.reply(r, refusal(r.Body, code(err))) }
+func (g *group) reject(r coord.Request, err error) { g.reply(r, errorResponse(r.Body, errorCode(err))) }

@@ -18,26 +18,26 @@ import (
 func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.SyncGroupRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.HeartbeatRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.LeaveGroupRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.OffsetCommitRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.TxnOffsetCommitRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.OffsetDeleteRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.OffsetFetchRequest:
 		if req.Version < 8 {
-			return c.ofGroup(ctx, meta, req, req.Group)
+			return c.route(ctx, meta, req, req.Group)
 		}
 		return c.fetchGroups(ctx, meta, req)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return c.ofGroup(ctx, meta, req, req.Group)
+		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.DescribeGroupsRequest:
 		return c.describeGroups(ctx, meta, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
@@ -50,8 +50,8 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 	return nil, fmt.Errorf("group coordinator does not serve %T", req)
 }
 
-// ofGroup serves a request about one group.
-func (c *Coordinator) ofGroup(ctx context.Context, meta coord.Meta, req kmsg.Request, group string) (kmsg.Response, error) {
+// route serves a request about one group.
+func (c *Coordinator) route(ctx context.Context, meta coord.Meta, req kmsg.Request, group string) (kmsg.Response, error) {
 	resp, err := c.call(ctx, c.Partition(group), meta, req)
 	if err == nil {
 		return resp, nil
@@ -60,21 +60,21 @@ func (c *Coordinator) ofGroup(ctx context.Context, meta coord.Meta, req kmsg.Req
 	if k == nil {
 		return nil, err
 	}
-	return refusal(req, k.Code), nil
+	return errorResponse(req, k.Code), nil
 }
 
 // eachGroup asks the core of each group of a request and keeps the request's order. one
 // makes the request for a group alone.
 func eachGroup[E, G any](ctx context.Context, c *Coordinator, meta coord.Meta, groups []E,
-	one func(E) (kmsg.Request, string), answers func(kmsg.Response) []G) ([]G, error) {
+	one func(E) (kmsg.Request, string), results func(kmsg.Response) []G) ([]G, error) {
 	all := []G{}
 	for _, g := range groups {
 		req, id := one(g)
-		resp, err := c.ofGroup(ctx, meta, req, id)
+		resp, err := c.route(ctx, meta, req, id)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, answers(resp)...)
+		all = append(all, results(resp)...)
 	}
 	return all, nil
 }
@@ -135,7 +135,7 @@ func (c *Coordinator) listGroups(ctx context.Context, meta coord.Meta, req *kmsg
 			if k == nil {
 				return nil, err
 			}
-			return refusal(req, k.Code), nil
+			return errorResponse(req, k.Code), nil
 		}
 		resp.Groups = append(resp.Groups, r.(*kmsg.ListGroupsResponse).Groups...)
 	}

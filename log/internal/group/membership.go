@@ -21,12 +21,12 @@ func (c *Core) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 		err = kerr.UnknownMemberID
 	}
 	if err != nil {
-		c.env.reply(nil, r, refusal(req, code(err)))
+		c.env.reply(nil, r, errorResponse(req, errorCode(err)))
 		return
 	}
 	g := c.group(req.Group)
 	g.membership.join(r, req)
-	c.tidy(g)
+	c.removeIfUnused(g)
 }
 
 func (c *Config) checkJoin(req *kmsg.JoinGroupRequest) error {
@@ -59,7 +59,7 @@ func joinResponse(req kmsg.Request) *kmsg.JoinGroupResponse {
 func (c *Core) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 	g, err := c.memberGroup(req.Group)
 	if err != nil {
-		c.env.reply(nil, r, refusal(req, code(err)))
+		c.env.reply(nil, r, errorResponse(req, errorCode(err)))
 		return
 	}
 	g.membership.sync(r, req)
@@ -76,7 +76,7 @@ func (c *Core) heartbeat(r coord.Request, req *kmsg.HeartbeatRequest) {
 		err = g.membership.heartbeat(req)
 	}
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
-	resp.ErrorCode = code(err)
+	resp.ErrorCode = errorCode(err)
 	c.env.reply(nil, r, resp)
 }
 
@@ -101,11 +101,11 @@ func (c *Core) leave(r coord.Request, req *kmsg.LeaveGroupRequest) {
 	errs := slices.Repeat([]error{kerr.UnknownMemberID}, len(leaving))
 	if g != nil {
 		errs = g.membership.leave(leaving)
-		c.tidy(g)
+		c.removeIfUnused(g)
 	}
 	for i, l := range leaving {
 		m := kmsg.NewLeaveGroupResponseMember()
-		m.MemberID, m.InstanceID, m.ErrorCode = l.MemberID, l.InstanceID, code(errs[i])
+		m.MemberID, m.InstanceID, m.ErrorCode = l.MemberID, l.InstanceID, errorCode(errs[i])
 		resp.Members = append(resp.Members, m)
 	}
 	if req.Version < 3 {

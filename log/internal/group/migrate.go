@@ -19,39 +19,39 @@ import (
 // The tombstones of the old protocol's records and the records of the new one are in
 // one batch.
 
-// mayBecomeConsumers decides whether a heartbeat of the consumer protocol may be of
+// checkUpgrade decides whether a heartbeat of the consumer protocol may be of
 // this group, which may be nil.
-func (c *Config) mayBecomeConsumers(g *group, id string, joining bool) error {
+func (c *Config) checkUpgrade(g *group, id string, joining bool) error {
 	switch cl := g.classic(); {
 	case g == nil && !joining:
-		return refuse(kerr.GroupIDNotFound, "Consumer group %s not found.", id)
+		return errorf(kerr.GroupIDNotFound, "Consumer group %s not found.", id)
 	case cl == nil || joining && cl.state == Empty:
 		return nil
 	case !joining:
-		return refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
+		return errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
 	case cl.protocolType != consumerProtocol:
-		return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because the group does not use the consumer embedded protocol.", id)
+		return errorf(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because the group does not use the consumer embedded protocol.", id)
 	case len(cl.members) >= c.MaxSize:
-		return refuse(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", c.MaxSize)
+		return errorf(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", c.MaxSize)
 	}
 	return nil
 }
 
-// becomeConsumers makes a classic group, with members or without, one of the consumer
+// upgrade makes a classic group, with members or without, one of the consumer
 // protocol. Nothing has changed if there is an error.
-func (g *classicGroup) becomeConsumers(topics coord.Topics) (*consumerGroup, error) {
+func (g *classicGroup) upgrade(topics coord.Topics) (*consumerGroup, error) {
 	cg := &consumerGroup{g.group, newConsumerState()}
 	for _, m := range g.members {
-		cm, err := consumerFrom(g, m, topics)
+		cm, err := convertMember(g, m, topics)
 		if err != nil {
-			return nil, refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %v.", g.id, err)
+			return nil, errorf(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %v.", g.id, err)
 		}
 		cg.members[m.id] = cm
 	}
 	if len(g.members) > 0 {
 		cg.epoch, cg.targetEpoch = g.generation, g.generation
 	}
-	cg.derive()
+	cg.buildIndexes()
 	for _, m := range g.members {
 		g.failWaiting(m, kerr.RebalanceInProgress)
 		g.clearTimer(sessionTimer, m.id)
@@ -62,17 +62,17 @@ func (g *classicGroup) becomeConsumers(topics coord.Topics) (*consumerGroup, err
 	for _, kind := range []timerKind{rebalanceTimer, initialTimer, syncTimer} {
 		g.clearTimer(kind, "")
 	}
-	g.noteTombstones()
+	g.stageTombstones()
 	g.membership = cg
 	if !cg.empty() {
-		cg.noteConsumers()
-		g.env.tell(GroupMoved{Group: g.id, To: "consumer", Members: len(cg.members)})
+		cg.stageAll()
+		g.env.notify(GroupMigrated{Group: g.id, To: "consumer", Members: len(cg.members)})
 	}
 	return cg, nil
 }
 
-// consumerFrom is a member of the classic protocol as a consumer group keeps it.
-func consumerFrom(g *classicGroup, m *member, topics coord.Topics) (*consumerMember, error) {
+// convertMember is a member of the classic protocol as a consumer group keeps it.
+func convertMember(g *classicGroup, m *member, topics coord.Topics) (*consumerMember, error) {
 	sub, err := m.subscription()
 	if err != nil {
 		return nil, err
@@ -85,39 +85,39 @@ func consumerFrom(g *classicGroup, m *member, topics coord.Topics) (*consumerMem
 		return nil, errors.New("an unsupported custom assignor is in use")
 	}
 	cm := newConsumerMember(m.id)
-	cm.profile = profile{instance: m.instance, rack: sub.Rack, clientID: m.clientID, host: m.host, topics: names(sub.Topics),
-		rebalanceTimeout: m.rebalanceTimeout, classic: &classicProfile{m.session, m.protocols}}
+	cm.memberMetadata = memberMetadata{instance: m.instance, rack: sub.Rack, clientID: m.clientID, host: m.host, topics: names(sub.Topics),
+		rebalanceTimeout: m.rebalanceTimeout, classic: &classicMetadata{m.session, m.protocols}}
 	cm.epoch, cm.previous = g.generation, g.generation
 	for tp := range assigned {
 		cm.assigned[tp] = g.generation
 	}
-	cm.hasProfile = true
+	cm.hasMetadata = true
 	return cm, nil
 }
 
-// noteConsumers notes all records of a group that has just become one of consumers.
+// stageAll notes all records of a group that has just become one of consumers.
 // What each member has is also what it shall have.
-func (g *consumerGroup) noteConsumers() {
+func (g *consumerGroup) stageAll() {
 	ids := g.sortedIDs()
 	for _, id := range ids {
-		g.note(memberProfileKey, id, profileValue(&g.members[id].profile))
+		g.stage(memberMetadataKey, id, memberMetadataValue(&g.members[id].memberMetadata))
 	}
-	g.note(groupEpochKey, "", epochValue(g.epoch, g.hash))
+	g.stage(groupEpochKey, "", epochValue(g.epoch, g.hash))
 	for _, id := range ids {
 		g.target[id] = maps.Clone(g.members[id].assigned)
-		g.note(memberTargetKey, id, targetValue(g.target[id]))
+		g.stage(memberTargetKey, id, targetValue(g.target[id]))
 	}
-	g.note(targetEpochKey, "", targetEpochValue(g.targetEpoch))
+	g.stage(targetEpochKey, "", targetEpochValue(g.targetEpoch))
 	for _, id := range ids {
 		m := g.members[id]
-		g.note(memberStandingKey, id, standingValue(&m.standing))
-		g.touch(m)
+		g.stage(currentAssignmentKey, id, currentAssignmentValue(&m.currentAssignment))
+		g.renewSession(m)
 	}
 }
 
-// mayBecomeClassic decides whether the members that leave are the last of the
+// shouldDowngrade decides whether the members that leave are the last of the
 // consumer protocol, and others stay.
-func (cg *consumerState) mayBecomeClassic(leaving []*consumerMember) bool {
+func (cg *consumerState) shouldDowngrade(leaving []*consumerMember) bool {
 	gone := 0
 	for _, m := range leaving {
 		if m.classic != nil {
@@ -128,30 +128,30 @@ func (cg *consumerState) mayBecomeClassic(leaving []*consumerMember) bool {
 	return stay > 0 && cg.classicMembers()-gone == stay
 }
 
-// becomeClassic makes the group one of the classic protocol, without the members that
+// downgrade makes the group one of the classic protocol, without the members that
 // leave. Who stays keeps what it has until the next rebalance.
-func (g *consumerGroup) becomeClassic(leaving []*consumerMember) *classicGroup {
+func (g *consumerGroup) downgrade(leaving []*consumerMember) *classicGroup {
 	for _, m := range leaving {
-		g.dropConsumer(m)
+		g.removeMember(m)
 	}
 	cl := g.resetToClassic()
 	cl.protocolType, cl.generation = consumerProtocol, g.epoch
 	for _, id := range g.sortedIDs() {
 		m := g.members[id]
-		g.clearConsumerTimers(m)
+		g.clearMemberTimers(m)
 		cl.add(&member{id: m.id, instance: m.instance, clientID: m.clientID, host: m.host, session: m.classic.session,
 			rebalanceTimeout: m.rebalanceTimeout, protocols: m.classic.protocols})
 	}
 	cl.protocol = cl.selectProtocol()
 	for _, m := range cl.members {
 		m.assignment = assignmentBytes(g.members[m.id].assigned, m.metadata(cl.protocol), g.env.latest)
-		cl.touch(m)
+		cl.renewSession(m)
 	}
-	g.noteTombstones()
-	cl.moveTo(Stable)
-	cl.writeMetadata()
-	g.append()
-	g.env.tell(GroupMoved{Group: g.id, To: "classic", Members: len(cl.members)})
+	g.stageTombstones()
+	cl.transitionTo(Stable)
+	cl.stageMetadata()
+	g.flush()
+	g.env.notify(GroupMigrated{Group: g.id, To: "classic", Members: len(cl.members)})
 	return cl
 }
 

@@ -14,9 +14,9 @@ type (
 		Deleted bool
 	}
 	// MemberExpired: a member of a consumer group was removed because it was late.
-	MemberExpired struct{ Group, Member, Why string }
-	// GroupMoved: a group with members changed its protocol.
-	GroupMoved struct {
+	MemberExpired struct{ Group, Member, Reason string }
+	// GroupMigrated: a group with members changed its protocol.
+	GroupMigrated struct {
 		Group string
 		// To is "classic" or "consumer".
 		To      string
@@ -24,8 +24,8 @@ type (
 	}
 )
 
-// tell queues a notice until the present step's changes are appended.
-func (e *env) tell(notice any) { e.notices = append(e.notices, notice) }
+// notify queues a notice until the present step's changes are appended.
+func (e *env) notify(notice any) { e.notices = append(e.notices, notice) }
 
 // flushNotices gives out the notices of the step.
 func (e *env) flushNotices() {
@@ -35,14 +35,14 @@ func (e *env) flushNotices() {
 	e.notices = e.notices[:0]
 }
 
-// install carries a notice to the log.
-func (c *Coordinator) install(_ int32, i core.Install) {
+// logNotice carries a notice to the log.
+func (c *Coordinator) logNotice(_ int32, i core.Install) {
 	switch n := i.State.(type) {
 	case OffsetsExpired:
 		c.logger.Info("committed offsets expired", "group", n.Group, "offsets", n.Offsets, "group_deleted", n.Deleted)
 	case MemberExpired:
-		c.logger.Info("member removed from its group", "group", n.Group, "member", n.Member, "reason", n.Why)
-	case GroupMoved:
+		c.logger.Info("member removed from its group", "group", n.Group, "member", n.Member, "reason", n.Reason)
+	case GroupMigrated:
 		c.logger.Info("group changed its protocol", "group", n.Group, "protocol", n.To, "members", n.Members)
 	}
 }

@@ -101,11 +101,11 @@ func (s *offsetStore) partitions(group, topic string) []int32 {
 	return sortedKeys(s.visible[group][topic])
 }
 
-// forget drops an offset, visible or waiting for its transaction, and notes the
+// delete drops an offset, visible or waiting for its transaction, and notes the
 // tombstone.
-func (s *offsetStore) forget(k offsetKey) {
+func (s *offsetStore) delete(k offsetKey) {
 	if s.drop(k) {
-		s.env.note(offsetRecordKey(k), nil)
+		s.env.stage(offsetRecordKey(k), nil)
 	}
 }
 
@@ -127,7 +127,7 @@ func (s *offsetStore) deleteFunc(group string, match func(offsetKey) bool) int {
 	slices.SortFunc(keys, compareKeys)
 	keys = slices.Compact(keys)
 	for _, k := range keys {
-		s.forget(k)
+		s.delete(k)
 	}
 	return len(keys)
 }

@@ -41,13 +41,13 @@ func (s *offsetStore) dropPending(k offsetKey) bool {
 	for _, p := range s.producers {
 		if _, ok := p.offsets[k]; ok {
 			delete(p.offsets, k)
-			s.unpend(k)
+			s.uncountPending(k)
 		}
 	}
 	return true
 }
 
-func (s *offsetStore) unpend(k offsetKey) {
+func (s *offsetStore) uncountPending(k offsetKey) {
 	decrement(s.pending, k)
 	decrement(s.pendingGroups, k.group)
 }
@@ -68,8 +68,8 @@ func (s *offsetStore) producer(id int64) *producer {
 	return p
 }
 
-// forgetProducers drops the epochs of producers that have been idle for long.
-func (s *offsetStore) forgetProducers() {
+// expireProducers drops the epochs of producers that have been idle for long.
+func (s *offsetStore) expireProducers() {
 	for id, p := range s.producers {
 		if !p.open && s.env.now-p.lastUsed >= producerRetention {
 			delete(s.producers, id)
@@ -97,23 +97,23 @@ func (c *Core) writeMarker(in WriteMarker) {
 	}
 	c.env.token++
 	c.env.position++
-	c.env.out.Add(core.Append{Token: c.env.token, Batch: coord.EncodeMarker(c.env.wall(), m)})
-	for id := range c.offsets.decide(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Commit) {
+	c.env.out.Add(core.Append{Token: c.env.token, Batch: coord.EncodeMarker(c.env.wallClock(), m)})
+	for id := range c.offsets.completeTxn(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Commit) {
 		g := c.group(id)
 		g.token = c.env.token
-		c.tidy(g)
+		c.removeIfUnused(g)
 	}
 	c.env.replyAfterAll(in.ID, nil)
 }
 
-// decide ends a producer's transaction: its offsets become visible or are dropped. It
+// completeTxn ends a producer's transaction: its offsets become visible or are dropped. It
 // returns the groups concerned, in no order.
-func (s *offsetStore) decide(id int64, epoch int16, coordinatorEpoch int32, commit bool) map[string]bool {
+func (s *offsetStore) completeTxn(id int64, epoch int16, coordinatorEpoch int32, commit bool) map[string]bool {
 	p := s.producer(id)
 	p.epoch, p.coordinatorEpoch, p.open = max(p.epoch, epoch), max(p.coordinatorEpoch, coordinatorEpoch), false
 	changed := map[string]bool{}
 	for k, o := range p.offsets {
-		s.unpend(k)
+		s.uncountPending(k)
 		if commit {
 			s.store(k, o)
 		}

@@ -44,40 +44,40 @@ func (g *consumerGroup) reconcile(m *consumerMember, owned ownership, resubscrib
 	if !resubscribed && m.reached(g.targetEpoch) {
 		return
 	}
-	if next := g.next(m, owned, resubscribed, topics); !next.equal(&m.standing) {
-		g.stand(m, next)
+	if next := g.next(m, owned, resubscribed, topics); !next.equal(&m.currentAssignment) {
+		g.setAssignment(m, next)
 	}
 }
 
 // next is where the member can stand, given what it has given up.
-func (cg *consumerState) next(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) standing {
+func (cg *consumerState) next(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) currentAssignment {
 	switch {
 	case m.state == memberStable && m.epoch == cg.targetEpoch,
 		m.state == memberUnrevoked && owned.hasAnyOf(m.revoking):
 		if resubscribed {
 			return cg.shrink(m, owned, topics)
 		}
-		return m.standing
+		return m.currentAssignment
 	}
 	return cg.advance(m, owned, topics)
 }
 
 // advance goes towards the target: give up first, then enter its epoch and take what
 // is free.
-func (cg *consumerState) advance(m *consumerMember, owned ownership, topics coord.Topics) standing {
+func (cg *consumerState) advance(m *consumerMember, owned ownership, topics coord.Topics) currentAssignment {
 	wanted := cg.wanted(m, topics)
-	keep, give := partitions{}, partitions{}
+	keep, revoke := partitions{}, partitions{}
 	for tp, since := range m.assigned {
 		if wanted.has(tp) {
 			keep[tp] = since
 		} else {
-			give[tp] = since
+			revoke[tp] = since
 		}
 	}
-	if len(give) > 0 && owned.hasAnyOf(give) {
-		return standing{epoch: m.epoch, previous: m.epoch, state: memberUnrevoked, assigned: keep, revoking: give}
+	if len(revoke) > 0 && owned.hasAnyOf(revoke) {
+		return currentAssignment{epoch: m.epoch, previous: m.epoch, state: memberUnrevoked, assigned: keep, revoking: revoke}
 	}
-	next := standing{epoch: cg.targetEpoch, previous: m.epoch, state: memberStable, assigned: keep, revoking: partitions{}}
+	next := currentAssignment{epoch: cg.targetEpoch, previous: m.epoch, state: memberStable, assigned: keep, revoking: partitions{}}
 	for tp := range wanted {
 		switch {
 		case keep.has(tp):
@@ -103,35 +103,35 @@ func (cg *consumerState) wanted(m *consumerMember, topics coord.Topics) partitio
 }
 
 // shrink takes from the member the topics that it does not subscribe to any more.
-func (cg *consumerState) shrink(m *consumerMember, owned ownership, topics coord.Topics) standing {
+func (cg *consumerState) shrink(m *consumerMember, owned ownership, topics coord.Topics) currentAssignment {
 	ids := cg.subscribedIDs(m, topics)
-	keep, give := partitions{}, partitions{}
-	maps.Copy(give, m.revoking)
+	keep, revoke := partitions{}, partitions{}
+	maps.Copy(revoke, m.revoking)
 	for tp, since := range m.assigned {
 		if _, ok := slices.BinarySearchFunc(ids, tp.topic, func(a, b [16]byte) int { return slices.Compare(a[:], b[:]) }); ok {
 			keep[tp] = since
 		} else {
-			give[tp] = since
+			revoke[tp] = since
 		}
 	}
-	next := standing{epoch: m.epoch, previous: m.previous, state: m.state, assigned: keep, revoking: m.revoking}
+	next := currentAssignment{epoch: m.epoch, previous: m.previous, state: m.state, assigned: keep, revoking: m.revoking}
 	if len(keep) == len(m.assigned) {
 		return next
 	}
 	next.previous = m.epoch
-	if owned.hasAnyOf(give) {
-		next.state, next.revoking = memberUnrevoked, give
+	if owned.hasAnyOf(revoke) {
+		next.state, next.revoking = memberUnrevoked, revoke
 	}
 	return next
 }
 
-// stand puts a member where it can stand, and sets the time that it has to give up
+// setAssignment puts a member where it can stand, and sets the time that it has to give up
 // what it must.
-func (g *consumerGroup) stand(m *consumerMember, next standing) {
-	g.disown(m)
-	m.standing = next
-	g.own(m)
-	g.note(memberStandingKey, m.id, standingValue(&m.standing))
+func (g *consumerGroup) setAssignment(m *consumerMember, next currentAssignment) {
+	g.release(m)
+	m.currentAssignment = next
+	g.claim(m)
+	g.stage(currentAssignmentKey, m.id, currentAssignmentValue(&m.currentAssignment))
 	switch {
 	case m.classic != nil: // it has a time to join and a time to sync instead
 	case m.state == memberUnrevoked:

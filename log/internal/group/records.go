@@ -41,9 +41,9 @@ func offsetRecordValue(o *committed) []byte {
 	return v.AppendTo(nil)
 }
 
-// noteOffset notes an offset's record and gives the offset its place.
-func (s *offsetStore) noteOffset(k offsetKey, o *committed) {
-	s.env.note(offsetRecordKey(k), offsetRecordValue(o))
+// stageOffset notes an offset's record and gives the offset its place.
+func (s *offsetStore) stageOffset(k offsetKey, o *committed) {
+	s.env.stage(offsetRecordKey(k), offsetRecordValue(o))
 	o.position = s.env.position
 }
 
@@ -53,8 +53,8 @@ func metadataKey(group string) []byte {
 	return key.AppendTo(nil)
 }
 
-// writeMetadata notes the group's present generation and members.
-func (g *classicGroup) writeMetadata() {
+// stageMetadata notes the group's present generation and members.
+func (g *classicGroup) stageMetadata() {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = metadataValueVersion
 	v.ProtocolType, v.Generation = g.protocolType, g.generation
@@ -75,7 +75,7 @@ func (g *classicGroup) writeMetadata() {
 		vm.Subscription, vm.Assignment = m.metadata(g.protocol), m.assignment
 		v.Members = append(v.Members, vm)
 	}
-	g.env.note(metadataKey(g.id), v.AppendTo(nil))
+	g.env.stage(metadataKey(g.id), v.AppendTo(nil))
 	g.written = true
 }
 

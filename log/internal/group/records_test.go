@@ -69,7 +69,7 @@ func TestGoldenGroup(t *testing.T) {
 	if string(m.assignment) != "ab" || string(m.metadata("range")) != "s" || m.session != millis(10_000) || m.rebalanceTimeout != millis(60_000) {
 		t.Fatalf("replayed member %+v", m)
 	}
-	g.writeMetadata()
+	g.stageMetadata()
 	if got := hex.EncodeToString(c.env.batch[0].Key); got != goldenGroupKey {
 		t.Errorf("key %s, want %s", got, goldenGroupKey)
 	}

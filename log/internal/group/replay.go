@@ -16,8 +16,8 @@ import (
 func (c *Core) Replay(r coord.Record) error {
 	c.env.position = r.Offset
 	if r.Control {
-		for id := range c.offsets.decide(r.ProducerID, r.ProducerEpoch, r.CoordinatorEpoch, r.Commit) {
-			c.tidy(c.group(id))
+		for id := range c.offsets.completeTxn(r.ProducerID, r.ProducerEpoch, r.CoordinatorEpoch, r.Commit) {
+			c.removeIfUnused(c.group(id))
 		}
 		return nil
 	}
@@ -51,7 +51,7 @@ func (c *Core) Skipped() int { return c.skipped }
 func (c *Core) replayOffset(k offsetKey, r coord.Record) error {
 	if r.Value == nil {
 		c.offsets.drop(k)
-		c.tidy(c.groups[k.group])
+		c.removeIfUnused(c.groups[k.group])
 		return nil
 	}
 	o, err := decodeOffset(r.Value)
@@ -72,7 +72,7 @@ func (c *Core) replayMetadata(id string, value []byte) error {
 	if value == nil {
 		if g := c.groups[id]; g != nil {
 			g.resetToClassic()
-			c.tidy(g)
+			c.removeIfUnused(g)
 		}
 		return nil
 	}
@@ -81,14 +81,14 @@ func (c *Core) replayMetadata(id string, value []byte) error {
 		return err
 	}
 	g := c.group(id).resetToClassic()
-	g.become(v)
+	g.restore(v)
 	g.written = true
 	return nil
 }
 
-// become takes over a generation as it was written. A group with members is stable:
+// restore takes over a generation as it was written. A group with members is stable:
 // only assigned generations are written.
-func (g *classicState) become(v kmsg.GroupMetadataValue) {
+func (g *classicState) restore(v kmsg.GroupMetadataValue) {
 	g.generation, g.protocolType = v.Generation, v.ProtocolType
 	g.protocol, g.stateMs = text(v.Protocol), v.CurrentStateTimestamp
 	for _, vm := range v.Members {
@@ -133,7 +133,7 @@ func (c *Core) begin(now time.Duration) {
 // stands for itself: compaction takes a record away when a later one of the same key
 // exists, so between two records that are left anything may be missing.
 func (c *Core) replayConsumer(version int16, key, value []byte) (group string, err error) {
-	group, of, err := decodeConsumerKey(key)
+	group, subkey, err := decodeConsumerKey(key)
 	if err != nil {
 		return group, err
 	}
@@ -142,14 +142,14 @@ func (c *Core) replayConsumer(version int16, key, value []byte) (group string, e
 		cg = newConsumerState()
 		c.replayed[group] = cg
 	}
-	err = cg.replay(version, of, value)
-	if cg.bare() {
+	err = cg.replay(version, subkey, value)
+	if cg.isZero() {
 		delete(c.replayed, group)
 	}
 	return group, err
 }
 
-func (cg *consumerState) replay(version int16, of string, value []byte) (err error) {
+func (cg *consumerState) replay(version int16, subkey string, value []byte) (err error) {
 	gone := value == nil
 	switch version {
 	case groupEpochKey:
@@ -165,17 +165,17 @@ func (cg *consumerState) replay(version int16, of string, value []byte) (err err
 			cg.targetEpoch, err = decodeTargetEpoch(value)
 		}
 	case memberTargetKey:
-		delete(cg.target, of)
+		delete(cg.target, subkey)
 		if !gone {
-			cg.target[of], err = decodeTarget(value)
+			cg.target[subkey], err = decodeTarget(value)
 		}
 	case regexKey:
-		delete(cg.regexes, of)
+		delete(cg.regexes, subkey)
 		if !gone {
-			cg.regexes[of], err = decodeRegex(value)
+			cg.regexes[subkey], err = decodeRegex(value)
 		}
-	case memberProfileKey, memberStandingKey:
-		err = cg.replayMember(version, of, value)
+	case memberMetadataKey, currentAssignmentKey:
+		err = cg.replayMember(version, subkey, value)
 	}
 	return err
 }
@@ -191,18 +191,18 @@ func (cg *consumerState) replayMember(version int16, id string, value []byte) (e
 		cg.members[id] = m
 	}
 	switch {
-	case version == memberProfileKey && value == nil:
-		m.profile, m.hasProfile = profile{}, false
-	case version == memberProfileKey:
-		m.hasProfile = true
-		m.profile, err = decodeProfile(value)
+	case version == memberMetadataKey && value == nil:
+		m.memberMetadata, m.hasMetadata = memberMetadata{}, false
+	case version == memberMetadataKey:
+		m.hasMetadata = true
+		m.memberMetadata, err = decodeMemberMetadata(value)
 	case value == nil:
-		m.standing, m.hasStanding = standing{assigned: partitions{}, revoking: partitions{}}, false
+		m.currentAssignment, m.hasAssignment = currentAssignment{assigned: partitions{}, revoking: partitions{}}, false
 	default:
-		m.hasStanding = true
-		m.standing, err = decodeStanding(value)
+		m.hasAssignment = true
+		m.currentAssignment, err = decodeCurrentAssignment(value)
 	}
-	if !m.hasProfile && !m.hasStanding {
+	if !m.hasMetadata && !m.hasAssignment {
 		delete(cg.members, id)
 	}
 	return err
@@ -212,7 +212,7 @@ func (cg *consumerState) replayMember(version int16, id string, value []byte) (e
 // indexes.
 func (cg *consumerState) finishReplay() {
 	for id, m := range cg.members {
-		if !m.hasProfile {
+		if !m.hasMetadata {
 			delete(cg.members, id)
 		}
 	}
@@ -221,5 +221,5 @@ func (cg *consumerState) finishReplay() {
 			delete(cg.target, id)
 		}
 	}
-	cg.derive()
+	cg.buildIndexes()
 }

@@ -72,7 +72,7 @@ func (m *machine) reset(cfg Config) {
 		New: func() coord.Replayable {
 			seed++
 			c := NewCore(cfg, start, rand.New(rand.NewPCG(seed, 1)))
-			c.env.learn(m.metadata())
+			c.env.updateSettings(m.metadata())
 			return c
 		},
 		OnAppend: func(records []coord.Record) {

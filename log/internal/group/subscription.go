@@ -42,7 +42,7 @@ type regex struct {
 // compiled form is.
 func compileRegex(pattern string) (re *regexp.Regexp, size int, err error) {
 	if len(pattern) > maxRegexBytes {
-		return nil, 0, refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex has %d bytes; %d are the most", len(pattern), maxRegexBytes)
+		return nil, 0, errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex has %d bytes; %d are the most", len(pattern), maxRegexBytes)
 	}
 	// Alone first: a pattern that only the group around it makes whole is none.
 	tree, err := syntax.Parse(pattern, syntax.Perl)
@@ -50,11 +50,11 @@ func compileRegex(pattern string) (re *regexp.Regexp, size int, err error) {
 		re, err = regexp.Compile(`^(?:` + pattern + `)$`)
 	}
 	if err != nil {
-		return nil, 0, refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v", pattern, err)
+		return nil, 0, errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v", pattern, err)
 	}
 	prog, err := syntax.Compile(tree.Simplify())
 	if err != nil {
-		return nil, 0, refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v", pattern, err)
+		return nil, 0, errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v", pattern, err)
 	}
 	return re, len(prog.Inst), nil
 }
@@ -62,14 +62,14 @@ func compileRegex(pattern string) (re *regexp.Regexp, size int, err error) {
 // checkRegex refuses a pattern that is none, or that takes too long to look for.
 func checkRegex(pattern string, topics coord.Catalog) error {
 	_, size, err := compileRegex(pattern)
-	if err == nil && size*letters(topics) > maxRegexWork {
-		err = refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is too large to be matched with the names of all topics: take a simpler one", pattern)
+	if err == nil && size*totalNameBytes(topics) > maxRegexWork {
+		err = errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is too large to be matched with the names of all topics: take a simpler one", pattern)
 	}
 	return err
 }
 
-// letters is the length of all topic names together.
-func letters(topics coord.Catalog) int {
+// totalNameBytes is the length of all topic names together.
+func totalNameBytes(topics coord.Catalog) int {
 	n := 0
 	for name := range topics.Names() {
 		n += len(name)
@@ -85,7 +85,7 @@ func (r *regex) resolve(pattern string, topics coord.Catalog, meta coord.Meta) (
 			return false, err
 		}
 	}
-	if r.size*letters(topics) > maxRegexWork {
+	if r.size*totalNameBytes(topics) > maxRegexWork {
 		return false, nil // there are more topics than when it was admitted: it keeps those that it has
 	}
 	var found []string
@@ -112,11 +112,11 @@ func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (ch
 	for _, pattern := range sortedKeys(g.regexes) {
 		if !wanted[pattern] {
 			delete(g.regexes, pattern)
-			g.note(regexKey, pattern, nil)
+			g.stage(regexKey, pattern, nil)
 			changed = true
 		}
 	}
-	refresh := !g.everyMatch || g.env.now-g.matchedAt >= regexRefresh
+	refresh := !g.everMatched || g.env.now-g.matchedAt >= regexRefresh
 	for _, pattern := range sortedKeys(wanted) {
 		r := g.regexes[pattern]
 		isNew := r == nil
@@ -131,14 +131,14 @@ func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (ch
 			continue // of a log that somebody else wrote: it matches nothing
 		}
 		if isNew || different {
-			r.resolvedMs = g.env.wall()
+			r.resolvedMs = g.env.wallClock()
 			g.regexes[pattern] = r
-			g.note(regexKey, pattern, regexValue(r))
+			g.stage(regexKey, pattern, regexValue(r))
 			changed = true
 		}
 	}
 	if refresh && len(wanted) > 0 {
-		g.matchedAt, g.everyMatch = g.env.now, true
+		g.matchedAt, g.everMatched = g.env.now, true
 	}
 	g.recheck = g.recheck || changed
 	return changed
@@ -166,42 +166,42 @@ func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [
 // anew or gets partitions; 0 if there is none. Only this program compares it.
 func (cg *consumerState) metadataHash(topics coord.Topics) int64 {
 	h := fnv.New64a()
-	any := false
+	found := false
 	for _, name := range cg.topics() {
 		id, n, ok := topics.Topic(name)
 		if !ok {
 			continue
 		}
-		any = true
+		found = true
 		_, _ = h.Write(id[:])
 		_, _ = h.Write(binary.BigEndian.AppendUint32(nil, uint32(n)))
 	}
-	if !any {
+	if !found {
 		return 0
 	}
 	return int64(h.Sum64())
 }
 
-// raiseIfTopicsChanged raises the group's epoch if it must be, or if the subscribed
+// maybeBumpEpoch raises the group's epoch if it must be, or if the subscribed
 // topics are others than when it was raised last.
-func (g *consumerGroup) raiseIfTopicsChanged(must bool, topics coord.Catalog) {
-	if !must && !g.recheck && g.seen == topics.Version() {
+func (g *consumerGroup) maybeBumpEpoch(force bool, topics coord.Catalog) {
+	if !force && !g.recheck && g.seen == topics.Version() {
 		return
 	}
 	g.seen, g.recheck = topics.Version(), false
 	hash := g.metadataHash(topics)
-	if must || hash != g.hash {
+	if force || hash != g.hash {
 		g.hash = hash
-		g.raiseEpoch()
+		g.bumpEpoch()
 	}
 }
 
-// raiseEpoch begins a new epoch of the group: the target must be computed anew.
-func (g *consumerGroup) raiseEpoch() {
+// bumpEpoch begins a new epoch of the group: the target must be computed anew.
+func (g *consumerGroup) bumpEpoch() {
 	g.epoch++
-	g.note(groupEpochKey, "", epochValue(g.epoch, g.hash))
+	g.stage(groupEpochKey, "", epochValue(g.epoch, g.hash))
 	if g.legacy {
 		g.legacy = false
-		g.note(partitionMetadataKey, "", nil)
+		g.stage(partitionMetadataKey, "", nil)
 	}
 }

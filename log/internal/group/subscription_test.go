@@ -40,7 +40,7 @@ func TestHostilePatterns(t *testing.T) {
 		"long":     strings.Repeat("a", maxRegexBytes+1),
 		"classes":  strings.Repeat(`\pL?`, 500),
 	} {
-		if err := checkRegex(pattern, topics); code(err) != kerr.InvalidRegularExpression.Code {
+		if err := checkRegex(pattern, topics); errorCode(err) != kerr.InvalidRegularExpression.Code {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -17,20 +17,20 @@ func (c *Core) txnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) {
 	g, err := c.txnCommitGroup(r, req)
 	resp := txnCommitResponse(req, r.Topics, func(t topicInfo, p kmsg.TxnOffsetCommitRequestTopicPartition) int16 {
 		if err := c.env.cfg.checkOffset(t, p.Partition, p.Metadata, err); err != nil {
-			return code(err)
+			return errorCode(err)
 		}
 		o := committed{offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text(p.Metadata),
-			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
+			commitMs: c.env.wallClock(), expireMs: -1, topicID: t.id}
 		k := offsetKey{req.Group, t.name, p.Partition}
-		c.offsets.noteOffset(k, &o)
+		c.offsets.stageOffset(k, &o)
 		c.offsets.addPending(req.ProducerID, req.ProducerEpoch, k, o)
 		return 0
 	})
 	if len(c.env.batch) > 0 {
-		c.env.emit(coord.Batch{TimestampMs: c.env.wall(), ProducerID: req.ProducerID,
+		c.env.emit(coord.Batch{TimestampMs: c.env.wallClock(), ProducerID: req.ProducerID,
 			ProducerEpoch: req.ProducerEpoch, Transactional: true, Records: c.env.batch}, g)
 	}
-	c.tidy(g)
+	c.removeIfUnused(g)
 	c.env.reply(g, r, resp)
 }
 
