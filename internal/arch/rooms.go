@@ -55,6 +55,8 @@ var House = []Room{
 	{"log/internal/meta", 22}, // a replica opens what the metadata image names
 	{"log/internal/storage", 21},
 	{"log/internal/sim", 21},
+	{"log/internal/storage/journal", 20},
+	{"log/internal/storage/segment", 19},
 	{"log/internal/core", 20},
 	{"log/internal/acl", 20},
 	{"log/internal/sasl", 20},

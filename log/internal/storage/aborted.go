@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // AbortedTransactions is every aborted transaction with data or marker in
@@ -33,10 +35,10 @@ func (l *Log) abortedBetween(from, to int64) (found []AbortedTxn, err error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if e.marker >= from && e.first < to {
-				found = append(found, AbortedTxn{e.producerID, e.first})
+			if e.Marker >= from && e.First < to {
+				found = append(found, AbortedTxn{e.ProducerID, e.First})
 			}
-			if e.stable >= to { // all that began before is decided
+			if e.Stable >= to { // all that began before is decided
 				return sortAborted(found), nil
 			}
 		}
@@ -53,10 +55,10 @@ func sortAborted(list []AbortedTxn) []AbortedTxn {
 
 // abortedIn is a segment's entries; nearly always there is none, and no file is
 // opened.
-func (v *view) abortedIn(s *segment) ([]abortedEntry, error) {
+func (v *view) abortedIn(s *logSegment) ([]segment.AbortedEntry, error) {
 	l := v.log
 	l.mu.Lock()
-	none := s.aborted == 0
+	none := s.Aborted == 0
 	l.mu.Unlock()
 	if none {
 		return nil, nil
@@ -66,5 +68,5 @@ func (v *view) abortedIn(s *segment) ([]abortedEntry, error) {
 		return nil, v.explain(err)
 	}
 	l.disk.handles.release(h)
-	return x.aborted, nil
+	return x.Aborted, nil
 }

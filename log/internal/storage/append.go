@@ -211,7 +211,7 @@ func (l *Log) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.segments[len(l.segments)-1]
-	return s.size > 0 && (s.size+sizeBytes > cfg.SegmentBytes ||
-		lastOffset-s.base > math.MaxInt32 ||
-		now.UnixMilli()-s.firstMs > cfg.SegmentAge.Milliseconds())
+	return s.Size > 0 && (s.Size+sizeBytes > cfg.SegmentBytes ||
+		lastOffset-s.Base > math.MaxInt32 ||
+		now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds())
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -493,13 +494,13 @@ func (r *cleanRun) survives(clone *vfs.Mem) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ok := parseSegmentName(name); !ok && !slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile}, name) {
+		if _, _, ok := segment.ParseName(name); !ok && !slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile}, name) {
 			return fmt.Errorf("%s was left", name)
 		}
 	}
 	for i, s := range l.segments {
-		if i+1 < len(l.segments) && s.end != l.segments[i+1].base {
-			return fmt.Errorf("segment %d ends at %d, the next begins at %d", s.base, s.end, l.segments[i+1].base)
+		if i+1 < len(l.segments) && s.End != l.segments[i+1].Base {
+			return fmt.Errorf("segment %d ends at %d, the next begins at %d", s.Base, s.End, l.segments[i+1].Base)
 		}
 	}
 	if err := l.Verify(r.t.Context()); err != nil {

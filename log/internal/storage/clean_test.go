@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -262,7 +263,7 @@ func removeCaches(t *testing.T, fs *vfs.Mem) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, logSuffix) && !slices.Contains([]string{epochsFile, startFile}, name) {
+		if !strings.HasSuffix(name, segment.LogSuffix) && !slices.Contains([]string{epochsFile, startFile}, name) {
 			if err := fs.Remove(dir + "/" + name); err != nil {
 				t.Fatal(err)
 			}

@@ -5,13 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // cleanRange is what compaction may touch of a log at a moment.
 type cleanRange struct {
 	// segments are finished and wholly below the bound, from the log's first on;
 	// only their batches are read and replaced.
-	segments []*segment
+	segments []*logSegment
 	cuts     int // Log.cuts then
 	// dirty is the first offset that no pass has seen yet.
 	dirty int64
@@ -22,7 +24,7 @@ type cleanRange struct {
 }
 
 // end is the offset up to which a pass may come.
-func (r *cleanRange) end() int64 { return r.segments[len(r.segments)-1].end }
+func (r *cleanRange) end() int64 { return r.segments[len(r.segments)-1].End }
 
 // ratio is the dirty part of what may be cleaned.
 func (r *cleanRange) ratio() float64 { return float64(r.dirtyBytes) / float64(max(r.bytes, 1)) }
@@ -48,29 +50,20 @@ func (l *Log) cleanable(now time.Time, highWatermark int64) (cleanRange, error) 
 	}
 	limit := min(l.txns.lastStable(min(highWatermark, l.end)), l.synced)
 	for _, s := range l.segments[:len(l.segments)-1] {
-		if s.end > limit || cfg.MinCompactionLag > 0 && now.UnixMilli()-s.newest() < cfg.MinCompactionLag.Milliseconds() {
+		if s.End > limit || cfg.MinCompactionLag > 0 && now.UnixMilli()-s.NewestMs() < cfg.MinCompactionLag.Milliseconds() {
 			break
 		}
 		r.segments = append(r.segments, s)
-		r.bytes += s.size
-		if s.end > r.dirty {
-			r.dirtyBytes += s.size
-			r.overdue = r.overdue || cfg.MaxCompactionLag > 0 && now.UnixMilli()-s.firstMs > cfg.MaxCompactionLag.Milliseconds()
+		r.bytes += s.Size
+		if s.End > r.dirty {
+			r.dirtyBytes += s.Size
+			r.overdue = r.overdue || cfg.MaxCompactionLag > 0 && now.UnixMilli()-s.FirstMs > cfg.MaxCompactionLag.Milliseconds()
 		}
 	}
 	if r.dirtyBytes == 0 {
 		r.segments = nil
 	}
 	return r, nil
-}
-
-// newest is the highest timestamp of a segment's records, but not beyond the clock
-// at its last append: a timestamp in the future must not count for ever.
-func (s *segment) newest() int64 {
-	if s.maxMs >= 0 {
-		return min(s.lastMs, s.maxMs)
-	}
-	return s.lastMs
 }
 
 // wants says whether the configuration asks for a pass over a range.
@@ -87,16 +80,16 @@ func (l *Log) firstDirty() (int64, error) {
 	if known {
 		return at, nil
 	}
-	payload, err := readFrame(l.disk.o.FS, l.dir+"/"+cleanerFile, kindCleaner)
+	payload, err := segment.ReadFrame(l.disk.o.FS, l.dir+"/"+cleanerFile, segment.KindCleaner)
 	if err == nil && payload != nil {
-		d := decoder{b: payload}
-		at = d.i64()
-		if err = d.end(); err == nil && (at < 0 || at > end) {
-			err = fmt.Errorf("%w: first dirty offset %d, the log ends at %d", errFrame, at, end)
+		d := segment.Decoder{Rest: payload}
+		at = d.Int64()
+		if err = d.Finish(); err == nil && (at < 0 || at > end) {
+			err = fmt.Errorf("%w: first dirty offset %d, the log ends at %d", segment.ErrDamaged, at, end)
 		}
 	}
 	if err != nil {
-		if !errors.Is(err, errFrame) && !errors.Is(err, errNewer) {
+		if !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
 			return 0, err
 		}
 		at = 0
@@ -121,7 +114,7 @@ func (l *Log) storeDirty(at int64, cuts int) error {
 	}
 	l.dirty, l.dirtyKnown = at, true
 	l.mu.Unlock()
-	return onDisk("write "+cleanerFile, writeFrame(l.disk.o.FS, l.dir+"/"+cleanerFile, kindCleaner, encodeDirty(at)))
+	return onDisk("write "+cleanerFile, segment.WriteFrame(l.disk.o.FS, l.dir+"/"+cleanerFile, segment.KindCleaner, encodeDirty(at)))
 }
 
 // encodeDirty is the payload of the file cleaner: the first dirty offset, int64.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -130,7 +131,7 @@ func (p *cleanPass) run() error {
 func (p *cleanPass) mapKeys() error {
 	p.upTo = math.MaxInt64
 	for _, s := range p.segments {
-		if s.end <= p.dirty {
+		if s.End <= p.dirty {
 			continue
 		}
 		if err := p.each(s, p.mapBatch); err != nil {
@@ -169,17 +170,17 @@ func (p *cleanPass) mapBatch(_ int64, h *record.Header, _ record.Control) error 
 const maxGroup = 64
 
 // groups are the segments below upTo, small neighbours together.
-func (p *cleanPass) groups() (groups [][]*segment) {
-	var group []*segment
+func (p *cleanPass) groups() (groups [][]*logSegment) {
+	var group []*logSegment
 	size := int64(0)
 	for _, s := range p.segments {
-		if s.base >= p.upTo {
+		if s.Base >= p.upTo {
 			break
 		}
-		if n := len(group); n > 0 && (n == maxGroup || size+s.size > p.cfg.SegmentBytes || s.end-group[0].base > math.MaxInt32) {
+		if n := len(group); n > 0 && (n == maxGroup || size+s.Size > p.cfg.SegmentBytes || s.End-group[0].Base > math.MaxInt32) {
 			groups, group, size = append(groups, group), nil, 0
 		}
-		group, size = append(group, s), size+s.size
+		group, size = append(group, s), size+s.Size
 	}
 	if len(group) > 0 {
 		groups = append(groups, group)
@@ -188,7 +189,7 @@ func (p *cleanPass) groups() (groups [][]*segment) {
 }
 
 // cleanGroup writes the successor of some segments and puts it in their place.
-func (p *cleanPass) cleanGroup(group []*segment) error {
+func (p *cleanPass) cleanGroup(group []*logSegment) error {
 	w, err := newCleanWriter(p, group)
 	if err != nil {
 		return err
@@ -196,7 +197,7 @@ func (p *cleanPass) cleanGroup(group []*segment) error {
 	for i, s := range group {
 		w.source(s)
 		err = p.each(s, func(pos int64, h *record.Header, marker record.Control) error {
-			final := i == len(group)-1 && pos+int64(h.Size()) == s.size
+			final := i == len(group)-1 && pos+int64(h.Size()) == s.Size
 			kept, err := p.judge(h, marker, final)
 			if err != nil {
 				return err
@@ -277,21 +278,21 @@ func (p *cleanPass) judgeMarker(h *record.Header, marker record.Control, final b
 
 // each calls f for every batch of a segment, with its position; p.batch has its
 // bytes. Every checksum is verified, and damage takes the log out of service.
-func (p *cleanPass) each(s *segment, f func(pos int64, h *record.Header, marker record.Control) error) error {
-	file, err := p.l.disk.o.FS.Open(s.path + logSuffix)
+func (p *cleanPass) each(s *logSegment, f func(pos int64, h *record.Header, marker record.Control) error) error {
+	file, err := p.l.disk.o.FS.Open(s.path + segment.LogSuffix)
 	if err != nil {
 		return p.explain(s, err)
 	}
 	defer file.Close()
-	sc := newScanner(file, 0, s.size, s.base)
+	sc := segment.NewScanner(file, 0, s.Size, s.Base)
 	for {
-		pos := sc.pos
-		h, marker, err := sc.batch()
+		pos := sc.Pos
+		h, marker, err := sc.Next()
 		if err == io.EOF {
 			return nil
 		}
 		if err == nil {
-			p.batch, err = sc.bytes(pos, h.Size())
+			p.batch, err = sc.Bytes(pos, h.Size())
 		}
 		if err == nil {
 			p.stats.ReadBytes += int64(h.Size())
@@ -307,14 +308,14 @@ func (p *cleanPass) each(s *segment, f func(pos int64, h *record.Header, marker 
 }
 
 // explainAt turns a fault in a segment into what it means.
-func (p *cleanPass) explainAt(s *segment, file vfs.File, sc *scanner, err error) error {
-	if errors.Is(err, errBad) {
-		err = &CorruptError{File: file.Name(), Position: sc.pos, Durable: s.end, Cause: err}
+func (p *cleanPass) explainAt(s *logSegment, file vfs.File, sc *segment.Scanner, err error) error {
+	if errors.Is(err, segment.ErrBadBatch) {
+		err = &CorruptError{File: file.Name(), Position: sc.Pos, Durable: s.End, Cause: err}
 	}
 	return p.explain(s, err)
 }
 
-func (p *cleanPass) explain(s *segment, err error) error {
+func (p *cleanPass) explain(s *logSegment, err error) error {
 	var damage *CorruptError
 	switch {
 	case p.ctx.Err() != nil:
@@ -324,5 +325,5 @@ func (p *cleanPass) explain(s *segment, err error) error {
 	case errors.As(err, &damage):
 		return p.l.damaged(damage)
 	}
-	return fmt.Errorf("segment %s: %w", segmentName(s.base), err)
+	return fmt.Errorf("segment %s: %w", segment.Name(s.Base), err)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -19,8 +20,8 @@ import (
 //  3. An entry of the aborted index stays as long as the marker: who reads data from
 //     a segment that has just been replaced still learns that it was aborted.
 type cleanTxns struct {
-	aborted map[int64][]abortedEntry // by producer, by first offset
-	met     map[int64]bool           // producers with data since their last marker
+	aborted map[int64][]segment.AbortedEntry // by producer, by first offset
+	met     map[int64]bool                   // producers with data since their last marker
 	last    map[int64]*lastWrite
 }
 
@@ -36,7 +37,7 @@ type lastWrite struct {
 // newCleanTxns takes the state of all producers and the aborted transactions with
 // data below an offset.
 func (l *Log) newCleanTxns(before int64) (*cleanTxns, error) {
-	t := &cleanTxns{aborted: map[int64][]abortedEntry{}, met: map[int64]bool{}, last: map[int64]*lastWrite{}}
+	t := &cleanTxns{aborted: map[int64][]segment.AbortedEntry{}, met: map[int64]bool{}, last: map[int64]*lastWrite{}}
 	v := &view{log: l}
 	l.mu.Lock()
 	segments := l.segments
@@ -55,13 +56,13 @@ func (l *Log) newCleanTxns(before int64) (*cleanTxns, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if e.first < before {
-				t.aborted[e.producerID] = append(t.aborted[e.producerID], e)
+			if e.First < before {
+				t.aborted[e.ProducerID] = append(t.aborted[e.ProducerID], e)
 			}
 		}
 	}
 	for _, list := range t.aborted {
-		slices.SortFunc(list, func(a, b abortedEntry) int { return cmp.Compare(a.first, b.first) })
+		slices.SortFunc(list, func(a, b segment.AbortedEntry) int { return cmp.Compare(a.First, b.First) })
 	}
 	return t, nil
 }
@@ -72,8 +73,8 @@ func (t *cleanTxns) isAborted(h *record.Header) bool {
 		return false
 	}
 	list := t.aborted[h.ProducerID]
-	i := sort.Search(len(list), func(i int) bool { return list[i].first > h.BaseOffset }) - 1
-	return i >= 0 && h.BaseOffset < list[i].marker
+	i := sort.Search(len(list), func(i int) bool { return list[i].First > h.BaseOffset }) - 1
+	return i >= 0 && h.BaseOffset < list[i].Marker
 }
 
 // meet takes a data batch, marker the marker of a producer; met says whether a

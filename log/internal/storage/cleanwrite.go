@@ -6,12 +6,13 @@ import (
 	"io/fs"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
 // cleanedSuffix ends the name of a segment that compaction is writing. Without a
 // file swap that names it, it is garbage.
-const cleanedSuffix = logSuffix + ".cleaned"
+const cleanedSuffix = segment.LogSuffix + ".cleaned"
 
 const (
 	cleanBuffer = 256 << 10
@@ -25,33 +26,33 @@ const (
 // costs a read.
 type cleanWriter struct {
 	p       *cleanPass
-	group   []*segment
-	seg     *segment // the new one; its index is filled on the way
+	group   []*logSegment
+	seg     *logSegment // the new one; its index is filled on the way
 	changed bool
-	from    *segment // what is read now
-	aborted map[int64]abortedEntry
+	from    *logSegment // what is read now
+	aborted map[int64]segment.AbortedEntry
 	file    vfs.File // nil while nothing has changed
 	buf     []byte
 	dirty   int // bytes written since the last sync
 }
 
-func newCleanWriter(p *cleanPass, group []*segment) (*cleanWriter, error) {
+func newCleanWriter(p *cleanPass, group []*logSegment) (*cleanWriter, error) {
 	first, last := group[0], group[len(group)-1]
-	s := newSegment(p.l.dir, first.base)
-	s.firstMs, s.lastMs, s.end = first.firstMs, last.lastMs, last.end
-	w := &cleanWriter{p: p, group: group, seg: s, aborted: map[int64]abortedEntry{}}
+	s := newSegment(p.l.dir, first.Base)
+	s.FirstMs, s.LastMs, s.End = first.FirstMs, last.LastMs, last.End
+	w := &cleanWriter{p: p, group: group, seg: s, aborted: map[int64]segment.AbortedEntry{}}
 	v := &view{log: p.l}
 	p.l.mu.Lock()
 	v.gen, v.swaps = p.l.gen, p.l.swaps
 	p.l.mu.Unlock()
 	for _, old := range group {
-		s.lastMs = max(s.lastMs, old.lastMs)
+		s.LastMs = max(s.LastMs, old.LastMs)
 		entries, err := v.abortedIn(old)
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range entries {
-			w.aborted[e.marker] = e
+			w.aborted[e.Marker] = e
 		}
 	}
 	if len(group) > 1 {
@@ -61,7 +62,7 @@ func newCleanWriter(p *cleanPass, group []*segment) (*cleanWriter, error) {
 }
 
 // source is the segment that the next batches come from.
-func (w *cleanWriter) source(s *segment) { w.from = s }
+func (w *cleanWriter) source(s *logSegment) { w.from = s }
 
 // begin opens the file, because something has changed. It may become as large as the
 // group, and leaves room for those who need it more.
@@ -72,7 +73,7 @@ func (w *cleanWriter) begin() (err error) {
 	}
 	need := d.o.MinFreeBytes
 	for _, s := range w.group {
-		need += uint64(s.size)
+		need += uint64(s.Size)
 	}
 	if have := d.free.Load(); have < need {
 		return fmt.Errorf("%w: %d bytes are left, compaction of %v needs %d", ErrFull, have, w.p.l.id, need)
@@ -102,12 +103,12 @@ func (w *cleanWriter) add(pos int64, was *record.Header, batch []byte) error {
 	if err != nil {
 		return err
 	}
-	w.seg.index.add(&h, w.seg.base, w.seg.size, w.p.cfg.IndexInterval)
-	w.seg.size += int64(h.Size())
-	w.seg.maxMs = w.seg.index.maxMs
+	w.seg.index.Add(&h, w.seg.Base, w.seg.Size, w.p.cfg.IndexInterval)
+	w.seg.Size += int64(h.Size())
+	w.seg.MaxMs = w.seg.index.MaxMs
 	if e, found := w.aborted[was.BaseOffset]; found && was.Control() {
-		w.seg.index.aborted = append(w.seg.index.aborted, e)
-		w.seg.aborted++
+		w.seg.index.Aborted = append(w.seg.index.Aborted, e)
+		w.seg.Aborted++
 	}
 	if !w.changed {
 		return nil
@@ -121,7 +122,7 @@ func (w *cleanWriter) add(pos int64, was *record.Header, batch []byte) error {
 
 // copyPrefix copies what was found unchanged so far.
 func (w *cleanWriter) copyPrefix(size int64) error {
-	f, err := w.p.l.disk.o.FS.Open(w.from.path + logSuffix)
+	f, err := w.p.l.disk.o.FS.Open(w.from.path + segment.LogSuffix)
 	if err != nil {
 		return err
 	}
@@ -186,9 +187,9 @@ func (w *cleanWriter) finish() error {
 		return errors.Join(err, w.discard())
 	}
 	for _, s := range w.group {
-		w.p.stats.BeforeBytes += s.size
+		w.p.stats.BeforeBytes += s.Size
 	}
-	w.p.stats.AfterBytes += w.seg.size
+	w.p.stats.AfterBytes += w.seg.Size
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (l *Log) abandon() {
 	l.writing.lock()
 	l.syncing.lock()
 	if j := l.disk.journal; j != nil {
-		j.hold(l)
+		l.holdJournal(j)
 	}
 	_ = l.close(false)
 	l.syncing.unlock()

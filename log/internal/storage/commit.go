@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // committer turns appended into durable, for all logs of a disk.
@@ -33,27 +35,25 @@ import (
 //     comes after appends that were passed over has its segment synced with them.
 type committer struct {
 	d       *Disk
-	journal *journal      // nil: under the policies that do not wait for the disk
-	wake    chan struct{} // of capacity 1
+	journal *journal.Journal // nil: under the policies that do not wait for the disk
+	wake    chan struct{}    // of capacity 1
 	quit    chan struct{}
 	done    chan struct{}
 
 	mu         sync.Mutex
-	queue      []*Log       // guarded by mu: logs with something to sync or to tell, each once
-	staged     staging      // guarded by mu: what the next round may write to the journal
-	stageLimit int          // guarded by mu: bytes of staged
-	forgets    []forgetting // guarded by mu
+	queue      []*Log         // guarded by mu: logs with something to sync or to tell, each once
+	staged     journal.Record // guarded by mu: what the next round may write to the journal
+	stageLimit int            // guarded by mu: bytes of staged
+	forgets    []forgetting   // guarded by mu
 
-	idle staging // of the loop: the memory that staged gets next
+	idle    journal.Record // of the loop: the memory that staged gets next
+	staying bool           // loop only: recent rounds used the journal
 }
 
-func startCommitter(d *Disk, j *journal) *committer {
+func startCommitter(d *Disk, j *journal.Journal) *committer {
 	c := &committer{
-		d: d, journal: j, stageLimit: maxStagedIdle,
+		d: d, journal: j, stageLimit: int(min(maxStagedIdle, d.o.JournalFileBytes/4)),
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}),
-	}
-	if j != nil {
-		c.stageLimit = min(maxStagedIdle, j.limit)
 	}
 	go c.loop()
 	return c
@@ -117,7 +117,7 @@ func (c *committer) loop() {
 type round struct {
 	logs    []roundLog
 	forgets []forgetting
-	rec     staging // entries of the logs; with the journal it becomes the record
+	rec     journal.Record // entries of the logs; with the journal it becomes the record
 }
 
 // roundLog is a log in a round.
@@ -141,24 +141,24 @@ func (c *committer) take() round {
 		l.queued, l.stagedEnd, l.unstaged = false, -1, false
 	}
 	clear(c.queue)
-	c.queue, c.forgets, c.staged, c.idle = c.queue[:0], nil, c.idle, staging{}
+	c.queue, c.forgets, c.staged, c.idle = c.queue[:0], nil, c.idle, journal.Record{}
 	return r
 }
 
 // finish gives the round's memory back, and looks ahead at how much of it the next
 // ones may use.
 func (c *committer) finish(r *round) {
-	r.rec.reset()
+	r.rec.Reset()
 	c.idle = r.rec
 	limit := maxStagedIdle
-	if c.journal.staying {
+	if c.staying {
 		limit = maxStaged
-	} else if cap(c.idle.buf) > maxStagedIdle*2 {
-		c.idle = staging{}
+	} else if c.idle.Cap() > maxStagedIdle*2 {
+		c.idle = journal.Record{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stageLimit = min(limit, c.journal.limit)
+	c.stageLimit = min(limit, int(c.d.o.JournalFileBytes/4))
 }
 
 func (c *committer) round() {
@@ -180,7 +180,7 @@ func (c *committer) round() {
 	jobs := c.lock(&r, journaled)
 	calls := syncCalls(c.d.o.FS, jobs)
 	if record {
-		calls = append(calls, c.journal.sync)
+		calls = append(calls, c.journal.Sync)
 	}
 	if err = runAll(calls, c.d.o.SyncParallel); err != nil {
 		_ = c.d.fail(err)
@@ -200,7 +200,7 @@ func (c *committer) round() {
 		wanted := false
 		for i := range r.logs {
 			l := r.logs[i].log
-			lags, wants := l.commitJournaled(r.logs[i].stagedEnd, c.journal.round, began)
+			lags, wants := l.commitJournaled(r.logs[i].stagedEnd, c.journal.Round(), began)
 			wanted = wanted || wants
 			if lags {
 				c.d.settle.add(l)
@@ -211,7 +211,7 @@ func (c *committer) round() {
 		}
 	}
 	if record {
-		c.journal.synced()
+		c.journal.Complete()
 	}
 	if len(calls) > 0 {
 		c.d.counted.synced(journaled, time.Since(began))
@@ -239,19 +239,23 @@ func (c *committer) record(r *round) (journaled, record bool, err error) {
 			staged++
 		}
 	}
-	if journaled = j.takes(staged); journaled {
-		j.voids(&r.rec, r.forgets, r.logs)
-		if record, err = j.put(&r.rec); record || err != nil {
-			j.noteLive(r.logs)
+	if journaled = c.takes(staged); journaled {
+		c.voids(&r.rec, r.forgets, r.logs)
+		if record, err = j.Put(&r.rec); record || err != nil {
+			for i := range r.logs {
+				if r.logs[i].stagedEnd >= 0 {
+					j.MarkLive(journal.Key(r.logs[i].log.id))
+				}
+			}
 			return record, record, err
 		}
 	}
-	r.rec.reset()
-	j.voids(&r.rec, r.forgets, nil)
-	if r.rec.count == 0 {
+	r.rec.Reset()
+	c.voids(&r.rec, r.forgets, nil)
+	if r.rec.Empty() {
 		return false, false, nil
 	}
-	record, err = j.put(&r.rec)
+	record, err = j.Put(&r.rec)
 	if !record && err == nil {
 		c.postpone(r)
 	}
@@ -263,20 +267,20 @@ func (c *committer) record(r *round) (journaled, record bool, err error) {
 // appends that were not staged, if others came between it taking the log and
 // trying its lock.
 func (r *round) connect() {
-	var apart map[TopicPartition]bool // nil but then
+	var apart map[journal.Key]bool // nil but then
 	for i := range r.logs {
 		l := &r.logs[i]
 		if l.stagedEnd < 0 || l.stagedBase <= l.log.Durable() {
 			continue
 		}
 		if apart == nil {
-			apart = map[TopicPartition]bool{}
+			apart = map[journal.Key]bool{}
 		}
-		apart[l.log.id] = true
+		apart[journal.Key(l.log.id)] = true
 		l.stagedEnd, l.unstaged = -1, true
 	}
 	if apart != nil {
-		r.rec.remove(apart)
+		r.rec.Remove(apart)
 	}
 }
 
@@ -284,7 +288,7 @@ func (r *round) connect() {
 // room now, and the settler makes some. Without a journal that can be written they
 // wait for space.
 func (c *committer) postpone(r *round) {
-	if c.journal.broken {
+	if c.journal.Disabled() {
 		answer(r.forgets, fmt.Errorf("%w: the journal of %s cannot be written: make room and restart the node", ErrFull, c.d.o.Dir))
 	} else {
 		c.mu.Lock()

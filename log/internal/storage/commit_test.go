@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // countSyncs counts fdatasync calls on segments, each of which takes a while.
 func countSyncs(m *vfs.Mem, takes time.Duration) *atomic.Int64 {
 	var n atomic.Int64
 	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, logSuffix) {
+		if op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
 			n.Add(1)
 			time.Sleep(takes)
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // deletedSuffix ends the name of a partition's or topic's directory that is being
@@ -53,7 +55,7 @@ func (d *Disk) finishDeletions() error {
 func (d *Disk) DeleteLog(topicID [16]byte, partition int32) error {
 	id := TopicPartition{topicID, partition}
 	if d.journal != nil {
-		defer d.journal.release(id) // at the latest: what cannot be renamed must not fill the journal
+		defer d.journal.Release(journal.Key(id)) // at the latest: what cannot be renamed must not fill the journal
 	}
 	if err := d.shut(id); err != nil {
 		return fmt.Errorf("delete log %v: %w", id, err)
@@ -79,7 +81,7 @@ func (d *Disk) deleteDir(id TopicPartition) error {
 		return err
 	}
 	if d.journal != nil {
-		d.journal.release(id)
+		d.journal.Release(journal.Key(id))
 	}
 	// A replay that finds no directory passes over the log; one that is made again
 	// under this name must not get what was in this one.
@@ -112,7 +114,7 @@ func (d *Disk) DeleteTopics(topics []DeletedTopic) error {
 	defer func() {
 		for _, id := range ids {
 			if d.journal != nil {
-				d.journal.release(id)
+				d.journal.Release(journal.Key(id))
 			}
 			d.forget(id)
 		}
@@ -149,7 +151,7 @@ func (d *Disk) deleteTopicDirs(topics []DeletedTopic, ids []TopicPartition) erro
 	}
 	if d.journal != nil {
 		for _, id := range ids {
-			d.journal.release(id)
+			d.journal.Release(journal.Key(id))
 		}
 	}
 	if err := d.commit.forget(ids...); err != nil {

@@ -28,6 +28,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // Identity is what the node file says.
@@ -46,9 +47,7 @@ type TopicPartition struct {
 }
 
 // String is the log's directory below topics/.
-func (tp TopicPartition) String() string {
-	return uuid.UUID(tp.TopicID).String() + "/" + strconv.Itoa(int(tp.Partition))
-}
+func (tp TopicPartition) String() string { return journal.Key(tp).String() }
 
 // Disk is one data directory, held by one process. It may be used concurrently.
 //
@@ -69,8 +68,8 @@ type Disk struct {
 	handles *handleCache
 	writers *writers
 	commit  *committer
-	journal *journal // nil but under the policy Always
-	settle  *settler // nil without a journal
+	journal *journal.Journal // nil but under the policy Always
+	settle  *settler         // nil without a journal
 	keeper  *keeper
 	cleaner *cleaner
 	free    atomic.Uint64 // bytes, at the keeper's last look less what was appended since
@@ -127,19 +126,19 @@ func (d *Disk) open() (err error) {
 	if err := d.o.FS.SyncDir(d.o.Dir); err != nil {
 		return err
 	}
-	for _, dir := range []string{topicsDir, journalDir, quarantineDir} {
+	for _, dir := range []string{topicsDir, journal.Dir, quarantineDir} {
 		if err := vfs.MkdirAll(d.o.FS, d.o.Dir+"/"+dir); err != nil {
 			return err
 		}
 	}
-	if err := d.o.FS.RemoveAll(d.o.Dir + "/" + journalDone); err != nil {
+	if err := d.o.FS.RemoveAll(d.o.Dir + "/" + journal.ClearedDir); err != nil {
 		return err
 	}
-	journal, err := readJournal(d.o.FS, d.o.Dir)
+	contents, err := readJournal(d.o.FS, d.o.Dir)
 	if err != nil {
 		return err
 	}
-	defer journal.close()
+	defer contents.Close()
 	if err := d.moveStrays(); err != nil {
 		return err
 	}
@@ -160,7 +159,7 @@ func (d *Disk) open() (err error) {
 	if err := d.syncFound(); err != nil {
 		return err
 	}
-	if err := d.replayJournal(journal); err != nil {
+	if err := d.replayJournal(contents); err != nil {
 		return err
 	}
 	if d.o.Policy == Always && d.o.Journal != JournalOff {
@@ -306,7 +305,7 @@ func (d *Disk) close(mark func() error) error {
 	d.commit.stop()
 	if d.journal != nil {
 		d.settle.stop()
-		errs = append(errs, d.journal.close(errors.Join(append(errs, d.Err())...) == nil))
+		errs = append(errs, d.journal.Close(errors.Join(append(errs, d.Err())...) == nil))
 	}
 	// 4. Mark, but only what is true.
 	err := errors.Join(append(errs, d.Err())...)

@@ -84,7 +84,7 @@ func (l *Log) takeDirty() syncJob {
 	}
 	j.target, j.finished, j.dir = l.end, l.finished, l.dirDirty
 	if l.disk.journal != nil {
-		j.round = l.disk.journal.done.Load() + 1
+		j.round = l.disk.journal.Completed() + 1
 	}
 	if l.activeDirty {
 		j.active = l.active

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"sort"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // epochEntry says that the records from start on were appended in that leader
@@ -97,13 +99,13 @@ func (c epochCache) encode() []byte {
 }
 
 func decodeEpochs(payload []byte) (epochCache, error) {
-	d := decoder{b: payload}
-	c := make(epochCache, d.count(12))
+	d := segment.Decoder{Rest: payload}
+	c := make(epochCache, d.Count(12))
 	for i := range c {
-		c[i] = epochEntry{d.i32(), d.i64()}
+		c[i] = epochEntry{d.Int32(), d.Int64()}
 		if i > 0 && (c[i].epoch <= c[i-1].epoch || c[i].start <= c[i-1].start) {
-			d.err = errFrame
+			d.Err = segment.ErrDamaged
 		}
 	}
-	return c, d.end()
+	return c, d.Finish()
 }

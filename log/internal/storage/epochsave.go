@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // A node that starts begins a leader epoch in each of its partitions. To write that down
@@ -88,7 +89,7 @@ func (e *unsavedEpochs) write(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(appendFrame(nil, kindEpochs, e.epochs.encode()))
+	_, err = f.Write(segment.AppendFrame(nil, segment.KindEpochs, e.epochs.encode()))
 	return errors.Join(err, f.Close())
 }
 

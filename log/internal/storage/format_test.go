@@ -2,7 +2,6 @@ package storage
 
 import (
 	"encoding/hex"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -28,41 +28,41 @@ func goldenFiles() []goldenFile {
 		id.ClusterID[i], id.DirectoryID[i] = byte(i), byte(0xf0+i)
 	}
 	epochs := epochCache{{0, 0}, {3, 1000}, {4, 1 << 40}}
-	x := &segmentIndex{
-		offsets: []offsetEntry{{0, 0}, {90, 16400}, {200, 33000}},
-		times:   []timeEntry{{1_700_000_000_000, 90}, {1_700_000_000_500, 200}},
-		aborted: []abortedEntry{{77, 1010, 1150, 1120}},
-		maxMs:   1_700_000_000_700, maxRel: 205,
+	x := &segment.Index{
+		Offsets: []segment.OffsetEntry{{Rel: 0, Pos: 0}, {Rel: 90, Pos: 16400}, {Rel: 200, Pos: 33000}},
+		Times:   []segment.TimeEntry{{MaxMs: 1_700_000_000_000, Rel: 90}, {MaxMs: 1_700_000_000_500, Rel: 200}},
+		Aborted: []segment.AbortedEntry{{ProducerID: 77, First: 1010, Marker: 1150, Stable: 1120}},
+		MaxMs:   1_700_000_000_700, MaxRel: 205,
 	}
-	s := &segment{base: 1000, end: 1210, size: 35000, maxMs: x.maxMs, firstMs: 1_700_000_001_000, lastMs: 1_700_000_002_000, aborted: 1}
+	s := &segment.Info{Base: 1000, End: 1210, Size: 35000, MaxMs: x.MaxMs, FirstMs: 1_700_000_001_000, LastMs: 1_700_000_002_000, Aborted: 1}
 	producers := newProducerTable()
 	producers.apply(&record.Header{ProducerID: 77, ProducerEpoch: 2, BaseSequence: 5, LastOffsetDelta: 3, BaseOffset: 1200,
 		MaxTimestamp: 1_700_000_000_700, Attributes: record.AttrTransactional}, record.Control{}, 1_700_000_002_000)
-	c := checkpoint{end: s.end, segments: []segment{{base: 0, end: 1000, size: 900, maxMs: 5, firstMs: 6, lastMs: 7}, *s}, index: x, producers: producers.encode(s.end)}
-	d := func(read func(*decoder)) func([]byte) error {
+	c := segment.Checkpoint{End: s.End, Segments: []segment.Info{{Base: 0, End: 1000, Size: 900, MaxMs: 5, FirstMs: 6, LastMs: 7}, *s}, Index: x, Producers: producers.encode(s.End)}
+	d := func(read func(*segment.Decoder)) func([]byte) error {
 		return func(payload []byte) error {
-			d := decoder{b: payload}
+			d := segment.Decoder{Rest: payload}
 			read(&d)
-			return d.end()
+			return d.Finish()
 		}
 	}
 	files := []goldenFile{
-		{"node", kindNode, encodeNode(id), func(p []byte) error { _, err := decodeNode(p); return err }},
-		{"clean", kindClean, []byte{0, 0, 0, 0, 0, 0, 0, 42}, d(func(d *decoder) { d.i64() })},
-		{"leader-epochs", kindEpochs, epochs.encode(), func(p []byte) error { _, err := decodeEpochs(p); return err }},
-		{"log-start", kindStart, []byte{0, 0, 0, 0, 0, 0, 4, 0}, d(func(d *decoder) { d.i64() })},
-		{"checkpoint", kindCheckpoint, c.encode(), func(p []byte) error { _, err := decodeCheckpoint(p); return err }},
-		{"index", kindIndex, x.encodeOffsets(s), func(p []byte) error { _, err := newSegmentIndex().decodeOffsets(p, s); return err }},
-		{"timeindex", kindTimes, x.appendTimes(nil), d(func(d *decoder) { newSegmentIndex().readTimes(d) })},
-		{"txnindex", kindAborted, x.appendAborted(nil), d(func(d *decoder) { newSegmentIndex().readAborted(d) })},
-		{"snapshot", kindProducers, producers.encode(s.end), func(p []byte) error { _, _, err := decodeProducers(p); return err }},
+		{"node", segment.KindNode, encodeNode(id), func(p []byte) error { _, err := decodeNode(p); return err }},
+		{"clean", segment.KindClean, []byte{0, 0, 0, 0, 0, 0, 0, 42}, d(func(d *segment.Decoder) { d.Int64() })},
+		{"leader-epochs", segment.KindEpochs, epochs.encode(), func(p []byte) error { _, err := decodeEpochs(p); return err }},
+		{"log-start", segment.KindStart, []byte{0, 0, 0, 0, 0, 0, 4, 0}, d(func(d *segment.Decoder) { d.Int64() })},
+		{"checkpoint", segment.KindCheckpoint, c.Encode(), func(p []byte) error { _, err := decodeCheckpoint(p); return err }},
+		{"index", segment.KindIndex, x.EncodeOffsets(s), func(p []byte) error { _, err := segment.NewIndex().DecodeOffsets(p, s); return err }},
+		{"timeindex", segment.KindTimes, x.AppendTimes(nil), d(func(d *segment.Decoder) { segment.NewIndex().ReadTimes(d) })},
+		{"txnindex", segment.KindAborted, x.AppendAborted(nil), d(func(d *segment.Decoder) { segment.NewIndex().ReadAborted(d) })},
+		{"snapshot", segment.KindProducers, producers.encode(s.End), func(p []byte) error { _, _, err := decodeProducers(p); return err }},
 	}
-	swap := swapManifest{base: 1000, end: 1900, size: 35000, replaced: []int64{1210, 1400}}
+	swap := segment.Swap{Base: 1000, End: 1900, Size: 35000, Replaced: []int64{1210, 1400}}
 	files = append(files,
-		goldenFile{"swap", kindSwap, swap.encode(), func(p []byte) error { _, err := decodeSwap(p); return err }},
-		goldenFile{"cleaner", kindCleaner, encodeDirty(1900), d(func(d *decoder) { d.i64() })})
+		goldenFile{"swap", segment.KindSwap, swap.Encode(), func(p []byte) error { _, err := segment.DecodeSwap(p); return err }},
+		goldenFile{"cleaner", segment.KindCleaner, encodeDirty(1900), d(func(d *segment.Decoder) { d.Int64() })})
 	for i := range files {
-		files[i].bytes = appendFrame(nil, files[i].kind, files[i].bytes)
+		files[i].bytes = segment.AppendFrame(nil, files[i].kind, files[i].bytes)
 	}
 	return files
 }
@@ -93,7 +93,7 @@ func TestFormatsStayAsTheyAre(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		payload, err := parseFrame(b, g.kind)
+		payload, err := segment.ParseFrame(b, g.kind)
 		if err == nil {
 			err = g.check(payload)
 		}
@@ -112,21 +112,4 @@ func dump(b []byte) string {
 		b = b[n:]
 	}
 	return out.String()
-}
-
-func TestFramesAreChecked(t *testing.T) {
-	good := appendFrame(nil, kindStart, []byte("12345678"))
-	for i := range good {
-		b := append([]byte(nil), good...)
-		b[i] ^= 0x10
-		if _, err := parseFrame(b, kindStart); !errors.Is(err, errFrame) && !errors.Is(err, errNewer) {
-			t.Errorf("a flipped bit in byte %d: %v", i, err)
-		}
-		if _, err := parseFrame(good[:i], kindStart); !errors.Is(err, errFrame) {
-			t.Errorf("cut after %d bytes: %v", i, err)
-		}
-	}
-	if _, err := parseFrame(good, kindNode); !errors.Is(err, errFrame) {
-		t.Error("another kind:", err)
-	}
 }

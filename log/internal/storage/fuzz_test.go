@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -53,12 +54,12 @@ func FuzzRecover(f *testing.F) {
 			t.Fatal(err)
 		}
 		if int(known) <= len(contents) && known > 0 { // a checkpoint that knows a part of it
-			x := newSegmentIndex()
-			x.offsets = []offsetEntry{{0, 0}}
+			x := segment.NewIndex()
+			x.Offsets = []segment.OffsetEntry{{Rel: 0, Pos: 0}}
 			none := newProducerTable()
-			c := checkpoint{end: 1, index: x, producers: none.encode(1),
-				segments: []segment{{end: 1, size: int64(known), maxMs: 1000}}}
-			if err := writeFrame(m, testDir+checkpointFile, kindCheckpoint, c.encode()); err != nil {
+			c := segment.Checkpoint{End: 1, Index: x, Producers: none.encode(1),
+				Segments: []segment.Info{{End: 1, Size: int64(known), MaxMs: 1000}}}
+			if err := segment.WriteFrame(m, testDir+checkpointFile, segment.KindCheckpoint, c.Encode()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -91,7 +92,7 @@ func FuzzRecover(f *testing.F) {
 // to the same bytes again.
 func FuzzCaches(f *testing.F) {
 	for _, g := range goldenFiles() {
-		payload, err := parseFrame(g.bytes, g.kind)
+		payload, err := segment.ParseFrame(g.bytes, g.kind)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -104,21 +105,21 @@ func FuzzCaches(f *testing.F) {
 		if c, err := decodeEpochs(payload); err == nil && !bytes.Equal(c.encode(), payload) {
 			t.Fatal("epochs")
 		}
-		if c, err := decodeCheckpoint(payload); err == nil && !bytes.Equal(c.encode(), payload) {
+		if c, err := decodeCheckpoint(payload); err == nil && !bytes.Equal(c.Encode(), payload) {
 			t.Fatal("checkpoint")
 		}
 		if id, err := decodeNode(payload); err == nil && !bytes.Equal(encodeNode(id), payload) {
 			t.Fatal("node")
 		}
-		if m, err := decodeSwap(payload); err == nil && !bytes.Equal(m.encode(), payload) {
+		if m, err := segment.DecodeSwap(payload); err == nil && !bytes.Equal(m.Encode(), payload) {
 			t.Fatal("swap")
 		}
-		d := decoder{b: payload}
-		x := newSegmentIndex()
-		x.readOffsets(&d, 1<<30)
-		x.readTimes(&d)
-		x.readAborted(&d)
-		if d.end() == nil && !bytes.Equal(x.appendAborted(x.appendTimes(x.appendOffsets(nil))), payload) {
+		d := segment.Decoder{Rest: payload}
+		x := segment.NewIndex()
+		x.ReadOffsets(&d, 1<<30)
+		x.ReadTimes(&d)
+		x.ReadAborted(&d)
+		if d.Finish() == nil && !bytes.Equal(x.AppendAborted(x.AppendTimes(x.AppendOffsets(nil))), payload) {
 			t.Fatal("index")
 		}
 	})
@@ -127,17 +128,17 @@ func FuzzCaches(f *testing.F) {
 // sorted reports whether a snapshot's producers are in order; others are accepted,
 // but not written.
 func sorted(payload []byte) bool {
-	d := decoder{b: payload}
-	d.i64()
+	d := segment.Decoder{Rest: payload}
+	d.Int64()
 	last := int64(-1)
-	for range d.count(producerBytes) {
-		id := d.i64()
+	for range d.Count(producerBytes) {
+		id := d.Int64()
 		if id <= last {
 			return false
 		}
 		last = id
-		d.take(producerBytes - 9)
-		d.take(int(d.u8()) * seenBytes)
+		d.Take(producerBytes - 9)
+		d.Take(int(d.Uint8()) * seenBytes)
 	}
 	return true
 }

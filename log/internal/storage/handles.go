@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // handleCache keeps a bounded number of segments open for reading, over all
@@ -15,30 +16,30 @@ type handleCache struct {
 	limit int
 
 	mu     sync.Mutex // never held while a file is opened or closed
-	bySeg  map[*segment]*handle
+	bySeg  map[*logSegment]*handle
 	recent *list.List // of *handle, the latest in front
 }
 
 // handle is an open segment. ready is closed once file, index and err are set.
 type handle struct {
-	seg   *segment
+	seg   *logSegment
 	ready chan struct{}
 	file  vfs.File
 	err   error
 
-	loading ioLock        // held while index is loaded
-	index   *segmentIndex // guarded by loading; nil until someone asked
+	loading ioLock         // held while index is loaded
+	index   *segment.Index // guarded by loading; nil until someone asked
 
 	refs int           // guarded by handleCache.mu
 	at   *list.Element // nil once it is out of the cache
 }
 
 func newHandleCache(fsys vfs.FS, limit int) *handleCache {
-	return &handleCache{fsys: fsys, limit: limit, bySeg: map[*segment]*handle{}, recent: list.New()}
+	return &handleCache{fsys: fsys, limit: limit, bySeg: map[*logSegment]*handle{}, recent: list.New()}
 }
 
 // acquire opens a segment for reading; give it back with release.
-func (c *handleCache) acquire(s *segment) (*handle, error) {
+func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 	c.mu.Lock()
 	h := c.bySeg[s]
 	if h != nil {
@@ -58,7 +59,7 @@ func (c *handleCache) acquire(s *segment) (*handle, error) {
 	evicted := c.evict()
 	c.mu.Unlock()
 
-	h.file, h.err = c.fsys.Open(s.path + logSuffix)
+	h.file, h.err = c.fsys.Open(s.path + segment.LogSuffix)
 	close(h.ready)
 	for _, old := range evicted {
 		_ = old.file.Close() // it was only read
@@ -121,7 +122,7 @@ func (c *handleCache) release(h *handle) {
 
 // drop forgets a segment whose file has been cut or is going away. Who reads it
 // finishes with the old handle.
-func (c *handleCache) drop(s *segment) {
+func (c *handleCache) drop(s *logSegment) {
 	c.mu.Lock()
 	h := c.bySeg[s]
 	if h == nil {

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // indexOf is the index of a segment that h holds open: the one in memory, or, for
 // a finished segment, the one the handle has read from its files.
-func (l *Log) indexOf(h *handle) (*segmentIndex, error) {
+func (l *Log) indexOf(h *handle) (*segment.Index, error) {
 	l.mu.Lock()
 	x := h.seg.index
 	if x != nil {
@@ -47,7 +48,7 @@ type unusableIndex struct {
 // keepIndex is replaceIndex for a reader. It does nothing if somebody else is at the log's
 // files, or if the segment was replaced: the successor's files have the same names. The next
 // reader rebuilds the index then.
-func (l *Log) keepIndex(s *segment, x *segmentIndex, old *unusableIndex) error {
+func (l *Log) keepIndex(s *logSegment, x *segment.Index, old *unusableIndex) error {
 	if !l.keeping.tryLock() {
 		return nil
 	}
@@ -60,7 +61,7 @@ func (l *Log) keepIndex(s *segment, x *segmentIndex, old *unusableIndex) error {
 
 // replaceIndex writes an index that was rebuilt, and sets aside what was damaged. Needs
 // keeping. A full disk is no error, since the index can be rebuilt again.
-func (l *Log) replaceIndex(s *segment, x *segmentIndex, old *unusableIndex) error {
+func (l *Log) replaceIndex(s *logSegment, x *segment.Index, old *unusableIndex) error {
 	if old.cause != nil {
 		if err := l.setAsideCache(old.file, path.Base(old.file), old.cause); err != nil {
 			return err
@@ -75,12 +76,12 @@ func (l *Log) replaceIndex(s *segment, x *segmentIndex, old *unusableIndex) erro
 // readIndex reads a finished segment's index files. If one is missing or damaged, the
 // index is rebuilt from the segment, and old says which. Then before, if it is not nil,
 // is told the producers before the segment, as a snapshot has them, if they are sure.
-func (l *Log) readIndex(s *segment, f vfs.File, before func([]byte) error) (x *segmentIndex, old *unusableIndex, err error) {
+func (l *Log) readIndex(s *logSegment, f vfs.File, before func([]byte) error) (x *segment.Index, old *unusableIndex, err error) {
 	x, name, err := l.loadIndex(s)
 	if err == nil && x != nil {
 		return x, nil, nil
 	}
-	if err != nil && !errors.Is(err, errFrame) && !errors.Is(err, errNewer) {
+	if err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
 		return nil, nil, err
 	}
 	old = &unusableIndex{name, err}
@@ -88,7 +89,7 @@ func (l *Log) readIndex(s *segment, f vfs.File, before func([]byte) error) (x *s
 	if err != nil {
 		return nil, nil, err
 	}
-	snapshot := p.encode(s.base) // rebuilding goes on with p
+	snapshot := p.encode(s.Base) // rebuilding goes on with p
 	if x, err = l.rebuildIndex(s, f, p); err != nil {
 		return nil, nil, err // and nothing was written beside a segment that is damaged
 	}
@@ -102,40 +103,40 @@ func (l *Log) readIndex(s *segment, f vfs.File, before func([]byte) error) (x *s
 
 // loadIndex reads the three files. A nil index without an error is a missing file;
 // with an error, name is the file.
-func (l *Log) loadIndex(s *segment) (x *segmentIndex, name string, err error) {
+func (l *Log) loadIndex(s *logSegment) (x *segment.Index, name string, err error) {
 	fsys := l.disk.o.FS
-	x = newSegmentIndex()
-	name = s.path + indexSuffix
-	payload, err := readFrame(fsys, name, kindIndex)
+	x = segment.NewIndex()
+	name = s.path + segment.IndexSuffix
+	payload, err := segment.ReadFrame(fsys, name, segment.KindIndex)
 	if err != nil || payload == nil {
 		return nil, name, err
 	}
-	aborted, err := x.decodeOffsets(payload, s)
+	aborted, err := x.DecodeOffsets(payload, &s.Info)
 	if err != nil {
 		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
 	}
-	name = s.path + timesSuffix
-	if payload, err = readFrame(fsys, name, kindTimes); err != nil || payload == nil {
+	name = s.path + segment.TimesSuffix
+	if payload, err = segment.ReadFrame(fsys, name, segment.KindTimes); err != nil || payload == nil {
 		return nil, name, err
 	}
-	d := decoder{b: payload}
-	x.readTimes(&d)
-	if err := d.end(); err != nil {
+	d := segment.Decoder{Rest: payload}
+	x.ReadTimes(&d)
+	if err := d.Finish(); err != nil {
 		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
 	}
 	if aborted == 0 {
 		return x, "", nil
 	}
-	name = s.path + abortedSuffix
-	if payload, err = readFrame(fsys, name, kindAborted); err != nil || payload == nil {
+	name = s.path + segment.AbortedSuffix
+	if payload, err = segment.ReadFrame(fsys, name, segment.KindAborted); err != nil || payload == nil {
 		return nil, name, err
 	}
-	d = decoder{b: payload}
-	x.readAborted(&d)
-	if d.err == nil && len(x.aborted) != aborted {
-		d.err = fmt.Errorf("%w: %d entries, the index says %d", errFrame, len(x.aborted), aborted)
+	d = segment.Decoder{Rest: payload}
+	x.ReadAborted(&d)
+	if d.Err == nil && len(x.Aborted) != aborted {
+		d.Err = fmt.Errorf("%w: %d entries, the index says %d", segment.ErrDamaged, len(x.Aborted), aborted)
 	}
-	if err := d.end(); err != nil {
+	if err := d.Finish(); err != nil {
 		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
 	}
 	return x, "", nil
@@ -144,31 +145,31 @@ func (l *Log) loadIndex(s *segment) (x *segmentIndex, name string, err error) {
 // rebuildIndex reads a finished segment. Damage there is damage of the log. Which
 // transactions were aborted also depends on the segments before: p are the producers
 // that they left.
-func (l *Log) rebuildIndex(s *segment, f vfs.File, p producerTable) (*segmentIndex, error) {
+func (l *Log) rebuildIndex(s *logSegment, f vfs.File, p producerTable) (*segment.Index, error) {
 	scratch := &Log{producers: p} // apply works on a log; this one is only memory
 	scratch.txns.fromProducers(p)
-	shadow := &segment{base: s.base, end: s.base, maxMs: -1, index: newSegmentIndex()}
+	shadow := newSegment(l.dir, s.Base)
 	if err := l.replay(scratch, shadow, f, s); err != nil {
 		return nil, err
 	}
-	if shadow.end != s.end {
-		return nil, &CorruptError{File: f.Name(), Position: s.size, Durable: s.end,
-			Cause: fmt.Errorf("it ends at offset %d, not %d", shadow.end, s.end)}
+	if shadow.End != s.End {
+		return nil, &CorruptError{File: f.Name(), Position: s.Size, Durable: s.End,
+			Cause: fmt.Errorf("it ends at offset %d, not %d", shadow.End, s.End)}
 	}
 	return shadow.index, nil
 }
 
 // replay applies the batches of a finished segment to a log in memory.
-func (l *Log) replay(scratch *Log, shadow *segment, f vfs.File, s *segment) error {
-	sc := newScanner(f, 0, s.size, s.base)
+func (l *Log) replay(scratch *Log, shadow *logSegment, f vfs.File, s *logSegment) error {
+	sc := segment.NewScanner(f, 0, s.Size, s.Base)
 	interval, nowMs := l.cfg.Load().IndexInterval, time.Now().UnixMilli()
 	for {
-		h, marker, err := sc.batch()
+		h, marker, err := sc.Next()
 		switch {
 		case err == io.EOF:
 			return nil
-		case errors.Is(err, errBad):
-			return &CorruptError{File: f.Name(), Position: sc.pos, Durable: s.end, Cause: err}
+		case errors.Is(err, segment.ErrBadBatch):
+			return &CorruptError{File: f.Name(), Position: sc.Pos, Durable: s.End, Cause: err}
 		case err != nil:
 			return fmt.Errorf("read %s: %w", f.Name(), err)
 		}
@@ -180,12 +181,12 @@ func (l *Log) replay(scratch *Log, shadow *segment, f vfs.File, s *segment) erro
 // and the segments from there on. Without one, in a log whose first records are
 // deleted, it is a guess: those are missing whose last batch was among them. If a
 // segment is replaced or deleted meanwhile it is errMoved.
-func (l *Log) producersAt(s *segment) (p producerTable, sure bool, err error) {
+func (l *Log) producersAt(s *logSegment) (p producerTable, sure bool, err error) {
 	l.mu.Lock()
 	segments := l.segments
 	l.mu.Unlock()
 	to := 0
-	for to < len(segments) && segments[to].base < s.base {
+	for to < len(segments) && segments[to].Base < s.Base {
 		to++
 	}
 	from, at := to, s
@@ -204,7 +205,7 @@ func (l *Log) producersAt(s *segment) (p producerTable, sure bool, err error) {
 		scratch.producers = p
 		scratch.txns.fromProducers(p)
 	}
-	sure = sure || at.base == 0
+	sure = sure || at.Base == 0
 	for _, before := range segments[from:to] {
 		if err := l.replayInto(scratch, before); err != nil {
 			return p, false, err
@@ -215,24 +216,24 @@ func (l *Log) producersAt(s *segment) (p producerTable, sure bool, err error) {
 
 // snapshotAt reads the snapshot of the producers before a segment, if there is one
 // that can be read.
-func (l *Log) snapshotAt(s *segment) (t producerTable, found bool, err error) {
-	payload, err := readFrame(l.disk.o.FS, s.path+snapshotSuffix, kindProducers)
-	if err != nil && !errors.Is(err, errFrame) && !errors.Is(err, errNewer) {
+func (l *Log) snapshotAt(s *logSegment) (t producerTable, found bool, err error) {
+	payload, err := segment.ReadFrame(l.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
+	if err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
 		return t, false, err
 	}
 	if err != nil || payload == nil {
 		return t, false, nil
 	}
 	t, offset, err := decodeProducers(payload)
-	return t, err == nil && offset == s.base, nil
+	return t, err == nil && offset == s.Base, nil
 }
 
 // replayInto applies the batches of a segment that others may be replacing.
-func (l *Log) replayInto(scratch *Log, s *segment) error {
+func (l *Log) replayInto(scratch *Log, s *logSegment) error {
 	h, err := l.openFile(s)
 	if err != nil {
 		return err
 	}
 	defer l.disk.handles.release(h)
-	return l.replay(scratch, &segment{base: s.base, index: newSegmentIndex()}, h.file, s)
+	return l.replay(scratch, newSegment(l.dir, s.Base), h.file, s)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -38,9 +39,9 @@ func withoutCaches(t *testing.T, fs vfs.FS, snapshots bool) *Log {
 		}
 		rollNow(t, l)
 	}
-	gone := []string{l.segments[2].path + indexSuffix, l.segments[2].path + timesSuffix, l.segments[2].path + snapshotSuffix}
+	gone := []string{l.segments[2].path + segment.IndexSuffix, l.segments[2].path + segment.TimesSuffix, l.segments[2].path + segment.SnapshotSuffix}
 	if !snapshots {
-		gone = append(gone, l.segments[1].path+snapshotSuffix)
+		gone = append(gone, l.segments[1].path+segment.SnapshotSuffix)
 	}
 	for _, name := range gone {
 		if err := fs.Remove(name); err != nil {
@@ -60,7 +61,7 @@ func withoutCaches(t *testing.T, fs vfs.FS, snapshots bool) *Log {
 func TestIndexIsRebuiltWhileSegmentsBeforeItAreReplaced(t *testing.T) {
 	fs := &afterRename{FS: vfs.NewMem()}
 	l := withoutCaches(t, fs, false)
-	last := l.segments[2].base
+	last := l.segments[2].Base
 	reads := 0
 	fs.then = func(from string) {
 		if !strings.HasSuffix(from, cleanedSuffix) {
@@ -95,10 +96,10 @@ func (f *beforeOpen) Open(name string) (vfs.File, error) {
 func TestIndexIsRebuiltWhileSegmentsBeforeItAreDeleted(t *testing.T) {
 	fs := &beforeOpen{FS: vfs.NewMem()}
 	l := withoutCaches(t, fs, false)
-	first, second, last := l.segments[0], l.segments[1].base, l.segments[2].base
+	first, second, last := l.segments[0], l.segments[1].Base, l.segments[2].Base
 	deleted := false
 	fs.then = func(name string) {
-		if deleted || name != first.path+logSuffix {
+		if deleted || name != first.path+segment.LogSuffix {
 			return
 		}
 		deleted = true
@@ -122,11 +123,11 @@ func TestIndexIsRebuiltFromTheNearestSnapshot(t *testing.T) {
 	l := withoutCaches(t, fs, true)
 	opened := map[string]bool{}
 	fs.then = func(name string) { opened[name] = true }
-	if _, err := l.Read(l.segments[2].base, 1<<20, l.LogEnd()); err != nil {
+	if _, err := l.Read(l.segments[2].Base, 1<<20, l.LogEnd()); err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []bool{false, true, true} {
-		if path := l.segments[i].path + logSuffix; opened[path] != want {
+		if path := l.segments[i].path + segment.LogSuffix; opened[path] != want {
 			t.Errorf("segment %d opened=%v, want %v", i, opened[path], want)
 		}
 	}
@@ -159,7 +160,7 @@ func TestRecoveryReadsEachSegmentWithoutCachesOnce(t *testing.T) {
 	}
 	gone := []string{dir + "/" + checkpointFile}
 	for _, s := range all[1 : segments-1] {
-		gone = append(gone, s.path+indexSuffix, s.path+timesSuffix, s.path+abortedSuffix, s.path+snapshotSuffix)
+		gone = append(gone, s.path+segment.IndexSuffix, s.path+segment.TimesSuffix, s.path+segment.AbortedSuffix, s.path+segment.SnapshotSuffix)
 	}
 	for _, name := range gone {
 		if err := mem.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -168,7 +169,7 @@ func TestRecoveryReadsEachSegmentWithoutCachesOnce(t *testing.T) {
 	}
 	opened := 0
 	counting := &beforeOpen{FS: mem, then: func(name string) {
-		if strings.HasSuffix(name, logSuffix) {
+		if strings.HasSuffix(name, segment.LogSuffix) {
 			opened++
 		}
 	}}
@@ -195,7 +196,7 @@ func TestRecoveryWritesNoSnapshotOfWhatItGuesses(t *testing.T) {
 		rollNow(t, l)
 	}
 	durable(t, l, l.LogEnd())
-	if _, err := l.DeleteRecords(l.segments[2].base); err != nil {
+	if _, err := l.DeleteRecords(l.segments[2].Base); err != nil {
 		t.Fatal(err)
 	}
 	dir, all := l.dir, l.segments
@@ -204,7 +205,7 @@ func TestRecoveryWritesNoSnapshotOfWhatItGuesses(t *testing.T) {
 	}
 	gone := []string{dir + "/" + checkpointFile}
 	for _, s := range all[:len(all)-1] {
-		gone = append(gone, s.path+indexSuffix, s.path+snapshotSuffix)
+		gone = append(gone, s.path+segment.IndexSuffix, s.path+segment.SnapshotSuffix)
 	}
 	for _, name := range gone {
 		if err := mem.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -93,7 +93,7 @@ func benchmarkRound(b *testing.B, logs int, mode JournalMode) {
 func newFloor(b *testing.B, logs int) func() time.Duration {
 	const size = 32 << 20
 	name := b.TempDir() + "/journal"
-	if err := fill(vfs.OS(), name, nil, size); err != nil {
+	if err := vfs.WriteFile(vfs.OS(), name, make([]byte, size)); err != nil {
 		b.Fatal(err)
 	}
 	f, err := vfs.OS().OpenWrite(name)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // journalDisk is a disk with a small journal and some open logs.
@@ -38,9 +40,9 @@ func countJournal(m *vfs.Mem) *journalCalls {
 		switch {
 		case op == vfs.OpWriteAt:
 			c.records.Add(1)
-		case op == vfs.OpSyncData && strings.HasSuffix(name, logSuffix):
+		case op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix):
 			c.segments.Add(1)
-		case op == vfs.OpCreate && strings.Contains(name, "/"+journalDir+"/"):
+		case op == vfs.OpCreate && strings.Contains(name, "/"+journal.Dir+"/"):
 			c.files.Add(1)
 		case op == vfs.OpSyncData:
 			time.Sleep(time.Millisecond) // so that appends come together
@@ -99,39 +101,13 @@ func TestJournalIsChosen(t *testing.T) {
 	}
 }
 
-// TestJournalOnWaitsForItsFile: rounds went past the journal while its first file was
-// being created in the background.
-func TestJournalOnWaitsForItsFile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
-		n, logs := journalDisk(t, m, 1, func(o *Options) { o.Journal, o.JournalFiles = JournalOn, 2 })
-		n.journal.made = 1 // so that the loop cannot create a second one instead
-		m.Inject(func(op vfs.Op, name string) error {
-			if op == vfs.OpCreate && strings.Contains(name, "/"+journalDir+"/") {
-				time.Sleep(time.Second)
-			}
-			return nil
-		})
-		n.journal.want()
-		synctest.Wait()
-		roundOver(t, logs)
-		synctest.Wait()
-		if n.journal.done.Load() == 0 {
-			t.Error("the round did not go to the journal")
-		}
-		if err := n.Close(-1); err != nil {
-			t.Fatal(err)
-		}
-	})
-}
-
 // TestJournalStays: rounds are shorter with the journal and find fewer logs, which
 // must not send them back and forth.
 func TestJournalStays(t *testing.T) {
-	j := newJournal(&Disk{o: Options{JournalFileBytes: testJournalBytes}})
+	c := &committer{d: &Disk{}, journal: journal.New(journal.Options{})}
 	var got []bool
 	for _, staged := range []int{2, 3, 3, 2, 0, 2, 1, 2, 3} {
-		got = append(got, j.takes(staged))
+		got = append(got, c.takes(staged))
 	}
 	if want := []bool{false, true, true, true, false, true, false, false, true}; !slices.Equal(got, want) {
 		t.Fatalf("%v, want %v", got, want)
@@ -163,11 +139,11 @@ func TestJournalFilesAreUsedAgain(t *testing.T) {
 	for range 200 {
 		roundOver(t, logs)
 	}
-	names, err := m.List("/data/" + journalDir)
+	names, err := m.List("/data/" + journal.Dir)
 	if err != nil || len(names) == 0 || len(names) > 3 || calls.files.Load() > 3 {
 		t.Fatalf("%q, %d were made (%v)", names, calls.files.Load(), err)
 	}
-	if bytes := calls.records.Load() * journalPage; bytes < 3*testJournalBytes {
+	if bytes := calls.records.Load() * journal.PageSize; bytes < 3*testJournalBytes {
 		t.Fatalf("only %d bytes went there", bytes)
 	}
 	fs := m.CrashClone(randomSource(t))
@@ -193,7 +169,7 @@ func TestJournalWithoutRoom(t *testing.T) {
 		n, logs := journalDisk(t, m, 8, func(o *Options) { o.Journal = JournalOn })
 		tries := 0
 		m.Inject(func(op vfs.Op, name string) error {
-			if op == vfs.OpCreate && strings.Contains(name, "/"+journalDir+"/") {
+			if op == vfs.OpCreate && strings.Contains(name, "/"+journal.Dir+"/") {
 				tries++
 				return syscall.ENOSPC
 			}
@@ -203,15 +179,15 @@ func TestJournalWithoutRoom(t *testing.T) {
 			roundOver(t, logs)
 		}
 		synctest.Wait()
-		if n.Err() != nil || n.journal.done.Load() > 0 || tries != 1 {
-			t.Fatal(n.Err(), n.journal.done.Load(), tries)
+		if n.Err() != nil || n.journal.Completed() > 0 || tries != 1 {
+			t.Fatal(n.Err(), n.journal.Completed(), tries)
 		}
 		m.Inject(nil)
-		time.Sleep(fileRetry)
+		time.Sleep(journal.RetryInterval)
 		for range 3 {
 			roundOver(t, logs)
 		}
-		if n.journal.done.Load() == 0 {
+		if n.journal.Completed() == 0 {
 			t.Error("not used once there is room")
 		}
 		if err := n.Close(-1); err != nil {
@@ -277,7 +253,7 @@ func TestFailedJournalSyncEndsAcknowledgements(t *testing.T) {
 	if err := n.Close(1); err == nil {
 		t.Fatal("closed as if nothing had happened")
 	}
-	if names, _ := m.List("/data/" + journalDir); len(names) == 0 {
+	if names, _ := m.List("/data/" + journal.Dir); len(names) == 0 {
 		t.Fatal("the journal of a disk that has failed was removed")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 var everyCut = flag.Bool("every-cut", false, "crash tests look at every cut, not at some drawn by the seed")
@@ -274,7 +275,7 @@ func (w *journalWorkload) close() {
 	}
 	w.mu.Unlock()
 	w.must(w.node.Close(1))
-	if names, err := w.fs.List("/data/" + journalDir); err != nil || len(names) > 0 {
+	if names, err := w.fs.List("/data/" + journal.Dir); err != nil || len(names) > 0 {
 		w.t.Fatalf("the journal holds %q after a clean shutdown (%v)", names, err)
 	}
 }
@@ -312,7 +313,7 @@ func (w *journalWorkload) cut(op vfs.Op, name string) {
 		expects[i] = w.logs[i].expect()
 	}
 	clone := w.fs.CrashClone(w.clones)
-	if names, _ := clone.List("/data/" + journalDir); len(names) > 0 {
+	if names, _ := clone.List("/data/" + journal.Dir); len(names) > 0 {
 		w.journaled++
 	}
 	if err := w.check(clone, &expects, 1); err != nil {

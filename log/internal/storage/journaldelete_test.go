@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // TestDeletionKeepsWhatReplayNeeds stops a deletion before its rename, lets other logs
@@ -36,7 +37,7 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 	reached, proceed := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpRename && path.Base(path.Dir(name)) != journalDir && strings.Contains(name, "/"+topicsDir+"/") {
+		if op == vfs.OpRename && path.Base(path.Dir(name)) != journal.Dir && strings.Contains(name, "/"+topicsDir+"/") {
 			once.Do(func() { close(reached); <-proceed })
 		}
 		return nil

@@ -3,6 +3,8 @@ package storage
 import (
 	"fmt"
 	"slices"
+
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // forgetting is a caller who waits until no replay will find what the journal has
@@ -54,7 +56,7 @@ func answer(forgets []forgetting, err error) {
 
 // voids adds what is to be forgotten to a record. What replay would not find
 // anyway, nor find in this record, is left out.
-func (j *journal) voids(rec *staging, forgets []forgetting, logs []roundLog) {
+func (c *committer) voids(rec *journal.Record, forgets []forgetting, logs []roundLog) {
 	if len(forgets) == 0 {
 		return
 	}
@@ -66,8 +68,8 @@ func (j *journal) voids(rec *staging, forgets []forgetting, logs []roundLog) {
 	}
 	for _, f := range forgets {
 		for _, id := range f.ids {
-			if staged[id] || j.isLive(id) {
-				rec.entry(entryForget, id, -1, -1, 0)
+			if staged[id] || c.journal.IsLive(journal.Key(id)) {
+				rec.Void(journal.Key(id))
 			}
 		}
 	}

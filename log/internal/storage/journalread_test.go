@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -19,6 +21,63 @@ const testJournalBytes = 64 << 10
 type testRound struct {
 	round, oldest uint64
 	entries       []journalEntry
+}
+
+// These tests encode journals themselves, from the documented format, so that they can
+// write what package journal never would.
+const (
+	recordHeader, entryHeader = 40, 37
+	entryBatches, entryForget = 1, 2
+)
+
+var goldenSalt = [8]byte{1, 2, 3, 4, 5, 6, 7, 8}
+
+type journalEntry struct {
+	kind    byte
+	log     TopicPartition
+	epoch   int32
+	base    int64
+	batches []byte
+}
+
+func inPages(size int) int64 {
+	return int64(size+journal.PageSize-1) / journal.PageSize * journal.PageSize
+}
+
+func padded(b []byte) []byte { return append(b, make([]byte, int(inPages(len(b)))-len(b))...) }
+
+func appendFields(b []byte, fields ...any) []byte {
+	for _, f := range fields {
+		b, _ = binary.Append(b, binary.BigEndian, f) // all have a fixed size
+	}
+	return b
+}
+
+func journalFileHeader() []byte {
+	return padded(segment.AppendFrame(nil, "JRNL", appendFields(nil, goldenSalt, int64(testJournalBytes))))
+}
+
+func (r testRound) encode() []byte {
+	var payload []byte
+	for _, e := range r.entries {
+		payload = appendFields(payload, e.kind, e.log, e.epoch, e.base, uint32(len(e.batches)), e.batches)
+	}
+	b := appendFields([]byte("MJRN"), uint32(0), uint32(len(payload)), uint32(len(r.entries)), goldenSalt, r.round, r.oldest, payload)
+	setChecksum(b)
+	return padded(b)
+}
+
+// setChecksum corrects the checksum of the record at the start of b, if there is one.
+func setChecksum(b []byte) {
+	if end := recordHeader + int64(binary.BigEndian.Uint32(b[8:])); string(b[:4]) == "MJRN" && end <= int64(len(b)) {
+		binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:end], segment.Castagnoli))
+	}
+}
+
+// goldenRecord returns a record with an entry of each kind.
+func goldenRecord() []byte {
+	id := TopicPartition{topic, 3}
+	return testRound{7, 5, []journalEntry{{entryBatches, id, 4, 1000, plainBatch("x")}, {entryForget, id, -1, -1, nil}}}.encode()
 }
 
 // batchAt is a batch of one value as the log has it at an offset.
@@ -38,22 +97,16 @@ func appended(offset int64, value string) journalEntry {
 // record begins.
 func writeJournal(t *testing.T, m *vfs.Mem, files ...[]testRound) (at [][]int64) {
 	t.Helper()
-	dir := "/data/" + journalDir
+	dir := "/data/" + journal.Dir
 	if err := vfs.MkdirAll(m, dir); err != nil {
 		t.Fatal(err)
 	}
 	for i, rounds := range files {
-		b := encodeJournalHeader(goldenSalt, testJournalBytes)
+		b := journalFileHeader()
 		var begins []int64
 		for _, r := range rounds {
-			var s staging
-			s.buf = make([]byte, recordHeader)
-			for _, e := range r.entries {
-				s.entry(e.kind, e.log, e.epoch, e.base, len(e.batches))
-				s.buf = append(s.buf, e.batches...)
-			}
 			begins = append(begins, int64(len(b)))
-			b = append(b, sealRecord(s.buf, recordHead{count: s.count, salt: goldenSalt, round: r.round, oldest: r.oldest})...)
+			b = append(b, r.encode()...)
 		}
 		b = append(b, make([]byte, testJournalBytes-len(b))...)
 		if err := vfs.WriteFile(m, fmt.Sprintf("%s/%06d", dir, i), b); err != nil {
@@ -110,20 +163,20 @@ func TestReadJournal(t *testing.T) {
 		"two files":  {files: [][]testRound{abc[:1], abc[1:]}, want: []string{"0=a", "1=b", "2=c"}},
 		"used again": {files: [][]testRound{abc[2:], abc[:2]}, want: []string{"0=a", "1=b", "2=c"}},
 		"empty file": {files: [][]testRound{{}}, want: []string{}},
-		"torn tail":  {files: [][]testRound{abc}, change: flip(3*journalPage + 50), want: []string{"0=a", "1=b"}},
+		"torn tail":  {files: [][]testRound{abc}, change: flip(3*journal.PageSize + 50), want: []string{"0=a", "1=b"}},
 		"what is void is not read": {
 			files: [][]testRound{{abc[0], {2, 2, []journalEntry{appended(0, "other")}}}}, want: []string{"0=other"},
 		},
 		"a record from an earlier use of the file": {
 			files: [][]testRound{{{7, 7, []journalEntry{appended(0, "now")}}, {3, 3, []journalEntry{appended(0, "then")}}}}, want: []string{"0=now"},
 		},
-		"damage before the last record": {files: [][]testRound{abc}, change: flip(2*journalPage + 50), why: "round 2 of 1 to 3 is missing"},
+		"damage before the last record": {files: [][]testRound{abc}, change: flip(2*journal.PageSize + 50), why: "round 2 of 1 to 3 is missing"},
 		"a file is missing":             {files: [][]testRound{abc[1:]}, why: "round 1 of 1 to 3 is missing"},
 		"a damaged header":              {files: [][]testRound{abc}, change: flip(30), why: "checksum"},
 		"a file that was cut": {files: [][]testRound{abc}, why: "12288 bytes of 65536", change: func(t *testing.T, m *vfs.Mem) {
 			f, err := m.OpenAppend("/data/journal/000000")
 			if err == nil {
-				err = errors.Join(f.Truncate(3*journalPage), f.SyncData(), f.Close())
+				err = errors.Join(f.Truncate(3*journal.PageSize), f.SyncData(), f.Close())
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -161,7 +214,7 @@ func TestReadJournal(t *testing.T) {
 			if got := replayed(t, m); !slices.Equal(got, c.want) {
 				t.Fatalf("%q, want %q", got, c.want)
 			}
-			if names, err := m.List("/data/" + journalDir); err != nil || len(names) > 0 {
+			if names, err := m.List("/data/" + journal.Dir); err != nil || len(names) > 0 {
 				t.Fatalf("the journal holds %q after replay (%v)", names, err)
 			}
 		})
@@ -190,10 +243,9 @@ func TestClientsCannotForgeRecords(t *testing.T) {
 	m := emptyLog(t)
 	forged := goldenRecord()
 	copy(forged[16:], "guessed!")
-	h, _ := parseRecordHead(forged, [8]byte([]byte("guessed!")), int64(len(forged)))
-	binary.BigEndian.PutUint32(forged[4:], crc32.Checksum(forged[8:recordHeader+int(h.length)], castagnoli))
+	setChecksum(forged)
 	writeJournal(t, m, []testRound{{1, 1, []journalEntry{appended(0, "a")}}})
-	overwrite(t, m, "/data/journal/000000", 2*journalPage, forged)
+	overwrite(t, m, "/data/journal/000000", 2*journal.PageSize, forged)
 	if got := replayed(t, m); !slices.Equal(got, []string{"0=a"}) {
 		t.Fatal(got)
 	}
@@ -203,28 +255,22 @@ func TestClientsCannotForgeRecords(t *testing.T) {
 // it opens, the journal is empty, the log in it is whole, and opening it again
 // changes nothing.
 func FuzzJournal(f *testing.F) {
-	page := func(b []byte) []byte { return append(b, make([]byte, int(inPages(len(b)))-len(b))...) }
 	f.Add([]byte(nil), false)
 	f.Add(goldenRecord(), true)
-	f.Add(append(page(goldenRecord()), goldenRecord()[:100]...), false)
-	var s staging
-	s.entry(entryBatches, TopicPartition{topic, 0}, 0, 0, len(batchAt(0, "a")))
-	s.buf = append(s.buf, batchAt(0, "a")...)
-	f.Add(sealRecord(s.buf, recordHead{count: 1, salt: goldenSalt, round: 1, oldest: 1}), true)
+	f.Add(append(goldenRecord(), goldenRecord()[:100]...), false)
+	f.Add(testRound{1, 1, []journalEntry{appended(0, "a")}}.encode(), true)
 	f.Fuzz(func(t *testing.T, contents []byte, seal bool) {
-		b := append(encodeJournalHeader(goldenSalt, testJournalBytes), contents[:min(len(contents), testJournalBytes-journalPage)]...)
+		b := append(journalFileHeader(), contents[:min(len(contents), testJournalBytes-journal.PageSize)]...)
 		b = append(b, make([]byte, testJournalBytes-len(b))...)
-		for pos := journalPage; seal && pos < len(b); pos += journalPage { // or the fuzzer would never get past a checksum
+		for pos := journal.PageSize; seal && pos < len(b); pos += journal.PageSize { // or the fuzzer would never get past a checksum
 			copy(b[pos+16:], goldenSalt[:])
-			if h, ok := parseRecordHead(b[pos:], goldenSalt, int64(len(b)-pos)); ok {
-				binary.BigEndian.PutUint32(b[pos+4:], crc32.Checksum(b[pos+8:pos+recordHeader+int(h.length)], castagnoli))
-			}
+			setChecksum(b[pos:])
 		}
 		m := emptyLog(t, "first")
-		if err := vfs.MkdirAll(m, "/data/"+journalDir); err != nil {
+		if err := vfs.MkdirAll(m, "/data/"+journal.Dir); err != nil {
 			t.Fatal(err)
 		}
-		if err := vfs.WriteFile(m, "/data/"+journalDir+"/000000", b); err != nil {
+		if err := vfs.WriteFile(m, "/data/"+journal.Dir+"/000000", b); err != nil {
 			t.Fatal(err)
 		}
 		n, err := tryDisk(m)
@@ -249,7 +295,7 @@ func FuzzJournal(f *testing.F) {
 		if err := n.Close(-1); err != nil {
 			t.Fatal(err)
 		}
-		if names, _ := m.List("/data/" + journalDir); len(names) > 0 {
+		if names, _ := m.List("/data/" + journal.Dir); len(names) > 0 {
 			t.Fatalf("the journal holds %q", names)
 		}
 		n = openDisk(t, m)

@@ -10,30 +10,42 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
+
+// readJournal reads the journal. One that cannot be replayed is ErrRefused.
+func readJournal(fsys vfs.FS, dir string) (*journal.Contents, error) {
+	j, err := journal.Read(fsys, dir)
+	if errors.Is(err, segment.ErrDamaged) {
+		return nil, refuse(dir, "has a damaged journal (%v): acknowledged batches are in it; restore the directory from a backup, "+
+			"or move %s away to start with what the partitions themselves hold", err, journal.Dir)
+	}
+	return j, refuseFrame(dir, err)
+}
 
 // replayJournal puts back into segments what they have lost of the journal, and
 // empties it. No log is open yet. It may be interrupted anywhere and begun again:
 // what a log has already is passed over.
-func (d *Disk) replayJournal(j *journalContents) error {
-	ids := slices.SortedFunc(maps.Keys(j.logs), compareLogs)
+func (d *Disk) replayJournal(j *journal.Contents) error {
+	ids := slices.SortedFunc(maps.Keys(j.Logs), func(a, b journal.Key) int { return compareLogs(TopicPartition(a), TopicPartition(b)) })
 	var calls []func() error
 	for _, id := range ids {
-		calls = append(calls, func() error { return d.replayLog(id, j.logs[id]) })
+		calls = append(calls, func() error { return d.replayLog(TopicPartition(id), j.Logs[id]) })
 	}
 	if err := runAll(calls, d.o.SyncParallel); err != nil {
 		return fmt.Errorf("replay journal: %w", err)
 	}
 	if len(ids) > 0 {
-		d.o.Logger.Info("the journal was replayed after a crash", "dir", d.o.Dir, "rounds", len(j.records), "logs", len(ids))
+		d.o.Logger.Info("the journal was replayed after a crash", "dir", d.o.Dir, "rounds", j.Rounds(), "logs", len(ids))
 	}
-	return clearJournal(d.o.FS, d.o.Dir)
+	return journal.Clear(d.o.FS, d.o.Dir)
 }
 
 // replayLog recovers a log with what the journal has of it. A log that is damaged
 // stays as it is, for a person to look at; so does what the journal has of it.
-func (d *Disk) replayLog(id TopicPartition, entries []journaled) error {
+func (d *Disk) replayLog(id TopicPartition, entries []journal.Entry) error {
 	if _, err := d.o.FS.Stat(d.logDir(id)); errors.Is(err, fs.ErrNotExist) {
 		return nil // deleted
 	} else if err != nil {
@@ -79,20 +91,20 @@ func (r *recovery) expect() error {
 	end := int64(-1)
 	for i := range r.journal {
 		e := &r.journal[i]
-		if e.base > end && !e.last {
-			r.known = max(r.known, e.base)
+		if e.Base > end && !e.InLastRound {
+			r.known = max(r.known, e.Base)
 		}
-		end = e.end
+		end = e.End
 	}
 	r.durable = max(r.durable, r.known)
 	return nil
 }
 
 // knownEnd is the offset up to which a log was durable for sure.
-func knownEnd(entries []journaled) (end int64) {
+func knownEnd(entries []journal.Entry) (end int64) {
 	for i := range entries {
-		if e := &entries[i]; !e.last {
-			end = max(end, e.end)
+		if e := &entries[i]; !e.InLastRound {
+			end = max(end, e.End)
 		}
 	}
 	return end
@@ -106,7 +118,7 @@ func (r *recovery) replay() (err error) {
 	l := r.l
 	s := l.segments[len(l.segments)-1]
 	if l.end < r.known {
-		return &CorruptError{File: s.path + logSuffix, Position: s.size, Durable: r.known, Cause: errShort}
+		return &CorruptError{File: s.path + segment.LogSuffix, Position: s.Size, Durable: r.known, Cause: errShort}
 	}
 	var f vfs.File
 	defer func() {
@@ -116,7 +128,7 @@ func (r *recovery) replay() (err error) {
 	}()
 	for i := range r.journal {
 		e := &r.journal[i]
-		if e.base > l.end {
+		if e.Base > l.end {
 			// The round's other half, a sync of this segment, did not happen: nobody was
 			// told of it.
 			kept, err := l.keepEntries(r.journal[i:])
@@ -124,7 +136,7 @@ func (r *recovery) replay() (err error) {
 				"log", l.id.String(), "offset", l.end, "kept", kept)
 			return onDisk("set aside journal", err)
 		}
-		data, err := e.read()
+		data, err := e.Read()
 		if err != nil {
 			return err
 		}
@@ -137,13 +149,13 @@ func (r *recovery) replay() (err error) {
 
 // append puts those batches of an entry at the end of the last segment that are not
 // in the log.
-func (r *recovery) append(f vfs.File, s *segment, data []byte) (vfs.File, error) {
+func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, error) {
 	l := r.l
 	interval := l.cfg.Load().IndexInterval
 	for len(data) > 0 {
 		h, err := record.Check(data, record.Limits{Sparse: true})
 		if err != nil {
-			return f, &CorruptError{File: journalDir, Durable: l.end, Cause: err}
+			return f, &CorruptError{File: journal.Dir, Durable: l.end, Cause: err}
 		}
 		raw := data[:h.Size()]
 		data = data[h.Size():]
@@ -153,14 +165,14 @@ func (r *recovery) append(f vfs.File, s *segment, data []byte) (vfs.File, error)
 		var marker record.Control
 		if h.Control() && h.Count > 0 {
 			if marker, err = record.ParseControl(raw); err != nil {
-				return f, &CorruptError{File: journalDir, Durable: l.end, Cause: err}
+				return f, &CorruptError{File: journal.Dir, Durable: l.end, Cause: err}
 			}
 		}
 		if err := r.epoch(&h); err != nil {
-			return f, &CorruptError{File: journalDir, Durable: l.end, Cause: err}
+			return f, &CorruptError{File: journal.Dir, Durable: l.end, Cause: err}
 		}
 		if f == nil {
-			if f, err = r.fsys.OpenAppend(s.path + logSuffix); err != nil {
+			if f, err = r.fsys.OpenAppend(s.path + segment.LogSuffix); err != nil {
 				return nil, onDisk("open segment", err)
 			}
 		}
@@ -168,21 +180,21 @@ func (r *recovery) append(f vfs.File, s *segment, data []byte) (vfs.File, error)
 			return f, onDisk("replay journal into segment", err)
 		}
 		l.apply(s, &h, marker, interval, time.Now().UnixMilli())
-		r.sizes[s.base] = s.size
+		r.sizes[s.Base] = s.Size
 		r.report.Replayed += int64(h.Size())
 	}
 	return f, nil
 }
 
 // keepEntries copies the batches of some entries to quarantine/.
-func (l *Log) keepEntries(entries []journaled) (kept string, err error) {
-	kept, err = l.disk.keepName(l.id.fileName(journalDir))
+func (l *Log) keepEntries(entries []journal.Entry) (kept string, err error) {
+	kept, err = l.disk.keepName(l.id.fileName(journal.Dir))
 	if err != nil {
 		return "", err
 	}
 	var all []byte
 	for i := range entries {
-		data, err := entries[i].read()
+		data, err := entries[i].Read()
 		if err != nil {
 			return "", err
 		}
@@ -194,22 +206,22 @@ func (l *Log) keepEntries(entries []journaled) (kept string, err error) {
 // saveDurable remembers, with a log that is damaged, that everything below an
 // offset was durable. Only the journal knew.
 func (l *Log) saveDurable(offset int64) error {
-	return onDisk("write durable end", writeFrame(l.disk.o.FS, l.dir+"/"+durableFile, kindDurable, binary.BigEndian.AppendUint64(nil, uint64(offset))))
+	return onDisk("write durable end", segment.WriteFrame(l.disk.o.FS, l.dir+"/"+durableFile, segment.KindDurable, binary.BigEndian.AppendUint64(nil, uint64(offset))))
 }
 
 // readDurable reads it: the log stays out of service until its directory is
 // restored.
 func (r *recovery) readDurable() error {
-	payload, err := readFrame(r.fsys, r.l.dir+"/"+durableFile, kindDurable)
+	payload, err := segment.ReadFrame(r.fsys, r.l.dir+"/"+durableFile, segment.KindDurable)
 	if err != nil {
 		return r.refuse(durableFile, err)
 	}
 	if payload == nil {
 		return nil
 	}
-	d := decoder{b: payload}
-	r.known = d.i64()
-	if err := d.end(); err != nil {
+	d := segment.Decoder{Rest: payload}
+	r.known = d.Int64()
+	if err := d.Finish(); err != nil {
 		return r.refuse(durableFile, err)
 	}
 	r.durable = max(r.durable, r.known)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // TestReplay puts journals against segments that went on, stayed behind, or are not
@@ -94,7 +95,7 @@ func TestReplayFindsLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kept, err := vfs.ReadFile(m, "/data/quarantine/"+TopicPartition{topic, 0}.fileName(journalDir), 1<<20)
+	kept, err := vfs.ReadFile(m, "/data/quarantine/"+TopicPartition{topic, 0}.fileName(journal.Dir), 1<<20)
 	if want := append(batchAt(2, "c"), batchAt(3, "d")...); err != nil || string(kept) != string(want) {
 		t.Fatalf("%d bytes are kept, %d were in the journal (%v)", len(kept), len(want), err)
 	}
@@ -210,7 +211,7 @@ func TestReplayUnderEveryPolicy(t *testing.T) {
 		if got := values(t, l, 0, l.LogEnd()); !slices.Equal(got, []string{"0=a"}) {
 			t.Errorf("%v: %q", policy, got)
 		}
-		if names, err := m.List("/data/" + journalDir); err != nil || len(names) > 0 {
+		if names, err := m.List("/data/" + journal.Dir); err != nil || len(names) > 0 {
 			t.Errorf("%v: the journal holds %q (%v)", policy, names, err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // settler syncs the segments of what is durable in the journal alone, so that the
@@ -19,7 +21,7 @@ import (
 // for it, unless the round wants to sync the same segment.
 type settler struct {
 	d    *Disk
-	j    *journal
+	j    *journal.Journal
 	wake chan struct{} // of capacity 1
 	quit chan struct{}
 	done chan struct{}
@@ -39,7 +41,7 @@ const settleParallel = 4
 // starvedPause is between looks for a file that has become void.
 const starvedPause = 5 * time.Millisecond
 
-func startSettler(d *Disk, j *journal) *settler {
+func startSettler(d *Disk, j *journal.Journal) *settler {
 	s := &settler{d: d, j: j, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 	go s.loop()
 	return s
@@ -85,7 +87,7 @@ func (s *settler) loop() {
 		if s.d.Err() != nil {
 			continue
 		}
-		s.j.provide()
+		s.j.Preallocate()
 		s.resting.Store(true) // before the turn, which can overlook a round that ends meanwhile
 		if s.turn(time.Now()) {
 			s.resting.Store(false)
@@ -100,7 +102,7 @@ func (s *settler) loop() {
 // turn syncs what is due and finds the oldest round that is still needed. It
 // reports whether something else will be due.
 func (s *settler) turn(now time.Time) (lagging bool) {
-	below := s.j.due.Load()
+	below := s.j.Due()
 	if s.starved.Load() {
 		below = math.MaxUint64 // not even the active file may be needed
 	}
@@ -115,7 +117,7 @@ func (s *settler) turn(now time.Time) (lagging bool) {
 		return false
 	}
 	// A round that is on its way has logs that do not say so yet.
-	needed := s.j.done.Load() + 1
+	needed := s.j.Completed() + 1
 	s.mu.Lock()
 	s.logs = slices.DeleteFunc(s.logs, func(l *Log) bool {
 		round, settled := l.lagOrSettled()
@@ -126,8 +128,7 @@ func (s *settler) turn(now time.Time) (lagging bool) {
 		return settled
 	})
 	s.mu.Unlock()
-	needed = s.j.lowest(needed) // after the logs: one that is deleted is held before it is closed
-	s.feed(s.j.needed.Swap(needed) < needed)
+	s.feed(s.j.Advance(needed)) // after the logs: one that is deleted is held before it is closed
 	return lagging
 }
 

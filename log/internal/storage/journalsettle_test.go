@@ -31,8 +31,8 @@ func TestSegmentsFollowTheJournal(t *testing.T) {
 				t.Errorf("synced to %d of %d, lag %d", l.synced, l.end, l.journalLag())
 			}
 		}
-		if needed := n.journal.needed.Load(); needed != n.journal.done.Load()+1 {
-			t.Errorf("round %d is needed after %d", needed, n.journal.done.Load())
+		if needed := n.journal.Needed(); needed != n.journal.Completed()+1 {
+			t.Errorf("round %d is needed after %d", needed, n.journal.Completed())
 		}
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
@@ -66,7 +66,7 @@ func TestCheckpointsDoNotWaitForTheJournal(t *testing.T) {
 			t.Fatalf("synced to %d of %d", logs[0].synced, logs[0].end)
 		}
 	}
-	if n.journal.done.Load() == 0 {
+	if n.journal.Completed() == 0 {
 		t.Fatal("no round went to the journal")
 	}
 }

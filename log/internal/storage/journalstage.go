@@ -1,6 +1,6 @@
 package storage
 
-import "github.com/millrace/millrace/log/record"
+import "github.com/millrace/millrace/log/internal/storage/journal"
 
 // What the next round may write to the journal is copied at append time: reading a
 // thousand segments back would cost more than the journal saves. The copy lives
@@ -16,43 +16,6 @@ const (
 	maxStagedIdle = 64 << 10
 )
 
-// staging is the next round's record: room for its header, then entries.
-type staging struct {
-	buf   []byte
-	count uint32
-}
-
-// reset empties it and keeps its memory.
-func (s *staging) reset() {
-	s.buf, s.count = s.buf[:0], 0
-}
-
-// entry begins an entry.
-func (s *staging) entry(kind entryKind, id TopicPartition, epoch int32, base int64, size int) {
-	if len(s.buf) == 0 {
-		s.buf = append(s.buf, make([]byte, recordHeader)...)
-	}
-	s.buf = appendEntryHeader(s.buf, kind, id, epoch, base, size)
-	s.count++
-}
-
-// remove takes out all entries of some logs.
-func (s *staging) remove(logs map[TopicPartition]bool) {
-	if s.count == 0 {
-		return
-	}
-	payload, count := s.buf[recordHeader:], s.count
-	s.buf, s.count = s.buf[:recordHeader], 0
-	// They are moved to the front of the memory they are read from.
-	_ = walkEntries(payload, count, func(e journalEntry, at int) error { // they are our own
-		if !logs[e.log] {
-			s.buf = append(s.buf, payload[at-entryHeader:at+len(e.batches)]...)
-			s.count++
-		}
-		return nil
-	})
-}
-
 // stage queues the log for the next round and copies the planned batches, which are in
 // the segment and shown, for the journal. base is where the log ended before them.
 // Needs writing, so that entries of a log are in its order.
@@ -65,22 +28,70 @@ func (l *Log) stage(batches []byte, origin Origin, base int64) {
 		return
 	}
 	first, last := &l.planned[0].header, &l.planned[len(l.planned)-1].header
-	if l.unstaged || len(batches) > maxStagedAppend || len(c.staged.buf)+entryHeader+len(batches) > c.stageLimit {
+	if l.unstaged || len(batches) > maxStagedAppend || c.staged.SizeWith(batches) > c.stageLimit {
 		l.unstaged = true
 		return
 	}
 	if l.stagedEnd < 0 {
 		l.stagedBase = base
 	}
-	c.staged.entry(entryBatches, l.id, first.LeaderEpoch, base, len(batches))
-	at := len(c.staged.buf)
-	c.staged.buf = append(c.staged.buf, batches...)
+	copied := c.staged.Add(journal.Key(l.id), first.LeaderEpoch, base, batches)
 	if origin != Replication {
 		for i := range l.planned {
 			p := &l.planned[i]
-			p.header.Put(c.staged.buf[at : at+record.HeaderSize])
-			at += len(p.raw)
+			p.header.Put(copied)
+			copied = copied[len(p.raw):]
 		}
 	}
 	l.stagedEnd = last.LastOffset() + 1
+}
+
+// Rounds go to the journal from journalFrom logs with small appends on, and stay
+// with it while there are journalStay. A record costs about as much as one segment
+// (docs/durability.md has the table), so it is ahead from two on; but what hardly
+// gains by it should not need its files. The two numbers differ because rounds are
+// shorter with the journal and so find fewer logs each.
+const (
+	journalFrom = 3
+	journalStay = 2
+)
+
+// takes decides for a round in which that many logs have all their appends staged.
+func (c *committer) takes(staged int) bool {
+	from := journalFrom
+	switch {
+	case c.journal.Disabled() || staged == 0: // a round that only tells changes no mind
+		return false
+	case c.d.o.Journal == JournalOn:
+		from = 1
+	case c.staying:
+		from = journalStay
+	}
+	c.staying = staged >= from
+	return c.staying
+}
+
+// newJournal returns the disk's journal.
+func newJournal(d *Disk) *journal.Journal {
+	return journal.New(journal.Options{
+		FS: d.o.FS, DataDir: d.o.Dir, FileBytes: d.o.JournalFileBytes, Files: d.o.JournalFiles,
+		Eager: d.o.Journal == JournalOn, Logger: d.o.Logger,
+		Wake:      func() { d.settle.poke() },
+		HasSpace:  func(bytes int64) bool { return d.free.Load() >= d.o.MinFreeBytes+uint64(bytes) },
+		Allocated: d.spend,
+		Transient: passes,
+		Fail:      func(err error) { _ = d.fail(err) },
+	})
+}
+
+// holdJournal keeps the rounds that replay needs for a log that is being deleted without
+// a sync. Until its directory is durably renamed, a crash brings the log back, and it must
+// be intact. Call it before closing the log, so that the flusher sees the log or the hold.
+// Requires lockAll: a lock holder could be waiting for journal space that the hold pins.
+func (l *Log) holdJournal(j *journal.Journal) {
+	round := j.Completed() + 1 // read first: a round that ends now sets the lag
+	if lag := l.journalLag(); lag > 0 {
+		round = min(round, lag)
+	}
+	j.Hold(journal.Key(l.id), round)
 }

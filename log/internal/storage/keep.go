@@ -2,7 +2,10 @@ package storage
 
 import (
 	"context"
+	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // save writes the caches of a log whose files are all synced, as far as they are not
@@ -27,7 +30,7 @@ func (l *Log) keep(now time.Time) (again bool, err error) {
 	pending, behind, open := l.unkept()
 	l.mu.Lock()
 	due := behind && now.Sub(l.checkpointAt) >= l.disk.o.CheckpointInterval
-	idle := open && now.UnixMilli()-l.segments[len(l.segments)-1].lastMs > idleTime.Milliseconds()
+	idle := open && now.UnixMilli()-l.segments[len(l.segments)-1].LastMs > idleTime.Milliseconds()
 	err = l.usable()
 	l.mu.Unlock()
 	if err != nil {
@@ -74,7 +77,7 @@ func (l *Log) checkpoint() error {
 	c := l.capture()
 	l.writing.unlock()
 	l.wantSync()
-	if err := l.wait(context.Background(), c.end, true); err != nil {
+	if err := l.wait(context.Background(), c.End, true); err != nil {
 		return err
 	}
 	if err := l.finishSegments(); err != nil {
@@ -87,8 +90,8 @@ func (l *Log) checkpoint() error {
 // had in memory. Needs keeping.
 func (l *Log) finishSegments() error {
 	type pending struct {
-		s        *segment
-		index    *segmentIndex
+		s        *logSegment
+		index    *segment.Index
 		snapshot []byte
 	}
 	var list []pending
@@ -105,7 +108,7 @@ func (l *Log) finishSegments() error {
 	l.mu.Unlock()
 	for _, p := range list {
 		if p.snapshot != nil {
-			if err := writeFrame(l.disk.o.FS, p.s.path+snapshotSuffix, kindProducers, p.snapshot); err != nil {
+			if err := segment.WriteFrame(l.disk.o.FS, p.s.path+segment.SnapshotSuffix, segment.KindProducers, p.snapshot); err != nil {
 				return onDisk("write producer snapshot", err)
 			}
 		}
@@ -125,18 +128,54 @@ func (l *Log) finishSegments() error {
 }
 
 // writeIndex writes the three index files of a finished segment.
-func (l *Log) writeIndex(s *segment, x *segmentIndex) error {
+func (l *Log) writeIndex(s *logSegment, x *segment.Index) error {
 	fsys := l.disk.o.FS
-	if len(x.aborted) > 0 {
-		if err := writeFrame(fsys, s.path+abortedSuffix, kindAborted, x.appendAborted(nil)); err != nil {
+	if len(x.Aborted) > 0 {
+		if err := segment.WriteFrame(fsys, s.path+segment.AbortedSuffix, segment.KindAborted, x.AppendAborted(nil)); err != nil {
 			return onDisk("write index of aborted transactions", err)
 		}
 	}
-	if err := writeFrame(fsys, s.path+timesSuffix, kindTimes, x.appendTimes(nil)); err != nil {
+	if err := segment.WriteFrame(fsys, s.path+segment.TimesSuffix, segment.KindTimes, x.AppendTimes(nil)); err != nil {
 		return onDisk("write time index", err)
 	}
-	if err := writeFrame(fsys, s.path+indexSuffix, kindIndex, x.encodeOffsets(s)); err != nil {
+	if err := segment.WriteFrame(fsys, s.path+segment.IndexSuffix, segment.KindIndex, x.EncodeOffsets(&s.Info)); err != nil {
 		return onDisk("write offset index", err)
 	}
 	return nil
+}
+
+// capture takes a checkpoint of the log's end as it is. Needs keeping and writing.
+func (l *Log) capture() *segment.Checkpoint {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &segment.Checkpoint{End: l.end, Producers: l.producers.encode(l.end)}
+	for _, s := range l.segments {
+		c.Segments = append(c.Segments, s.Info)
+	}
+	x := *l.segments[len(l.segments)-1].index // its slices are only appended to
+	c.Index = &x
+	return c
+}
+
+// store writes a checkpoint of what is synced. Needs keeping.
+func (l *Log) store(c *segment.Checkpoint) error {
+	if err := segment.WriteFrame(l.disk.o.FS, l.dir+"/"+checkpointFile, segment.KindCheckpoint, c.Encode()); err != nil {
+		return onDisk("write checkpoint", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkpointEnd, l.checkpointAt = c.End, time.Now()
+	return nil
+}
+
+// decodeCheckpoint parses a checkpoint and validates its producer snapshot.
+func decodeCheckpoint(payload []byte) (*segment.Checkpoint, error) {
+	c, err := segment.DecodeCheckpoint(payload)
+	if err != nil {
+		return nil, err
+	}
+	if _, offset, err := decodeProducers(c.Producers); err != nil || offset != c.End {
+		return nil, fmt.Errorf("%w: producers at %d: %v", segment.ErrDamaged, offset, err)
+	}
+	return c, nil
 }

@@ -1,5 +1,7 @@
 package storage
 
+import "github.com/millrace/millrace/log/internal/storage/segment"
+
 // SetLeaderEpoch begins a leader epoch at the log's end. It is durable before the first
 // record of it, and where there are few partitions when it returns (see epochsave.go). An
 // epoch that is not above the latest changes nothing.
@@ -33,7 +35,7 @@ func (l *Log) beginEpoch(epoch int32) error {
 // storeEpochs writes and then shows epochs. Needs writing, or keeping where the
 // end cannot change.
 func (l *Log) storeEpochs(c epochCache) error {
-	if err := writeFrame(l.disk.o.FS, l.dir+"/"+epochsFile, kindEpochs, c.encode()); err != nil {
+	if err := segment.WriteFrame(l.disk.o.FS, l.dir+"/"+epochsFile, segment.KindEpochs, c.encode()); err != nil {
 		return onDisk("write leader epochs", err)
 	}
 	l.mu.Lock()

@@ -62,7 +62,7 @@ type Log struct {
 	// needs writing, syncing and mu, reading any of them.
 	active vfs.File
 	// Guarded by mu.
-	segments      []*segment // never empty, ordered; the slice is replaced, not changed, but at its end
+	segments      []*logSegment // never empty, ordered; the slice is replaced, not changed, but at its end
 	start, end    int64
 	durable       int64 // what may be acknowledged
 	synced        int64 // what is on the disk for sure
@@ -121,7 +121,7 @@ func (l *Log) Size() int64 {
 	defer l.mu.Unlock()
 	size := int64(0)
 	for _, s := range l.segments {
-		size += s.size
+		size += s.Size
 	}
 	return size
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // TestAMissingPartitionIsNotBegunAgain: half a restore, or somebody's rm, became an empty
@@ -35,7 +36,7 @@ func TestAMissingPartitionIsNotBegunAgain(t *testing.T) {
 						t.Fatal(err)
 					}
 					for _, name := range names {
-						if strings.HasSuffix(name, logSuffix) {
+						if strings.HasSuffix(name, segment.LogSuffix) {
 							if err := broken.Remove(dir + "/" + name); err != nil {
 								t.Fatal(err)
 							}

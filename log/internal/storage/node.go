@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Names in the data directory.
@@ -18,13 +20,11 @@ const (
 	cleanFile     = "clean"
 	lockFile      = "LOCK"
 	topicsDir     = "topics"
-	journalDir    = "journal"
-	journalDone   = "journal.done" // a journal that was replayed, on its way out
 	quarantineDir = "quarantine"
 )
 
 // knownEntries may stand in a data directory; lost+found is the file system's own.
-var knownEntries = []string{nodeFile, cleanFile, lockFile, topicsDir, journalDir, journalDone, quarantineDir, "lost+found"}
+var knownEntries = []string{nodeFile, cleanFile, lockFile, topicsDir, journal.Dir, journal.ClearedDir, quarantineDir, "lost+found"}
 
 // refuse is ErrRefused in one sentence.
 func refuse(dir, format string, args ...any) error {
@@ -44,7 +44,7 @@ func identify(o *Options) (Identity, error) {
 	if isNew {
 		return createNode(o)
 	}
-	payload, err := readFrame(o.FS, o.Dir+"/"+nodeFile, kindNode)
+	payload, err := segment.ReadFrame(o.FS, o.Dir+"/"+nodeFile, segment.KindNode)
 	if err != nil {
 		return Identity{}, refuseFrame(o.Dir, err)
 	}
@@ -88,9 +88,9 @@ func checkEntries(o *Options, names []string) (isNew bool, err error) {
 // the disk cannot read stays what it is.
 func refuseFrame(dir string, err error) error {
 	switch {
-	case errors.Is(err, errNewer):
+	case errors.Is(err, segment.ErrNewer):
 		return refuse(dir, "needs a newer version of millrace (%v)", err)
-	case errors.Is(err, errFrame):
+	case errors.Is(err, segment.ErrDamaged):
 		return refuse(dir, "is damaged (%v): restore that file from a backup", err)
 	}
 	return err
@@ -101,7 +101,7 @@ func createNode(o *Options) (Identity, error) {
 	if id.ClusterID == [16]byte{} {
 		id.ClusterID = newID()
 	}
-	return id, writeFrame(o.FS, o.Dir+"/"+nodeFile, kindNode, encodeNode(id))
+	return id, segment.WriteFrame(o.FS, o.Dir+"/"+nodeFile, segment.KindNode, encodeNode(id))
 }
 
 // newID is a random UUID, version 4.
@@ -124,24 +124,24 @@ func encodeNode(id Identity) []byte {
 }
 
 func decodeNode(payload []byte) (Identity, error) {
-	d := decoder{b: payload}
-	id := Identity{ClusterID: d.id(), DirectoryID: d.id(), NodeID: d.i32()}
-	return id, d.end()
+	d := segment.Decoder{Rest: payload}
+	id := Identity{ClusterID: d.UUID(), DirectoryID: d.UUID(), NodeID: d.Int32()}
+	return id, d.Finish()
 }
 
 // takeClean reads the clean-shutdown mark and removes it durably: from here on the
 // directory is in use. Its payload is the broker epoch, int64.
 func takeClean(fsys vfs.FS, dir string) (brokerEpoch int64, ok bool, err error) {
-	payload, err := readFrame(fsys, dir+"/"+cleanFile, kindClean)
-	if errors.Is(err, errFrame) {
+	payload, err := segment.ReadFrame(fsys, dir+"/"+cleanFile, segment.KindClean)
+	if errors.Is(err, segment.ErrDamaged) {
 		payload = nil // a torn mark was never finished
 	} else if err != nil {
 		return 0, false, refuseFrame(dir, err)
 	}
 	if payload != nil {
-		d := decoder{b: payload}
-		brokerEpoch = d.i64()
-		ok = d.end() == nil
+		d := segment.Decoder{Rest: payload}
+		brokerEpoch = d.Int64()
+		ok = d.Finish() == nil
 	}
 	if err := fsys.Remove(dir + "/" + cleanFile); errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
@@ -152,5 +152,5 @@ func takeClean(fsys vfs.FS, dir string) (brokerEpoch int64, ok bool, err error) 
 }
 
 func writeClean(fsys vfs.FS, dir string, brokerEpoch int64) error {
-	return writeFrame(fsys, dir+"/"+cleanFile, kindClean, binary.BigEndian.AppendUint64(nil, uint64(brokerEpoch)))
+	return segment.WriteFrame(fsys, dir+"/"+cleanFile, segment.KindClean, binary.BigEndian.AppendUint64(nil, uint64(brokerEpoch)))
 }

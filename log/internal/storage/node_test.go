@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // TestRefusals opens directories that are not for this process. Each is refused in
@@ -19,7 +20,7 @@ func TestRefusals(t *testing.T) {
 			}
 		}
 	}
-	newer := appendFrame(nil, kindNode, make([]byte, 60))
+	newer := segment.AppendFrame(nil, segment.KindNode, make([]byte, 60))
 	newer[13] = 2
 	for name, c := range map[string]struct {
 		change  func(*testing.T, vfs.FS)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // SyncPolicy says when an append counts as durable.
@@ -195,7 +196,7 @@ func (o *Options) validate() error {
 	if o.Journal > JournalOn {
 		errs = append(errs, fmt.Errorf("unknown journal mode %d", o.Journal))
 	}
-	if o.JournalFileBytes != 0 && (o.JournalFileBytes < 64<<10 || o.JournalFileBytes%journalPage != 0) || o.JournalFiles < 0 || o.JournalFiles == 1 || o.JournalAge < 0 {
+	if o.JournalFileBytes != 0 && (o.JournalFileBytes < 64<<10 || o.JournalFileBytes%journal.PageSize != 0) || o.JournalFiles < 0 || o.JournalFiles == 1 || o.JournalAge < 0 {
 		errs = append(errs, fmt.Errorf("journal of %d files of %d bytes, synced after %v: use at least 2 of 64 KiB, in whole pages of 4 KiB",
 			o.JournalFiles, o.JournalFileBytes, o.JournalAge))
 	}

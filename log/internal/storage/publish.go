@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -26,9 +27,9 @@ func (l *Log) publish(nowMs int64) (base int64) {
 
 // apply takes one batch that is in the segment's file, at its end, into all that
 // is kept in memory. Recovery does the same. Needs mu.
-func (l *Log) apply(s *segment, h *record.Header, marker record.Control, indexInterval, nowMs int64) {
-	s.index.add(h, s.base, s.size, indexInterval)
-	s.add(h.LastOffset()+1, int64(h.Size()), s.index.maxMs, nowMs)
+func (l *Log) apply(s *logSegment, h *record.Header, marker record.Control, indexInterval, nowMs int64) {
+	s.index.Add(h, s.Base, s.Size, indexInterval)
+	s.Add(h.LastOffset()+1, int64(h.Size()), s.index.MaxMs, nowMs)
 	l.end = h.LastOffset() + 1
 	opened, ended := l.producers.apply(h, marker, nowMs)
 	if opened {
@@ -39,7 +40,7 @@ func (l *Log) apply(s *segment, h *record.Header, marker record.Control, indexIn
 	}
 	stable := l.txns.close(ended, h.BaseOffset)
 	if marker.Marker == record.Abort {
-		s.index.aborted = append(s.index.aborted, abortedEntry{h.ProducerID, ended, h.BaseOffset, stable})
-		s.aborted++
+		s.index.Aborted = append(s.index.Aborted, segment.AbortedEntry{ProducerID: h.ProducerID, First: ended, Marker: h.BaseOffset, Stable: stable})
+		s.Aborted++
 	}
 }

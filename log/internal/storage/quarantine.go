@@ -55,7 +55,7 @@ func (d *Disk) copyAside(from vfs.File, pos, size int64, what string) (kept stri
 	if err != nil {
 		return "", err
 	}
-	buf := make([]byte, min(size-pos, scanBuffer))
+	buf := make([]byte, min(size-pos, 256<<10))
 	for pos < size && err == nil {
 		var n int
 		n, err = from.ReadAt(buf[:min(int64(len(buf)), size-pos)], pos)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -20,7 +21,7 @@ type view struct {
 	size    int64  // bytes of the segment that may be read
 	end     int64  // offset after them
 	suspect int64  // bytes below it are checked when they are read
-	entries []offsetEntry
+	entries []segment.OffsetEntry
 }
 
 // Read returns whole batches from the one that holds offset on, all of whose
@@ -90,16 +91,16 @@ func (l *Log) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 	l.mu.Lock()
 	err := l.usable()
 	start, end := l.start, l.end
-	var s *segment
+	var s *logSegment
 	v := &view{log: l, gen: l.gen, swaps: l.swaps}
 	if err == nil && offset >= start && offset < end {
 		s = l.segments[segmentAt(l.segments, offset)]
-		v.size, v.end, v.suspect = s.size, s.end, s.size
+		v.size, v.end, v.suspect = s.Size, s.End, s.Size
 		if s == l.segments[len(l.segments)-1] {
 			v.suspect = s.fresh
 			if atEnd && l.active != nil {
 				v.own = handle{seg: s, file: l.active}
-				v.handle, v.entries = &v.own, s.index.offsets
+				v.handle, v.entries = &v.own, s.index.Offsets
 			}
 		}
 	}
@@ -114,11 +115,11 @@ func (l *Log) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 	case v.handle != nil:
 		return v, nil
 	}
-	var x *segmentIndex
+	var x *segment.Index
 	if v.handle, x, err = l.open(s); err != nil {
 		return nil, v.explain(err)
 	}
-	v.entries = x.offsets
+	v.entries = x.Offsets
 	return v, nil
 }
 
@@ -131,7 +132,7 @@ func (v *view) release() {
 
 // open opens a segment that was one of the log's a moment ago, with its index, or is
 // errMoved.
-func (l *Log) open(s *segment) (*handle, *segmentIndex, error) {
+func (l *Log) open(s *logSegment) (*handle, *segment.Index, error) {
 	h, err := l.openFile(s)
 	if err != nil {
 		return nil, nil, err
@@ -147,7 +148,7 @@ func (l *Log) open(s *segment) (*handle, *segmentIndex, error) {
 // openFile opens a segment that was one of the log's a moment ago. If it is none any
 // more it is errMoved: the file under its name may be another's. A handle that was got
 // while the segment was there stays right, see swap.
-func (l *Log) openFile(s *segment) (*handle, error) {
+func (l *Log) openFile(s *logSegment) (*handle, error) {
 	h, err := l.disk.handles.acquire(s)
 	if l.holds(s) {
 		return h, err
@@ -160,11 +161,11 @@ func (l *Log) openFile(s *segment) (*handle, error) {
 }
 
 // segmentAt is the last segment that begins at or before an offset.
-func segmentAt(segments []*segment, offset int64) int {
+func segmentAt(segments []*logSegment, offset int64) int {
 	lo, hi := 0, len(segments)
 	for hi-lo > 1 {
 		mid := (lo + hi) / 2
-		if segments[mid].base <= offset {
+		if segments[mid].Base <= offset {
 			lo = mid
 		} else {
 			hi = mid
@@ -177,7 +178,7 @@ func segmentAt(segments []*segment, offset int64) int {
 // deleted or cut meanwhile, or damage.
 func (v *view) explain(err error) error {
 	var damage *CorruptError
-	if !errors.As(err, &damage) && !errors.Is(err, errBad) && !errors.Is(err, io.EOF) &&
+	if !errors.As(err, &damage) && !errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, io.EOF) &&
 		!errors.Is(err, io.ErrUnexpectedEOF) && !isGone(err) {
 		return err
 	}
@@ -238,11 +239,11 @@ func (v *view) read(room Room, offset int64, maxBytes int, upTo int64) (data []b
 // seek finds the position of the first batch that ends at or after an offset, the
 // segment's size if there is none.
 func (v *view) seek(w *walker, offset int64) (int64, error) {
-	e, i := floorOffset(v.entries, offset-v.handle.seg.base)
-	if i >= 0 && int64(e.rel) == offset-v.handle.seg.base {
-		return int64(e.pos), nil
+	e, i := segment.FloorOffset(v.entries, offset-v.handle.seg.Base)
+	if i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
+		return int64(e.Pos), nil
 	}
-	for pos := int64(e.pos); pos < v.size; {
+	for pos := int64(e.Pos); pos < v.size; {
 		h, err := w.header(pos)
 		if err != nil {
 			return 0, err
@@ -260,7 +261,7 @@ func (v *view) seek(w *walker, offset int64) (int64, error) {
 func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, error) {
 	pos := start
 	if i := v.lastEntry(min(start+int64(maxBytes), v.size), upTo); i >= 0 {
-		pos = max(pos, int64(v.entries[i].pos))
+		pos = max(pos, int64(v.entries[i].Pos))
 	}
 	for pos < v.size {
 		h, err := w.header(pos)
@@ -283,7 +284,7 @@ func (v *view) lastEntry(pos, offset int64) int {
 	for hi-lo > 1 {
 		mid := (lo + hi) / 2
 		e := v.entries[mid]
-		if int64(e.pos) <= pos && v.handle.seg.base+int64(e.rel) <= offset {
+		if int64(e.Pos) <= pos && v.handle.seg.Base+int64(e.Rel) <= offset {
 			lo = mid
 		} else {
 			hi = mid
@@ -307,12 +308,12 @@ func (v *view) verify(data []byte, pos int64) error {
 		base := int64(binary.BigEndian.Uint64(b[:8:8]))
 		if size < record.HeaderSize || size > int64(len(b)) || base < next {
 			return &CorruptError{File: v.handle.file.Name(), Position: pos + int64(at), Durable: v.end,
-				Cause: fmt.Errorf("%w: offset %d", errBad, base)}
+				Cause: fmt.Errorf("%w: offset %d", segment.ErrBadBatch, base)}
 		}
 		if pos+int64(at) < v.suspect {
 			if sum, want := record.Checksum(b[:size]), binary.BigEndian.Uint32(b[17:]); sum != want {
 				return &CorruptError{File: v.handle.file.Name(), Position: pos + int64(at), Durable: v.end,
-					Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", errBad, sum, base, want)}
+					Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum, base, want)}
 			}
 		}
 		next = base + 1

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // recovery reads a partition's directory back into a Log.
@@ -29,18 +31,18 @@ type recovery struct {
 	fsys    vfs.FS
 	bases   []int64 // of the .log files found, ordered
 	sizes   map[int64]int64
-	cp      *checkpoint // nil: none that can be used
-	start   int64       // as the file log-start has it
-	durable int64       // everything below is known to be on the disk
-	guessed bool        // producers began with nothing, behind deleted records
+	cp      *segment.Checkpoint // nil: none that can be used
+	start   int64               // as the file log-start has it
+	durable int64               // everything below is known to be on the disk
+	guessed bool                // producers began with nothing, behind deleted records
 
-	changed   bool        // names of segments changed, which the directory's sync has yet to keep
-	accepted  bool        // the operator accepts that a log without files begins empty
-	noEpochs  bool        // the file leader-epochs is missing
-	epochs    []byte      // what it holds
-	lastEpoch int32       // of the batch read last
-	journal   []journaled // nil but while the journal is replayed
-	known     int64       // everything below was durable, as the journal has or had it
+	changed   bool            // names of segments changed, which the directory's sync has yet to keep
+	accepted  bool            // the operator accepts that a log without files begins empty
+	noEpochs  bool            // the file leader-epochs is missing
+	epochs    []byte          // what it holds
+	lastEpoch int32           // of the batch read last
+	journal   []journal.Entry // nil but while the journal is replayed
+	known     int64           // everything below was durable, as the journal has or had it
 	report    Recovery
 }
 
@@ -73,8 +75,8 @@ func newLog(d *Disk, id TopicPartition, c Config) *Log {
 func (l *Log) recover() error { return l.recoverWith(nil) }
 
 // recoverWith also puts back what the journal has.
-func (l *Log) recoverWith(journal []journaled) error {
-	r := &recovery{l: l, fsys: l.disk.o.FS, sizes: map[int64]int64{}, lastEpoch: -1, journal: journal}
+func (l *Log) recoverWith(entries []journal.Entry) error {
+	r := &recovery{l: l, fsys: l.disk.o.FS, sizes: map[int64]int64{}, lastEpoch: -1, journal: entries}
 	l.producers = newProducerTable()
 	for _, step := range []func() error{
 		r.resumeSwap, r.list, r.truth, r.loadCheckpoint, r.first, r.compare, r.expect, r.build, r.scan, r.replay, r.finish,
@@ -94,13 +96,13 @@ func (r *recovery) list() error {
 		return err
 	}
 	for _, name := range names {
-		base, suffix, ok := parseSegmentName(name)
+		base, suffix, ok := segment.ParseName(name)
 		switch {
 		case strings.HasSuffix(name, vfs.TempSuffix), strings.HasSuffix(name, cleanedSuffix):
 			if err := r.fsys.Remove(r.l.dir + "/" + name); err != nil {
 				return onDisk("remove unfinished file", err)
 			}
-		case ok && suffix == logSuffix:
+		case ok && suffix == segment.LogSuffix:
 			info, err := r.fsys.Stat(r.l.dir + "/" + name)
 			if err != nil {
 				return err
@@ -121,19 +123,19 @@ func (r *recovery) list() error {
 // truth reads log start and leader epochs; what is damaged there cannot be
 // rebuilt.
 func (r *recovery) truth() error {
-	payload, err := readFrame(r.fsys, r.l.dir+"/"+startFile, kindStart)
+	payload, err := segment.ReadFrame(r.fsys, r.l.dir+"/"+startFile, segment.KindStart)
 	if err != nil {
 		return r.refuse(startFile, err)
 	}
 	if payload != nil {
-		d := decoder{b: payload}
-		r.l.start = d.i64()
-		if err := d.end(); err != nil || r.l.start < 0 {
-			return r.refuse(startFile, errFrame)
+		d := segment.Decoder{Rest: payload}
+		r.l.start = d.Int64()
+		if err := d.Finish(); err != nil || r.l.start < 0 {
+			return r.refuse(startFile, segment.ErrDamaged)
 		}
 		r.start = r.l.start
 	}
-	if payload, err = readFrame(r.fsys, r.l.dir+"/"+epochsFile, kindEpochs); err != nil {
+	if payload, err = segment.ReadFrame(r.fsys, r.l.dir+"/"+epochsFile, segment.KindEpochs); err != nil {
 		return r.refuse(epochsFile, err)
 	}
 	if payload != nil {
@@ -146,7 +148,7 @@ func (r *recovery) truth() error {
 }
 
 func (r *recovery) refuse(name string, err error) error {
-	if errors.Is(err, errFrame) {
+	if errors.Is(err, segment.ErrDamaged) {
 		return &CorruptError{File: r.l.dir + "/" + name, Durable: r.l.start, Cause: err}
 	}
 	return err
@@ -154,7 +156,7 @@ func (r *recovery) refuse(name string, err error) error {
 
 // loadCheckpoint reads the checkpoint, or sets aside one that cannot be read.
 func (r *recovery) loadCheckpoint() error {
-	payload, err := readFrame(r.fsys, r.l.dir+"/"+checkpointFile, kindCheckpoint)
+	payload, err := segment.ReadFrame(r.fsys, r.l.dir+"/"+checkpointFile, segment.KindCheckpoint)
 	if err == nil && payload != nil {
 		r.cp, err = decodeCheckpoint(payload)
 	}
@@ -167,7 +169,7 @@ func (r *recovery) loadCheckpoint() error {
 // setAside moves a cache that cannot be used to quarantine/. Errors of the disk
 // stay errors.
 func (r *recovery) setAside(name string, cause error) error {
-	if !errors.Is(cause, errFrame) && !errors.Is(cause, errNewer) {
+	if !errors.Is(cause, segment.ErrDamaged) && !errors.Is(cause, segment.ErrNewer) {
 		return cause
 	}
 	if err := r.l.setAsideCache(r.l.dir+"/"+name, name, cause); err != nil {
@@ -198,7 +200,7 @@ func (r *recovery) first() error {
 			return err
 		}
 	case r.cp != nil:
-		return r.missing(r.cp.last().base, "the file is missing")
+		return r.missing(r.cp.Last().Base, "the file is missing")
 	case r.l.existed:
 		return &MissingError{r.l.dir}
 	}
@@ -210,7 +212,7 @@ func (r *recovery) first() error {
 
 // create makes an empty segment, durably.
 func (r *recovery) create(base int64) error {
-	f, err := r.fsys.Create(r.l.dir + "/" + segmentName(base) + logSuffix)
+	f, err := r.fsys.Create(r.l.dir + "/" + segment.Name(base) + segment.LogSuffix)
 	if err != nil {
 		return onDisk("begin segment", err)
 	}
@@ -226,7 +228,7 @@ func (r *recovery) create(base int64) error {
 
 func (r *recovery) missing(base int64, what string) error {
 	return &CorruptError{
-		File: r.l.dir + "/" + segmentName(base) + logSuffix, Position: r.sizes[base], Durable: r.cp.end, Cause: errors.New(what),
+		File: r.l.dir + "/" + segment.Name(base) + segment.LogSuffix, Position: r.sizes[base], Durable: r.cp.End, Cause: errors.New(what),
 	}
 }
 
@@ -238,19 +240,19 @@ func (r *recovery) compare() error {
 	if r.cp == nil {
 		return nil
 	}
-	r.durable = max(r.durable, r.cp.end)
-	for i := range r.cp.segments {
-		s := &r.cp.segments[i]
-		size, found := r.sizes[s.base]
+	r.durable = max(r.durable, r.cp.End)
+	for i := range r.cp.Segments {
+		s := &r.cp.Segments[i]
+		size, found := r.sizes[s.Base]
 		switch {
-		case s.end <= r.start: // it may have been deleted since
+		case s.End <= r.start: // it may have been deleted since
 		case !found:
-			return r.missing(s.base, "the file is missing")
-		case size < s.size:
-			return r.missing(s.base, fmt.Sprintf("%d bytes of %d are left", size, s.size))
+			return r.missing(s.Base, "the file is missing")
+		case size < s.Size:
+			return r.missing(s.Base, fmt.Sprintf("%d bytes of %d are left", size, s.Size))
 		}
 	}
-	if r.cp.end < r.bases[0] {
+	if r.cp.End < r.bases[0] {
 		r.cp = nil // it was written before records were deleted
 	}
 	return nil
@@ -258,24 +260,24 @@ func (r *recovery) compare() error {
 
 // build makes the segments as far as they are known without reading them.
 func (r *recovery) build() error {
-	known := map[int64]*segment{}
+	known := map[int64]*segment.Info{}
 	if r.cp != nil {
-		for i := range r.cp.segments {
-			known[r.cp.segments[i].base] = &r.cp.segments[i]
+		for i := range r.cp.Segments {
+			known[r.cp.Segments[i].Base] = &r.cp.Segments[i]
 		}
 	}
 	for i, base := range r.bases {
 		s := newSegment(r.l.dir, base)
 		if k := known[base]; k != nil {
-			s.end, s.size, s.maxMs, s.firstMs, s.lastMs, s.aborted = k.end, k.size, k.maxMs, k.firstMs, k.lastMs, k.aborted
+			s.Info = *k
 			s.index = nil
-			if k == r.cp.last() {
-				s.index = r.cp.index
+			if k == r.cp.Last() {
+				s.index = r.cp.Index
 			}
 		} else if i+1 < len(r.bases) && r.bases[i+1] <= r.l.start {
 			s.index = nil // it goes as soon as its producers are not needed any more
 		} else if r.cp == nil && i+1 < len(r.bases) && r.bases[i+1] <= r.durable {
-			s.end, s.size = r.bases[i+1], r.sizes[base]
+			s.End, s.Size = r.bases[i+1], r.sizes[base]
 			if err := r.summarize(s); err != nil {
 				return err
 			}
@@ -288,19 +290,19 @@ func (r *recovery) build() error {
 // summarize fills a finished segment that no checkpoint knows from its index
 // files, or reads it. Then it also gets a snapshot: the next one's producers are read
 // from there on, and not for each of many segments from the same place.
-func (r *recovery) summarize(s *segment) error {
-	info, err := r.fsys.Stat(s.path + logSuffix)
+func (r *recovery) summarize(s *logSegment) error {
+	info, err := r.fsys.Stat(s.path + segment.LogSuffix)
 	if err != nil {
 		return err
 	}
-	s.firstMs, s.lastMs = info.ModTime().UnixMilli(), info.ModTime().UnixMilli()
-	f, err := r.fsys.Open(s.path + logSuffix)
+	s.FirstMs, s.LastMs = info.ModTime().UnixMilli(), info.ModTime().UnixMilli()
+	f, err := r.fsys.Open(s.path + segment.LogSuffix)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	x, old, err := r.l.readIndex(s, f, func(producers []byte) error {
-		err := writeFrame(r.fsys, s.path+snapshotSuffix, kindProducers, producers)
+		err := segment.WriteFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers, producers)
 		if passes(err) {
 			return nil
 		}
@@ -310,11 +312,11 @@ func (r *recovery) summarize(s *segment) error {
 		return err
 	}
 	if old != nil {
-		r.report.Scanned += s.size
+		r.report.Scanned += s.Size
 		if err := r.l.replaceIndex(s, x, old); err != nil {
 			return err
 		}
 	}
-	s.maxMs, s.aborted, s.index = x.maxMs, len(x.aborted), nil
+	s.MaxMs, s.Aborted, s.index = x.MaxMs, len(x.Aborted), nil
 	return nil
 }

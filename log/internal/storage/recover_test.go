@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 const testDir = "/data/topics/aa010203-0405-0607-0809-0a0b0c0d0e0f/0/"
@@ -60,7 +61,7 @@ func lastSegment(t *testing.T, m *vfs.Mem) string {
 	}
 	last := ""
 	for _, name := range names {
-		if strings.HasSuffix(name, logSuffix) {
+		if strings.HasSuffix(name, segment.LogSuffix) {
 			last = name
 		}
 	}
@@ -142,13 +143,13 @@ func TestDamageBelowDurableRefusesTheLog(t *testing.T) {
 		"all segments gone": func(t *testing.T, m *vfs.Mem) {
 			names, _ := m.List(testDir)
 			for _, name := range names {
-				if strings.HasSuffix(name, logSuffix) {
+				if strings.HasSuffix(name, segment.LogSuffix) {
 					remove(name)(t, m)
 				}
 			}
 		},
 		"leader epochs": func(t *testing.T, m *vfs.Mem) {
-			flipAt(t, m, testDir+epochsFile, frameHeader) // in the version it would be a newer format
+			flipAt(t, m, testDir+epochsFile, segment.FrameHeaderSize) // in the version it would be a newer format
 		},
 		"log start": func(t *testing.T, m *vfs.Mem) {
 			if err := vfs.WriteFile(m, testDir+startFile, []byte("rubbish")); err != nil {
@@ -224,7 +225,7 @@ func TestFlippedBitInARecordIsFound(t *testing.T) {
 		flipAt(t, m, file, len(plainBatch("value 0"))-2)
 		n := openDisk(t, m)
 		l := openTestLog(t, n, Config{})
-		base, _, _ := parseSegmentName(path.Base(file))
+		base, _, _ := segment.ParseName(path.Base(file))
 		if data, err := l.Read(base, 10_000, 30); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("%s: read %d bytes, %v", file, len(data), err)
 		}
@@ -266,7 +267,7 @@ func TestDamagedCachesAreRebuilt(t *testing.T) {
 			if got != want {
 				t.Fatalf("%s: %s\nwant %s", name, got, want)
 			}
-			if name == "" || strings.HasSuffix(name, snapshotSuffix) {
+			if name == "" || strings.HasSuffix(name, segment.SnapshotSuffix) {
 				continue // a snapshot is only read without a checkpoint
 			}
 			kept, err := m.List("/data/quarantine")
@@ -287,7 +288,7 @@ func TestMissingEndOfSegmentCutsTheNext(t *testing.T) {
 		mustAppend(t, l, plainBatch(fmt.Sprint(i)))
 		durable(t, l, int64(i+1))
 	}
-	first := testDir + segmentName(0) + logSuffix
+	first := testDir + segment.Name(0) + segment.LogSuffix
 	info, err := m.Stat(first)
 	if err != nil {
 		t.Fatal(err)

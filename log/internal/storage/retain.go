@@ -8,12 +8,14 @@ import (
 	"io/fs"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // storeStart writes the file log-start, whose payload is the offset, int64.
 func (l *Log) storeStart(start int64) error {
 	payload := binary.BigEndian.AppendUint64(nil, uint64(start))
-	return onDisk("write log start", writeFrame(l.disk.o.FS, l.dir+"/"+startFile, kindStart, payload))
+	return onDisk("write log start", segment.WriteFrame(l.disk.o.FS, l.dir+"/"+startFile, segment.KindStart, payload))
 }
 
 // DeleteRecords raises the log's start to before, durably, and removes the
@@ -32,7 +34,7 @@ func (l *Log) raiseStart(start int64) error {
 	l.mu.Lock()
 	err := l.usable()
 	was, end := l.start, l.end
-	below := len(l.segments) > 1 && l.segments[1].base <= l.start
+	below := len(l.segments) > 1 && l.segments[1].Base <= l.start
 	l.mu.Unlock()
 	switch {
 	case err != nil:
@@ -81,7 +83,7 @@ func (l *Log) syncUpTo(offset int64) error {
 func (l *Log) dropBelowStart() error {
 	l.mu.Lock()
 	n := 0
-	for n < len(l.segments)-1 && l.segments[n+1].base <= l.start {
+	for n < len(l.segments)-1 && l.segments[n+1].Base <= l.start {
 		n++
 	}
 	gone := l.segments[:n]
@@ -121,14 +123,14 @@ func (l *Log) retain(now time.Time, upTo int64) error {
 	err := l.usable()
 	start, total := l.start, int64(0)
 	for _, s := range l.segments {
-		total += s.size
+		total += s.Size
 	}
 	for _, s := range l.segments[:len(l.segments)-1] {
-		tooMuch := cfg.RetentionBytes != 0 && total-s.size >= cfg.RetentionBytes
-		if s.end > upTo || !tooMuch && !expired(s, now, cfg.RetentionAge) {
+		tooMuch := cfg.RetentionBytes != 0 && total-s.Size >= cfg.RetentionBytes
+		if s.End > upTo || !tooMuch && !expired(s, now, cfg.RetentionAge) {
 			break
 		}
-		start, total = s.end, total-s.size
+		start, total = s.End, total-s.Size
 	}
 	l.mu.Unlock()
 	if err != nil {
@@ -145,8 +147,8 @@ func (l *Log) rollOld(now time.Time, upTo int64, cfg *Config) error {
 	l.mu.Lock()
 	err := l.usable()
 	s := l.segments[len(l.segments)-1]
-	old := s.size > 0 && (now.UnixMilli()-s.firstMs > cfg.SegmentAge.Milliseconds() ||
-		s.end <= upTo && (s.end <= l.start || cfg.RetentionBytes < 0 || expired(s, now, cfg.RetentionAge)))
+	old := s.Size > 0 && (now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds() ||
+		s.End <= upTo && (s.End <= l.start || cfg.RetentionBytes < 0 || expired(s, now, cfg.RetentionAge)))
 	l.producers.expire(now.Add(-cfg.ProducerExpiry).UnixMilli(), cfg.MaxProducers)
 	l.mu.Unlock()
 	if err != nil || !old {
@@ -157,13 +159,13 @@ func (l *Log) rollOld(now time.Time, upTo int64, cfg *Config) error {
 
 // expired goes by the records' timestamps, but not beyond the clock at the last
 // append: a timestamp in the future must not keep a segment for ever.
-func expired(s *segment, now time.Time, age time.Duration) bool {
-	if age <= 0 || s.size == 0 {
+func expired(s *logSegment, now time.Time, age time.Duration) bool {
+	if age <= 0 || s.Size == 0 {
 		return false
 	}
-	newest := s.lastMs
-	if s.maxMs >= 0 {
-		newest = min(newest, s.maxMs)
+	newest := s.LastMs
+	if s.MaxMs >= 0 {
+		newest = min(newest, s.MaxMs)
 	}
 	return now.UnixMilli()-newest > age.Milliseconds()
 }

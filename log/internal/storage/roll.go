@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // maxPending bounds the finished segments whose index is kept in memory because
@@ -22,15 +23,15 @@ func (l *Log) roll() error {
 	// Invariant 3 of Log: what is before the segment that is rolled is synced. Only
 	// a log that fills a segment faster than the disk syncs one has to wait here.
 	l.wantSync()
-	if err := l.wait(context.Background(), old.base, true); err != nil {
+	if err := l.wait(context.Background(), old.Base, true); err != nil {
 		return err
 	}
 	s := newSegment(l.dir, end)
-	f, err := l.disk.writers.file(l, func() (vfs.File, error) { return l.disk.o.FS.Create(s.path + logSuffix) })
+	f, err := l.disk.writers.file(l, func() (vfs.File, error) { return l.disk.o.FS.Create(s.path + segment.LogSuffix) })
 	if err != nil {
 		// A call that ran short of memory may have made it. The log goes on in the old
 		// segment, and recovery would take this one for where that ends.
-		_ = l.disk.o.FS.Remove(s.path + logSuffix)
+		_ = l.disk.o.FS.Remove(s.path + segment.LogSuffix)
 		return onDisk("begin segment", err)
 	}
 	l.mu.Lock()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // finish syncs what was kept, settles the truth with it and shows the log.
@@ -21,20 +23,20 @@ func (r *recovery) finish() error {
 		if err := r.create(l.start); err != nil {
 			return err
 		}
-		l.segments = []*segment{newSegment(l.dir, l.start)}
+		l.segments = []*logSegment{newSegment(l.dir, l.start)}
 		l.end, l.producers, l.txns = l.start, newProducerTable(), txnTable{}
 	}
 	if err := r.sync(); err != nil {
 		return err
 	}
 	l.durable, l.synced, l.announced, l.opened = l.end, l.end, l.end, l.end
-	l.segments[len(l.segments)-1].fresh = l.segments[len(l.segments)-1].size
+	l.segments[len(l.segments)-1].fresh = l.segments[len(l.segments)-1].Size
 	if err := r.settleEpochs(); passes(err) {
 		return nil // without a checkpoint they are settled at the next start
 	} else if err != nil {
 		return err
 	}
-	isNew := len(l.segments) == 1 && l.segments[0].size == 0
+	isNew := len(l.segments) == 1 && l.segments[0].Size == 0
 	var err error
 	switch {
 	case r.report.Scanned == 0 && r.unchanged() && (r.cp != nil || isNew):
@@ -73,10 +75,10 @@ func (r *recovery) sync() error {
 		return nil
 	}
 	for _, s := range r.l.segments {
-		if r.cp != nil && s.end <= r.cp.end || s.size == 0 {
+		if r.cp != nil && s.End <= r.cp.End || s.Size == 0 {
 			continue
 		}
-		f, err := r.fsys.OpenAppend(s.path + logSuffix)
+		f, err := r.fsys.OpenAppend(s.path + segment.LogSuffix)
 		if err != nil {
 			return onDisk("open segment", err)
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // fewFiles is a simulated disk in a process that can have only so many files open.
@@ -187,7 +188,7 @@ func TestShortagesPass(t *testing.T) {
 			l := openTestLog(t, n, Config{SegmentBytes: 200})
 			short := func(on bool) {
 				m.Inject(func(op vfs.Op, name string) error {
-					if on && op == c.op && strings.HasSuffix(name, logSuffix) {
+					if on && op == c.op && strings.HasSuffix(name, segment.LogSuffix) {
 						return c.cause
 					}
 					return nil
@@ -228,7 +229,7 @@ func TestAShortageExcusesNoSync(t *testing.T) {
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, logSuffix) {
+		if op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
 			return syscall.ENOMEM
 		}
 		return nil
@@ -251,7 +252,7 @@ func TestCompactionIsTriedAgain(t *testing.T) {
 		writeKeys(t, l, 10, "new")
 		l.LastStable(l.LogEnd())
 		m.Inject(func(op vfs.Op, name string) error {
-			if op == vfs.OpReadAt && strings.HasSuffix(name, logSuffix) {
+			if op == vfs.OpReadAt && strings.HasSuffix(name, segment.LogSuffix) {
 				return syscall.EIO
 			}
 			return nil

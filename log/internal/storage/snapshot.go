@@ -3,6 +3,8 @@ package storage
 import (
 	"cmp"
 	"encoding/binary"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 const (
@@ -44,24 +46,24 @@ func (t *producerTable) encode(offset int64) []byte {
 }
 
 func decodeProducers(payload []byte) (t producerTable, offset int64, err error) {
-	d := decoder{b: payload}
-	offset = d.i64()
-	n := d.count(producerBytes)
+	d := segment.Decoder{Rest: payload}
+	offset = d.Int64()
+	n := d.Count(producerBytes)
 	t = producerTable{byID: make(map[int64]*producer, n)}
 	for range n {
-		id := d.i64()
-		p := &producer{epoch: d.i16(), coordinator: d.i32(), txnFirst: d.i64(), timestampMs: d.i64(), touchedMs: d.i64()}
-		kept := d.u8()
-		if kept > batchesKept || id < 0 || d.err != nil {
-			return t, 0, cmp.Or(d.err, errFrame)
+		id := d.Int64()
+		p := &producer{epoch: d.Int16(), coordinator: d.Int32(), txnFirst: d.Int64(), timestampMs: d.Int64(), touchedMs: d.Int64()}
+		kept := d.Uint8()
+		if kept > batchesKept || id < 0 || d.Err != nil {
+			return t, 0, cmp.Or(d.Err, segment.ErrDamaged)
 		}
 		for range kept {
-			p.remember(seenBatch{d.i32(), d.i32(), d.i64(), d.i64(), d.i64()})
+			p.remember(seenBatch{d.Int32(), d.Int32(), d.Int64(), d.Int64(), d.Int64()})
 		}
 		t.byID[id] = p
 	}
 	if len(t.byID) != n {
-		return t, 0, errFrame
+		return t, 0, segment.ErrDamaged
 	}
-	return t, offset, d.end()
+	return t, offset, d.Finish()
 }

@@ -13,7 +13,6 @@ type counters struct {
 	appended                 atomic.Int64
 	segmentSyncs             metrics.Histogram
 	journalSyncs             metrics.Histogram
-	journalBytes             atomic.Int64
 	cleanings, cleaningNanos atomic.Int64
 	cleanRead, cleanWritten  atomic.Int64
 	cleanRemoved             atomic.Int64
@@ -65,16 +64,19 @@ func (d *Disk) Stats() Stats {
 	c := &d.counted
 	s := Stats{
 		AppendedBytes: c.appended.Load(), SegmentSyncs: c.segmentSyncs.Read(), JournalSyncs: c.journalSyncs.Read(),
-		JournalBytes: c.journalBytes.Load(), Cleanings: c.cleanings.Load(), CleaningTime: time.Duration(c.cleaningNanos.Load()),
+		Cleanings: c.cleanings.Load(), CleaningTime: time.Duration(c.cleaningNanos.Load()),
 		CleanReadBytes: c.cleanRead.Load(), CleanWrittenBytes: c.cleanWritten.Load(), CleanRemovedRecords: c.cleanRemoved.Load(),
 		CleanFailing: c.cleanFailing.Load(),
+	}
+	if d.journal != nil {
+		s.JournalBytes = d.journal.WrittenBytes()
 	}
 	for _, l := range d.openLogs() {
 		s.Logs++
 		l.mu.Lock()
 		s.Segments += len(l.segments)
-		for _, segment := range l.segments {
-			s.Bytes += segment.size
+		for _, seg := range l.segments {
+			s.Bytes += seg.Size
 		}
 		l.mu.Unlock()
 	}

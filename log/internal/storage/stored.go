@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -66,7 +67,7 @@ func (s *Stored) Check() error {
 	if s.start >= s.view.suspect {
 		return nil
 	}
-	sum := crc32.New(castagnoli)
+	sum := crc32.New(segment.Castagnoli)
 	if _, err := io.Copy(sum, io.NewSectionReader(s, checksummed, int64(s.Header.Size())-checksummed)); err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func (s *Stored) Check() error {
 	}
 	return s.view.log.settle("read", s.view.explain(&CorruptError{
 		File: s.view.handle.file.Name(), Position: s.start, Durable: s.view.end,
-		Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", errBad, sum.Sum32(), s.Header.BaseOffset, s.Header.CRC),
+		Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum.Sum32(), s.Header.BaseOffset, s.Header.CRC),
 	}))
 }
 

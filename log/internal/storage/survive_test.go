@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -164,9 +165,9 @@ func dropCaches(fs *vfs.Mem, snapshotsToo bool, rng *rand.Rand) error {
 		return nil // cut before there was a partition
 	}
 	for _, name := range names {
-		_, suffix, isSegment := parseSegmentName(name)
-		cache := name == checkpointFile || isSegment && suffix != logSuffix
-		if !cache || suffix == snapshotSuffix && !snapshotsToo {
+		_, suffix, isSegment := segment.ParseName(name)
+		cache := name == checkpointFile || isSegment && suffix != segment.LogSuffix
+		if !cache || suffix == segment.SnapshotSuffix && !snapshotsToo {
 			continue
 		}
 		if rng.IntN(3) == 0 {

@@ -1,11 +1,12 @@
 package storage
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // A compacted segment takes the place of a group of old ones in one step that a
@@ -31,10 +32,10 @@ const (
 var errMoved = errors.New("segment was replaced meanwhile")
 
 // holds says whether a segment is one of the log's.
-func (l *Log) holds(s *segment) bool {
+func (l *Log) holds(s *logSegment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.segments[segmentAt(l.segments, s.base)] == s
+	return l.segments[segmentAt(l.segments, s.Base)] == s
 }
 
 // swap puts a compacted segment, whose file is synced, in the place of a group. If
@@ -43,7 +44,7 @@ func (l *Log) holds(s *segment) bool {
 // Readers go on: who has an old segment open finishes with it. The old files and
 // their indexes are held open until the log shows the new segment, so that a reader
 // who chose an old one before that finds it.
-func (l *Log) swap(group []*segment, fresh *segment) error {
+func (l *Log) swap(group []*logSegment, fresh *logSegment) error {
 	l.keeping.lock()
 	defer l.keeping.unlock()
 	at, err := l.place(group)
@@ -66,11 +67,11 @@ func (l *Log) swap(group []*segment, fresh *segment) error {
 	l.checkpointEnd = -1 // there is none: the keeper writes one if this does not get there
 	l.mu.Unlock()
 	l.disk.keeper.tend(l)
-	m := swapManifest{base: fresh.base, end: fresh.end, size: fresh.size}
+	m := segment.Swap{Base: fresh.Base, End: fresh.End, Size: fresh.Size}
 	for _, s := range group[1:] {
-		m.replaced = append(m.replaced, s.base)
+		m.Replaced = append(m.Replaced, s.Base)
 	}
-	if err := writeFrame(l.disk.o.FS, l.dir+"/"+swapFile, kindSwap, m.encode()); err != nil {
+	if err := segment.WriteFrame(l.disk.o.FS, l.dir+"/"+swapFile, segment.KindSwap, m.Encode()); err != nil {
 		return onDisk("write swap", err)
 	}
 	if err := l.beginSwap(fresh.path); err != nil {
@@ -84,13 +85,13 @@ func (l *Log) swap(group []*segment, fresh *segment) error {
 }
 
 // place is where a group stands among the segments.
-func (l *Log) place(group []*segment) (at int, err error) {
+func (l *Log) place(group []*logSegment) (at int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
 		return 0, err
 	}
-	at = segmentAt(l.segments, group[0].base)
+	at = segmentAt(l.segments, group[0].Base)
 	if at+len(group) >= len(l.segments) || !slices.Equal(l.segments[at:at+len(group)], group) {
 		return 0, errMoved
 	}
@@ -98,7 +99,7 @@ func (l *Log) place(group []*segment) (at int, err error) {
 }
 
 // pin holds segments open, with their indexes loaded.
-func (l *Log) pin(group []*segment) (pinned []*handle, err error) {
+func (l *Log) pin(group []*logSegment) (pinned []*handle, err error) {
 	for _, s := range group {
 		h, err := l.disk.handles.acquire(s)
 		if err != nil {
@@ -113,7 +114,7 @@ func (l *Log) pin(group []*segment) (pinned []*handle, err error) {
 }
 
 // show lets readers see the new segment. Needs keeping.
-func (l *Log) show(at int, group []*segment, fresh *segment) {
+func (l *Log) show(at int, group []*logSegment, fresh *logSegment) {
 	l.mu.Lock()
 	fresh.snapshot = group[0].snapshot
 	l.segments = slices.Replace(slices.Clone(l.segments), at, at+len(group), fresh)
@@ -127,23 +128,23 @@ func (l *Log) show(at int, group []*segment, fresh *segment) {
 // beginSwap does steps 1 and 2.
 func (l *Log) beginSwap(path string) error {
 	fsys := l.disk.o.FS
-	if err := l.removeFiles(path, indexSuffix, timesSuffix, abortedSuffix); err != nil {
+	if err := l.removeFiles(path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(l.dir); err != nil { // no index may outlive the segment it describes
 		return err
 	}
-	if err := fsys.Rename(path+cleanedSuffix, path+logSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := fsys.Rename(path+cleanedSuffix, path+segment.LogSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return fsys.SyncDir(l.dir)
 }
 
 // endSwap does steps 3 and 4.
-func (l *Log) endSwap(m *swapManifest) error {
+func (l *Log) endSwap(m *segment.Swap) error {
 	fsys := l.disk.o.FS
-	for _, base := range m.replaced {
-		if err := l.removeSegment(l.dir + "/" + segmentName(base)); err != nil {
+	for _, base := range m.Replaced {
+		if err := l.removeSegment(l.dir + "/" + segment.Name(base)); err != nil {
 			return err
 		}
 	}
@@ -159,69 +160,28 @@ func (l *Log) endSwap(m *swapManifest) error {
 // resumeSwap finishes a swap that a crash has interrupted.
 func (r *recovery) resumeSwap() error {
 	l := r.l
-	payload, err := readFrame(r.fsys, l.dir+"/"+swapFile, kindSwap)
+	payload, err := segment.ReadFrame(r.fsys, l.dir+"/"+swapFile, segment.KindSwap)
 	if err != nil {
 		return r.refuse(swapFile, err)
 	}
 	if payload == nil {
 		return nil
 	}
-	m, err := decodeSwap(payload)
+	m, err := segment.DecodeSwap(payload)
 	if err != nil {
 		return r.refuse(swapFile, err)
 	}
 	r.changed = true
-	path := l.dir + "/" + segmentName(m.base)
+	path := l.dir + "/" + segment.Name(m.Base)
 	if err := l.beginSwap(path); err != nil {
 		return onDisk("finish swap", err)
 	}
-	info, err := r.fsys.Stat(path + logSuffix)
+	info, err := r.fsys.Stat(path + segment.LogSuffix)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
-	case err != nil || info.Size() != m.size:
-		return r.refuse(swapFile, fmt.Errorf("%w: it promises a segment at %d of %d bytes, which is not there", errFrame, m.base, m.size))
+	case err != nil || info.Size() != m.Size:
+		return r.refuse(swapFile, fmt.Errorf("%w: it promises a segment at %d of %d bytes, which is not there", segment.ErrDamaged, m.Base, m.Size))
 	}
 	return onDisk("finish swap", l.endSwap(&m))
-}
-
-// swapManifest is the payload of the file swap:
-//
-//	base offset  int64   of the new segment and of the first one replaced
-//	end offset   int64
-//	size         uint32  of the new segment's file
-//	count        uint32
-//	count times: base offset int64 of another segment replaced
-type swapManifest struct {
-	base, end, size int64
-	replaced        []int64
-}
-
-func (m *swapManifest) encode() []byte {
-	b := binary.BigEndian.AppendUint64(nil, uint64(m.base))
-	b = binary.BigEndian.AppendUint64(b, uint64(m.end))
-	b = binary.BigEndian.AppendUint32(b, uint32(m.size))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(m.replaced)))
-	for _, base := range m.replaced {
-		b = binary.BigEndian.AppendUint64(b, uint64(base))
-	}
-	return b
-}
-
-func decodeSwap(payload []byte) (swapManifest, error) {
-	d := decoder{b: payload}
-	m := swapManifest{base: d.i64(), end: d.i64(), size: int64(d.u32())}
-	n := d.count(8)
-	before := m.base
-	for range n {
-		base := d.i64()
-		if base <= before || base >= m.end {
-			d.err = fmt.Errorf("%w: segment %d", errFrame, base)
-		}
-		m.replaced, before = append(m.replaced, base), base
-	}
-	if d.err == nil && (m.base < 0 || m.end <= m.base) {
-		d.err = errFrame
-	}
-	return m, d.end()
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -27,13 +28,13 @@ func (r *recovery) scan() error {
 			return err
 		}
 		last := i == len(r.l.segments)-1
-		if cause == nil && !last && r.l.segments[i+1].base != r.l.end {
-			cause = fmt.Errorf("%w: it ends at offset %d, the next begins at %d", errBad, r.l.end, r.l.segments[i+1].base)
+		if cause == nil && !last && r.l.segments[i+1].Base != r.l.end {
+			cause = fmt.Errorf("%w: it ends at offset %d, the next begins at %d", segment.ErrBadBatch, r.l.end, r.l.segments[i+1].Base)
 		}
 		switch {
 		case cause == nil:
-		case !last && r.l.segments[i+1].base <= r.l.start:
-			r.skip(r.l.segments[i+1].base)
+		case !last && r.l.segments[i+1].Base <= r.l.start:
+			r.skip(r.l.segments[i+1].Base)
 		default:
 			return r.cut(i, cause)
 		}
@@ -53,10 +54,10 @@ func (r *recovery) skip(to int64) {
 func (r *recovery) begin() (first int, err error) {
 	l := r.l
 	if r.cp != nil {
-		l.producers, l.end, err = decodeProducers(r.cp.producers)
+		l.producers, l.end, err = decodeProducers(r.cp.Producers)
 		l.txns.fromProducers(l.producers)
 		for i, s := range l.segments {
-			if s.base == r.cp.last().base {
+			if s.Base == r.cp.Last().Base {
 				return i, err
 			}
 		}
@@ -71,18 +72,18 @@ func (r *recovery) begin() (first int, err error) {
 		}
 	}
 	if first < 0 { // nothing is known of producers before the first segment
-		first, r.guessed = 0, l.segments[0].base > 0
+		first, r.guessed = 0, l.segments[0].Base > 0
 	}
 	for _, s := range l.segments[first:] { // they are read anew, with all that is kept in memory
-		s.end, s.size, s.maxMs, s.aborted, s.index = s.base, 0, -1, 0, newSegmentIndex()
+		s.End, s.Size, s.MaxMs, s.Aborted, s.index = s.Base, 0, -1, 0, segment.NewIndex()
 	}
-	l.end = l.segments[first].base
+	l.end = l.segments[first].Base
 	return first, nil
 }
 
 // snapshot reads the producers as they were before a segment, if it has a snapshot.
-func (r *recovery) snapshot(s *segment) (found bool, err error) {
-	payload, err := readFrame(r.fsys, s.path+snapshotSuffix, kindProducers)
+func (r *recovery) snapshot(s *logSegment) (found bool, err error) {
+	payload, err := segment.ReadFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers)
 	if err == nil && payload == nil {
 		return false, nil
 	}
@@ -90,12 +91,12 @@ func (r *recovery) snapshot(s *segment) (found bool, err error) {
 	if err == nil {
 		var offset int64
 		t, offset, err = decodeProducers(payload)
-		if err == nil && offset != s.base {
-			err = fmt.Errorf("%w: snapshot of offset %d", errFrame, offset)
+		if err == nil && offset != s.Base {
+			err = fmt.Errorf("%w: snapshot of offset %d", segment.ErrDamaged, offset)
 		}
 	}
 	if err != nil {
-		return false, r.setAside(segmentName(s.base)+snapshotSuffix, err)
+		return false, r.setAside(segment.Name(s.Base)+segment.SnapshotSuffix, err)
 	}
 	r.l.producers = t
 	r.l.txns.fromProducers(t)
@@ -105,7 +106,7 @@ func (r *recovery) snapshot(s *segment) (found bool, err error) {
 // between is at a segment's first offset. Producers that were only read from what
 // deletion has left are better known by the segment's snapshot, if it has one; the
 // others have it written.
-func (r *recovery) between(s *segment) error {
+func (r *recovery) between(s *logSegment) error {
 	if r.guessed {
 		found, err := r.snapshot(s)
 		r.guessed = !found
@@ -113,33 +114,33 @@ func (r *recovery) between(s *segment) error {
 			return err
 		}
 	}
-	s.snapshot = r.l.producers.encode(s.base)
+	s.snapshot = r.l.producers.encode(s.Base)
 	return nil
 }
 
 // scanSegment applies the batches after what is known of a segment. cause is why
 // it does not go on to the file's end.
-func (r *recovery) scanSegment(s *segment) (cause, err error) {
-	size := r.sizes[s.base]
-	if s.size == size {
+func (r *recovery) scanSegment(s *logSegment) (cause, err error) {
+	size := r.sizes[s.Base]
+	if s.Size == size {
 		return nil, nil
 	}
-	f, err := r.fsys.Open(s.path + logSuffix)
+	f, err := r.fsys.Open(s.path + segment.LogSuffix)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	if s.index == nil && s.size == 0 { // begun after the checkpoint, and below the log's start by now
-		s.index = newSegmentIndex()
+	if s.index == nil && s.Size == 0 { // begun after the checkpoint, and below the log's start by now
+		s.index = segment.NewIndex()
 	}
-	sc := newScanner(f, s.size, size, r.l.end)
+	sc := segment.NewScanner(f, s.Size, size, r.l.end)
 	interval, nowMs := r.l.cfg.Load().IndexInterval, time.Now().UnixMilli()
 	for {
-		h, marker, err := sc.batch()
+		h, marker, err := sc.Next()
 		switch {
 		case err == io.EOF:
 			return nil, nil
-		case errors.Is(err, errBad):
+		case errors.Is(err, segment.ErrBadBatch):
 			return err, nil
 		case err != nil:
 			return nil, fmt.Errorf("read %s: %w", f.Name(), err)
@@ -164,7 +165,7 @@ func (r *recovery) epoch(h *record.Header) error {
 	}
 	latest := r.l.epochs.latest()
 	if h.LeaderEpoch < r.lastEpoch || h.LeaderEpoch > latest {
-		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", errBad, h.LeaderEpoch, h.BaseOffset, r.lastEpoch, latest)
+		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, r.lastEpoch, latest)
 	}
 	r.lastEpoch = h.LeaderEpoch
 	return nil
@@ -176,7 +177,7 @@ func (r *recovery) cut(i int, cause error) error {
 	l := r.l
 	s := l.segments[i]
 	if l.end < r.durable {
-		return &CorruptError{File: s.path + logSuffix, Position: s.size, Durable: r.durable, Cause: cause}
+		return &CorruptError{File: s.path + segment.LogSuffix, Position: s.Size, Durable: r.durable, Cause: cause}
 	}
 	r.report.CutAt, r.changed = l.end, true
 	for k := len(l.segments) - 1; k > i; k-- {
@@ -185,7 +186,7 @@ func (r *recovery) cut(i int, cause error) error {
 		}
 	}
 	l.segments = l.segments[:i+1]
-	if err := l.removeFiles(s.path, indexSuffix, timesSuffix, abortedSuffix); err != nil { // of a longer segment
+	if err := l.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil { // of a longer segment
 		return err
 	}
 	if err := r.cutTail(s); err != nil {
@@ -197,32 +198,32 @@ func (r *recovery) cut(i int, cause error) error {
 }
 
 // moveSegment sets a whole segment aside; its caches go.
-func (r *recovery) moveSegment(s *segment) error {
-	if r.sizes[s.base] == 0 {
+func (r *recovery) moveSegment(s *logSegment) error {
+	if r.sizes[s.Base] == 0 {
 		return r.l.removeSegment(s.path)
 	}
-	kept, err := r.l.disk.setAside(s.path+logSuffix, r.l.id.fileName(segmentName(s.base)+logSuffix))
+	kept, err := r.l.disk.setAside(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
 	if err != nil {
 		return onDisk("set aside segment", err)
 	}
 	r.report.Kept = append(r.report.Kept, kept)
-	r.report.CutBytes += r.sizes[s.base]
+	r.report.CutBytes += r.sizes[s.Base]
 	return r.l.removeSegment(s.path)
 }
 
 // cutTail sets aside what follows the last whole batch of a segment.
-func (r *recovery) cutTail(s *segment) error {
-	size := r.sizes[s.base]
-	if s.size == size {
+func (r *recovery) cutTail(s *logSegment) error {
+	size := r.sizes[s.Base]
+	if s.Size == size {
 		return nil
 	}
-	f, err := r.fsys.OpenAppend(s.path + logSuffix)
+	f, err := r.fsys.OpenAppend(s.path + segment.LogSuffix)
 	if err != nil {
 		return onDisk("open segment", err)
 	}
-	kept, err := r.l.disk.copyAside(f, s.size, size, fmt.Sprintf("%s-at-%d", r.l.id.fileName(segmentName(s.base)+logSuffix), s.size))
+	kept, err := r.l.disk.copyAside(f, s.Size, size, fmt.Sprintf("%s-at-%d", r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix), s.Size))
 	if err == nil {
-		err = f.Truncate(s.size)
+		err = f.Truncate(s.Size)
 	}
 	if err == nil {
 		err = f.SyncData()
@@ -234,7 +235,7 @@ func (r *recovery) cutTail(s *segment) error {
 		return onDisk("cut segment", err)
 	}
 	r.report.Kept = append(r.report.Kept, kept)
-	r.report.CutBytes += size - s.size
-	r.sizes[s.base] = s.size
+	r.report.CutBytes += size - s.Size
+	r.sizes[s.Base] = s.Size
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -16,7 +17,7 @@ func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, o
 		if !found {
 			return at, false, nil
 		}
-		at, ok, err = l.searchTime(timestampMs, max(from, s.base), upTo)
+		at, ok, err = l.searchTime(timestampMs, max(from, s.Base), upTo)
 		if errors.Is(err, errMoved) {
 			continue
 		}
@@ -27,21 +28,21 @@ func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, o
 		if ok || err != nil {
 			return at, ok, l.settle("find timestamp in", err)
 		}
-		from = s.end
+		from = s.End
 	}
 }
 
 // segmentWithTime is the first segment that reaches above from and holds a
 // timestamp that high, as it is now.
-func (l *Log) segmentWithTime(from, timestampMs int64) (segment, bool) {
+func (l *Log) segmentWithTime(from, timestampMs int64) (segment.Info, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
-		if s.end > from && s.maxMs >= timestampMs {
-			return *s, true
+		if s.End > from && s.MaxMs >= timestampMs {
+			return s.Info, true
 		}
 	}
-	return segment{}, false
+	return segment.Info{}, false
 }
 
 // searchTime looks in the segment of an offset for the first record from there on that
@@ -58,7 +59,7 @@ func (l *Log) searchTime(timestampMs, from, upTo int64) (at TimestampOffset, ok 
 	}
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
-	pos, err := v.seek(w, max(from, v.handle.seg.base+int64(x.from(timestampMs))))
+	pos, err := v.seek(w, max(from, v.handle.seg.Base+int64(x.SearchFrom(timestampMs))))
 	for err == nil && pos < v.size {
 		var h record.Header
 		if h, err = w.header(pos); err != nil {
@@ -100,8 +101,8 @@ func (l *Log) findMaxTimestamp() (at TimestampOffset, ok bool, err error) {
 	l.mu.Lock()
 	highest, base := int64(-1), int64(0)
 	for _, s := range l.segments {
-		if s.maxMs > highest {
-			highest, base = s.maxMs, s.base
+		if s.MaxMs > highest {
+			highest, base = s.MaxMs, s.Base
 		}
 	}
 	start := l.start
@@ -137,7 +138,7 @@ func (l *Log) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, err 
 	v.catchUp()
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
-	pos, err := v.seek(w, v.handle.seg.base+int64(x.maxRel))
+	pos, err := v.seek(w, v.handle.seg.Base+int64(x.MaxRel))
 	if err != nil || pos == v.size {
 		return at, false, v.explain(err)
 	}
@@ -155,7 +156,7 @@ func (l *Log) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, err 
 func (v *view) catchUp() {
 	v.log.mu.Lock()
 	defer v.log.mu.Unlock()
-	v.size, v.end = v.handle.seg.size, v.handle.seg.end
+	v.size, v.end = v.handle.seg.Size, v.handle.seg.End
 }
 
 // recordWithTime reads one batch and is its first record that matches.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -92,7 +93,7 @@ type openHook struct {
 }
 
 func (o *openHook) Open(name string) (vfs.File, error) {
-	if hook := o.hook; hook != nil && strings.HasSuffix(name, logSuffix) {
+	if hook := o.hook; hook != nil && strings.HasSuffix(name, segment.LogSuffix) {
 		o.hook = nil
 		hook()
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Truncate cuts the log so that it ends at offset to, or before it if to is within
@@ -110,7 +111,7 @@ func final(err error) error {
 }
 
 // cutPosition finds the first batch that reaches to or above it.
-func (l *Log) cutPosition(to int64) (s *segment, pos, newEnd int64, err error) {
+func (l *Log) cutPosition(to int64) (s *logSegment, pos, newEnd int64, err error) {
 	v, err := l.view(to, to+1, false)
 	if v == nil {
 		return nil, 0, 0, err
@@ -156,7 +157,7 @@ func (l *Log) lower(end int64) {
 }
 
 // dropSegment removes a segment at the end, for good.
-func (l *Log) dropSegment(s *segment) error {
+func (l *Log) dropSegment(s *logSegment) error {
 	l.disk.handles.drop(s)
 	if err := l.removeSegment(s.path); err != nil {
 		return err
@@ -165,12 +166,12 @@ func (l *Log) dropSegment(s *segment) error {
 }
 
 // cutSegment shortens a segment's file; what describes it as finished goes.
-func (l *Log) cutSegment(s *segment, pos int64) error {
+func (l *Log) cutSegment(s *logSegment, pos int64) error {
 	l.disk.handles.drop(s)
-	if err := l.removeFiles(s.path, indexSuffix, timesSuffix, abortedSuffix); err != nil {
+	if err := l.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
 		return err
 	}
-	f, err := l.disk.o.FS.OpenAppend(s.path + logSuffix)
+	f, err := l.disk.o.FS.OpenAppend(s.path + segment.LogSuffix)
 	if err != nil {
 		return err
 	}

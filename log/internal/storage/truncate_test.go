@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -84,7 +85,7 @@ func TestTruncateWakesWaiters(t *testing.T) {
 	durable(t, l, 1)
 	syncs := 0
 	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, logSuffix) {
+		if op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
 			if syncs++; syncs == 1 {
 				close(entered)
 				<-hold

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Verify reads the whole log and checks every batch. Damage puts the log out of
@@ -33,14 +35,14 @@ func (l *Log) verify(ctx context.Context) error {
 
 // scan checks every batch of a segment.
 func (v *view) scan(ctx context.Context) error {
-	sc := newScanner(v.handle.file, 0, v.size, v.handle.seg.base)
+	sc := segment.NewScanner(v.handle.file, 0, v.size, v.handle.seg.Base)
 	for ctx.Err() == nil {
-		_, _, err := sc.batch()
+		_, _, err := sc.Next()
 		switch {
 		case err == io.EOF:
 			return nil
-		case errors.Is(err, errBad):
-			return &CorruptError{File: v.handle.file.Name(), Position: sc.pos, Durable: v.end, Cause: err}
+		case errors.Is(err, segment.ErrBadBatch):
+			return &CorruptError{File: v.handle.file.Name(), Position: sc.Pos, Durable: v.end, Cause: err}
 		case err != nil:
 			return fmt.Errorf("read %s: %w", v.handle.file.Name(), err)
 		}

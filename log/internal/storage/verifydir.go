@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Kinds of findings. Only the first two are damage.
@@ -146,14 +148,14 @@ func (v *dirVerifier) run() error {
 
 // own reads what belongs to the whole directory.
 func (v *dirVerifier) own() error {
-	payload, err := readFrame(v.fsys, v.dir+"/"+nodeFile, kindNode)
+	payload, err := segment.ReadFrame(v.fsys, v.dir+"/"+nodeFile, segment.KindNode)
 	if err == nil {
 		v.report.Identity, err = decodeNode(payload)
 	}
 	if err := v.file("", nodeFile, Damaged, err, "restore that file from a backup"); err != nil {
 		return err
 	}
-	payload, err = readFrame(v.fsys, v.dir+"/"+cleanFile, kindClean)
+	payload, err = segment.ReadFrame(v.fsys, v.dir+"/"+cleanFile, segment.KindClean)
 	v.report.Clean = err == nil && payload != nil
 	if err := v.file("", cleanFile, Unfinished, err, "nothing: it counts as missing"); err != nil {
 		return err
@@ -163,16 +165,16 @@ func (v *dirVerifier) own() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, ErrRefused):
-		v.add(Finding{Kind: Damaged, File: journalDir, What: err.Error(), Do: "see there"})
+		v.add(Finding{Kind: Damaged, File: journal.Dir, What: err.Error(), Do: "see there"})
 		return nil
 	case err != nil:
 		return err
 	}
-	if len(j.records) > 0 {
-		v.add(Finding{Kind: Unfinished, File: journalDir, What: fmt.Sprintf("%d rounds of appends to %d partitions wait to be replayed", len(j.records), len(j.logs)),
+	if j.Rounds() > 0 {
+		v.add(Finding{Kind: Unfinished, File: journal.Dir, What: fmt.Sprintf("%d rounds of appends to %d partitions wait to be replayed", j.Rounds(), len(j.Logs)),
 			Do: "nothing: the next start replays them"})
 	}
-	j.close()
+	j.Close()
 	return nil
 }
 
@@ -230,9 +232,9 @@ func (v *dirVerifier) file(partition, name, kind string, err error, do string) e
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, errNewer):
+	case errors.Is(err, segment.ErrNewer):
 		v.add(Finding{Kind: kind, Partition: partition, File: name, What: err.Error(), Do: "use that version"})
-	case errors.Is(err, errFrame):
+	case errors.Is(err, segment.ErrDamaged):
 		v.add(Finding{Kind: kind, Partition: partition, File: name, What: err.Error(), Do: do})
 	default:
 		return err

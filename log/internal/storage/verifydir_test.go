@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -84,7 +85,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 		files = append(files, testDir+name)
 		suffixes[path.Ext(name)] = true
 	}
-	for _, want := range []string{logSuffix, indexSuffix, timesSuffix, abortedSuffix, snapshotSuffix} {
+	for _, want := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix, segment.SnapshotSuffix} {
 		if !suffixes[want] {
 			t.Fatalf("no %s among %v", want, names)
 		}
@@ -101,7 +102,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 		for range 6 {
 			clone := m.CrashClone(rng)
 			at := rng.IntN(int(info.Size()))
-			if strings.HasSuffix(file, logSuffix) && at%70 < 16 {
+			if strings.HasSuffix(file, segment.LogSuffix) && at%70 < 16 {
 				at += 20 // base offset and leader epoch are outside of the checksum
 			}
 			if at >= int(info.Size()) {
@@ -120,7 +121,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 				t.Fatalf("byte %d of %s: %+v", at, file, r)
 			}
 			kind := CacheDamaged
-			if s := path.Base(file); strings.HasSuffix(s, logSuffix) || s == nodeFile || s == epochsFile || s == startFile {
+			if s := path.Base(file); strings.HasSuffix(s, segment.LogSuffix) || s == nodeFile || s == epochsFile || s == startFile {
 				kind = Damaged
 			}
 			for _, f := range r.Findings {
@@ -143,7 +144,7 @@ func outsideChecksum(t *testing.T, m *vfs.Mem, file string, at int) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pos := 0; strings.HasSuffix(file, logSuffix) && pos+record.HeaderSize <= len(b); {
+	for pos := 0; strings.HasSuffix(file, segment.LogSuffix) && pos+record.HeaderSize <= len(b); {
 		if at-pos < 16 {
 			return at-pos >= 0
 		}

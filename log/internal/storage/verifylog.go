@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -50,7 +51,7 @@ func (p *logVerifier) run() error {
 		}
 	}
 	if p.whole && !p.short && p.next < p.durable { // the end is missing, and what is left is in order
-		p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segmentName(p.bases[len(p.bases)-1]) + logSuffix),
+		p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[len(p.bases)-1]) + segment.LogSuffix),
 			Position: p.sizes[p.bases[len(p.bases)-1]], FirstOffset: p.next, EndOffset: p.durable,
 			What: fmt.Sprintf("it ends at offset %d, and %d was on the disk", p.next, p.durable), Do: restoreIt})
 	}
@@ -68,13 +69,13 @@ func (p *logVerifier) list() error {
 		return err
 	}
 	for _, name := range names {
-		base, suffix, ok := parseSegmentName(name)
+		base, suffix, ok := segment.ParseName(name)
 		switch {
-		case ok && suffix == logSuffix:
+		case ok && suffix == segment.LogSuffix:
 			p.bases = append(p.bases, base)
 			p.files[base] = name
-		case ok && suffix == snapshotSuffix:
-			payload, err := readFrame(p.fsys, p.l.dir+"/"+name, kindProducers)
+		case ok && suffix == segment.SnapshotSuffix:
+			payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+name, segment.KindProducers)
 			if err == nil && payload != nil {
 				_, _, err = decodeProducers(payload)
 			}
@@ -93,20 +94,20 @@ func (p *logVerifier) list() error {
 
 // swap takes a compaction that was interrupted as done.
 func (p *logVerifier) swap() error {
-	payload, err := readFrame(p.fsys, p.l.dir+"/"+swapFile, kindSwap)
-	var m swapManifest
+	payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+swapFile, segment.KindSwap)
+	var m segment.Swap
 	if err == nil && payload != nil {
-		m, err = decodeSwap(payload)
+		m, err = segment.DecodeSwap(payload)
 	}
 	if err != nil {
 		return p.file(p.id.String(), p.rel(swapFile), Damaged, err, restoreIt)
 	}
 	if payload != nil {
 		p.add(Finding{Kind: Unfinished, Partition: p.id.String(), File: p.rel(swapFile), What: "the end of a compaction was interrupted", Do: "nothing: the next start finishes it"})
-		if _, err := p.fsys.Stat(p.l.dir + "/" + segmentName(m.base) + cleanedSuffix); err == nil {
-			p.files[m.base] = segmentName(m.base) + cleanedSuffix
+		if _, err := p.fsys.Stat(p.l.dir + "/" + segment.Name(m.Base) + cleanedSuffix); err == nil {
+			p.files[m.Base] = segment.Name(m.Base) + cleanedSuffix
 		}
-		p.bases = slices.DeleteFunc(p.bases, func(base int64) bool { return slices.Contains(m.replaced, base) })
+		p.bases = slices.DeleteFunc(p.bases, func(base int64) bool { return slices.Contains(m.Replaced, base) })
 	}
 	for base, name := range p.files {
 		info, err := p.fsys.Stat(p.l.dir + "/" + name)
@@ -119,16 +120,16 @@ func (p *logVerifier) swap() error {
 }
 
 func (p *logVerifier) truth() error {
-	payload, err := readFrame(p.fsys, p.l.dir+"/"+startFile, kindStart)
+	payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+startFile, segment.KindStart)
 	if err == nil && payload != nil {
-		d := decoder{b: payload}
-		p.start = d.i64()
-		err = d.end()
+		d := segment.Decoder{Rest: payload}
+		p.start = d.Int64()
+		err = d.Finish()
 	}
 	if err := p.file(p.id.String(), p.rel(startFile), Damaged, err, restoreIt); err != nil {
 		return err
 	}
-	if payload, err = readFrame(p.fsys, p.l.dir+"/"+epochsFile, kindEpochs); err == nil && payload != nil {
+	if payload, err = segment.ReadFrame(p.fsys, p.l.dir+"/"+epochsFile, segment.KindEpochs); err == nil && payload != nil {
 		p.epochs, err = decodeEpochs(payload)
 		p.haveEp = err == nil
 	}
@@ -140,41 +141,41 @@ func (p *logVerifier) checkpoint() error {
 	if n := len(p.bases); n > 1 {
 		p.durable = p.bases[n-2] // invariant 3 of Log
 	}
-	payload, err := readFrame(p.fsys, p.l.dir+"/"+cleanerFile, kindCleaner)
+	payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+cleanerFile, segment.KindCleaner)
 	if err == nil && payload != nil {
-		d := decoder{b: payload}
-		d.i64()
-		err = d.end()
+		d := segment.Decoder{Rest: payload}
+		d.Int64()
+		err = d.Finish()
 	}
 	if err := p.file(p.id.String(), p.rel(cleanerFile), CacheDamaged, err, rebuildIt); err != nil {
 		return err
 	}
-	if payload, err = readFrame(p.fsys, p.l.dir+"/"+durableFile, kindDurable); err == nil && payload != nil {
-		d := decoder{b: payload}
-		p.durable = max(p.durable, d.i64())
-		err = d.end()
+	if payload, err = segment.ReadFrame(p.fsys, p.l.dir+"/"+durableFile, segment.KindDurable); err == nil && payload != nil {
+		d := segment.Decoder{Rest: payload}
+		p.durable = max(p.durable, d.Int64())
+		err = d.Finish()
 	}
 	if err := p.file(p.id.String(), p.rel(durableFile), Damaged, err, restoreIt); err != nil {
 		return err
 	}
-	var cp *checkpoint
-	if payload, err = readFrame(p.fsys, p.l.dir+"/"+checkpointFile, kindCheckpoint); err == nil && payload != nil {
+	var cp *segment.Checkpoint
+	if payload, err = segment.ReadFrame(p.fsys, p.l.dir+"/"+checkpointFile, segment.KindCheckpoint); err == nil && payload != nil {
 		cp, err = decodeCheckpoint(payload)
 	}
 	if err != nil || cp == nil {
 		return p.file(p.id.String(), p.rel(checkpointFile), CacheDamaged, err, rebuildIt)
 	}
-	p.durable = max(p.durable, cp.end)
-	for i := range cp.segments {
-		s := &cp.segments[i]
-		if size, found := p.sizes[s.base]; s.end > p.start && (!found || size < s.size) {
-			what := fmt.Sprintf("%d bytes of %d are left", size, s.size)
+	p.durable = max(p.durable, cp.End)
+	for i := range cp.Segments {
+		s := &cp.Segments[i]
+		if size, found := p.sizes[s.Base]; s.End > p.start && (!found || size < s.Size) {
+			what := fmt.Sprintf("%d bytes of %d are left", size, s.Size)
 			if !found {
 				what = "the file is missing"
 			}
 			p.short = true
-			p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segmentName(s.base) + logSuffix), Position: size,
-				FirstOffset: s.base, EndOffset: s.end, What: what, Do: restoreIt})
+			p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segment.Name(s.Base) + segment.LogSuffix), Position: size,
+				FirstOffset: s.Base, EndOffset: s.End, What: what, Do: restoreIt})
 		}
 	}
 	return nil
@@ -190,28 +191,29 @@ func (p *logVerifier) segment(i int) error {
 		return err
 	}
 	defer f.Close()
-	s := &segment{base: base, path: p.l.dir + "/" + segmentName(base), size: p.sizes[base]}
+	s := newSegment(p.l.dir, base)
+	s.Size = p.sizes[base]
 	index := &indexVerifier{}
 	if !last {
-		s.end = p.bases[i+1]
+		s.End = p.bases[i+1]
 		if index, err = p.index(s); err != nil {
 			return err
 		}
 	}
-	sc := newScanner(f, 0, s.size, base)
+	sc := segment.NewScanner(f, 0, s.Size, base)
 	for {
 		if err := p.ctx.Err(); err != nil {
 			return err
 		}
-		pos := sc.pos
-		h, _, err := sc.batch()
+		pos := sc.Pos
+		h, _, err := sc.Next()
 		if err == nil {
 			err = p.orderly(&h)
 		}
 		switch {
 		case err == io.EOF:
 			return p.ended(i, sc, index)
-		case errors.Is(err, errBad):
+		case errors.Is(err, segment.ErrBadBatch):
 			p.bad(i, pos, sc, err)
 			return nil
 		case err != nil:
@@ -229,37 +231,37 @@ func (p *logVerifier) orderly(h *record.Header) error {
 		return nil
 	}
 	if h.LeaderEpoch < p.epoch || h.LeaderEpoch > p.epochs.latest() {
-		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", errBad, h.LeaderEpoch, h.BaseOffset, p.epoch, p.epochs.latest())
+		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, p.epoch, p.epochs.latest())
 	}
 	p.epoch = h.LeaderEpoch
 	return nil
 }
 
 // ended is at a segment's end: the next one begins there.
-func (p *logVerifier) ended(i int, sc *scanner, index *indexVerifier) error {
-	if i+1 < len(p.bases) && sc.next != p.bases[i+1] {
+func (p *logVerifier) ended(i int, sc *segment.Scanner, index *indexVerifier) error {
+	if i+1 < len(p.bases) && sc.NextOffset != p.bases[i+1] {
 		if p.bases[i+1] > p.start {
-			p.bad(i, sc.pos, sc, fmt.Errorf("%w: it ends at offset %d, the next begins at %d", errBad, sc.next, p.bases[i+1]))
+			p.bad(i, sc.Pos, sc, fmt.Errorf("%w: it ends at offset %d, the next begins at %d", segment.ErrBadBatch, sc.NextOffset, p.bases[i+1]))
 		}
 		return nil
 	}
-	p.next, p.whole = sc.next, i+1 == len(p.bases)
+	p.next, p.whole = sc.NextOffset, i+1 == len(p.bases)
 	if index.fault != "" {
-		p.add(Finding{Kind: CacheDamaged, Partition: p.id.String(), File: p.rel(segmentName(p.bases[i]) + indexSuffix), What: index.fault,
+		p.add(Finding{Kind: CacheDamaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[i]) + segment.IndexSuffix), What: index.fault,
 			Do: "remove it; it is rebuilt when somebody reads there"})
 	}
 	return nil
 }
 
 // bad reports where a segment has no batch: damage, or the end that a crash leaves.
-func (p *logVerifier) bad(i int, pos int64, sc *scanner, cause error) {
+func (p *logVerifier) bad(i int, pos int64, sc *segment.Scanner, cause error) {
 	f := Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(p.files[p.bases[i]]), Position: pos,
-		FirstOffset: sc.next, EndOffset: p.durable, What: cause.Error(), Do: restoreIt}
+		FirstOffset: sc.NextOffset, EndOffset: p.durable, What: cause.Error(), Do: restoreIt}
 	if i+1 < len(p.bases) {
 		f.EndOffset = p.bases[i+1]
 	}
-	if !p.report.Clean && sc.next >= p.durable {
-		f.Kind, f.EndOffset = Unfinished, sc.next
+	if !p.report.Clean && sc.NextOffset >= p.durable {
+		f.Kind, f.EndOffset = Unfinished, sc.NextOffset
 		f.Do = "nothing: the next start moves what follows to " + quarantineDir + "/ and cuts it off"
 	}
 	f.EndOffset = max(f.EndOffset, f.FirstOffset+1)
@@ -267,7 +269,7 @@ func (p *logVerifier) bad(i int, pos int64, sc *scanner, cause error) {
 }
 
 // index loads a finished segment's index files, if they are there.
-func (p *logVerifier) index(s *segment) (*indexVerifier, error) {
+func (p *logVerifier) index(s *logSegment) (*indexVerifier, error) {
 	x, name, err := p.l.loadIndex(s)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -277,25 +279,25 @@ func (p *logVerifier) index(s *segment) (*indexVerifier, error) {
 	}
 	v := &indexVerifier{}
 	if err == nil && x != nil {
-		v.left = x.offsets
+		v.left = x.Offsets
 	}
 	return v, nil
 }
 
 // indexVerifier compares an index with the batches of its segment, in order.
 type indexVerifier struct {
-	left  []offsetEntry
+	left  []segment.OffsetEntry
 	fault string
 }
 
 func (v *indexVerifier) batch(h *record.Header, base, pos int64) {
-	for len(v.left) > 0 && int64(v.left[0].pos) < pos {
-		v.fault = fmt.Sprintf("it points into a batch, at byte %d", v.left[0].pos)
+	for len(v.left) > 0 && int64(v.left[0].Pos) < pos {
+		v.fault = fmt.Sprintf("it points into a batch, at byte %d", v.left[0].Pos)
 		v.left = v.left[1:]
 	}
-	if len(v.left) > 0 && int64(v.left[0].pos) == pos {
-		if int64(v.left[0].rel) != h.BaseOffset-base {
-			v.fault = fmt.Sprintf("it has offset %d at byte %d, where %d is", base+int64(v.left[0].rel), pos, h.BaseOffset)
+	if len(v.left) > 0 && int64(v.left[0].Pos) == pos {
+		if int64(v.left[0].Rel) != h.BaseOffset-base {
+			v.fault = fmt.Sprintf("it has offset %d at byte %d, where %d is", base+int64(v.left[0].Rel), pos, h.BaseOffset)
 		}
 		v.left = v.left[1:]
 	}

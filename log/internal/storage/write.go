@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -24,7 +25,7 @@ func (l *Log) write(batches []byte, origin Origin) error {
 		return nil
 	}
 	l.mu.Lock()
-	size := l.segments[len(l.segments)-1].size
+	size := l.segments[len(l.segments)-1].Size
 	l.mu.Unlock()
 	if cerr := l.active.Truncate(size); cerr != nil {
 		return &diskError{fmt.Errorf("write: %v; and cutting it off again: %v", err, cerr)}
@@ -82,7 +83,7 @@ func (l *Log) openActive() error {
 	l.mu.Lock()
 	s := l.segments[len(l.segments)-1]
 	l.mu.Unlock()
-	f, err := l.disk.writers.file(l, func() (vfs.File, error) { return l.disk.o.FS.OpenAppend(s.path + logSuffix) })
+	f, err := l.disk.writers.file(l, func() (vfs.File, error) { return l.disk.o.FS.OpenAppend(s.path + segment.LogSuffix) })
 	if err != nil {
 		return onDisk("open segment", err)
 	}

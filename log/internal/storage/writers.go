@@ -159,7 +159,7 @@ func (w *writers) oldest() []*Log {
 func (l *Log) lastAppendMs() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.segments[len(l.segments)-1].lastMs
+	return l.segments[len(l.segments)-1].LastMs
 }
 
 // rest syncs and closes the file that the log appends to, unless somebody is at it.

@@ -1,8 +1,19 @@
-package storage
+// Package journal is a write-ahead log that makes appends to many partitions durable
+// with one sync. It needs only a file system: the caller decides what to journal, syncs
+// the segments later, and applies the entries that Read finds after a crash.
+//
+//	rec.Add(key, epoch, base, batches)
+//	ok, err := j.Put(&rec) // not ok: no space, sync the segments instead
+//	j.MarkLive(key)
+//	err = j.Sync()
+//	j.Complete()
+//	j.Advance(j.Completed() + 1) // later, once the segments are synced
+package journal
 
 import (
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,7 +22,29 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// journal makes many small appends durable with one sync.
+// Names in the data directory.
+const (
+	Dir        = "journal"
+	ClearedDir = "journal.done" // a journal that Clear is removing
+)
+
+// Options configures a Journal. All fields but Eager are required.
+type Options struct {
+	FS        vfs.FS
+	DataDir   string // the parent of Dir
+	FileBytes int64  // size of each file, a multiple of PageSize
+	Files     int    // maximum number of files, at least 2
+	Eager     bool   // Put waits for a new file instead of reporting no space
+	Logger    *slog.Logger
+
+	Wake      func()                 // asks the caller to Preallocate, sync what is Due, and Advance; must not block
+	HasSpace  func(bytes int64) bool // reports whether a new file may take that much space
+	Allocated func(bytes int)        // accounts for a new file
+	Transient func(error) bool       // tells a lack of space or resources from a disk failure and from nil
+	Fail      func(error)            // receives disk failures that no call returns
+}
+
+// Journal makes many small appends durable with one sync.
 //
 // The simple way syncs every segment that was appended to. A sync costs a disk
 // about the same whatever it covers, so a round over a thousand partitions waits
@@ -44,104 +77,80 @@ import (
 //     nobody outside of the process knows.
 //  8. It is empty after a clean shutdown and once it is replayed, which happens as
 //     one rename of the directory.
-type journal struct {
-	d     *Disk
-	salt  [8]byte
-	limit int // bytes of a record
+type Journal struct {
+	o       Options
+	salt    [8]byte
+	written atomic.Int64 // bytes of all records
 
 	// Of the commit loop.
-	active  *journalFile
-	files   []*journalFile
-	round   uint64                    // of the record written last
-	naming  uint64                    // the oldest round, as the record put last names it
-	oldest  uint64                    // as a synced record names it: rounds below it are void
-	marked  uint64                    // the last round that mark wrote: it has no entries
-	live    map[TopicPartition]uint64 // the last round that has an entry of a log
-	broken  bool                      // overwriting failed for lack of space: not to be used
-	staying bool                      // rounds go to the journal
-	begins  []uint64                  // the first rounds in the files used last, the active one at the end
+	active *file
+	files  []*file
+	round  uint64         // of the record written last
+	naming uint64         // the oldest round, as the record put last names it
+	oldest uint64         // as a synced record names it: rounds below it are void
+	marked uint64         // the last round that mark wrote: it has no entries
+	live   map[Key]uint64 // the last round that has an entry of a log
+	broken bool           // overwriting failed for lack of space: not to be used
+	begins []uint64       // the first rounds in the files used last, the active one at the end
 
 	due    atomic.Uint64 // the segments of rounds below it are to be synced now
 	done   atomic.Uint64 // the last round whose effect on its logs is complete
 	needed atomic.Uint64 // no log needs a round below it; set by the settler
 
-	making ioLock // held while a file is created
+	making chan struct{} // held while a file is created
 
 	mu     sync.Mutex
-	spare  *journalFile // guarded by mu: filled and not used yet
-	made   int          // guarded by mu: files there are
-	wanted bool         // guarded by mu: the loop will need another file
-	failed time.Time    // guarded by mu: when there was no room for one
+	spare  *file     // guarded by mu: filled and not used yet
+	made   int       // guarded by mu: files there are
+	wanted bool      // guarded by mu: the loop will need another file
+	failed time.Time // guarded by mu: when there was no room for one
 
-	held map[TopicPartition]uint64 // guarded by mu: see hold
+	held map[Key]uint64 // guarded by mu: see hold
 }
 
-// journalFile is a file of a fixed size.
-type journalFile struct {
+// file is a file of a fixed size.
+type file struct {
 	f    vfs.File
 	size int64
 	pos  int64  // where the next record goes
 	last uint64 // the last round in it
 }
 
-// newJournal is one without files: they are made when there is a use for them.
-func newJournal(d *Disk) *journal {
-	j := &journal{d: d, making: newIOLock(), live: map[TopicPartition]uint64{}, held: map[TopicPartition]uint64{}, limit: int(min(maxStaged, d.o.JournalFileBytes/4))}
+// New returns an empty journal. It creates its files on demand.
+func New(o Options) *Journal {
+	j := &Journal{o: o, oldest: 1, making: make(chan struct{}, 1), live: map[Key]uint64{}, held: map[Key]uint64{}}
 	rand.Read(j.salt[:]) //nolint:errcheck // it never fails (Go 1.24)
-	j.oldest = 1
 	j.needed.Store(1)
 	return j
 }
 
-// Rounds go to the journal from journalFrom logs with small appends on, and stay
-// with it while there are journalStay. A record costs about as much as one segment
-// (docs/durability.md has the table), so it is ahead from two on; but what hardly
-// gains by it should not need its files. The two numbers differ because rounds are
-// shorter with the journal and so find fewer logs each.
-const (
-	journalFrom = 3
-	journalStay = 2
-)
+// Round returns the round of the last record written.
+func (j *Journal) Round() uint64 { return j.round }
 
-// noteLive remembers which logs have entries in the record put last.
-func (j *journal) noteLive(logs []roundLog) {
-	for i := range logs {
-		if logs[i].stagedEnd >= 0 {
-			j.live[logs[i].log.id] = j.round
-		}
-	}
-}
+// Disabled reports whether the journal is out of use because an overwrite failed.
+func (j *Journal) Disabled() bool { return j.broken }
 
-// takes decides for a round in which that many logs have all their appends staged.
-func (j *journal) takes(staged int) bool {
-	from := journalFrom
-	switch {
-	case j.broken || staged == 0: // a round that only tells changes no mind
-		return false
-	case j.d.o.Journal == JournalOn:
-		from = 1
-	case j.staying:
-		from = journalStay
-	}
-	j.staying = staged >= from
-	return j.staying
-}
+// WrittenBytes returns the size of all records written by Put.
+func (j *Journal) WrittenBytes() int64 { return j.written.Load() }
 
-// put writes a record, without syncing it. ok is false if there is no room: the
+// MarkLive notes that the last record written has batches of a log; see IsLive.
+func (j *Journal) MarkLive(id Key) { j.live[id] = j.round }
+
+// Put writes a record, without syncing it. ok is false if there is no room: the
 // round does without the journal.
-func (j *journal) put(rec *staging) (ok bool, err error) {
+func (j *Journal) Put(rec *Record) (ok bool, err error) {
 	if j.broken || !j.fit(inPages(len(rec.buf))) {
 		return false, nil
 	}
 	j.naming = j.name()
 	rec.buf = sealRecord(rec.buf, recordHead{count: rec.count, salt: j.salt, round: j.round + 1, oldest: j.naming})
-	if _, err := j.active.f.WriteAt(rec.buf, j.active.pos); passes(err) {
+	if _, err := j.active.f.WriteAt(rec.buf, j.active.pos); j.o.Transient(err) {
 		j.giveUp(err)
 		return false, nil
 	} else if err != nil {
 		return false, fmt.Errorf("write journal: %w", err)
 	}
-	j.d.counted.journalBytes.Add(int64(len(rec.buf)))
+	j.written.Add(int64(len(rec.buf)))
 	j.active.pos += int64(len(rec.buf))
 	j.round++
 	j.active.last = j.round
@@ -151,15 +160,15 @@ func (j *journal) put(rec *staging) (ok bool, err error) {
 // giveUp ends the use of a journal that cannot be overwritten: file systems that copy on
 // write need space for it. What is there now is neither synced nor sure not to be; so
 // nothing may follow it.
-func (j *journal) giveUp(err error) {
+func (j *Journal) giveUp(err error) {
 	j.broken = true
-	j.d.o.Logger.Warn("the journal cannot be overwritten, as on a full disk that copies on write; segments are synced instead until the next start",
-		"dir", j.d.o.Dir, "error", err)
+	j.o.Logger.Warn("the journal cannot be overwritten, as on a full disk that copies on write; segments are synced instead until the next start",
+		"dir", j.o.DataDir, "error", err)
 }
 
 // name is the oldest round that replay needs. A mark is not needed once there is a
 // record after it: its file may be begun anew at once, before the settler knows of it.
-func (j *journal) name() uint64 {
+func (j *Journal) name() uint64 {
 	needed := j.needed.Load()
 	if needed == j.marked {
 		needed++
@@ -167,27 +176,27 @@ func (j *journal) name() uint64 {
 	return needed
 }
 
-// sync makes the record durable that was put last. It may run beside the syncs of
+// Sync makes the record durable that was put last. It may run beside the syncs of
 // segments; the loop calls synced after all of them.
-func (j *journal) sync() error {
+func (j *Journal) Sync() error {
 	if err := j.active.f.SyncData(); err != nil {
 		return fmt.Errorf("sync journal: %w", err)
 	}
 	return nil
 }
 
-// synced is told that the record is durable and its logs know: what it names as old
+// Complete is told that the record is durable and its logs know: what it names as old
 // is void for good.
-func (j *journal) synced() {
+func (j *Journal) Complete() {
 	j.oldest = j.naming
 	j.done.Store(j.round)
 }
 
 // fit makes sure that the active file has room for a record, and goes on to
 // another file if need be.
-func (j *journal) fit(size int64) bool {
+func (j *Journal) fit(size int64) bool {
 	a := j.active
-	if a == nil || a.pos+size > a.size-journalPage {
+	if a == nil || a.pos+size > a.size-PageSize {
 		if !j.next() {
 			return false
 		}
@@ -195,28 +204,28 @@ func (j *journal) fit(size int64) bool {
 	} else if a.pos > a.size/2 {
 		j.want()
 	}
-	return a.pos+size <= a.size-journalPage
+	return a.pos+size <= a.size-PageSize
 }
 
 // next makes another file the active one: a used one that is void, or a new one.
-func (j *journal) next() bool {
+func (j *Journal) next() bool {
 	f := j.void()
 	if f == nil {
 		if f = j.takeSpare(); f == nil {
 			j.due.Store(j.round + 1)
-			j.d.settle.poke()
+			j.o.Wake()
 			return false
 		}
 	}
-	f.pos = journalPage
+	f.pos = PageSize
 	j.active = f
 	// Half of the files may wait: the longer, the more rounds one sync of a segment
 	// serves. The others are due, so that there is always one to go on with.
 	j.begins = append(j.begins, j.round+1)
-	if wait := j.d.o.JournalFiles / 2; len(j.begins) > wait {
+	if wait := j.o.Files / 2; len(j.begins) > wait {
 		j.begins = slices.Clone(j.begins[len(j.begins)-wait:])
 		j.due.Store(max(j.due.Load(), j.begins[0]))
-		j.d.settle.poke()
+		j.o.Wake()
 	}
 	for id, round := range j.live {
 		if round < j.oldest {
@@ -228,7 +237,7 @@ func (j *journal) next() bool {
 
 // void finds a file that replay does not need; the active one only if there is no
 // other: it is full, so that it can be begun anew.
-func (j *journal) void() *journalFile {
+func (j *Journal) void() *file {
 	needed := j.needed.Load()
 	free := j.active
 	for _, f := range j.files {
@@ -245,38 +254,38 @@ func (j *journal) void() *journalFile {
 // mark has a synced record name the oldest round, in the last page of the active
 // file, which it leaves full. Records of rounds do not use that page, so that a
 // journal whose files are all full can still free one.
-func (j *journal) mark() bool {
+func (j *Journal) mark() bool {
 	a := j.active
-	if j.broken || a.pos+journalPage > a.size {
+	if j.broken || a.pos+PageSize > a.size {
 		return false
 	}
 	j.naming = j.name()
-	rec := sealRecord(make([]byte, recordHeader, journalPage), recordHead{salt: j.salt, round: j.round + 1, oldest: j.naming})
+	rec := sealRecord(make([]byte, recordHeader, PageSize), recordHead{salt: j.salt, round: j.round + 1, oldest: j.naming})
 	_, err := a.f.WriteAt(rec, a.pos)
-	if passes(err) {
+	if j.o.Transient(err) {
 		j.giveUp(err)
 		return false
 	}
 	if err == nil {
-		err = j.sync()
+		err = j.Sync()
 	}
 	if err != nil {
-		_ = j.d.fail(fmt.Errorf("mark journal: %w", err))
+		j.o.Fail(fmt.Errorf("mark journal: %w", err))
 		return false
 	}
 	j.round++
 	j.marked = j.round
 	a.pos, a.last = a.size, j.round
-	j.synced()
+	j.Complete()
 	return true
 }
 
-// isLive reports whether replay would find entries of a log.
-func (j *journal) isLive(id TopicPartition) bool { return j.live[id] >= j.oldest }
+// IsLive reports whether replay would find entries of a log.
+func (j *Journal) IsLive(id Key) bool { return j.live[id] >= j.oldest }
 
-// close closes the files and, if everything in them is in segments now, leaves an
+// Close closes the files and, if everything in them is in segments now, leaves an
 // empty journal behind.
-func (j *journal) close(settled bool) error {
+func (j *Journal) Close(settled bool) error {
 	j.mu.Lock()
 	files := j.files
 	if j.spare != nil {
@@ -290,23 +299,23 @@ func (j *journal) close(settled bool) error {
 	if !settled {
 		return nil
 	}
-	return clearJournal(j.d.o.FS, j.d.o.Dir)
+	return Clear(j.o.FS, j.o.DataDir)
 }
 
-// clearJournal empties the journal: it is there as a whole or not at all.
-func clearJournal(fsys vfs.FS, dir string) error {
-	names, err := fsys.List(dir + "/" + journalDir)
+// Clear empties the journal: it is there as a whole or not at all.
+func Clear(fsys vfs.FS, dir string) error {
+	names, err := fsys.List(dir + "/" + Dir)
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	if err := fsys.Rename(dir+"/"+journalDir, dir+"/"+journalDone); err != nil {
+	if err := fsys.Rename(dir+"/"+Dir, dir+"/"+ClearedDir); err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(dir); err != nil {
 		return err
 	}
-	if err := fsys.RemoveAll(dir + "/" + journalDone); err != nil {
+	if err := fsys.RemoveAll(dir + "/" + ClearedDir); err != nil {
 		return err
 	}
-	return vfs.MkdirAll(fsys, dir+"/"+journalDir)
+	return vfs.MkdirAll(fsys, dir+"/"+Dir)
 }

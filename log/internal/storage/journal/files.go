@@ -1,4 +1,4 @@
-package storage
+package journal
 
 import (
 	"fmt"
@@ -11,26 +11,26 @@ import (
 // Journal files are made in the background, one before it is needed: filling one
 // takes as long as many rounds.
 
-// fileRetry is how long a disk without room for a file is left alone.
-const fileRetry = 10 * time.Second
+// RetryInterval is how long a disk without room for a file is left alone.
+const RetryInterval = 10 * time.Second
 
 // want asks for a file, unless there are enough.
-func (j *journal) want() {
+func (j *Journal) want() {
 	j.mu.Lock()
-	wanted := j.spare == nil && !j.wanted && j.made < j.d.o.JournalFiles && (j.failed.IsZero() || time.Since(j.failed) >= fileRetry)
+	wanted := j.spare == nil && !j.wanted && j.made < j.o.Files && (j.failed.IsZero() || time.Since(j.failed) >= RetryInterval)
 	j.wanted = j.wanted || wanted
 	j.mu.Unlock()
 	if wanted {
-		j.d.settle.poke()
+		j.o.Wake()
 	}
 }
 
 // takeSpare is a file that was never used, nil if there is none: then it is on its
 // way, if there may be more.
-func (j *journal) takeSpare() *journalFile {
-	if j.d.o.Journal == JournalOn {
+func (j *Journal) takeSpare() *file {
+	if j.o.Eager {
 		j.want()
-		j.provide()
+		j.Preallocate()
 	}
 	j.mu.Lock()
 	f := j.spare
@@ -45,12 +45,12 @@ func (j *journal) takeSpare() *journalFile {
 	return f
 }
 
-// provide makes the file that is wanted. Without room on the disk there is none,
+// Preallocate makes the file that is wanted. Without room on the disk there is none,
 // and rounds sync segments. If another goroutine is creating the file, provide waits
 // for it: under JournalOn the commit loop counts on having it afterwards.
-func (j *journal) provide() {
-	j.making.lock()
-	defer j.making.unlock()
+func (j *Journal) Preallocate() {
+	j.making <- struct{}{}
+	defer func() { <-j.making }()
 	j.mu.Lock()
 	slot := j.made
 	wanted := j.wanted
@@ -71,19 +71,19 @@ func (j *journal) provide() {
 		j.failed = time.Now()
 	}
 	j.mu.Unlock()
-	if err != nil && !passes(err) {
-		_ = j.d.fail(fmt.Errorf("make journal file: %w", err))
+	if err != nil && !j.o.Transient(err) {
+		j.o.Fail(fmt.Errorf("make journal file: %w", err))
 	}
 }
 
 // make fills a new file. It gets its name when it is whole, so that a file with
 // that name always has a header.
-func (j *journal) make(slot int) (*journalFile, error) {
-	size := j.d.o.JournalFileBytes
-	if j.d.free.Load() < j.d.o.MinFreeBytes+uint64(size) {
+func (j *Journal) make(slot int) (*file, error) {
+	size := j.o.FileBytes
+	if !j.o.HasSpace(size) {
 		return nil, fmt.Errorf("a journal file of %d bytes: %w", size, syscall.ENOSPC)
 	}
-	fsys, dir := j.d.o.FS, j.d.o.Dir+"/"+journalDir
+	fsys, dir := j.o.FS, j.o.DataDir+"/"+Dir
 	name := fmt.Sprintf("%s/%06d", dir, slot)
 	if err := fill(fsys, name+vfs.TempSuffix, encodeJournalHeader(j.salt, size), size); err != nil {
 		_ = fsys.Remove(name + vfs.TempSuffix) // its name says that it is garbage
@@ -99,8 +99,8 @@ func (j *journal) make(slot int) (*journalFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	j.d.spend(int(size))
-	return &journalFile{f: f, size: size}, nil
+	j.o.Allocated(int(size))
+	return &file{f: f, size: size}, nil
 }
 
 // fill writes a file of zeros behind its header. Blocks that were written once are

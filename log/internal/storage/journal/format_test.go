@@ -1,18 +1,22 @@
-package storage
+package journal
 
 import (
 	"bytes"
 	"encoding/hex"
+	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/log/record"
 )
 
 // goldenRecord is a record with an entry of each kind.
 func goldenRecord() []byte {
-	var s staging
-	id := TopicPartition{topic, 3}
+	var s Record
+	id := Key{topic, 3}
 	batch := plainBatch("x")
 	s.entry(entryBatches, id, 4, 1000, len(batch))
 	s.buf = append(s.buf, batch...)
@@ -23,7 +27,7 @@ func goldenRecord() []byte {
 var goldenSalt = [8]byte{1, 2, 3, 4, 5, 6, 7, 8}
 
 // TestJournalFormatStaysAsItIs compares a file's first page and a record, without
-// the zeros behind them, with testdata/format, and reads what is there. A difference
+// the zeros behind them, with testdata, and reads what is there. A difference
 // is a new format: it needs a new version, and code that reads the old one.
 func TestJournalFormatStaysAsItIs(t *testing.T) {
 	for _, g := range []struct {
@@ -34,7 +38,7 @@ func TestJournalFormatStaysAsItIs(t *testing.T) {
 		{"journal-header", encodeJournalHeader(goldenSalt, 32<<20)[:journalHeader], checkGoldenHeader},
 		{"journal-record", bytes.TrimRight(goldenRecord(), "\x00"), checkGoldenRecord},
 	} {
-		name := filepath.Join("testdata", "format", g.name+".hex")
+		name := filepath.Join("testdata", g.name+".hex")
 		got := dump(g.bytes)
 		if *update {
 			if err := os.WriteFile(name, []byte(got), 0o644); err != nil {
@@ -52,7 +56,7 @@ func TestJournalFormatStaysAsItIs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.check(t, append(b, make([]byte, journalPage-len(b))...))
+		g.check(t, append(b, make([]byte, PageSize-len(b))...))
 	}
 }
 
@@ -63,14 +67,14 @@ func checkGoldenHeader(t *testing.T, page []byte) {
 }
 
 func checkGoldenRecord(t *testing.T, page []byte) {
-	h, ok := parseRecordHead(page, goldenSalt, journalPage)
+	h, ok := parseRecordHead(page, goldenSalt, PageSize)
 	if !ok || h.round != 7 || h.oldest != 5 || h.count != 2 || !recordIsWhole(page[:recordHeader+h.length]) {
 		t.Fatalf("%+v %v", h, ok)
 	}
 	var kinds []entryKind
 	err := walkEntries(page[recordHeader:recordHeader+h.length], h.count, func(e journalEntry, _ int) error {
 		kinds = append(kinds, e.kind)
-		if e.log != (TopicPartition{topic, 3}) || e.kind == entryBatches && (e.base != 1000 || e.epoch != 4 || !bytes.Equal(e.batches, plainBatch("x"))) {
+		if e.log != (Key{topic, 3}) || e.kind == entryBatches && (e.base != 1000 || e.epoch != 4 || !bytes.Equal(e.batches, plainBatch("x"))) {
 			t.Errorf("%+v", e)
 		}
 		return nil
@@ -100,4 +104,25 @@ func TestJournalRecordsAreChecked(t *testing.T) {
 	if _, ok := parseRecordHead(good, goldenSalt, int64(whole-1)); ok {
 		t.Error("a record that is longer than its file passes")
 	}
+}
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+var topic = [16]byte{0xaa, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
+
+func plainBatch(value string) []byte {
+	var b record.Builder
+	b.Append(1000, nil, []byte(value), nil)
+	return b.Finish(record.Plain())
+}
+
+// dump has sixteen bytes a line.
+func dump(b []byte) string {
+	var out strings.Builder
+	for len(b) > 0 {
+		n := min(16, len(b))
+		fmt.Fprintf(&out, "% x\n", b[:n])
+		b = b[n:]
+	}
+	return out.String()
 }

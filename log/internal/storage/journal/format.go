@@ -1,9 +1,11 @@
-package storage
+package journal
 
 import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // A journal file is a page with a frame, then records, each from the beginning of
@@ -37,11 +39,11 @@ import (
 //	37  batches      as they are in the segment
 const (
 	kindJournal   = "JRNL" // truth: what is acknowledged and in no segment yet
-	journalPage   = 4096
+	PageSize      = 4096
 	recordMagic   = "MJRN"
 	recordHeader  = 40
 	entryHeader   = 37
-	journalHeader = frameHeader + 16
+	journalHeader = segment.FrameHeaderSize + 16
 	// maxRecord bounds what replay reads into memory at once.
 	maxRecord = 8 << 20
 )
@@ -60,14 +62,14 @@ const (
 // journalEntry is one entry, decoded.
 type journalEntry struct {
 	kind    entryKind
-	log     TopicPartition
+	log     Key
 	epoch   int32
 	base    int64
 	batches []byte
 }
 
 // appendEntryHeader begins an entry; its batches follow.
-func appendEntryHeader(b []byte, kind entryKind, id TopicPartition, epoch int32, base int64, size int) []byte {
+func appendEntryHeader(b []byte, kind entryKind, id Key, epoch int32, base int64, size int) []byte {
 	b = append(b, byte(kind))
 	b = append(b, id.TopicID[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(id.Partition))
@@ -93,14 +95,14 @@ func sealRecord(b []byte, h recordHead) []byte {
 	copy(b[16:], h.salt[:])
 	binary.BigEndian.PutUint64(b[24:], h.round)
 	binary.BigEndian.PutUint64(b[32:], h.oldest)
-	binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
+	binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], segment.Castagnoli))
 	return append(b, zeroPage[:int(inPages(len(b)))-len(b)]...)
 }
 
-var zeroPage [journalPage]byte
+var zeroPage [PageSize]byte
 
 // inPages is a size, rounded up.
-func inPages(size int) int64 { return int64(size+journalPage-1) / journalPage * journalPage }
+func inPages(size int) int64 { return int64(size+PageSize-1) / PageSize * PageSize }
 
 // parseRecordHead reads a header of which nothing is believed but the length, as
 // far as it is possible. ok is false if no record of that salt can begin so.
@@ -117,49 +119,49 @@ func parseRecordHead(b []byte, salt [8]byte, left int64) (h recordHead, ok bool)
 
 // recordIsWhole compares a record, header and payload, with its checksum.
 func recordIsWhole(b []byte) bool {
-	return crc32.Checksum(b[8:], castagnoli) == binary.BigEndian.Uint32(b[4:])
+	return crc32.Checksum(b[8:], segment.Castagnoli) == binary.BigEndian.Uint32(b[4:])
 }
 
 // walkEntries calls f with each entry of a payload and the position of its batches
 // in it.
 func walkEntries(payload []byte, count uint32, f func(e journalEntry, at int) error) error {
-	d := decoder{b: payload}
+	d := segment.Decoder{Rest: payload}
 	for range count {
-		e := journalEntry{kind: entryKind(d.u8()), log: TopicPartition{d.id(), d.i32()}, epoch: d.i32(), base: d.i64()}
-		size := d.count(1)
-		if d.err != nil {
-			return d.err
+		e := journalEntry{kind: entryKind(d.Uint8()), log: Key{d.UUID(), d.Int32()}, epoch: d.Int32(), base: d.Int64()}
+		size := d.Count(1)
+		if d.Err != nil {
+			return d.Err
 		}
-		at := len(payload) - len(d.b)
-		e.batches = d.b[:size]
-		d.b = d.b[size:]
+		at := len(payload) - len(d.Rest)
+		e.batches = d.Rest[:size]
+		d.Rest = d.Rest[size:]
 		switch {
 		case e.kind == entryForget && size == 0:
 		case e.kind == entryBatches && size > 0 && e.base >= 0 && e.log.Partition >= 0:
 		default:
-			return fmt.Errorf("%w: entry of kind %d with %d bytes", errFrame, e.kind, size)
+			return fmt.Errorf("%w: entry of kind %d with %d bytes", segment.ErrDamaged, e.kind, size)
 		}
 		if err := f(e, at); err != nil {
 			return err
 		}
 	}
-	return d.end()
+	return d.Finish()
 }
 
 // encodeJournalHeader is a file's first page.
 func encodeJournalHeader(salt [8]byte, size int64) []byte {
 	payload := binary.BigEndian.AppendUint64(append([]byte(nil), salt[:]...), uint64(size))
-	return append(appendFrame(nil, kindJournal, payload), make([]byte, journalPage-journalHeader)...)
+	return append(segment.AppendFrame(nil, kindJournal, payload), make([]byte, PageSize-journalHeader)...)
 }
 
 // decodeJournalHeader reads a file's first page.
 func decodeJournalHeader(page []byte) (salt [8]byte, size int64, err error) {
-	payload, err := parseFrame(page[:min(len(page), journalHeader)], kindJournal)
+	payload, err := segment.ParseFrame(page[:min(len(page), journalHeader)], kindJournal)
 	if err != nil {
 		return salt, 0, err
 	}
-	d := decoder{b: payload}
-	copy(salt[:], d.take(8))
-	size = d.i64()
-	return salt, size, d.end()
+	d := segment.Decoder{Rest: payload}
+	copy(salt[:], d.Take(8))
+	size = d.Int64()
+	return salt, size, d.Finish()
 }

@@ -1,7 +1,6 @@
-package storage
+package journal
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -10,22 +9,22 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
-// journaled is an entry of a journal that is replayed: where its batches stand.
-type journaled struct {
-	file  vfs.File
-	pos   int64
-	size  int
-	epoch int32
-	base  int64 // where the log ended before it
-	end   int64 // where it ended after it
-	last  bool  // of the last round, which may not have ended
+// Entry is an entry of a journal that is replayed: where its batches stand.
+type Entry struct {
+	file        vfs.File
+	pos         int64
+	size        int
+	Base        int64 // where the log ended before it
+	End         int64 // where it ended after it
+	InLastRound bool  // of the last round, which may not have ended
 }
 
-// read is the batches.
-func (e *journaled) read() ([]byte, error) {
+// Read is the batches.
+func (e *Entry) Read() ([]byte, error) {
 	b := make([]byte, e.size)
 	if n, err := e.file.ReadAt(b, e.pos); n < len(b) {
 		return nil, fmt.Errorf("read %s: %w", e.file.Name(), err)
@@ -33,34 +32,37 @@ func (e *journaled) read() ([]byte, error) {
 	return b, nil
 }
 
-// journalContents is what a crash has left in the journal.
-type journalContents struct {
+// Contents is what a crash has left in the journal.
+type Contents struct {
 	dir     string
 	files   []vfs.File
 	salt    [8]byte
-	records []journalRecord
-	logs    map[TopicPartition][]journaled
+	records []storedRecord
+	Logs    map[Key][]Entry
 }
 
-// journalRecord is a whole record in one of the files.
-type journalRecord struct {
+// storedRecord is a whole record in one of the files.
+type storedRecord struct {
 	recordHead
 	file vfs.File
 	pos  int64 // of its payload
 }
 
-func (j *journalContents) close() {
+// Rounds returns the number of intact records found.
+func (j *Contents) Rounds() int { return len(j.records) }
+
+func (j *Contents) Close() {
 	for _, f := range j.files {
 		_ = f.Close() // it was only read
 	}
 }
 
-// readJournal finds what is to be replayed, log by log. What a crash may leave is
+// Read finds what is to be replayed, log by log. What a crash may leave is
 // a last record that is torn or missing, and files that were not finished. Anything
 // else is damage to what was acknowledged, and refuses the start.
-func readJournal(fsys vfs.FS, dir string) (*journalContents, error) {
-	j := &journalContents{dir: dir, logs: map[TopicPartition][]journaled{}}
-	names, err := fsys.List(dir + "/" + journalDir)
+func Read(fsys vfs.FS, dir string) (*Contents, error) {
+	j := &Contents{dir: dir, Logs: map[Key][]Entry{}}
+	names, err := fsys.List(dir + "/" + Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -69,8 +71,8 @@ func readJournal(fsys vfs.FS, dir string) (*journalContents, error) {
 			continue
 		}
 		if _, err := strconv.ParseUint(name, 10, 32); err != nil || len(name) != 6 {
-			j.close()
-			return nil, refuse(dir, "has %q in its journal, which needs a newer version of millrace", name)
+			j.Close()
+			return nil, fmt.Errorf("%q in the journal: %w", name, segment.ErrNewer)
 		}
 		if err = j.readFile(fsys, name); err != nil {
 			break
@@ -79,29 +81,17 @@ func readJournal(fsys vfs.FS, dir string) (*journalContents, error) {
 	if err == nil {
 		err = j.order()
 	}
-	if errors.Is(err, errFrame) || errors.Is(err, errNewer) {
-		err = refuseJournal(dir, err)
-	}
 	if err != nil {
-		j.close()
+		j.Close()
 		return nil, err
 	}
 	return j, nil
 }
 
-// refuseJournal says what can be done about a journal that cannot be replayed.
-func refuseJournal(dir string, err error) error {
-	if errors.Is(err, errNewer) {
-		return refuse(dir, "needs a newer version of millrace (%v)", err)
-	}
-	return refuse(dir, "has a damaged journal (%v): acknowledged batches are in it; restore the directory from a backup, "+
-		"or move %s away to start with what the partitions themselves hold", err, journalDir)
-}
-
 // readFile finds the whole records of a file. It looks at every page, so that what
 // follows a damaged record is seen.
-func (j *journalContents) readFile(fsys vfs.FS, name string) error {
-	f, err := fsys.Open(j.dir + "/" + journalDir + "/" + name)
+func (j *Contents) readFile(fsys vfs.FS, name string) error {
+	f, err := fsys.Open(j.dir + "/" + Dir + "/" + name)
 	if err != nil {
 		return err
 	}
@@ -110,7 +100,7 @@ func (j *journalContents) readFile(fsys vfs.FS, name string) error {
 	if err != nil {
 		return err
 	}
-	page := make([]byte, journalPage)
+	page := make([]byte, PageSize)
 	if n, err := f.ReadAt(page, 0); err != nil && err != io.EOF {
 		return err
 	} else {
@@ -119,26 +109,26 @@ func (j *journalContents) readFile(fsys vfs.FS, name string) error {
 	salt, want, err := decodeJournalHeader(page)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s/%s: %w", journalDir, name, err)
+		return fmt.Errorf("%s/%s: %w", Dir, name, err)
 	case want != size:
-		return fmt.Errorf("%w: %s/%s has %d bytes of %d", errFrame, journalDir, name, size, want)
+		return fmt.Errorf("%w: %s/%s has %d bytes of %d", segment.ErrDamaged, Dir, name, size, want)
 	case len(j.files) > 1 && salt != j.salt:
-		return fmt.Errorf("%w: %s/%s is of another journal than the files before it", errFrame, journalDir, name)
+		return fmt.Errorf("%w: %s/%s is of another journal than the files before it", segment.ErrDamaged, Dir, name)
 	}
 	j.salt = salt
 	return j.scan(f, size)
 }
 
-func (j *journalContents) scan(f vfs.File, size int64) error {
-	page, buf := make([]byte, journalPage), []byte(nil)
-	for pos := int64(journalPage); pos < size; {
-		n, err := f.ReadAt(page[:min(journalPage, size-pos)], pos)
+func (j *Contents) scan(f vfs.File, size int64) error {
+	page, buf := make([]byte, PageSize), []byte(nil)
+	for pos := int64(PageSize); pos < size; {
+		n, err := f.ReadAt(page[:min(PageSize, size-pos)], pos)
 		if err != nil && err != io.EOF {
 			return fmt.Errorf("read %s: %w", f.Name(), err)
 		}
 		h, ok := parseRecordHead(page[:n], j.salt, size-pos)
 		if !ok {
-			pos += journalPage
+			pos += PageSize
 			continue
 		}
 		buf = slices.Grow(buf[:0], recordHeader+int(h.length))[:recordHeader+int(h.length)]
@@ -146,10 +136,10 @@ func (j *journalContents) scan(f vfs.File, size int64) error {
 			return fmt.Errorf("read %s: %w", f.Name(), err)
 		}
 		if !recordIsWhole(buf) {
-			pos += journalPage
+			pos += PageSize
 			continue
 		}
-		j.records = append(j.records, journalRecord{h, f, pos + recordHeader})
+		j.records = append(j.records, storedRecord{h, f, pos + recordHeader})
 		pos += inPages(len(buf))
 	}
 	return nil
@@ -157,8 +147,8 @@ func (j *journalContents) scan(f vfs.File, size int64) error {
 
 // order puts the records that are needed in the order of their rounds, and checks
 // that none is missing.
-func (j *journalContents) order() error {
-	slices.SortFunc(j.records, func(a, b journalRecord) int {
+func (j *Contents) order() error {
+	slices.SortFunc(j.records, func(a, b storedRecord) int {
 		if a.round < b.round {
 			return -1
 		}
@@ -175,7 +165,7 @@ func (j *journalContents) order() error {
 	next := last.oldest
 	for _, r := range j.records[first:] {
 		if r.round != next {
-			return fmt.Errorf("%w: round %d of %d to %d is missing", errFrame, next, last.oldest, last.round)
+			return fmt.Errorf("%w: round %d of %d to %d is missing", segment.ErrDamaged, next, last.oldest, last.round)
 		}
 		next++
 		if err := j.take(&r, r.round == last.round); err != nil {
@@ -183,24 +173,24 @@ func (j *journalContents) order() error {
 		}
 	}
 	if next != last.round+1 {
-		return fmt.Errorf("%w: it ends at round %d before it begins at %d", errFrame, last.round, last.oldest)
+		return fmt.Errorf("%w: it ends at round %d before it begins at %d", segment.ErrDamaged, last.round, last.oldest)
 	}
 	return nil
 }
 
 // take sorts a record's entries by log.
-func (j *journalContents) take(r *journalRecord, last bool) error {
+func (j *Contents) take(r *storedRecord, last bool) error {
 	payload := make([]byte, r.length)
 	if n, err := r.file.ReadAt(payload, r.pos); n < len(payload) {
 		return fmt.Errorf("read %s: %w", r.file.Name(), err)
 	}
 	err := walkEntries(payload, r.count, func(e journalEntry, at int) error {
 		if e.kind == entryForget {
-			delete(j.logs, e.log)
+			delete(j.Logs, e.log)
 			return nil
 		}
 		end, err := e.end()
-		j.logs[e.log] = append(j.logs[e.log], journaled{r.file, r.pos + int64(at), len(e.batches), e.epoch, e.base, end, last})
+		j.Logs[e.log] = append(j.Logs[e.log], Entry{r.file, r.pos + int64(at), len(e.batches), e.base, end, last})
 		return err
 	})
 	if err != nil {
@@ -215,10 +205,10 @@ func (e *journalEntry) end() (end int64, err error) {
 	for rest := e.batches; len(rest) > 0; {
 		h, err := record.Check(rest, record.Limits{Sparse: true})
 		if err != nil {
-			return 0, fmt.Errorf("%w: batch of %v after offset %d: %v", errFrame, e.log, end, err)
+			return 0, fmt.Errorf("%w: batch of %v after offset %d: %v", segment.ErrDamaged, e.log, end, err)
 		}
 		if h.BaseOffset < end || h.BaseOffset > math.MaxInt64-int64(h.LastOffsetDelta)-1 {
-			return 0, fmt.Errorf("%w: batch of %v at offset %d after %d", errFrame, e.log, h.BaseOffset, end)
+			return 0, fmt.Errorf("%w: batch of %v at offset %d after %d", segment.ErrDamaged, e.log, h.BaseOffset, end)
 		}
 		end, rest = h.LastOffset()+1, rest[h.Size():]
 	}
