@@ -12,20 +12,19 @@ import (
 // [from, to), ordered by first offset.
 func (l *Log) AbortedTransactions(from, to int64) ([]AbortedTxn, error) {
 	for {
-		found, err := l.abortedBetween(from, to)
+		found, err := l.reader.abortedBetween(from, to)
 		if !errors.Is(err, errMoved) {
-			return found, l.settle("find aborted transactions of", err)
+			return found, l.wrapError("find aborted transactions of", err)
 		}
 	}
 }
 
-func (l *Log) abortedBetween(from, to int64) (found []AbortedTxn, err error) {
-	v := &view{log: l}
-	l.mu.Lock()
-	err = l.usable()
-	segments := l.segments
-	v.gen, v.swaps = l.gen, l.swaps
-	l.mu.Unlock()
+func (rd *reader) abortedBetween(from, to int64) (found []AbortedTxn, err error) {
+	rd.log.mu.Lock()
+	err = rd.log.usable()
+	segments := rd.log.segments
+	v := rd.newView()
+	rd.log.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +62,7 @@ func (v *view) abortedIn(s *logSegment) ([]segment.AbortedEntry, error) {
 	if none {
 		return nil, nil
 	}
-	h, x, err := l.open(s)
+	h, x, err := l.reader.open(s)
 	if err != nil {
 		return nil, v.explain(err)
 	}

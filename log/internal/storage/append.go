@@ -10,6 +10,14 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
+// appender is a log's write path. Its methods require writing, except validate and
+// those that close the file.
+type appender struct {
+	log     *Log
+	planned []plannedBatch // the append in progress
+	buf     []byte         // write buffer, reused
+}
+
 // plannedBatch is a batch on its way into the log.
 type plannedBatch struct {
 	header record.Header // with its final offset and epoch
@@ -29,14 +37,14 @@ type plannedBatch struct {
 // A client gives one batch, or several without a producer id. Errors are the
 // kinds of this package; see IsBadBatch for the client's fault.
 func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
-	if err := l.admit(batches, o.Origin); err != nil {
-		return Ticket{}, l.settle("append to", err)
+	if err := l.appender.validate(batches, o.Origin); err != nil {
+		return Ticket{}, l.wrapError("append to", err)
 	}
 	l.writing.lock()
-	t, err := l.append(batches, o)
+	t, err := l.appender.append(batches, o)
 	l.writing.unlock()
 	if err != nil {
-		return Ticket{}, l.settle("append to", err)
+		return Ticket{}, l.wrapError("append to", err)
 	}
 	if !t.Duplicate {
 		// stage has queued the log. If a round has taken it since, queueing it again would
@@ -46,15 +54,15 @@ func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
 	return t, nil
 }
 
-// admit checks what needs no lock: every batch by itself, and the disk's space.
-func (l *Log) admit(batches []byte, origin Origin) error {
+// validate checks what needs no lock: every batch by itself, and the disk's space.
+func (a *appender) validate(batches []byte, origin Origin) error {
 	if len(batches) == 0 {
 		return fmt.Errorf("%w: no batch", ErrInvalidRecord)
 	}
 	limits := record.Limits{Sparse: origin == Replication}
 	if origin == Client {
-		limits.MaxBytes = l.cfg.Load().MaxBatchBytes
-		if err := l.disk.admitClient(len(batches)); err != nil {
+		limits.MaxBytes = a.log.cfg.Load().MaxBatchBytes
+		if err := a.log.disk.admitClient(len(batches)); err != nil {
 			return err
 		}
 	}
@@ -94,46 +102,46 @@ func admitClientBatch(h *record.Header, total int) error {
 }
 
 // append needs writing.
-func (l *Log) append(batches []byte, o AppendOptions) (Ticket, error) {
-	defer func() { clear(l.planned) }() // it refers to the caller's bytes
+func (a *appender) append(batches []byte, o AppendOptions) (Ticket, error) {
+	defer func() { clear(a.planned) }() // it refers to the caller's bytes
 	now := time.Now()
-	t, done, err := l.plan(batches, o, now.UnixMilli())
+	t, done, err := a.plan(batches, o, now.UnixMilli())
 	if err != nil || done {
 		return t, err
 	}
-	last := &l.planned[len(l.planned)-1].header
-	if err := l.beginEpochs(); err != nil {
+	last := &a.planned[len(a.planned)-1].header
+	if err := a.beginEpochs(); err != nil {
 		return t, err
 	}
-	if l.mustRoll(int64(len(batches)), last.LastOffset(), now) {
-		if err := l.roll(); err != nil {
+	if a.mustRoll(int64(len(batches)), last.LastOffset(), now) {
+		if err := a.roll(); err != nil {
 			return t, err
 		}
 	}
-	if err := l.openActive(); err != nil {
+	if err := a.openActive(); err != nil {
 		return t, err
 	}
-	if err := l.write(batches, o.Origin); err != nil {
+	if err := a.write(batches, o.Origin); err != nil {
 		return t, err
 	}
-	l.stage(batches, o.Origin, l.publish(now.UnixMilli()))
-	l.disk.spend(len(batches))
-	l.disk.counted.appended.Add(int64(len(batches)))
+	a.log.disk.commit.stage(a.log, a.planned, batches, o.Origin, a.publish(now.UnixMilli()))
+	a.log.disk.spend(len(batches))
+	a.log.disk.counted.appended.Add(int64(len(batches)))
 	return t, nil
 }
 
 // plan gives every batch its place, and checks its producer. done reports a
 // duplicate. Needs writing; nothing changes.
-func (l *Log) plan(batches []byte, o AppendOptions, nowMs int64) (t Ticket, done bool, err error) {
-	appendTime := o.Origin == Client && l.cfg.Load().AppendTime
-	l.planned = l.planned[:0]
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+func (a *appender) plan(batches []byte, o AppendOptions, nowMs int64) (t Ticket, done bool, err error) {
+	appendTime := o.Origin == Client && a.log.cfg.Load().AppendTime
+	a.planned = a.planned[:0]
+	a.log.mu.Lock()
+	defer a.log.mu.Unlock()
+	if err := a.log.usable(); err != nil {
 		return t, false, err
 	}
-	t = Ticket{LogStart: l.start, AppendTimeMs: -1}
-	next, epoch := l.end, l.epochs.latest()
+	t = Ticket{LogStart: a.log.start, AppendTimeMs: -1}
+	next, epoch := a.log.end, a.log.epochs.history.latest()
 	for rest := batches; len(rest) > 0; {
 		h, err := record.ParseHeader(rest)
 		if err != nil {
@@ -152,7 +160,7 @@ func (l *Log) plan(batches []byte, o AppendOptions, nowMs int64) (t Ticket, done
 				return t, false, err
 			}
 		}
-		seen, err := l.producers.check(&p.header, p.marker, o)
+		seen, err := a.log.producers.check(&p.header, p.marker, o)
 		if err != nil {
 			return t, false, err
 		}
@@ -170,9 +178,9 @@ func (l *Log) plan(batches []byte, o AppendOptions, nowMs int64) (t Ticket, done
 			t.AppendTimeMs = nowMs
 		}
 		next, epoch = p.header.LastOffset()+1, p.header.LeaderEpoch
-		l.planned = append(l.planned, p)
+		a.planned = append(a.planned, p)
 	}
-	t.BaseOffset, t.LastOffset = l.planned[0].header.BaseOffset, next-1
+	t.BaseOffset, t.LastOffset = a.planned[0].header.BaseOffset, next-1
 	return t, false, nil
 }
 
@@ -191,26 +199,26 @@ func place(h *record.Header, next int64, epoch int32) error {
 
 // beginEpochs makes the planned batches' new leader epochs durable before them.
 // Needs writing.
-func (l *Log) beginEpochs() error {
-	l.mu.Lock()
-	was, unsaved := l.epochs, l.epochUnsaved
-	l.mu.Unlock()
+func (a *appender) beginEpochs() error {
+	a.log.mu.Lock()
+	was, unsaved := a.log.epochs.history, a.log.epochs.unsaved
+	a.log.mu.Unlock()
 	c := was
-	for i := range l.planned {
-		c = c.begin(l.planned[i].header.LeaderEpoch, l.planned[i].header.BaseOffset)
+	for i := range a.planned {
+		c = c.begin(a.planned[i].header.LeaderEpoch, a.planned[i].header.BaseOffset)
 	}
 	if c.latest() == was.latest() && !unsaved {
 		return nil
 	}
-	return l.storeEpochs(c)
+	return a.log.epochs.store(c)
 }
 
 // mustRoll decides whether the next batches begin a new segment. Needs writing.
-func (l *Log) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
-	cfg := l.cfg.Load()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := l.segments[len(l.segments)-1]
+func (a *appender) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
+	cfg := a.log.cfg.Load()
+	a.log.mu.Lock()
+	defer a.log.mu.Unlock()
+	s := a.log.lastSegment()
 	return s.Size > 0 && (s.Size+sizeBytes > cfg.SegmentBytes ||
 		lastOffset-s.Base > math.MaxInt32 ||
 		now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds())

@@ -57,7 +57,7 @@ func cleanInput(b *testing.B, codec record.Codec) (*Disk, *Log) {
 		}
 	}
 	l.writing.lock()
-	err = l.roll()
+	err = l.appender.roll()
 	l.writing.unlock()
 	if err == nil {
 		err = l.Checkpoint()

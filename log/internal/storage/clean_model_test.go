@@ -344,7 +344,7 @@ func (r *cleanRun) clean() {
 	r.must(r.l.Checkpoint())
 	_, err := r.l.Clean(r.t.Context(), r.now, r.m.high)
 	r.must(err)
-	r.m.cleaned = max(r.m.cleaned, r.l.dirty)
+	r.m.cleaned = max(r.m.cleaned, r.l.compactor.dirty)
 }
 
 func (r *cleanRun) step() {
@@ -404,7 +404,7 @@ func (r *cleanRun) outdate() {
 		r.m.high = r.m.end
 		_, err := r.l.Clean(r.t.Context(), r.now, r.m.end)
 		r.must(err)
-		r.m.cleaned = r.l.dirty
+		r.m.cleaned = r.l.compactor.dirty
 	}
 }
 
@@ -489,7 +489,7 @@ func (r *cleanRun) survives(clone *vfs.Mem) error {
 	if len(l.Recovery().Rebuilt) > 0 || l.Recovery().CutBytes > 0 {
 		return fmt.Errorf("%+v", l.Recovery())
 	}
-	names, err := clone.List(l.dir)
+	names, err := clone.List(l.dir.path)
 	if err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func contents(t *testing.T, l *Log) string {
 func rollNow(t *testing.T, l *Log) {
 	t.Helper()
 	l.writing.lock()
-	err := l.roll()
+	err := l.appender.roll()
 	l.writing.unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -340,7 +340,7 @@ func TestCleanOnAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		fs.Inject(nil)
-		names, err := fs.List(l.dir)
+		names, err := fs.List(l.dir.path)
 		if err != nil || strings.Contains(fmt.Sprint(names), "cleaned") || n.Err() != nil {
 			t.Fatal(names, err, n.Err())
 		}

@@ -1,13 +1,30 @@
 package storage
 
 import (
-	"encoding/binary"
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
+
+// compactor compacts one log when the disk's cleaner asks. Log.mu guards its fields.
+type compactor struct {
+	log           *Log
+	highWatermark int64              // highest value that a caller has reported
+	recoveredEnd  int64              // log end after the last recovery or truncation
+	dirty         int64              // first offset that no pass has seen
+	dirtyKnown    bool               // dirty has been read from its file
+	truncations   int                // counts the times the log end moved back
+	cancel        context.CancelFunc // stops the running compaction; nil if there is none
+}
+
+// truncate notes that the log end moved back. Requires mu.
+func (lc *compactor) truncate(end int64) {
+	lc.truncations++
+	lc.highWatermark, lc.dirty = min(lc.highWatermark, end), min(lc.dirty, end)
+}
 
 // cleanRange is what compaction may touch of a log at a moment.
 type cleanRange struct {
@@ -33,23 +50,23 @@ func (r *cleanRange) ratio() float64 { return float64(r.dirtyBytes) / float64(ma
 // high watermark has not passed, that is not synced, that an open transaction
 // reaches into or that is younger than Config.MinCompactionLag. It is empty if
 // nothing of it is dirty.
-func (l *Log) cleanable(now time.Time, highWatermark int64) (cleanRange, error) {
-	dirty, err := l.firstDirty()
+func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, error) {
+	dirty, err := lc.firstDirty()
 	if err != nil {
 		return cleanRange{}, err
 	}
-	cfg := l.cfg.Load()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	cfg := lc.log.cfg.Load()
+	lc.log.mu.Lock()
+	defer lc.log.mu.Unlock()
+	if err := lc.log.usable(); err != nil {
 		return cleanRange{}, err
 	}
-	r := cleanRange{cuts: l.cuts, dirty: max(dirty, l.start)}
-	if highWatermark < l.opened {
+	r := cleanRange{cuts: lc.truncations, dirty: max(dirty, lc.log.start)}
+	if highWatermark < lc.recoveredEnd {
 		return r, nil // a marker above it may be lost, and after a start nobody knows which those are
 	}
-	limit := min(l.txns.lastStable(min(highWatermark, l.end)), l.synced)
-	for _, s := range l.segments[:len(l.segments)-1] {
+	limit := min(lc.log.txns.lastStable(min(highWatermark, lc.log.end)), lc.log.commit.synced)
+	for _, s := range lc.log.segments[:len(lc.log.segments)-1] {
 		if s.End > limit || cfg.MinCompactionLag > 0 && now.UnixMilli()-s.NewestMs() < cfg.MinCompactionLag.Milliseconds() {
 			break
 		}
@@ -73,49 +90,42 @@ func (r *cleanRange) wants(cfg *Config) bool {
 
 // firstDirty is where the last pass ended. The file is a cache: without it
 // everything is dirty, and the next pass reads more than it needs to.
-func (l *Log) firstDirty() (int64, error) {
-	l.mu.Lock()
-	at, known, end := l.dirty, l.dirtyKnown, l.end
-	l.mu.Unlock()
+func (lc *compactor) firstDirty() (int64, error) {
+	lc.log.mu.Lock()
+	at, known, end := lc.dirty, lc.dirtyKnown, lc.log.end
+	lc.log.mu.Unlock()
 	if known {
 		return at, nil
 	}
-	payload, err := segment.ReadFrame(l.disk.o.FS, l.dir+"/"+cleanerFile, segment.KindCleaner)
-	if err == nil && payload != nil {
-		d := segment.Decoder{Rest: payload}
-		at = d.Int64()
-		if err = d.Finish(); err == nil && (at < 0 || at > end) {
-			err = fmt.Errorf("%w: first dirty offset %d, the log ends at %d", segment.ErrDamaged, at, end)
-		}
+	at, err := lc.log.dir.readOffset(cleanerFile, segment.KindCleaner)
+	if err == nil && (at < 0 || at > end) {
+		err = fmt.Errorf("%w: first dirty offset %d, the log ends at %d", segment.ErrDamaged, at, end)
 	}
 	if err != nil {
 		if !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
 			return 0, err
 		}
 		at = 0
-		if err := l.setAsideCache(l.dir+"/"+cleanerFile, cleanerFile, err); err != nil {
+		if err := lc.log.dir.quarantineCache(lc.log.dir.file(cleanerFile), cleanerFile, err); err != nil {
 			return 0, err
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.dirtyKnown {
-		l.dirty, l.dirtyKnown = at, true
+	lc.log.mu.Lock()
+	defer lc.log.mu.Unlock()
+	if !lc.dirtyKnown {
+		lc.dirty, lc.dirtyKnown = at, true
 	}
-	return min(l.dirty, l.end), nil
+	return min(lc.dirty, lc.log.end), nil
 }
 
 // storeDirty remembers where a pass ended, unless the log was cut meanwhile.
-func (l *Log) storeDirty(at int64, cuts int) error {
-	l.mu.Lock()
-	if l.cuts != cuts {
-		l.mu.Unlock()
+func (lc *compactor) storeDirty(at int64, cuts int) error {
+	lc.log.mu.Lock()
+	if lc.truncations != cuts {
+		lc.log.mu.Unlock()
 		return nil
 	}
-	l.dirty, l.dirtyKnown = at, true
-	l.mu.Unlock()
-	return onDisk("write "+cleanerFile, segment.WriteFrame(l.disk.o.FS, l.dir+"/"+cleanerFile, segment.KindCleaner, encodeDirty(at)))
+	lc.dirty, lc.dirtyKnown = at, true
+	lc.log.mu.Unlock()
+	return onDisk("write "+cleanerFile, lc.log.dir.write(cleanerFile, segment.KindCleaner, encodeOffset(at)))
 }
-
-// encodeDirty is the payload of the file cleaner: the first dirty offset, int64.
-func encodeDirty(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at)) }

@@ -109,9 +109,9 @@ func (c *cleaner) dirty(now time.Time) []dirtyLog {
 			continue
 		}
 		l.mu.Lock()
-		high := l.highWatermark
+		high := l.compactor.highWatermark
 		l.mu.Unlock()
-		r, err := l.cleanable(now, high)
+		r, err := l.compactor.cleanable(now, high)
 		if err != nil || !r.wants(cfg) {
 			continue // a log that is closed or damaged has said so
 		}
@@ -145,7 +145,7 @@ func (c *cleaner) forget(open []*Log) {
 func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermark int64) {
 	var stats CleanStats
 	began := time.Now()
-	err := l.settle("compact", l.clean(ctx, now, highWatermark, &c.limit, &stats))
+	err := l.wrapError("compact", l.compactor.clean(ctx, now, highWatermark, &c.limit, &stats))
 	switch {
 	case err == nil:
 		delete(c.failed, l.id)

@@ -44,7 +44,7 @@ func TestCleanerGoesByTheConfiguration(t *testing.T) {
 		young := open(1, Config{MinCompactionLag: 10 * time.Minute, AppendTime: true})
 		early := open(2, Config{})
 		early.mu.Lock()
-		early.highWatermark = 5
+		early.compactor.highWatermark = 5
 		early.mu.Unlock()
 		never := open(3, Config{})
 		never.SetConfig(Config{})
@@ -109,7 +109,7 @@ func TestCleanerKeepsToItsRate(t *testing.T) {
 		if took := time.Since(began) - 15*time.Second; took < 3500*time.Millisecond || took > 5*time.Second {
 			t.Fatalf("it took %v", took)
 		}
-		if names, err := fs.List(l.dir); err != nil || strings.Contains(fmt.Sprint(names), "cleaned") {
+		if names, err := fs.List(l.dir.path); err != nil || strings.Contains(fmt.Sprint(names), "cleaned") {
 			t.Fatal(names, err)
 		}
 	})
@@ -222,7 +222,7 @@ func TestCleanLetsReadersFinish(t *testing.T) {
 	for i := range 3 {
 		writeKeys(t, l, 5, fmt.Sprint(i))
 	}
-	v, err := l.view(7, 10, false)
+	v, err := l.reader.view(7, 10, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,32 +65,32 @@ type cleanPass struct {
 // with ErrClosed if the log is closed meanwhile.
 func (l *Log) Clean(ctx context.Context, now time.Time, highWatermark int64) (CleanStats, error) {
 	var stats CleanStats
-	err := l.clean(ctx, now, highWatermark, &throttle{}, &stats)
-	return stats, l.settle("compact", err)
+	err := l.compactor.clean(ctx, now, highWatermark, &throttle{}, &stats)
+	return stats, l.wrapError("compact", err)
 }
 
 // clean makes passes until nothing is dirty that may be cleaned.
-func (l *Log) clean(ctx context.Context, now time.Time, highWatermark int64, limit *throttle, stats *CleanStats) error {
-	l.cleaning.lock()
-	defer l.cleaning.unlock()
+func (lc *compactor) clean(ctx context.Context, now time.Time, highWatermark int64, limit *throttle, stats *CleanStats) error {
+	lc.log.cleaning.lock()
+	defer lc.log.cleaning.unlock()
 	ctx, cancel := context.WithCancel(ctx)
-	l.setStopCleaning(cancel)
+	lc.setCancel(cancel)
 	defer func() {
-		l.setStopCleaning(nil)
+		lc.setCancel(nil)
 		cancel()
 	}()
-	keys := newOffsetMap(l.disk.o.CleanerMemory)
+	keys := newOffsetMap(lc.log.disk.o.CleanerMemory)
 	for {
-		r, err := l.cleanable(now, highWatermark)
+		r, err := lc.cleanable(now, highWatermark)
 		if err != nil || len(r.segments) == 0 {
 			return err
 		}
-		p := &cleanPass{ctx: ctx, l: l, cfg: l.cfg.Load(), nowMs: now.UnixMilli(), cleanRange: r, keys: keys, limit: limit, stats: stats}
+		p := &cleanPass{ctx: ctx, l: lc.log, cfg: lc.log.cfg.Load(), nowMs: now.UnixMilli(), cleanRange: r, keys: keys, limit: limit, stats: stats}
 		switch err = p.run(); {
 		case errors.Is(err, errMoved), errors.Is(err, ErrOffsetOutOfRange):
 			continue // truncated or deleted from meanwhile: look again
 		case errors.Is(err, context.Canceled):
-			return cmp.Or(l.closedError(), err)
+			return cmp.Or(lc.log.checkUsable(), err)
 		case err != nil:
 			return err
 		}
@@ -99,21 +99,15 @@ func (l *Log) clean(ctx context.Context, now time.Time, highWatermark int64, lim
 	}
 }
 
-func (l *Log) setStopCleaning(stop context.CancelFunc) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.stopCleaning = stop
-}
-
-func (l *Log) closedError() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.usable()
+func (lc *compactor) setCancel(stop context.CancelFunc) {
+	lc.log.mu.Lock()
+	defer lc.log.mu.Unlock()
+	lc.cancel = stop
 }
 
 func (p *cleanPass) run() error {
 	var err error
-	if p.txns, err = p.l.newCleanTxns(p.end()); err != nil {
+	if p.txns, err = p.l.compactor.newCleanTxns(p.end()); err != nil {
 		return err
 	}
 	if err := p.mapKeys(); err != nil {
@@ -124,7 +118,7 @@ func (p *cleanPass) run() error {
 			return err
 		}
 	}
-	return p.l.storeDirty(p.upTo, p.cuts)
+	return p.l.compactor.storeDirty(p.upTo, p.cuts)
 }
 
 // mapKeys reads the dirty segments.
@@ -320,10 +314,10 @@ func (p *cleanPass) explain(s *logSegment, err error) error {
 	switch {
 	case p.ctx.Err() != nil:
 		return p.ctx.Err()
-	case !p.l.holds(s):
+	case !p.l.reader.contains(s):
 		return errMoved
 	case errors.As(err, &damage):
-		return p.l.damaged(damage)
+		return p.l.markDamaged(damage)
 	}
 	return fmt.Errorf("segment %s: %w", segment.Name(s.Base), err)
 }

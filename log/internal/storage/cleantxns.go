@@ -36,20 +36,19 @@ type lastWrite struct {
 
 // newCleanTxns takes the state of all producers and the aborted transactions with
 // data below an offset.
-func (l *Log) newCleanTxns(before int64) (*cleanTxns, error) {
+func (lc *compactor) newCleanTxns(before int64) (*cleanTxns, error) {
 	t := &cleanTxns{aborted: map[int64][]segment.AbortedEntry{}, met: map[int64]bool{}, last: map[int64]*lastWrite{}}
-	v := &view{log: l}
-	l.mu.Lock()
-	segments := l.segments
-	v.gen, v.swaps = l.gen, l.swaps
-	for id, p := range l.producers.byID {
+	lc.log.mu.Lock()
+	segments := lc.log.segments
+	v := lc.log.reader.newView()
+	for id, p := range lc.log.producers.byID {
 		w := &lastWrite{epoch: p.epoch, data: -1, marker: -1}
 		if b := p.last(); b != nil {
 			w.data = b.offset
 		}
 		t.last[id] = w
 	}
-	l.mu.Unlock()
+	lc.log.mu.Unlock()
 	for _, s := range segments {
 		entries, err := v.abortedIn(s)
 		if err != nil {

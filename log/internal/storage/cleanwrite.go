@@ -38,12 +38,11 @@ type cleanWriter struct {
 
 func newCleanWriter(p *cleanPass, group []*logSegment) (*cleanWriter, error) {
 	first, last := group[0], group[len(group)-1]
-	s := newSegment(p.l.dir, first.Base)
+	s := p.l.dir.newSegment(first.Base)
 	s.FirstMs, s.LastMs, s.End = first.FirstMs, last.LastMs, last.End
 	w := &cleanWriter{p: p, group: group, seg: s, aborted: map[int64]segment.AbortedEntry{}}
-	v := &view{log: p.l}
 	p.l.mu.Lock()
-	v.gen, v.swaps = p.l.gen, p.l.swaps
+	v := p.l.reader.newView()
 	p.l.mu.Unlock()
 	for _, old := range group {
 		s.LastMs = max(s.LastMs, old.LastMs)
@@ -181,7 +180,7 @@ func (w *cleanWriter) finish() error {
 	}
 	w.file = nil
 	if err == nil {
-		err = w.p.l.swap(w.group, w.seg)
+		err = w.p.l.compactor.swap(w.group, w.seg)
 	}
 	if err != nil {
 		return errors.Join(err, w.discard())

@@ -75,8 +75,8 @@ func (c *committer) add(l *Log) {
 
 // enqueue needs mu.
 func (c *committer) enqueue(l *Log) {
-	if !l.queued {
-		l.queued = true
+	if !l.commit.queued {
+		l.commit.queued = true
 		c.queue = append(c.queue, l)
 	}
 }
@@ -106,7 +106,7 @@ func (c *committer) loop() {
 			c.round()
 		case <-tick:
 			for _, l := range c.d.writers.logs() {
-				l.wantSync()
+				l.commit.wantSync()
 			}
 			c.round()
 		}
@@ -137,8 +137,8 @@ func (c *committer) take() round {
 		r.logs = make([]roundLog, 0, len(c.queue))
 	}
 	for _, l := range c.queue {
-		r.logs = append(r.logs, roundLog{l, l.stagedBase, l.stagedEnd, l.unstaged})
-		l.queued, l.stagedEnd, l.unstaged = false, -1, false
+		r.logs = append(r.logs, roundLog{l, l.commit.stagedBase, l.commit.stagedEnd, l.commit.unstaged})
+		l.commit.queued, l.commit.stagedEnd, l.commit.unstaged = false, -1, false
 	}
 	clear(c.queue)
 	c.queue, c.forgets, c.staged, c.idle = c.queue[:0], nil, c.idle, journal.Record{}
@@ -188,7 +188,7 @@ func (c *committer) round() {
 	err = c.d.Err() // or what a sync beside the round has said since it began
 	for i := range jobs {
 		if err == nil {
-			jobs[i].log.commit(&jobs[i])
+			jobs[i].log.commit.markSynced(&jobs[i])
 		}
 		jobs[i].log.syncing.unlock()
 	}
@@ -200,7 +200,7 @@ func (c *committer) round() {
 		wanted := false
 		for i := range r.logs {
 			l := r.logs[i].log
-			lags, wants := l.commitJournaled(r.logs[i].stagedEnd, c.journal.Round(), began)
+			lags, wants := l.commit.markJournaled(r.logs[i].stagedEnd, c.journal.Round(), began)
 			wanted = wanted || wants
 			if lags {
 				c.d.settle.add(l)
@@ -217,7 +217,7 @@ func (c *committer) round() {
 		c.d.counted.synced(journaled, time.Since(began))
 	}
 	for i := range r.logs {
-		r.logs[i].log.announce()
+		r.logs[i].log.commit.announce()
 	}
 	answer(r.forgets, nil)
 	if c.journal != nil {
@@ -310,12 +310,12 @@ func (c *committer) lock(r *round, journaled bool) []syncJob {
 			continue
 		}
 		if l.log.syncing.tryLock() {
-			jobs = append(jobs, l.log.takeDirty())
+			jobs = append(jobs, l.log.commit.takeDirty())
 		} else if l.unstaged || l.stagedEnd >= 0 {
 			// Truncate, Close or the settler has it, and queues it again. What is staged
 			// of it by then does not connect.
 			c.mu.Lock()
-			l.log.unstaged = true
+			l.log.commit.unstaged = true
 			c.mu.Unlock()
 		}
 	}

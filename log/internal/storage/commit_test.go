@@ -146,7 +146,7 @@ func TestIdleFilesAreClosed(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
 		l.mu.Lock()
-		open := l.active != nil
+		open := l.commit.active != nil
 		l.mu.Unlock()
 		if open {
 			t.Fatal("still open for appends after three idle minutes")

@@ -45,8 +45,8 @@ func syncCalls(fsys vfs.FS, jobs []syncJob) []func() error {
 		}
 		if j.dir {
 			calls = append(calls, func() error {
-				if err := fsys.SyncDir(j.log.dir); err != nil {
-					return fmt.Errorf("sync directory %s: %w", j.log.dir, err)
+				if err := fsys.SyncDir(j.log.dir.path); err != nil {
+					return fmt.Errorf("sync directory %s: %w", j.log.dir.path, err)
 				}
 				return nil
 			})

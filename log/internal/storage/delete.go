@@ -68,7 +68,7 @@ func (d *Disk) DeleteLog(topicID [16]byte, partition int32) error {
 }
 
 func (d *Disk) deleteDir(id TopicPartition) error {
-	topic, dir := d.topicDir(id.TopicID), d.logDir(id)
+	topic, dir := d.topicDir(id.TopicID), d.dirOf(id).path
 	if err := d.o.FS.RemoveAll(dir + deletedSuffix); err != nil {
 		return err
 	}

@@ -218,7 +218,7 @@ func (d *Disk) fail(cause error) error {
 	d.fatal.Do(func() {
 		d.o.Logger.Error("the disk has failed; nothing is acknowledged any more", "dir", d.o.Dir, "error", cause)
 		for _, l := range d.openLogs() {
-			l.wakeAll(err)
+			l.commit.failWaiters(err)
 		}
 		if d.o.Fatal != nil {
 			d.o.Fatal(err)
@@ -247,10 +247,6 @@ func compareLogs(a, b TopicPartition) int {
 
 func (d *Disk) topicDir(id [16]byte) string {
 	return d.o.Dir + "/" + topicsDir + "/" + uuid.UUID(id).String()
-}
-
-func (d *Disk) logDir(id TopicPartition) string {
-	return d.topicDir(id.TopicID) + "/" + strconv.Itoa(int(id.Partition))
 }
 
 // fileName names something of a log in quarantine/.

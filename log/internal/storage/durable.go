@@ -4,45 +4,131 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
+
+// commitState tracks how much of a log is durable and what remains to be synced. The
+// commit loop owns it: a round calls takeDirty, then markSynced or markJournaled, then
+// announce. The log's other parts report events to it through its methods.
+type commitState struct {
+	log *Log
+
+	// What the next round takes. Guarded by committer.mu.
+	queued     bool
+	stagedBase int64 // log end before the staged appends
+	stagedEnd  int64 // log end after them, or -1 if nothing is staged
+	unstaged   bool  // some appends are not staged, so the round must sync the segments
+
+	// active is the last segment's file, or nil. Opening it requires writing and Log.mu,
+	// closing it also syncing. Reading the field requires writing or Log.mu.
+	active vfs.File
+
+	// The rest is guarded by Log.mu.
+	activeDirty bool       // active has unsynced bytes
+	rolled      []vfs.File // files of rolled segments, to sync and close
+	dirDirty    bool       // a segment file was created
+	syncWanted  bool       // sync in the next round regardless of the policy
+
+	durable   int64 // end of what may be acknowledged
+	synced    int64 // end of what is in synced segments
+	announced int64 // last value passed to onDurable
+
+	journaled    int64     // end of what is in the journal
+	journalRound uint64    // first round with data above synced, or 0
+	journalAt    time.Time // when that round ran
+	flushing     bool      // the log is on the flusher's list
+
+	durableWaits, syncedWaits waitList
+	onDurable                 func(int64)
+}
 
 // Durable is the end of what survives a power cut, by the disk's policy.
 func (l *Log) Durable() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.durable
+	return l.commit.durable
 }
 
 // WaitDurable waits until Durable() >= offset. It fails if ctx is done, the log
 // is closed or truncated below offset, or the disk fails.
 func (l *Log) WaitDurable(ctx context.Context, offset int64) error {
-	return l.wait(ctx, offset, false)
+	return l.commit.wait(ctx, offset, false)
+}
+
+// reset marks the log as synced up to end, after recovery. Requires mu.
+func (cs *commitState) reset(end int64) {
+	cs.durable, cs.synced, cs.announced = end, end, end
+	cs.activeDirty, cs.dirDirty = false, false
+	cs.journaled, cs.journalRound = 0, 0
+}
+
+// opened takes the active segment's newly opened file. Requires writing.
+func (cs *commitState) opened(f vfs.File) {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	cs.active = f
+}
+
+// appended notes a write to the active file. Requires mu.
+func (cs *commitState) appended(end int64) {
+	cs.activeDirty = true
+	if cs.log.disk.o.Policy != Always {
+		cs.durable = end
+	}
+}
+
+// rollTo makes a new segment's file the active one. Requires writing and mu.
+func (cs *commitState) rollTo(f vfs.File) {
+	if cs.active != nil {
+		cs.rolled = append(cs.rolled, cs.active)
+	}
+	cs.active, cs.activeDirty, cs.dirDirty = f, false, true
+}
+
+// truncate lowers the offsets to end and fails the waiters above it. Requires mu.
+func (cs *commitState) truncate(end int64) {
+	cs.durable, cs.synced, cs.announced = min(cs.durable, end), min(cs.synced, end), min(cs.announced, end)
+	err := fmt.Errorf("%v was truncated to offset %d: %w", cs.log.id, end, ErrOffsetOutOfRange)
+	above := func(offset int64) bool { return offset > end }
+	cs.durableWaits.wake(err, above)
+	cs.syncedWaits.wake(err, above)
+}
+
+// takeFiles hands all open files to the caller to close. Requires lockAll and mu.
+func (cs *commitState) takeFiles() []vfs.File {
+	files := cs.rolled
+	if cs.active != nil {
+		files = append(files, cs.active)
+	}
+	cs.active, cs.activeDirty, cs.dirDirty, cs.rolled = nil, false, false, nil
+	return files
 }
 
 // wait waits for durable, or for synced.
-func (l *Log) wait(ctx context.Context, offset int64, synced bool) error {
-	l.mu.Lock()
-	reached, list := l.durable, &l.durableWaits
+func (cs *commitState) wait(ctx context.Context, offset int64, synced bool) error {
+	cs.log.mu.Lock()
+	reached, list := cs.durable, &cs.durableWaits
 	if synced {
-		reached, list = l.synced, &l.syncedWaits
+		reached, list = cs.synced, &cs.syncedWaits
 	}
-	err := l.usable()
+	err := cs.log.usable()
 	switch {
 	case err != nil || reached >= offset:
-		l.mu.Unlock()
+		cs.log.mu.Unlock()
 		return err
-	case offset > l.end:
-		l.mu.Unlock()
-		return fmt.Errorf("wait for %v to reach offset %d: %w: it ends at %d", l.id, offset, ErrOffsetOutOfRange, l.end)
+	case offset > cs.log.end:
+		cs.log.mu.Unlock()
+		return fmt.Errorf("wait for %v to reach offset %d: %w: it ends at %d", cs.log.id, offset, ErrOffsetOutOfRange, cs.log.end)
 	}
 	done := list.add(offset)
-	l.mu.Unlock()
+	cs.log.mu.Unlock()
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		l.mu.Lock()
-		defer l.mu.Unlock()
+		cs.log.mu.Lock()
+		defer cs.log.mu.Unlock()
 		list.remove(done)
 		return ctx.Err()
 	}
@@ -55,113 +141,113 @@ func (l *Log) wait(ctx context.Context, offset int64, synced bool) error {
 func (l *Log) OnDurable(f func(durable int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.onDurable = f
+	l.commit.onDurable = f
 }
 
 // announce tells who waits that durable has risen. Only the commit loop calls it.
-func (l *Log) announce() {
-	l.mu.Lock()
-	if l.durable <= l.announced || l.broken != nil {
-		l.mu.Unlock()
+func (cs *commitState) announce() {
+	cs.log.mu.Lock()
+	if cs.durable <= cs.announced || cs.log.broken != nil {
+		cs.log.mu.Unlock()
 		return
 	}
-	l.announced = l.durable
-	l.durableWaits.reached(l.durable)
-	f, durable := l.onDurable, l.durable
-	l.mu.Unlock()
+	cs.announced = cs.durable
+	cs.durableWaits.reached(cs.durable)
+	f, durable := cs.onDurable, cs.durable
+	cs.log.mu.Unlock()
 	if f != nil {
 		f(durable)
 	}
 }
 
 // takeDirty is the log's part of a commit round. Needs syncing.
-func (l *Log) takeDirty() syncJob {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	j := syncJob{log: l, target: -1, at: time.Now()}
-	if l.disk.o.Policy != Always && !l.syncWanted {
+func (cs *commitState) takeDirty() syncJob {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	j := syncJob{log: cs.log, target: -1, at: time.Now()}
+	if cs.log.disk.o.Policy != Always && !cs.syncWanted {
 		return j
 	}
-	j.target, j.finished, j.dir = l.end, l.finished, l.dirDirty
-	if l.disk.journal != nil {
-		j.round = l.disk.journal.Completed() + 1
+	j.target, j.finished, j.dir = cs.log.end, cs.rolled, cs.dirDirty
+	if cs.log.disk.journal != nil {
+		j.round = cs.log.disk.journal.Completed() + 1
 	}
-	if l.activeDirty {
-		j.active = l.active
+	if cs.activeDirty {
+		j.active = cs.active
 	}
-	l.syncWanted, l.activeDirty, l.dirDirty, l.finished = false, false, false, nil
+	cs.syncWanted, cs.activeDirty, cs.dirDirty, cs.rolled = false, false, false, nil
 	return j
 }
 
-// commit takes the result of a round that went well. Needs syncing.
-func (l *Log) commit(j *syncJob) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// markSynced takes the result of a round that went well. Needs syncing.
+func (cs *commitState) markSynced(j *syncJob) {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
 	if j.target < 0 {
 		return
 	}
-	l.synced = max(l.synced, j.target)
-	l.durable = max(l.durable, l.synced)
-	if l.synced >= l.journaled {
-		l.journalRound = 0
-	} else if l.journalRound > 0 {
-		l.journalRound, l.journalAt = max(l.journalRound, j.round), j.at // the one there may be younger than j
+	cs.synced = max(cs.synced, j.target)
+	cs.durable = max(cs.durable, cs.synced)
+	if cs.synced >= cs.journaled {
+		cs.journalRound = 0
+	} else if cs.journalRound > 0 {
+		cs.journalRound, cs.journalAt = max(cs.journalRound, j.round), j.at // the one there may be younger than j
 	}
-	l.syncedWaits.reached(l.synced)
+	cs.syncedWaits.reached(cs.synced)
 }
 
-// commitJournaled takes the result of a round whose record has the log's appends up
+// markJournaled takes the result of a round whose record has the log's appends up
 // to end, -1 if none. It reports whether the settler is to look after the log from now
 // on, and whether somebody waits for the segments.
-func (l *Log) commitJournaled(end int64, round uint64, now time.Time) (lags, wanted bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (cs *commitState) markJournaled(end int64, round uint64, now time.Time) (lags, wanted bool) {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
 	if end >= 0 {
-		l.durable = max(l.durable, end)
-		l.journaled = end
+		cs.durable = max(cs.durable, end)
+		cs.journaled = end
 	}
-	if l.journalRound == 0 && end > l.synced {
-		l.journalRound, l.journalAt = round, now
+	if cs.journalRound == 0 && end > cs.synced {
+		cs.journalRound, cs.journalAt = round, now
 	}
-	lags = !l.settling && (l.journalRound > 0 || l.syncWanted)
-	l.settling = l.settling || lags
-	return lags, l.syncWanted
+	lags = !cs.flushing && (cs.journalRound > 0 || cs.syncWanted)
+	cs.flushing = cs.flushing || lags
+	return lags, cs.syncWanted
 }
 
 // wantSync has the next round sync the log under every policy.
-func (l *Log) wantSync() {
-	l.mu.Lock()
-	dirty := l.synced < l.end || l.dirDirty || len(l.finished) > 0
-	l.syncWanted = l.syncWanted || dirty
-	l.mu.Unlock()
+func (cs *commitState) wantSync() {
+	cs.log.mu.Lock()
+	dirty := cs.synced < cs.log.end || cs.dirDirty || len(cs.rolled) > 0
+	cs.syncWanted = cs.syncWanted || dirty
+	cs.log.mu.Unlock()
 	if dirty {
-		l.disk.commit.add(l)
+		cs.log.disk.commit.add(cs.log)
 	}
 }
 
 // syncNow does a commit round's work here. Needs syncing. When it fails, everybody
 // knows before syncing is free again: whoever got it then would find nothing dirty, and
 // take for synced what could not be.
-func (l *Log) syncNow() error {
-	l.mu.Lock()
-	l.syncWanted = true
-	l.mu.Unlock()
-	j := l.takeDirty()
-	if err := syncFiles(l.disk.o.FS, []syncJob{j}, l.disk.o.SyncParallel); err != nil {
-		return l.disk.fail(fmt.Errorf("sync: %v", err)) // not %w: a full disk is no excuse for a sync
+func (cs *commitState) syncNow() error {
+	cs.log.mu.Lock()
+	cs.syncWanted = true
+	cs.log.mu.Unlock()
+	j := cs.takeDirty()
+	if err := syncFiles(cs.log.disk.o.FS, []syncJob{j}, cs.log.disk.o.SyncParallel); err != nil {
+		return cs.log.disk.fail(fmt.Errorf("sync: %v", err)) // not %w: a full disk is no excuse for a sync
 	}
-	if err := l.disk.Err(); err != nil { // perhaps it was this log's sync, and so it is not dirty
+	if err := cs.log.disk.Err(); err != nil { // perhaps it was this log's sync, and so it is not dirty
 		return err
 	}
-	l.commit(&j)
+	cs.markSynced(&j)
 	return nil
 }
 
-// wakeAll tells all who wait that it is in vain.
-func (l *Log) wakeAll(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// failWaiters tells all who wait that it is in vain.
+func (cs *commitState) failWaiters(err error) {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
 	all := func(int64) bool { return true }
-	l.durableWaits.wake(err, all)
-	l.syncedWaits.wake(err, all)
+	cs.durableWaits.wake(err, all)
+	cs.syncedWaits.wake(err, all)
 }

@@ -18,7 +18,7 @@ import (
 // vfs.TempSuffix alone meanwhile.
 const epochsTemp = ".next" + vfs.TempSuffix
 
-// unsavedEpochs is what was written of a log.
+// pending is what was written of a log.
 type unsavedEpochs struct {
 	log    *Log
 	epochs epochCache
@@ -34,7 +34,7 @@ func (d *Disk) saveEpochs(logs []*Log, stop <-chan struct{}) error {
 		default:
 		}
 		e := unsavedEpochs{log: l}
-		if e.epochs = l.unsavedEpochs(); e.epochs == nil {
+		if e.epochs = l.epochs.pending(); e.epochs == nil {
 			continue
 		}
 		if err := e.write(d.o.FS); err != nil {
@@ -74,18 +74,18 @@ func (d *Disk) syncVolume() error {
 	return d.fail(fmt.Errorf("sync volume: %v", err))
 }
 
-// unsavedEpochs are the log's epochs, nil if the file has them.
-func (l *Log) unsavedEpochs() epochCache {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.epochUnsaved || l.broken != nil {
+// pending are the log's epochs, nil if the file has them.
+func (le *leaderEpochs) pending() epochCache {
+	le.log.mu.Lock()
+	defer le.log.mu.Unlock()
+	if !le.unsaved || le.log.broken != nil {
 		return nil
 	}
-	return l.epochs
+	return le.history
 }
 
 func (e *unsavedEpochs) write(fsys vfs.FS) error {
-	f, err := fsys.Create(e.log.dir + "/" + epochsFile + epochsTemp)
+	f, err := fsys.Create(e.log.dir.file(epochsFile) + epochsTemp)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (e *unsavedEpochs) write(fsys vfs.FS) error {
 
 // current reports whether nobody has written the epochs of the log meanwhile.
 func (e *unsavedEpochs) current() bool {
-	c := e.log.unsavedEpochs()
+	c := e.log.epochs.pending()
 	return c != nil && c.latest() == e.epochs.latest()
 }
 
@@ -103,7 +103,7 @@ func (e *unsavedEpochs) current() bool {
 func (e *unsavedEpochs) replace(fsys vfs.FS) bool {
 	e.log.writing.lock()
 	defer e.log.writing.unlock()
-	name := e.log.dir + "/" + epochsFile
+	name := e.log.dir.file(epochsFile)
 	if e.current() && fsys.Rename(name+epochsTemp, name) == nil {
 		return true
 	}
@@ -117,7 +117,7 @@ func (e *unsavedEpochs) saved() {
 	defer e.log.writing.unlock()
 	if e.current() {
 		e.log.mu.Lock()
-		e.log.epochUnsaved = false
+		e.log.epochs.unsaved = false
 		e.log.mu.Unlock()
 	}
 }
@@ -126,9 +126,9 @@ func (e *unsavedEpochs) saved() {
 func (e *unsavedEpochs) save() error {
 	e.log.writing.lock()
 	defer e.log.writing.unlock()
-	_ = e.log.disk.o.FS.Remove(e.log.dir + "/" + epochsFile + epochsTemp)
+	_ = e.log.disk.o.FS.Remove(e.log.dir.file(epochsFile) + epochsTemp)
 	if !e.current() {
 		return nil
 	}
-	return e.log.storeEpochs(e.epochs)
+	return e.log.epochs.store(e.epochs)
 }

@@ -26,7 +26,7 @@ func TestAFailedSyncIsKnownAtOnce(t *testing.T) {
 		}
 		return nil
 	})
-	err := l.syncNow()
+	err := l.commit.syncNow()
 	failed := n.Err()
 	m.Inject(nil)
 	l.syncing.unlock()

@@ -60,7 +60,7 @@ func goldenFiles() []goldenFile {
 	swap := segment.Swap{Base: 1000, End: 1900, Size: 35000, Replaced: []int64{1210, 1400}}
 	files = append(files,
 		goldenFile{"swap", segment.KindSwap, swap.Encode(), func(p []byte) error { _, err := segment.DecodeSwap(p); return err }},
-		goldenFile{"cleaner", segment.KindCleaner, encodeDirty(1900), d(func(d *segment.Decoder) { d.Int64() })})
+		goldenFile{"cleaner", segment.KindCleaner, encodeOffset(1900), d(func(d *segment.Decoder) { d.Int64() })})
 	for i := range files {
 		files[i].bytes = segment.AppendFrame(nil, files[i].kind, files[i].bytes)
 	}

@@ -11,25 +11,28 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// indexOf is the index of a segment that h holds open: the one in memory, or, for
+// indexLoader loads the indexes of a log's segments, and rebuilds missing or damaged ones.
+type indexLoader struct{ log *Log }
+
+// get is the index of a segment that h holds open: the one in memory, or, for
 // a finished segment, the one the handle has read from its files.
-func (l *Log) indexOf(h *handle) (*segment.Index, error) {
-	l.mu.Lock()
+func (il *indexLoader) get(h *handle) (*segment.Index, error) {
+	il.log.mu.Lock()
 	x := h.seg.index
 	if x != nil {
 		view := *x // its slices are only appended to
 		x = &view
 	}
-	l.mu.Unlock()
+	il.log.mu.Unlock()
 	if x != nil {
 		return x, nil
 	}
 	h.loading.lock()
 	defer h.loading.unlock()
 	if h.index == nil {
-		x, old, err := l.readIndex(h.seg, h.file, nil)
+		x, old, err := il.loadOrRebuild(h.seg, h.file, nil)
 		if err == nil && old != nil {
-			err = l.keepIndex(h.seg, x, old)
+			err = il.tryReplace(h.seg, x, old)
 		}
 		if err != nil {
 			return nil, err
@@ -45,39 +48,39 @@ type unusableIndex struct {
 	cause error
 }
 
-// keepIndex is replaceIndex for a reader. It does nothing if somebody else is at the log's
+// tryReplace is replace for a reader. It does nothing if somebody else is at the log's
 // files, or if the segment was replaced: the successor's files have the same names. The next
 // reader rebuilds the index then.
-func (l *Log) keepIndex(s *logSegment, x *segment.Index, old *unusableIndex) error {
-	if !l.keeping.tryLock() {
+func (il *indexLoader) tryReplace(s *logSegment, x *segment.Index, old *unusableIndex) error {
+	if !il.log.maintaining.tryLock() {
 		return nil
 	}
-	defer l.keeping.unlock()
-	if !l.holds(s) {
+	defer il.log.maintaining.unlock()
+	if !il.log.reader.contains(s) {
 		return nil
 	}
-	return l.replaceIndex(s, x, old)
+	return il.replace(s, x, old)
 }
 
-// replaceIndex writes an index that was rebuilt, and sets aside what was damaged. Needs
+// replace writes an index that was rebuilt, and sets aside what was damaged. Needs
 // keeping. A full disk is no error, since the index can be rebuilt again.
-func (l *Log) replaceIndex(s *logSegment, x *segment.Index, old *unusableIndex) error {
+func (il *indexLoader) replace(s *logSegment, x *segment.Index, old *unusableIndex) error {
 	if old.cause != nil {
-		if err := l.setAsideCache(old.file, path.Base(old.file), old.cause); err != nil {
+		if err := il.log.dir.quarantineCache(old.file, path.Base(old.file), old.cause); err != nil {
 			return err
 		}
 	}
-	if err := l.writeIndex(s, x); err != nil && !passes(err) {
+	if err := il.log.dir.writeIndex(s, x); err != nil && !passes(err) {
 		return err
 	}
 	return nil
 }
 
-// readIndex reads a finished segment's index files. If one is missing or damaged, the
+// loadOrRebuild reads a finished segment's index files. If one is missing or damaged, the
 // index is rebuilt from the segment, and old says which. Then before, if it is not nil,
 // is told the producers before the segment, as a snapshot has them, if they are sure.
-func (l *Log) readIndex(s *logSegment, f vfs.File, before func([]byte) error) (x *segment.Index, old *unusableIndex, err error) {
-	x, name, err := l.loadIndex(s)
+func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]byte) error) (x *segment.Index, old *unusableIndex, err error) {
+	x, name, err := il.log.dir.readIndex(s)
 	if err == nil && x != nil {
 		return x, nil, nil
 	}
@@ -85,12 +88,12 @@ func (l *Log) readIndex(s *logSegment, f vfs.File, before func([]byte) error) (x
 		return nil, nil, err
 	}
 	old = &unusableIndex{name, err}
-	p, sure, err := l.producersAt(s)
+	p, sure, err := il.producersAt(s)
 	if err != nil {
 		return nil, nil, err
 	}
 	snapshot := p.encode(s.Base) // rebuilding goes on with p
-	if x, err = l.rebuildIndex(s, f, p); err != nil {
+	if x, err = il.rebuild(s, f, p); err != nil {
 		return nil, nil, err // and nothing was written beside a segment that is damaged
 	}
 	if sure && before != nil {
@@ -101,10 +104,10 @@ func (l *Log) readIndex(s *logSegment, f vfs.File, before func([]byte) error) (x
 	return x, old, nil
 }
 
-// loadIndex reads the three files. A nil index without an error is a missing file;
+// readIndex reads the three files. A nil index without an error is a missing file;
 // with an error, name is the file.
-func (l *Log) loadIndex(s *logSegment) (x *segment.Index, name string, err error) {
-	fsys := l.disk.o.FS
+func (ld *logDir) readIndex(s *logSegment) (x *segment.Index, name string, err error) {
+	fsys := ld.disk.o.FS
 	x = segment.NewIndex()
 	name = s.path + segment.IndexSuffix
 	payload, err := segment.ReadFrame(fsys, name, segment.KindIndex)
@@ -142,14 +145,13 @@ func (l *Log) loadIndex(s *logSegment) (x *segment.Index, name string, err error
 	return x, "", nil
 }
 
-// rebuildIndex reads a finished segment. Damage there is damage of the log. Which
+// rebuild reads a finished segment. Damage there is damage of the log. Which
 // transactions were aborted also depends on the segments before: p are the producers
 // that they left.
-func (l *Log) rebuildIndex(s *logSegment, f vfs.File, p producerTable) (*segment.Index, error) {
-	scratch := &Log{producers: p} // apply works on a log; this one is only memory
-	scratch.txns.fromProducers(p)
-	shadow := newSegment(l.dir, s.Base)
-	if err := l.replay(scratch, shadow, f, s); err != nil {
+func (il *indexLoader) rebuild(s *logSegment, f vfs.File, p producerTable) (*segment.Index, error) {
+	scratch := newLogState(s.Base, p)
+	shadow := il.log.dir.newSegment(s.Base)
+	if err := il.replay(&scratch, shadow, f, s); err != nil {
 		return nil, err
 	}
 	if shadow.End != s.End {
@@ -160,9 +162,9 @@ func (l *Log) rebuildIndex(s *logSegment, f vfs.File, p producerTable) (*segment
 }
 
 // replay applies the batches of a finished segment to a log in memory.
-func (l *Log) replay(scratch *Log, shadow *logSegment, f vfs.File, s *logSegment) error {
+func (il *indexLoader) replay(scratch *logState, shadow *logSegment, f vfs.File, s *logSegment) error {
 	sc := segment.NewScanner(f, 0, s.Size, s.Base)
-	interval, nowMs := l.cfg.Load().IndexInterval, time.Now().UnixMilli()
+	interval, nowMs := il.log.cfg.Load().IndexInterval, time.Now().UnixMilli()
 	for {
 		h, marker, err := sc.Next()
 		switch {
@@ -181,17 +183,17 @@ func (l *Log) replay(scratch *Log, shadow *logSegment, f vfs.File, s *logSegment
 // and the segments from there on. Without one, in a log whose first records are
 // deleted, it is a guess: those are missing whose last batch was among them. If a
 // segment is replaced or deleted meanwhile it is errMoved.
-func (l *Log) producersAt(s *logSegment) (p producerTable, sure bool, err error) {
-	l.mu.Lock()
-	segments := l.segments
-	l.mu.Unlock()
+func (il *indexLoader) producersAt(s *logSegment) (p producerTable, sure bool, err error) {
+	il.log.mu.Lock()
+	segments := il.log.segments
+	il.log.mu.Unlock()
 	to := 0
 	for to < len(segments) && segments[to].Base < s.Base {
 		to++
 	}
 	from, at := to, s
 	for {
-		if p, sure, err = l.snapshotAt(at); err != nil {
+		if p, sure, err = il.log.dir.readSnapshot(at); err != nil {
 			return p, false, err
 		}
 		if sure || from == 0 {
@@ -200,24 +202,23 @@ func (l *Log) producersAt(s *logSegment) (p producerTable, sure bool, err error)
 		from--
 		at = segments[from]
 	}
-	scratch := &Log{producers: newProducerTable()}
-	if sure {
-		scratch.producers = p
-		scratch.txns.fromProducers(p)
+	if !sure {
+		p = newProducerTable()
 	}
+	scratch := newLogState(at.Base, p)
 	sure = sure || at.Base == 0
 	for _, before := range segments[from:to] {
-		if err := l.replayInto(scratch, before); err != nil {
+		if err := il.replayInto(&scratch, before); err != nil {
 			return p, false, err
 		}
 	}
 	return scratch.producers, sure, nil
 }
 
-// snapshotAt reads the snapshot of the producers before a segment, if there is one
+// readSnapshot reads the snapshot of the producers before a segment, if there is one
 // that can be read.
-func (l *Log) snapshotAt(s *logSegment) (t producerTable, found bool, err error) {
-	payload, err := segment.ReadFrame(l.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
+func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err error) {
+	payload, err := segment.ReadFrame(ld.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
 	if err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
 		return t, false, err
 	}
@@ -229,11 +230,11 @@ func (l *Log) snapshotAt(s *logSegment) (t producerTable, found bool, err error)
 }
 
 // replayInto applies the batches of a segment that others may be replacing.
-func (l *Log) replayInto(scratch *Log, s *logSegment) error {
-	h, err := l.openFile(s)
+func (il *indexLoader) replayInto(scratch *logState, s *logSegment) error {
+	h, err := il.log.reader.openFile(s)
 	if err != nil {
 		return err
 	}
-	defer l.disk.handles.release(h)
-	return l.replay(scratch, newSegment(l.dir, s.Base), h.file, s)
+	defer il.log.disk.handles.release(h)
+	return il.replay(scratch, il.log.dir.newSegment(s.Base), h.file, s)
 }

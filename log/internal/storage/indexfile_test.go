@@ -154,7 +154,7 @@ func TestRecoveryReadsEachSegmentWithoutCachesOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	durable(t, l, l.LogEnd())
-	dir, all := l.dir, l.segments
+	dir, all := l.dir.path, l.segments
 	if err := n.Close(-1); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func TestRecoveryReadsEachSegmentWithoutCachesOnce(t *testing.T) {
 	if most := 4 * segments; opened > most {
 		t.Errorf("%d segments were opened %d times, more than %d", segments, opened, most)
 	}
-	if p, found, err := l.snapshotAt(all[10]); err != nil || !found || p.byID[7].touchedMs == 0 {
+	if p, found, err := l.dir.readSnapshot(all[10]); err != nil || !found || p.byID[7].touchedMs == 0 {
 		t.Errorf("the producer before segment 10 is %+v (%v, %v): it would expire at once", p.byID[7], found, err)
 	}
 	if got, err := l.AbortedTransactions(0, l.LogEnd()); err != nil || !slices.Equal(got, want) {
@@ -199,7 +199,7 @@ func TestRecoveryWritesNoSnapshotOfWhatItGuesses(t *testing.T) {
 	if _, err := l.DeleteRecords(l.segments[2].Base); err != nil {
 		t.Fatal(err)
 	}
-	dir, all := l.dir, l.segments
+	dir, all := l.dir.path, l.segments
 	if err := n.Close(-1); err != nil {
 		t.Fatal(err)
 	}

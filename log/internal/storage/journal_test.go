@@ -123,8 +123,8 @@ func TestLargeAppendsGoToSegments(t *testing.T) {
 	calls := countJournal(m)
 	large := mustAppend(t, logs[0], plainBatch(strings.Repeat("x", maxStagedAppend)))
 	roundOver(t, logs) // the same round, or the one behind it
-	if logs[0].synced <= large.LastOffset {
-		t.Errorf("synced to %d, the large append is at %d", logs[0].synced, large.LastOffset)
+	if logs[0].commit.synced <= large.LastOffset {
+		t.Errorf("synced to %d, the large append is at %d", logs[0].commit.synced, large.LastOffset)
 	}
 	if calls.records.Load() == 0 {
 		t.Error("no record of the others")

@@ -361,7 +361,7 @@ func (w *journalWorkload) check(disk *vfs.Mem, expects *[journalLogs]crashExpect
 
 func (w *journalWorkload) checkLog(n *node, id int32, e *crashExpect) error {
 	k := &w.logs[id]
-	_, err := n.o.FS.Stat(n.logDir(TopicPartition{topic, id}))
+	_, err := n.o.FS.Stat(n.dirOf(TopicPartition{topic, id}).path)
 	switch gone := errors.Is(err, fs.ErrNotExist); {
 	case gone && (k.absent || k.deleting || e.floor == 0):
 		return nil

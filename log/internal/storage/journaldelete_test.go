@@ -30,7 +30,7 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 		roundOver(t, logs)
 	}
 	end := gone.Durable()
-	if gone.journalLag() == 0 {
+	if gone.commit.journalLag() == 0 {
 		t.Fatal("its segment is synced")
 	}
 

@@ -52,7 +52,7 @@ func TestNothingIsAcknowledgedAboveAGap(t *testing.T) {
 	}
 	m.Inject(nil)
 	if got := held.Durable(); got != before {
-		t.Errorf("acknowledged up to %d, the segment is synced up to %d", got, held.synced)
+		t.Errorf("acknowledged up to %d, the segment is synced up to %d", got, held.commit.synced)
 	}
 	if got := records.Load(); got < 3 {
 		t.Fatalf("%d rounds went to the journal", got)

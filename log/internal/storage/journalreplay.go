@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,14 +45,14 @@ func (d *Disk) replayJournal(j *journal.Contents) error {
 // replayLog recovers a log with what the journal has of it. A log that is damaged
 // stays as it is, for a person to look at; so does what the journal has of it.
 func (d *Disk) replayLog(id TopicPartition, entries []journal.Entry) error {
-	if _, err := d.o.FS.Stat(d.logDir(id)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.o.FS.Stat(d.dirOf(id).path); errors.Is(err, fs.ErrNotExist) {
 		return nil // deleted
 	} else if err != nil {
 		return err
 	}
 	l := newLog(d, id, Config{}.withDefaults())
 	l.existed = true
-	err := l.recoverWith(entries)
+	err := l.recover(entries)
 	if err == nil {
 		d.mu.Lock()
 		d.replayed[id] = l
@@ -63,10 +62,10 @@ func (d *Disk) replayLog(id TopicPartition, entries []journal.Entry) error {
 	if !errors.Is(err, ErrCorrupt) {
 		return d.ioError(err)
 	}
-	if err := l.saveDurable(knownEnd(entries)); err != nil {
+	if err := l.dir.writeDurableEnd(knownEnd(entries)); err != nil {
 		return d.ioError(err)
 	}
-	kept, kerr := l.keepEntries(entries)
+	kept, kerr := l.dir.quarantineEntries(entries)
 	d.o.Logger.Error("a partition is damaged; what the journal has of it is kept beside", "log", id.String(), "kept", kept, "error", err)
 	return d.ioError(kerr)
 }
@@ -116,7 +115,7 @@ var errShort = errors.New("the segments end before what was durable")
 // segment is begun here: the whole journal is far smaller than a segment may be.
 func (r *recovery) replay() (err error) {
 	l := r.l
-	s := l.segments[len(l.segments)-1]
+	s := l.lastSegment()
 	if l.end < r.known {
 		return &CorruptError{File: s.path + segment.LogSuffix, Position: s.Size, Durable: r.known, Cause: errShort}
 	}
@@ -131,7 +130,7 @@ func (r *recovery) replay() (err error) {
 		if e.Base > l.end {
 			// The round's other half, a sync of this segment, did not happen: nobody was
 			// told of it.
-			kept, err := l.keepEntries(r.journal[i:])
+			kept, err := l.dir.quarantineEntries(r.journal[i:])
 			l.disk.o.Logger.Warn("the unfinished end of a partition in the journal was set aside",
 				"log", l.id.String(), "offset", l.end, "kept", kept)
 			return onDisk("set aside journal", err)
@@ -186,9 +185,9 @@ func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, err
 	return f, nil
 }
 
-// keepEntries copies the batches of some entries to quarantine/.
-func (l *Log) keepEntries(entries []journal.Entry) (kept string, err error) {
-	kept, err = l.disk.keepName(l.id.fileName(journal.Dir))
+// quarantineEntries copies the batches of some entries to quarantine/.
+func (ld *logDir) quarantineEntries(entries []journal.Entry) (kept string, err error) {
+	kept, err = ld.disk.keepName(ld.id.fileName(journal.Dir))
 	if err != nil {
 		return "", err
 	}
@@ -200,28 +199,19 @@ func (l *Log) keepEntries(entries []journal.Entry) (kept string, err error) {
 		}
 		all = append(all, data...)
 	}
-	return kept, vfs.WriteFile(l.disk.o.FS, kept, all)
+	return kept, vfs.WriteFile(ld.disk.o.FS, kept, all)
 }
 
-// saveDurable remembers, with a log that is damaged, that everything below an
+// writeDurableEnd remembers, with a log that is damaged, that everything below an
 // offset was durable. Only the journal knew.
-func (l *Log) saveDurable(offset int64) error {
-	return onDisk("write durable end", segment.WriteFrame(l.disk.o.FS, l.dir+"/"+durableFile, segment.KindDurable, binary.BigEndian.AppendUint64(nil, uint64(offset))))
+func (ld *logDir) writeDurableEnd(offset int64) error {
+	return onDisk("write durable end", ld.write(durableFile, segment.KindDurable, encodeOffset(offset)))
 }
 
 // readDurable reads it: the log stays out of service until its directory is
 // restored.
-func (r *recovery) readDurable() error {
-	payload, err := segment.ReadFrame(r.fsys, r.l.dir+"/"+durableFile, segment.KindDurable)
-	if err != nil {
-		return r.refuse(durableFile, err)
-	}
-	if payload == nil {
-		return nil
-	}
-	d := segment.Decoder{Rest: payload}
-	r.known = d.Int64()
-	if err := d.Finish(); err != nil {
+func (r *recovery) readDurable() (err error) {
+	if r.known, err = r.l.dir.readOffset(durableFile, segment.KindDurable); err != nil {
 		return r.refuse(durableFile, err)
 	}
 	r.durable = max(r.durable, r.known)

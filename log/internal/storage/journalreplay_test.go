@@ -183,7 +183,7 @@ func TestQuarantineKeepsWhatTheJournalHas(t *testing.T) {
 	n, logs := journalDisk(t, m, 4, func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour })
 	roundOver(t, logs)
 	roundOver(t, logs)
-	if logs[0].journalLag() == 0 {
+	if logs[0].commit.journalLag() == 0 {
 		t.Fatal("the round did not go to the journal")
 	}
 	if err := n.QuarantineLog(topic, 0, "a test"); err != nil {

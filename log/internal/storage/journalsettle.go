@@ -108,8 +108,8 @@ func (s *settler) turn(now time.Time) (lagging bool) {
 	}
 	var due []func() error
 	for _, l := range s.list() {
-		if l.settleDue(below, now.Add(-s.d.o.JournalAge)) {
-			due = append(due, l.settleNow)
+		if l.commit.flushDue(below, now.Add(-s.d.o.JournalAge)) {
+			due = append(due, l.commit.flushSegments)
 		}
 	}
 	if err := runAll(due, settleParallel); err != nil {
@@ -120,7 +120,7 @@ func (s *settler) turn(now time.Time) (lagging bool) {
 	needed := s.j.Completed() + 1
 	s.mu.Lock()
 	s.logs = slices.DeleteFunc(s.logs, func(l *Log) bool {
-		round, settled := l.lagOrSettled()
+		round, settled := l.commit.lagOrFlushed()
 		if round > 0 {
 			lagging = true
 			needed = min(needed, round)
@@ -145,40 +145,40 @@ func (s *settler) feed(news bool) {
 	s.paused = waits
 }
 
-// settleDue reports whether the log's segments are to be synced now.
-func (l *Log) settleDue(below uint64, since time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.syncWanted || l.journalRound > 0 && (l.journalRound < below || l.journalAt.Before(since))
+// flushDue reports whether the log's segments are to be synced now.
+func (cs *commitState) flushDue(below uint64, since time.Time) bool {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	return cs.syncWanted || cs.journalRound > 0 && (cs.journalRound < below || cs.journalAt.Before(since))
 }
 
 // journalLag is the oldest round that has what no synced segment has, 0 for none.
-func (l *Log) journalLag() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.journalRound
+func (cs *commitState) journalLag() uint64 {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	return cs.journalRound
 }
 
-// lagOrSettled is journalLag for the settler, which forgets a log that is settled: the
+// lagOrFlushed is journalLag for the settler, which forgets a log that is settled: the
 // journal has nothing of it alone, or it is closed.
-func (l *Log) lagOrSettled() (round uint64, settled bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if errors.Is(l.broken, ErrClosed) {
-		l.settling = false
+func (cs *commitState) lagOrFlushed() (round uint64, settled bool) {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	if errors.Is(cs.log.broken, ErrClosed) {
+		cs.flushing = false
 		return 0, true
 	}
-	l.settling = l.journalRound > 0 || l.syncWanted
-	return l.journalRound, !l.settling
+	cs.flushing = cs.journalRound > 0 || cs.syncWanted
+	return cs.journalRound, !cs.flushing
 }
 
-// settleNow syncs the log's segments, unless somebody else is at it.
-func (l *Log) settleNow() error {
-	if !l.syncing.tryLock() {
+// flushSegments syncs the log's segments, unless somebody else is at it.
+func (cs *commitState) flushSegments() error {
+	if !cs.log.syncing.tryLock() {
 		return nil
 	}
-	err := l.syncNow()
-	l.syncing.unlock()
-	l.disk.commit.add(l) // it may have passed over the log meanwhile
+	err := cs.syncNow()
+	cs.log.syncing.unlock()
+	cs.log.disk.commit.add(cs.log) // it may have passed over the log meanwhile
 	return err
 }

@@ -27,8 +27,8 @@ func TestSegmentsFollowTheJournal(t *testing.T) {
 			t.Errorf("%d segments synced after eight seconds, of %d", got, len(logs))
 		}
 		for _, l := range logs {
-			if l.synced != l.end || l.journalLag() != 0 {
-				t.Errorf("synced to %d of %d, lag %d", l.synced, l.end, l.journalLag())
+			if l.commit.synced != l.end || l.commit.journalLag() != 0 {
+				t.Errorf("synced to %d of %d, lag %d", l.commit.synced, l.end, l.commit.journalLag())
 			}
 		}
 		if needed := n.journal.Needed(); needed != n.journal.Completed()+1 {
@@ -62,8 +62,8 @@ func TestCheckpointsDoNotWaitForTheJournal(t *testing.T) {
 		if err := logs[0].Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
-		if logs[0].synced != logs[0].end {
-			t.Fatalf("synced to %d of %d", logs[0].synced, logs[0].end)
+		if logs[0].commit.synced != logs[0].end {
+			t.Fatalf("synced to %d of %d", logs[0].commit.synced, logs[0].end)
 		}
 	}
 	if n.journal.Completed() == 0 {

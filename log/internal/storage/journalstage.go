@@ -16,36 +16,6 @@ const (
 	maxStagedIdle = 64 << 10
 )
 
-// stage queues the log for the next round and copies the planned batches, which are in
-// the segment and shown, for the journal. base is where the log ended before them.
-// Needs writing, so that entries of a log are in its order.
-func (l *Log) stage(batches []byte, origin Origin, base int64) {
-	c := l.disk.commit
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.enqueue(l)
-	if c.journal == nil {
-		return
-	}
-	first, last := &l.planned[0].header, &l.planned[len(l.planned)-1].header
-	if l.unstaged || len(batches) > maxStagedAppend || c.staged.SizeWith(batches) > c.stageLimit {
-		l.unstaged = true
-		return
-	}
-	if l.stagedEnd < 0 {
-		l.stagedBase = base
-	}
-	copied := c.staged.Add(journal.Key(l.id), first.LeaderEpoch, base, batches)
-	if origin != Replication {
-		for i := range l.planned {
-			p := &l.planned[i]
-			p.header.Put(copied)
-			copied = copied[len(p.raw):]
-		}
-	}
-	l.stagedEnd = last.LastOffset() + 1
-}
-
 // Rounds go to the journal from journalFrom logs with small appends on, and stay
 // with it while there are journalStay. A record costs about as much as one segment
 // (docs/durability.md has the table), so it is ahead from two on; but what hardly
@@ -55,6 +25,35 @@ const (
 	journalFrom = 3
 	journalStay = 2
 )
+
+// stage queues the log for the next round and copies the planned batches, which are in
+// the segment and shown, for the journal. base is where the log ended before them.
+// Needs writing, so that entries of a log are in its order.
+func (c *committer) stage(l *Log, planned []plannedBatch, batches []byte, origin Origin, base int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.enqueue(l)
+	if c.journal == nil {
+		return
+	}
+	first, last := &planned[0].header, &planned[len(planned)-1].header
+	if l.commit.unstaged || len(batches) > maxStagedAppend || c.staged.SizeWith(batches) > c.stageLimit {
+		l.commit.unstaged = true
+		return
+	}
+	if l.commit.stagedEnd < 0 {
+		l.commit.stagedBase = base
+	}
+	copied := c.staged.Add(journal.Key(l.id), first.LeaderEpoch, base, batches)
+	if origin != Replication {
+		for i := range planned {
+			p := &planned[i]
+			p.header.Put(copied)
+			copied = copied[len(p.raw):]
+		}
+	}
+	l.commit.stagedEnd = last.LastOffset() + 1
+}
 
 // takes decides for a round in which that many logs have all their appends staged.
 func (c *committer) takes(staged int) bool {
@@ -88,10 +87,10 @@ func newJournal(d *Disk) *journal.Journal {
 // a sync. Until its directory is durably renamed, a crash brings the log back, and it must
 // be intact. Call it before closing the log, so that the flusher sees the log or the hold.
 // Requires lockAll: a lock holder could be waiting for journal space that the hold pins.
-func (l *Log) holdJournal(j *journal.Journal) {
+func (cs *commitState) holdJournal(j *journal.Journal) {
 	round := j.Completed() + 1 // read first: a round that ends now sets the lag
-	if lag := l.journalLag(); lag > 0 {
+	if lag := cs.journalLag(); lag > 0 {
 		round = min(round, lag)
 	}
-	j.Hold(journal.Key(l.id), round)
+	j.Hold(journal.Key(cs.log.id), round)
 }

@@ -89,7 +89,7 @@ func (k *keeper) turn(now time.Time) {
 			return
 		default:
 		}
-		again, err := l.keep(now)
+		again, err := l.checkpointer.maintain(now)
 		if again {
 			k.tend(l)
 		}

@@ -2,45 +2,52 @@ package storage
 
 import "github.com/millrace/millrace/log/internal/storage/segment"
 
+// leaderEpochs keeps a log's epoch history and its file in step. Log.mu guards its fields.
+type leaderEpochs struct {
+	log     *Log
+	history epochCache
+	unsaved bool // the file lacks the latest epoch, which has no records yet
+}
+
 // SetLeaderEpoch begins a leader epoch at the log's end. It is durable before the first
 // record of it, and where there are few partitions when it returns (see epochsave.go). An
 // epoch that is not above the latest changes nothing.
 func (l *Log) SetLeaderEpoch(epoch int32) error {
 	l.writing.lock()
-	err := l.beginEpoch(epoch)
+	err := l.epochs.begin(epoch)
 	l.writing.unlock()
-	return l.settle("set leader epoch of", err)
+	return l.wrapError("set leader epoch of", err)
 }
 
-// beginEpoch needs writing.
-func (l *Log) beginEpoch(epoch int32) error {
-	l.mu.Lock()
-	err := l.usable()
-	was, next := l.epochs, l.epochs.begin(epoch, l.end)
-	later := len(was) > 0 && l.disk.held >= l.disk.o.syncAllFrom
+// begin needs writing.
+func (le *leaderEpochs) begin(epoch int32) error {
+	le.log.mu.Lock()
+	err := le.log.usable()
+	was, next := le.history, le.history.begin(epoch, le.log.end)
+	later := len(was) > 0 && le.log.disk.held >= le.log.disk.o.syncAllFrom
 	if err == nil && later && epoch > was.latest() {
-		l.epochs, l.epochUnsaved = next, true
+		le.history, le.unsaved = next, true
 	}
-	l.mu.Unlock()
+	le.log.mu.Unlock()
 	switch {
 	case err != nil || epoch <= was.latest():
 		return err
 	case later:
-		l.disk.keeper.tend(l)
+		le.log.disk.keeper.tend(le.log)
 		return nil
 	}
-	return l.storeEpochs(next)
+	return le.store(next)
 }
 
-// storeEpochs writes and then shows epochs. Needs writing, or keeping where the
+// store writes and then shows epochs. Needs writing, or keeping where the
 // end cannot change.
-func (l *Log) storeEpochs(c epochCache) error {
-	if err := segment.WriteFrame(l.disk.o.FS, l.dir+"/"+epochsFile, segment.KindEpochs, c.encode()); err != nil {
+func (le *leaderEpochs) store(c epochCache) error {
+	if err := le.log.dir.write(epochsFile, segment.KindEpochs, c.encode()); err != nil {
 		return onDisk("write leader epochs", err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.epochs, l.epochUnsaved = c, false
+	le.log.mu.Lock()
+	defer le.log.mu.Unlock()
+	le.history, le.unsaved = c, false
 	return nil
 }
 
@@ -48,14 +55,14 @@ func (l *Log) storeEpochs(c epochCache) error {
 func (l *Log) LeaderEpoch() int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.latest()
+	return l.epochs.history.latest()
 }
 
 // EpochAt is the leader epoch of the record at offset, -1 if it is not known.
 func (l *Log) EpochAt(offset int64) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.at(offset)
+	return l.epochs.history.at(offset)
 }
 
 // EpochEnd answers OffsetForLeaderEpoch: the largest epoch in the log that is not
@@ -63,18 +70,18 @@ func (l *Log) EpochAt(offset int64) int32 {
 func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.end(epoch, l.end)
+	return l.epochs.history.end(epoch, l.end)
 }
 
-// cutEpochs forgets an epoch that begins at the end: nothing of it is left, and a
+// truncate forgets an epoch that begins at the end: nothing of it is left, and a
 // leader may send records of an older one.
-func (l *Log) cutEpochs() error {
-	l.mu.Lock()
-	was := l.epochs
-	cut := was.cutEnd(l.end)
-	l.mu.Unlock()
+func (le *leaderEpochs) truncate() error {
+	le.log.mu.Lock()
+	was := le.history
+	cut := was.cutEnd(le.log.end)
+	le.log.mu.Unlock()
 	if len(cut) == len(was) {
 		return nil
 	}
-	return l.storeEpochs(cut)
+	return le.store(cut)
 }

@@ -33,10 +33,10 @@ func (e *MissingError) Is(target error) bool { return target == ErrCorrupt }
 func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	id := TopicPartition{topicID, partition}
 	l := newLog(d, id, Config{}.withDefaults())
-	if err := l.makeDir(); err != nil {
+	if err := l.dir.create(false); err != nil {
 		return fmt.Errorf("make log %v: %w", id, d.ioError(err))
 	}
-	names, err := d.o.FS.List(l.dir)
+	names, err := d.o.FS.List(l.dir.path)
 	if err != nil {
 		return fmt.Errorf("make log %v: %w", id, err)
 	}
@@ -51,16 +51,16 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	return nil
 }
 
-// makeDir makes the directory of a log that may be new. A directory that is there may
+// create makes the directory of a log that may be new. A directory that is there may
 // have been made by a process that was killed before it synced the one above.
-func (l *Log) makeDir() error {
-	if l.existed && !l.disk.isDir(l.dir) {
-		return &MissingError{l.dir}
+func (ld *logDir) create(existed bool) error {
+	if existed && !ld.disk.isDir(ld.path) {
+		return &MissingError{ld.path}
 	}
-	if l.existed && (l.disk.clean || l.disk.settled) {
+	if existed && (ld.disk.clean || ld.disk.settled) {
 		return nil
 	}
-	return onDisk("make directory", vfs.MkdirAll(l.disk.o.FS, l.dir))
+	return onDisk("make directory", vfs.MkdirAll(ld.disk.o.FS, ld.path))
 }
 
 // accept takes the emptiness of a log that had records for right: the operator says so,
@@ -68,10 +68,10 @@ func (l *Log) makeDir() error {
 func (r *recovery) accept() error {
 	r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
 	r.cp, r.known, r.durable = nil, 0, 0
-	if err := r.fsys.Remove(r.l.dir + "/" + durableFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.fsys.Remove(r.l.dir.file(durableFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove "+durableFile, err)
 	}
-	return r.l.forgetCheckpoint()
+	return r.l.dir.removeCheckpoint()
 }
 
 // withdrawAcceptance removes that file once it has had its effect: it is not meant for
@@ -80,8 +80,8 @@ func (r *recovery) withdrawAcceptance() error {
 	if !r.accepted {
 		return nil
 	}
-	if err := r.fsys.Remove(r.l.dir + "/" + acceptFile); err != nil {
+	if err := r.fsys.Remove(r.l.dir.file(acceptFile)); err != nil {
 		return onDisk("remove "+acceptFile, err)
 	}
-	return onDisk("sync directory", r.fsys.SyncDir(r.l.dir))
+	return onDisk("sync directory", r.fsys.SyncDir(r.l.dir.path))
 }

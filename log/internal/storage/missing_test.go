@@ -19,7 +19,7 @@ func TestAMissingPartitionIsNotBegunAgain(t *testing.T) {
 				m := vfs.NewMem()
 				n := openDisk(t, m)
 				l := openTestLog(t, n, Config{})
-				dir := l.dir
+				dir := l.dir.path
 				durable(t, l, mustAppend(t, l, plainBatch("x")).LastOffset+1)
 				whole := m.KillClone()
 				if clean {
@@ -96,7 +96,7 @@ func TestFilesRemovedUnderTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	durable(t, l, mustAppend(t, l, plainBatch("x", strings.Repeat("x", 100))).LastOffset+1)
-	if err := m.RemoveAll(l.dir); err != nil {
+	if err := m.RemoveAll(l.dir.path); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := l.Append(plainBatch("y"), AppendOptions{}); !errors.Is(err, ErrCorrupt) || errors.Is(err, ErrFailed) {

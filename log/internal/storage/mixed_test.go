@@ -271,7 +271,7 @@ func (w *mixedRun) act(k *mixedLog) error {
 		return err
 	case 7:
 		did("idle")
-		k.log.closeIdle()
+		k.log.appender.closeIdle()
 		return nil
 	case 8:
 		did("close")
@@ -300,7 +300,7 @@ func (w *mixedRun) compact(k *mixedLog) error {
 	if _, err := k.log.Clean(w.t.Context(), w.now, k.m.high); err != nil {
 		return err
 	}
-	k.m.cleaned = max(k.m.cleaned, k.log.dirty)
+	k.m.cleaned = max(k.m.cleaned, k.log.compactor.dirty)
 	k.cleaned = k.m.cleaned
 	return nil
 }

@@ -128,7 +128,7 @@ func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) e
 		return fmt.Errorf("quarantine log %v: %w", id, err)
 	}
 	defer d.forget(id)
-	kept, err := d.setAside(d.logDir(id), id.fileName(""))
+	kept, err := d.setAside(d.dirOf(id).path, id.fileName(""))
 	if err != nil {
 		return fmt.Errorf("quarantine log %v: %w", id, d.ioError(err))
 	}

@@ -11,6 +11,18 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
+// reader is a log's read path. Reads do their I/O without a lock, so a segment can be
+// deleted or compacted under them. A read that has the file open finishes with it; for
+// the others, the counters tell such a race from damage. Log.mu guards them.
+type reader struct {
+	log      *Log
+	removals int // incremented when segments are deleted or truncated
+	swaps    int // incremented when compaction replaces segments
+}
+
+// newView returns a view that has no segment yet. Requires mu.
+func (rd *reader) newView() *view { return &view{log: rd.log, gen: rd.removals, swaps: rd.swaps} }
+
 // view is what a reader takes of a log under mu: one segment as it was then.
 type view struct {
 	log     *Log
@@ -37,15 +49,15 @@ func (l *Log) Read(offset int64, maxBytes int, upTo int64) ([]byte, error) {
 // ReadInto is Read into a buffer of room. A first batch for which there is none is not
 // read but returned as large.
 func (l *Log) ReadInto(room Room, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, err error) {
-	if data, large, err = l.read(room, offset, maxBytes, upTo); err != nil {
-		return nil, nil, l.settle("read", err)
+	if data, large, err = l.reader.read(room, offset, maxBytes, upTo); err != nil {
+		return nil, nil, l.wrapError("read", err)
 	}
 	return data, large, nil
 }
 
-func (l *Log) read(room Room, offset int64, maxBytes int, upTo int64) ([]byte, *Stored, error) {
+func (rd *reader) read(room Room, offset int64, maxBytes int, upTo int64) ([]byte, *Stored, error) {
 	for atEnd := true; ; {
-		v, err := l.view(offset, upTo, atEnd)
+		v, err := rd.view(offset, upTo, atEnd)
 		if v == nil {
 			return nil, nil, err
 		}
@@ -78,33 +90,33 @@ func (l *Log) read(room Room, offset int64, maxBytes int, upTo int64) ([]byte, *
 // file for each would do hardly anything else. So with atEnd the file that the log
 // appends to is read from, if it is open. Nobody waits for who reads it to close it:
 // then the reader gets fs.ErrClosed, and has to come again without atEnd.
-func (l *Log) view(offset, upTo int64, atEnd bool) (*view, error) {
+func (rd *reader) view(offset, upTo int64, atEnd bool) (*view, error) {
 	for {
-		v, err := l.tryView(offset, upTo, atEnd)
+		v, err := rd.tryView(offset, upTo, atEnd)
 		if !errors.Is(err, errMoved) {
 			return v, err
 		}
 	}
 }
 
-func (l *Log) tryView(offset, upTo int64, atEnd bool) (*view, error) {
-	l.mu.Lock()
-	err := l.usable()
-	start, end := l.start, l.end
+func (rd *reader) tryView(offset, upTo int64, atEnd bool) (*view, error) {
+	rd.log.mu.Lock()
+	err := rd.log.usable()
+	start, end := rd.log.start, rd.log.end
 	var s *logSegment
-	v := &view{log: l, gen: l.gen, swaps: l.swaps}
+	v := rd.newView()
 	if err == nil && offset >= start && offset < end {
-		s = l.segments[segmentAt(l.segments, offset)]
+		s = rd.log.segments[segmentAt(rd.log.segments, offset)]
 		v.size, v.end, v.suspect = s.Size, s.End, s.Size
-		if s == l.segments[len(l.segments)-1] {
+		if s == rd.log.lastSegment() {
 			v.suspect = s.fresh
-			if atEnd && l.active != nil {
-				v.own = handle{seg: s, file: l.active}
+			if atEnd && rd.log.commit.active != nil {
+				v.own = handle{seg: s, file: rd.log.commit.active}
 				v.handle, v.entries = &v.own, s.index.Offsets
 			}
 		}
 	}
-	l.mu.Unlock()
+	rd.log.mu.Unlock()
 	switch {
 	case err != nil:
 		return nil, err
@@ -116,7 +128,7 @@ func (l *Log) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 		return v, nil
 	}
 	var x *segment.Index
-	if v.handle, x, err = l.open(s); err != nil {
+	if v.handle, x, err = rd.open(s); err != nil {
 		return nil, v.explain(err)
 	}
 	v.entries = x.Offsets
@@ -132,14 +144,14 @@ func (v *view) release() {
 
 // open opens a segment that was one of the log's a moment ago, with its index, or is
 // errMoved.
-func (l *Log) open(s *logSegment) (*handle, *segment.Index, error) {
-	h, err := l.openFile(s)
+func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
+	h, err := rd.openFile(s)
 	if err != nil {
 		return nil, nil, err
 	}
-	x, err := l.indexOf(h)
+	x, err := rd.log.indexes.get(h)
 	if err != nil {
-		l.disk.handles.release(h)
+		rd.log.disk.handles.release(h)
 		return nil, nil, err
 	}
 	return h, x, nil
@@ -148,14 +160,14 @@ func (l *Log) open(s *logSegment) (*handle, *segment.Index, error) {
 // openFile opens a segment that was one of the log's a moment ago. If it is none any
 // more it is errMoved: the file under its name may be another's. A handle that was got
 // while the segment was there stays right, see swap.
-func (l *Log) openFile(s *logSegment) (*handle, error) {
-	h, err := l.disk.handles.acquire(s)
-	if l.holds(s) {
+func (rd *reader) openFile(s *logSegment) (*handle, error) {
+	h, err := rd.log.disk.handles.acquire(s)
+	if rd.contains(s) {
 		return h, err
 	}
 	if err == nil {
-		l.disk.handles.drop(s)
-		l.disk.handles.release(h)
+		rd.log.disk.handles.drop(s)
+		rd.log.disk.handles.release(h)
 	}
 	return nil, errMoved
 }
@@ -184,7 +196,7 @@ func (v *view) explain(err error) error {
 	}
 	l := v.log
 	l.mu.Lock()
-	changed, moved := l.gen != v.gen, l.swaps != v.swaps
+	changed, moved := l.reader.removals != v.gen, l.reader.swaps != v.swaps
 	broken := l.usable()
 	l.mu.Unlock()
 	switch {
@@ -195,9 +207,9 @@ func (v *view) explain(err error) error {
 	case moved:
 		return errMoved
 	case damage != nil:
-		return l.damaged(damage)
+		return l.markDamaged(damage)
 	}
-	return l.damaged(&CorruptError{File: l.dir, Durable: l.Durable(), Cause: err})
+	return l.markDamaged(&CorruptError{File: l.dir.path, Durable: l.Durable(), Cause: err})
 }
 
 // read is Log.Read in one segment. next is where to go on if the segment has

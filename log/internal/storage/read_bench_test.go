@@ -39,7 +39,7 @@ func BenchmarkReadChecked(b *testing.B) {
 			end := l.LogEnd()
 			if finished {
 				l.writing.lock()
-				err := l.roll()
+				err := l.appender.roll()
 				l.writing.unlock()
 				if err != nil {
 					b.Fatal(err)

@@ -34,7 +34,7 @@ func TestReadWhileTheFileIsClosed(t *testing.T) {
 	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
 	mustAppend(t, l, plainBatch("a"))
 	durable(t, l, 1)
-	v, err := l.view(0, 1, true)
+	v, err := l.reader.view(0, 1, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestReadWhileTheFileIsClosed(t *testing.T) {
 func closeNow(l *Log) {
 	l.writing.lock()
 	l.syncing.lock()
-	l.closeActive()
+	l.commit.closeActive()
 	l.disk.commit.add(l)
 	l.syncing.unlock()
 	l.writing.unlock()

@@ -53,29 +53,17 @@ func openLog(d *Disk, id TopicPartition, c Config, existed bool) (*Log, error) {
 	}
 	l := newLog(d, id, c)
 	l.existed = existed
-	if err := l.makeDir(); err != nil {
+	if err := l.dir.create(existed); err != nil {
 		return nil, d.ioError(err)
 	}
-	if err := l.recover(); err != nil {
+	if err := l.recover(nil); err != nil {
 		return nil, d.ioError(err)
 	}
 	return l, nil
 }
 
-func newLog(d *Disk, id TopicPartition, c Config) *Log {
-	l := &Log{
-		disk: d, id: id, dir: d.logDir(id), stagedEnd: -1, checkpointEnd: -1,
-		cleaning: newIOLock(), keeping: newIOLock(), writing: newIOLock(), syncing: newIOLock(),
-	}
-	l.cfg.Store(&c)
-	return l
-}
-
-// recover fills a new Log from its directory. Nobody else uses it yet.
-func (l *Log) recover() error { return l.recoverWith(nil) }
-
-// recoverWith also puts back what the journal has.
-func (l *Log) recoverWith(entries []journal.Entry) error {
+// recover also puts back what the journal has.
+func (l *Log) recover(entries []journal.Entry) error {
 	r := &recovery{l: l, fsys: l.disk.o.FS, sizes: map[int64]int64{}, lastEpoch: -1, journal: entries}
 	l.producers = newProducerTable()
 	for _, step := range []func() error{
@@ -91,7 +79,7 @@ func (l *Log) recoverWith(entries []journal.Entry) error {
 
 // list finds the segments and removes what interrupted replacements have left.
 func (r *recovery) list() error {
-	names, err := r.fsys.List(r.l.dir)
+	names, err := r.fsys.List(r.l.dir.path)
 	if err != nil {
 		return err
 	}
@@ -99,11 +87,11 @@ func (r *recovery) list() error {
 		base, suffix, ok := segment.ParseName(name)
 		switch {
 		case strings.HasSuffix(name, vfs.TempSuffix), strings.HasSuffix(name, cleanedSuffix):
-			if err := r.fsys.Remove(r.l.dir + "/" + name); err != nil {
+			if err := r.fsys.Remove(r.l.dir.file(name)); err != nil {
 				return onDisk("remove unfinished file", err)
 			}
 		case ok && suffix == segment.LogSuffix:
-			info, err := r.fsys.Stat(r.l.dir + "/" + name)
+			info, err := r.fsys.Stat(r.l.dir.file(name))
 			if err != nil {
 				return err
 			}
@@ -123,23 +111,20 @@ func (r *recovery) list() error {
 // truth reads log start and leader epochs; what is damaged there cannot be
 // rebuilt.
 func (r *recovery) truth() error {
-	payload, err := segment.ReadFrame(r.fsys, r.l.dir+"/"+startFile, segment.KindStart)
+	start, err := r.l.dir.readOffset(startFile, segment.KindStart)
+	if err == nil && start < 0 {
+		err = segment.ErrDamaged
+	}
 	if err != nil {
 		return r.refuse(startFile, err)
 	}
-	if payload != nil {
-		d := segment.Decoder{Rest: payload}
-		r.l.start = d.Int64()
-		if err := d.Finish(); err != nil || r.l.start < 0 {
-			return r.refuse(startFile, segment.ErrDamaged)
-		}
-		r.start = r.l.start
-	}
-	if payload, err = segment.ReadFrame(r.fsys, r.l.dir+"/"+epochsFile, segment.KindEpochs); err != nil {
+	r.start, r.l.start = start, start
+	payload, err := r.l.dir.read(epochsFile, segment.KindEpochs)
+	if err != nil {
 		return r.refuse(epochsFile, err)
 	}
 	if payload != nil {
-		if r.l.epochs, err = decodeEpochs(payload); err != nil {
+		if r.l.epochs.history, err = decodeEpochs(payload); err != nil {
 			return r.refuse(epochsFile, err)
 		}
 	}
@@ -149,14 +134,14 @@ func (r *recovery) truth() error {
 
 func (r *recovery) refuse(name string, err error) error {
 	if errors.Is(err, segment.ErrDamaged) {
-		return &CorruptError{File: r.l.dir + "/" + name, Durable: r.l.start, Cause: err}
+		return &CorruptError{File: r.l.dir.file(name), Durable: r.l.start, Cause: err}
 	}
 	return err
 }
 
 // loadCheckpoint reads the checkpoint, or sets aside one that cannot be read.
 func (r *recovery) loadCheckpoint() error {
-	payload, err := segment.ReadFrame(r.fsys, r.l.dir+"/"+checkpointFile, segment.KindCheckpoint)
+	payload, err := r.l.dir.read(checkpointFile, segment.KindCheckpoint)
 	if err == nil && payload != nil {
 		r.cp, err = decodeCheckpoint(payload)
 	}
@@ -172,20 +157,20 @@ func (r *recovery) setAside(name string, cause error) error {
 	if !errors.Is(cause, segment.ErrDamaged) && !errors.Is(cause, segment.ErrNewer) {
 		return cause
 	}
-	if err := r.l.setAsideCache(r.l.dir+"/"+name, name, cause); err != nil {
+	if err := r.l.dir.quarantineCache(r.l.dir.file(name), name, cause); err != nil {
 		return err
 	}
 	r.report.Rebuilt = append(r.report.Rebuilt, cause.Error())
 	return nil
 }
 
-func (l *Log) setAsideCache(path, name string, cause error) error {
-	kept, err := l.disk.setAside(path, l.id.fileName(name))
+func (ld *logDir) quarantineCache(path, name string, cause error) error {
+	kept, err := ld.disk.setAside(path, ld.id.fileName(name))
 	if err != nil {
 		return onDisk("set aside "+name, err)
 	}
-	l.disk.o.Logger.Warn("a cache file is damaged; it is set aside and rebuilt",
-		"log", l.id.String(), "file", name, "kept", kept, "cause", cause)
+	ld.disk.o.Logger.Warn("a cache file is damaged; it is set aside and rebuilt",
+		"log", ld.id.String(), "file", name, "kept", kept, "cause", cause)
 	return nil
 }
 
@@ -202,7 +187,7 @@ func (r *recovery) first() error {
 	case r.cp != nil:
 		return r.missing(r.cp.Last().Base, "the file is missing")
 	case r.l.existed:
-		return &MissingError{r.l.dir}
+		return &MissingError{r.l.dir.path}
 	}
 	if err := r.create(r.l.start); err != nil {
 		return err
@@ -212,14 +197,14 @@ func (r *recovery) first() error {
 
 // create makes an empty segment, durably.
 func (r *recovery) create(base int64) error {
-	f, err := r.fsys.Create(r.l.dir + "/" + segment.Name(base) + segment.LogSuffix)
+	f, err := r.fsys.Create(r.l.dir.segmentPath(base) + segment.LogSuffix)
 	if err != nil {
 		return onDisk("begin segment", err)
 	}
 	if err := f.Close(); err != nil {
 		return onDisk("begin segment", err)
 	}
-	if err := r.fsys.SyncDir(r.l.dir); err != nil {
+	if err := r.fsys.SyncDir(r.l.dir.path); err != nil {
 		return onDisk("begin segment", err)
 	}
 	r.bases, r.sizes[base] = []int64{base}, 0
@@ -228,7 +213,7 @@ func (r *recovery) create(base int64) error {
 
 func (r *recovery) missing(base int64, what string) error {
 	return &CorruptError{
-		File: r.l.dir + "/" + segment.Name(base) + segment.LogSuffix, Position: r.sizes[base], Durable: r.cp.End, Cause: errors.New(what),
+		File: r.l.dir.segmentPath(base) + segment.LogSuffix, Position: r.sizes[base], Durable: r.cp.End, Cause: errors.New(what),
 	}
 }
 
@@ -267,7 +252,7 @@ func (r *recovery) build() error {
 		}
 	}
 	for i, base := range r.bases {
-		s := newSegment(r.l.dir, base)
+		s := r.l.dir.newSegment(base)
 		if k := known[base]; k != nil {
 			s.Info = *k
 			s.index = nil
@@ -301,7 +286,7 @@ func (r *recovery) summarize(s *logSegment) error {
 		return err
 	}
 	defer f.Close()
-	x, old, err := r.l.readIndex(s, f, func(producers []byte) error {
+	x, old, err := r.l.indexes.loadOrRebuild(s, f, func(producers []byte) error {
 		err := segment.WriteFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers, producers)
 		if passes(err) {
 			return nil
@@ -313,7 +298,7 @@ func (r *recovery) summarize(s *logSegment) error {
 	}
 	if old != nil {
 		r.report.Scanned += s.Size
-		if err := r.l.replaceIndex(s, x, old); err != nil {
+		if err := r.l.indexes.replace(s, x, old); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,20 +11,19 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// storeStart writes the file log-start, whose payload is the offset, int64.
-func (l *Log) storeStart(start int64) error {
-	payload := binary.BigEndian.AppendUint64(nil, uint64(start))
-	return onDisk("write log start", segment.WriteFrame(l.disk.o.FS, l.dir+"/"+startFile, segment.KindStart, payload))
+// writeStart writes the file log-start, whose payload is the offset, int64.
+func (ld *logDir) writeStart(start int64) error {
+	return onDisk("write log start", ld.write(startFile, segment.KindStart, encodeOffset(start)))
 }
 
 // DeleteRecords raises the log's start to before, durably, and removes the
 // segments that are wholly below it. before above the end is ErrOffsetOutOfRange;
 // the caller bounds it by the high watermark.
 func (l *Log) DeleteRecords(before int64) (logStart int64, err error) {
-	l.keeping.lock()
+	l.maintaining.lock()
 	err = l.raiseStart(before)
-	l.keeping.unlock()
-	return l.LogStart(), l.settle("delete records of", err)
+	l.maintaining.unlock()
+	return l.LogStart(), l.wrapError("delete records of", err)
 }
 
 // raiseStart makes the new start durable before anything is removed: what a crash
@@ -47,7 +45,7 @@ func (l *Log) raiseStart(start int64) error {
 	// With the segments go the batches from which producers would be rebuilt, so
 	// what is known of these is saved first. On a full disk it cannot be, but there
 	// deleting must go on.
-	if err := l.finishSegments(); isFull(err) {
+	if err := l.checkpointer.writeSegmentCaches(); isFull(err) {
 		l.disk.o.Logger.Warn("deleting records without saving producers", "log", l.id.String(), "error", err)
 	} else if err != nil {
 		return err
@@ -55,27 +53,27 @@ func (l *Log) raiseStart(start int64) error {
 	if start <= was { // only what was the last segment then is left to remove
 		return l.dropBelowStart()
 	}
-	if err := l.syncUpTo(start); err != nil {
+	if err := l.commit.syncUpTo(start); err != nil {
 		return err
 	}
-	if err := l.storeStart(start); err != nil {
+	if err := l.dir.writeStart(start); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	l.start = start
-	l.epochs = l.epochs.cutStart(start) // the file follows when it is next written
+	l.epochs.history = l.epochs.history.cutStart(start) // the file follows when it is next written
 	l.mu.Unlock()
 	return l.dropBelowStart()
 }
 
 // syncUpTo waits until the segments are synced up to an offset: recovery takes a log
 // that ends below its start for one whose reset was interrupted. Needs keeping.
-func (l *Log) syncUpTo(offset int64) error {
-	if l.disk.journal == nil {
+func (cs *commitState) syncUpTo(offset int64) error {
+	if cs.log.disk.journal == nil {
 		return nil
 	}
-	l.wantSync()
-	return l.wait(context.Background(), offset, true)
+	cs.wantSync()
+	return cs.wait(context.Background(), offset, true)
 }
 
 // dropBelowStart removes the segments that are wholly below the start. Their
@@ -89,12 +87,12 @@ func (l *Log) dropBelowStart() error {
 	gone := l.segments[:n]
 	l.segments = slices.Clone(l.segments[n:])
 	if n > 0 {
-		l.gen++
+		l.reader.removals++
 	}
 	l.mu.Unlock()
 	for _, s := range gone {
 		l.disk.handles.drop(s)
-		if err := l.removeSegment(s.path); err != nil {
+		if err := l.dir.removeSegment(s.path); err != nil {
 			return err
 		}
 	}
@@ -105,18 +103,18 @@ func (l *Log) dropBelowStart() error {
 // ends above upTo, the caller's high watermark, and begins a new segment where the
 // last one is too old. It forgets expired producers. Call it now and then.
 func (l *Log) Retain(now time.Time, upTo int64) error {
-	l.keeping.lock()
+	l.maintaining.lock()
 	err := l.retain(now, upTo)
-	l.keeping.unlock()
-	return l.settle("retain", err)
+	l.maintaining.unlock()
+	return l.wrapError("retain", err)
 }
 
 func (l *Log) retain(now time.Time, upTo int64) error {
 	cfg := l.cfg.Load()
 	l.mu.Lock()
-	l.highWatermark = max(l.highWatermark, upTo)
+	l.compactor.highWatermark = max(l.compactor.highWatermark, upTo)
 	l.mu.Unlock()
-	if err := l.rollOld(now, upTo, cfg); err != nil {
+	if err := l.appender.rollExpired(now, upTo, cfg); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -139,22 +137,22 @@ func (l *Log) retain(now time.Time, upTo int64) error {
 	return l.raiseStart(start)
 }
 
-// rollOld begins a new segment if nothing of the last one is wanted, so that it can go,
+// rollExpired begins a new segment if nothing of the last one is wanted, so that it can go,
 // and forgets producers that are no longer heard of.
-func (l *Log) rollOld(now time.Time, upTo int64, cfg *Config) error {
-	l.writing.lock()
-	defer l.writing.unlock()
-	l.mu.Lock()
-	err := l.usable()
-	s := l.segments[len(l.segments)-1]
+func (a *appender) rollExpired(now time.Time, upTo int64, cfg *Config) error {
+	a.log.writing.lock()
+	defer a.log.writing.unlock()
+	a.log.mu.Lock()
+	err := a.log.usable()
+	s := a.log.lastSegment()
 	old := s.Size > 0 && (now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds() ||
-		s.End <= upTo && (s.End <= l.start || cfg.RetentionBytes < 0 || expired(s, now, cfg.RetentionAge)))
-	l.producers.expire(now.Add(-cfg.ProducerExpiry).UnixMilli(), cfg.MaxProducers)
-	l.mu.Unlock()
+		s.End <= upTo && (s.End <= a.log.start || cfg.RetentionBytes < 0 || expired(s, now, cfg.RetentionAge)))
+	a.log.producers.expire(now.Add(-cfg.ProducerExpiry).UnixMilli(), cfg.MaxProducers)
+	a.log.mu.Unlock()
 	if err != nil || !old {
 		return err
 	}
-	return l.roll()
+	return a.roll()
 }
 
 // expired goes by the records' timestamps, but not beyond the clock at the last
@@ -163,11 +161,7 @@ func expired(s *logSegment, now time.Time, age time.Duration) bool {
 	if age <= 0 || s.Size == 0 {
 		return false
 	}
-	newest := s.LastMs
-	if s.MaxMs >= 0 {
-		newest = min(newest, s.MaxMs)
-	}
-	return now.UnixMilli()-newest > age.Milliseconds()
+	return now.UnixMilli()-s.NewestMs() > age.Milliseconds()
 }
 
 func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrClosed) }

@@ -15,42 +15,39 @@ const maxPending = 8
 // roll ends the last segment and begins the next at the log's end. The old file is
 // synced and closed by the next commit round, its indexes are written by the
 // keeper. Needs writing.
-func (l *Log) roll() error {
-	l.mu.Lock()
-	old := l.segments[len(l.segments)-1]
-	end := l.end
-	l.mu.Unlock()
+func (a *appender) roll() error {
+	a.log.mu.Lock()
+	old := a.log.lastSegment()
+	end := a.log.end
+	a.log.mu.Unlock()
 	// Invariant 3 of Log: what is before the segment that is rolled is synced. Only
 	// a log that fills a segment faster than the disk syncs one has to wait here.
-	l.wantSync()
-	if err := l.wait(context.Background(), old.Base, true); err != nil {
+	a.log.commit.wantSync()
+	if err := a.log.commit.wait(context.Background(), old.Base, true); err != nil {
 		return err
 	}
-	s := newSegment(l.dir, end)
-	f, err := l.disk.writers.file(l, func() (vfs.File, error) { return l.disk.o.FS.Create(s.path + segment.LogSuffix) })
+	s := a.log.dir.newSegment(end)
+	f, err := a.log.disk.writers.file(a.log, func() (vfs.File, error) { return a.log.disk.o.FS.Create(s.path + segment.LogSuffix) })
 	if err != nil {
 		// A call that ran short of memory may have made it. The log goes on in the old
 		// segment, and recovery would take this one for where that ends.
-		_ = l.disk.o.FS.Remove(s.path + segment.LogSuffix)
+		_ = a.log.disk.o.FS.Remove(s.path + segment.LogSuffix)
 		return onDisk("begin segment", err)
 	}
-	l.mu.Lock()
-	s.snapshot = l.producers.encode(end)
-	l.segments = append(l.segments, s)
-	if l.active != nil {
-		l.finished = append(l.finished, l.active)
-	}
-	l.active, l.activeDirty, l.dirDirty = f, false, true
+	a.log.mu.Lock()
+	s.snapshot = a.log.producers.encode(end)
+	a.log.segments = append(a.log.segments, s)
+	a.log.commit.rollTo(f)
 	pending := 0
-	for i := len(l.segments) - 2; i >= 0; i-- {
-		if l.segments[i].index != nil {
+	for i := len(a.log.segments) - 2; i >= 0; i-- {
+		if a.log.segments[i].index != nil {
 			if pending++; pending > maxPending {
-				l.segments[i].index, l.segments[i].snapshot = nil, nil
+				a.log.segments[i].index, a.log.segments[i].snapshot = nil, nil
 			}
 		}
 	}
-	l.mu.Unlock()
-	l.disk.keeper.tend(l)
-	l.wantSync()
+	a.log.mu.Unlock()
+	a.log.disk.keeper.tend(a.log)
+	a.log.commit.wantSync()
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 func (r *recovery) finish() error {
 	l := r.l
 	if l.end < l.start { // a Reset was interrupted, or the policy lost what was below the start
-		if err := l.forgetCheckpoint(); err != nil {
+		if err := l.dir.removeCheckpoint(); err != nil {
 			return err
 		}
 		for _, s := range l.segments {
@@ -23,14 +23,15 @@ func (r *recovery) finish() error {
 		if err := r.create(l.start); err != nil {
 			return err
 		}
-		l.segments = []*logSegment{newSegment(l.dir, l.start)}
-		l.end, l.producers, l.txns = l.start, newProducerTable(), txnTable{}
+		l.segments = []*logSegment{l.dir.newSegment(l.start)}
+		l.logState = newLogState(l.start, newProducerTable())
 	}
 	if err := r.sync(); err != nil {
 		return err
 	}
-	l.durable, l.synced, l.announced, l.opened = l.end, l.end, l.end, l.end
-	l.segments[len(l.segments)-1].fresh = l.segments[len(l.segments)-1].Size
+	l.commit.reset(l.end)
+	l.compactor.recoveredEnd = l.end
+	l.lastSegment().fresh = l.lastSegment().Size
 	if err := r.settleEpochs(); passes(err) {
 		return nil // without a checkpoint they are settled at the next start
 	} else if err != nil {
@@ -40,13 +41,13 @@ func (r *recovery) finish() error {
 	var err error
 	switch {
 	case r.report.Scanned == 0 && r.unchanged() && (r.cp != nil || isNew):
-		l.checkpointEnd, l.checkpointAt = l.end, time.Now()
-		err = l.finishSegments()
+		l.checkpointer.lastEnd, l.checkpointer.lastTime = l.end, time.Now()
+		err = l.checkpointer.writeSegmentCaches()
 	case l.disk.settled && r.unchanged() && len(l.segments) == 1 && r.report.Scanned < laterCheckpoint:
-		l.checkpointEnd, l.checkpointAt = -1, time.Now().Add(rand.N(time.Duration(l.disk.held+1)*checkpointSpacing))
+		l.checkpointer.lastEnd, l.checkpointer.lastTime = -1, time.Now().Add(rand.N(time.Duration(l.disk.held+1)*checkpointSpacing))
 		return nil
 	default:
-		err = l.save()
+		err = l.checkpointer.save()
 	}
 	if passes(err) {
 		return nil // a full disk must not keep a log from opening
@@ -90,7 +91,7 @@ func (r *recovery) sync() error {
 			return &diskError{fmt.Errorf("sync segment: %v", err)}
 		}
 	}
-	if err := r.fsys.SyncDir(r.l.dir); err != nil {
+	if err := r.fsys.SyncDir(r.l.dir.path); err != nil {
 		return &diskError{fmt.Errorf("sync directory: %v", err)}
 	}
 	return nil
@@ -99,10 +100,10 @@ func (r *recovery) sync() error {
 // settleEpochs removes epochs of what was cut or deleted.
 func (r *recovery) settleEpochs() error {
 	l := r.l
-	c := l.epochs.cutEnd(l.end + 1).cutStart(l.start)
-	l.epochs = c
+	c := l.epochs.history.cutEnd(l.end + 1).cutStart(l.start)
+	l.epochs.history = c
 	if string(r.epochs) == string(c.encode()) || r.noEpochs && len(c) == 0 {
 		return nil
 	}
-	return l.storeEpochs(c)
+	return l.epochs.store(c)
 }

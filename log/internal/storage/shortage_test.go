@@ -140,8 +140,8 @@ func appendAsClients(t *testing.T, l *Log, batch []byte) {
 
 // syncForTest waits until all of the log is in its synced segments.
 func (l *Log) syncForTest(t *testing.T) error {
-	l.wantSync()
-	return l.wait(t.Context(), l.LogEnd(), true)
+	l.commit.wantSync()
+	return l.commit.wait(t.Context(), l.LogEnd(), true)
 }
 
 // TestWritersAreBounded: more partitions than may be open for appending are written to in

@@ -59,7 +59,7 @@ func (s *Stored) ReadAt(b []byte, at int64) (n int, err error) {
 	case n == len(b):
 		return n, io.EOF
 	}
-	return n, s.view.log.settle("read", s.view.explain(err))
+	return n, s.view.log.wrapError("read", s.view.explain(err))
 }
 
 // Check reads the batch once and looks for damage, as Log.Read does.
@@ -74,7 +74,7 @@ func (s *Stored) Check() error {
 	if sum.Sum32() == s.Header.CRC {
 		return nil
 	}
-	return s.view.log.settle("read", s.view.explain(&CorruptError{
+	return s.view.log.wrapError("read", s.view.explain(&CorruptError{
 		File: s.view.handle.file.Name(), Position: s.start, Durable: s.view.end,
 		Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum.Sum32(), s.Header.BaseOffset, s.Header.CRC),
 	}))

@@ -31,11 +31,11 @@ const (
 // errMoved says that a segment was replaced by its compacted successor: look again.
 var errMoved = errors.New("segment was replaced meanwhile")
 
-// holds says whether a segment is one of the log's.
-func (l *Log) holds(s *logSegment) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.segments[segmentAt(l.segments, s.Base)] == s
+// contains says whether a segment is one of the log's.
+func (rd *reader) contains(s *logSegment) bool {
+	rd.log.mu.Lock()
+	defer rd.log.mu.Unlock()
+	return rd.log.segments[segmentAt(rd.log.segments, s.Base)] == s
 }
 
 // swap puts a compacted segment, whose file is synced, in the place of a group. If
@@ -44,123 +44,123 @@ func (l *Log) holds(s *logSegment) bool {
 // Readers go on: who has an old segment open finishes with it. The old files and
 // their indexes are held open until the log shows the new segment, so that a reader
 // who chose an old one before that finds it.
-func (l *Log) swap(group []*logSegment, fresh *logSegment) error {
-	l.keeping.lock()
-	defer l.keeping.unlock()
-	at, err := l.place(group)
+func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
+	lc.log.maintaining.lock()
+	defer lc.log.maintaining.unlock()
+	at, err := lc.locate(group)
 	if err != nil {
 		return err
 	}
-	pinned, err := l.pin(group)
+	pinned, err := lc.pin(group)
 	defer func() {
 		for _, h := range pinned {
-			l.disk.handles.release(h)
+			lc.log.disk.handles.release(h)
 		}
 	}()
 	if err != nil {
 		return err
 	}
-	if err := l.forgetCheckpoint(); err != nil { // this also syncs the new segment's name
+	if err := lc.log.dir.removeCheckpoint(); err != nil { // this also syncs the new segment's name
 		return err
 	}
-	l.mu.Lock()
-	l.checkpointEnd = -1 // there is none: the keeper writes one if this does not get there
-	l.mu.Unlock()
-	l.disk.keeper.tend(l)
+	lc.log.mu.Lock()
+	lc.log.checkpointer.lastEnd = -1 // there is none: the keeper writes one if this does not get there
+	lc.log.mu.Unlock()
+	lc.log.disk.keeper.tend(lc.log)
 	m := segment.Swap{Base: fresh.Base, End: fresh.End, Size: fresh.Size}
 	for _, s := range group[1:] {
 		m.Replaced = append(m.Replaced, s.Base)
 	}
-	if err := segment.WriteFrame(l.disk.o.FS, l.dir+"/"+swapFile, segment.KindSwap, m.Encode()); err != nil {
+	if err := lc.log.dir.write(swapFile, segment.KindSwap, m.Encode()); err != nil {
 		return onDisk("write swap", err)
 	}
-	if err := l.beginSwap(fresh.path); err != nil {
+	if err := lc.log.dir.beginSwap(fresh.path); err != nil {
 		return final(err)
 	}
-	l.show(at, group, fresh)
-	if err := l.endSwap(&m); err != nil {
+	lc.publish(at, group, fresh)
+	if err := lc.log.dir.endSwap(&m); err != nil {
 		return final(err)
 	}
-	return l.checkpoint()
+	return lc.log.checkpointer.checkpoint()
 }
 
-// place is where a group stands among the segments.
-func (l *Log) place(group []*logSegment) (at int, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+// locate is where a group stands among the segments.
+func (lc *compactor) locate(group []*logSegment) (at int, err error) {
+	lc.log.mu.Lock()
+	defer lc.log.mu.Unlock()
+	if err := lc.log.usable(); err != nil {
 		return 0, err
 	}
-	at = segmentAt(l.segments, group[0].Base)
-	if at+len(group) >= len(l.segments) || !slices.Equal(l.segments[at:at+len(group)], group) {
+	at = segmentAt(lc.log.segments, group[0].Base)
+	if at+len(group) >= len(lc.log.segments) || !slices.Equal(lc.log.segments[at:at+len(group)], group) {
 		return 0, errMoved
 	}
 	return at, nil
 }
 
 // pin holds segments open, with their indexes loaded.
-func (l *Log) pin(group []*logSegment) (pinned []*handle, err error) {
+func (lc *compactor) pin(group []*logSegment) (pinned []*handle, err error) {
 	for _, s := range group {
-		h, err := l.disk.handles.acquire(s)
+		h, err := lc.log.disk.handles.acquire(s)
 		if err != nil {
 			return pinned, err
 		}
 		pinned = append(pinned, h)
-		if _, err := l.indexOf(h); err != nil {
+		if _, err := lc.log.indexes.get(h); err != nil {
 			return pinned, err
 		}
 	}
 	return pinned, nil
 }
 
-// show lets readers see the new segment. Needs keeping.
-func (l *Log) show(at int, group []*logSegment, fresh *logSegment) {
-	l.mu.Lock()
+// publish lets readers see the new segment. Needs keeping.
+func (lc *compactor) publish(at int, group []*logSegment, fresh *logSegment) {
+	lc.log.mu.Lock()
 	fresh.snapshot = group[0].snapshot
-	l.segments = slices.Replace(slices.Clone(l.segments), at, at+len(group), fresh)
-	l.swaps++
-	l.mu.Unlock()
+	lc.log.segments = slices.Replace(slices.Clone(lc.log.segments), at, at+len(group), fresh)
+	lc.log.reader.swaps++
+	lc.log.mu.Unlock()
 	for _, s := range group {
-		l.disk.handles.drop(s)
+		lc.log.disk.handles.drop(s)
 	}
 }
 
 // beginSwap does steps 1 and 2.
-func (l *Log) beginSwap(path string) error {
-	fsys := l.disk.o.FS
-	if err := l.removeFiles(path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
+func (ld *logDir) beginSwap(path string) error {
+	fsys := ld.disk.o.FS
+	if err := ld.removeFiles(path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
 		return err
 	}
-	if err := fsys.SyncDir(l.dir); err != nil { // no index may outlive the segment it describes
+	if err := fsys.SyncDir(ld.path); err != nil { // no index may outlive the segment it describes
 		return err
 	}
 	if err := fsys.Rename(path+cleanedSuffix, path+segment.LogSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return fsys.SyncDir(l.dir)
+	return fsys.SyncDir(ld.path)
 }
 
 // endSwap does steps 3 and 4.
-func (l *Log) endSwap(m *segment.Swap) error {
-	fsys := l.disk.o.FS
+func (ld *logDir) endSwap(m *segment.Swap) error {
+	fsys := ld.disk.o.FS
 	for _, base := range m.Replaced {
-		if err := l.removeSegment(l.dir + "/" + segment.Name(base)); err != nil {
+		if err := ld.removeSegment(ld.segmentPath(base)); err != nil {
 			return err
 		}
 	}
-	if err := fsys.SyncDir(l.dir); err != nil {
+	if err := fsys.SyncDir(ld.path); err != nil {
 		return err
 	}
-	if err := fsys.Remove(l.dir + "/" + swapFile); err != nil {
+	if err := fsys.Remove(ld.file(swapFile)); err != nil {
 		return err
 	}
-	return fsys.SyncDir(l.dir)
+	return fsys.SyncDir(ld.path)
 }
 
 // resumeSwap finishes a swap that a crash has interrupted.
 func (r *recovery) resumeSwap() error {
 	l := r.l
-	payload, err := segment.ReadFrame(r.fsys, l.dir+"/"+swapFile, segment.KindSwap)
+	payload, err := l.dir.read(swapFile, segment.KindSwap)
 	if err != nil {
 		return r.refuse(swapFile, err)
 	}
@@ -172,8 +172,8 @@ func (r *recovery) resumeSwap() error {
 		return r.refuse(swapFile, err)
 	}
 	r.changed = true
-	path := l.dir + "/" + segment.Name(m.Base)
-	if err := l.beginSwap(path); err != nil {
+	path := l.dir.segmentPath(m.Base)
+	if err := l.dir.beginSwap(path); err != nil {
 		return onDisk("finish swap", err)
 	}
 	info, err := r.fsys.Stat(path + segment.LogSuffix)
@@ -183,5 +183,5 @@ func (r *recovery) resumeSwap() error {
 	case err != nil || info.Size() != m.Size:
 		return r.refuse(swapFile, fmt.Errorf("%w: it promises a segment at %d of %d bytes, which is not there", segment.ErrDamaged, m.Base, m.Size))
 	}
-	return onDisk("finish swap", l.endSwap(&m))
+	return onDisk("finish swap", l.dir.endSwap(&m))
 }

@@ -45,7 +45,7 @@ func (r *recovery) scan() error {
 // skip goes on behind segments below the log's start, of which an interrupted
 // deletion has left only some.
 func (r *recovery) skip(to int64) {
-	r.l.end, r.l.producers, r.l.txns = to, newProducerTable(), txnTable{}
+	r.l.logState = newLogState(to, newProducerTable())
 	r.guessed = true
 }
 
@@ -161,9 +161,9 @@ func (r *recovery) epoch(h *record.Header) error {
 		return nil // the file does not reach back to deleted records
 	}
 	if r.noEpochs {
-		r.l.epochs = r.l.epochs.begin(h.LeaderEpoch, max(h.BaseOffset, r.l.start))
+		r.l.epochs.history = r.l.epochs.history.begin(h.LeaderEpoch, max(h.BaseOffset, r.l.start))
 	}
-	latest := r.l.epochs.latest()
+	latest := r.l.epochs.history.latest()
 	if h.LeaderEpoch < r.lastEpoch || h.LeaderEpoch > latest {
 		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, r.lastEpoch, latest)
 	}
@@ -186,7 +186,7 @@ func (r *recovery) cut(i int, cause error) error {
 		}
 	}
 	l.segments = l.segments[:i+1]
-	if err := l.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil { // of a longer segment
+	if err := l.dir.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil { // of a longer segment
 		return err
 	}
 	if err := r.cutTail(s); err != nil {
@@ -200,7 +200,7 @@ func (r *recovery) cut(i int, cause error) error {
 // moveSegment sets a whole segment aside; its caches go.
 func (r *recovery) moveSegment(s *logSegment) error {
 	if r.sizes[s.Base] == 0 {
-		return r.l.removeSegment(s.path)
+		return r.l.dir.removeSegment(s.path)
 	}
 	kept, err := r.l.disk.setAside(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
 	if err != nil {
@@ -208,7 +208,7 @@ func (r *recovery) moveSegment(s *logSegment) error {
 	}
 	r.report.Kept = append(r.report.Kept, kept)
 	r.report.CutBytes += r.sizes[s.Base]
-	return r.l.removeSegment(s.path)
+	return r.l.dir.removeSegment(s.path)
 }
 
 // cutTail sets aside what follows the last whole batch of a segment.

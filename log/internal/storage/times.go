@@ -13,11 +13,11 @@ import (
 // that; ok is false if there is none.
 func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, ok bool, err error) {
 	for from := l.LogStart(); ; {
-		s, found := l.segmentWithTime(from, timestampMs)
+		s, found := l.reader.segmentWithTime(from, timestampMs)
 		if !found {
 			return at, false, nil
 		}
-		at, ok, err = l.searchTime(timestampMs, max(from, s.Base), upTo)
+		at, ok, err = l.reader.searchTime(timestampMs, max(from, s.Base), upTo)
 		if errors.Is(err, errMoved) {
 			continue
 		}
@@ -26,7 +26,7 @@ func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, o
 			continue
 		}
 		if ok || err != nil {
-			return at, ok, l.settle("find timestamp in", err)
+			return at, ok, l.wrapError("find timestamp in", err)
 		}
 		from = s.End
 	}
@@ -34,10 +34,10 @@ func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, o
 
 // segmentWithTime is the first segment that reaches above from and holds a
 // timestamp that high, as it is now.
-func (l *Log) segmentWithTime(from, timestampMs int64) (segment.Info, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range l.segments {
+func (rd *reader) segmentWithTime(from, timestampMs int64) (segment.Info, bool) {
+	rd.log.mu.Lock()
+	defer rd.log.mu.Unlock()
+	for _, s := range rd.log.segments {
 		if s.End > from && s.MaxMs >= timestampMs {
 			return s.Info, true
 		}
@@ -47,13 +47,13 @@ func (l *Log) segmentWithTime(from, timestampMs int64) (segment.Info, bool) {
 
 // searchTime looks in the segment of an offset for the first record from there on that
 // is old enough.
-func (l *Log) searchTime(timestampMs, from, upTo int64) (at TimestampOffset, ok bool, err error) {
-	v, err := l.view(from, upTo, false)
+func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset, ok bool, err error) {
+	v, err := rd.view(from, upTo, false)
 	if v == nil {
 		return at, false, err
 	}
 	defer v.release()
-	x, err := l.indexOf(v.handle)
+	x, err := rd.log.indexes.get(v.handle)
 	if err != nil {
 		return at, false, v.explain(err)
 	}
@@ -89,33 +89,33 @@ func (l *Log) searchTime(timestampMs, from, upTo int64) (at TimestampOffset, ok 
 func (l *Log) MaxTimestamp() (at TimestampOffset, ok bool, err error) {
 	for {
 		start := l.LogStart()
-		at, ok, err = l.findMaxTimestamp()
+		at, ok, err = l.reader.findMaxTimestamp()
 		deleted := errors.Is(err, ErrOffsetOutOfRange) && l.LogStart() > start
 		if !deleted && !errors.Is(err, errMoved) {
-			return at, ok, l.settle("find highest timestamp in", err)
+			return at, ok, l.wrapError("find highest timestamp in", err)
 		}
 	}
 }
 
-func (l *Log) findMaxTimestamp() (at TimestampOffset, ok bool, err error) {
-	l.mu.Lock()
+func (rd *reader) findMaxTimestamp() (at TimestampOffset, ok bool, err error) {
+	rd.log.mu.Lock()
 	highest, base := int64(-1), int64(0)
-	for _, s := range l.segments {
+	for _, s := range rd.log.segments {
 		if s.MaxMs > highest {
 			highest, base = s.MaxMs, s.Base
 		}
 	}
-	start := l.start
-	l.mu.Unlock()
+	start := rd.log.start
+	rd.log.mu.Unlock()
 	if highest < 0 {
 		return at, false, nil
 	}
-	if at, ok, err = l.maxTimestamp(base, start); ok || err != nil {
+	if at, ok, err = rd.maxTimestamp(base, start); ok || err != nil {
 		return at, ok, err
 	}
 	// That record was deleted, but its segment is still there: climb what is left.
 	for ms := int64(0); ; ms = at.TimestampMs + 1 {
-		next, found, err := l.OffsetForTimestamp(ms, math.MaxInt64)
+		next, found, err := rd.log.OffsetForTimestamp(ms, math.MaxInt64)
 		if err != nil || !found {
 			return at, ok, err
 		}
@@ -124,14 +124,14 @@ func (l *Log) findMaxTimestamp() (at TimestampOffset, ok bool, err error) {
 }
 
 // maxTimestamp looks in the segment that has the highest timestamp.
-func (l *Log) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, err error) {
+func (rd *reader) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, err error) {
 	from := max(base, start)
-	v, err := l.view(from, from+1, false)
+	v, err := rd.view(from, from+1, false)
 	if v == nil {
 		return at, false, err
 	}
 	defer v.release()
-	x, err := l.indexOf(v.handle)
+	x, err := rd.log.indexes.get(v.handle)
 	if err != nil {
 		return at, false, v.explain(err)
 	}

@@ -20,7 +20,7 @@ import (
 // accepts: first nothing claims any more that the end is durable, then segments go
 // from the last one down, each for good before the next.
 func (l *Log) Truncate(to int64) error {
-	return l.rewrite("truncate", func() error {
+	return l.rewrite("truncate", func(t *truncation) error {
 		l.mu.Lock()
 		start, end := l.start, l.end
 		l.mu.Unlock()
@@ -28,11 +28,11 @@ func (l *Log) Truncate(to int64) error {
 		case to > end:
 			return nil
 		case to == end:
-			return l.cutEpochs()
+			return l.epochs.truncate()
 		case to < start:
-			return l.resetTo(to)
+			return t.resetTo(to)
 		}
-		return l.truncateTo(to)
+		return t.truncateTo(to)
 	})
 }
 
@@ -41,65 +41,63 @@ func (l *Log) Reset(at int64) error {
 	if at < 0 {
 		return fmt.Errorf("reset %v: %w: %d", l.id, ErrOffsetOutOfRange, at)
 	}
-	return l.rewrite("reset", func() error { return l.resetTo(at) })
+	return l.rewrite("reset", func(t *truncation) error { return t.resetTo(at) })
 }
 
 // rewrite holds everybody off while the log's end goes back.
-func (l *Log) rewrite(doing string, change func() error) error {
-	l.keeping.lock()
-	l.writing.lock()
-	l.syncing.lock()
-	l.mu.Lock()
-	err := l.usable()
-	l.mu.Unlock()
+func (l *Log) rewrite(doing string, change func(t *truncation) error) error {
+	l.lockAll()
+	err := l.checkUsable()
 	if err == nil {
-		err = change()
+		err = change(&truncation{l})
 	}
-	l.syncing.unlock()
-	l.writing.unlock()
-	l.keeping.unlock()
+	l.unlockAll()
 	l.disk.commit.add(l) // it may have passed over the log meanwhile
 	l.disk.keeper.tend(l)
-	return l.settle(doing, err)
+	return l.wrapError(doing, err)
 }
+
+// truncation moves a log's end backwards. It exists only inside rewrite, so all its
+// methods run under lockAll.
+type truncation struct{ log *Log }
 
 // leaveJournal makes the segments all that there is of the log, before they are cut.
 // Needs writing and syncing.
-func (l *Log) leaveJournal() error {
-	if err := l.syncNow(); err != nil {
+func (t *truncation) leaveJournal() error {
+	if err := t.log.commit.syncNow(); err != nil {
 		return err
 	}
-	return l.disk.commit.forget(l.id)
+	return t.log.disk.commit.forget(t.log.id)
 }
 
-func (l *Log) truncateTo(to int64) error {
-	if err := l.leaveJournal(); err != nil {
+func (t *truncation) truncateTo(to int64) error {
+	if err := t.leaveJournal(); err != nil {
 		return err
 	}
-	s, pos, newEnd, err := l.cutPosition(to)
+	s, pos, newEnd, err := t.findPosition(to)
 	if err != nil {
 		return err
 	}
-	if err := l.forgetCheckpoint(); err != nil {
+	if err := t.log.dir.removeCheckpoint(); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	segments := slices.Clone(l.segments)
-	l.mu.Unlock()
-	l.lower(newEnd)
-	l.closeActive()
+	t.log.mu.Lock()
+	segments := slices.Clone(t.log.segments)
+	t.log.mu.Unlock()
+	t.lowerEnd(newEnd)
+	t.log.commit.closeActive()
 	for i := len(segments) - 1; segments[i] != s; i-- {
-		if err := l.dropSegment(segments[i]); err != nil {
+		if err := t.log.dir.dropSegment(segments[i]); err != nil {
 			return final(err)
 		}
 	}
-	if err := l.cutSegment(s, pos); err != nil {
+	if err := t.log.dir.truncateSegment(s, pos); err != nil {
 		return final(err)
 	}
-	if err := l.reload(); err != nil {
+	if err := t.reload(); err != nil {
 		return final(err)
 	}
-	return l.cutEpochs()
+	return t.log.epochs.truncate()
 }
 
 // final keeps a full disk from excusing a change that was left half done.
@@ -110,9 +108,9 @@ func final(err error) error {
 	return &diskError{fmt.Errorf("half done: %v", err)}
 }
 
-// cutPosition finds the first batch that reaches to or above it.
-func (l *Log) cutPosition(to int64) (s *logSegment, pos, newEnd int64, err error) {
-	v, err := l.view(to, to+1, false)
+// findPosition finds the first batch that reaches to or above it.
+func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, err error) {
+	v, err := t.log.reader.view(to, to+1, false)
 	if v == nil {
 		return nil, 0, 0, err
 	}
@@ -132,46 +130,41 @@ func (l *Log) cutPosition(to int64) (s *logSegment, pos, newEnd int64, err error
 	return v.handle.seg, pos, min(h.BaseOffset, to), nil
 }
 
-// forgetCheckpoint removes the claim that the end is durable.
-func (l *Log) forgetCheckpoint() error {
-	if err := l.disk.o.FS.Remove(l.dir + "/" + checkpointFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// removeCheckpoint removes the claim that the end is durable.
+func (ld *logDir) removeCheckpoint() error {
+	if err := ld.disk.o.FS.Remove(ld.file(checkpointFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove checkpoint", err)
 	}
-	return onDisk("sync directory", l.disk.o.FS.SyncDir(l.dir))
+	return onDisk("sync directory", ld.disk.o.FS.SyncDir(ld.path))
 }
 
-// lower shows readers and waiters the new end before anything is cut.
-func (l *Log) lower(end int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.gen++
-	l.cuts++
-	l.end = end
-	l.highWatermark, l.dirty = min(l.highWatermark, end), min(l.dirty, end)
-	l.start = min(l.start, end)
-	l.durable, l.synced, l.announced = min(l.durable, end), min(l.synced, end), min(l.announced, end)
-	gone := fmt.Errorf("%v was truncated to offset %d: %w", l.id, end, ErrOffsetOutOfRange)
-	above := func(offset int64) bool { return offset > end }
-	l.durableWaits.wake(gone, above)
-	l.syncedWaits.wake(gone, above)
+// lowerEnd shows readers and waiters the new end before anything is cut.
+func (t *truncation) lowerEnd(end int64) {
+	t.log.mu.Lock()
+	defer t.log.mu.Unlock()
+	t.log.reader.removals++
+	t.log.end = end
+	t.log.compactor.truncate(end)
+	t.log.start = min(t.log.start, end)
+	t.log.commit.truncate(end)
 }
 
 // dropSegment removes a segment at the end, for good.
-func (l *Log) dropSegment(s *logSegment) error {
-	l.disk.handles.drop(s)
-	if err := l.removeSegment(s.path); err != nil {
+func (ld *logDir) dropSegment(s *logSegment) error {
+	ld.disk.handles.drop(s)
+	if err := ld.removeSegment(s.path); err != nil {
 		return err
 	}
-	return l.disk.o.FS.SyncDir(l.dir)
+	return ld.disk.o.FS.SyncDir(ld.path)
 }
 
-// cutSegment shortens a segment's file; what describes it as finished goes.
-func (l *Log) cutSegment(s *logSegment, pos int64) error {
-	l.disk.handles.drop(s)
-	if err := l.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
+// truncateSegment shortens a segment's file; what describes it as finished goes.
+func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
+	ld.disk.handles.drop(s)
+	if err := ld.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
 		return err
 	}
-	f, err := l.disk.o.FS.OpenAppend(s.path + segment.LogSuffix)
+	f, err := ld.disk.o.FS.OpenAppend(s.path + segment.LogSuffix)
 	if err != nil {
 		return err
 	}
@@ -187,52 +180,49 @@ func (l *Log) cutSegment(s *logSegment, pos int64) error {
 
 // resetTo removes everything. The new start is durable first: what an interrupted
 // reset leaves lies below it, or is set aside by recovery.
-func (l *Log) resetTo(at int64) error {
-	if err := l.leaveJournal(); err != nil {
+func (t *truncation) resetTo(at int64) error {
+	if err := t.leaveJournal(); err != nil {
 		return err
 	}
-	if err := l.forgetCheckpoint(); err != nil {
+	if err := t.log.dir.removeCheckpoint(); err != nil {
 		return err
 	}
-	if err := l.storeStart(at); err != nil {
+	if err := t.log.dir.writeStart(at); err != nil {
 		return err
 	}
-	if err := vfs.WriteFile(l.disk.o.FS, l.dir+"/"+acceptFile, nil); err != nil {
+	if err := vfs.WriteFile(t.log.disk.o.FS, t.log.dir.file(acceptFile), nil); err != nil {
 		return onDisk("write "+acceptFile, err)
 	}
-	l.mu.Lock()
-	segments := slices.Clone(l.segments)
-	l.mu.Unlock()
-	l.lower(at)
-	l.closeActive()
+	t.log.mu.Lock()
+	segments := slices.Clone(t.log.segments)
+	t.log.mu.Unlock()
+	t.lowerEnd(at)
+	t.log.commit.closeActive()
 	for i := len(segments) - 1; i >= 0; i-- {
-		if err := l.dropSegment(segments[i]); err != nil {
+		if err := t.log.dir.dropSegment(segments[i]); err != nil {
 			return final(err)
 		}
 	}
-	if err := l.reload(); err != nil {
+	if err := t.reload(); err != nil {
 		return final(err)
 	}
-	return l.cutEpochs()
+	return t.log.epochs.truncate()
 }
 
 // reload reads the directory again, as opening the log does, and shows what is
 // there. Needs keeping, writing and syncing.
-func (l *Log) reload() error {
-	fresh := newLog(l.disk, l.id, *l.cfg.Load())
-	if err := fresh.recover(); err != nil {
+func (t *truncation) reload() error {
+	fresh := newLog(t.log.disk, t.log.id, *t.log.cfg.Load())
+	if err := fresh.recover(nil); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.gen++
-	l.activeDirty, l.dirDirty = false, false
-	l.segments, l.start, l.end, l.epochs = fresh.segments, fresh.start, fresh.end, fresh.epochs
-	l.epochUnsaved = false
-	l.producers, l.txns = fresh.producers, fresh.txns
-	l.durable, l.synced, l.announced = fresh.durable, fresh.synced, fresh.announced
-	l.journaled, l.journalRound = 0, 0
-	l.opened = fresh.opened
-	l.checkpointEnd, l.checkpointAt = fresh.checkpointEnd, fresh.checkpointAt
+	t.log.mu.Lock()
+	defer t.log.mu.Unlock()
+	t.log.reader.removals++
+	t.log.segments, t.log.start, t.log.logState = fresh.segments, fresh.start, fresh.logState
+	t.log.epochs.history, t.log.epochs.unsaved = fresh.epochs.history, false
+	t.log.commit.reset(fresh.end)
+	t.log.compactor.recoveredEnd = fresh.compactor.recoveredEnd
+	t.log.checkpointer.lastEnd, t.log.checkpointer.lastTime = fresh.checkpointer.lastEnd, fresh.checkpointer.lastTime
 	return nil
 }

@@ -12,12 +12,12 @@ import (
 // Verify reads the whole log and checks every batch. Damage puts the log out of
 // service and is ErrCorrupt.
 func (l *Log) Verify(ctx context.Context) error {
-	return l.settle("verify", l.verify(ctx))
+	return l.wrapError("verify", l.verify(ctx))
 }
 
 func (l *Log) verify(ctx context.Context) error {
 	for offset := l.LogStart(); ; {
-		v, err := l.view(offset, offset+1, false)
+		v, err := l.reader.view(offset, offset+1, false)
 		if v == nil {
 			return err // the end
 		}

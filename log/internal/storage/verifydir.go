@@ -138,7 +138,7 @@ func (v *dirVerifier) run() error {
 			return err
 		}
 		v.report.Partitions++
-		p := &logVerifier{dirVerifier: v, id: id, l: newLog(v.disk, id, Config{}.withDefaults())}
+		p := &logVerifier{dirVerifier: v, id: id, logDir: v.disk.dirOf(id)}
 		if err := p.run(); err != nil {
 			return fmt.Errorf("verify %v: %w", id, err)
 		}

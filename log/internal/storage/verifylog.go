@@ -17,8 +17,8 @@ import (
 // logVerifier reads one partition for VerifyDir.
 type logVerifier struct {
 	*dirVerifier
-	id TopicPartition
-	l  *Log // of which only paths and the reading of caches are used
+	id     TopicPartition
+	logDir logDir
 
 	bases   []int64
 	files   map[int64]string // the .log file of each, or what will be it
@@ -64,7 +64,7 @@ func (p *logVerifier) rel(name string) string {
 }
 
 func (p *logVerifier) list() error {
-	names, err := p.fsys.List(p.l.dir)
+	names, err := p.fsys.List(p.logDir.path)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (p *logVerifier) list() error {
 			p.bases = append(p.bases, base)
 			p.files[base] = name
 		case ok && suffix == segment.SnapshotSuffix:
-			payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+name, segment.KindProducers)
+			payload, err := p.logDir.read(name, segment.KindProducers)
 			if err == nil && payload != nil {
 				_, _, err = decodeProducers(payload)
 			}
@@ -94,7 +94,7 @@ func (p *logVerifier) list() error {
 
 // swap takes a compaction that was interrupted as done.
 func (p *logVerifier) swap() error {
-	payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+swapFile, segment.KindSwap)
+	payload, err := p.logDir.read(swapFile, segment.KindSwap)
 	var m segment.Swap
 	if err == nil && payload != nil {
 		m, err = segment.DecodeSwap(payload)
@@ -104,13 +104,13 @@ func (p *logVerifier) swap() error {
 	}
 	if payload != nil {
 		p.add(Finding{Kind: Unfinished, Partition: p.id.String(), File: p.rel(swapFile), What: "the end of a compaction was interrupted", Do: "nothing: the next start finishes it"})
-		if _, err := p.fsys.Stat(p.l.dir + "/" + segment.Name(m.Base) + cleanedSuffix); err == nil {
+		if _, err := p.fsys.Stat(p.logDir.segmentPath(m.Base) + cleanedSuffix); err == nil {
 			p.files[m.Base] = segment.Name(m.Base) + cleanedSuffix
 		}
 		p.bases = slices.DeleteFunc(p.bases, func(base int64) bool { return slices.Contains(m.Replaced, base) })
 	}
 	for base, name := range p.files {
-		info, err := p.fsys.Stat(p.l.dir + "/" + name)
+		info, err := p.fsys.Stat(p.logDir.file(name))
 		if err != nil {
 			return err
 		}
@@ -120,16 +120,13 @@ func (p *logVerifier) swap() error {
 }
 
 func (p *logVerifier) truth() error {
-	payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+startFile, segment.KindStart)
-	if err == nil && payload != nil {
-		d := segment.Decoder{Rest: payload}
-		p.start = d.Int64()
-		err = d.Finish()
-	}
+	start, err := p.logDir.readOffset(startFile, segment.KindStart)
+	p.start = start
 	if err := p.file(p.id.String(), p.rel(startFile), Damaged, err, restoreIt); err != nil {
 		return err
 	}
-	if payload, err = segment.ReadFrame(p.fsys, p.l.dir+"/"+epochsFile, segment.KindEpochs); err == nil && payload != nil {
+	payload, err := p.logDir.read(epochsFile, segment.KindEpochs)
+	if err == nil && payload != nil {
 		p.epochs, err = decodeEpochs(payload)
 		p.haveEp = err == nil
 	}
@@ -141,25 +138,18 @@ func (p *logVerifier) checkpoint() error {
 	if n := len(p.bases); n > 1 {
 		p.durable = p.bases[n-2] // invariant 3 of Log
 	}
-	payload, err := segment.ReadFrame(p.fsys, p.l.dir+"/"+cleanerFile, segment.KindCleaner)
-	if err == nil && payload != nil {
-		d := segment.Decoder{Rest: payload}
-		d.Int64()
-		err = d.Finish()
-	}
+	_, err := p.logDir.readOffset(cleanerFile, segment.KindCleaner)
 	if err := p.file(p.id.String(), p.rel(cleanerFile), CacheDamaged, err, rebuildIt); err != nil {
 		return err
 	}
-	if payload, err = segment.ReadFrame(p.fsys, p.l.dir+"/"+durableFile, segment.KindDurable); err == nil && payload != nil {
-		d := segment.Decoder{Rest: payload}
-		p.durable = max(p.durable, d.Int64())
-		err = d.Finish()
-	}
+	durable, err := p.logDir.readOffset(durableFile, segment.KindDurable)
+	p.durable = max(p.durable, durable)
 	if err := p.file(p.id.String(), p.rel(durableFile), Damaged, err, restoreIt); err != nil {
 		return err
 	}
 	var cp *segment.Checkpoint
-	if payload, err = segment.ReadFrame(p.fsys, p.l.dir+"/"+checkpointFile, segment.KindCheckpoint); err == nil && payload != nil {
+	payload, err := p.logDir.read(checkpointFile, segment.KindCheckpoint)
+	if err == nil && payload != nil {
 		cp, err = decodeCheckpoint(payload)
 	}
 	if err != nil || cp == nil {
@@ -186,12 +176,12 @@ func (p *logVerifier) segment(i int) error {
 	base, last := p.bases[i], i == len(p.bases)-1
 	name := p.files[base]
 	p.report.Segments++
-	f, err := p.fsys.Open(p.l.dir + "/" + name)
+	f, err := p.fsys.Open(p.logDir.file(name))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	s := newSegment(p.l.dir, base)
+	s := p.logDir.newSegment(base)
 	s.Size = p.sizes[base]
 	index := &indexVerifier{}
 	if !last {
@@ -270,7 +260,7 @@ func (p *logVerifier) bad(i int, pos int64, sc *segment.Scanner, cause error) {
 
 // index loads a finished segment's index files, if they are there.
 func (p *logVerifier) index(s *logSegment) (*indexVerifier, error) {
-	x, name, err := p.l.loadIndex(s)
+	x, name, err := p.logDir.readIndex(s)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}

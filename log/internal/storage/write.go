@@ -14,82 +14,80 @@ const smallWrite = 32 << 10
 
 // write puts the planned batches at the end of the last segment's file, or
 // nothing. Needs writing.
-func (l *Log) write(batches []byte, origin Origin) error {
+func (a *appender) write(batches []byte, origin Origin) error {
 	var err error
 	if origin == Replication {
-		_, err = l.active.Write(batches)
+		_, err = a.log.commit.active.Write(batches)
 	} else {
-		err = l.writeStamped()
+		err = a.writeStamped()
 	}
 	if err == nil {
 		return nil
 	}
-	l.mu.Lock()
-	size := l.segments[len(l.segments)-1].Size
-	l.mu.Unlock()
-	if cerr := l.active.Truncate(size); cerr != nil {
+	a.log.mu.Lock()
+	size := a.log.lastSegment().Size
+	a.log.mu.Unlock()
+	if cerr := a.log.commit.active.Truncate(size); cerr != nil {
 		return &diskError{fmt.Errorf("write: %v; and cutting it off again: %v", err, cerr)}
 	}
 	return onDisk("write", err)
 }
 
 // writeStamped writes own headers and the given records. Needs writing.
-func (l *Log) writeStamped() error {
-	l.buf = l.buf[:0]
-	for i := range l.planned {
-		p := &l.planned[i]
-		at := len(l.buf)
+func (a *appender) writeStamped() error {
+	a.buf = a.buf[:0]
+	for i := range a.planned {
+		p := &a.planned[i]
+		at := len(a.buf)
 		small := len(p.raw) <= smallWrite
 		if small {
-			l.buf = append(l.buf, p.raw...)
+			a.buf = append(a.buf, p.raw...)
 		} else {
-			l.buf = append(l.buf, p.raw[:record.HeaderSize]...)
+			a.buf = append(a.buf, p.raw[:record.HeaderSize]...)
 		}
-		head := l.buf[at:]
+		head := a.buf[at:]
 		p.header.Put(head)
 		if p.stamp {
 			p.header.CRC = record.ChecksumParts(head, p.raw[record.HeaderSize:])
 			p.header.Put(head)
 		}
-		if small && len(l.buf) < smallWrite {
+		if small && len(a.buf) < smallWrite {
 			continue
 		}
-		if err := l.flush(); err != nil {
+		if err := a.flush(); err != nil {
 			return err
 		}
 		if !small {
-			if _, err := l.active.Write(p.raw[record.HeaderSize:]); err != nil {
+			if _, err := a.log.commit.active.Write(p.raw[record.HeaderSize:]); err != nil {
 				return err
 			}
 		}
 	}
-	return l.flush()
+	return a.flush()
 }
 
-func (l *Log) flush() error {
-	if len(l.buf) == 0 {
+func (a *appender) flush() error {
+	if len(a.buf) == 0 {
 		return nil
 	}
-	_, err := l.active.Write(l.buf)
-	l.buf = l.buf[:0]
+	_, err := a.log.commit.active.Write(a.buf)
+	a.buf = a.buf[:0]
 	return err
 }
 
 // openActive opens the last segment for appending, if it is not. Needs writing.
-func (l *Log) openActive() error {
-	if l.active != nil {
+func (a *appender) openActive() error {
+	if a.log.commit.active != nil {
 		return nil
 	}
-	l.mu.Lock()
-	s := l.segments[len(l.segments)-1]
-	l.mu.Unlock()
-	f, err := l.disk.writers.file(l, func() (vfs.File, error) { return l.disk.o.FS.OpenAppend(s.path + segment.LogSuffix) })
+	a.log.mu.Lock()
+	s := a.log.lastSegment()
+	a.log.mu.Unlock()
+	f, err := a.log.disk.writers.file(a.log, func() (vfs.File, error) { return a.log.disk.o.FS.OpenAppend(s.path + segment.LogSuffix) })
 	if err != nil {
 		return onDisk("open segment", err)
 	}
-	l.mu.Lock()
-	l.active = f
-	l.mu.Unlock()
-	l.disk.keeper.tend(l)
+	a.log.commit.opened(f)
+	a.log.disk.keeper.tend(a.log)
 	return nil
 }

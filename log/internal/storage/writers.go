@@ -78,7 +78,7 @@ func (w *writers) crowded() bool {
 func (w *writers) closeSynced() bool {
 	before := w.count()
 	for _, l := range w.logs() {
-		if l.closeIdle(); w.count() < before {
+		if l.appender.closeIdle(); w.count() < before {
 			return true
 		}
 	}
@@ -134,7 +134,7 @@ func (w *writers) makeRoom() error {
 	for full, closing := w.full(); full && len(oldest) > 0; full, closing = w.full() {
 		var rest []func() error
 		for _, l := range oldest[:min(closing, len(oldest))] {
-			rest = append(rest, l.rest)
+			rest = append(rest, l.appender.syncAndClose)
 		}
 		oldest = oldest[len(rest):]
 		if err := runAll(rest, w.d.o.SyncParallel); err != nil {
@@ -149,60 +149,60 @@ func (w *writers) oldest() []*Log {
 	logs := w.logs()
 	appended := make(map[*Log]int64, len(logs))
 	for _, l := range logs {
-		appended[l] = l.lastAppendMs()
+		appended[l] = l.appender.lastAppendMs()
 	}
 	slices.SortFunc(logs, func(a, b *Log) int { return cmp.Compare(appended[a], appended[b]) })
 	return logs
 }
 
 // lastAppendMs is the clock at the last append to the last segment.
-func (l *Log) lastAppendMs() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.segments[len(l.segments)-1].LastMs
+func (a *appender) lastAppendMs() int64 {
+	a.log.mu.Lock()
+	defer a.log.mu.Unlock()
+	return a.log.lastSegment().LastMs
 }
 
-// rest syncs and closes the file that the log appends to, unless somebody is at it.
-func (l *Log) rest() error { return l.closeFile(true) }
+// syncAndClose syncs and closes the file that the log appends to, unless somebody is at it.
+func (a *appender) syncAndClose() error { return a.closeFile(true) }
 
 // closeIdle closes that file if it is synced.
-func (l *Log) closeIdle() { _ = l.closeFile(false) } // only a sync can fail
+func (a *appender) closeIdle() { _ = a.closeFile(false) } // only a sync can fail
 
-func (l *Log) closeFile(dirtyToo bool) error {
-	if !l.writing.tryLock() {
+func (a *appender) closeFile(dirtyToo bool) error {
+	if !a.log.writing.tryLock() {
 		return nil
 	}
-	defer l.writing.unlock()
-	if !l.syncing.tryLock() {
+	defer a.log.writing.unlock()
+	if !a.log.syncing.tryLock() {
 		return nil
 	}
-	defer l.disk.commit.add(l) // it may have passed over the log meanwhile
-	defer l.syncing.unlock()
-	l.mu.Lock()
-	open, dirty := l.active != nil, l.activeDirty
-	l.mu.Unlock()
+	defer a.log.disk.commit.add(a.log) // it may have passed over the log meanwhile
+	defer a.log.syncing.unlock()
+	a.log.mu.Lock()
+	open, dirty := a.log.commit.active != nil, a.log.commit.activeDirty
+	a.log.mu.Unlock()
 	if !open || dirty && !dirtyToo {
 		return nil
 	}
 	if dirty {
-		if err := l.syncNow(); err != nil {
+		if err := a.log.commit.syncNow(); err != nil {
 			return err
 		}
 	}
-	l.closeActive()
-	l.buf, l.planned = nil, nil
+	a.log.commit.closeActive()
+	a.buf, a.planned = nil, nil
 	return nil
 }
 
 // closeActive closes the last segment's file, which is synced. Needs writing and
 // syncing.
-func (l *Log) closeActive() {
-	l.mu.Lock()
-	f := l.active
-	l.active = nil
-	l.mu.Unlock()
+func (cs *commitState) closeActive() {
+	cs.log.mu.Lock()
+	f := cs.active
+	cs.active = nil
+	cs.log.mu.Unlock()
 	if f != nil {
 		_ = f.Close()
-		l.disk.writers.closed(l)
+		cs.log.disk.writers.closed(cs.log)
 	}
 }
