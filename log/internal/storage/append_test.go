@@ -83,7 +83,7 @@ func TestAppendRefusesBadBatches(t *testing.T) {
 		"no sequence":         {producerBatch(1, 0, -1, false, "x"), ErrInvalidRecord},
 		"two of one producer": {append(producerBatch(1, 0, 0, false, "x"), producerBatch(1, 0, 1, false, "x")...), ErrInvalidRecord},
 	} {
-		if _, err := l.Append(c.batch, AppendOptions{}); !errors.Is(err, c.want) || !IsBadBatch(err) {
+		if _, err := l.Append(c.batch, AppendOptions{}); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

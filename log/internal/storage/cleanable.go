@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -102,7 +101,7 @@ func (lc *compactor) firstDirty() (int64, error) {
 		err = fmt.Errorf("%w: first dirty offset %d, the log ends at %d", segment.ErrDamaged, at, end)
 	}
 	if err != nil {
-		if !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
+		if !segment.IsUndecodable(err) {
 			return 0, err
 		}
 		at = 0

@@ -59,16 +59,6 @@ type cleanPass struct {
 	batch []byte
 }
 
-// Clean compacts the log as far as it can at a time below a high watermark,
-// whatever its configuration says about when. The disk does this by itself for
-// logs with Config.Compact; call it to have it done at a certain moment. It fails
-// with ErrClosed if the log is closed meanwhile.
-func (l *Log) Clean(ctx context.Context, now time.Time, highWatermark int64) (CleanStats, error) {
-	var stats CleanStats
-	err := l.compactor.clean(ctx, now, highWatermark, &throttle{}, &stats)
-	return stats, l.wrapError("compact", err)
-}
-
 // clean makes passes until nothing is dirty that may be cleaned.
 func (lc *compactor) clean(ctx context.Context, now time.Time, highWatermark int64, limit *throttle, stats *CleanStats) error {
 	lc.log.cleaning.lock()

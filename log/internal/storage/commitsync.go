@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"sync"
@@ -60,6 +61,14 @@ func syncFile(f vfs.File) error {
 		return fmt.Errorf("sync segment %s: %w", path.Base(f.Name()), err)
 	}
 	return nil
+}
+
+// finishFile syncs f unless err is set, closes it, and returns the first error.
+func finishFile(f vfs.File, err error) error {
+	if err == nil {
+		err = f.SyncData()
+	}
+	return cmp.Or(err, f.Close())
 }
 
 // runAll makes all calls, some at a time, and returns the first error.

@@ -61,15 +61,6 @@ func (c epochCache) cutStart(start int64) epochCache {
 	return rest
 }
 
-// at is the epoch of the record at an offset, -1 if that is before the first.
-func (c epochCache) at(offset int64) int32 {
-	i := sort.Search(len(c), func(i int) bool { return c[i].start > offset })
-	if i == 0 {
-		return -1
-	}
-	return c[i-1].epoch
-}
-
 // end is Log.EpochEnd for a log that ends at logEnd.
 func (c epochCache) end(epoch int32, logEnd int64) (int32, int64) {
 	if epoch < 0 || len(c) == 0 || epoch > c.latest() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Kinds of failure that callers branch on; every error wraps at most one of them.
@@ -68,14 +67,6 @@ func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
 // Unwrap is the cause.
 func (e *CorruptError) Unwrap() error { return e.Cause }
-
-// IsBadBatch reports whether an append failed because of the bytes it was given
-// and would fail again: checksum, lengths, format, size, codec, or what a client
-// must not send.
-func IsBadBatch(err error) bool {
-	return errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrMagic) || errors.Is(err, record.ErrTooLarge) ||
-		errors.Is(err, record.ErrCodec) || errors.Is(err, ErrInvalidRecord)
-}
 
 // inUse is the refusal of a directory that another process has: vfs.ErrLocked, too.
 type inUse struct{ error }

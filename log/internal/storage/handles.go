@@ -56,7 +56,7 @@ func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 	h = &handle{seg: s, ready: make(chan struct{}), loading: newIOLock(), refs: 1}
 	c.bySeg[s] = h
 	h.at = c.recent.PushFront(h)
-	evicted := c.evict()
+	evicted := c.evict(c.limit)
 	c.mu.Unlock()
 
 	h.file, h.err = c.fsys.Open(s.path + segment.LogSuffix)
@@ -73,8 +73,8 @@ func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 }
 
 // evict takes idle handles out of a cache that is too large. Needs mu.
-func (c *handleCache) evict() (idle []*handle) {
-	for e := c.recent.Back(); e != nil && c.recent.Len() > c.limit; {
+func (c *handleCache) evict(limit int) (idle []*handle) {
+	for e := c.recent.Back(); e != nil && c.recent.Len() > limit; {
 		h := e.Value.(*handle)
 		e = e.Prev()
 		if h.refs == 0 {
@@ -88,15 +88,7 @@ func (c *handleCache) evict() (idle []*handle) {
 // closeIdle closes what nobody is reading, and says how many files that were.
 func (c *handleCache) closeIdle() (closed int) {
 	c.mu.Lock()
-	var idle []*handle
-	for e := c.recent.Back(); e != nil; {
-		h := e.Value.(*handle)
-		e = e.Prev()
-		if h.refs == 0 {
-			c.remove(h)
-			idle = append(idle, h)
-		}
-	}
+	idle := c.evict(0)
 	c.mu.Unlock()
 	for _, h := range idle {
 		_ = h.file.Close() // it was only read

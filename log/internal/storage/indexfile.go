@@ -84,7 +84,7 @@ func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]by
 	if err == nil && x != nil {
 		return x, nil, nil
 	}
-	if err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
+	if err != nil && !segment.IsUndecodable(err) {
 		return nil, nil, err
 	}
 	old = &unusableIndex{name, err}
@@ -219,7 +219,7 @@ func (il *indexLoader) producersAt(s *logSegment) (p producerTable, sure bool, e
 // that can be read.
 func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err error) {
 	payload, err := segment.ReadFrame(ld.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
-	if err != nil && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, segment.ErrNewer) {
+	if err != nil && !segment.IsUndecodable(err) {
 		return t, false, err
 	}
 	if err != nil || payload == nil {

@@ -58,13 +58,6 @@ func (l *Log) LeaderEpoch() int32 {
 	return l.epochs.history.latest()
 }
 
-// EpochAt is the leader epoch of the record at offset, -1 if it is not known.
-func (l *Log) EpochAt(offset int64) int32 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.epochs.history.at(offset)
-}
-
 // EpochEnd answers OffsetForLeaderEpoch: the largest epoch in the log that is not
 // above the one asked for, and where it ends. Both are -1 if the log has no such.
 func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {

@@ -160,17 +160,6 @@ func (l *Log) LastStable(highWatermark int64) int64 {
 	return l.txns.lastStable(highWatermark)
 }
 
-// Producer is what is known of one producer.
-func (l *Log) Producer(id int64) (ProducerState, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	p := l.producers.byID[id]
-	if p == nil {
-		return ProducerState{}, false
-	}
-	return p.state(id), true
-}
-
 // Producers is what is known of all producers, ordered by id.
 func (l *Log) Producers() []ProducerState {
 	l.mu.Lock()

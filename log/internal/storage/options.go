@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -134,45 +135,19 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	if o.SyncInterval == 0 {
-		o.SyncInterval = 100 * time.Millisecond
-	}
-	if o.JournalFileBytes == 0 {
-		o.JournalFileBytes = 16 << 20
-	}
-	if o.JournalFiles == 0 {
-		o.JournalFiles = 16
-	}
-	if o.JournalAge == 0 {
-		o.JournalAge = 5 * time.Second
-	}
-	if o.SyncParallel == 0 {
-		o.SyncParallel = 16
-	}
-	if o.CheckpointInterval == 0 {
-		o.CheckpointInterval = 30 * time.Second
-	}
-	if o.MaxOpenSegments == 0 {
-		o.MaxOpenSegments = 256
-	}
-	if o.syncAllFrom == 0 {
-		o.syncAllFrom = 256
-	}
-	if o.MaxOpenWriters == 0 {
-		o.MaxOpenWriters = 4096
-	}
-	if o.CleanerInterval == 0 {
-		o.CleanerInterval = 15 * time.Second
-	}
-	if o.CleanerBytesPerSecond == 0 {
-		o.CleanerBytesPerSecond = 64 << 20
-	}
-	if o.CleanerMemory == 0 {
-		o.CleanerMemory = 128 << 20
-	}
-	if o.MinFreeBytes == 0 {
-		o.MinFreeBytes = 64 << 20
-	}
+	o.SyncInterval = cmp.Or(o.SyncInterval, 100*time.Millisecond)
+	o.JournalFileBytes = cmp.Or(o.JournalFileBytes, 16<<20)
+	o.JournalFiles = cmp.Or(o.JournalFiles, 16)
+	o.JournalAge = cmp.Or(o.JournalAge, 5*time.Second)
+	o.SyncParallel = cmp.Or(o.SyncParallel, 16)
+	o.CheckpointInterval = cmp.Or(o.CheckpointInterval, 30*time.Second)
+	o.MaxOpenSegments = cmp.Or(o.MaxOpenSegments, 256)
+	o.syncAllFrom = cmp.Or(o.syncAllFrom, 256)
+	o.MaxOpenWriters = cmp.Or(o.MaxOpenWriters, 4096)
+	o.CleanerInterval = cmp.Or(o.CleanerInterval, 15*time.Second)
+	o.CleanerBytesPerSecond = cmp.Or(o.CleanerBytesPerSecond, 64<<20)
+	o.CleanerMemory = cmp.Or(o.CleanerMemory, 128<<20)
+	o.MinFreeBytes = cmp.Or(o.MinFreeBytes, 64<<20)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

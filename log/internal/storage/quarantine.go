@@ -61,18 +61,12 @@ func (d *Disk) copyAside(from vfs.File, pos, size int64, what string) (kept stri
 		n, err = from.ReadAt(buf[:min(int64(len(buf)), size-pos)], pos)
 		if n > 0 {
 			pos += int64(n)
-			err = nil
 			_, err = to.Write(buf[:n])
 		} else if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
 	}
-	if err == nil {
-		err = to.SyncData()
-	}
-	if cerr := to.Close(); err == nil {
-		err = cerr
-	}
+	err = finishFile(to, err)
 	if err != nil {
 		_ = d.o.FS.Remove(kept) // the original is still where it was
 		return "", err

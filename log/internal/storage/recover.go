@@ -154,7 +154,7 @@ func (r *recovery) loadCheckpoint() error {
 // setAside moves a cache that cannot be used to quarantine/. Errors of the disk
 // stay errors.
 func (r *recovery) setAside(name string, cause error) error {
-	if !errors.Is(cause, segment.ErrDamaged) && !errors.Is(cause, segment.ErrNewer) {
+	if !segment.IsUndecodable(cause) {
 		return cause
 	}
 	if err := r.l.dir.quarantineCache(r.l.dir.file(name), name, cause); err != nil {

@@ -83,11 +83,7 @@ func (r *recovery) sync() error {
 		if err != nil {
 			return onDisk("open segment", err)
 		}
-		err = f.SyncData()
-		if cerr := f.Close(); err == nil {
-			err = cerr
-		}
-		if err != nil {
+		if err := finishFile(f, nil); err != nil {
 			return &diskError{fmt.Errorf("sync segment: %v", err)}
 		}
 	}

@@ -68,7 +68,7 @@ func (s *Stored) Check() error {
 		return nil
 	}
 	sum := crc32.New(segment.Castagnoli)
-	if _, err := io.Copy(sum, io.NewSectionReader(s, checksummed, int64(s.Header.Size())-checksummed)); err != nil {
+	if _, err := io.Copy(sum, io.NewSectionReader(s, record.ChecksumFrom, int64(s.Header.Size())-record.ChecksumFrom)); err != nil {
 		return err
 	}
 	if sum.Sum32() == s.Header.CRC {
@@ -79,9 +79,6 @@ func (s *Stored) Check() error {
 		Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum.Sum32(), s.Header.BaseOffset, s.Header.CRC),
 	}))
 }
-
-// checksummed is where the part of a batch begins that its checksum covers.
-const checksummed = 21
 
 // Close gives the file back. It may be called more than once.
 func (s *Stored) Close() {

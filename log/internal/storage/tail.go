@@ -225,12 +225,7 @@ func (r *recovery) cutTail(s *logSegment) error {
 	if err == nil {
 		err = f.Truncate(s.Size)
 	}
-	if err == nil {
-		err = f.SyncData()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = finishFile(f, err)
 	if err != nil {
 		return onDisk("cut segment", err)
 	}

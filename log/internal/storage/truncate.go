@@ -168,14 +168,7 @@ func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
 	if err != nil {
 		return err
 	}
-	err = f.Truncate(pos)
-	if err == nil {
-		err = f.SyncData()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return finishFile(f, f.Truncate(pos))
 }
 
 // resetTo removes everything. The new start is durable first: what an interrupted

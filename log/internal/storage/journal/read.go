@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -148,12 +149,7 @@ func (j *Contents) scan(f vfs.File, size int64) error {
 // order puts the records that are needed in the order of their rounds, and checks
 // that none is missing.
 func (j *Contents) order() error {
-	slices.SortFunc(j.records, func(a, b storedRecord) int {
-		if a.round < b.round {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(j.records, func(a, b storedRecord) int { return cmp.Compare(a.round, b.round) })
 	if len(j.records) == 0 {
 		return nil
 	}

@@ -56,6 +56,9 @@ var (
 	ErrNewer   = errors.New("written by a newer version of millrace")
 )
 
+// IsUndecodable reports whether err is about a file's contents rather than about I/O.
+func IsUndecodable(err error) bool { return errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewer) }
+
 // AppendFrame wraps a payload.
 func AppendFrame(dst []byte, kind string, payload []byte) []byte {
 	at := len(dst)
