@@ -10,6 +10,41 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
+// Origin is who appends, which decides what is checked.
+type Origin uint8
+
+const (
+	// Client appends one batch whose producer sequence must be the next one.
+	Client Origin = iota
+	// Coordinator appends markers and the records of coordinators; epochs are
+	// checked, sequences are not.
+	Coordinator
+	// Replication appends what a leader has checked, with its offsets and epochs.
+	Replication
+)
+
+// AppendOptions says how batches are appended.
+type AppendOptions struct {
+	Origin Origin
+	// LeaderEpoch is stamped into the batches; Replication keeps what they carry.
+	LeaderEpoch int32
+	// FromZero requires a producer that the log does not know to begin with sequence 0.
+	FromZero bool
+}
+
+// Ticket is where an append went. It is acknowledged when Durable() > LastOffset.
+type Ticket struct {
+	BaseOffset int64
+	LastOffset int64
+	// LogStart is the log's start at that moment.
+	LogStart int64
+	// AppendTimeMs is the timestamp that the broker set, -1 if it did not.
+	AppendTimeMs int64
+	// Duplicate reports that the batch was appended before, at these offsets.
+	// Nothing was written; acknowledge it like the first time.
+	Duplicate bool
+}
+
 // appender is a log's write path. Its methods require writing, except validate and
 // those that close the file.
 type appender struct {
@@ -222,4 +257,21 @@ func (a *appender) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
 	return s.Size > 0 && (s.Size+sizeBytes > cfg.SegmentBytes ||
 		lastOffset-s.Base > math.MaxInt32 ||
 		now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds())
+}
+
+// publish shows the planned batches, which are in the file, to everyone. base is
+// where the log ended before. Needs writing.
+func (a *appender) publish(nowMs int64) (base int64) {
+	cfg := a.log.cfg.Load()
+	a.log.mu.Lock()
+	defer a.log.mu.Unlock()
+	base = a.log.end
+	s := a.log.lastSegment()
+	for i := range a.planned {
+		p := &a.planned[i]
+		a.log.apply(s, &p.header, p.marker, cfg.IndexInterval, nowMs)
+	}
+	a.log.producers.bound(cfg.MaxProducers)
+	a.log.commit.appended(a.log.end)
+	return base
 }

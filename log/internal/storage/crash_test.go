@@ -1,7 +1,11 @@
 package storage
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -274,3 +279,310 @@ func (w *crashWorkload) cut(op vfs.Op, name string) {
 		w.failed = fmt.Errorf("kill %d, before %v of %s: %w", w.cuts, op, name, err)
 	}
 }
+
+// batchStart is where the batch that holds an offset begins.
+func batchStart(batches []keptBatch, offset int64) int64 {
+	start := int64(0)
+	for _, b := range batches {
+		if b.base <= offset {
+			start = b.base
+		}
+	}
+	return start
+}
+
+// crashExpect is what must be true after a crash.
+type crashExpect struct {
+	batches             []keptBatch
+	floor               int64
+	startLow, startHigh int64
+}
+
+func (e *crashExpect) check(fs *vfs.Mem, rng *rand.Rand, options func(*Options), again int) error {
+	bare := fs.CrashClone(rng) // all of it is durable: a copy
+	var second *vfs.Mem
+	if again > 0 {
+		left := rng.IntN(30)
+		fs.Inject(func(op vfs.Op, _ string) error {
+			if op.Changes() {
+				if left--; left == 0 {
+					second = fs.CrashClone(rng)
+				}
+			}
+			return nil
+		})
+	}
+	n, l, err := e.open(fs, options)
+	if err != nil {
+		return err
+	}
+	fs.Inject(nil)
+	got := describe(l)
+	if err := n.Close(-1); err != nil {
+		return err
+	}
+	if err := dropCaches(bare, e.startHigh == 0, rng); err != nil {
+		return err
+	}
+	n, l, err = e.open(bare, options)
+	if err != nil {
+		return fmt.Errorf("without caches: %w", err)
+	}
+	if again := describe(l); again != got {
+		return fmt.Errorf("with caches:\n%s\nwithout:\n%s\n%s", got, again, n.logs)
+	}
+	if err := n.Close(-1); err != nil {
+		return err
+	}
+	if second != nil {
+		if err := e.check(second, rng, options, again-1); err != nil {
+			return fmt.Errorf("crash during recovery: %w", err)
+		}
+	}
+	return nil
+}
+
+// checkKill starts again after a kill, and cuts the power once the log is open.
+func (e *crashExpect) checkKill(fs *vfs.Mem, rng *rand.Rand, options func(*Options)) error {
+	n, l, err := e.open(fs, options)
+	if err != nil {
+		return err
+	}
+	after := *e
+	after.floor, after.startLow, after.startHigh = l.LogEnd(), l.LogStart(), l.LogStart()
+	clone := fs.CrashClone(rng)
+	if err := n.Close(-1); err != nil {
+		return err
+	}
+	n, _, err = after.open(clone, options)
+	if err != nil {
+		return fmt.Errorf("power cut after a kill: %w", err)
+	}
+	return n.Close(-1)
+}
+
+// open recovers a disk and compares its log with what may be there.
+func (e *crashExpect) open(fs *vfs.Mem, options func(*Options)) (*node, *Log, error) {
+	n, err := tryDisk(fs, options)
+	if err != nil {
+		return nil, nil, err
+	}
+	l, err := n.OpenLog(topic, 0, crashConfig())
+	if err != nil {
+		return nil, nil, err
+	}
+	start, end := l.LogStart(), l.LogEnd()
+	if start < e.startLow || start > e.startHigh {
+		return nil, nil, fmt.Errorf("starts at %d, expected %d to %d", start, e.startLow, e.startHigh)
+	}
+	if end < e.floor {
+		return nil, nil, fmt.Errorf("ends at %d, %d was durable; %+v", end, e.floor, l.Recovery())
+	}
+	return n, l, e.compare(l, start, end)
+}
+
+func (e *crashExpect) compare(l *Log, start, end int64) error {
+	rest := e.batches
+	for len(rest) > 1 && rest[1].base <= start {
+		rest = rest[1:]
+	}
+	for offset := start; offset < end; {
+		data, err := l.Read(offset, 1, end)
+		if err != nil {
+			return err
+		}
+		h, err := record.Check(data, record.Limits{})
+		if err != nil {
+			return err
+		}
+		if len(rest) == 0 || rest[0].base != h.BaseOffset || !bytes.Equal(rest[0].body, data[16:]) {
+			return fmt.Errorf("the batch at offset %d is not the one that was appended", h.BaseOffset)
+		}
+		rest, offset = rest[1:], h.LastOffset()+1
+	}
+	return nil
+}
+
+// describe is everything a log knows besides its records.
+func describe(l *Log) string {
+	var out strings.Builder
+	start, end := l.LogStart(), l.LogEnd()
+	fmt.Fprintf(&out, "offsets %d to %d, last stable %d, epoch %d\n", start, end, l.LastStable(end), l.LeaderEpoch())
+	for _, p := range l.Producers() {
+		fmt.Fprintf(&out, "producer %+v\n", p)
+	}
+	aborted, err := l.AbortedTransactions(start, end)
+	fmt.Fprintln(&out, "aborted", aborted, err)
+	for offset := start; offset <= end; offset += 5 {
+		fmt.Fprint(&out, " ", l.EpochAt(offset))
+	}
+	for _, ms := range []int64{0, 1001, 1002} {
+		at, ok, err := l.OffsetForTimestamp(ms, end)
+		fmt.Fprintln(&out, "\ntime", ms, at, ok, err)
+	}
+	at, ok, err := l.MaxTimestamp()
+	fmt.Fprintln(&out, "highest", at, ok, err)
+	return out.String()
+}
+
+// dropCaches removes or damages files that can be rebuilt. Producer snapshots can
+// only where the log has its first record.
+func dropCaches(fs *vfs.Mem, snapshotsToo bool, rng *rand.Rand) error {
+	dir := "/data/topics/" + TopicPartition{topic, 0}.String()
+	names, err := fs.List(dir)
+	if err != nil {
+		return nil // cut before there was a partition
+	}
+	for _, name := range names {
+		_, suffix, isSegment := segment.ParseName(name)
+		cache := name == checkpointFile || isSegment && suffix != segment.LogSuffix
+		if !cache || suffix == segment.SnapshotSuffix && !snapshotsToo {
+			continue
+		}
+		if rng.IntN(3) == 0 {
+			if err := flipBit(fs, dir+"/"+name, rng); err != nil {
+				return err
+			}
+		} else if err := fs.Remove(dir + "/" + name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// flipBit damages a file in one place.
+func flipBit(fs vfs.FS, name string, rng *rand.Rand) error {
+	b, err := vfs.ReadFile(fs, name, 1<<30)
+	if err != nil || len(b) == 0 {
+		return err
+	}
+	b[rng.IntN(len(b))] ^= 1 << rng.IntN(8)
+	return vfs.WriteFile(fs, name, b)
+}
+
+var errKilled = errors.New("the process is gone")
+
+// process is a file system as one process uses it. After kill all its calls fail
+// and its locks are free, and what it wrote is still there: kill -9.
+type process struct {
+	vfs.FS
+
+	mu    sync.Mutex
+	left  int // calls until it is killed, 0 never
+	dead  bool
+	locks []io.Closer
+}
+
+// kill returns once no call is under way.
+func (p *process) kill() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dead = true
+	for _, l := range p.locks {
+		_ = l.Close() // the file system frees it
+	}
+}
+
+// endAfter has it killed after some calls; 0 lets it live.
+func (p *process) endAfter(calls int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left = calls
+}
+
+func (p *process) gone() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.dead
+}
+
+// call makes one call, unless the process is gone.
+func (p *process) call(f func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.left > 0 {
+		p.left--
+		p.dead = p.dead || p.left == 0
+	}
+	if p.dead {
+		return errKilled
+	}
+	return f()
+}
+
+func (p *process) open(open func(string) (vfs.File, error), name string) (f vfs.File, err error) {
+	err = p.call(func() (err error) {
+		f, err = open(name)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &processFile{f, p}, nil
+}
+
+func (p *process) Create(name string) (vfs.File, error)     { return p.open(p.FS.Create, name) }
+func (p *process) Open(name string) (vfs.File, error)       { return p.open(p.FS.Open, name) }
+func (p *process) OpenAppend(name string) (vfs.File, error) { return p.open(p.FS.OpenAppend, name) }
+func (p *process) OpenWrite(name string) (vfs.File, error)  { return p.open(p.FS.OpenWrite, name) }
+func (p *process) Link(oldname, newname string) error {
+	return p.call(func() error { return p.FS.Link(oldname, newname) })
+}
+func (p *process) Remove(name string) error {
+	return p.call(func() error { return p.FS.Remove(name) })
+}
+func (p *process) RemoveAll(name string) error {
+	return p.call(func() error { return p.FS.RemoveAll(name) })
+}
+func (p *process) Rename(from, to string) error {
+	return p.call(func() error { return p.FS.Rename(from, to) })
+}
+func (p *process) SyncAll(dir string) error {
+	return p.call(func() error { return vfs.SyncAll(p.FS, dir) })
+}
+func (p *process) MkdirAll(dir string) error {
+	return p.call(func() error { return p.FS.MkdirAll(dir) })
+}
+func (p *process) SyncDir(dir string) error {
+	return p.call(func() error { return p.FS.SyncDir(dir) })
+}
+func (p *process) Stat(name string) (info fs.FileInfo, err error) {
+	err = p.call(func() (err error) {
+		info, err = p.FS.Stat(name)
+		return err
+	})
+	return info, err
+}
+func (p *process) Lock(name string) (l io.Closer, err error) {
+	err = p.call(func() (err error) {
+		if l, err = p.FS.Lock(name); err == nil {
+			p.locks = append(p.locks, l)
+		}
+		return err
+	})
+	return l, err
+}
+
+type processFile struct {
+	vfs.File
+	p *process
+}
+
+func (f *processFile) Write(b []byte) (n int, err error) {
+	err = f.p.call(func() (err error) {
+		n, err = f.File.Write(b)
+		return err
+	})
+	return n, err
+}
+func (f *processFile) WriteAt(b []byte, at int64) (n int, err error) {
+	err = f.p.call(func() (err error) {
+		n, err = f.File.WriteAt(b, at)
+		return err
+	})
+	return n, err
+}
+func (f *processFile) Truncate(size int64) error {
+	return f.p.call(func() error { return f.File.Truncate(size) })
+}
+func (f *processFile) SyncData() error { return f.p.call(f.File.SyncData) }

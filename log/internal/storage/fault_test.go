@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
@@ -268,4 +269,83 @@ func TestWaitDurableEnds(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatalf("the second time: %v", err)
 	}
+}
+
+// TestAFailedSyncIsKnownAtOnce: a test with crashes at random found, in two of two hundred
+// runs, less in a log than had been acknowledged. The process had been killed within a sync
+// of the settler's, which failed. Before the settler had said so, a round of the commit loop
+// locked the log, found nothing dirty, since the settler had taken that, and so nothing to
+// sync, and acknowledged what the failed sync was to have made durable. On a real disk the
+// same would have turned a failed fsync into an acknowledgement.
+func TestAFailedSyncIsKnownAtOnce(t *testing.T) {
+	m := vfs.NewMem()
+	n, logs := journalDisk(t, m, 1, func(o *Options) { o.Journal, o.JournalAge = JournalOff, time.Hour })
+	l := logs[0]
+	l.syncing.lock() // so that no round syncs
+	durableBefore := l.Durable()
+	mustAppend(t, l, plainBatch("x"))
+	m.Inject(func(op vfs.Op, _ string) error {
+		if op == vfs.OpSyncData {
+			return errKilled
+		}
+		return nil
+	})
+	err := l.commit.syncNow()
+	failed := n.Err()
+	m.Inject(nil)
+	l.syncing.unlock()
+	if err == nil || failed == nil {
+		t.Fatalf("a failed sync gives %v, and the disk %v while the log is locked", err, failed)
+	}
+	if got := l.Durable(); got != durableBefore {
+		t.Errorf("durable up to %d after the sync of it failed, was %d", got, durableBefore)
+	}
+}
+
+// TestAFullDiskIsToldOnce refuses a thousand appends: the log has one line that says
+// what to do, and one when there is room again; and not another pair a moment later.
+func TestAFullDiskIsToldOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := vfs.NewMem()
+		n := openDisk(t, m, func(o *Options) { o.MinFreeBytes = 10_000 })
+		l := openTestLog(t, n, Config{})
+		mustAppend(t, l, plainBatch("x"))
+		told := func(full, room int) {
+			t.Helper()
+			synctest.Wait()
+			out := n.logs.String()
+			if f, r := strings.Count(out, "the disk is full"), strings.Count(out, "room on the disk again"); f != full || r != room {
+				t.Fatalf("told %d times that it is full, %d times that it is not, want %d and %d\n%s", f, r, full, room, out)
+			}
+			if full > 0 && !strings.Contains(out, "lower the retention") {
+				t.Fatal("no word about what to do")
+			}
+		}
+		refuse := func() {
+			t.Helper()
+			m.Limit(m.Used() + 5_000)
+			if err := n.measure(); err != nil {
+				t.Fatal(err)
+			}
+			for range 1000 {
+				if _, err := l.Append(plainBatch("x"), AppendOptions{}); !errors.Is(err, ErrFull) {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(10 * keepInterval)
+		}
+		refuse()
+		told(1, 0)
+		m.Limit(0)
+		mustAppend(t, l, plainBatch("x"))
+		time.Sleep(3 * keepInterval)
+		told(1, 1)
+		refuse()
+		told(1, 1)
+		m.Limit(0)
+		time.Sleep(tellAgain)
+		told(1, 1)
+		refuse()
+		told(2, 1)
+	})
 }

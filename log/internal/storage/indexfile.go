@@ -104,47 +104,6 @@ func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]by
 	return x, old, nil
 }
 
-// readIndex reads the three files. A nil index without an error is a missing file;
-// with an error, name is the file.
-func (ld *logDir) readIndex(s *logSegment) (x *segment.Index, name string, err error) {
-	fsys := ld.disk.o.FS
-	x = segment.NewIndex()
-	name = s.path + segment.IndexSuffix
-	payload, err := segment.ReadFrame(fsys, name, segment.KindIndex)
-	if err != nil || payload == nil {
-		return nil, name, err
-	}
-	aborted, err := x.DecodeOffsets(payload, &s.Info)
-	if err != nil {
-		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
-	}
-	name = s.path + segment.TimesSuffix
-	if payload, err = segment.ReadFrame(fsys, name, segment.KindTimes); err != nil || payload == nil {
-		return nil, name, err
-	}
-	d := segment.Decoder{Rest: payload}
-	x.ReadTimes(&d)
-	if err := d.Finish(); err != nil {
-		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
-	}
-	if aborted == 0 {
-		return x, "", nil
-	}
-	name = s.path + segment.AbortedSuffix
-	if payload, err = segment.ReadFrame(fsys, name, segment.KindAborted); err != nil || payload == nil {
-		return nil, name, err
-	}
-	d = segment.Decoder{Rest: payload}
-	x.ReadAborted(&d)
-	if d.Err == nil && len(x.Aborted) != aborted {
-		d.Err = fmt.Errorf("%w: %d entries, the index says %d", segment.ErrDamaged, len(x.Aborted), aborted)
-	}
-	if err := d.Finish(); err != nil {
-		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
-	}
-	return x, "", nil
-}
-
 // rebuild reads a finished segment. Damage there is damage of the log. Which
 // transactions were aborted also depends on the segments before: p are the producers
 // that they left.
@@ -213,20 +172,6 @@ func (il *indexLoader) producersAt(s *logSegment) (p producerTable, sure bool, e
 		}
 	}
 	return scratch.producers, sure, nil
-}
-
-// readSnapshot reads the snapshot of the producers before a segment, if there is one
-// that can be read.
-func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err error) {
-	payload, err := segment.ReadFrame(ld.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
-	if err != nil && !segment.IsUndecodable(err) {
-		return t, false, err
-	}
-	if err != nil || payload == nil {
-		return t, false, nil
-	}
-	t, offset, err := decodeProducers(payload)
-	return t, err == nil && offset == s.Base, nil
 }
 
 // replayInto applies the batches of a segment that others may be replacing.

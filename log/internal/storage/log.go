@@ -3,8 +3,10 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
 	"sync/atomic"
+
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Log is one partition on disk. It is safe for concurrent use.
@@ -139,18 +141,6 @@ func (l *Log) wrapError(doing string, err error) error {
 	return fmt.Errorf("%s %v: %w", doing, l.id, l.disk.ioError(err))
 }
 
-// lostFiles reports whether a call failed because somebody has removed files of the log
-// under the running node. That is this partition's damage, as long as the data directory
-// itself is there.
-func (ld *logDir) lostFiles(err error) bool {
-	var failed *diskError
-	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &failed) {
-		return false
-	}
-	_, err = ld.disk.o.FS.Stat(ld.disk.o.Dir + "/" + nodeFile)
-	return err == nil
-}
-
 // LastStable is the first offset of a transaction that is open, or whose marker is
 // not below the high watermark; the high watermark if there is none.
 func (l *Log) LastStable(highWatermark int64) int64 {
@@ -169,4 +159,91 @@ func (l *Log) Producers() []ProducerState {
 		list = append(list, l.producers.byID[id].state(id))
 	}
 	return list
+}
+
+// logSegment is one file of batches. While it is the log's last one, its fields are
+// guarded by Log.mu; after that they never change but for index.
+type logSegment struct {
+	segment.Info
+	path string // without suffix
+	// fresh is where the bytes begin that this process has appended. They were checked
+	// when they came and are most likely still in memory, so as long as the segment is
+	// the last one, who reads them does not check them again. All others do.
+	fresh int64
+
+	// index is in memory for the last segment and until a finished one's is written
+	// to files; then it is nil and the handle loads it. Guarded by Log.mu.
+	index *segment.Index
+	// snapshot is the payload of the .snapshot file until that is written.
+	snapshot []byte
+}
+
+// Close makes everything durable, writes a checkpoint and closes the files. On a disk
+// that has failed it only closes them, and is ErrFailed: nobody knows what is durable.
+// It may be called twice; the second time there is nothing to say.
+func (l *Log) Close() error {
+	l.lockAll()
+	err := l.close(true)
+	l.unlockAll()
+	l.compactor.wait()
+	if errors.Is(err, errTold) {
+		return nil
+	}
+	return l.wrapError("close", err)
+}
+
+// abandon closes the files of a log whose directory is going away. Who calls it has the
+// journal release the log.
+func (l *Log) abandon() {
+	l.lockAll()
+	if j := l.disk.journal; j != nil {
+		l.commit.holdJournal(j)
+	}
+	_ = l.close(false)
+	l.unlockAll()
+	l.compactor.wait()
+}
+
+// errTold is what close returns the second time.
+var errTold = errors.New("closed before")
+
+// close needs keeping, writing and syncing.
+func (l *Log) close(save bool) (err error) {
+	l.mu.Lock()
+	was := l.broken
+	l.mu.Unlock()
+	if errors.Is(was, ErrClosed) {
+		return errTold
+	}
+	if save && l.disk.Err() == nil { // what the journal has is to be here, even of a damaged log
+		err = l.commit.syncNow()
+	}
+	if save && err == nil {
+		err = l.disk.Err()
+	}
+	if save && err == nil && was == nil && l.disk.Err() == nil {
+		l.commit.announceClosing()
+		if err = l.checkpointer.save(); passes(err) {
+			l.disk.o.Logger.Warn("closed without a checkpoint, the next start reads more", "log", l.id.String(), "error", err)
+			err = nil
+		}
+	}
+	l.mu.Lock()
+	l.broken = ErrClosed
+	if l.compactor.cancel != nil {
+		l.compactor.cancel()
+	}
+	files := l.commit.takeFiles()
+	segments := slices.Clone(l.segments)
+	l.mu.Unlock()
+	for _, f := range files {
+		_ = f.Close() // synced above, or given up
+	}
+	l.disk.writers.closed(l)
+	for _, s := range segments {
+		l.disk.handles.drop(s)
+	}
+	l.commit.failWaiters(fmt.Errorf("%v: %w", l.id, ErrClosed))
+	l.disk.forget(l.id)
+	return err
 }

@@ -2,15 +2,28 @@ package storage
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
 // batchesKept is how many of a producer's last batches are remembered, so that a
 // repeated one gets its first answer. Kafka's clients keep at most five in flight.
 const batchesKept = 5
+
+// ProducerState is what a partition knows of one producer.
+type ProducerState struct {
+	ProducerID       int64
+	Epoch            int16
+	LastSequence     int32 // -1 is none in this epoch
+	LastTimestampMs  int64
+	CoordinatorEpoch int32 // -1 is none
+	// TxnFirstOffset is where its open transaction begins, -1 if none is open.
+	TxnFirstOffset int64
+}
 
 // seenBatch is one batch of an idempotent producer.
 type seenBatch struct {
@@ -204,5 +217,153 @@ func (p *producer) state(id int64) ProducerState {
 	return ProducerState{
 		ProducerID: id, Epoch: p.epoch, LastSequence: p.lastSequence(), LastTimestampMs: p.timestampMs,
 		CoordinatorEpoch: p.coordinator, TxnFirstOffset: p.txnFirst,
+	}
+}
+
+const (
+	producerBytes = 8 + 2 + 4 + 8 + 8 + 8 + 1
+	seenBytes     = 4 + 4 + 8 + 8 + 8
+)
+
+// encode is the payload of a .snapshot file: the state before the record at
+// offset.
+//
+//	offset  int64
+//	count   uint32
+//	count times: producer id int64, epoch int16, coordinator epoch int32,
+//	  first offset of the open transaction int64, timestamp int64, touched int64,
+//	  batches uint8, and each: first sequence int32, last sequence int32,
+//	  first offset int64, last offset int64, timestamp int64
+func (t *producerTable) encode(offset int64) []byte {
+	b := make([]byte, 0, 12+len(t.byID)*(producerBytes+seenBytes))
+	b = binary.BigEndian.AppendUint64(b, uint64(offset))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(t.byID)))
+	for _, id := range t.ids() {
+		p := t.byID[id]
+		b = binary.BigEndian.AppendUint64(b, uint64(id))
+		b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
+		b = binary.BigEndian.AppendUint32(b, uint32(p.coordinator))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.txnFirst))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.timestampMs))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.touchedMs))
+		b = append(b, byte(p.n))
+		for _, s := range p.batches[:p.n] {
+			b = binary.BigEndian.AppendUint32(b, uint32(s.firstSeq))
+			b = binary.BigEndian.AppendUint32(b, uint32(s.lastSeq))
+			b = binary.BigEndian.AppendUint64(b, uint64(s.firstOffset))
+			b = binary.BigEndian.AppendUint64(b, uint64(s.offset))
+			b = binary.BigEndian.AppendUint64(b, uint64(s.timestampMs))
+		}
+	}
+	return b
+}
+
+func decodeProducers(payload []byte) (t producerTable, offset int64, err error) {
+	d := segment.Decoder{Rest: payload}
+	offset = d.Int64()
+	n := d.Count(producerBytes)
+	t = producerTable{byID: make(map[int64]*producer, n)}
+	for range n {
+		id := d.Int64()
+		p := &producer{epoch: d.Int16(), coordinator: d.Int32(), txnFirst: d.Int64(), timestampMs: d.Int64(), touchedMs: d.Int64()}
+		kept := d.Uint8()
+		if kept > batchesKept || id < 0 || d.Err != nil {
+			return t, 0, cmp.Or(d.Err, segment.ErrDamaged)
+		}
+		for range kept {
+			p.remember(seenBatch{d.Int32(), d.Int32(), d.Int64(), d.Int64(), d.Int64()})
+		}
+		t.byID[id] = p
+	}
+	if len(t.byID) != n {
+		return t, 0, segment.ErrDamaged
+	}
+	return t, offset, d.Finish()
+}
+
+// unstableTxn is a transaction whose data readers of committed data must not see
+// yet: it is open, or its marker is not yet below the high watermark.
+type unstableTxn struct {
+	producerID int64
+	first      int64 // offset of its first record
+	marker     int64 // offset of its marker, -1 while open
+}
+
+// txnTable is the unstable transactions of a log, ordered by first offset, which
+// is the order in which they open. The marker counts only once the high watermark
+// has passed it: until then it may be lost, and with it the reader's permission.
+type txnTable struct{ list []unstableTxn }
+
+func (t *txnTable) open(producerID, first int64) {
+	t.list = append(t.list, unstableTxn{producerID, first, -1})
+}
+
+// close ends a transaction and is the last stable offset after that: the first
+// offset of the first one that is still open, or the one after the marker.
+func (t *txnTable) close(first, marker int64) (stable int64) {
+	stable = marker + 1
+	for i := range t.list {
+		if t.list[i].first == first {
+			t.list[i].marker = marker
+		}
+		if t.list[i].marker < 0 {
+			stable = min(stable, t.list[i].first)
+		}
+	}
+	return stable
+}
+
+// lastStable is the first offset that is unstable below a high watermark. What
+// that watermark has decided is forgotten.
+func (t *txnTable) lastStable(highWatermark int64) int64 {
+	t.list = slices.DeleteFunc(t.list, func(u unstableTxn) bool { return u.marker >= 0 && u.marker < highWatermark })
+	if len(t.list) > 0 {
+		return min(highWatermark, t.list[0].first)
+	}
+	return highWatermark
+}
+
+// fromProducers rebuilds the open transactions of a snapshot.
+func (t *txnTable) fromProducers(p producerTable) {
+	t.list = t.list[:0]
+	for id, s := range p.byID {
+		if s.txnFirst >= 0 {
+			t.list = append(t.list, unstableTxn{id, s.txnFirst, -1})
+		}
+	}
+	slices.SortFunc(t.list, func(a, b unstableTxn) int { return int(a.first - b.first) })
+}
+
+// logState is the state that results from applying a log's batches in order.
+type logState struct {
+	end       int64
+	producers producerTable
+	txns      txnTable
+}
+
+// newLogState returns the state at offset end, given the producers there.
+func newLogState(end int64, p producerTable) logState {
+	st := logState{end: end, producers: p}
+	st.txns.fromProducers(p)
+	return st
+}
+
+// apply takes one batch that is in the segment's file, at its end, into all that
+// is kept in memory. Recovery does the same. Needs mu.
+func (st *logState) apply(s *logSegment, h *record.Header, marker record.Control, indexInterval, nowMs int64) {
+	s.index.Add(h, s.Base, s.Size, indexInterval)
+	s.Add(h.LastOffset()+1, int64(h.Size()), s.index.MaxMs, nowMs)
+	st.end = h.LastOffset() + 1
+	opened, ended := st.producers.apply(h, marker, nowMs)
+	if opened {
+		st.txns.open(h.ProducerID, h.BaseOffset)
+	}
+	if ended < 0 {
+		return
+	}
+	stable := st.txns.close(ended, h.BaseOffset)
+	if marker.Marker == record.Abort {
+		s.index.Aborted = append(s.index.Aborted, segment.AbortedEntry{ProducerID: h.ProducerID, First: ended, Marker: h.BaseOffset, Stable: stable})
+		s.Aborted++
 	}
 }

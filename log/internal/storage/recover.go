@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -10,6 +11,21 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
+
+// Recovery is what OpenLog found and did.
+type Recovery struct {
+	// Scanned is the number of bytes that were read and checked; 0 is a clean start.
+	Scanned int64
+	// Replayed is the number of bytes that were put back from the journal.
+	Replayed int64
+	// CutBytes were taken off the end, from offset CutAt on, and are kept in Kept,
+	// names of files in quarantine/. 0 is none.
+	CutBytes int64
+	CutAt    int64
+	Kept     []string
+	// Rebuilt says which cache files were damaged, and how.
+	Rebuilt []string
+}
 
 // recovery reads a partition's directory back into a Log.
 //
@@ -164,16 +180,6 @@ func (r *recovery) setAside(name string, cause error) error {
 	return nil
 }
 
-func (ld *logDir) quarantineCache(path, name string, cause error) error {
-	kept, err := ld.disk.setAside(path, ld.id.fileName(name))
-	if err != nil {
-		return onDisk("set aside "+name, err)
-	}
-	ld.disk.o.Logger.Warn("a cache file is damaged; it is set aside and rebuilt",
-		"log", ld.id.String(), "file", name, "kept", kept, "cause", cause)
-	return nil
-}
-
 // first finds the first segment, or makes that of a new log.
 func (r *recovery) first() error {
 	switch {
@@ -304,4 +310,70 @@ func (r *recovery) summarize(s *logSegment) error {
 	}
 	s.MaxMs, s.Aborted, s.index = x.MaxMs, len(x.Aborted), nil
 	return nil
+}
+
+// acceptFile, in a partition's directory, says that the partition may begin empty although
+// it had records. An operator makes it, and a reset for the time that it takes.
+const acceptFile = "accept-loss"
+
+// MissingError is a partition that was opened before and has no files any more. It is
+// ErrCorrupt: nothing is made in its place, so that a half restored directory is not
+// taken for an empty partition.
+type MissingError struct {
+	// Dir is where the partition should be.
+	Dir string
+}
+
+func (e *MissingError) Error() string {
+	return fmt.Sprintf("%s: its files are missing: stop the node and restore that directory from a backup; "+
+		"or, if the records are lost for good, have the partition begin empty: mkdir -p %[1]s && touch %[1]s/%s, and start the node again", e.Dir, acceptFile)
+}
+
+// Is makes it ErrCorrupt.
+func (e *MissingError) Is(target error) bool { return target == ErrCorrupt }
+
+// MakeLog makes the files of a partition that may be new, durably, so that ReopenLog
+// finds it. What is there stays as it is.
+func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
+	id := TopicPartition{topicID, partition}
+	l := newLog(d, id, Config{}.withDefaults())
+	if err := l.dir.create(false); err != nil {
+		return fmt.Errorf("make log %v: %w", id, d.ioError(err))
+	}
+	names, err := d.o.FS.List(l.dir.path)
+	if err != nil {
+		return fmt.Errorf("make log %v: %w", id, err)
+	}
+	// Whatever stands there belongs to a log that was used.
+	if len(names) > 0 {
+		return nil
+	}
+	r := &recovery{l: l, fsys: d.o.FS, sizes: map[int64]int64{}}
+	if err := r.create(0); err != nil {
+		return fmt.Errorf("make log %v: %w", id, d.ioError(err))
+	}
+	return nil
+}
+
+// accept takes the emptiness of a log that had records for right: the operator says so,
+// or a reset was interrupted. What else is known of them goes.
+func (r *recovery) accept() error {
+	r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
+	r.cp, r.known, r.durable = nil, 0, 0
+	if err := r.fsys.Remove(r.l.dir.file(durableFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return onDisk("remove "+durableFile, err)
+	}
+	return r.l.dir.removeCheckpoint()
+}
+
+// withdrawAcceptance removes that file once it has had its effect: it is not meant for
+// the next loss.
+func (r *recovery) withdrawAcceptance() error {
+	if !r.accepted {
+		return nil
+	}
+	if err := r.fsys.Remove(r.l.dir.file(acceptFile)); err != nil {
+		return onDisk("remove "+acceptFile, err)
+	}
+	return onDisk("sync directory", r.fsys.SyncDir(r.l.dir.path))
 }

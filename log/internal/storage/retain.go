@@ -1,20 +1,12 @@
 package storage
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
 	"time"
-
-	"github.com/millrace/millrace/log/internal/storage/segment"
 )
-
-// writeStart writes the file log-start, whose payload is the offset, int64.
-func (ld *logDir) writeStart(start int64) error {
-	return onDisk("write log start", ld.write(startFile, segment.KindStart, encodeOffset(start)))
-}
 
 // DeleteRecords raises the log's start to before, durably, and removes the
 // segments that are wholly below it. before above the end is ErrOffsetOutOfRange;
@@ -64,16 +56,6 @@ func (l *Log) raiseStart(start int64) error {
 	l.epochs.history = l.epochs.history.cutStart(start) // the file follows when it is next written
 	l.mu.Unlock()
 	return l.dropBelowStart()
-}
-
-// syncUpTo waits until the segments are synced up to an offset: recovery takes a log
-// that ends below its start for one whose reset was interrupted. Needs keeping.
-func (cs *commitState) syncUpTo(offset int64) error {
-	if cs.log.disk.journal == nil {
-		return nil
-	}
-	cs.wantSync()
-	return cs.wait(context.Background(), offset, true)
 }
 
 // dropBelowStart removes the segments that are wholly below the start. Their
@@ -135,24 +117,6 @@ func (l *Log) retain(now time.Time, upTo int64) error {
 		return err
 	}
 	return l.raiseStart(start)
-}
-
-// rollExpired begins a new segment if nothing of the last one is wanted, so that it can go,
-// and forgets producers that are no longer heard of.
-func (a *appender) rollExpired(now time.Time, upTo int64, cfg *Config) error {
-	a.log.writing.lock()
-	defer a.log.writing.unlock()
-	a.log.mu.Lock()
-	err := a.log.usable()
-	s := a.log.lastSegment()
-	old := s.Size > 0 && (now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds() ||
-		s.End <= upTo && (s.End <= a.log.start || cfg.RetentionBytes < 0 || expired(s, now, cfg.RetentionAge)))
-	a.log.producers.expire(now.Add(-cfg.ProducerExpiry).UnixMilli(), cfg.MaxProducers)
-	a.log.mu.Unlock()
-	if err != nil || !old {
-		return err
-	}
-	return a.roll()
 }
 
 // expired goes by the records' timestamps, but not beyond the clock at the last

@@ -1,13 +1,10 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Truncate cuts the log so that it ends at offset to, or before it if to is within
@@ -130,14 +127,6 @@ func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, e
 	return v.handle.seg, pos, min(h.BaseOffset, to), nil
 }
 
-// removeCheckpoint removes the claim that the end is durable.
-func (ld *logDir) removeCheckpoint() error {
-	if err := ld.disk.o.FS.Remove(ld.file(checkpointFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return onDisk("remove checkpoint", err)
-	}
-	return onDisk("sync directory", ld.disk.o.FS.SyncDir(ld.path))
-}
-
 // lowerEnd shows readers and waiters the new end before anything is cut.
 func (t *truncation) lowerEnd(end int64) {
 	t.log.mu.Lock()
@@ -147,28 +136,6 @@ func (t *truncation) lowerEnd(end int64) {
 	t.log.compactor.truncate(end)
 	t.log.start = min(t.log.start, end)
 	t.log.commit.truncate(end)
-}
-
-// dropSegment removes a segment at the end, for good.
-func (ld *logDir) dropSegment(s *logSegment) error {
-	ld.disk.handles.drop(s)
-	if err := ld.removeSegment(s.path); err != nil {
-		return err
-	}
-	return ld.disk.o.FS.SyncDir(ld.path)
-}
-
-// truncateSegment shortens a segment's file; what describes it as finished goes.
-func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
-	ld.disk.handles.drop(s)
-	if err := ld.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
-		return err
-	}
-	f, err := ld.disk.o.FS.OpenAppend(s.path + segment.LogSuffix)
-	if err != nil {
-		return err
-	}
-	return finishFile(f, f.Truncate(pos))
 }
 
 // resetTo removes everything. The new start is durable first: what an interrupted

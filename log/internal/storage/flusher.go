@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -143,42 +142,4 @@ func (s *settler) feed(news bool) {
 		waits = false
 	}
 	s.paused = waits
-}
-
-// flushDue reports whether the log's segments are to be synced now.
-func (cs *commitState) flushDue(below uint64, since time.Time) bool {
-	cs.log.mu.Lock()
-	defer cs.log.mu.Unlock()
-	return cs.syncWanted || cs.journalRound > 0 && (cs.journalRound < below || cs.journalAt.Before(since))
-}
-
-// journalLag is the oldest round that has what no synced segment has, 0 for none.
-func (cs *commitState) journalLag() uint64 {
-	cs.log.mu.Lock()
-	defer cs.log.mu.Unlock()
-	return cs.journalRound
-}
-
-// lagOrFlushed is journalLag for the settler, which forgets a log that is settled: the
-// journal has nothing of it alone, or it is closed.
-func (cs *commitState) lagOrFlushed() (round uint64, settled bool) {
-	cs.log.mu.Lock()
-	defer cs.log.mu.Unlock()
-	if errors.Is(cs.log.broken, ErrClosed) {
-		cs.flushing = false
-		return 0, true
-	}
-	cs.flushing = cs.journalRound > 0 || cs.syncWanted
-	return cs.journalRound, !cs.flushing
-}
-
-// flushSegments syncs the log's segments, unless somebody else is at it.
-func (cs *commitState) flushSegments() error {
-	if !cs.log.syncing.tryLock() {
-		return nil
-	}
-	err := cs.syncNow()
-	cs.log.syncing.unlock()
-	cs.log.disk.commit.add(cs.log) // it may have passed over the log meanwhile
-	return err
 }

@@ -1,13 +1,22 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
+
+// TimestampOffset is a record found by time.
+type TimestampOffset struct {
+	Offset      int64
+	TimestampMs int64
+	LeaderEpoch int32
+}
 
 // OffsetForTimestamp is the first record, below upTo, whose timestamp is at least
 // that; ok is false if there is none.
@@ -174,4 +183,73 @@ func (v *view) recordWithTime(h *record.Header, pos int64, match func(*record.Re
 		return !ok
 	})
 	return found, ok, err
+}
+
+// AbortedTxn says that the data of a producer from FirstOffset up to its next
+// marker was aborted.
+type AbortedTxn struct {
+	ProducerID  int64
+	FirstOffset int64
+}
+
+// AbortedTransactions is every aborted transaction with data or marker in
+// [from, to), ordered by first offset.
+func (l *Log) AbortedTransactions(from, to int64) ([]AbortedTxn, error) {
+	for {
+		found, err := l.reader.abortedBetween(from, to)
+		if !errors.Is(err, errMoved) {
+			return found, l.wrapError("find aborted transactions of", err)
+		}
+	}
+}
+
+func (rd *reader) abortedBetween(from, to int64) (found []AbortedTxn, err error) {
+	rd.log.mu.Lock()
+	err = rd.log.usable()
+	segments := rd.log.segments
+	v := rd.newView()
+	rd.log.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range segments[segmentAt(segments, from):] {
+		entries, err := v.abortedIn(s)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if e.Marker >= from && e.First < to {
+				found = append(found, AbortedTxn{e.ProducerID, e.First})
+			}
+			if e.Stable >= to { // all that began before is decided
+				return sortAborted(found), nil
+			}
+		}
+	}
+	return sortAborted(found), nil
+}
+
+func sortAborted(list []AbortedTxn) []AbortedTxn {
+	slices.SortFunc(list, func(a, b AbortedTxn) int {
+		return cmp.Or(cmp.Compare(a.FirstOffset, b.FirstOffset), cmp.Compare(a.ProducerID, b.ProducerID))
+	})
+	return list
+}
+
+// abortedIn is a segment's entries; nearly always there is none, and no file is
+// opened.
+func (v *view) abortedIn(s *logSegment) ([]segment.AbortedEntry, error) {
+	l := v.log
+	l.mu.Lock()
+	none := s.Aborted == 0
+	l.mu.Unlock()
+	if none {
+		return nil, nil
+	}
+	h, x, err := l.reader.open(s)
+	if err != nil {
+		return nil, v.explain(err)
+	}
+	l.disk.handles.release(h)
+	return x.Aborted, nil
 }

@@ -185,29 +185,6 @@ func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, err
 	return f, nil
 }
 
-// quarantineEntries copies the batches of some entries to quarantine/.
-func (ld *logDir) quarantineEntries(entries []journal.Entry) (kept string, err error) {
-	kept, err = ld.disk.keepName(ld.id.fileName(journal.Dir))
-	if err != nil {
-		return "", err
-	}
-	var all []byte
-	for i := range entries {
-		data, err := entries[i].Read()
-		if err != nil {
-			return "", err
-		}
-		all = append(all, data...)
-	}
-	return kept, vfs.WriteFile(ld.disk.o.FS, kept, all)
-}
-
-// writeDurableEnd remembers, with a log that is damaged, that everything below an
-// offset was durable. Only the journal knew.
-func (ld *logDir) writeDurableEnd(offset int64) error {
-	return onDisk("write durable end", ld.write(durableFile, segment.KindDurable, encodeOffset(offset)))
-}
-
 // readDurable reads it: the log stays out of service until its directory is
 // restored.
 func (r *recovery) readDurable() (err error) {

@@ -2,10 +2,12 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
 // commitState tracks how much of a log is durable and what remains to be synced. The
@@ -250,4 +252,129 @@ func (cs *commitState) failWaiters(err error) {
 	all := func(int64) bool { return true }
 	cs.durableWaits.wake(err, all)
 	cs.syncedWaits.wake(err, all)
+}
+
+// announceClosing wakes who waits for what the last sync has made durable; the
+// commit loop will not come here any more.
+func (cs *commitState) announceClosing() {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	cs.durableWaits.reached(cs.durable)
+}
+
+// flushDue reports whether the log's segments are to be synced now.
+func (cs *commitState) flushDue(below uint64, since time.Time) bool {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	return cs.syncWanted || cs.journalRound > 0 && (cs.journalRound < below || cs.journalAt.Before(since))
+}
+
+// journalLag is the oldest round that has what no synced segment has, 0 for none.
+func (cs *commitState) journalLag() uint64 {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	return cs.journalRound
+}
+
+// lagOrFlushed is journalLag for the settler, which forgets a log that is settled: the
+// journal has nothing of it alone, or it is closed.
+func (cs *commitState) lagOrFlushed() (round uint64, settled bool) {
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	if errors.Is(cs.log.broken, ErrClosed) {
+		cs.flushing = false
+		return 0, true
+	}
+	cs.flushing = cs.journalRound > 0 || cs.syncWanted
+	return cs.journalRound, !cs.flushing
+}
+
+// flushSegments syncs the log's segments, unless somebody else is at it.
+func (cs *commitState) flushSegments() error {
+	if !cs.log.syncing.tryLock() {
+		return nil
+	}
+	err := cs.syncNow()
+	cs.log.syncing.unlock()
+	cs.log.disk.commit.add(cs.log) // it may have passed over the log meanwhile
+	return err
+}
+
+// holdJournal keeps the rounds that replay needs for a log that is being deleted without
+// a sync. Until its directory is durably renamed, a crash brings the log back, and it must
+// be intact. Call it before closing the log, so that the flusher sees the log or the hold.
+// Requires lockAll: a lock holder could be waiting for journal space that the hold pins.
+func (cs *commitState) holdJournal(j *journal.Journal) {
+	round := j.Completed() + 1 // read first: a round that ends now sets the lag
+	if lag := cs.journalLag(); lag > 0 {
+		round = min(round, lag)
+	}
+	j.Hold(journal.Key(cs.log.id), round)
+}
+
+// syncUpTo waits until the segments are synced up to an offset: recovery takes a log
+// that ends below its start for one whose reset was interrupted. Needs keeping.
+func (cs *commitState) syncUpTo(offset int64) error {
+	if cs.log.disk.journal == nil {
+		return nil
+	}
+	cs.wantSync()
+	return cs.wait(context.Background(), offset, true)
+}
+
+// closeActive closes the last segment's file, which is synced. Needs writing and
+// syncing.
+func (cs *commitState) closeActive() {
+	cs.log.mu.Lock()
+	f := cs.active
+	cs.active = nil
+	cs.log.mu.Unlock()
+	if f != nil {
+		_ = f.Close()
+		cs.log.disk.writers.closed(cs.log)
+	}
+}
+
+// waiter waits for an offset to be reached.
+type waiter struct {
+	offset int64
+	done   chan error // of capacity 1
+}
+
+// waitList is who waits for one of a log's offsets to rise.
+type waitList []waiter
+
+func (w *waitList) add(offset int64) chan error {
+	done := make(chan error, 1)
+	*w = append(*w, waiter{offset, done})
+	return done
+}
+
+// reached wakes who waits for an offset up to that.
+func (w *waitList) reached(offset int64) {
+	w.wake(nil, func(want int64) bool { return want <= offset })
+}
+
+// wake sends err to those whose offset matches and forgets them.
+func (w *waitList) wake(err error, match func(offset int64) bool) {
+	rest := (*w)[:0]
+	for _, one := range *w {
+		if match(one.offset) {
+			one.done <- err
+		} else {
+			rest = append(rest, one)
+		}
+	}
+	clear((*w)[len(rest):])
+	*w = rest
+}
+
+// remove forgets one who waits no longer.
+func (w *waitList) remove(done chan error) {
+	for i, one := range *w {
+		if one.done == done {
+			*w = append((*w)[:i], (*w)[i+1:]...)
+			return
+		}
+	}
 }

@@ -1,0 +1,245 @@
+package storage
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strconv"
+
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/journal"
+	"github.com/millrace/millrace/log/internal/storage/segment"
+)
+
+// Files of a partition other than its segments.
+const (
+	epochsFile     = "leader-epochs" // truth
+	startFile      = "log-start"     // truth; missing means the first segment's base
+	durableFile    = "durable-end"   // truth; of a damaged log, what its journal knew
+	checkpointFile = "checkpoint"    // cache
+)
+
+// logDir reads, writes and removes the files in a partition's directory. It keeps no
+// state, so it also works on a partition that is not open.
+type logDir struct {
+	disk *Disk
+	id   TopicPartition
+	path string
+}
+
+func (d *Disk) dirOf(id TopicPartition) logDir {
+	return logDir{d, id, d.topicDir(id.TopicID) + "/" + strconv.Itoa(int(id.Partition))}
+}
+
+func (ld *logDir) file(name string) string { return ld.path + "/" + name }
+
+// segmentPath returns the path of a segment's files, without suffix.
+func (ld *logDir) segmentPath(base int64) string { return ld.file(segment.Name(base)) }
+
+// read returns the payload of a framed file, or nil if the file does not exist.
+func (ld *logDir) read(name, kind string) ([]byte, error) {
+	return segment.ReadFrame(ld.disk.o.FS, ld.file(name), kind)
+}
+
+// write replaces a framed file durably.
+func (ld *logDir) write(name, kind string, payload []byte) error {
+	return segment.WriteFrame(ld.disk.o.FS, ld.file(name), kind, payload)
+}
+
+// readOffset reads a file that holds one offset. It returns 0 if the file does not exist.
+func (ld *logDir) readOffset(name, kind string) (int64, error) {
+	payload, err := ld.read(name, kind)
+	if err != nil || payload == nil {
+		return 0, err
+	}
+	d := segment.Decoder{Rest: payload}
+	offset := d.Int64()
+	return offset, d.Finish()
+}
+
+// encodeOffset returns the payload of such a file: an int64.
+func encodeOffset(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset)) }
+
+func (ld *logDir) newSegment(base int64) *logSegment {
+	return &logSegment{Info: segment.Info{Base: base, End: base, MaxMs: -1}, path: ld.segmentPath(base), index: segment.NewIndex()}
+}
+
+// removeSegment removes a segment's files. What is not there is no error.
+func (ld *logDir) removeSegment(path string) error {
+	return ld.removeFiles(path, segment.LogSuffix, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix, segment.SnapshotSuffix)
+}
+
+func (ld *logDir) removeFiles(path string, suffixes ...string) error {
+	for _, suffix := range suffixes {
+		if err := ld.disk.o.FS.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return onDisk("remove segment", err)
+		}
+	}
+	return nil
+}
+
+// readIndex reads the three files. A nil index without an error is a missing file;
+// with an error, name is the file.
+func (ld *logDir) readIndex(s *logSegment) (x *segment.Index, name string, err error) {
+	fsys := ld.disk.o.FS
+	x = segment.NewIndex()
+	name = s.path + segment.IndexSuffix
+	payload, err := segment.ReadFrame(fsys, name, segment.KindIndex)
+	if err != nil || payload == nil {
+		return nil, name, err
+	}
+	aborted, err := x.DecodeOffsets(payload, &s.Info)
+	if err != nil {
+		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
+	}
+	name = s.path + segment.TimesSuffix
+	if payload, err = segment.ReadFrame(fsys, name, segment.KindTimes); err != nil || payload == nil {
+		return nil, name, err
+	}
+	d := segment.Decoder{Rest: payload}
+	x.ReadTimes(&d)
+	if err := d.Finish(); err != nil {
+		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
+	}
+	if aborted == 0 {
+		return x, "", nil
+	}
+	name = s.path + segment.AbortedSuffix
+	if payload, err = segment.ReadFrame(fsys, name, segment.KindAborted); err != nil || payload == nil {
+		return nil, name, err
+	}
+	d = segment.Decoder{Rest: payload}
+	x.ReadAborted(&d)
+	if d.Err == nil && len(x.Aborted) != aborted {
+		d.Err = fmt.Errorf("%w: %d entries, the index says %d", segment.ErrDamaged, len(x.Aborted), aborted)
+	}
+	if err := d.Finish(); err != nil {
+		return nil, name, fmt.Errorf("%s: %w", path.Base(name), err)
+	}
+	return x, "", nil
+}
+
+// readSnapshot reads the snapshot of the producers before a segment, if there is one
+// that can be read.
+func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err error) {
+	payload, err := segment.ReadFrame(ld.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
+	if err != nil && !segment.IsUndecodable(err) {
+		return t, false, err
+	}
+	if err != nil || payload == nil {
+		return t, false, nil
+	}
+	t, offset, err := decodeProducers(payload)
+	return t, err == nil && offset == s.Base, nil
+}
+
+// quarantineEntries copies the batches of some entries to quarantine/.
+func (ld *logDir) quarantineEntries(entries []journal.Entry) (kept string, err error) {
+	kept, err = ld.disk.keepName(ld.id.fileName(journal.Dir))
+	if err != nil {
+		return "", err
+	}
+	var all []byte
+	for i := range entries {
+		data, err := entries[i].Read()
+		if err != nil {
+			return "", err
+		}
+		all = append(all, data...)
+	}
+	return kept, vfs.WriteFile(ld.disk.o.FS, kept, all)
+}
+
+// writeDurableEnd remembers, with a log that is damaged, that everything below an
+// offset was durable. Only the journal knew.
+func (ld *logDir) writeDurableEnd(offset int64) error {
+	return onDisk("write durable end", ld.write(durableFile, segment.KindDurable, encodeOffset(offset)))
+}
+
+// writeIndex writes the three index files of a finished segment.
+func (ld *logDir) writeIndex(s *logSegment, x *segment.Index) error {
+	fsys := ld.disk.o.FS
+	if len(x.Aborted) > 0 {
+		if err := segment.WriteFrame(fsys, s.path+segment.AbortedSuffix, segment.KindAborted, x.AppendAborted(nil)); err != nil {
+			return onDisk("write index of aborted transactions", err)
+		}
+	}
+	if err := segment.WriteFrame(fsys, s.path+segment.TimesSuffix, segment.KindTimes, x.AppendTimes(nil)); err != nil {
+		return onDisk("write time index", err)
+	}
+	if err := segment.WriteFrame(fsys, s.path+segment.IndexSuffix, segment.KindIndex, x.EncodeOffsets(&s.Info)); err != nil {
+		return onDisk("write offset index", err)
+	}
+	return nil
+}
+
+// lostFiles reports whether a call failed because somebody has removed files of the log
+// under the running node. That is this partition's damage, as long as the data directory
+// itself is there.
+func (ld *logDir) lostFiles(err error) bool {
+	var failed *diskError
+	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &failed) {
+		return false
+	}
+	_, err = ld.disk.o.FS.Stat(ld.disk.o.Dir + "/" + nodeFile)
+	return err == nil
+}
+
+// create makes the directory of a log that may be new. A directory that is there may
+// have been made by a process that was killed before it synced the one above.
+func (ld *logDir) create(existed bool) error {
+	if existed && !ld.disk.isDir(ld.path) {
+		return &MissingError{ld.path}
+	}
+	if existed && (ld.disk.clean || ld.disk.settled) {
+		return nil
+	}
+	return onDisk("make directory", vfs.MkdirAll(ld.disk.o.FS, ld.path))
+}
+
+func (ld *logDir) quarantineCache(path, name string, cause error) error {
+	kept, err := ld.disk.setAside(path, ld.id.fileName(name))
+	if err != nil {
+		return onDisk("set aside "+name, err)
+	}
+	ld.disk.o.Logger.Warn("a cache file is damaged; it is set aside and rebuilt",
+		"log", ld.id.String(), "file", name, "kept", kept, "cause", cause)
+	return nil
+}
+
+// writeStart writes the file log-start, whose payload is the offset, int64.
+func (ld *logDir) writeStart(start int64) error {
+	return onDisk("write log start", ld.write(startFile, segment.KindStart, encodeOffset(start)))
+}
+
+// removeCheckpoint removes the claim that the end is durable.
+func (ld *logDir) removeCheckpoint() error {
+	if err := ld.disk.o.FS.Remove(ld.file(checkpointFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return onDisk("remove checkpoint", err)
+	}
+	return onDisk("sync directory", ld.disk.o.FS.SyncDir(ld.path))
+}
+
+// dropSegment removes a segment at the end, for good.
+func (ld *logDir) dropSegment(s *logSegment) error {
+	ld.disk.handles.drop(s)
+	if err := ld.removeSegment(s.path); err != nil {
+		return err
+	}
+	return ld.disk.o.FS.SyncDir(ld.path)
+}
+
+// truncateSegment shortens a segment's file; what describes it as finished goes.
+func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
+	ld.disk.handles.drop(s)
+	if err := ld.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
+		return err
+	}
+	f, err := ld.disk.o.FS.OpenAppend(s.path + segment.LogSuffix)
+	if err != nil {
+		return err
+	}
+	return finishFile(f, f.Truncate(pos))
+}
