@@ -31,16 +31,22 @@ func Check(b []byte, l Limits) (Header, error) {
 	if err != nil {
 		return h, err
 	}
+	err = h.CheckBatch(b, l)
+	return h, err
+}
+
+// CheckBatch is Check for a caller that has already parsed h from b.
+func (h *Header) CheckBatch(b []byte, l Limits) error {
 	if l.MaxBytes > 0 && h.Size() > l.MaxBytes {
-		return h, fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, h.Size(), l.MaxBytes)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, h.Size(), l.MaxBytes)
 	}
 	if h.Size() > len(b) {
-		return h, cut(h.Size(), len(b))
+		return cut(h.Size(), len(b))
 	}
 	if sum := Checksum(b[:h.Size()]); sum != h.CRC {
-		return h, fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", ErrCorrupt, sum, h.BaseOffset, h.CRC)
+		return fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", ErrCorrupt, sum, h.BaseOffset, h.CRC)
 	}
-	return h, h.check(l)
+	return h.check(l)
 }
 
 // CheckCounts is the part of Check that can be told from the header alone, for

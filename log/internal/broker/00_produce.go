@@ -194,7 +194,7 @@ func (c *call) append(ctx context.Context, req *kmsg.ProduceRequest, t *meta.Top
 	}
 	pending, err := p.Start(ctx, rp.Records, replica.AppendOptions{
 		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: noEpoch,
-		FromZero: batch.Transactional() && req.Version >= 12,
+		FromZero: batch.Transactional() && req.Version >= 12, Header: &batch,
 	})
 	if err != nil {
 		return nil, inconsistent(rp.Records, batch, err)

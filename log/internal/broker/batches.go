@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -41,14 +42,11 @@ func checkBatch(b []byte, r *rules, version int16) (record.Header, error) {
 		return h, refused(kerr.CorruptMessage, err.Error())
 	case h.Size() != len(b):
 		return h, refused(kerr.InvalidRecord, fmt.Sprintf("there must be exactly one record batch for each partition; this one says %d bytes of %d", h.Size(), len(b)))
-	case h.Control():
-		return h, refused(kerr.InvalidRecord, "clients cannot write control records")
 	case h.Codec() == record.Zstd && version < 7:
 		return h, refused(kerr.UnsupportedCompressionType, fmt.Sprintf("zstd in Produce version %d; it came with 7", version))
-	case h.Transactional() && h.ProducerID < 0:
-		return h, refused(kerr.InvalidRecord, "transactional records without a producer id")
-	case h.ProducerID >= 0 && h.BaseSequence < 0:
-		return h, refused(kerr.InvalidRecord, "an idempotent producer's batch without a sequence number")
+	}
+	if err := storage.CheckClientHeader(&h); err != nil {
+		return h, refused(kerr.InvalidRecord, err.Error())
 	}
 	return h, checkRecords(b, &h, r)
 }

@@ -94,7 +94,7 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) error {
 	if o.Origin == FromCoordinator {
 		origin = storage.Coordinator
 	}
-	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero})
+	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header})
 	if err != nil {
 		return fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
 	}

@@ -12,7 +12,10 @@
 // package storage's; who may do what is decided before it comes here.
 package replica
 
-import "github.com/millrace/millrace/log/internal/storage"
+import (
+	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/record"
+)
 
 // Isolation is what a reader may see.
 type Isolation int8
@@ -51,6 +54,8 @@ type AppendOptions struct {
 	// FromZero requires a producer that the partition does not know to begin with
 	// sequence 0.
 	FromZero bool
+	// Header is optional; see storage.AppendOptions.
+	Header *record.Header
 }
 
 // Result is where an append went.

@@ -30,6 +30,9 @@ type AppendOptions struct {
 	LeaderEpoch int32
 	// FromZero requires a producer that the log does not know to begin with sequence 0.
 	FromZero bool
+	// Header, if not nil, is the parsed header of a client's only batch and has passed
+	// CheckClientHeader. Append then repeats neither step.
+	Header *record.Header
 }
 
 // Ticket is where an append went. It is acknowledged when Durable() > LastOffset.
@@ -72,11 +75,13 @@ type plannedBatch struct {
 // A client gives one batch, or several without a producer id. Errors are the
 // kinds of this package; see IsBadBatch for the client's fault.
 func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
-	if err := l.appender.validate(batches, o.Origin); err != nil {
+	var one [1]record.Header // keeps the usual case off the heap
+	headers, err := l.appender.validate(one[:0], batches, o)
+	if err != nil {
 		return Ticket{}, l.wrapError("append to", err)
 	}
 	l.writing.lock()
-	t, err := l.appender.append(batches, o)
+	t, err := l.appender.append(batches, headers, o)
 	l.writing.unlock()
 	if err != nil {
 		return Ticket{}, l.wrapError("append to", err)
@@ -89,46 +94,72 @@ func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
 	return t, nil
 }
 
-// validate checks what needs no lock: every batch by itself, and the disk's space.
-func (a *appender) validate(batches []byte, origin Origin) error {
+// validate runs the checks that need no lock: free space and each batch by itself. It
+// appends the batch headers to dst.
+func (a *appender) validate(dst []record.Header, batches []byte, o AppendOptions) ([]record.Header, error) {
 	if len(batches) == 0 {
-		return fmt.Errorf("%w: no batch", ErrInvalidRecord)
+		return nil, fmt.Errorf("%w: no batch", ErrInvalidRecord)
 	}
-	limits := record.Limits{Sparse: origin == Replication}
-	if origin == Client {
+	limits := record.Limits{Sparse: o.Origin == Replication}
+	if o.Origin == Client {
 		limits.MaxBytes = a.log.cfg.Load().MaxBatchBytes
 		if err := a.log.disk.admitClient(len(batches)); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	for rest := batches; len(rest) > 0; {
-		h, err := record.Check(rest, limits)
+	for rest := batches; len(rest) > 0; o.Header = nil {
+		h, err := checkBatch(rest, limits, o)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			err = fmt.Errorf("%w: %w", record.ErrCorrupt, err)
 		}
-		if err == nil && origin == Client {
-			err = admitClientBatch(&h, len(batches))
+		if err == nil && o.Origin == Client {
+			err = checkClientAppend(&h, len(batches))
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		rest = rest[h.Size():]
+		dst, rest = append(dst, h), rest[h.Size():]
+	}
+	return dst, nil
+}
+
+// checkBatch verifies the first batch of b, skipping what o.Header vouches for.
+func checkBatch(b []byte, limits record.Limits, o AppendOptions) (record.Header, error) {
+	if o.Header != nil {
+		return *o.Header, o.Header.CheckBatch(b, limits)
+	}
+	h, err := record.Check(b, limits)
+	if err == nil && o.Origin == Client {
+		if err := CheckClientHeader(&h); err != nil {
+			return h, fmt.Errorf("%w: %w", ErrInvalidRecord, err)
+		}
+	}
+	return h, err
+}
+
+// CheckClientHeader returns an error if no client may send a batch with this header. The
+// broker calls it early, before it involves the transaction coordinator.
+func CheckClientHeader(h *record.Header) error {
+	switch {
+	case h.Control():
+		return errors.New("clients cannot write control records")
+	case h.Transactional() && h.ProducerID < 0:
+		return errors.New("transactional records without a producer id")
+	case h.ProducerID >= 0 && h.BaseSequence < 0:
+		return errors.New("an idempotent producer's batch without a sequence number")
 	}
 	return nil
 }
 
-// admitClientBatch refuses what only the broker may write.
-func admitClientBatch(h *record.Header, total int) error {
+// checkClientAppend applies the rules for clients that come after the checksum. total is
+// the size of the whole append.
+func checkClientAppend(h *record.Header, total int) error {
 	switch {
-	case h.Control():
-		return fmt.Errorf("%w: a client sent a control batch", ErrInvalidRecord)
 	case h.AppendTime():
 		return fmt.Errorf("%w: a client set the append time", ErrInvalidRecord)
-	case h.ProducerID < 0 && h.Transactional():
-		return fmt.Errorf("%w: transactional without a producer id", ErrInvalidRecord)
 	case h.ProducerID < 0:
 		return nil
-	case h.ProducerEpoch < 0 || h.BaseSequence < 0:
+	case h.ProducerEpoch < 0:
 		return fmt.Errorf("%w: producer %d with epoch %d and sequence %d", ErrInvalidRecord, h.ProducerID, h.ProducerEpoch, h.BaseSequence)
 	case h.Size() != total:
 		return fmt.Errorf("%w: several batches of producer %d at once", ErrInvalidRecord, h.ProducerID)
@@ -137,10 +168,10 @@ func admitClientBatch(h *record.Header, total int) error {
 }
 
 // append needs writing.
-func (a *appender) append(batches []byte, o AppendOptions) (Ticket, error) {
+func (a *appender) append(batches []byte, headers []record.Header, o AppendOptions) (Ticket, error) {
 	defer func() { clear(a.planned) }() // it refers to the caller's bytes
 	now := time.Now()
-	t, done, err := a.plan(batches, o, now.UnixMilli())
+	t, done, err := a.plan(batches, headers, o, now.UnixMilli())
 	if err != nil || done {
 		return t, err
 	}
@@ -167,7 +198,7 @@ func (a *appender) append(batches []byte, o AppendOptions) (Ticket, error) {
 
 // plan gives every batch its place, and checks its producer. done reports a
 // duplicate. Needs writing; nothing changes.
-func (a *appender) plan(batches []byte, o AppendOptions, nowMs int64) (t Ticket, done bool, err error) {
+func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions, nowMs int64) (t Ticket, done bool, err error) {
 	appendTime := o.Origin == Client && a.log.cfg.Load().AppendTime
 	a.planned = a.planned[:0]
 	a.log.mu.Lock()
@@ -177,13 +208,9 @@ func (a *appender) plan(batches []byte, o AppendOptions, nowMs int64) (t Ticket,
 	}
 	t = Ticket{LogStart: a.log.start, AppendTimeMs: -1}
 	next, epoch := a.log.end, a.log.epochs.history.latest()
-	for rest := batches; len(rest) > 0; {
-		h, err := record.ParseHeader(rest)
-		if err != nil {
-			return t, false, err
-		}
-		p := plannedBatch{header: h, raw: rest[:h.Size()]}
-		rest = rest[h.Size():]
+	for _, h := range headers {
+		p := plannedBatch{header: h, raw: batches[:h.Size()]}
+		batches = batches[h.Size():]
 		if o.Origin != Replication {
 			p.header.BaseOffset, p.header.LeaderEpoch = next, o.LeaderEpoch
 		}
