@@ -35,16 +35,16 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	}
 	for _, f := range b.p.plan.stages {
 		for _, k := range f.keyed {
-			feeding[k] += len(b.p.states[f.head].tasks)
+			feeding[k] += len(b.p.backend.states[f.head].tasks)
 		}
 	}
 	for _, f := range b.p.plan.stages {
-		n, state := f.head, b.p.states[f.head]
+		n, state := f.head, b.p.backend.states[f.head]
 		st := &stage{partitions: len(state.owner), owner: state.owner}
 		for i := range state.tasks {
 			st.tasks = append(st.tasks, &task{
 				node: n, index: i, inbox: newInbox(feeding[n], shared), min: newMinimum(feeding[n]),
-				view: state.tasks[i].View(b.p.keptAs(n)), state: state.tasks[i],
+				view: state.tasks[i].View(b.p.last.keptAs(n)), state: state.tasks[i],
 				closed: columnar.MinTime, limit: columnar.MaxTime, suspect: b.suspects[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
 			})
 			if n.Op.Changes != nil {
@@ -204,7 +204,7 @@ func (b *builder) keyedTask(t *task, f *fragment) error {
 func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, peers *splitPeers, arrival int64) (*splitTask, error) {
 	n := f.head
 	key := splitKey{n.Name, s.ID}
-	at := b.p.positions[key]
+	at := b.p.last.positions[key]
 	from, err := b.p.startOf(b.ctx, n, key)
 	if err != nil {
 		return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, s.ID, err)
@@ -230,10 +230,10 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 	watermark := arrival
 	if at.known {
 		watermark = at.watermark
-	} else if b.p.plan.tables[n] && b.p.startsAnew(n) {
+	} else if b.p.plan.tables[n] && b.p.last.startsAnew(n) {
 		watermark = columnar.MinTime
 	}
-	t.table = b.p.newTableSplit(n, peers, watermark)
+	t.table = b.p.plan.newTableSplit(n, peers, watermark)
 	watermark = fromCommitted(watermark)
 	t.clock = newSplitClock(0, 0, watermark)
 	if n.EventTime != nil {

@@ -24,11 +24,11 @@ type outcome struct {
 
 // worthCommitting says whether anything happened in the epoch, or the offsets are old.
 func (p *Pipeline) worthCommitting(meet *rendezvous) bool {
-	if meet.changed || p.renamed || p.uncommitted.Load() > 0 || len(p.topicSplits) > 0 && time.Since(p.refreshed) >= refreshEvery {
+	if meet.changed || p.last.renamed || p.uncommitted.Load() > 0 || len(p.last.topicSplits) > 0 && time.Since(p.last.refreshed) >= refreshEvery {
 		return true
 	}
 	for _, s := range meet.splits {
-		at := p.positions[s.key]
+		at := p.last.positions[s.key]
 		if s.rows > 0 || string(at.position) != string(s.position) || s.watermark > at.since() {
 			return true
 		}
@@ -53,8 +53,8 @@ const refreshEvery = time.Hour
 // order is the promise: everything that the commit makes true is durable before.
 func (p *Pipeline) commit(ctx context.Context, e *epoch, meet *rendezvous) error {
 	began := time.Now()
-	p.refresh = began.Sub(p.refreshed) >= refreshEvery
-	o := &outcome{epoch: e.number, positions: maps.Clone(p.positions), handles: maps.Clone(p.handles), staged: map[string][]byte{}}
+	p.refresh = began.Sub(p.last.refreshed) >= refreshEvery
+	o := &outcome{epoch: e.number, positions: maps.Clone(p.last.positions), handles: maps.Clone(p.last.handles), staged: map[string][]byte{}}
 	offsets, err := p.record(ctx, o, meet)
 	if err != nil {
 		return err
@@ -64,20 +64,20 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, meet *rendezvous) error
 	}
 	// Nobody reads by the offset of the splits topic. It stands at the end so that no
 	// tool sees a lag.
-	home := offsets[p.home()]
-	home.Offset = p.writer.end(p.home())
-	offsets[p.home()] = home
+	home := offsets[p.plan.home()]
+	home.Offset = p.writer.end(p.plan.home())
+	offsets[p.plan.home()] = home
 	if err := p.writer.commit(ctx, p.member.GroupMeta, offsets); err != nil {
 		var doubt unsettled
 		if errors.As(err, &doubt) {
-			p.doubtful = o
+			p.last.doubtful = o
 		}
 		return fmt.Errorf("commit epoch %d: %w", e.number, err)
 	}
-	p.landed = true
+	p.last.landed = true
 	p.pace.committed(p.uncommitted.Load(), time.Since(began))
 	if p.refresh {
-		p.refreshed = began
+		p.last.refreshed = began
 	}
 	if err := p.apply(ctx, o); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (ma
 		}
 	}
 	offsets := map[client.TopicPartition]client.Committed{
-		p.home(): {LeaderEpoch: -1, Metadata: offsetMetadata(o.epoch, columnar.MinTime)},
+		p.plan.home(): {LeaderEpoch: -1, Metadata: offsetMetadata(o.epoch, columnar.MinTime)},
 	}
 	for n, s := range p.sinks {
 		handle, err := s.prepare(ctx, o.epoch)
@@ -108,7 +108,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (ma
 			continue
 		}
 		o.handles[n.Name], o.staged[n.Name] = handle, handle
-		if err := p.write(sinkRecordKey(p.keptAs(n)), sinkRecord{o.epoch, handle}); err != nil {
+		if err := p.write(sinkRecordKey(p.last.keptAs(n)), sinkRecord{o.epoch, handle}); err != nil {
 			return nil, err
 		}
 	}
@@ -117,24 +117,9 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (ma
 			return nil, err
 		}
 	}
-	last := epochRecord{Epoch: o.epoch, Names: p.names, Dropped: p.dropped, Written: p.recordWritten(meet), Made: p.made, Views: p.tableViews(), Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{}}
-	if id := p.topicIDs[p.changelogTopic()]; id != "" && len(p.plan.stages) > 0 {
-		last.TopicIDs[p.changelogTopic()] = id
-	}
-	for k, s := range o.positions {
-		if tp, ok := p.topicSplit(k); ok && s.position != nil {
-			at, err := topicOffset(s.position)
-			if err != nil {
-				return nil, err
-			}
-			last.Offsets[tpName(tp)] = at
-			if s.watermark != columnar.MinTime {
-				last.Watermarks[tpName(tp)] = s.watermark
-			}
-			if id := p.topicIDs[tp.Topic]; id != "" {
-				last.TopicIDs[tp.Topic] = id
-			}
-		}
+	last, err := p.last.record(o, meet)
+	if err != nil {
+		return nil, err
 	}
 	return offsets, p.write(epochKey, last)
 }
@@ -152,7 +137,7 @@ func (p *Pipeline) recordSplit(o *outcome, s splitReport, offsets map[client.Top
 	}
 	// A partition from which nothing was read yet has no offset to commit, but is
 	// known from now on; later its offset takes the record's place.
-	if tp, isTopic := p.topicSplit(s.key); isTopic && s.position != nil {
+	if tp, isTopic := p.last.topicSplits[s.key]; isTopic && s.position != nil {
 		at, err := topicOffset(s.position)
 		if err != nil {
 			return err
@@ -164,7 +149,7 @@ func (p *Pipeline) recordSplit(o *outcome, s splitReport, offsets map[client.Top
 	if s.watermark != columnar.MinTime {
 		r.Watermark = &s.watermark
 	}
-	return p.write(splitRecordKey(splitKey{p.names[dsl.Source.String()][s.key.source].As, s.key.split}), r)
+	return p.write(splitRecordKey(splitKey{p.last.names[dsl.Source.String()][s.key.source].As, s.key.split}), r)
 }
 
 // write adds a record to the splits topic.
@@ -173,14 +158,13 @@ func (p *Pipeline) write(key string, v any) error {
 	if err != nil {
 		return err
 	}
-	return p.writer.Append(p.splitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
+	return p.writer.Append(p.plan.splitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
 }
 
 // apply makes a committed outcome the pipeline's state, and staged rows visible.
 func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
-	p.positions, p.handles, p.renamed = o.positions, o.handles, false
+	p.last.advance(o)
 	p.uncommitted.Store(0)
-	p.epoch.Store(o.epoch)
 	p.commits.add(1)
 	p.rowsIn.add(int(o.rows))
 	var errs []error // of one sink; the others deliver what has committed all the same
@@ -193,25 +177,19 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	return errors.Join(errs...)
 }
 
-// topicSplit is the partition that a split of a topic source is.
-func (p *Pipeline) topicSplit(k splitKey) (client.TopicPartition, bool) {
-	tp, ok := p.topicSplits[k]
-	return tp, ok
-}
-
 func tpName(tp client.TopicPartition) string { return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition) }
 
 // settle finds out what became of the epoch that was open when a generation
 // failed, and brings state and sinks to the last committed one. False means that
 // the pipeline has to be taken over anew.
 func (p *Pipeline) settle(ctx context.Context, cause error) (bool, error) {
-	o := p.doubtful
-	p.doubtful = nil
-	if p.landed {
+	o := p.last.doubtful
+	p.last.doubtful = nil
+	if p.last.landed {
 		// The epoch committed and something after that failed, such as a sink: the
 		// tasks have not heard of it yet.
 		p.endStates()
-		p.landed = false
+		p.last.landed = false
 	}
 	if o != nil {
 		committed, err := p.wasCommitted(ctx, o.epoch)
@@ -229,7 +207,7 @@ func (p *Pipeline) settle(ctx context.Context, cause error) (bool, error) {
 		return false, nil
 	}
 	p.uncommitted.Store(0)
-	for _, st := range p.states {
+	for _, st := range p.backend.states {
 		st.abort()
 	}
 	return true, p.recoverSinks(ctx)
@@ -241,7 +219,7 @@ func (p *Pipeline) wasCommitted(ctx context.Context, epoch uint64) (bool, error)
 	if err := p.writer.init(ctx); err != nil {
 		return false, err
 	}
-	home := p.home()
+	home := p.plan.home()
 	at, err := p.client.FetchOffsets(ctx, p.plan.graph.Name, true, home)
 	if err != nil {
 		return false, err
@@ -256,7 +234,7 @@ func (p *Pipeline) wasCommitted(ctx context.Context, epoch uint64) (bool, error)
 
 func (p *Pipeline) recoverSinks(ctx context.Context) error {
 	for n, s := range p.sinks {
-		if err := s.recover(ctx, p.handles[n.Name]); err != nil {
+		if err := s.recover(ctx, p.last.handles[n.Name]); err != nil {
 			return err
 		}
 	}

@@ -33,8 +33,8 @@ import (
 const provisionalMax = 1 << 18
 
 // crowded says that ended splits should let go of their windows.
-func (p *Pipeline) crowded() bool {
-	for _, k := range p.states {
+func (b *stateBackend) crowded() bool {
+	for _, k := range b.states {
 		if used, limit := k.store.MemoryBytes(); used > limit/4 {
 			return true
 		}
@@ -45,7 +45,7 @@ func (p *Pipeline) crowded() bool {
 // relieve tells splits that have ended to let go. Of splits whose rows meet, one always
 // holds on: the end of time is the closing epoch's.
 func (p *Pipeline) relieve(g *generation, meet *rendezvous) {
-	crowded := p.crowded()
+	crowded := p.backend.crowded()
 	stays := map[*dsl.Node]*splitReport{} // in each group, who holds on for sure
 	better := func(s, than *splitReport) bool {
 		switch {
@@ -98,7 +98,7 @@ func (p *Pipeline) settleWatermarks(g *generation, meet *rendezvous, due bool) {
 		if !s.released {
 			continue
 		}
-		s.watermark = max(s.watermark, p.positions[s.key].since())
+		s.watermark = max(s.watermark, p.last.positions[s.key].since())
 		if !due {
 			continue
 		}
@@ -118,7 +118,7 @@ func (p *Pipeline) settleWatermarks(g *generation, meet *rendezvous, due bool) {
 // finish is the closing epoch; last is the barrier of the one before.
 func (r *run) finish(g *generation, last *rendezvous) error {
 	p := r.p
-	e := newEpoch(p.epoch.Load() + 1)
+	e := newEpoch(p.last.number.Load() + 1)
 	e.closing, e.tentative = true, last.entries <= p.provisionalMax && !p.plan.closedTables
 	p.tentative = e.tentative
 	for _, v := range p.provisional {
@@ -142,7 +142,7 @@ func (r *run) finish(g *generation, last *rendezvous) error {
 		}
 		r.failures = 0
 	}
-	p.landed = false
+	p.last.landed = false
 	close(e.decided)
 	p.ended.Store(true)
 	return nil
@@ -150,7 +150,7 @@ func (r *run) finish(g *generation, last *rendezvous) error {
 
 // endStates makes an epoch's changes of state final; a tentative epoch's are taken back.
 func (p *Pipeline) endStates() {
-	for _, st := range p.states {
+	for _, st := range p.backend.states {
 		if p.tentative {
 			st.abort()
 		} else {

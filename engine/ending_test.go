@@ -29,7 +29,7 @@ func TestGrownInput(t *testing.T) {
 		src.splits = [][]memRow{append(slices.Concat(src.splits...), night.rows...)}
 		g := newTestGraph("nightly", src)
 		p := openPipeline(t, g, cluster, dir)
-		before := p.epoch.Load()
+		before := p.last.number.Load()
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -79,7 +79,7 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.plan.sources {
 		peers[f.head] = &splitPeers{}
-		arrival := p.arrival(f.head, splits)
+		arrival := p.last.arrival(f.head, splits)
 		for _, s := range splits[f.head] {
 			t, err := g.build.split(f, p.sources[f.head], s, peers[f.head], arrival)
 			if err != nil {
@@ -102,8 +102,8 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 				return err
 			}
 			t.current = g.open.Load
-			t.log = p.changelogFor(g.build.out)
-			t.after = p.checkpoint
+			t.log = p.plan.changelogFor(g.build.out)
+			t.after = p.backend.checkpoint
 			g.tasks = append(g.tasks, t)
 		}
 	}

@@ -390,7 +390,7 @@ func openPipeline(t *testing.T, g *testGraph, cluster client.Cluster, dir string
 // readTopic is everything committed in a topic's only partition.
 func readTopic(t *testing.T, cluster client.Cluster, topic string) []string {
 	t.Helper()
-	p := &Pipeline{client: client.New(cluster, client.Options{})}
+	p := &job{client: client.New(cluster, client.Options{})}
 	var rows []string
 	err := p.replay(t.Context(), map[client.TopicPartition]int64{{Topic: topic}: 0}, func(_ client.TopicPartition, _, v []byte) error {
 		rows = append(rows, string(v))

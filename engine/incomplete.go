@@ -13,23 +13,23 @@ import (
 
 // incompleteStates returns the operators whose state lacks rows that earlier runs have read, if
 // they need those rows or Options.RebuildState names them.
-func (p *Pipeline) incompleteStates(log *splitsLog) []OperatorState {
-	if log.epoch.Names == nil {
+func (p *statePlanner) incompleteStates() []OperatorState {
+	if p.log.epoch.Names == nil {
 		return nil // the first release recorded no operators, and had no tables
 	}
 	var all []OperatorState
-	had := log.epoch.Names.owners(dsl.Operator)
+	had := p.log.epoch.Names.owners(dsl.Operator)
 	for _, f := range p.plan.stages {
 		n := f.head
-		s := OperatorState{Operator: n.Name, as: p.keptAs(n), unreadable: n}
+		s := OperatorState{Operator: n.Name, as: p.last.keptAs(n), unreadable: n}
 		switch {
-		case p.retractsOtherRows(log, n):
+		case p.retractsOtherRows(n):
 			s.Reason = "the expressions between it and its table have changed, so updates and deletes would not match the rows that it holds"
 		case had[s.as] != "":
 			continue
-		case p.hadInput(log, n.TableInputs()...):
+		case p.hadInput(n.TableInputs()...):
 			s.Reason = "it is new, and lacks the table rows that earlier runs have read"
-		case slices.Contains(p.options.RebuildState, n.Name) && p.hadInput(log, n):
+		case slices.Contains(p.options.RebuildState, n.Name) && p.hadInput(n):
 			s.Reason = "it is new"
 		default:
 			continue
@@ -40,18 +40,18 @@ func (p *Pipeline) incompleteStates(log *splitsLog) []OperatorState {
 }
 
 // hadInput reports whether an earlier run has read a source that feeds one of the nodes.
-func (p *Pipeline) hadInput(log *splitsLog, nodes ...*dsl.Node) bool {
+func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
 	return slices.ContainsFunc(inFront(p.plan.graph, nodes), func(n *dsl.Node) bool {
 		if n.Kind != dsl.Source {
 			return false
 		}
-		for partition, offset := range log.epoch.Offsets {
+		for partition, offset := range p.log.epoch.Offsets {
 			if offset > 0 && strings.HasPrefix(partition, n.Source.Topic+"/") {
 				return true
 			}
 		}
-		for k, s := range log.splits {
-			if k.source == p.keptAs(n) && s.position != nil {
+		for k, s := range p.log.splits {
+			if k.source == p.last.keptAs(n) && s.position != nil {
 				return true
 			}
 		}
@@ -61,8 +61,8 @@ func (p *Pipeline) hadInput(log *splitsLog, nodes ...*dsl.Node) bool {
 
 // retractsOtherRows reports whether the expressions between a table and an operator have
 // changed, so that retracted rows no longer match those that the operator has counted.
-func (p *Pipeline) retractsOtherRows(log *splitsLog, n *dsl.Node) bool {
-	was := log.epoch.Views[p.keptAs(n)]
+func (p *statePlanner) retractsOtherRows(n *dsl.Node) bool {
+	was := p.log.epoch.Views[p.last.keptAs(n)]
 	return was != "" && was != tableView(n)
 }
 
@@ -83,11 +83,11 @@ func tableView(n *dsl.Node) string {
 }
 
 // tableViews returns the tableView of each operator that has one, by kept name.
-func (p *Pipeline) tableViews() map[string]string {
+func (c *committedEpoch) tableViews() map[string]string {
 	views := map[string]string{}
-	for _, f := range p.plan.stages {
+	for _, f := range c.plan.stages {
 		if view := tableView(f.head); view != "" {
-			views[p.keptAs(f.head)] = view
+			views[c.keptAs(f.head)] = view
 		}
 	}
 	return views

@@ -43,15 +43,16 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 		return nil
 	}
 	last := log.epoch.Names
+	planner := &statePlanner{p.job, p.last, log, p.sources}
 	if p.unreadable == nil {
-		p.reportSources(log)
-		same := sameKeys(last.owners(dsl.Operator), p.names.owners(dsl.Operator)) && maps.Equal(log.epoch.Views, p.tableViews())
+		planner.reportSources()
+		same := sameKeys(last.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) && maps.Equal(log.epoch.Views, p.last.tableViews())
 		if last != nil && len(p.options.RebuildState) == 0 && same {
 			p.reviewed = true
 			return nil
 		}
 	}
-	found, err := p.stateFates(ctx, log)
+	found, err := planner.stateFates(ctx)
 	if err != nil {
 		return fmt.Errorf("look for state that would be lost: %w", err)
 	}
@@ -67,7 +68,7 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	p.reviewed = true
 	for _, s := range found {
 		if s.dropped {
-			p.dropped = append(p.dropped, s.as)
+			p.last.dropped = append(p.last.dropped, s.as)
 		}
 		for _, n := range s.rebuilds {
 			if !slices.Contains(p.rebuilding, n) {
@@ -95,8 +96,8 @@ func (r *run) afterChange(changed *statestore.LayoutError) error {
 }
 
 // reportSources names the sources whose positions nobody goes on with.
-func (p *Pipeline) reportSources(log *splitsLog) {
-	gone := goneSources(log, p.names)
+func (p *statePlanner) reportSources() {
+	gone := goneSources(p.log, p.last.names)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		p.logger.Warn(fmt.Sprintf("no source goes on with the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; else its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])

@@ -38,18 +38,18 @@ func hashExpressions(operators []*dsl.Node) string {
 
 // loadMade takes over what the last epoch has recorded; state of which it says nothing counts
 // as made by the expressions of now.
-func (p *Pipeline) loadMade(log *splitsLog) {
-	p.made = map[string]string{}
-	for _, f := range p.plan.stages {
-		as := p.keptAs(f.head)
-		if p.made[as] = log.epoch.Made[as]; p.made[as] == "" {
-			p.made[as] = madeBy(p.plan.graph, f.head)
+func (c *committedEpoch) loadMade(log *splitsLog) {
+	c.made = map[string]string{}
+	for _, f := range c.plan.stages {
+		as := c.keptAs(f.head)
+		if c.made[as] = log.epoch.Made[as]; c.made[as] == "" {
+			c.made[as] = madeBy(c.plan.graph, f.head)
 		}
 	}
 }
 
 // mixes says whether state has rows that have gone through other expressions than those of now.
-func (p *Pipeline) mixes(log *splitsLog, n *dsl.Node) bool {
-	made := log.epoch.Made[p.keptAs(n)]
+func (p *statePlanner) mixes(n *dsl.Node) bool {
+	made := p.log.epoch.Made[p.last.keptAs(n)]
 	return made != "" && made != madeBy(p.plan.graph, n)
 }

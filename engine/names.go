@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
@@ -37,8 +36,8 @@ func (k keptNames) owners(kind dsl.Kind) map[string]string {
 
 // keptAs is the name under which a node keeps what it has. Before the last epoch is
 // known it is the likely one.
-func (p *Pipeline) keptAs(n *dsl.Node) string {
-	return cmp.Or(p.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
+func (c *committedEpoch) keptAs(n *dsl.Node) string {
+	return cmp.Or(c.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
 }
 
 // nameNodes finds the names of a graph's nodes. last are those of the last epoch; nil if
@@ -104,43 +103,18 @@ func nameKind(nodes []*dsl.Node, last map[string]keptName, dropped []string) (ma
 
 // rename puts what the last epoch left under the names of this graph's nodes.
 func (p *Pipeline) rename(log *splitsLog) error {
-	for _, as := range log.epoch.Dropped {
-		if !slices.Contains(p.dropped, as) {
-			p.dropped = append(p.dropped, as)
-		}
-	}
-	names, err := nameNodes(p.plan.graph, log.epoch.Names, p.dropped)
+	moved, err := p.last.load(log)
 	if err != nil {
 		return err
 	}
-	moved := false
-	for _, f := range p.plan.stages {
-		moved = moved || p.keptAs(f.head) != names[dsl.Operator.String()][f.head.Name].As
-	}
-	p.names = names
-	p.renamed = log.epoch.Epoch > 0 && (!maps.EqualFunc(names, log.epoch.Names, maps.Equal) || len(p.dropped) > len(log.epoch.Dropped))
-	p.positions, p.handles = map[splitKey]splitState{}, map[string][]byte{}
-	sources, sinks := names.owners(dsl.Source), names.owners(dsl.Sink)
-	for k, s := range log.splits {
-		if node, ok := sources[k.source]; ok {
-			p.positions[splitKey{node, k.split}] = s
-		}
-	}
-	for as, handle := range log.sinks {
-		if node, ok := sinks[as]; ok {
-			p.handles[node] = handle
-		}
-	}
 	p.loadProvisional(log)
-	p.loadWritten(log)
-	p.loadMade(log)
 	if !moved {
 		return nil
 	}
 	// The stores were opened before the last epoch was known, to find out early whether
 	// another process has them.
-	if err := p.closeStates(); err != nil {
+	if err := p.backend.closeStates(); err != nil {
 		return err
 	}
-	return p.openStates()
+	return p.backend.openStates()
 }

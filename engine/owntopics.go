@@ -26,7 +26,7 @@ const splitsDirtyRatio = "0.1"
 
 // splitsSpec is how the splits topic is created. docs/kafka.md has the same settings for
 // those who create it themselves.
-func (p *Pipeline) splitsSpec() client.TopicSpec {
+func (p *plan) splitsSpec() client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.splitsTopic(), Partitions: 1,
 		Configs: map[string]string{"cleanup.policy": "compact"},
@@ -38,9 +38,9 @@ func (p *Pipeline) splitsSpec() client.TopicSpec {
 }
 
 // changelogSpec is how the changelog is created.
-func (p *Pipeline) changelogSpec() client.TopicSpec {
+func (p *plan) changelogSpec() client.TopicSpec {
 	return client.TopicSpec{
-		Name: p.changelogTopic(), Partitions: int32(p.graph.StatePartitions),
+		Name: p.changelogTopic(), Partitions: int32(p.graph.Options.StatePartitions),
 		Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: milliseconds(tombstoneRetention)},
 		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes)},
 	}

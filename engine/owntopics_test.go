@@ -27,7 +27,7 @@ func TestOwnTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := client.New(cluster, client.Options{})
-	for _, spec := range []client.TopicSpec{p.splitsSpec(), p.changelogSpec()} {
+	for _, spec := range []client.TopicSpec{p.plan.splitsSpec(), p.plan.changelogSpec()} {
 		want := maps.Clone(spec.Configs)
 		maps.Copy(want, spec.Tuning)
 		have, err := c.TopicConfigs(t.Context(), spec.Name)
@@ -50,7 +50,7 @@ func TestOwnTopics(t *testing.T) {
 		if !maps.Equal(documented, want) {
 			t.Errorf("docs/kafka.md creates %s with %v, the engine with %v", spec.Name, documented, want)
 		}
-		if spec.Name == p.splitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
+		if spec.Name == p.plan.splitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
 			t.Errorf("docs/kafka.md: %q", command)
 		}
 	}

@@ -85,15 +85,15 @@ func (p *plan) groups() map[*dsl.Node]*dsl.Node {
 // there may have closed, so a row before it is late; from MinTime on it would open
 // them anew and yield them twice. Where all input is bounded a new split is often a file
 // of an earlier time that came late, and it begins with no watermark.
-func (p *Pipeline) arrival(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
-	groups, least, bounded := p.plan.groups(), columnar.MaxTime, true
+func (c *committedEpoch) arrival(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
+	groups, least, bounded := c.plan.groups(), columnar.MaxTime, true
 	for n, of := range splits {
-		if groups[n] != groups[source] || p.plan.tables[n] {
+		if groups[n] != groups[source] || c.plan.tables[n] {
 			continue
 		}
 		bounded = bounded && n.Source.Bounded
 		for _, s := range of {
-			if at := p.positions[splitKey{n.Name, s.ID}]; at.known {
+			if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
 				least = min(least, at.watermark)
 			}
 		}

@@ -80,44 +80,22 @@ type Options struct {
 //  5. An outcome that is not known is neither applied nor taken back before it is
 //     settled with the coordinator.
 type Pipeline struct {
-	options Options
-	graph   dsl.Options
-	plan    *plan
-	logger  *slog.Logger
-	client  *client.Client
+	*job
 	writer  writer
 	group   *client.Group
 	member  *client.Generation
-
-	cluster     string        // id
-	changelogID [16]byte      // of the topic
-	tombstones  time.Duration // how long the changelog keeps them
+	last    *committedEpoch
+	backend *stateBackend
 
 	sources  map[*dsl.Node]connectors.Source
 	sinks    map[*dsl.Node]*sharedSink
-	stats    map[*dsl.Node]*nodeStats
 	suspects map[*dsl.Node]*suspect
-	states   map[*dsl.Node]*keyedState
 
-	// The last committed epoch, owned by Run's goroutine.
-	positions   map[splitKey]splitState
-	handles     map[string][]byte // of staged sinks
-	topicSplits map[splitKey]client.TopicPartition
-	topicIDs    map[string]string // by name; as epochs record them, see identify
-	names       keptNames         // as epochs record them, see rename
-	written     map[string]int64  // up to where results have left, see recordWritten
-	made        map[string]string // see madeBy
-	renamed     bool              // no epoch has recorded them yet
-	dropped     []string          // kept names of operators' state that nobody goes on with
-	rebuilding  []*dsl.Node       // operators whose state is to be rebuilt first
-	replaying   atomic.Pointer[replay]
-	reviewed    bool      // this run loses no state, or may
-	unreadable  error     // why the state is reviewed though no operator has come or gone
-	onlooker    bool      // it only looks; somebody else may run the pipeline
-	doubtful    *outcome  // an epoch whose commit has no known outcome
-	refresh     bool      // the open epoch commits all positions, changed or not
-	refreshed   time.Time // when one did
-	landed      bool      // an epoch has committed and tasks do not know of it yet
+	// Review and rebuild of state after the pipeline file has changed.
+	rebuilding []*dsl.Node // operators whose state must be rebuilt first
+	replaying  atomic.Pointer[replay]
+	reviewed   bool  // this run loses no state, or is allowed to
+	unreadable error // the layout error that forced a second review
 
 	// How bounded input ends; see ending.go.
 	provisional    map[*dsl.Node]*provisional // by sink
@@ -128,22 +106,25 @@ type Pipeline struct {
 
 	exchangeBytes int64 // the constant, or less in a test
 
-	refused *refusals // in the open epoch
-	pace    pace
+	// The open epoch.
+	refused     *refusals
+	pace        pace
+	pulse       pulse
+	uncommitted atomic.Int64 // bytes written
+	refresh     bool         // it commits all positions, changed or not
 
-	pulse          pulse
-	uncommitted    atomic.Int64 // bytes written in the open epoch
-	times          commitTimes
-	checkpointDue  atomic.Bool
-	lastCheckpoint time.Time
-	epoch          atomic.Uint64
-	watermark      atomic.Int64
-	commitMedian   atomic.Int64
-	commits        counter
-	aborts         counter
-	rowsIn         counter
-	ended          atomic.Bool
-	warned         sync.Map // sourceWarning: those in the log already
+	progress
+	warned sync.Map // set of the sourceWarnings already logged
+}
+
+// job is the configuration and the log client that all parts of a Pipeline share.
+type job struct {
+	options  Options
+	graph    dsl.Options
+	plan     *plan
+	logger   *slog.Logger
+	client   *client.Client
+	onlooker bool // set by PlanState: another process may be running the pipeline
 }
 
 // splitState is a split's committed position.
@@ -169,14 +150,18 @@ func Open(o Options) (*Pipeline, error) {
 
 // newPipeline is a pipeline without sources and sinks. The options are filled.
 func newPipeline(o Options) *Pipeline {
-	p := &Pipeline{
+	j := &job{
 		options: o, graph: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
-		client:  client.New(o.Cluster, client.Options{Logger: o.Logger}),
-		sources: map[*dsl.Node]connectors.Source{}, stats: map[*dsl.Node]*nodeStats{}, suspects: map[*dsl.Node]*suspect{},
-		positions: map[splitKey]splitState{}, written: map[string]int64{}, handles: map[string][]byte{}, topicSplits: map[splitKey]client.TopicPartition{}, topicIDs: map[string]string{}, pulse: newPulse(),
+		client: client.New(o.Cluster, client.Options{Logger: o.Logger}),
+	}
+	last := newCommittedEpoch(j.plan)
+	p := &Pipeline{
+		job: j, last: last, backend: &stateBackend{job: j, last: last}, pulse: newPulse(),
+		sources: map[*dsl.Node]connectors.Source{}, suspects: map[*dsl.Node]*suspect{},
 		refused: newRefusals(), pace: newPace(o.Epoch, o.uncommittedMax(o.Graph.Options)),
 		grown: map[splitKey]bool{}, provisionalMax: provisionalMax, exchangeBytes: exchangeBytes,
 	}
+	p.stats = map[*dsl.Node]*nodeStats{}
 	p.watermark.Store(columnar.MinTime)
 	for _, n := range o.Graph.Nodes {
 		p.stats[n] = &nodeStats{}
@@ -206,10 +191,10 @@ func (o *Options) fill() {
 	}
 }
 
-func (p *Pipeline) env(n *dsl.Node) connectors.Env {
+func (j *job) env(n *dsl.Node) connectors.Env {
 	env := connectors.Env{
-		Pipeline: p.plan.graph.Name, Node: n.Name, Cluster: p.options.Cluster, Dir: p.options.Dir, Stdout: p.options.Stdout,
-		Logger: p.logger.With("node", n.Name), Endless: !p.plan.graph.Bounded(),
+		Pipeline: j.plan.graph.Name, Node: n.Name, Cluster: j.options.Cluster, Dir: j.options.Dir, Stdout: j.options.Stdout,
+		Logger: j.logger.With("node", n.Name), Endless: !j.plan.graph.Bounded(),
 	}
 	if n.Record != nil {
 		env.Record = n.Record.Want

@@ -28,12 +28,12 @@ import (
 // group's committed offsets, whose metadata string carries epoch and watermark. A
 // cluster forgets those of a pipeline that was stopped for long; then the epoch's count.
 
-func (p *Pipeline) splitsTopic() string    { return p.plan.graph.Name + ".splits" }
-func (p *Pipeline) changelogTopic() string { return p.plan.graph.Name + ".changelog" }
+func (p *plan) splitsTopic() string    { return p.graph.Name + ".splits" }
+func (p *plan) changelogTopic() string { return p.graph.Name + ".changelog" }
 
 // home is the partition that stands for the pipeline in the group: who is
 // assigned it runs the pipeline, and its commit carries every epoch's number.
-func (p *Pipeline) home() client.TopicPartition {
+func (p *plan) home() client.TopicPartition {
 	return client.TopicPartition{Topic: p.splitsTopic()}
 }
 
@@ -189,9 +189,9 @@ func (l *splitsLog) applySplit(rest string, value []byte) error {
 // configuration. That is about where a pipeline begins, so a partition that was added
 // to the topic since is read from its start.
 func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
-	at := p.positions[key]
-	tp, isTopic := p.topicSplit(key)
-	if at.known || !isTopic || !p.hasRead(source) {
+	at := p.last.positions[key]
+	tp, isTopic := p.last.topicSplits[key]
+	if at.known || !isTopic || !p.last.hasRead(source) {
 		return at.position, nil
 	}
 	starts, err := p.client.ListOffsets(ctx, client.Earliest, tp)
@@ -202,9 +202,9 @@ func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) 
 }
 
 // hasRead says whether a committed epoch knows of any partition of the source's topic.
-func (p *Pipeline) hasRead(source *dsl.Node) bool {
-	for k := range p.topicSplits {
-		if k.source == source.Name && p.positions[k].known {
+func (c *committedEpoch) hasRead(source *dsl.Node) bool {
+	for k := range c.topicSplits {
+		if k.source == source.Name && c.positions[k].known {
 			return true
 		}
 	}
@@ -212,9 +212,9 @@ func (p *Pipeline) hasRead(source *dsl.Node) bool {
 }
 
 // readSplits replays the splits topic up to its high watermark of now.
-func (p *Pipeline) readSplits(ctx context.Context) (*splitsLog, error) {
+func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 	l := newSplitsLog()
-	err := p.replay(ctx, map[client.TopicPartition]int64{p.home(): 0}, func(_ client.TopicPartition, key, value []byte) error {
+	err := j.replay(ctx, map[client.TopicPartition]int64{j.plan.home(): 0}, func(_ client.TopicPartition, key, value []byte) error {
 		return l.apply(key, value)
 	})
 	return l, err
@@ -225,24 +225,24 @@ func (p *Pipeline) readSplits(ctx context.Context) (*splitsLog, error) {
 // watermark now. Not the last stable offset: markers of one transaction reach
 // partitions one after the other, and a commit that the group already shows must
 // be waited for here. Not the last record: it may be a marker.
-func (p *Pipeline) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
+func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
 	var all []client.TopicPartition
 	for tp := range from {
 		all = append(all, tp)
 	}
 	until := client.HighWatermark
-	if p.onlooker {
+	if j.onlooker {
 		until = client.LastStable // a transaction may be open for as long as it likes
 	}
-	ends, err := p.client.ListOffsets(ctx, until, all...)
+	ends, err := j.client.ListOffsets(ctx, until, all...)
 	if err != nil {
 		return err
 	}
-	starts, err := p.client.ListOffsets(ctx, client.Earliest, all...)
+	starts, err := j.client.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return err
 	}
-	f := p.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
+	f := j.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
 	defer f.Close()
 	open := 0
 	for tp, at := range from {

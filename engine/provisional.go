@@ -139,7 +139,7 @@ func (p *Pipeline) recordProvisional(epoch uint64) error {
 			parts = [][]byte{nil}
 		}
 		for i, rows := range parts {
-			if err := p.write(provisionalKind+"/"+p.keptAs(n)+"/"+strconv.Itoa(i), provisionalRecord{epoch, rows}); err != nil {
+			if err := p.write(provisionalKind+"/"+p.last.keptAs(n)+"/"+strconv.Itoa(i), provisionalRecord{epoch, rows}); err != nil {
 				return err
 			}
 		}
@@ -167,7 +167,7 @@ func (p *Pipeline) loadProvisional(log *splitsLog) {
 	p.provisional = map[*dsl.Node]*provisional{}
 	for _, n := range p.plan.graph.Nodes {
 		if n.Kind == dsl.Sink {
-			v := &provisional{known: log.provisional[p.keptAs(n)].known}
+			v := &provisional{known: log.provisional[p.last.keptAs(n)].known}
 			v.rest()
 			p.provisional[n] = v
 		}

@@ -36,7 +36,7 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 	if len(p.rebuilding) == 0 {
 		return nil
 	}
-	for _, k := range p.states {
+	for _, k := range p.backend.states {
 		k.release() // memory for the replay; loadStates comes after it
 	}
 	var names []string
@@ -54,7 +54,7 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 		err = p.adopt(ctx, r)
 	}
 	p.replaying.Store(nil)
-	if err = errors.Join(err, r.closeStates()); err != nil {
+	if err = errors.Join(err, r.backend.closeStates()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	p.logger.Info("state has been rebuilt", "operators", names, "rows", r.rowsIn.load(), "took", time.Since(began))
@@ -89,8 +89,8 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 		}
 	}
 	o.Graph, o.FS, o.StateDir = &g, vfs.NewMem(), "/replay"
-	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.written}
-	r.client, r.writer, r.member, r.names, r.sinks = p.client, log, p.member, p.names, sinks
+	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.written}
+	r.client, r.writer, r.member, r.last.names, r.sinks = p.client, log, p.member, p.last.names, sinks
 	r.loadProvisional(newSplitsLog())
 	splits, err := p.discover(ctx)
 	if err != nil {
@@ -101,12 +101,12 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 			return nil, fmt.Errorf("source %s: %w", f.head.Name, err)
 		}
 	}
-	if err := r.openStates(); err != nil {
+	if err := r.backend.openStates(); err != nil {
 		return nil, err
 	}
-	for _, k := range r.states {
-		if err := r.makeTasks(k); err != nil {
-			return nil, errors.Join(err, r.closeStates())
+	for _, k := range r.backend.states {
+		if err := r.backend.makeTasks(k); err != nil {
+			return nil, errors.Join(err, r.backend.closeStates())
 		}
 	}
 	return r, nil
@@ -114,17 +114,17 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 
 // addSource decides which splits of a source are replayed, and where each ends.
 func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed map[*dsl.Node][]connectors.Split) error {
-	src, unread := p.sources[n].(connectors.Replayer), p.startsAnew(n)
-	splits := withRetired(n, p.sources[n], listed[n], p.committed(n.Name))
+	src, unread := p.sources[n].(connectors.Replayer), p.last.startsAnew(n)
+	splits := withRetired(n, p.sources[n], listed[n], p.last.committed(n.Name))
 	if n.Source.Whole && unread && feedsTable(p.plan.graph, n, p.rebuilding) {
 		splits = nil // its rows arrive when the pipeline continues
 	}
 	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
-	arrival, reached := p.arrival(n, listed), p.sourceWatermark(n, listed[n])
+	arrival, reached := p.last.arrival(n, listed), p.last.sourceWatermark(n, listed[n])
 	letsGo := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see ending.go
 	for i, s := range splits {
 		key := splitKey{n.Name, s.ID}
-		at := p.positions[key]
+		at := p.last.positions[key]
 		if !at.known {
 			at.watermark = arrival
 		}
@@ -147,15 +147,15 @@ func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed
 
 // sourceWatermark returns the least committed watermark of a source's listed splits. If all
 // that were read are retired, it returns the highest of theirs.
-func (p *Pipeline) sourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
+func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
 	watermark := columnar.MinTime
-	for key, at := range p.positions {
+	for key, at := range c.positions {
 		if key.source == n.Name {
 			watermark = max(watermark, at.since())
 		}
 	}
 	for _, s := range listed {
-		if at := p.positions[splitKey{n.Name, s.ID}]; at.known {
+		if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
 			watermark = min(watermark, at.watermark)
 		}
 	}
@@ -221,7 +221,7 @@ func (r *replay) generation(c *run) error {
 		s.free.Store(r.free[s.key]) // for all others the end of time does not come
 	}
 	for _, t := range g.tasks {
-		if at, known := r.had[r.keptAs(t.node)]; known && t.node.Op.Timing != nil {
+		if at, known := r.had[r.last.keptAs(t.node)]; known && t.node.Op.Timing != nil {
 			t.limit = holdBack(t.node.Op.Timing, at)
 		}
 	}
@@ -240,7 +240,7 @@ func (r *replay) closing() int64 {
 	to := columnar.MinTime
 	for _, f := range r.plan.stages {
 		if timing := f.head.Op.Timing; timing != nil {
-			at, known := r.had[r.keptAs(f.head)]
+			at, known := r.had[r.last.keptAs(f.head)]
 			if !known {
 				return columnar.MinTime
 			}
@@ -259,7 +259,7 @@ func (r *replay) epochOf(c *run, g *generation, ended *bool) error {
 		return errStopped
 	}
 	*ended = g.ended()
-	e := newEpoch(r.epoch.Load() + 1)
+	e := newEpoch(r.last.number.Load() + 1)
 	meet, err := g.barrier(e)
 	if err != nil {
 		return err
@@ -267,7 +267,7 @@ func (r *replay) epochOf(c *run, g *generation, ended *bool) error {
 	if err := c.conclude(e, meet); err != nil {
 		return err
 	}
-	r.landed = false
+	r.last.landed = false
 	close(e.decided)
 	return nil
 }
@@ -276,7 +276,7 @@ func (r *replay) epochOf(c *run, g *generation, ended *bool) error {
 func (p *Pipeline) adopt(ctx context.Context, r *replay) error {
 	began := time.Now()
 	err := p.commitState(ctx, r)
-	p.landed, p.doubtful = false, nil // no task knows of the epoch, and all is loaded after it
+	p.last.landed, p.last.doubtful = false, nil // no task knows of the epoch, and all is loaded after it
 	if err != nil && time.Since(began) >= p.pace.timeout {
 		p.pace.timedOut(p.uncommitted.Load())
 		return fmt.Errorf("%w: the log took longer for the state than its transactions may: %v", connectors.ErrTransient, err)
@@ -287,13 +287,13 @@ func (p *Pipeline) adopt(ctx context.Context, r *replay) error {
 func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 	ours := func(key []byte) (bool, error) {
 		name, err := statestore.Operator(key)
-		return slices.ContainsFunc(p.rebuilding, func(n *dsl.Node) bool { return p.keptAs(n) == name }), err
+		return slices.ContainsFunc(p.rebuilding, func(n *dsl.Node) bool { return p.last.keptAs(n) == name }), err
 	}
 	now := time.Now().UnixMilli()
-	err := p.replaceRecords(ctx, p.changelogTopic(), ours, func(put putRecord) error {
+	err := p.replaceRecords(ctx, p.plan.changelogTopic(), ours, func(put putRecord) error {
 		for _, n := range p.rebuilding {
-			for _, t := range r.states[n].tasks {
-				err := t.View(p.keptAs(n)).Entries(func(partition int32, key, value []byte) error {
+			for _, t := range r.backend.states[n].tasks {
+				err := t.View(p.last.keptAs(n)).Entries(func(partition int32, key, value []byte) error {
 					return put(partition, now, key, value)
 				})
 				if err != nil {
@@ -321,9 +321,9 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 		}
 	}
 	for _, n := range p.rebuilding {
-		p.made[p.keptAs(n)] = madeBy(p.plan.graph, n)
+		p.last.made[p.last.keptAs(n)] = madeBy(p.plan.graph, n)
 	}
-	return p.commit(ctx, newEpoch(p.epoch.Load()+1), newRendezvous(0))
+	return p.commit(ctx, newEpoch(p.last.number.Load()+1), newRendezvous(0))
 }
 
 type putRecord func(partition int32, ms int64, key, value []byte, headers ...client.Header) error
@@ -352,8 +352,8 @@ func (p *Pipeline) replaceRecords(ctx context.Context, topic string, ours func(k
 }
 
 // keysOf are those of our keys that have a value in a compacted topic.
-func (p *Pipeline) keysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[topicKey]bool, error) {
-	t, err := p.client.DescribeTopic(ctx, topic)
+func (j *job) keysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[topicKey]bool, error) {
+	t, err := j.client.DescribeTopic(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -361,7 +361,7 @@ func (p *Pipeline) keysOf(ctx context.Context, topic string, ours func(key []byt
 	for i := range t.Partitions {
 		from[client.TopicPartition{Topic: topic, Partition: int32(i)}] = 0
 	}
-	err = p.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
+	err = j.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
 		if mine, err := ours(key); !mine || err != nil {
 			return err
 		}

@@ -120,7 +120,7 @@ func TestRebuiltTables(t *testing.T) {
 
 // table is the last value of each key of a topic.
 func (r *rebuiltRun) table(topic string) map[string]string {
-	p := &Pipeline{client: client.New(r.cluster, client.Options{})}
+	p := &job{client: client.New(r.cluster, client.Options{})}
 	rows := map[string]string{}
 	err := p.replay(r.t.Context(), map[client.TopicPartition]int64{{Topic: topic}: 0}, func(_ client.TopicPartition, k, v []byte) error {
 		if rows[string(k)] = string(v); v == nil {

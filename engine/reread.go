@@ -58,7 +58,7 @@ func rows(n int64) string {
 }
 
 // wantsRebuilt says whether an operator's state shall be rebuilt if it cannot be read.
-func (p *Pipeline) wantsRebuilt(n *dsl.Node) bool {
+func (p *statePlanner) wantsRebuilt(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.options.DropState, n.Name) {
 		return false
 	}
@@ -68,7 +68,7 @@ func (p *Pipeline) wantsRebuilt(n *dsl.Node) bool {
 
 // offerRebuilds decides about the operators that cannot read their state, and about those
 // whose state has rows of two versions.
-func (p *Pipeline) offerRebuilds(ctx context.Context, all []OperatorState, log *splitsLog) error {
+func (p *statePlanner) offerRebuilds(ctx context.Context, all []OperatorState) error {
 	for i := range all {
 		s := &all[i]
 		if s.mixed != nil {
@@ -82,7 +82,7 @@ func (p *Pipeline) offerRebuilds(ctx context.Context, all []OperatorState, log *
 		if s.unreadable == nil {
 			continue
 		}
-		if err := p.offerRebuild(ctx, s, log); err != nil {
+		if err := p.offerRebuild(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -108,11 +108,11 @@ func (s *OperatorState) follow(front *OperatorState) {
 	}
 }
 
-func (p *Pipeline) offerRebuild(ctx context.Context, s *OperatorState, log *splitsLog) error {
+func (p *statePlanner) offerRebuild(ctx context.Context, s *OperatorState) error {
 	s.Remedy = "go back to the previous version of the file"
 	changed := behind(p.plan.graph, s.unreadable)
 	with := slices.DeleteFunc(slices.Clone(p.plan.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
-	reads, err := p.rereads(ctx, changed, with, log)
+	reads, err := p.rereads(ctx, changed, with)
 	var cannot irreplaceable
 	if errors.As(err, &cannot) && s.mixed != nil {
 		s.Reason, s.Remedy = s.Reason+"; it cannot be rebuilt, because "+string(cannot), ""
@@ -155,7 +155,7 @@ func (i irreplaceable) Error() string { return string(i) }
 
 // rereads is what is read again to rebuild the state of operators; changed are they and all
 // nodes behind them.
-func (p *Pipeline) rereads(ctx context.Context, changed map[*dsl.Node]bool, operators []*dsl.Node, log *splitsLog) ([]Reread, error) {
+func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, operators []*dsl.Node) ([]Reread, error) {
 	if p.options.AtLeastOnce {
 		return nil, irreplaceable("the pipeline has no transactions")
 	}
@@ -175,7 +175,7 @@ func (p *Pipeline) rereads(ctx context.Context, changed map[*dsl.Node]bool, oper
 		if n.Kind != dsl.Source {
 			continue
 		}
-		r, err := p.reread(ctx, n, log)
+		r, err := p.reread(ctx, n)
 		if err != nil {
 			return nil, err
 		}
@@ -187,7 +187,7 @@ func (p *Pipeline) rereads(ctx context.Context, changed map[*dsl.Node]bool, oper
 	return all, nil
 }
 
-func (p *Pipeline) reread(ctx context.Context, n *dsl.Node, log *splitsLog) (Reread, error) {
+func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
 	src, r := p.sources[n], Reread{Source: n.Name}
 	if src == nil { // the pipeline is not open
 		opened, err := n.Source.New(p.env(n), sourceColumns(n))
@@ -202,8 +202,8 @@ func (p *Pipeline) reread(ctx context.Context, n *dsl.Node, log *splitsLog) (Rer
 		return r, irreplaceable(fmt.Sprintf("source %s cannot be read again up to where the pipeline has stopped", n.Name))
 	}
 	committed := map[string][]byte{}
-	for k, at := range log.splits {
-		if k.source == p.keptAs(n) {
+	for k, at := range p.log.splits {
+		if k.source == p.last.keptAs(n) {
 			committed[k.split] = at.position
 		}
 	}
@@ -215,7 +215,7 @@ func (p *Pipeline) reread(ctx context.Context, n *dsl.Node, log *splitsLog) (Rer
 		return r, fmt.Errorf("source %s: list splits: %w", n.Name, err)
 	}
 	for _, s := range withRetired(n, src, splits, committed) {
-		e, err := again.Extent(ctx, s, p.stoppedAt(log, n, s))
+		e, err := again.Extent(ctx, s, p.stoppedAt(n, s))
 		if errors.Is(err, connectors.ErrNoReplay) {
 			return r, irreplaceable(fmt.Sprintf("source %s %v", n.Name, err))
 		}
@@ -235,11 +235,11 @@ func (p *Pipeline) reread(ctx context.Context, n *dsl.Node, log *splitsLog) (Rer
 }
 
 // stoppedAt is the position of a split in the last epoch, nil if it had none.
-func (p *Pipeline) stoppedAt(log *splitsLog, n *dsl.Node, s connectors.Split) []byte {
+func (p *statePlanner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
 	if n.Source.Topic == "" {
-		return log.splits[splitKey{p.keptAs(n), s.ID}].position
+		return p.log.splits[splitKey{p.last.keptAs(n), s.ID}].position
 	}
-	at, known := log.epoch.position(client.TopicPartition{Topic: n.Source.Topic, Partition: s.Partition})
+	at, known := p.log.epoch.position(client.TopicPartition{Topic: n.Source.Topic, Partition: s.Partition})
 	if !known {
 		return nil
 	}

@@ -88,13 +88,13 @@ type topicRight struct {
 }
 
 // topicRights are what the pipeline takes on topics, in the graph's order.
-func (p *Pipeline) topicRights() []topicRight {
+func (p *plan) topicRights() []topicRight {
 	const both = client.ReadOperation | client.WriteOperation
 	all := []topicRight{{p.splitsTopic(), both, true}}
-	if len(p.plan.stages) > 0 {
+	if len(p.stages) > 0 {
 		all = append(all, topicRight{p.changelogTopic(), both, true})
 	}
-	for _, n := range p.plan.graph.Nodes {
+	for _, n := range p.graph.Nodes {
 		op := client.WriteOperation
 		if n.Kind == dsl.Source {
 			op = client.ReadOperation
@@ -111,58 +111,61 @@ func (p *Pipeline) topicRights() []topicRight {
 	return all
 }
 
+// aclChecker works out which ACLs a pipeline lacks.
+type aclChecker struct{ *job }
+
 // checkRights finds out before anything is done whether the log allows what the
 // pipeline does with topics, as far as it tells. A sink's first row may come hours
 // later.
-func (p *Pipeline) checkRights(ctx context.Context) error {
-	rights, err := p.lackingTopics(ctx, nil)
+func (a aclChecker) checkRights(ctx context.Context) error {
+	rights, err := a.lackingTopics(ctx, nil)
 	if err != nil || len(rights) == 0 {
 		return err
 	}
-	return &RightsMissing{Pipeline: p.plan.graph.Name, Principal: p.options.Principal, rights: p.withMembership(rights)}
+	return &RightsMissing{Pipeline: a.plan.graph.Name, Principal: a.options.Principal, rights: a.withMembership(rights)}
 }
 
 // explainDenial is a refusal with the rights that are missing.
-func (p *Pipeline) explainDenial(ctx context.Context, cause error) error {
+func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool) error {
 	if missing := (*RightsMissing)(nil); errors.As(cause, &missing) {
 		return cause
 	}
-	rights, err := p.lackingTopics(ctx, cause)
+	rights, err := a.lackingTopics(ctx, cause)
 	if err != nil {
-		p.logger.Warn("cannot find out which rights are missing", "cause", err)
+		a.logger.Warn("cannot find out which rights are missing", "cause", err)
 	}
-	name := p.plan.graph.Name
+	name := a.plan.graph.Name
 	switch {
-	case p.member == nil || p.writer == nil: // it will take these next
-		rights = p.withMembership(rights)
+	case !joined: // it will take these next
+		rights = a.withMembership(rights)
 	case errors.Is(cause, kerr.GroupAuthorizationFailed):
 		rights = append(rights, right{"read", "group", name})
 	case errors.Is(cause, kerr.TransactionalIDAuthorizationFailed):
-		rights = append(rights, right{"write", "transactional-id", p.transactionalID()})
+		rights = append(rights, right{"write", "transactional-id", a.transactionalID()})
 	}
-	return &RightsMissing{Pipeline: name, Principal: p.options.Principal, Cause: cause, rights: rights}
+	return &RightsMissing{Pipeline: name, Principal: a.options.Principal, Cause: cause, rights: rights}
 }
 
 // withMembership adds what a pipeline takes beside topics. Brokers tell nobody
 // whether he has these rights before he uses them.
-func (p *Pipeline) withMembership(rights []right) []right {
-	rights = append(rights, right{"read", "group", p.plan.graph.Name})
-	if p.options.AtLeastOnce {
+func (a aclChecker) withMembership(rights []right) []right {
+	rights = append(rights, right{"read", "group", a.plan.graph.Name})
+	if a.options.AtLeastOnce {
 		return rights
 	}
-	return append(rights, right{"write", "transactional-id", p.transactionalID()})
+	return append(rights, right{"write", "transactional-id", a.transactionalID()})
 }
 
 // lackingTopics asks the log for the rights on topics and returns those that are
 // missing. A cause that is a refusal of a topic tells about topics that are not
 // there yet too.
-func (p *Pipeline) lackingTopics(ctx context.Context, cause error) ([]right, error) {
-	all := p.topicRights()
+func (a aclChecker) lackingTopics(ctx context.Context, cause error) ([]right, error) {
+	all := a.plan.topicRights()
 	names := make([]string, len(all))
 	for i, t := range all {
 		names[i] = t.topic
 	}
-	have, err := p.client.TopicRights(ctx, names...)
+	have, err := a.client.TopicRights(ctx, names...)
 	if err != nil {
 		return nil, err
 	}

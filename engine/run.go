@@ -166,7 +166,7 @@ func (r *run) nextEpoch(g *generation) (done bool, err error) {
 	}
 	p := r.p
 	stopping, ended := r.stopped(), g.ended()
-	e := newEpoch(p.epoch.Load() + 1)
+	e := newEpoch(p.last.number.Load() + 1)
 	e.last = ended
 	meet, err := g.barrier(e)
 	if err != nil {
@@ -177,8 +177,8 @@ func (r *run) nextEpoch(g *generation) (done bool, err error) {
 	if err := r.conclude(e, meet); err != nil {
 		return false, err
 	}
-	p.checkpointDue.Store(p.wantsCheckpoint())
-	p.landed = false
+	p.backend.checkpointDue.Store(p.backend.wantsCheckpoint())
+	p.last.landed = false
 	close(e.decided)
 	if ended && !stopping {
 		return true, r.finish(g, meet)
@@ -291,7 +291,7 @@ func (r *run) afterFailure(err error) error {
 // denied decides about a refusal for want of rights. A pipeline that never had them
 // ends; from one that has run, an ACL may have been taken by mistake, so it waits.
 func (r *run) denied(err error) error {
-	err = r.p.explainDenial(r.ctx, err)
+	err = aclChecker{r.p.job}.explainDenial(r.ctx, err, r.p.member != nil && r.p.writer != nil)
 	if r.p.commits.load() == 0 {
 		return err
 	}
@@ -390,7 +390,7 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 	splits := map[*dsl.Node][]connectors.Split{}
 	for n, src := range p.sources {
 		if r, ok := src.(connectors.Resumer); ok {
-			r.Resume(p.committed(n.Name))
+			r.Resume(p.last.committed(n.Name))
 		}
 		found, err := src.Splits(ctx)
 		if err != nil {
@@ -399,10 +399,10 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 		splits[n] = found
 		for _, s := range found {
 			if n.Source.Topic != "" {
-				if err := p.identify(n.Source.Topic, s.TopicID); err != nil {
+				if err := p.last.identify(n.Source.Topic, s.TopicID); err != nil {
 					return nil, err
 				}
-				p.topicSplits[splitKey{n.Name, s.ID}] = client.TopicPartition{Topic: n.Source.Topic, Partition: s.Partition}
+				p.last.topicSplits[splitKey{n.Name, s.ID}] = client.TopicPartition{Topic: n.Source.Topic, Partition: s.Partition}
 			}
 		}
 	}
@@ -410,9 +410,9 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 }
 
 // committed is the positions of all splits that a source ever had.
-func (p *Pipeline) committed(source string) map[string][]byte {
+func (c *committedEpoch) committed(source string) map[string][]byte {
 	of := map[string][]byte{}
-	for k, at := range p.positions {
+	for k, at := range c.positions {
 		if k.source == source {
 			of[k.split] = at.position
 		}

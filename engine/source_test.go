@@ -10,7 +10,7 @@ import (
 // TestWarnOnce: every batch of a source in the wrong unit carries the same warning.
 func TestWarnOnce(t *testing.T) {
 	var log bytes.Buffer
-	p := &Pipeline{logger: slog.New(slog.NewTextHandler(&log, nil))}
+	p := &Pipeline{job: &job{logger: slog.New(slog.NewTextHandler(&log, nil))}}
 	for range 3 {
 		p.warnOnce("clicks", "its numbers look like seconds")
 		p.warnOnce("views", "its numbers look like seconds")

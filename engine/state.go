@@ -7,12 +7,27 @@ import (
 	"math"
 	"path"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
+
+// stateBackend opens, restores and checkpoints the state of a pipeline's keyed operators.
+type stateBackend struct {
+	*job
+	last   *committedEpoch
+	states map[*dsl.Node]*keyedState
+
+	cluster     string
+	changelogID [16]byte
+	tombstones  time.Duration // the changelog's delete.retention.ms
+
+	checkpointDue  atomic.Bool // set by the coordinator, read by tasks
+	lastCheckpoint time.Time
+}
 
 // keyedState is the state of one keyed operator on this worker: a store on disk,
 // and a task per goroutine that owns part of the state partitions.
@@ -44,49 +59,49 @@ func (k *keyedState) release() {
 }
 
 // openStates opens the stores; they stay open until Run ends.
-func (p *Pipeline) openStates() error {
-	if p.states != nil {
+func (b *stateBackend) openStates() error {
+	if b.states != nil {
 		return nil
 	}
-	p.states = map[*dsl.Node]*keyedState{}
-	for _, f := range p.plan.stages {
+	b.states = map[*dsl.Node]*keyedState{}
+	for _, f := range b.plan.stages {
 		store, err := statestore.Open(statestore.Options{
-			FS: p.options.FS, Dir: path.Join(p.options.StateDir, p.keptAs(f.head)), Logger: p.logger,
-			MemoryBytes: p.graph.StateMemory / int64(len(p.plan.stages)),
+			FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.keptAs(f.head)), Logger: b.logger,
+			MemoryBytes: b.graph.StateMemory / int64(len(b.plan.stages)),
 			Identity: statestore.Identity{
-				ClusterID: p.cluster, Pipeline: p.plan.graph.Name,
-				ChangelogTopicID: p.changelogID, Partitions: int32(p.graph.StatePartitions),
+				ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
+				ChangelogTopicID: b.changelogID, Partitions: int32(b.graph.StatePartitions),
 			},
 		})
 		if err != nil {
 			return fmt.Errorf("open state of operator %s: %w", f.head.Name, err)
 		}
-		p.states[f.head] = &keyedState{node: f.head, store: store, flush: newFlusher(store)}
+		b.states[f.head] = &keyedState{node: f.head, store: store, flush: newFlusher(store)}
 	}
 	return nil
 }
 
 // loadStates brings every keyed operator's state up to the last committed epoch:
 // the last checkpoint from disk, then the changelog's tail.
-func (p *Pipeline) loadStates(ctx context.Context) error {
-	if err := p.readRetention(ctx); err != nil {
+func (b *stateBackend) loadStates(ctx context.Context) error {
+	if err := b.readRetention(ctx); err != nil {
 		return err
 	}
 	from := map[client.TopicPartition]int64{}
 	owners := map[string]*keyedState{}
-	for _, f := range p.plan.stages {
-		k := p.states[f.head]
+	for _, f := range b.plan.stages {
+		k := b.states[f.head]
 		k.release()
-		owners[p.keptAs(f.head)] = k
-		if err := p.loadState(ctx, k, from); err != nil {
+		owners[b.last.keptAs(f.head)] = k
+		if err := b.loadState(ctx, k, from); err != nil {
 			return fmt.Errorf("load state of operator %s: %w", f.head.Name, err)
 		}
 	}
 	if len(from) == 0 {
 		return nil
 	}
-	return p.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
-		if err := p.sameSplitsTopic(1); err != nil && !p.options.AtLeastOnce {
+	return b.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
+		if err := b.last.sameSplitsTopic(1); err != nil && !b.options.AtLeastOnce {
 			return err // state, and no epoch that it is of
 		}
 		return restore(owners, tp, key, value)
@@ -108,9 +123,9 @@ func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value
 
 // makeTasks divides the state partitions of one operator among its tasks and loads what
 // the store holds of them.
-func (p *Pipeline) makeTasks(k *keyedState) error {
-	partitions := p.graph.StatePartitions
-	tasks := min(p.parallelism(k.node), partitions)
+func (b *stateBackend) makeTasks(k *keyedState) error {
+	partitions := b.graph.StatePartitions
+	tasks := min(b.parallelism(k.node), partitions)
 	owned := make([][]int32, tasks)
 	k.owner = make([]int32, partitions)
 	for i := range partitions {
@@ -133,18 +148,18 @@ func (p *Pipeline) makeTasks(k *keyedState) error {
 
 // loadState makes the tasks of one operator and lowers from to where its
 // checkpoints end.
-func (p *Pipeline) loadState(ctx context.Context, k *keyedState, from map[client.TopicPartition]int64) error {
-	if err := p.makeTasks(k); err != nil {
+func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[client.TopicPartition]int64) error {
+	if err := b.makeTasks(k); err != nil {
 		return err
 	}
-	starts, err := p.client.ListOffsets(ctx, client.Earliest, p.changelogPartitions()...)
+	starts, err := b.client.ListOffsets(ctx, client.Earliest, b.plan.changelogPartitions()...)
 	if err != nil {
 		return err
 	}
 	for _, t := range k.tasks {
 		for _, part := range t.Partitions() {
-			tp := client.TopicPartition{Topic: p.changelogTopic(), Partition: part}
-			at, err := p.restoreFrom(t, part, starts[tp])
+			tp := client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: part}
+			at, err := b.restoreFrom(t, part, starts[tp])
 			if err != nil {
 				return err
 			}
@@ -170,22 +185,22 @@ const (
 
 // readRetention asks how long the changelog keeps tombstones: it may be an older one, with
 // the cluster's value, and anybody may have changed it.
-func (p *Pipeline) readRetention(ctx context.Context) error {
-	p.tombstones = tombstoneRetention
-	configs, err := p.client.TopicConfigs(ctx, p.changelogTopic())
+func (b *stateBackend) readRetention(ctx context.Context) error {
+	b.tombstones = tombstoneRetention
+	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
 	if errors.Is(err, client.ErrNotAuthorized) {
-		p.logger.Info("the log does not allow to read the changelog's configuration; tombstones are taken to stay for a day", "topic", p.changelogTopic())
+		b.logger.Info("the log does not allow to read the changelog's configuration; tombstones are taken to stay for a day", "topic", b.plan.changelogTopic())
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
-		p.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
+		b.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
 	}
-	if p.tombstones < shortRetention {
-		p.logger.Warn("the changelog forgets too soon which keys were deleted: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
-			"topic", p.changelogTopic(), "retention", p.tombstones)
+	if b.tombstones < shortRetention {
+		b.logger.Warn("the changelog forgets too soon which keys were deleted: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
+			"topic", b.plan.changelogTopic(), "retention", b.tombstones)
 	}
 	return nil
 }
@@ -193,34 +208,34 @@ func (p *Pipeline) readRetention(ctx context.Context) error {
 // restoreFrom is the changelog offset from which a partition is replayed. A
 // checkpoint that the changelog no longer reaches back to is dropped, and the
 // partition restored from the start.
-func (p *Pipeline) restoreFrom(t *statestore.Task, partition int32, logStart int64) (int64, error) {
+func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart int64) (int64, error) {
 	pos, ok := t.Position(partition)
 	switch {
 	case !ok:
 		return 0, nil
-	case pos.Offset >= logStart && pos.Fresh(time.Now(), p.tombstones) == nil:
+	case pos.Offset >= logStart && pos.Fresh(time.Now(), b.tombstones) == nil:
 		return pos.Offset, nil
 	}
-	p.logger.Info("checkpoint too old for the changelog's tail; restoring from its start", "partition", partition, "checkpoint", pos.Time)
+	b.logger.Info("checkpoint too old for the changelog's tail; restoring from its start", "partition", partition, "checkpoint", pos.Time)
 	return 0, t.Wipe(partition)
 }
 
-func (p *Pipeline) parallelism(n *dsl.Node) int {
+func (b *stateBackend) parallelism(n *dsl.Node) int {
 	if n.Parallelism > 0 {
 		return n.Parallelism
 	}
-	return p.options.Parallelism
+	return b.options.Parallelism
 }
 
-func (p *Pipeline) changelogPartitions() []client.TopicPartition {
-	all := make([]client.TopicPartition, p.graph.StatePartitions)
+func (p *plan) changelogPartitions() []client.TopicPartition {
+	all := make([]client.TopicPartition, p.graph.Options.StatePartitions)
 	for i := range all {
 		all[i] = client.TopicPartition{Topic: p.changelogTopic(), Partition: int32(i)}
 	}
 	return all
 }
 
-func (p *Pipeline) changelogFor(out *recorder) changelogWriter {
+func (p *plan) changelogFor(out *recorder) changelogWriter {
 	topic := p.changelogTopic()
 	return func(partition int32, key, value []byte) error {
 		return out.Append(topic, partition, time.Now().UnixMilli(), key, value)
@@ -228,18 +243,18 @@ func (p *Pipeline) changelogFor(out *recorder) changelogWriter {
 }
 
 // wantsCheckpoint says whether state should be written back after this epoch.
-func (p *Pipeline) wantsCheckpoint() bool {
-	if len(p.states) == 0 || p.graph.Checkpoint == 0 {
+func (b *stateBackend) wantsCheckpoint() bool {
+	if len(b.states) == 0 || b.graph.Checkpoint == 0 {
 		return false
 	}
-	due := time.Since(p.lastCheckpoint) >= p.graph.Checkpoint
-	for _, k := range p.states {
+	due := time.Since(b.lastCheckpoint) >= b.graph.Checkpoint
+	for _, k := range b.states {
 		for _, t := range k.tasks {
 			due = due || t.OverBudget()
 		}
 	}
 	if due {
-		p.lastCheckpoint = time.Now()
+		b.lastCheckpoint = time.Now()
 	}
 	return due
 }
@@ -250,9 +265,9 @@ const checkpointSlice = 4 << 20
 
 // checkpoint runs on a task's goroutine between two epochs: it starts a
 // checkpoint if one is due, and writes a slice of the one that is running.
-func (p *Pipeline) checkpoint(ctx context.Context, t *task, e *epoch) error {
-	if p.checkpointDue.Load() && !t.checkpointing {
-		positions, err := p.checkpointPositions(ctx, t, e)
+func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error {
+	if b.checkpointDue.Load() && !t.checkpointing {
+		positions, err := b.checkpointPositions(ctx, t, e)
 		if err != nil {
 			return err
 		}
@@ -271,21 +286,21 @@ func (p *Pipeline) checkpoint(ctx context.Context, t *task, e *epoch) error {
 	}
 	if done && t.checkpointing {
 		t.checkpointing = false
-		p.states[t.node].flush.ask()
+		b.states[t.node].flush.ask()
 	}
-	return p.states[t.node].flush.failed()
+	return b.states[t.node].flush.failed()
 }
 
 // checkpointPositions are the changelog offsets behind the epoch that has just
 // committed: a replay from there sees every later change.
-func (p *Pipeline) checkpointPositions(ctx context.Context, t *task, e *epoch) (map[int32]statestore.Position, error) {
+func (b *stateBackend) checkpointPositions(ctx context.Context, t *task, e *epoch) (map[int32]statestore.Position, error) {
 	var mine []client.TopicPartition
-	for part, owner := range p.states[t.node].owner {
+	for part, owner := range b.states[t.node].owner {
 		if int(owner) == t.index {
-			mine = append(mine, client.TopicPartition{Topic: p.changelogTopic(), Partition: int32(part)})
+			mine = append(mine, client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: int32(part)})
 		}
 	}
-	ends, err := p.client.ListOffsets(ctx, client.LastStable, mine...)
+	ends, err := b.client.ListOffsets(ctx, client.LastStable, mine...)
 	if err != nil {
 		return nil, fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
 	}
@@ -298,21 +313,21 @@ func (p *Pipeline) checkpointPositions(ctx context.Context, t *task, e *epoch) (
 }
 
 // closeStates writes back what the checkpoints hold and closes the stores.
-func (p *Pipeline) closeStates() error {
+func (b *stateBackend) closeStates() error {
 	var errs []error
-	for _, k := range p.states {
+	for _, k := range b.states {
 		k.release()
 		if err := errors.Join(k.flush.close(), k.store.Flush(), k.store.Close()); err != nil {
 			errs = append(errs, fmt.Errorf("close state of operator %s: %w", k.node.Name, err))
 		}
 	}
-	p.states = nil
+	b.states = nil
 	return errors.Join(errs...)
 }
 
 // release gives back the group, the writer and the stores.
 func (p *Pipeline) release() error {
-	errs := []error{p.closeStates()}
+	errs := []error{p.backend.closeStates()}
 	if p.writer != nil {
 		errs = append(errs, p.writer.Close())
 		p.writer = nil

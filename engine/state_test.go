@@ -44,7 +44,7 @@ func TestRestoreFrom(t *testing.T) {
 			if err := task.Checkpoint(map[int32]statestore.Position{0: at}); err != nil {
 				t.Fatal(err)
 			}
-			p := &Pipeline{logger: slog.New(slog.DiscardHandler), tombstones: test.retention}
+			p := &stateBackend{job: &job{logger: slog.New(slog.DiscardHandler)}, tombstones: test.retention}
 			if from, err := p.restoreFrom(task, 0, test.logStart); err != nil || from != test.want {
 				t.Fatalf("from %d, %v, not %d", from, err, test.want)
 			}
@@ -71,8 +71,8 @@ func TestTombstoneRetention(t *testing.T) {
 		}
 		p.Close()
 		configs, err := c.TopicConfigs(t.Context(), name+".changelog")
-		if err != nil || configs[retentionConfig] != fmt.Sprint(want.Milliseconds()) || p.tombstones != want {
-			t.Errorf("%s: the changelog says %s, %v; the pipeline counts on %s", name, configs[retentionConfig], err, p.tombstones)
+		if err != nil || configs[retentionConfig] != fmt.Sprint(want.Milliseconds()) || p.backend.tombstones != want {
+			t.Errorf("%s: the changelog says %s, %v; the pipeline counts on %s", name, configs[retentionConfig], err, p.backend.tombstones)
 		}
 	}
 }

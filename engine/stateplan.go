@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
@@ -76,11 +77,9 @@ const MaxEntries = 1 << 20
 // changes nothing; the pipeline may be running meanwhile.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.fill()
-	p := &Pipeline{
-		options: o, graph: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger,
-		client: client.New(o.Cluster, client.Options{Logger: o.Logger}), onlooker: true,
-	}
-	if _, err := p.client.DescribeTopic(ctx, p.splitsTopic()); errors.Is(err, client.ErrUnknownTopic) {
+	p := newPipeline(o)
+	p.onlooker = true
+	if _, err := p.client.DescribeTopic(ctx, p.plan.splitsTopic()); errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil // it has never run
 	} else if err != nil {
 		return nil, err
@@ -92,25 +91,35 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	if log.epoch.Epoch == 0 {
 		return nil, nil
 	}
-	if p.names, err = nameNodes(o.Graph, log.epoch.Names, log.epoch.Dropped); err != nil {
+	if p.last.names, err = nameNodes(o.Graph, log.epoch.Names, log.epoch.Dropped); err != nil {
 		return nil, err
 	}
-	return p.stateFates(ctx, log)
+	planner := &statePlanner{p.job, p.last, log, nil}
+	return planner.stateFates(ctx)
+}
+
+// statePlanner decides whether each operator's state is kept, migrated, rebuilt or lost.
+// It only reads.
+type statePlanner struct {
+	*job
+	last    *committedEpoch
+	log     *splitsLog
+	sources map[*dsl.Node]connectors.Source // nil if the pipeline is not open
 }
 
 // stateFates decides what becomes of the state in the changelog.
-func (p *Pipeline) stateFates(ctx context.Context, log *splitsLog) ([]OperatorState, error) {
-	last := log.epoch.Names // nil if the last epoch did not record any
+func (p *statePlanner) stateFates(ctx context.Context) ([]OperatorState, error) {
+	last := p.log.epoch.Names // nil if the last epoch did not record any
 	left, err := p.surveyState(ctx)
 	if err != nil {
 		return nil, err
 	}
 	nodes := map[string]*dsl.Node{} // by kept name
 	for _, f := range p.plan.stages {
-		nodes[p.keptAs(f.head)] = f.head
+		nodes[p.last.keptAs(f.head)] = f.head
 	}
 	had := last.owners(dsl.Operator)
-	all := p.incompleteStates(log)
+	all := p.incompleteStates()
 	for i := range all {
 		if state := left[all[i].as]; state != nil {
 			all[i].Entries = len(state.keys)
@@ -128,20 +137,20 @@ func (p *Pipeline) stateFates(ctx context.Context, log *splitsLog) ([]OperatorSt
 		} else {
 			s.Operator = n.Name
 			p.judge(&s, n, state.layout, was, last != nil)
-			if s.unreadable == nil && p.mixes(log, n) {
+			if s.unreadable == nil && p.mixes(n) {
 				s.mixed = n
 			}
 		}
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
-	return all, p.offerRebuilds(ctx, all, log)
+	return all, p.offerRebuilds(ctx, all)
 }
 
 // loseGone is the fate of state that no operator goes on with. An epoch of the first release
 // did not record its operators: then nobody knows whether the last run had this one, and a
 // pipeline that has not changed must start.
-func (p *Pipeline) loseGone(s *OperatorState, recorded bool) {
+func (p *statePlanner) loseGone(s *OperatorState, recorded bool) {
 	s.Reason = "no operator of the file goes on with its state"
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
 	if recorded {
@@ -152,7 +161,7 @@ func (p *Pipeline) loseGone(s *OperatorState, recorded bool) {
 }
 
 // judge is the fate of state that an operator of the file has.
-func (p *Pipeline) judge(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
+func (p *statePlanner) judge(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
 	if layout != nil {
 		if err := layout.Check(n.Name, cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout); err != nil {
 			s.Reason = fmt.Sprintf("its state is of %q, and the file now needs %q", layout.Text, n.Op.StateLayout)
@@ -175,7 +184,7 @@ func (p *Pipeline) judge(s *OperatorState, n *dsl.Node, layout *statestore.State
 }
 
 // lose makes a run refuse, unless the loss is allowed.
-func (p *Pipeline) lose(s *OperatorState) {
+func (p *statePlanner) lose(s *OperatorState) {
 	s.Fate, s.dropped = StateLost, p.mayDrop(s)
 	if s.dropped {
 		s.warn, s.Remedy = true, ""
@@ -185,7 +194,7 @@ func (p *Pipeline) lose(s *OperatorState) {
 	s.Remedy += fmt.Sprintf("; to go on without what it holds, run with --drop-state %s", s.Operator)
 }
 
-func (p *Pipeline) mayDrop(s *OperatorState) bool {
+func (p *statePlanner) mayDrop(s *OperatorState) bool {
 	allowed := p.options.DropState
 	return slices.Contains(allowed, s.Operator) || slices.Contains(allowed, AllOperators)
 }
@@ -197,8 +206,8 @@ type leftState struct {
 }
 
 // surveyState reads the whole changelog and counts the live entries by kept name.
-func (p *Pipeline) surveyState(ctx context.Context) (map[string]*leftState, error) {
-	topic, err := p.client.DescribeTopic(ctx, p.changelogTopic())
+func (p *statePlanner) surveyState(ctx context.Context) (map[string]*leftState, error) {
+	topic, err := p.client.DescribeTopic(ctx, p.plan.changelogTopic())
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil
 	}

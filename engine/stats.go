@@ -8,6 +8,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// progress holds the counters that Stats reports.
+type progress struct {
+	stats                   map[*dsl.Node]*nodeStats
+	times                   commitTimes // coordinator only
+	watermark, commitMedian atomic.Int64
+	commits, aborts, rowsIn counter
+	ended                   atomic.Bool
+}
+
 // nodeStats counts one node's rows over all its instances.
 type nodeStats struct {
 	in, out, late, errors counter
@@ -49,7 +58,7 @@ type NodeStats struct {
 func (p *Pipeline) Stats() Stats {
 	s := Stats{
 		RowsIn:       p.rowsIn.load(),
-		Epoch:        p.epoch.Load(),
+		Epoch:        p.last.number.Load(),
 		Commits:      p.commits.load(),
 		Aborts:       p.aborts.load(),
 		CommitMedian: time.Duration(p.commitMedian.Load()),

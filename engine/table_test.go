@@ -210,7 +210,7 @@ func compacted(t *testing.T, cluster client.Cluster, name string) map[string]str
 // eachRecord goes over a table's topic. Records of one key come in their order.
 func eachRecord(t *testing.T, cluster client.Cluster, name string, do func(key, value string, deleted bool)) {
 	t.Helper()
-	p := &Pipeline{client: client.New(cluster, client.Options{})}
+	p := &job{client: client.New(cluster, client.Options{})}
 	described, err := p.client.DescribeTopic(context.Background(), name)
 	if err != nil {
 		t.Fatal(err)

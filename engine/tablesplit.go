@@ -33,16 +33,16 @@ const tableQuiet = time.Second
 
 // newTableSplit is what a split of a source begins with whose changes an operator reads; nil for
 // all others.
-func (p *Pipeline) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
-	if !p.plan.tables[n] {
+func (p *plan) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
+	if !p.tables[n] {
 		return nil
 	}
 	return &tableSplit{streams: streams, ever: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
 }
 
 // startsAnew says whether no epoch knows of any split of a source.
-func (p *Pipeline) startsAnew(n *dsl.Node) bool {
-	for k := range p.positions {
+func (c *committedEpoch) startsAnew(n *dsl.Node) bool {
+	for k := range c.positions {
 		if k.source == n.Name {
 			return false
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sort"
 	"strings"
 	"time"
@@ -25,10 +26,10 @@ import (
 //  8. the changelog, to its end.
 func (p *Pipeline) takeOver(ctx context.Context) error {
 	var err error
-	if p.cluster, err = p.client.ClusterID(ctx); err != nil {
+	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
 		return err
 	}
-	if err := p.checkRights(ctx); err != nil {
+	if err := (aclChecker{p.job}).checkRights(ctx); err != nil {
 		return err
 	}
 	if err := p.ensureTopics(ctx); err != nil {
@@ -54,17 +55,17 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 	if err := p.rebuild(ctx); err != nil {
 		return err
 	}
-	p.lastCheckpoint = time.Now()
+	p.backend.lastCheckpoint = time.Now()
 	if len(p.plan.stages) == 0 {
 		return nil
 	}
-	return p.loadStates(ctx)
+	return p.backend.loadStates(ctx)
 }
 
 // ensureTopics creates what is missing: topics that sources read and sinks write,
 // and the pipeline's own.
 func (p *Pipeline) ensureTopics(ctx context.Context) error {
-	specs := []client.TopicSpec{p.splitsSpec()}
+	specs := []client.TopicSpec{p.plan.splitsSpec()}
 	named := map[string]bool{}
 	for _, n := range p.plan.graph.Nodes {
 		for _, topic := range topicsOf(n) {
@@ -79,7 +80,7 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 		}
 	}
 	if len(p.plan.stages) > 0 {
-		specs = append(specs, p.changelogSpec())
+		specs = append(specs, p.plan.changelogSpec())
 	}
 	absent := p.absentSources(ctx)
 	if err := p.client.EnsureTopics(ctx, specs...); err != nil {
@@ -91,23 +92,23 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 	if len(p.plan.stages) == 0 {
 		return nil
 	}
-	changelog, err := p.client.DescribeTopic(ctx, p.changelogTopic())
+	changelog, err := p.client.DescribeTopic(ctx, p.plan.changelogTopic())
 	if err != nil {
 		return err
 	}
-	p.changelogID = changelog.ID
-	return p.openStates()
+	p.backend.changelogID = changelog.ID
+	return p.backend.openStates()
 }
 
 // absentSources are the sources whose topics are not there. A misspelt name would else
 // be waited for without a word.
-func (p *Pipeline) absentSources(ctx context.Context) []*dsl.Node {
+func (j *job) absentSources(ctx context.Context) []*dsl.Node {
 	var absent []*dsl.Node
-	for _, n := range p.plan.graph.Nodes {
+	for _, n := range j.plan.graph.Nodes {
 		if n.Kind != dsl.Source || n.Source.Topic == "" {
 			continue
 		}
-		if _, err := p.client.DescribeTopic(ctx, n.Source.Topic); errors.Is(err, client.ErrUnknownTopic) {
+		if _, err := j.client.DescribeTopic(ctx, n.Source.Topic); errors.Is(err, client.ErrUnknownTopic) {
 			absent = append(absent, n)
 		}
 	}
@@ -131,7 +132,7 @@ func (p *Pipeline) joinGroup(ctx context.Context) error {
 	name := p.plan.graph.Name
 	if p.group == nil {
 		p.group = p.client.NewGroup(client.GroupOptions{
-			Group: name, Instance: p.transactionalID(), Topics: []string{p.splitsTopic()},
+			Group: name, Instance: p.transactionalID(), Topics: []string{p.plan.splitsTopic()},
 			SessionTimeout: p.options.SessionTimeout, Logger: p.logger,
 		})
 	}
@@ -175,7 +176,7 @@ func (p *Pipeline) openWriter(ctx context.Context) error {
 
 // transactionalID is also the worker's place in the group: who takes the one takes
 // the other.
-func (p *Pipeline) transactionalID() string { return p.plan.graph.Name + "/" + p.options.Worker }
+func (j *job) transactionalID() string { return j.plan.graph.Name + "/" + j.options.Worker }
 
 // loadPositions sets the committed positions from the group's offsets and the
 // splits topic, and refuses offsets that somebody else has moved.
@@ -190,42 +191,20 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 	if err := p.reviewState(ctx, log); err != nil {
 		return err
 	}
-	p.epoch.Store(log.epoch.Epoch)
-	p.topicIDs = log.epoch.TopicIDs
-	if p.topicIDs == nil {
-		p.topicIDs = map[string]string{}
-	}
+	p.last.number.Store(log.epoch.Epoch)
+	clear(p.last.topicIDs)
+	maps.Copy(p.last.topicIDs, log.epoch.TopicIDs)
 	if len(p.plan.stages) > 0 {
-		if err := p.identify(p.changelogTopic(), p.changelogID); err != nil {
+		if err := p.last.identify(p.plan.changelogTopic(), p.backend.changelogID); err != nil {
 			return err
 		}
 	}
 	if _, err := p.discover(ctx); err != nil {
 		return err
 	}
-	topics := map[client.TopicPartition]splitKey{}
-	for k, tp := range p.topicSplits {
-		topics[tp] = k
-	}
-	got := map[string]int64{}
-	for tp, c := range offsets {
-		got[tpName(tp)] = c.Offset
-		epoch, w, _ := parseOffsetMetadata(c.Metadata)
-		if err := p.sameSplitsTopic(epoch); err != nil {
-			return err
-		}
-		k, ours := topics[tp]
-		if !ours {
-			continue // of a source that the pipeline had before
-		}
-		p.positions[k] = splitState{known: true, position: topicPosition(c.Offset), watermark: w}
-	}
-	for tp, k := range topics {
-		if _, committed := got[tpName(tp)]; !committed {
-			if at, recorded := log.epoch.position(tp); recorded {
-				p.positions[k] = at // the cluster has forgotten the offset: nobody committed it for long
-			}
-		}
+	got, err := p.last.loadOffsets(offsets, &log.epoch)
+	if err != nil {
+		return err
 	}
 	if p.options.AtLeastOnce {
 		return nil // the offsets are not written together with the epoch record

@@ -219,7 +219,7 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 			s.table.quiet, s.clock.atEndSince = 0, time.Unix(0, 0)
 		}
 	}
-	e := newEpoch(t.p.epoch.Load() + 1)
+	e := newEpoch(t.p.last.number.Load() + 1)
 	meet := newRendezvous(t.g.parties)
 	t.g.open.Store(&barrierRequest{e, meet})
 	for _, s := range t.g.splits {
@@ -239,7 +239,7 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 	if crash == AfterCommit {
 		return true, errCrash
 	}
-	t.p.landed = false
+	t.p.last.landed = false
 	close(e.decided)
 	for _, task := range t.g.tasks {
 		if err := task.startEpoch(ctx, e); err != nil {
@@ -300,11 +300,11 @@ func (t *Trial) restart(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(t.log.abort(ctx), p.closeStates()); err != nil {
+	if err := errors.Join(t.log.abort(ctx), p.backend.closeStates()); err != nil {
 		return err
 	}
 	last := newSplitsLog()
-	err := t.log.replay(p.splitsTopic(), func(r memoryRecord) error { return last.apply(r.key, r.value) })
+	err := t.log.replay(p.plan.splitsTopic(), func(r memoryRecord) error { return last.apply(r.key, r.value) })
 	if err != nil {
 		return err
 	}
@@ -312,9 +312,9 @@ func (t *Trial) restart(ctx context.Context) error {
 	if err := p.rename(last); err != nil {
 		return err
 	}
-	p.epoch.Store(last.epoch.Epoch)
+	p.last.number.Store(last.epoch.Epoch)
 	p.uncommitted.Store(0)
-	p.landed = false
+	p.last.landed = false
 	if err := t.restoreStates(); err != nil {
 		return err
 	}
@@ -326,17 +326,17 @@ func (t *Trial) restart(ctx context.Context) error {
 
 func (t *Trial) restoreStates() error {
 	p := t.p
-	if err := p.openStates(); err != nil {
+	if err := p.backend.openStates(); err != nil {
 		return err
 	}
 	owners := map[string]*keyedState{}
-	for _, k := range p.states {
-		owners[p.keptAs(k.node)] = k
-		if err := p.makeTasks(k); err != nil {
+	for _, k := range p.backend.states {
+		owners[p.last.keptAs(k.node)] = k
+		if err := p.backend.makeTasks(k); err != nil {
 			return fmt.Errorf("load state of operator %s: %w", k.node.Name, err)
 		}
 	}
-	return t.log.replay(p.changelogTopic(), func(r memoryRecord) error { return restore(owners, r.TopicPartition, r.key, r.value) })
+	return t.log.replay(p.plan.changelogTopic(), func(r memoryRecord) error { return restore(owners, r.TopicPartition, r.key, r.value) })
 }
 
 // build makes the generation of the next epochs.
@@ -362,5 +362,5 @@ func (t *Trial) Close() error {
 	if t.g != nil {
 		errs = append(errs, t.g.stop())
 	}
-	return errors.Join(append(errs, t.p.closeStates(), t.p.Close())...)
+	return errors.Join(append(errs, t.p.backend.closeStates(), t.p.Close())...)
 }

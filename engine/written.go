@@ -39,28 +39,28 @@ func holdBack(t *operators.Timing, written int64) int64 {
 }
 
 // recordWritten updates p.written after a barrier.
-func (p *Pipeline) recordWritten(meet *rendezvous) map[string]int64 {
+func (c *committedEpoch) recordWritten(meet *rendezvous) map[string]int64 {
 	for n, watermark := range meet.reached {
 		if n.Op.Timing == nil || watermark == columnar.MinTime || watermark == columnar.MaxTime {
 			continue // nothing has left, or what has is provisional
 		}
-		as := p.keptAs(n)
-		was, known := p.written[as]
+		as := c.keptAs(n)
+		was, known := c.written[as]
 		if !known {
 			was = columnar.MinTime
 		}
-		p.written[as] = written(n.Op.Timing, watermark, was)
+		c.written[as] = written(n.Op.Timing, watermark, was)
 	}
-	return p.written
+	return c.written
 }
 
 // loadWritten takes over what the last epoch has recorded of operators that are still there.
-func (p *Pipeline) loadWritten(log *splitsLog) {
-	p.written = map[string]int64{}
-	owners := p.names.owners(dsl.Operator)
+func (c *committedEpoch) loadWritten(log *splitsLog) {
+	c.written = map[string]int64{}
+	owners := c.names.owners(dsl.Operator)
 	for as, at := range log.epoch.Written {
 		if owners[as] != "" {
-			p.written[as] = at
+			c.written[as] = at
 		}
 	}
 }
