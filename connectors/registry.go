@@ -2,7 +2,8 @@ package connectors
 
 import (
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"sync"
 )
 
@@ -83,22 +84,20 @@ func (r *Registry) Sink(name string) (*SinkSpec, bool) {
 func (r *Registry) Sources() []*SourceSpec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := make([]*SourceSpec, 0, len(r.sources))
-	for _, s := range r.sources {
-		all = append(all, s)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Name < all[j].Name })
-	return all
+	return sortedByName(r.sources)
 }
 
 // Sinks is all sinks by name.
 func (r *Registry) Sinks() []*SinkSpec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := make([]*SinkSpec, 0, len(r.sinks))
-	for _, s := range r.sinks {
-		all = append(all, s)
+	return sortedByName(r.sinks)
+}
+
+func sortedByName[T any](specs map[string]*T) []*T {
+	all := make([]*T, 0, len(specs))
+	for _, name := range slices.Sorted(maps.Keys(specs)) {
+		all = append(all, specs[name])
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Name < all[j].Name })
 	return all
 }

@@ -224,9 +224,6 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 		pulse: b.p.pulse, peers: peers, maxSkew: b.p.graph.MaxSkew.Microseconds(), position: append([]byte(nil), at.position...),
 		warn: b.p.warnOnce, record: newRecordColumns(n), last: columnar.MinTime,
 	}
-	if at.position == nil {
-		t.position = nil
-	}
 	watermark := arrival
 	if at.known {
 		watermark = at.watermark

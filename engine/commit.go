@@ -177,8 +177,6 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	return errors.Join(errs...)
 }
 
-func tpName(tp client.TopicPartition) string { return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition) }
-
 // settle finds out what became of the epoch that was open when a generation
 // failed, and brings state and sinks to the last committed one. False means that
 // the pipeline has to be taken over anew.
@@ -242,7 +240,7 @@ func (p *Pipeline) recoverSinks(ctx context.Context) error {
 }
 
 // uncommittedMax is the pipeline's limit on the bytes of one epoch.
-func (o Options) uncommittedMax(g dsl.Options) int64 {
+func uncommittedMax(g dsl.Options) int64 {
 	if g.UncommittedMaxBytes > 0 {
 		return g.UncommittedMaxBytes
 	}

@@ -83,7 +83,7 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 	}
 	got := map[string]int64{}
 	for tp, o := range offsets {
-		got[tpName(tp)] = o.Offset
+		got[tp.String()] = o.Offset
 		epoch, w, _ := parseOffsetMetadata(o.Metadata)
 		if err := c.sameSplitsTopic(epoch); err != nil {
 			return nil, err
@@ -95,7 +95,7 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 		c.positions[k] = splitState{known: true, position: topicPosition(o.Offset), watermark: w}
 	}
 	for tp, k := range topics {
-		if _, committed := got[tpName(tp)]; !committed {
+		if _, committed := got[tp.String()]; !committed {
 			if at, recorded := record.position(tp); recorded {
 				c.positions[k] = at // the cluster has forgotten the offset: nobody committed it for long
 			}
@@ -119,9 +119,9 @@ func (c *committedEpoch) record(o *outcome, meet *rendezvous) (*epochRecord, err
 			if err != nil {
 				return nil, err
 			}
-			r.Offsets[tpName(tp)] = at
+			r.Offsets[tp.String()] = at
 			if s.watermark != columnar.MinTime {
-				r.Watermarks[tpName(tp)] = s.watermark
+				r.Watermarks[tp.String()] = s.watermark
 			}
 			if id := c.topicIDs[tp.Topic]; id != "" {
 				r.TopicIDs[tp.Topic] = id

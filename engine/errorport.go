@@ -68,6 +68,14 @@ func newErrorRows() *errorRows {
 	return r
 }
 
+func (r *errorRows) batch() *columnar.Batch {
+	b := &columnar.Batch{Schema: dsl.ErrorSchema, Rows: r.cols[0].Len()}
+	for _, c := range r.cols {
+		b.Cols = append(b.Cols, c.Array())
+	}
+	return b
+}
+
 // row records a row that had decoded and failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	s.take(node, cause, origin(b, row), func(r *errorRows) {
@@ -146,13 +154,9 @@ func (s *failureSink) flush() error {
 		node := s.order[0]
 		s.order = s.order[1:]
 		r := s.rows[node]
-		b := &columnar.Batch{Schema: dsl.ErrorSchema, Rows: r.cols[0].Len()}
-		for _, c := range r.cols {
-			b.Cols = append(b.Cols, c.Array())
-		}
 		delete(s.rows, node) // the batch owns the buffers now
 		s.depth = r.depth
-		if err := s.routes[node].push(b); err != nil {
+		if err := s.routes[node].push(r.batch()); err != nil {
 			return err
 		}
 	}
@@ -184,11 +188,7 @@ func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 			}
 		}
 	}
-	short := &columnar.Batch{Schema: dsl.ErrorSchema, Rows: len(rows)}
-	for _, c := range r.cols {
-		short.Cols = append(short.Cols, c.Array())
-	}
-	return short
+	return r.batch()
 }
 
 // shortText is the start of a text. That of a JSON value is a JSON string.

@@ -69,9 +69,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	if err != nil {
 		return nil, err
 	}
-	if cap(e.before) < b.Rows {
-		e.before = make([]int64, b.Rows)
-	}
+	e.before = slices.Grow(e.before[:0], b.Rows)
 	out := *b
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
 	if e.maxAhead == 0 && len(e.timed) == b.Rows {

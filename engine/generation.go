@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -33,16 +34,6 @@ type generation struct {
 
 // errAborted ends the goroutines of a generation that is given up.
 var errAborted = errors.New("the epoch was aborted")
-
-// newGeneration builds and starts the goroutines.
-func (p *Pipeline) newGeneration(ctx context.Context, splits map[*dsl.Node][]connectors.Split) (*generation, error) {
-	g, err := p.buildGeneration(ctx, splits)
-	if err != nil {
-		return nil, err
-	}
-	g.run()
-	return g, nil
-}
 
 // run starts the goroutines.
 func (g *generation) run() {
@@ -142,22 +133,12 @@ func (g *generation) stop() error {
 
 // drained says that every split has been read up to what there is now.
 func (g *generation) drained() bool {
-	for _, s := range g.splits {
-		if !s.drained.Load() {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.drained.Load() })
 }
 
 // ended says that every split is bounded and was read to its end.
 func (g *generation) ended() bool {
-	for _, s := range g.splits {
-		if !s.ended.Load() {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.ended.Load() })
 }
 
 // barrier ends the epoch e: it asks every split and waits until all splits and

@@ -62,20 +62,16 @@ func (p *plan) groups() map[*dsl.Node]*dsl.Node {
 		}
 		return n
 	}
-	for _, fragments := range [][]*fragment{p.sources, p.stages} {
-		for _, f := range fragments {
-			for _, k := range f.keyed {
-				if a, b := root(f.head), root(k); a != b {
-					up[a] = b
-				}
+	for _, f := range slices.Concat(p.sources, p.stages) {
+		for _, k := range f.keyed {
+			if a, b := root(f.head), root(k); a != b {
+				up[a] = b
 			}
 		}
 	}
 	groups := map[*dsl.Node]*dsl.Node{}
-	for _, fragments := range [][]*fragment{p.sources, p.stages} {
-		for _, f := range fragments {
-			groups[f.head] = root(f.head)
-		}
+	for _, f := range slices.Concat(p.sources, p.stages) {
+		groups[f.head] = root(f.head)
 	}
 	return groups
 }

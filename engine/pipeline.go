@@ -4,6 +4,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,7 +159,7 @@ func newPipeline(o Options) *Pipeline {
 	p := &Pipeline{
 		job: j, last: last, backend: &stateBackend{job: j, last: last}, pulse: newPulse(),
 		sources: map[*dsl.Node]connectors.Source{}, suspects: map[*dsl.Node]*suspect{},
-		refused: newRefusals(), pace: newPace(o.Epoch, o.uncommittedMax(o.Graph.Options)),
+		refused: newRefusals(), pace: newPace(o.Epoch, uncommittedMax(o.Graph.Options)),
 		grown: map[splitKey]bool{}, provisionalMax: provisionalMax, exchangeBytes: exchangeBytes,
 	}
 	p.stats = map[*dsl.Node]*nodeStats{}
@@ -177,18 +178,10 @@ func (o *Options) fill() {
 	if o.Stdout == nil {
 		o.Stdout = os.Stdout
 	}
-	if o.Worker == "" {
-		o.Worker = "0"
-	}
-	if o.Parallelism == 0 {
-		o.Parallelism = runtime.GOMAXPROCS(0)
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
-	if o.Epoch == 0 {
-		o.Epoch = o.Graph.Options.EpochMax
-	}
+	o.Worker = cmp.Or(o.Worker, "0")
+	o.Parallelism = cmp.Or(o.Parallelism, runtime.GOMAXPROCS(0))
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.Epoch = cmp.Or(o.Epoch, o.Graph.Options.EpochMax)
 }
 
 func (j *job) env(n *dsl.Node) connectors.Env {

@@ -56,10 +56,8 @@ func newPlan(g *dsl.Graph) *plan {
 	}
 	timed := map[*dsl.Node]bool{} // the node's rows have gone through an operator with Timing
 	for _, n := range g.Nodes {
-		for _, edges := range n.Inputs {
-			for _, e := range edges {
-				timed[n] = timed[n] || timed[e.From]
-			}
+		for _, e := range slices.Concat(n.Inputs...) {
+			timed[n] = timed[n] || timed[e.From]
 		}
 		p.closedTables = p.closedTables || timed[n] && n.Table != nil
 		timed[n] = timed[n] || n.Kind == dsl.Operator && n.Op.Timing != nil

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
@@ -58,9 +60,9 @@ type epochRecord struct {
 
 // position is what the epoch recorded of a partition.
 func (r *epochRecord) position(tp client.TopicPartition) (splitState, bool) {
-	at, ok := r.Offsets[tpName(tp)]
+	at, ok := r.Offsets[tp.String()]
 	s := splitState{known: true, position: topicPosition(at), watermark: columnar.MinTime}
-	if w, ok := r.Watermarks[tpName(tp)]; ok {
+	if w, ok := r.Watermarks[tp.String()]; ok {
 		s.watermark = w
 	}
 	return s, ok
@@ -226,10 +228,7 @@ func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 // partitions one after the other, and a commit that the group already shows must
 // be waited for here. Not the last record: it may be a marker.
 func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
-	var all []client.TopicPartition
-	for tp := range from {
-		all = append(all, tp)
-	}
+	all := slices.Collect(maps.Keys(from))
 	until := client.HighWatermark
 	if j.onlooker {
 		until = client.LastStable // a transaction may be open for as long as it likes

@@ -131,11 +131,9 @@ func (p *statePlanner) offerRebuild(ctx context.Context, s *OperatorState) error
 		return nil
 	}
 	s.Fate, s.Reads, s.rebuilds = StateRebuilt, reads, with
-	for _, r := range reads {
-		s.warn = s.warn || r.Deleted > 0 || r.Changed
-	}
 	var texts []string
 	for _, r := range reads {
+		s.warn = s.warn || r.Deleted > 0 || r.Changed
 		texts = append(texts, r.String())
 	}
 	again := strings.Join(texts, ", and ")
@@ -252,10 +250,8 @@ func behind(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 	reached := map[*dsl.Node]bool{}
 	for _, n := range g.Nodes {
 		found := slices.Contains(from, n)
-		for _, edges := range n.Inputs {
-			for _, e := range edges {
-				found = found || e.From != nil && reached[e.From]
-			}
+		for _, e := range slices.Concat(n.Inputs...) {
+			found = found || e.From != nil && reached[e.From]
 		}
 		if found {
 			reached[n] = true
@@ -273,11 +269,9 @@ func inFront(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
 			continue
 		}
 		needed[n] = true
-		for _, edges := range n.Inputs {
-			for _, e := range edges {
-				needed[e.From] = true
-				everything = everything || e.From == nil // the errors of all nodes
-			}
+		for _, e := range slices.Concat(n.Inputs...) {
+			needed[e.From] = true
+			everything = everything || e.From == nil // the errors of all nodes
 		}
 	}
 	var all []*dsl.Node

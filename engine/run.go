@@ -81,15 +81,14 @@ func (r *run) takeOver() error {
 // untilStopped is a context that ends when the run is asked to stop.
 func (r *run) untilStopped() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.ctx)
-	done := make(chan struct{})
 	go func() {
 		select {
 		case <-r.stopping:
 			cancel()
-		case <-done:
+		case <-ctx.Done():
 		}
 	}()
-	return ctx, func() { close(done); cancel() }
+	return ctx, cancel
 }
 
 func (r *run) stopped() bool {
@@ -109,10 +108,11 @@ func (r *run) generation() error {
 		return err
 	}
 	looked := time.Now()
-	g, err := p.newGeneration(r.ctx, splits)
+	g, err := p.buildGeneration(r.ctx, splits)
 	if err != nil {
 		return err
 	}
+	g.run()
 	for {
 		done, err := r.nextEpoch(g)
 		if err != nil {
@@ -376,12 +376,7 @@ func (r *run) pause(cause error) error {
 // hasRows says that something was read since the last barrier. It is a hint: a
 // row that comes meanwhile is in the next epoch.
 func (g *generation) hasRows() bool {
-	for _, s := range g.splits {
-		if s.dirty.Load() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
 }
 
 // discover lists the splits of all sources. ErrTopicRecreated: a topic is another

@@ -100,14 +100,19 @@ func (t *task) handle(sender int, m message) error {
 	return nil
 }
 
+// call runs operator code, then flushes the rows that failed in it.
+func (t *task) call(f func() error) error {
+	if err := guard(t.node, f); err != nil {
+		return err
+	}
+	return t.chain.fails.flush()
+}
+
 func (t *task) process(input int, b *columnar.Batch) error {
 	if t.suspect.careful.Load() {
 		return t.processCarefully(input, b)
 	}
-	if err := guard(t.node, func() error { return t.op.Process(input, b, t.out) }); err != nil {
-		return err
-	}
-	return t.chain.fails.flush()
+	return t.call(func() error { return t.op.Process(input, b, t.out) })
 }
 
 // processCarefully feeds rows one by one after a failure. The row that fails is
@@ -179,10 +184,7 @@ func (t *task) advance(w int64) error {
 			return err
 		}
 	}
-	if err := guard(t.node, func() error { return t.op.Watermark(w, t.out) }); err != nil {
-		return err
-	}
-	if err := t.chain.fails.flush(); err != nil {
+	if err := t.call(func() error { return t.op.Watermark(w, t.out) }); err != nil {
 		return err
 	}
 	if timing := t.node.Op.Timing; timing != nil {
@@ -197,10 +199,7 @@ func (t *task) settle() error {
 	if !ok {
 		return nil
 	}
-	if err := guard(t.node, func() error { return s.Settle(t.out) }); err != nil {
-		return err
-	}
-	return t.chain.fails.flush()
+	return t.call(func() error { return s.Settle(t.out) })
 }
 
 // endEpoch reports to the epoch's barrier and waits for the outcome.

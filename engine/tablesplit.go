@@ -177,8 +177,5 @@ func (t *task) advanceTables(w int64) error {
 	if !ok {
 		return nil
 	}
-	if err := guard(t.node, func() error { return watcher.TableWatermark(w, t.out) }); err != nil {
-		return err
-	}
-	return t.chain.fails.flush()
+	return t.call(func() error { return watcher.TableWatermark(w, t.out) })
 }

@@ -144,10 +144,8 @@ func needRising(g *dsl.Graph) map[*dsl.Node]bool {
 		if n.Kind != dsl.Operator || !n.Op.RisingTimes && !rising[n] {
 			continue
 		}
-		for _, edges := range n.Inputs {
-			for _, e := range edges {
-				rising[e.From] = true
-			}
+		for _, e := range slices.Concat(n.Inputs...) {
+			rising[e.From] = true
 		}
 	}
 	return rising

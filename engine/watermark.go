@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -122,11 +123,7 @@ type minimum struct {
 }
 
 func newMinimum(senders int) *minimum {
-	m := &minimum{each: make([]int64, senders), min: columnar.MinTime}
-	for i := range m.each {
-		m.each[i] = columnar.MinTime
-	}
-	return m
+	return &minimum{each: slices.Repeat([]int64{columnar.MinTime}, senders), min: columnar.MinTime}
 }
 
 // set records a sender's watermark and says whether the minimum rose.
@@ -139,10 +136,7 @@ func (m *minimum) set(sender int, t int64) bool {
 	if was > m.min {
 		return false
 	}
-	least := m.each[0]
-	for _, w := range m.each[1:] {
-		least = min(least, w)
-	}
+	least := slices.Min(m.each)
 	rose := least > m.min
 	m.min = least
 	return rose

@@ -2,6 +2,7 @@ package pipetest
 
 import (
 	"encoding/json"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -24,10 +25,7 @@ type Difference struct {
 // expected if it has the values of all columns that the test names.
 func compare(expected *dsl.Rows, came *columnar.Batch, way Way) Check {
 	c := Check{Expected: expected, Came: came}
-	m := matching{of: make([]int, came.Rows)}
-	for i := range m.of {
-		m.of[i] = -1
-	}
+	m := matching{of: slices.Repeat([]int{-1}, came.Rows)}
 	want, got := texts(expected.Batch), texts(came)
 	m.equal = func(e, g int) bool {
 		for _, col := range expected.Each[e].Named {
@@ -182,15 +180,7 @@ func sameJSON(a, b any) bool {
 		return ok && slices.EqualFunc(a, b, sameJSON)
 	case map[string]any:
 		b, ok := b.(map[string]any)
-		if !ok || len(a) != len(b) {
-			return false
-		}
-		for k, v := range a {
-			if w, has := b[k]; !has || !sameJSON(v, w) {
-				return false
-			}
-		}
-		return true
+		return ok && maps.EqualFunc(a, b, sameJSON)
 	}
 	return reflect.DeepEqual(a, b)
 }

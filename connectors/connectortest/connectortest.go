@@ -10,8 +10,10 @@
 package connectortest
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -85,4 +87,11 @@ func row(b *columnar.Batch, i int) string {
 		cells[c] = fmt.Sprintf("%q", col.ValueStr(i))
 	}
 	return strings.Join(cells, " ")
+}
+
+func closeTwice(t *testing.T, c io.Closer) {
+	t.Helper()
+	if err := errors.Join(c.Close(), c.Close()); err != nil {
+		t.Errorf("close %T twice: %v", c, err)
+	}
 }

@@ -28,12 +28,7 @@ func TestStaged(t *testing.T, s Staged) {
 	for range 300 {
 		run.epoch()
 	}
-	if err := run.sink.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := run.sink.Close(); err != nil {
-		t.Errorf("second close: %v", err)
-	}
+	closeTwice(t, run.sink)
 }
 
 type stagedRun struct {
@@ -168,11 +163,7 @@ func TestAfterCommit(t *testing.T, s AfterCommit) {
 			t.Fatalf("epoch %d: delivered %v, want %v", epoch, got, want)
 		}
 	}
-	for range 2 {
-		if err := sink.Close(); err != nil {
-			t.Error(err)
-		}
-	}
+	closeTwice(t, sink)
 }
 
 // Log is a log sink under test.
@@ -207,11 +198,7 @@ func TestLog(t *testing.T, s Log) {
 	if err := sink.Write(Rows(1, 2), broken, func(int32, error) {}); err == nil {
 		t.Error("an error of the writer is swallowed")
 	}
-	for range 2 {
-		if err := sink.Close(); err != nil {
-			t.Error(err)
-		}
-	}
+	closeTwice(t, sink)
 }
 
 type logRecord struct{ key, value []byte }

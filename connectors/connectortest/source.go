@@ -149,25 +149,14 @@ func (s Source) rereads(t *testing.T) {
 			t.Fatalf("split %s gives %d rows, then %d others", split.ID, len(first), len(second))
 		}
 		total += len(first)
-		for range 2 {
-			for _, r := range []connectors.Reader{a, b} {
-				if err := r.Close(); err != nil {
-					t.Errorf("close the reader of split %s: %v", split.ID, err)
-				}
-			}
-		}
+		closeTwice(t, a)
+		closeTwice(t, b)
 	}
 	if total != s.Rows {
 		t.Errorf("%d rows and errors, want %d", total, s.Rows)
 	}
-	for range 2 {
-		if err := one.Close(); err != nil {
-			t.Errorf("close the source: %v", err)
-		}
-	}
-	if err := other.Close(); err != nil {
-		t.Error(err)
-	}
+	closeTwice(t, one)
+	closeTwice(t, other)
 }
 
 // resumes stops at every position that a first pass sees, and at random ones of

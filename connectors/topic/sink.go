@@ -81,20 +81,8 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 		}
 		return err
 	}
-	return eachRow(b, write)
-}
-
-func eachRow(b *columnar.Batch, f func(row int32) error) error {
-	if b.Sel == nil {
-		for row := range int32(b.Rows) {
-			if err := f(row); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	for _, row := range b.Sel {
-		if err := f(row); err != nil {
+	for row := range b.Selected() {
+		if err := write(row); err != nil {
 			return err
 		}
 	}
