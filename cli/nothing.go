@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log/client"
@@ -22,7 +23,7 @@ func whyNothing(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster clien
 	for i, n := range g.Nodes {
 		switch read := s.Nodes[i].In; {
 		case n.Kind == dsl.Source && read > 0 || n.Kind != dsl.Source && (rowsRead(s) == 0 || s.RowsOut > 0):
-		case n.Kind == dsl.Source && n.Source.Topic != "":
+		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			why = append(why, topicSilent(ctx, g, n, before, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file":
 			why = append(why, fileSilent(n, before))
@@ -61,7 +62,7 @@ func fileSilent(n *dsl.Node, before bool) string {
 
 // topicSilent is why a source of a topic read nothing.
 func topicSilent(ctx context.Context, g *dsl.Graph, n *dsl.Node, before bool, c *client.Client) string {
-	topic := n.Source.Topic
+	topic := connectors.LogTopic(n.Source)
 	parts, err := c.Partitions(ctx, topic)
 	if err != nil {
 		return "nothing came from " + topic

@@ -98,8 +98,10 @@ type SourcePlan struct {
 	// Whole says that the rows are a table that is read whole whenever it has changed: they
 	// have Positions.Reading, and Read.Complete ends each reading.
 	Whole bool
-	// Topic is the topic that is read, if this is a log source: positions are then
-	// log offsets, and the engine commits them with the group.
+	// Origin optionally describes what the source reads. Its type is the connector's own;
+	// the engine looks for optional interfaces on it, such as LogOrigin.
+	Origin any
+	// Deprecated: Set Origin to a topic.Origin, and read it with LogTopic.
 	Topic string
 	// New makes the source. want lists the columns that are read downstream (nil:
 	// all); the others may be left out of decoding, and are null columns then.
@@ -110,7 +112,8 @@ type SourcePlan struct {
 type Env struct {
 	Pipeline string
 	Node     string
-	Cluster  client.Cluster // the log
+	// Deprecated: Use topic.Cluster to get it and WithService to set it.
+	Cluster client.Cluster
 	// Dir is what relative paths are relative to: the working directory of the
 	// command, unless the pipeline runs on a server.
 	Dir string
@@ -123,6 +126,29 @@ type Env struct {
 	// Endless says that the pipeline has a source that never ends. Only then is it worth
 	// looking again at one that is Whole.
 	Endless bool
+
+	services []any
+}
+
+// WithService returns a copy of e that offers a service, such as a client shared by the
+// whole worker, to the connectors that ask for its type.
+func (e Env) WithService(service any) Env {
+	if c, ok := service.(client.Cluster); ok {
+		e.Cluster = c // older connectors read and replace the field
+	} else {
+		e.services = append([]any{service}, e.services...)
+	}
+	return e
+}
+
+// Service returns the most recently added service of type T, if there is one.
+func Service[T any](e Env) (service T, ok bool) {
+	for _, s := range append([]any{e.Cluster}, e.services...) {
+		if service, ok = s.(T); ok {
+			break
+		}
+	}
+	return service, ok
 }
 
 // Source finds splits and opens them.
@@ -168,9 +194,11 @@ type Extent struct {
 // Split is one ordered part of a source: a topic's partition, a file.
 type Split struct {
 	ID        string // unique within the source
-	Partition int32  // index for tie breaks; for a log source the partition
-	// TopicID is the id of a log source's topic, by which the engine tells a topic
-	// from another that has its name now; zero if the cluster has no topic ids.
+	Partition int32  // index for tie breaks
+	// Incarnation changes when the data is deleted and recreated under the same ID. Zero
+	// means unknown. The engine checks it only for a source with a LogOrigin.
+	Incarnation [16]byte
+	// Deprecated: Use Incarnation.
 	TopicID [16]byte
 }
 
@@ -196,8 +224,7 @@ type Read struct {
 	// Warning says what is odd about rows that did decode, such as times of January
 	// 1970; "" if nothing is. The engine logs the same text once.
 	Warning string
-	// Next is the position after everything in this result. For a log source it is
-	// the next offset, 8 bytes big endian.
+	// Next is the position after everything in this result.
 	Next []byte
 	// Timestamps are the records' own timestamps (log append or create time,
 	// microseconds), Batch.Rows long, or nil if the source has none. MinTime is none: the
@@ -284,30 +311,6 @@ type SinkPlan struct {
 	Staged func(Env) (StagedSink, error)
 	// AfterCommit makes a sink that acts once the epoch is committed.
 	AfterCommit func(Env) (AfterCommitSink, error)
-}
-
-// LogSink turns rows into records of the epoch's transaction.
-type LogSink interface {
-	// Write encodes the batch's rows and appends them to out. Rows that cannot be
-	// encoded are reported through rowError and left out.
-	Write(b *columnar.Batch, out LogWriter, rowError func(row int32, err error)) error
-	Close() error
-}
-
-// LogWriter is the epoch's open transaction.
-type LogWriter interface {
-	// Partitions is the number of partitions of a topic (created if need be).
-	Partitions(topic string) (int32, error)
-	// Append adds one record. key and value are copied. timestampMs is the record's
-	// timestamp. key nil means no key. ErrRecordRefused is about this record alone;
-	// after another error nothing more can be appended.
-	Append(topic string, partition int32, timestampMs int64, key, value []byte) error
-}
-
-// HeaderWriter is a LogWriter that writes headers, too. The engine's is one.
-type HeaderWriter interface {
-	// AppendWithHeaders is LogWriter.Append of a record with headers, which are copied.
-	AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error
 }
 
 // StagedSink makes rows durable but invisible, and visible once the epoch's

@@ -68,7 +68,7 @@ func (r *reader) planSource(d *draft) {
 // onlyReader refuses a second source of one topic: the pipeline's group has one
 // offset for each of its partitions.
 func (r *reader) onlyReader(d *draft) {
-	topic := d.Source.Topic
+	topic := connectors.LogTopic(d.Source)
 	if topic == "" {
 		return
 	}

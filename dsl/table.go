@@ -52,7 +52,7 @@ func (r *reader) tableEdges(e Edge) []Edge {
 // tableDeletes finds topics that are tables and whose records without a value say nothing of the
 // table's key.
 func (l *linter) tableDeletes(source *Node) {
-	if source.Kind != Source || source.Source.Topic == "" || source.Source.Changes {
+	if source.Kind != Source || connectors.LogTopic(source.Source) == "" || source.Source.Changes {
 		return
 	}
 	for _, name := range l.g.tableKey(source) {

@@ -242,6 +242,10 @@ func joinSpec() *operators.Spec {
 
 type noSource struct{ connectors.Source }
 
+type logOrigin string
+
+func (o logOrigin) Topic() string { return string(o) }
+
 func newNoSource(connectors.Env, []string) (connectors.Source, error) { return noSource{}, nil }
 
 func topicSource() *connectors.SourceSpec {
@@ -256,7 +260,7 @@ func topicSource() *connectors.SourceSpec {
 			if in.Schema == nil {
 				return nil, &spec.Error{Msg: "topic needs a schema", Rule: "missing-key", Hint: "schema: {column: type}"}
 			}
-			return &connectors.SourcePlan{Schema: in.Schema, Topic: in.Config.Get("name").Text, New: newNoSource}, nil
+			return &connectors.SourcePlan{Schema: in.Schema, Origin: logOrigin(in.Config.Get("name").Text), New: newNoSource}, nil
 		},
 	}
 }

@@ -145,7 +145,7 @@ func TestPositionsAreRefreshed(t *testing.T) {
 		src := &memSource{splits: splits, step: 20}
 		g := newTestGraph("refreshed", src)
 		mem := g.graph.Nodes[0].Source
-		mem.Topic = "clicks"
+		mem.Origin = logOrigin("clicks")
 		mem.New = func(connectors.Env, []string) (connectors.Source, error) { return topicSource{src, c, "clicks"}, nil }
 		p := openPipeline(t, g, cluster, t.TempDir())
 		if err := p.Run(t.Context()); err != nil {

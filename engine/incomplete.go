@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 )
 
@@ -46,7 +47,7 @@ func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
 			return false
 		}
 		for partition, offset := range p.log.epoch.Offsets {
-			if offset > 0 && strings.HasPrefix(partition, n.Source.Topic+"/") {
+			if offset > 0 && strings.HasPrefix(partition, connectors.LogTopic(n.Source)+"/") {
 				return true
 			}
 		}

@@ -44,7 +44,7 @@ func TestSourceTakenOut(t *testing.T) {
 	cluster, dir := newCluster(t), t.TempDir()
 	for _, topic := range []string{"before", "after"} {
 		g := newTestGraph("edited", &memSource{splits: rowsFor(1, 1, 100), step: 10})
-		g.graph.Nodes[0].Source.Topic = topic
+		g.graph.Nodes[0].Source.Origin = logOrigin(topic)
 		g.graph.Nodes[0].Name = topic
 		p := openPipeline(t, g, cluster, dir)
 		if err := p.Run(t.Context()); err != nil {

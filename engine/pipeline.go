@@ -186,13 +186,13 @@ func (o *Options) fill() {
 
 func (j *job) env(n *dsl.Node) connectors.Env {
 	env := connectors.Env{
-		Pipeline: j.plan.graph.Name, Node: n.Name, Cluster: j.options.Cluster, Dir: j.options.Dir, Stdout: j.options.Stdout,
+		Pipeline: j.plan.graph.Name, Node: n.Name, Dir: j.options.Dir, Stdout: j.options.Stdout,
 		Logger: j.logger.With("node", n.Name), Endless: !j.plan.graph.Bounded(),
 	}
 	if n.Record != nil {
 		env.Record = n.Record.Want
 	}
-	return env
+	return env.WithService(j.options.Cluster)
 }
 
 func (p *Pipeline) openConnectors() error {

@@ -45,7 +45,7 @@ func firstRows(t *testing.T, cluster client.Cluster, name string, source func(to
 	c := client.New(cluster, client.Options{})
 	g := newTestGraph(name, src)
 	mem := g.graph.Nodes[0].Source
-	mem.Topic = "clicks"
+	mem.Origin = logOrigin("clicks")
 	mem.New = func(connectors.Env, []string) (connectors.Source, error) {
 		return source(topicSource{src, c, "clicks"}), nil
 	}

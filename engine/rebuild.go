@@ -129,7 +129,7 @@ func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed
 			at.watermark = arrival
 		}
 		// A new or retired file did not hold windows open in the last epoch.
-		absent := n.Source.Topic == "" && !unread && (!at.known || i >= len(listed[n]))
+		absent := connectors.LogTopic(n.Source) == "" && !unread && (!at.known || i >= len(listed[n]))
 		if absent {
 			at.watermark = max(at.watermark, reached)
 		}

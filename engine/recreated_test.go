@@ -11,6 +11,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+type logOrigin string
+
+func (o logOrigin) Topic() string { return string(o) }
+
 // topicSource is a memSource whose splits are the partitions of a real topic.
 type topicSource struct {
 	*memSource
@@ -25,7 +29,7 @@ func (s topicSource) Splits(ctx context.Context) ([]connectors.Split, error) {
 	}
 	splits, err := s.memSource.Splits(ctx)
 	for i := range splits {
-		splits[i].TopicID = t.ID
+		splits[i].Incarnation = t.ID
 	}
 	return splits, err
 }
@@ -49,7 +53,7 @@ func TestRecreatedTopic(t *testing.T) {
 				src := &memSource{splits: rowsFor(21, 3, 500), step: 20}
 				g := newTestGraph("recreated", src)
 				if mem := g.graph.Nodes[0].Source; test.source != "" {
-					mem.Topic = test.source
+					mem.Origin = logOrigin(test.source)
 					mem.New = func(connectors.Env, []string) (connectors.Source, error) {
 						return topicSource{src, c, test.source}, nil
 					}

@@ -234,10 +234,10 @@ func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) 
 
 // stoppedAt is the position of a split in the last epoch, nil if it had none.
 func (p *statePlanner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
-	if n.Source.Topic == "" {
+	if connectors.LogTopic(n.Source) == "" {
 		return p.log.splits[splitKey{p.last.keptAs(n), s.ID}].position
 	}
-	at, known := p.log.epoch.position(client.TopicPartition{Topic: n.Source.Topic, Partition: s.Partition})
+	at, known := p.log.epoch.position(client.TopicPartition{Topic: connectors.LogTopic(n.Source), Partition: s.Partition})
 	if !known {
 		return nil
 	}

@@ -393,11 +393,11 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 		}
 		splits[n] = found
 		for _, s := range found {
-			if n.Source.Topic != "" {
-				if err := p.last.identify(n.Source.Topic, s.TopicID); err != nil {
+			if topic := connectors.LogTopic(n.Source); topic != "" {
+				if err := p.last.identify(topic, connectors.LogTopicID(s)); err != nil {
 					return nil, err
 				}
-				p.last.topicSplits[splitKey{n.Name, s.ID}] = client.TopicPartition{Topic: n.Source.Topic, Partition: s.Partition}
+				p.last.topicSplits[splitKey{n.Name, s.ID}] = client.TopicPartition{Topic: topic, Partition: s.Partition}
 			}
 		}
 	}

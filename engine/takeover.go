@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
@@ -87,7 +88,7 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 		return fmt.Errorf("create the pipeline's topics: %w", err)
 	}
 	for _, n := range absent {
-		p.logger.Warn("the topic of a source was not there and has been created: is its name right?", "source", n.Name, "topic", n.Source.Topic)
+		p.logger.Warn("the topic of a source was not there and has been created: is its name right?", "source", n.Name, "topic", connectors.LogTopic(n.Source))
 	}
 	if len(p.plan.stages) == 0 {
 		return nil
@@ -105,10 +106,10 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 func (j *job) absentSources(ctx context.Context) []*dsl.Node {
 	var absent []*dsl.Node
 	for _, n := range j.plan.graph.Nodes {
-		if n.Kind != dsl.Source || n.Source.Topic == "" {
+		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
 			continue
 		}
-		if _, err := j.client.DescribeTopic(ctx, n.Source.Topic); errors.Is(err, client.ErrUnknownTopic) {
+		if _, err := j.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
 			absent = append(absent, n)
 		}
 	}
@@ -117,8 +118,8 @@ func (j *job) absentSources(ctx context.Context) []*dsl.Node {
 
 func topicsOf(n *dsl.Node) []string {
 	switch {
-	case n.Kind == dsl.Source && n.Source.Topic != "":
-		return []string{n.Source.Topic}
+	case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
+		return []string{connectors.LogTopic(n.Source)}
 	case n.Kind == dsl.Sink && n.Sink.Topic != "":
 		return []string{n.Sink.Topic}
 	}

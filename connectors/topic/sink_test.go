@@ -185,7 +185,7 @@ func TestEventTimesThatTheTopicKeeps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink, err := plan.Log(connectors.Env{Cluster: c})
+	sink, err := plan.Log(connectors.Env{}.WithService(c))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,7 @@
 package topic
 
+//lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
+
 import (
 	"context"
 	"encoding/binary"
@@ -49,7 +51,7 @@ const (
 )
 
 func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoder func() (codec.Decoder, error)) *source {
-	c := client.New(env.Cluster, client.Options{})
+	c := client.New(Cluster(env), client.Options{})
 	return &source{
 		node: node, topic: topic, start: start, decoder: decoder, parts: env.Record, client: c, batchRows: batchRows,
 		fetcher: c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: answerBytes}),
@@ -71,7 +73,7 @@ func (s *source) Splits(ctx context.Context) ([]connectors.Split, error) {
 	s.partitions.Store(int32(len(t.Partitions)))
 	splits := make([]connectors.Split, len(t.Partitions))
 	for p := range splits {
-		splits[p] = connectors.Split{ID: client.TopicPartition{Topic: s.topic, Partition: int32(p)}.String(), Partition: int32(p), TopicID: t.ID}
+		splits[p] = connectors.Split{ID: client.TopicPartition{Topic: s.topic, Partition: int32(p)}.String(), Partition: int32(p), Incarnation: t.ID, TopicID: t.ID}
 	}
 	return splits, nil
 }

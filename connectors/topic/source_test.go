@@ -24,10 +24,10 @@ func open(t *testing.T, c client.Cluster, start string) connectors.Source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if plan.Topic != "t" || plan.Bounded {
+	if connectors.LogTopic(plan) != "t" || plan.Bounded {
 		t.Fatalf("planned %+v", plan)
 	}
-	s, err := plan.New(connectors.Env{Cluster: c}, nil)
+	s, err := plan.New(connectors.Env{}.WithService(c), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestSourceDeletesRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := plan.New(connectors.Env{Cluster: c, Record: []string{"key"}}, nil)
+	s, err := plan.New(connectors.Env{Record: []string{"key"}}.WithService(c), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@
 // become records of the epoch's transaction.
 package topic
 
+//lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
+
 import (
 	"slices"
 	"sync"
@@ -20,6 +22,18 @@ import (
 func init() {
 	connectors.RegisterSource(SourceSpec)
 	connectors.RegisterSink(SinkSpec)
+}
+
+// Origin names a topic as the SourcePlan.Origin of a source.
+type Origin string
+
+// Topic implements connectors.LogOrigin.
+func (o Origin) Topic() string { return string(o) }
+
+// Cluster returns the log that the pipeline runs on, or nil if env has none.
+func Cluster(env connectors.Env) client.Cluster {
+	c, _ := connectors.Service[client.Cluster](env)
+	return c
 }
 
 // formats are those in which a record's value is one row.
@@ -124,7 +138,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		return nil, spec.Errorf(in.Config.Pos, "format", "the format %s has no rows that are deleted, which a table needs", in.Format.Name)
 	}
 	return &connectors.SourcePlan{
-		Schema: schema, Topic: name, Changes: changes,
+		Schema: schema, Origin: Origin(name), Topic: name, Changes: changes,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			decoder := func() (codec.Decoder, error) { return f.Decoder(schema, want, in.Key, in.Format.Config) }
 			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), decoder)
@@ -160,7 +174,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		Guarantee: connectors.ExactlyOnce, Topic: name,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
 			if in.Config.Values["timestamp"].Text == eventTime {
-				once.Do(func() { kept = &retention{client: client.New(env.Cluster, client.Options{})} })
+				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{})} })
 			}
 			e, err := f.NewEncoder(in.Schema, in.Format.Config)
 			if err != nil {
