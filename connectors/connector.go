@@ -330,6 +330,23 @@ type StagedSink interface {
 	Close() error
 }
 
+// ConcurrentSink is a StagedSink that accepts several writers at once. The engine gives each
+// task its own writer and does not call the sink's Write. Other sinks get one Write at a time.
+type ConcurrentSink interface {
+	StagedSink
+	// NewWriter returns a writer for one goroutine. It lives for many epochs and is closed
+	// before the next Recover.
+	NewWriter() (StagedWriter, error)
+}
+
+// StagedWriter writes concurrently with the sink's other writers, but never during Prepare,
+// Commit or Recover. The sink's Prepare covers the rows of all writers and keeps each
+// writer's rows in order.
+type StagedWriter interface {
+	Write(b *columnar.Batch, rowError func(row int32, err error)) error
+	Close() error
+}
+
 // AfterCommitSink acts on rows after their epoch has committed. Nothing keeps
 // them for it: a crash between the commit and the act loses them.
 type AfterCommitSink interface {

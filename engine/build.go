@@ -157,7 +157,15 @@ func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
 func (b *builder) sink(n *dsl.Node, g *gate, fails *failureSink) (consumer, error) {
 	s := &sinkInput{node: n, provisional: b.p.provisional[n], stats: b.p.stats[n], gate: g, fails: fails, table: newTableRows(n)}
 	if n.Sink.Log == nil {
-		s.shared = b.p.sinks[n]
+		s.write = b.p.sinks[n].write
+		if c, ok := b.p.sinks[n].staged.(connectors.ConcurrentSink); ok {
+			w, err := c.NewWriter()
+			if err != nil {
+				return nil, fmt.Errorf("open a writer of sink %s: %w", n.Name, err)
+			}
+			s.write = w.Write
+			b.closers = append(b.closers, w.Close)
+		}
 		return s, nil
 	}
 	log, err := n.Sink.Log(b.p.env(n))

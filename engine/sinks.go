@@ -126,9 +126,9 @@ type sinkInput struct {
 	provisional *provisional
 	table       *tableRows // nil: the rows are a stream's
 
-	log    connectors.LogSink // per chain; or
-	out    connectors.LogWriter
-	shared *sharedSink
+	log   connectors.LogSink // per chain; or
+	out   connectors.LogWriter
+	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
 func (s *sinkInput) push(b *columnar.Batch) error {
@@ -145,7 +145,7 @@ func (s *sinkInput) push(b *columnar.Batch) error {
 	var err error
 	switch {
 	case s.log == nil:
-		err = s.shared.write(b, rowError)
+		err = s.write(b, rowError)
 	case b.Schema == dsl.ErrorSchema:
 		err = s.writeErrors(b, rowError)
 	default:

@@ -135,15 +135,11 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	return &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce,
 		Staged: func(env connectors.Env) (connectors.StagedSink, error) {
-			e, err := f.NewEncoder(in.Schema, in.Format.Config)
-			if err != nil {
-				return nil, err
-			}
 			path, err := absolute(env.Dir, in.Config.Get("path").Text)
 			if err != nil {
 				return nil, err
 			}
-			return newSink(path, env, e), nil
+			return newSink(path, env, func() (codec.Encoder, error) { return f.NewEncoder(in.Schema, in.Format.Config) })
 		},
 	}, nil
 }

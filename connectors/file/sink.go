@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -27,22 +29,24 @@ import (
 // mark tell which file they are about, so only that is ever cut, and a new one is begun
 // where it is gone.
 type sink struct {
-	path    string
-	owner   string // the pipeline and its node
-	encoder codec.Encoder
-	logger  *slog.Logger
-	file    *os.File
-	length  int64    // bytes in the file
-	kept    int64    // bytes that the file keeps if the open epoch aborts
-	first   bool     // no epoch has committed to the file
-	marked  bool     // kept is noted beside the file
-	before  *written // the bytes that are kept
-	begins  []byte   // the first of what the open epoch has written behind them
-	last    *handle  // of the last committed epoch; nil if there is none
-	lead    []byte   // what the first epoch writes in front of its rows
-	buf     []byte
-	dirty   bool // something was written since the last Prepare
-	row     []byte
+	path       string
+	owner      string // the pipeline and its node
+	newEncoder func() (codec.Encoder, error)
+	writer     sinkWriter // serves the sink's own Write
+	logger     *slog.Logger
+
+	mu     sync.Mutex // serializes appendLines; no other method overlaps with writers
+	file   *os.File
+	length int64    // bytes in the file
+	kept   int64    // bytes that the file keeps if the open epoch aborts
+	first  bool     // no epoch has committed to the file
+	marked bool     // kept is noted beside the file
+	before *written // the bytes that are kept
+	begins []byte   // the first of what the open epoch has written behind them
+	last   *handle  // of the last committed epoch; nil if there is none
+	lead   []byte   // what the first epoch writes in front of its rows
+	buf    []byte
+	dirty  bool // something was written since the last Prepare
 }
 
 // handle is what Prepare leaves in the epoch's transaction.
@@ -57,33 +61,64 @@ type handle struct {
 // flushBytes is how much is gathered before it is written to the file.
 const flushBytes = 256 << 10
 
-func newSink(path string, env connectors.Env, e codec.Encoder) *sink {
-	logger := env.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
+func newSink(path string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
+	e, err := newEncoder()
+	if err != nil {
+		return nil, err
 	}
-	return &sink{path: path, owner: env.Pipeline + "/" + env.Node, encoder: e, logger: logger}
+	logger := cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
+	s := &sink{path: path, owner: env.Pipeline + "/" + env.Node, newEncoder: newEncoder, logger: logger}
+	s.writer = sinkWriter{sink: s, encoder: e}
+	return s, nil
 }
 
 // Write implements connectors.StagedSink.
 func (s *sink) Write(b *columnar.Batch, rowError func(int32, error)) error {
-	if s.first && s.length == s.kept && len(s.buf) == 0 {
-		s.buf = append(s.buf, s.lead...)
-	}
-	for i := range b.Len() {
-		row := int32(i)
-		if b.Sel != nil {
-			row = b.Sel[i]
-		}
-		out, err := s.encoder.Encode(s.row[:0], b, row)
+	return s.writer.Write(b, rowError)
+}
+
+// NewWriter implements connectors.ConcurrentSink.
+func (s *sink) NewWriter() (connectors.StagedWriter, error) {
+	e, err := s.newEncoder()
+	return &sinkWriter{sink: s, encoder: e}, err
+}
+
+// sinkWriter encodes batches in parallel with other writers and appends each in one piece.
+type sinkWriter struct {
+	sink    *sink
+	encoder codec.Encoder
+	row     []byte
+}
+
+// lineBuffers is shared because a source with hundreds of splits has as many writers.
+var lineBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func (w *sinkWriter) Write(b *columnar.Batch, rowError func(int32, error)) error {
+	lines := lineBuffers.Get().(*[]byte)
+	defer lineBuffers.Put(lines)
+	*lines = (*lines)[:0]
+	for row := range b.Selected() {
+		out, err := w.encoder.Encode(w.row[:0], b, row)
 		if err != nil {
 			rowError(row, err)
 			continue
 		}
-		s.row = out
-		s.buf = append(append(s.buf, out...), '\n')
-		s.dirty = true
+		w.row = out
+		*lines = append(append(*lines, out...), '\n')
 	}
+	return w.sink.appendLines(*lines)
+}
+
+func (*sinkWriter) Close() error { return nil }
+
+func (s *sink) appendLines(lines []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.first && s.length == s.kept && len(s.buf) == 0 {
+		s.buf = append(s.buf, s.lead...)
+	}
+	s.buf = append(s.buf, lines...)
+	s.dirty = s.dirty || len(lines) > 0
 	if len(s.buf) >= flushBytes {
 		return s.flush()
 	}
@@ -297,7 +332,7 @@ func (s *sink) tellAppends() {
 func (s *sink) findLead() error {
 	s.lead = nil
 	if s.kept == 0 {
-		if h := s.encoder.Header(); h != nil {
+		if h := s.writer.encoder.Header(); h != nil {
 			s.lead = append(append(s.lead, h...), '\n')
 		}
 		return nil

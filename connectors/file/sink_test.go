@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
@@ -288,5 +289,52 @@ func TestMarkFollowsNoLink(t *testing.T) {
 	}
 	if err := newTestSink(t, r.path, "csv", "p").Recover(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "move it away") {
 		t.Errorf("a mark that is a link: %v", err)
+	}
+}
+
+// TestConcurrentWriters commits every other epoch of four writers, each large enough to be
+// flushed while they write.
+func TestConcurrentWriters(t *testing.T) {
+	const writers, rows, base = 4, 10_000, 1_000_000
+	path := filepath.Join(t.TempDir(), "out.csv")
+	sink := newTestSink(t, path, "csv", "p").(connectors.ConcurrentSink)
+	defer sink.Close()
+	check := func(err error) {
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	var last []byte
+	for epoch := range 4 {
+		check(sink.Recover(t.Context(), last))
+		var wg sync.WaitGroup
+		for i := range writers {
+			w, err := sink.NewWriter()
+			check(err)
+			wg.Go(func() {
+				defer w.Close()
+				first := (i+1)*base + epoch/2*rows
+				for n := first; n < first+rows; n += 2 {
+					check(w.Write(connectortest.Rows(n, n+1), nil))
+				}
+			})
+		}
+		wg.Wait()
+		handle, err := sink.Prepare(t.Context(), uint64(epoch))
+		check(err)
+		if epoch%2 == 1 {
+			last = handle
+			check(sink.Commit(t.Context(), handle))
+		}
+	}
+	got, next := numbersIn(t, path, ""), map[int]int{}
+	for _, n := range got {
+		if n%base != next[n/base] {
+			t.Fatalf("writer %d: got row %d, want %d", n/base, n%base, next[n/base])
+		}
+		next[n/base]++
+	}
+	if len(got) != 2*writers*rows {
+		t.Errorf("the file has %d rows, want %d", len(got), 2*writers*rows)
 	}
 }
