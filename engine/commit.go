@@ -36,14 +36,6 @@ func (p *Pipeline) worthCommitting(meet *rendezvous) bool {
 	return false
 }
 
-// since is the committed watermark, MinTime if there is none.
-func (s splitState) since() int64 {
-	if !s.known {
-		return columnar.MinTime
-	}
-	return s.watermark
-}
-
 // refreshEvery is how often positions are committed that have not changed. A
 // cluster forgets offsets that nobody has committed for long, a week by default.
 const refreshEvery = time.Hour

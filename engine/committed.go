@@ -1,11 +1,15 @@
 package engine
 
 import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -135,4 +139,133 @@ func (c *committedEpoch) record(o *outcome, meet *rendezvous) (*epochRecord, err
 func (c *committedEpoch) advance(o *outcome) {
 	c.positions, c.handles, c.renamed = o.positions, o.handles, false
 	c.number.Store(o.epoch)
+}
+
+// splitState is a split's committed position.
+type splitState struct {
+	known     bool
+	position  []byte
+	watermark int64
+}
+
+// since is the committed watermark, MinTime if there is none.
+func (s splitState) since() int64 {
+	if !s.known {
+		return columnar.MinTime
+	}
+	return s.watermark
+}
+
+// keptAs is the name under which a node keeps what it has. Before the last epoch is
+// known it is the likely one.
+func (c *committedEpoch) keptAs(n *dsl.Node) string {
+	return cmp.Or(c.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
+}
+
+// committed is the positions of all splits that a source ever had.
+func (c *committedEpoch) committed(source string) map[string][]byte {
+	of := map[string][]byte{}
+	for k, at := range c.positions {
+		if k.source == source {
+			of[k.split] = at.position
+		}
+	}
+	return of
+}
+
+// hasRead says whether a committed epoch knows of any partition of the source's topic.
+func (c *committedEpoch) hasRead(source *dsl.Node) bool {
+	for k := range c.topicSplits {
+		if k.source == source.Name && c.positions[k].known {
+			return true
+		}
+	}
+	return false
+}
+
+// startsAnew says whether no epoch knows of any split of a source.
+func (c *committedEpoch) startsAnew(n *dsl.Node) bool {
+	for k := range c.positions {
+		if k.source == n.Name {
+			return false
+		}
+	}
+	return true
+}
+
+// sourceWatermark returns the least committed watermark of a source's listed splits. If all
+// that were read are retired, it returns the highest of theirs.
+func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
+	watermark := columnar.MinTime
+	for key, at := range c.positions {
+		if key.source == n.Name {
+			watermark = max(watermark, at.since())
+		}
+	}
+	for _, s := range listed {
+		if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
+			watermark = min(watermark, at.watermark)
+		}
+	}
+	return watermark
+}
+
+// arrival is the watermark at which a split begins that no epoch knows, such as a
+// new partition of a topic: the least of its peers' in the last epoch. Windows up to
+// there may have closed, so a row before it is late; from MinTime on it would open
+// them anew and yield them twice. Where all input is bounded a new split is often a file
+// of an earlier time that came late, and it begins with no watermark.
+func (c *committedEpoch) arrival(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
+	groups, least, bounded := c.plan.groups(), columnar.MaxTime, true
+	for n, of := range splits {
+		if groups[n] != groups[source] || c.plan.tables[n] {
+			continue
+		}
+		bounded = bounded && n.Source.Bounded
+		for _, s := range of {
+			if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
+				least = min(least, at.watermark)
+			}
+		}
+	}
+	if bounded || least == columnar.MaxTime {
+		return columnar.MinTime
+	}
+	return least
+}
+
+// A topic's name does not tell it from one that was deleted and has been created
+// again. Offsets that were committed for the old one point somewhere into the new,
+// and state holds rows that nobody has any more. So every epoch records the ids of
+// the topics that its offsets and its state belong to, and nothing goes on over
+// others.
+
+// identify compares a topic's id with the one that epochs have recorded, and keeps
+// it for the next epoch's record.
+func (c *committedEpoch) identify(topic string, id [16]byte) error {
+	if id == [16]byte{} {
+		return nil // the cluster is older than topic ids
+	}
+	now := hex.EncodeToString(id[:])
+	if was := c.topicIDs[topic]; was != "" && was != now {
+		return c.recreated("topic %s was deleted and created again since epoch %d of pipeline %s, which has read or written the one that is gone", topic, c.number.Load(), c.plan.graph.Name)
+	}
+	c.topicIDs[topic] = now
+	return nil
+}
+
+// sameSplitsTopic refuses a splits topic that lacks an epoch: last is one that a
+// committed offset or the changelog knows of. Every epoch writes its record there
+// before anything of it can be seen.
+func (c *committedEpoch) sameSplitsTopic(last uint64) error {
+	if last <= c.number.Load() {
+		return nil
+	}
+	return c.recreated("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted, and positions are lost with it", c.plan.splitsTopic(), last, c.plan.graph.Name)
+}
+
+// recreated is the end of a pipeline whose topics are not the ones that it knows.
+func (c *committedEpoch) recreated(format string, args ...any) error {
+	return fmt.Errorf("%w: %s; to begin anew, run the pipeline under another name, and delete group %s and the topics %s.* when nobody needs them",
+		client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.graph.Name, c.plan.graph.Name)
 }

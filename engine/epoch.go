@@ -18,7 +18,7 @@ type epoch struct {
 	decided chan struct{} // closed once the outcome is known and is commit
 
 	last      bool // all input has ended; the closing epoch follows
-	closing   bool // see ending.go
+	closing   bool // see endofinput.go
 	tentative bool // it changes no state
 }
 

@@ -193,14 +193,6 @@ func (s *scatter) effective(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// addTime is t+d without wrapping above MaxTime.
-func addTime(t, d int64) int64 {
-	if r := t + d; r >= t {
-		return r
-	}
-	return columnar.MaxTime
-}
-
 // watermark sends the chain's watermark to every task, if it rose.
 func (s *scatter) watermark(t int64) error {
 	if t <= s.sent {

@@ -166,3 +166,9 @@ func (g *generation) barrier(e *epoch) (*rendezvous, error) {
 		}
 	}
 }
+
+// hasRows says that something was read since the last barrier. It is a hint: a
+// row that comes meanwhile is in the next epoch.
+func (g *generation) hasRows() bool {
+	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
+}

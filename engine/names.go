@@ -34,12 +34,6 @@ func (k keptNames) owners(kind dsl.Kind) map[string]string {
 	return nodes
 }
 
-// keptAs is the name under which a node keeps what it has. Before the last epoch is
-// known it is the likely one.
-func (c *committedEpoch) keptAs(n *dsl.Node) string {
-	return cmp.Or(c.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
-}
-
 // nameNodes finds the names of a graph's nodes. last are those of the last epoch; nil if
 // there was none, or if it was written before epochs recorded names: then state is under
 // `was`, if there is one, or under the node's name. dropped are names of operators' state

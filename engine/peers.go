@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -74,28 +73,4 @@ func (p *plan) groups() map[*dsl.Node]*dsl.Node {
 		groups[f.head] = root(f.head)
 	}
 	return groups
-}
-
-// arrival is the watermark at which a split begins that no epoch knows, such as a
-// new partition of a topic: the least of its peers' in the last epoch. Windows up to
-// there may have closed, so a row before it is late; from MinTime on it would open
-// them anew and yield them twice. Where all input is bounded a new split is often a file
-// of an earlier time that came late, and it begins with no watermark.
-func (c *committedEpoch) arrival(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
-	groups, least, bounded := c.plan.groups(), columnar.MaxTime, true
-	for n, of := range splits {
-		if groups[n] != groups[source] || c.plan.tables[n] {
-			continue
-		}
-		bounded = bounded && n.Source.Bounded
-		for _, s := range of {
-			if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
-				least = min(least, at.watermark)
-			}
-		}
-	}
-	if bounded || least == columnar.MaxTime {
-		return columnar.MinTime
-	}
-	return least
 }

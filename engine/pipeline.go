@@ -98,7 +98,7 @@ type Pipeline struct {
 	reviewed   bool  // this run loses no state, or is allowed to
 	unreadable error // the layout error that forced a second review
 
-	// How bounded input ends; see ending.go.
+	// How bounded input ends; see endofinput.go.
 	provisional    map[*dsl.Node]*provisional // by sink
 	provisionalMax int64                      // the constant, or less in a test
 	grown          map[splitKey]bool          // splits that had rows since Open
@@ -126,13 +126,6 @@ type job struct {
 	logger   *slog.Logger
 	client   *client.Client
 	onlooker bool // set by PlanState: another process may be running the pipeline
-}
-
-// splitState is a split's committed position.
-type splitState struct {
-	known     bool
-	position  []byte
-	watermark int64
 }
 
 // errStopped ends a run that was asked to end.
@@ -262,3 +255,19 @@ const stopTimeout = 30 * time.Second
 
 // Close releases what Open took. Run must have returned.
 func (p *Pipeline) Close() error { return p.closeConnectors() }
+
+// release gives back the group, the writer and the stores.
+func (p *Pipeline) release() error {
+	errs := []error{p.backend.closeStates()}
+	if p.writer != nil {
+		errs = append(errs, p.writer.Close())
+		p.writer = nil
+	}
+	if p.group != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		errs = append(errs, p.group.Close(ctx))
+		p.group = nil
+	}
+	return errors.Join(errs...)
+}

@@ -146,3 +146,42 @@ func (p *plan) cut(head *dsl.Node) *fragment {
 	}
 	return f
 }
+
+// behind is nodes and all that get rows of their results: what these have is of what those
+// were.
+func behind(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
+	reached := map[*dsl.Node]bool{}
+	for _, n := range g.Nodes {
+		found := slices.Contains(from, n)
+		for _, e := range slices.Concat(n.Inputs...) {
+			found = found || e.From != nil && reached[e.From]
+		}
+		if found {
+			reached[n] = true
+		}
+	}
+	return reached
+}
+
+// inFront is what is needed of a graph to have the state of operators: they, what stands in
+// front of them, and the sinks, since which ports are read decides about rows that fail.
+func inFront(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
+	needed, everything := map[*dsl.Node]bool{}, false
+	for _, n := range slices.Backward(g.Nodes) {
+		if !needed[n] && !everything && !slices.Contains(operators, n) {
+			continue
+		}
+		needed[n] = true
+		for _, e := range slices.Concat(n.Inputs...) {
+			needed[e.From] = true
+			everything = everything || e.From == nil // the errors of all nodes
+		}
+	}
+	var all []*dsl.Node
+	for _, n := range g.Nodes {
+		if needed[n] || everything || n.Kind == dsl.Sink {
+			all = append(all, n)
+		}
+	}
+	return all
+}

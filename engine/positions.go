@@ -203,16 +203,6 @@ func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) 
 	return topicPosition(starts[tp]), nil
 }
 
-// hasRead says whether a committed epoch knows of any partition of the source's topic.
-func (c *committedEpoch) hasRead(source *dsl.Node) bool {
-	for k := range c.topicSplits {
-		if k.source == source.Name && c.positions[k].known {
-			return true
-		}
-	}
-	return false
-}
-
 // readSplits replays the splits topic up to its high watermark of now.
 func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 	l := newSplitsLog()

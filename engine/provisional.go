@@ -12,7 +12,7 @@ import (
 )
 
 // provisional remembers which rows a sink was given by the closing epoch of the last run
-// (see ending.go). When a window comes out again and is the same, its row is there
+// (see endofinput.go). When a window comes out again and is the same, its row is there
 // already and is left out; one that has changed since is written.
 //
 // Rows are known by a hash of their event time and values, as often as they came. The

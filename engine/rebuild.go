@@ -25,7 +25,7 @@ import (
 // its sinks shut. It reads up to exactly the committed positions, where its watermarks become
 // the committed ones. So the state is what the new version would have here, had it read
 // everything. Where its windows are others, results that the old version has not written yet
-// are held back (see written.go).
+// are held back (see emitted.go).
 //
 // That state takes the place of the old one in one epoch, which moves no position. Until it
 // has committed nothing has happened: after a crash the next run starts the rebuild again.
@@ -121,7 +121,7 @@ func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed
 	}
 	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
 	arrival, reached := p.last.arrival(n, listed), p.last.sourceWatermark(n, listed[n])
-	letsGo := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see ending.go
+	letsGo := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see endofinput.go
 	for i, s := range splits {
 		key := splitKey{n.Name, s.ID}
 		at := p.last.positions[key]
@@ -143,23 +143,6 @@ func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed
 		}
 	}
 	return nil
-}
-
-// sourceWatermark returns the least committed watermark of a source's listed splits. If all
-// that were read are retired, it returns the highest of theirs.
-func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
-	watermark := columnar.MinTime
-	for key, at := range c.positions {
-		if key.source == n.Name {
-			watermark = max(watermark, at.since())
-		}
-	}
-	for _, s := range listed {
-		if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
-			watermark = min(watermark, at.watermark)
-		}
-	}
-	return watermark
 }
 
 // withRetired returns the listed splits of a source, followed by those that were read and are

@@ -164,7 +164,7 @@ func pauseFor(ctx context.Context, d time.Duration) {
 	}
 }
 
-// end stops reading a bounded split. Its watermark stays what it is; see ending.go.
+// end stops reading a bounded split. Its watermark stays what it is; see endofinput.go.
 func (s *splitTask) end() error {
 	if s.table != nil {
 		s.table.read(s.clock)

@@ -116,7 +116,7 @@ func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value
 	}
 	k := owners[name]
 	if k == nil {
-		return nil // state of an operator that the pipeline no longer has; see leftovers.go
+		return nil // state of an operator that the pipeline no longer has; see statereview.go
 	}
 	return k.tasks[k.owner[tp.Partition]].Restore(tp.Partition, key, value)
 }
@@ -242,76 +242,6 @@ func (p *plan) changelogFor(out *recorder) changelogWriter {
 	}
 }
 
-// wantsCheckpoint says whether state should be written back after this epoch.
-func (b *stateBackend) wantsCheckpoint() bool {
-	if len(b.states) == 0 || b.graph.Checkpoint == 0 {
-		return false
-	}
-	due := time.Since(b.lastCheckpoint) >= b.graph.Checkpoint
-	for _, k := range b.states {
-		for _, t := range k.tasks {
-			due = due || t.OverBudget()
-		}
-	}
-	if due {
-		b.lastCheckpoint = time.Now()
-	}
-	return due
-}
-
-// checkpointSlice is how much of a checkpoint is written between two epochs: some
-// ten milliseconds' worth.
-const checkpointSlice = 4 << 20
-
-// checkpoint runs on a task's goroutine between two epochs: it starts a
-// checkpoint if one is due, and writes a slice of the one that is running.
-func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error {
-	if b.checkpointDue.Load() && !t.checkpointing {
-		positions, err := b.checkpointPositions(ctx, t, e)
-		if err != nil {
-			return err
-		}
-		if err := t.state.BeginCheckpoint(positions); err != nil {
-			return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
-		}
-		t.checkpointing = true
-	}
-	size := checkpointSlice
-	if t.state.OverBudget() {
-		size = 1 << 62 // what is over budget must be on disk before it can be evicted
-	}
-	done, err := t.state.StepCheckpoint(size)
-	if err != nil {
-		return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
-	}
-	if done && t.checkpointing {
-		t.checkpointing = false
-		b.states[t.node].flush.ask()
-	}
-	return b.states[t.node].flush.failed()
-}
-
-// checkpointPositions are the changelog offsets behind the epoch that has just
-// committed: a replay from there sees every later change.
-func (b *stateBackend) checkpointPositions(ctx context.Context, t *task, e *epoch) (map[int32]statestore.Position, error) {
-	var mine []client.TopicPartition
-	for part, owner := range b.states[t.node].owner {
-		if int(owner) == t.index {
-			mine = append(mine, client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: int32(part)})
-		}
-	}
-	ends, err := b.client.ListOffsets(ctx, client.LastStable, mine...)
-	if err != nil {
-		return nil, fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
-	}
-	now := time.Now()
-	positions := map[int32]statestore.Position{}
-	for tp, at := range ends {
-		positions[tp.Partition] = statestore.Position{Offset: at, Epoch: e.number, Time: now}
-	}
-	return positions, nil
-}
-
 // closeStates writes back what the checkpoints hold and closes the stores.
 func (b *stateBackend) closeStates() error {
 	var errs []error
@@ -322,21 +252,5 @@ func (b *stateBackend) closeStates() error {
 		}
 	}
 	b.states = nil
-	return errors.Join(errs...)
-}
-
-// release gives back the group, the writer and the stores.
-func (p *Pipeline) release() error {
-	errs := []error{p.backend.closeStates()}
-	if p.writer != nil {
-		errs = append(errs, p.writer.Close())
-		p.writer = nil
-	}
-	if p.group != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		errs = append(errs, p.group.Close(ctx))
-		p.group = nil
-	}
 	return errors.Join(errs...)
 }

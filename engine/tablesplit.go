@@ -40,16 +40,6 @@ func (p *plan) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) 
 	return &tableSplit{streams: streams, ever: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
 }
 
-// startsAnew says whether no epoch knows of any split of a source.
-func (c *committedEpoch) startsAnew(n *dsl.Node) bool {
-	for k := range c.positions {
-		if k.source == n.Name {
-			return false
-		}
-	}
-	return true
-}
-
 // committed is the watermark to commit for a clock's.
 func (t *tableSplit) committed(watermark int64) int64 {
 	if t == nil || !t.ever || watermark == columnar.MinTime {

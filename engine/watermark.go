@@ -141,3 +141,11 @@ func (m *minimum) set(sender int, t int64) bool {
 	m.min = least
 	return rose
 }
+
+// addTime is t+d without wrapping above MaxTime.
+func addTime(t, d int64) int64 {
+	if r := t + d; r >= t {
+		return r
+	}
+	return columnar.MaxTime
+}

@@ -373,12 +373,6 @@ func (r *run) pause(cause error) error {
 	}
 }
 
-// hasRows says that something was read since the last barrier. It is a hint: a
-// row that comes meanwhile is in the next epoch.
-func (g *generation) hasRows() bool {
-	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
-}
-
 // discover lists the splits of all sources. ErrTopicRecreated: a topic is another
 // one than epochs know.
 func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Split, error) {
@@ -402,17 +396,6 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 		}
 	}
 	return splits, nil
-}
-
-// committed is the positions of all splits that a source ever had.
-func (c *committedEpoch) committed(source string) map[string][]byte {
-	of := map[string][]byte{}
-	for k, at := range c.positions {
-		if k.source == source {
-			of[k.split] = at.position
-		}
-	}
-	return of
 }
 
 // observe updates what progress shows.

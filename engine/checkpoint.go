@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// flusher makes checkpoints durable beside the tasks: a flush waits for the disk,
+// and tasks must not.
+type flusher struct {
+	store *statestore.Store
+	want  pulse
+	stop  chan struct{}
+	done  sync.WaitGroup
+
+	mu  sync.Mutex
+	err error // guarded by mu; the first failure
+}
+
+func newFlusher(store *statestore.Store) *flusher {
+	f := &flusher{store: store, want: newPulse(), stop: make(chan struct{})}
+	f.done.Go(f.run)
+	return f
+}
+
+func (f *flusher) run() {
+	for {
+		select {
+		case <-f.want.c:
+			if err := f.store.Flush(); err != nil {
+				f.mu.Lock()
+				f.err = err
+				f.mu.Unlock()
+				return
+			}
+		case <-f.stop:
+			return
+		}
+	}
+}
+
+// ask has everything flushed that was written so far.
+func (f *flusher) ask() { f.want.beat() }
+
+// failed is the error of a flush that failed.
+func (f *flusher) failed() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err
+}
+
+// close ends the goroutine; a flush in progress ends first.
+func (f *flusher) close() error {
+	close(f.stop)
+	f.done.Wait()
+	return f.failed()
+}
+
+// wantsCheckpoint says whether state should be written back after this epoch.
+func (b *stateBackend) wantsCheckpoint() bool {
+	if len(b.states) == 0 || b.graph.Checkpoint == 0 {
+		return false
+	}
+	due := time.Since(b.lastCheckpoint) >= b.graph.Checkpoint
+	for _, k := range b.states {
+		for _, t := range k.tasks {
+			due = due || t.OverBudget()
+		}
+	}
+	if due {
+		b.lastCheckpoint = time.Now()
+	}
+	return due
+}
+
+// checkpointSlice is how much of a checkpoint is written between two epochs: some
+// ten milliseconds' worth.
+const checkpointSlice = 4 << 20
+
+// checkpoint runs on a task's goroutine between two epochs: it starts a
+// checkpoint if one is due, and writes a slice of the one that is running.
+func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error {
+	if b.checkpointDue.Load() && !t.checkpointing {
+		positions, err := b.checkpointPositions(ctx, t, e)
+		if err != nil {
+			return err
+		}
+		if err := t.state.BeginCheckpoint(positions); err != nil {
+			return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
+		}
+		t.checkpointing = true
+	}
+	size := checkpointSlice
+	if t.state.OverBudget() {
+		size = 1 << 62 // what is over budget must be on disk before it can be evicted
+	}
+	done, err := t.state.StepCheckpoint(size)
+	if err != nil {
+		return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
+	}
+	if done && t.checkpointing {
+		t.checkpointing = false
+		b.states[t.node].flush.ask()
+	}
+	return b.states[t.node].flush.failed()
+}
+
+// checkpointPositions are the changelog offsets behind the epoch that has just
+// committed: a replay from there sees every later change.
+func (b *stateBackend) checkpointPositions(ctx context.Context, t *task, e *epoch) (map[int32]statestore.Position, error) {
+	var mine []client.TopicPartition
+	for part, owner := range b.states[t.node].owner {
+		if int(owner) == t.index {
+			mine = append(mine, client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: int32(part)})
+		}
+	}
+	ends, err := b.client.ListOffsets(ctx, client.LastStable, mine...)
+	if err != nil {
+		return nil, fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
+	}
+	now := time.Now()
+	positions := map[int32]statestore.Position{}
+	for tp, at := range ends {
+		positions[tp.Partition] = statestore.Position{Offset: at, Epoch: e.number, Time: now}
+	}
+	return positions, nil
+}
