@@ -15,7 +15,7 @@ import (
 )
 
 // right is something that a pipeline has to be allowed.
-type right struct {
+type permission struct {
 	operations string // as the flag --operation takes them: "read,write"
 	resource   string // as the flag for its name is called: topic, group, transactional-id
 	name       string
@@ -27,7 +27,7 @@ type RightsMissing struct {
 	Principal string // who is not allowed, "" if that is not known
 	Cause     error  // what was refused; nil if nothing was tried yet
 
-	rights []right // none if they cannot be told
+	permissions []permission // none if they cannot be told
 }
 
 func (e *RightsMissing) Error() string {
@@ -35,7 +35,7 @@ func (e *RightsMissing) Error() string {
 	if e.Cause != nil {
 		s += ": " + e.Cause.Error()
 	}
-	if len(e.rights) == 0 {
+	if len(e.permissions) == 0 {
 		return s
 	}
 	s += "; whoever may change ACLs gives them with"
@@ -51,19 +51,19 @@ func (e *RightsMissing) Unwrap() []error { return []error{client.ErrNotAuthorize
 // Commands are the commands that give the rights, one for each set of operations
 // and kind of resource.
 func (e *RightsMissing) Commands() []string {
-	who := e.Principal
-	if who == "" {
-		who = "User:NAME"
+	principal := e.Principal
+	if principal == "" {
+		principal = "User:NAME"
 	}
 	var commands []string
 	at := map[[2]string]int{}
-	for _, r := range e.rights {
+	for _, r := range e.permissions {
 		kind := [2]string{r.operations, r.resource}
 		i, ok := at[kind]
 		if !ok {
 			i = len(commands)
 			at[kind] = i
-			commands = append(commands, "millrace acl create --allow "+shellWord(who)+" --operation "+r.operations)
+			commands = append(commands, "millrace acl create --allow "+shellWord(principal)+" --operation "+r.operations)
 		}
 		commands[i] += " --" + r.resource + " " + shellWord(r.name)
 	}
@@ -81,18 +81,18 @@ func shellWord(s string) string {
 }
 
 // topicRight is what a pipeline does with one topic.
-type topicRight struct {
+type topicPermission struct {
 	topic      string
 	operations client.Operations
 	own        bool // nobody else makes it
 }
 
 // topicRights are what the pipeline takes on topics, in the graph's order.
-func (p *plan) topicRights() []topicRight {
+func (p *plan) topicPermissions() []topicPermission {
 	const both = client.ReadOperation | client.WriteOperation
-	all := []topicRight{{p.splitsTopic(), both, true}}
+	all := []topicPermission{{p.splitsTopic(), both, true}}
 	if len(p.stages) > 0 {
-		all = append(all, topicRight{p.changelogTopic(), both, true})
+		all = append(all, topicPermission{p.changelogTopic(), both, true})
 	}
 	for _, n := range p.graph.Nodes {
 		op := client.WriteOperation
@@ -100,10 +100,10 @@ func (p *plan) topicRights() []topicRight {
 			op = client.ReadOperation
 		}
 		for _, topic := range topicsOf(n) {
-			i := slices.IndexFunc(all, func(t topicRight) bool { return t.topic == topic })
+			i := slices.IndexFunc(all, func(t topicPermission) bool { return t.topic == topic })
 			if i < 0 {
 				i = len(all)
-				all = append(all, topicRight{topic: topic})
+				all = append(all, topicPermission{topic: topic})
 			}
 			all[i].operations |= op
 		}
@@ -117,12 +117,12 @@ type aclChecker struct{ *job }
 // checkRights finds out before anything is done whether the log allows what the
 // pipeline does with topics, as far as it tells. A sink's first row may come hours
 // later.
-func (a aclChecker) checkRights(ctx context.Context) error {
-	rights, err := a.lackingTopics(ctx, nil)
-	if err != nil || len(rights) == 0 {
+func (a aclChecker) check(ctx context.Context) error {
+	permissions, err := a.missingOnTopics(ctx, nil)
+	if err != nil || len(permissions) == 0 {
 		return err
 	}
-	return &RightsMissing{Pipeline: a.plan.graph.Name, Principal: a.options.Principal, rights: a.withMembership(rights)}
+	return &RightsMissing{Pipeline: a.plan.graph.Name, Principal: a.options.Principal, permissions: a.withMembership(permissions)}
 }
 
 // explainDenial is a refusal with the rights that are missing.
@@ -130,37 +130,37 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 	if missing := (*RightsMissing)(nil); errors.As(cause, &missing) {
 		return cause
 	}
-	rights, err := a.lackingTopics(ctx, cause)
+	permissions, err := a.missingOnTopics(ctx, cause)
 	if err != nil {
 		a.logger.Warn("cannot find out which rights are missing", "cause", err)
 	}
 	name := a.plan.graph.Name
 	switch {
 	case !joined: // it will take these next
-		rights = a.withMembership(rights)
+		permissions = a.withMembership(permissions)
 	case errors.Is(cause, kerr.GroupAuthorizationFailed):
-		rights = append(rights, right{"read", "group", name})
+		permissions = append(permissions, permission{"read", "group", name})
 	case errors.Is(cause, kerr.TransactionalIDAuthorizationFailed):
-		rights = append(rights, right{"write", "transactional-id", a.transactionalID()})
+		permissions = append(permissions, permission{"write", "transactional-id", a.transactionalID()})
 	}
-	return &RightsMissing{Pipeline: name, Principal: a.options.Principal, Cause: cause, rights: rights}
+	return &RightsMissing{Pipeline: name, Principal: a.options.Principal, Cause: cause, permissions: permissions}
 }
 
 // withMembership adds what a pipeline takes beside topics. Brokers tell nobody
 // whether he has these rights before he uses them.
-func (a aclChecker) withMembership(rights []right) []right {
-	rights = append(rights, right{"read", "group", a.plan.graph.Name})
+func (a aclChecker) withMembership(permissions []permission) []permission {
+	permissions = append(permissions, permission{"read", "group", a.plan.graph.Name})
 	if a.options.AtLeastOnce {
-		return rights
+		return permissions
 	}
-	return append(rights, right{"write", "transactional-id", a.transactionalID()})
+	return append(permissions, permission{"write", "transactional-id", a.transactionalID()})
 }
 
 // lackingTopics asks the log for the rights on topics and returns those that are
 // missing. A cause that is a refusal of a topic tells about topics that are not
 // there yet too.
-func (a aclChecker) lackingTopics(ctx context.Context, cause error) ([]right, error) {
-	all := a.plan.topicRights()
+func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permission, error) {
+	all := a.plan.topicPermissions()
 	names := make([]string, len(all))
 	for i, t := range all {
 		names[i] = t.topic
@@ -169,8 +169,8 @@ func (a aclChecker) lackingTopics(ctx context.Context, cause error) ([]right, er
 	if err != nil {
 		return nil, err
 	}
-	refused := errors.Is(cause, kerr.TopicAuthorizationFailed)
-	var rights []right
+	rejected := errors.Is(cause, kerr.TopicAuthorizationFailed)
+	var permissions []permission
 	for _, t := range all {
 		has := have[t.topic]
 		lacks := t.operations &^ has.Allowed
@@ -178,14 +178,14 @@ func (a aclChecker) lackingTopics(ctx context.Context, cause error) ([]right, er
 		if has.Missing && has.Allowed == 0 { // nothing is told of it
 			lacks = 0
 		}
-		if has.Missing && refused || hidden && t.own { // a hidden one may have to be created too
+		if has.Missing && rejected || hidden && t.own { // a hidden one may have to be created too
 			lacks |= client.CreateOperation &^ has.Allowed
 		}
 		if lacks != 0 {
-			rights = append(rights, right{operationNames(lacks), "topic", t.topic})
+			permissions = append(permissions, permission{operationNames(lacks), "topic", t.topic})
 		}
 	}
-	return rights, nil
+	return permissions, nil
 }
 
 func operationNames(o client.Operations) string {

@@ -44,11 +44,11 @@ func grant(t *testing.T, admin client.Cluster, commands []string) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, command := range commands {
 		words := strings.Fields(strings.TrimPrefix(command, "millrace acl create "))
-		var who, operations string
+		var principal, operations string
 		for i := 0; i < len(words); i += 2 {
 			switch flag, value := words[i], words[i+1]; flag {
 			case "--allow":
-				who = value
+				principal = value
 			case "--operation":
 				operations = value
 			default:
@@ -59,7 +59,7 @@ func grant(t *testing.T, admin client.Cluster, commands []string) {
 				for name := range strings.SplitSeq(operations, ",") {
 					a := kmsg.NewCreateACLsRequestCreation()
 					a.ResourceType, a.ResourceName, a.ResourcePatternType = kind, value, kmsg.ACLResourcePatternTypeLiteral
-					a.Principal, a.Host, a.PermissionType = who, "*", kmsg.ACLPermissionTypeAllow
+					a.Principal, a.Host, a.PermissionType = principal, "*", kmsg.ACLPermissionTypeAllow
 					if a.Operation, err = kmsg.ParseACLOperation(name); err != nil {
 						t.Fatal(err)
 					}

@@ -11,7 +11,7 @@ import (
 
 // carried is a batch that owns its memory: the rows of one message of the
 // exchange. It is filled by the sender, read by the task, and filled again.
-type carried struct {
+type pooledBatch struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer // nil where the column is not copied
 	batch   columnar.Batch
@@ -22,8 +22,8 @@ type carried struct {
 	pos     columnar.Positions
 }
 
-func newCarried(schema *columnar.Schema, carry []bool) *carried {
-	c := &carried{schema: schema, cols: make([]*columnar.Buffer, len(schema.Columns))}
+func newPooledBatch(schema *columnar.Schema, carry []bool) *pooledBatch {
+	c := &pooledBatch{schema: schema, cols: make([]*columnar.Buffer, len(schema.Columns))}
 	for i, col := range schema.Columns {
 		if carry[i] {
 			c.cols[i] = columnar.NewBuffer(col.Type, 0)
@@ -36,7 +36,7 @@ func newCarried(schema *columnar.Schema, carry []bool) *carried {
 }
 
 // fill copies rows of b, with their keys, event times and, if wanted, positions.
-func (c *carried) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32, positions bool) {
+func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32, positions bool) {
 	for i, col := range c.cols {
 		if col != nil {
 			col.Reset(c.schema.Columns[i].Type)
@@ -68,7 +68,7 @@ func (c *carried) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32, pos
 }
 
 // bytes is the memory that the batch holds, which may have been filled with more rows before.
-func (c *carried) bytes() int {
+func (c *pooledBatch) bytes() int {
 	n := cap(c.back) + 8*(cap(c.times)+cap(c.pos.Offset)+cap(c.keys.Hash)) + 4*(cap(c.keys.Off)+cap(c.keys.Partition)) + cap(c.keys.Data)
 	for _, col := range c.cols {
 		if col != nil {
@@ -91,37 +91,37 @@ func gather[T any](dst, src []T, rows []int32) []T {
 // A sync.Pool would forget them at every garbage collection, just when memory is
 // turned over fast. The one that came back last goes out first: it is still in the
 // processor's cache.
-type spares struct {
-	made func() *carried
+type batchPool struct {
+	create func() *pooledBatch
 
 	mu    sync.Mutex
-	kept  []*carried // guarded by mu
-	bytes int        // of kept; guarded by mu
+	idle  []*pooledBatch // guarded by mu
+	bytes int            // of kept; guarded by mu
 }
 
 // spareBytes bounds the memory of the batches kept.
-const spareBytes = 16 << 20
+const poolBytes = 16 << 20
 
-func (s *spares) get() *carried {
+func (s *batchPool) get() *pooledBatch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := len(s.kept); n > 0 {
-		c := s.kept[n-1]
-		s.kept[n-1] = nil
-		s.kept = s.kept[:n-1]
+	if n := len(s.idle); n > 0 {
+		c := s.idle[n-1]
+		s.idle[n-1] = nil
+		s.idle = s.idle[:n-1]
 		s.bytes -= c.message.bytes
 		return c
 	}
-	c := s.made()
+	c := s.create()
 	c.message.free = func() { s.put(c) }
 	return c
 }
 
-func (s *spares) put(c *carried) {
+func (s *batchPool) put(c *pooledBatch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes < spareBytes {
-		s.kept = append(s.kept, c)
+	if s.bytes < poolBytes {
+		s.idle = append(s.idle, c)
 		s.bytes += c.message.bytes
 	}
 }

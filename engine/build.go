@@ -16,18 +16,18 @@ import (
 
 // builder makes the running things of one generation from the plan.
 type builder struct {
-	p        *Pipeline
-	ctx      context.Context // the generation's
-	out      *recorder
-	stages   map[*dsl.Node]*stage
-	senders  map[*dsl.Node]int // next free sender index of each stage
-	suspects map[*dsl.Node]*suspect
-	closers  []func() error
+	p         *Pipeline
+	ctx       context.Context // the generation's
+	out       *epochWriter
+	stages    map[*dsl.Node]*stage
+	senders   map[*dsl.Node]int // next free sender index of each stage
+	isolation map[*dsl.Node]*isolation
+	closers   []func() error
 }
 
 // makeStages makes the stages with their inboxes; splits are the sources' splits.
 func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
-	feeding, shared := map[*dsl.Node]int{}, &allowance{limit: b.p.exchangeBytes}
+	feeding, shared := map[*dsl.Node]int{}, &memoryBudget{limit: b.p.exchangeBytes}
 	for _, f := range b.p.plan.sources {
 		for _, k := range f.keyed {
 			feeding[k] += len(splits[f.head])
@@ -43,12 +43,12 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 		st := &stage{partitions: len(state.owner), owner: state.owner}
 		for i := range state.tasks {
 			st.tasks = append(st.tasks, &task{
-				node: n, index: i, inbox: newInbox(feeding[n], shared), min: newMinimum(feeding[n]),
-				view: state.tasks[i].View(b.p.last.keptAs(n)), state: state.tasks[i],
-				closed: columnar.MinTime, limit: columnar.MaxTime, suspect: b.suspects[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
+				node: n, index: i, inbox: newInbox(feeding[n], shared), min: newMinWatermark(feeding[n]),
+				view: state.tasks[i].View(b.p.last.stableName(n)), state: state.tasks[i],
+				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
 			})
 			if n.Op.Changes != nil {
-				st.tasks[i].tables = newMinimum(feeding[n])
+				st.tasks[i].tables = newMinWatermark(feeding[n])
 			}
 		}
 		b.stages[n] = st
@@ -66,13 +66,13 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 	inputs := map[input]consumer{}
 	members := append([]*dsl.Node{f.head}, f.nodes...)
 	for _, n := range f.keyed {
-		s := newScatter(n, b.stages[n], b.senders[n], b.p.stats[n], b.suspects[n])
-		b.stages[n].expect(n, s.sender, f)
+		s := newExchange(n, b.stages[n], b.senders[n], b.p.stats[n], b.isolation[n])
+		b.stages[n].registerSender(n, s.sender, f)
 		if f.head.EventTime != nil && !b.p.plan.tables[f.head] {
 			s.outOfOrder = f.head.EventTime.OutOfOrder.Microseconds()
 		}
 		b.senders[n]++
-		c.sends = append(c.sends, s)
+		c.exchanges = append(c.exchanges, s)
 		for i := range s.inputs {
 			inputs[input{n, i}] = &s.inputs[i]
 			for _, name := range n.LatePorts[i] {
@@ -143,7 +143,7 @@ func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 		return nil, err
 	}
 	b.closers = append(b.closers, op.Close)
-	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.stats[n], suspect: b.suspects[n]}, nil
+	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.stats[n], isolation: b.isolation[n]}, nil
 }
 
 func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
@@ -229,13 +229,13 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 	}
 	t := &splitTask{
 		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.stats[n],
-		pulse: b.p.pulse, peers: peers, maxSkew: b.p.graph.MaxSkew.Microseconds(), position: append([]byte(nil), at.position...),
-		warn: b.p.warnOnce, record: newRecordColumns(n), last: columnar.MinTime,
+		wakeup: b.p.wakeup, peers: peers, maxSkew: b.p.settings.MaxSkew.Microseconds(), position: append([]byte(nil), at.position...),
+		warn: b.p.warnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
 	watermark := arrival
 	if at.known {
 		watermark = at.watermark
-	} else if b.p.plan.tables[n] && b.p.last.startsAnew(n) {
+	} else if b.p.plan.tables[n] && b.p.last.isUnread(n) {
 		watermark = columnar.MinTime
 	}
 	t.table = b.p.plan.newTableSplit(n, peers, watermark)
@@ -254,7 +254,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 		t.event = &eventTime{node: n}
 	}
 	t.seen.Store(watermark)
-	t.free.Store(!b.p.plan.graph.Bounded() || t.table != nil)
+	t.releasable.Store(!b.p.plan.graph.Bounded() || t.table != nil)
 	return t, nil
 }
 

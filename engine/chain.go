@@ -16,10 +16,10 @@ import (
 // The same stateless node may stand in several chains (two sources merged by
 // `from: [a, b]`): it is instantiated once in each.
 type chain struct {
-	ports map[portKey]*port
-	nodes []*opNode    // stateless operators in topological order
-	sends []*scatter   // exchanges that this chain feeds
-	fails *failureSink // where row errors go
+	ports     map[portKey]*port
+	nodes     []*opNode    // stateless operators in topological order
+	exchanges []*exchange  // exchanges that this chain feeds
+	fails     *failureSink // where row errors go
 }
 
 // portKey names a port of a node in this chain; the node nil is the pipeline's
@@ -61,7 +61,7 @@ type opNode struct {
 	stats *nodeStats
 	// suspect is careful after a failure in this node's code: rows go in one by
 	// one, and the one that fails goes to the error port.
-	suspect *suspect
+	isolation *isolation
 }
 
 func (n *opNode) input(i int) consumer { return opInput{n, i} }
@@ -75,7 +75,7 @@ type opInput struct {
 func (in opInput) push(b *columnar.Batch) error {
 	n := in.n
 	n.stats.in.add(b.Len())
-	if !n.suspect.careful.Load() {
+	if !n.isolation.rowByRow.Load() {
 		return guard(n.node, func() error { return n.op.Process(in.input, b, n.out) })
 	}
 	return eachRow(b, func(one *columnar.Batch, row int32) error {
@@ -143,9 +143,9 @@ func (c *chain) push(node *dsl.Node, name string, b *columnar.Batch) error {
 
 // effective says of the rows that follow, changes of a table, where their split stands and
 // whether they count since ever.
-func (c *chain) effective(standing int64, ever bool) {
-	for _, s := range c.sends {
-		s.standing, s.ever = standing, ever
+func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
+	for _, s := range c.exchanges {
+		s.tableWatermark, s.snapshot = tableWatermark, snapshot
 	}
 }
 
@@ -159,7 +159,7 @@ func (c *chain) watermark(t int64) error {
 	if err := c.fails.flush(); err != nil {
 		return err
 	}
-	for _, s := range c.sends {
+	for _, s := range c.exchanges {
 		if err := s.watermark(t); err != nil {
 			return err
 		}
@@ -170,8 +170,8 @@ func (c *chain) watermark(t int64) error {
 // complete tells the operators right behind a source that they have all rows of a reading.
 func (c *chain) complete(source *dsl.Node, reading int64) error {
 	for _, out := range c.ports[portKey{source, mainPort}].outs {
-		if in, ok := out.(*scatterInput); ok {
-			if err := in.s.all(message{kind: completeKind, reading: reading}); err != nil {
+		if in, ok := out.(*exchangeInput); ok {
+			if err := in.s.broadcast(message{kind: completeKind, reading: reading}); err != nil {
 				return err
 			}
 		}
@@ -184,7 +184,7 @@ func (c *chain) barrier() error {
 	if err := c.fails.flush(); err != nil {
 		return err
 	}
-	for _, s := range c.sends {
+	for _, s := range c.exchanges {
 		if err := s.barrier(); err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ type testChain struct {
 }
 
 func newTestChain(op *forward) *testChain {
-	c := &testChain{chain: &chain{sends: []*scatter{testExchange(1, nil), testExchange(1, nil)}}}
+	c := &testChain{chain: &chain{exchanges: []*exchange{testExchange(1, nil), testExchange(1, nil)}}}
 	n, stats := &dsl.Node{Name: "forward", OnError: dsl.Policy{Action: dsl.Route}}, &nodeStats{}
 	errorPort := &port{count: &counter{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
 		for i := range b.Rows {
@@ -57,8 +57,8 @@ func newTestChain(op *forward) *testChain {
 		routes: map[*dsl.Node]*port{n: errorPort}, stats: map[*dsl.Node]*nodeStats{n: stats},
 		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone,
 	}
-	main := &port{count: &stats.out, outs: []consumer{&c.sends[0].inputs[0], &c.sends[1].inputs[0]}}
-	c.op = &opNode{node: n, op: op, stats: stats, suspect: &suspect{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
+	main := &port{count: &stats.out, outs: []consumer{&c.exchanges[0].inputs[0], &c.exchanges[1].inputs[0]}}
+	c.op = &opNode{node: n, op: op, stats: stats, isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
 	c.nodes = []*opNode{c.op}
 	return c
 }
@@ -66,7 +66,7 @@ func newTestChain(op *forward) *testChain {
 func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 	c := newTestChain(&forward{atWatermark: testBatch(t, memRow{at: 3})})
 	noError(t, errors.Join(c.op.input(0).push(testBatch(t, memRow{at: 1}, memRow{at: 2})), c.watermark(5), c.barrier()))
-	for _, s := range c.sends {
+	for _, s := range c.exchanges {
 		wantMessages(t, s, 0, "[1 2]", "[3]", "watermark 5", "barrier")
 	}
 	if in, out := c.op.stats.in.load(), c.op.stats.out.load(); in != 2 || out != 3 {
@@ -80,9 +80,9 @@ func TestChainIsolatesAFailingRow(t *testing.T) {
 	if _, own := asNodeFailure(c.op.input(0).push(b), c.op.node); !own {
 		t.Fatal("the panic was not reported as the operator's failure")
 	}
-	c.op.suspect.careful.Store(true)
+	c.op.isolation.rowByRow.Store(true)
 	noError(t, errors.Join(c.op.input(0).push(b), c.barrier()))
-	wantMessages(t, c.sends[0], 0, "[1]", "[3]", "barrier")
+	wantMessages(t, c.exchanges[0], 0, "[1]", "[3]", "barrier")
 	if !slices.Equal(c.failed, []string{"1"}) {
 		t.Errorf("error rows at offsets %v, want [1]", c.failed)
 	}
@@ -91,8 +91,8 @@ func TestChainIsolatesAFailingRow(t *testing.T) {
 func TestChainDoesNotBlameAnOperatorForDownstreamErrors(t *testing.T) {
 	for _, rowByRow := range []bool{false, true} {
 		c := newTestChain(&forward{})
-		c.op.suspect.careful.Store(rowByRow)
-		c.sends[1].stage.tasks[0].inbox.close(errAborted)
+		c.op.isolation.rowByRow.Store(rowByRow)
+		c.exchanges[1].stage.tasks[0].inbox.close(errAborted)
 		if err := c.op.input(0).push(testBatch(t, memRow{})); err != errAborted {
 			t.Errorf("row by row %t: got %v, want errAborted unwrapped", rowByRow, err)
 		}

@@ -14,7 +14,7 @@ import (
 // and tasks must not.
 type flusher struct {
 	store *statestore.Store
-	want  pulse
+	want  notifier
 	stop  chan struct{}
 	done  sync.WaitGroup
 
@@ -23,7 +23,7 @@ type flusher struct {
 }
 
 func newFlusher(store *statestore.Store) *flusher {
-	f := &flusher{store: store, want: newPulse(), stop: make(chan struct{})}
+	f := &flusher{store: store, want: newNotifier(), stop: make(chan struct{})}
 	f.done.Go(f.run)
 	return f
 }
@@ -45,7 +45,7 @@ func (f *flusher) run() {
 }
 
 // ask has everything flushed that was written so far.
-func (f *flusher) ask() { f.want.beat() }
+func (f *flusher) request() { f.want.notify() }
 
 // failed is the error of a flush that failed.
 func (f *flusher) failed() error {
@@ -63,10 +63,10 @@ func (f *flusher) close() error {
 
 // wantsCheckpoint says whether state should be written back after this epoch.
 func (b *stateBackend) wantsCheckpoint() bool {
-	if len(b.states) == 0 || b.graph.Checkpoint == 0 {
+	if len(b.states) == 0 || b.settings.Checkpoint == 0 {
 		return false
 	}
-	due := time.Since(b.lastCheckpoint) >= b.graph.Checkpoint
+	due := time.Since(b.lastCheckpoint) >= b.settings.Checkpoint
 	for _, k := range b.states {
 		for _, t := range k.tasks {
 			due = due || t.OverBudget()
@@ -105,7 +105,7 @@ func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error 
 	}
 	if done && t.checkpointing {
 		t.checkpointing = false
-		b.states[t.node].flush.ask()
+		b.states[t.node].flush.request()
 	}
 	return b.states[t.node].flush.failed()
 }

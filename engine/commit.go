@@ -23,13 +23,13 @@ type outcome struct {
 }
 
 // worthCommitting says whether anything happened in the epoch, or the offsets are old.
-func (p *Pipeline) worthCommitting(meet *rendezvous) bool {
-	if meet.changed || p.last.renamed || p.uncommitted.Load() > 0 || len(p.last.topicSplits) > 0 && time.Since(p.last.refreshed) >= refreshEvery {
+func (p *Pipeline) needsCommit(acks *barrierAcks) bool {
+	if acks.changed || p.last.renamed || p.uncommitted.Load() > 0 || len(p.last.topicSplits) > 0 && time.Since(p.last.refreshed) >= refreshEvery {
 		return true
 	}
-	for _, s := range meet.splits {
+	for _, s := range acks.splits {
 		at := p.last.positions[s.key]
-		if s.rows > 0 || string(at.position) != string(s.position) || s.watermark > at.since() {
+		if s.rows > 0 || string(at.position) != string(s.position) || s.watermark > at.watermarkOrMin() {
 			return true
 		}
 	}
@@ -43,11 +43,11 @@ const refreshEvery = time.Hour
 // commit makes the epoch visible: staged sinks prepare, positions and handles go
 // into the transaction, the offsets go last, then the transaction commits. The
 // order is the promise: everything that the commit makes true is durable before.
-func (p *Pipeline) commit(ctx context.Context, e *epoch, meet *rendezvous) error {
+func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) error {
 	began := time.Now()
 	p.refresh = began.Sub(p.last.refreshed) >= refreshEvery
 	o := &outcome{epoch: e.number, positions: maps.Clone(p.last.positions), handles: maps.Clone(p.last.handles), staged: map[string][]byte{}}
-	offsets, err := p.record(ctx, o, meet)
+	offsets, err := p.record(ctx, o, acks)
 	if err != nil {
 		return err
 	}
@@ -56,18 +56,18 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, meet *rendezvous) error
 	}
 	// Nobody reads by the offset of the splits topic. It stands at the end so that no
 	// tool sees a lag.
-	home := offsets[p.plan.home()]
-	home.Offset = p.writer.end(p.plan.home())
-	offsets[p.plan.home()] = home
+	home := offsets[p.plan.splitsPartition()]
+	home.Offset = p.writer.end(p.plan.splitsPartition())
+	offsets[p.plan.splitsPartition()] = home
 	if err := p.writer.commit(ctx, p.member.GroupMeta, offsets); err != nil {
-		var doubt unsettled
+		var doubt inDoubtError
 		if errors.As(err, &doubt) {
-			p.last.doubtful = o
+			p.last.inDoubt = o
 		}
 		return fmt.Errorf("commit epoch %d: %w", e.number, err)
 	}
-	p.last.landed = true
-	p.pace.committed(p.uncommitted.Load(), time.Since(began))
+	p.last.unannounced = true
+	p.limits.committed(p.uncommitted.Load(), time.Since(began))
 	if p.refresh {
 		p.last.refreshed = began
 	}
@@ -81,7 +81,7 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, meet *rendezvous) error
 }
 
 // record writes the epoch's records and returns its offsets.
-func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (map[client.TopicPartition]client.Committed, error) {
+func (p *Pipeline) record(ctx context.Context, o *outcome, acks *barrierAcks) (map[client.TopicPartition]client.Committed, error) {
 	if p.options.AtLeastOnce {
 		// Without a transaction a position could be in the log before its rows are.
 		if err := p.writer.Flush(ctx); err != nil {
@@ -89,7 +89,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (ma
 		}
 	}
 	offsets := map[client.TopicPartition]client.Committed{
-		p.plan.home(): {LeaderEpoch: -1, Metadata: offsetMetadata(o.epoch, columnar.MinTime)},
+		p.plan.splitsPartition(): {LeaderEpoch: -1, Metadata: offsetMetadata(o.epoch, columnar.MinTime)},
 	}
 	for n, s := range p.sinks {
 		handle, err := s.prepare(ctx, o.epoch)
@@ -100,16 +100,16 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, meet *rendezvous) (ma
 			continue
 		}
 		o.handles[n.Name], o.staged[n.Name] = handle, handle
-		if err := p.write(sinkRecordKey(p.last.keptAs(n)), sinkRecord{o.epoch, handle}); err != nil {
+		if err := p.write(sinkRecordKey(p.last.stableName(n)), sinkRecord{o.epoch, handle}); err != nil {
 			return nil, err
 		}
 	}
-	for _, s := range meet.splits {
+	for _, s := range acks.splits {
 		if err := p.recordSplit(o, s, offsets); err != nil {
 			return nil, err
 		}
 	}
-	last, err := p.last.record(o, meet)
+	last, err := p.last.record(o, acks)
 	if err != nil {
 		return nil, err
 	}
@@ -172,14 +172,14 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 // settle finds out what became of the epoch that was open when a generation
 // failed, and brings state and sinks to the last committed one. False means that
 // the pipeline has to be taken over anew.
-func (p *Pipeline) settle(ctx context.Context, cause error) (bool, error) {
-	o := p.last.doubtful
-	p.last.doubtful = nil
-	if p.last.landed {
+func (p *Pipeline) resolveEpoch(ctx context.Context, cause error) (bool, error) {
+	o := p.last.inDoubt
+	p.last.inDoubt = nil
+	if p.last.unannounced {
 		// The epoch committed and something after that failed, such as a sink: the
 		// tasks have not heard of it yet.
-		p.endStates()
-		p.last.landed = false
+		p.finalizeStates()
+		p.last.unannounced = false
 	}
 	if o != nil {
 		committed, err := p.wasCommitted(ctx, o.epoch)
@@ -187,7 +187,7 @@ func (p *Pipeline) settle(ctx context.Context, cause error) (bool, error) {
 			return false, nil // takeOver settles it with the coordinator, and reloads
 		}
 		if committed {
-			p.endStates()
+			p.finalizeStates()
 			return true, p.apply(ctx, o)
 		}
 	} else if errors.As(cause, new(memberLost)) || lostGroup(cause) || errors.Is(cause, client.ErrFenced) {
@@ -209,7 +209,7 @@ func (p *Pipeline) wasCommitted(ctx context.Context, epoch uint64) (bool, error)
 	if err := p.writer.init(ctx); err != nil {
 		return false, err
 	}
-	home := p.plan.home()
+	home := p.plan.splitsPartition()
 	at, err := p.client.FetchOffsets(ctx, p.plan.graph.Name, true, home)
 	if err != nil {
 		return false, err

@@ -27,19 +27,19 @@ type committedEpoch struct {
 	topicIDs    map[string]string // in hex, by topic name
 	refreshed   time.Time         // when all positions were last committed
 
-	names   keptNames
-	dropped []string          // stable names of discarded operator state
-	renamed bool              // no epoch has recorded names and dropped yet
-	written map[string]int64  // see epochRecord
-	made    map[string]string // see epochRecord
+	names          stableNames
+	dropped        []string          // stable names of discarded operator state
+	renamed        bool              // no epoch has recorded names and dropped yet
+	emitted        map[string]int64  // see epochRecord
+	upstreamHashes map[string]string // see epochRecord
 
-	doubtful *outcome // the next epoch, if its commit has an unknown outcome
-	landed   bool     // the epoch has committed, but the tasks have not been told
+	inDoubt     *outcome // the next epoch, if its commit has an unknown outcome
+	unannounced bool     // the epoch has committed, but the tasks have not been told
 }
 
 func newCommittedEpoch(p *plan) *committedEpoch {
 	return &committedEpoch{
-		plan: p, positions: map[splitKey]splitState{}, handles: map[string][]byte{}, written: map[string]int64{},
+		plan: p, positions: map[splitKey]splitState{}, handles: map[string][]byte{}, emitted: map[string]int64{},
 		topicSplits: map[splitKey]client.TopicPartition{}, topicIDs: map[string]string{},
 	}
 }
@@ -57,7 +57,7 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 		return false, err
 	}
 	for _, f := range c.plan.stages {
-		moved = moved || c.keptAs(f.head) != names[dsl.Operator.String()][f.head.Name].As
+		moved = moved || c.stableName(f.head) != names[dsl.Operator.String()][f.head.Name].As
 	}
 	c.names = names
 	c.renamed = log.epoch.Epoch > 0 && (!maps.EqualFunc(names, log.epoch.Names, maps.Equal) || len(c.dropped) > len(log.epoch.Dropped))
@@ -73,8 +73,8 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 			c.handles[node] = handle
 		}
 	}
-	c.loadWritten(log)
-	c.loadMade(log)
+	c.loadEmitted(log)
+	c.loadUpstreamHashes(log)
 	return moved, nil
 }
 
@@ -89,7 +89,7 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 	for tp, o := range offsets {
 		got[tp.String()] = o.Offset
 		epoch, w, _ := parseOffsetMetadata(o.Metadata)
-		if err := c.sameSplitsTopic(epoch); err != nil {
+		if err := c.checkSplitsTopic(epoch); err != nil {
 			return nil, err
 		}
 		k, ours := topics[tp]
@@ -109,9 +109,9 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 }
 
 // record returns the record that the next epoch writes to the splits topic.
-func (c *committedEpoch) record(o *outcome, meet *rendezvous) (*epochRecord, error) {
+func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, error) {
 	r := &epochRecord{
-		Epoch: o.epoch, Names: c.names, Dropped: c.dropped, Written: c.recordWritten(meet), Made: c.made, Views: c.tableViews(),
+		Epoch: o.epoch, Names: c.names, Dropped: c.dropped, Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Views: c.tableViews(),
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
 	if id := c.topicIDs[c.plan.changelogTopic()]; id != "" && len(c.plan.stages) > 0 {
@@ -149,7 +149,7 @@ type splitState struct {
 }
 
 // since is the committed watermark, MinTime if there is none.
-func (s splitState) since() int64 {
+func (s splitState) watermarkOrMin() int64 {
 	if !s.known {
 		return columnar.MinTime
 	}
@@ -158,12 +158,12 @@ func (s splitState) since() int64 {
 
 // keptAs is the name under which a node keeps what it has. Before the last epoch is
 // known it is the likely one.
-func (c *committedEpoch) keptAs(n *dsl.Node) string {
+func (c *committedEpoch) stableName(n *dsl.Node) string {
 	return cmp.Or(c.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
 }
 
 // committed is the positions of all splits that a source ever had.
-func (c *committedEpoch) committed(source string) map[string][]byte {
+func (c *committedEpoch) positionsOf(source string) map[string][]byte {
 	of := map[string][]byte{}
 	for k, at := range c.positions {
 		if k.source == source {
@@ -184,7 +184,7 @@ func (c *committedEpoch) hasRead(source *dsl.Node) bool {
 }
 
 // startsAnew says whether no epoch knows of any split of a source.
-func (c *committedEpoch) startsAnew(n *dsl.Node) bool {
+func (c *committedEpoch) isUnread(n *dsl.Node) bool {
 	for k := range c.positions {
 		if k.source == n.Name {
 			return false
@@ -199,7 +199,7 @@ func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split)
 	watermark := columnar.MinTime
 	for key, at := range c.positions {
 		if key.source == n.Name {
-			watermark = max(watermark, at.since())
+			watermark = max(watermark, at.watermarkOrMin())
 		}
 	}
 	for _, s := range listed {
@@ -215,7 +215,7 @@ func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split)
 // there may have closed, so a row before it is late; from MinTime on it would open
 // them anew and yield them twice. Where all input is bounded a new split is often a file
 // of an earlier time that came late, and it begins with no watermark.
-func (c *committedEpoch) arrival(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
+func (c *committedEpoch) initialWatermark(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
 	groups, least, bounded := c.plan.groups(), columnar.MaxTime, true
 	for n, of := range splits {
 		if groups[n] != groups[source] || c.plan.tables[n] {
@@ -242,13 +242,13 @@ func (c *committedEpoch) arrival(source *dsl.Node, splits map[*dsl.Node][]connec
 
 // identify compares a topic's id with the one that epochs have recorded, and keeps
 // it for the next epoch's record.
-func (c *committedEpoch) identify(topic string, id [16]byte) error {
+func (c *committedEpoch) checkTopicID(topic string, id [16]byte) error {
 	if id == [16]byte{} {
 		return nil // the cluster is older than topic ids
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
-		return c.recreated("topic %s was deleted and created again since epoch %d of pipeline %s, which has read or written the one that is gone", topic, c.number.Load(), c.plan.graph.Name)
+		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which has read or written the one that is gone", topic, c.number.Load(), c.plan.graph.Name)
 	}
 	c.topicIDs[topic] = now
 	return nil
@@ -257,15 +257,15 @@ func (c *committedEpoch) identify(topic string, id [16]byte) error {
 // sameSplitsTopic refuses a splits topic that lacks an epoch: last is one that a
 // committed offset or the changelog knows of. Every epoch writes its record there
 // before anything of it can be seen.
-func (c *committedEpoch) sameSplitsTopic(last uint64) error {
+func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 	if last <= c.number.Load() {
 		return nil
 	}
-	return c.recreated("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted, and positions are lost with it", c.plan.splitsTopic(), last, c.plan.graph.Name)
+	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted, and positions are lost with it", c.plan.splitsTopic(), last, c.plan.graph.Name)
 }
 
 // recreated is the end of a pipeline whose topics are not the ones that it knows.
-func (c *committedEpoch) recreated(format string, args ...any) error {
+func (c *committedEpoch) recreatedError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s; to begin anew, run the pipeline under another name, and delete group %s and the topics %s.* when nobody needs them",
 		client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.graph.Name, c.plan.graph.Name)
 }

@@ -18,7 +18,7 @@ import (
 
 // run is the coordinator of one Run: a single goroutine that takes the pipeline
 // over, starts generations, and decides where epochs end.
-type run struct {
+type coordinator struct {
 	p        *Pipeline
 	ctx      context.Context
 	stopping <-chan struct{}
@@ -29,41 +29,41 @@ type run struct {
 
 // loop runs generation after generation until the pipeline ends, is stopped, or
 // fails for good.
-func (r *run) loop() error {
+func (c *coordinator) loop() error {
 	for {
-		if !r.owned {
-			if err := r.takeOver(); err != nil {
+		if !c.owned {
+			if err := c.takeOver(); err != nil {
 				return err
 			}
 		}
-		err := r.generation()
+		err := c.generation()
 		if err == nil {
 			return nil
 		}
-		if err := r.afterFailure(err); err != nil {
+		if err := c.afterFailure(err); err != nil {
 			return err
 		}
 	}
 }
 
-func (r *run) takeOver() error {
+func (c *coordinator) takeOver() error {
 	for {
-		ctx, cancel := r.untilStopped()
-		err := r.p.takeOver(ctx)
+		ctx, cancel := c.untilStopped()
+		err := c.p.takeOver(ctx)
 		cancel()
 		if err == nil {
-			r.owned = true
+			c.owned = true
 			return nil
 		}
-		if r.stopped() {
+		if c.stopped() {
 			return errStopped
 		}
 		if errors.Is(err, client.ErrFenced) {
-			return r.displaced(err)
+			return c.fencedError(err)
 		}
 		if errors.Is(err, client.ErrNotAuthorized) {
-			r.failures++
-			if err := r.denied(err); err != nil {
+			c.failures++
+			if err := c.afterDenial(err); err != nil {
 				return err
 			}
 			continue
@@ -71,19 +71,19 @@ func (r *run) takeOver() error {
 		if !retriable(err) && !lostGroup(err) {
 			return fmt.Errorf("take over: %w", err)
 		}
-		r.failures++
-		if err := r.pause(err); err != nil {
+		c.failures++
+		if err := c.backOff(err); err != nil {
 			return err
 		}
 	}
 }
 
 // untilStopped is a context that ends when the run is asked to stop.
-func (r *run) untilStopped() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(r.ctx)
+func (c *coordinator) untilStopped() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(c.ctx)
 	go func() {
 		select {
-		case <-r.stopping:
+		case <-c.stopping:
 			cancel()
 		case <-ctx.Done():
 		}
@@ -91,30 +91,30 @@ func (r *run) untilStopped() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-func (r *run) stopped() bool {
+func (c *coordinator) stopped() bool {
 	select {
-	case <-r.stopping:
+	case <-c.stopping:
 		return true
 	default:
-		return r.ctx.Err() != nil
+		return c.ctx.Err() != nil
 	}
 }
 
 // generation runs epochs until the end or the first failure.
-func (r *run) generation() error {
-	p := r.p
-	splits, err := p.discover(r.ctx)
+func (c *coordinator) generation() error {
+	p := c.p
+	splits, err := p.discover(c.ctx)
 	if err != nil {
 		return err
 	}
 	looked := time.Now()
-	g, err := p.buildGeneration(r.ctx, splits)
+	g, err := p.buildGeneration(c.ctx, splits)
 	if err != nil {
 		return err
 	}
 	g.run()
 	for {
-		done, err := r.nextEpoch(g)
+		done, err := c.nextEpoch(g)
 		if err != nil {
 			return errors.Join(err, g.stop())
 		}
@@ -125,13 +125,13 @@ func (r *run) generation() error {
 			continue
 		}
 		looked = time.Now()
-		switch now, err := p.discover(r.ctx); {
+		switch now, err := p.discover(c.ctx); {
 		case errors.Is(err, client.ErrTopicRecreated):
 			return errors.Join(err, g.stop())
 		case err != nil: // no reason to end: if it lasts, the readers will say so
 			p.logger.Warn("could not look for new splits; trying again later", "cause", err, "wait", p.plan.discoverEvery())
 		case !sameSplits(splits, now):
-			return errors.Join(errGrown, g.stop())
+			return errors.Join(errSplitsChanged, g.stop())
 		}
 	}
 }
@@ -152,57 +152,57 @@ func (p *plan) discoverEvery() time.Duration {
 
 // errGrown ends a generation because a source has other splits now, such as a
 // topic that got more partitions.
-var errGrown = errors.New("a source has new splits")
+var errSplitsChanged = errors.New("a source has new splits")
 
 func sameSplits(a, b map[*dsl.Node][]connectors.Split) bool {
 	return maps.EqualFunc(a, b, func(x, y []connectors.Split) bool { return slices.Equal(x, y) })
 }
 
 // nextEpoch runs one epoch to its commit; done says that it was the last.
-func (r *run) nextEpoch(g *generation) (done bool, err error) {
-	r.began = time.Now()
-	if err := r.untilFull(g); err != nil {
+func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
+	c.began = time.Now()
+	if err := c.awaitEpochEnd(g); err != nil {
 		return false, err
 	}
-	p := r.p
-	stopping, ended := r.stopped(), g.ended()
+	p := c.p
+	stopping, ended := c.stopped(), g.ended()
 	e := newEpoch(p.last.number.Load() + 1)
 	e.last = ended
-	meet, err := g.barrier(e)
+	acks, err := g.barrier(e)
 	if err != nil {
 		return false, err
 	}
-	p.settleWatermarks(g, meet, ended || stopping || time.Since(p.settled) >= settleEvery)
-	p.relieve(g, meet)
-	if err := r.conclude(e, meet); err != nil {
+	p.advanceReleased(g, acks, ended || stopping || time.Since(p.releasedAdvanced) >= advanceReleasedEvery)
+	p.releaseEndedSplits(g, acks)
+	if err := c.commitIfNeeded(e, acks); err != nil {
 		return false, err
 	}
 	p.backend.checkpointDue.Store(p.backend.wantsCheckpoint())
-	p.last.landed = false
+	p.last.unannounced = false
 	close(e.decided)
 	if ended && !stopping {
-		return true, r.finish(g, meet)
+		return true, c.closingEpoch(g, acks)
 	}
 	return stopping, nil
 }
 
 // conclude commits the epoch if there is something in it. The tasks do not know of it yet.
-func (r *run) conclude(e *epoch, meet *rendezvous) error {
-	r.p.observe(meet)
-	if !r.p.worthCommitting(meet) {
+func (c *coordinator) commitIfNeeded(e *epoch, acks *barrierAcks) error {
+	c.p.publishWatermark(acks)
+	if !c.p.needsCommit(acks) {
 		return nil
 	}
-	if err := r.p.commit(r.ctx, e, meet); err != nil {
+	if err := c.p.commit(c.ctx, e, acks); err != nil {
 		return err
 	}
-	r.failures = 0
-	r.p.forgive()
+	c.failures = 0
+	c.p.endIsolation()
 	return nil
 }
 
 // untilFull waits until the open epoch should close.
-func (r *run) untilFull(g *generation) error {
-	p := r.p
+func (c *coordinator) awaitEpochEnd(g *generation) error {
+	p := c.p
 	full := time.NewTimer(p.options.Epoch)
 	defer full.Stop()
 	quick := time.NewTimer(max(epochMin, epochMinCommits*p.times.median()))
@@ -210,9 +210,9 @@ func (r *run) untilFull(g *generation) error {
 	early := false // the least time of an epoch has passed
 	for {
 		switch {
-		case r.stopped() || g.ended():
+		case c.stopped() || g.ended():
 			return nil
-		case p.uncommitted.Load() >= p.pace.bytes:
+		case p.uncommitted.Load() >= p.limits.bytes:
 			return nil
 		case early && g.drained() && g.hasRows():
 			return nil
@@ -222,7 +222,7 @@ func (r *run) untilFull(g *generation) error {
 			return nil
 		case <-quick.C:
 			early = true
-		case <-p.pulse.c:
+		case <-p.wakeup.c:
 		case <-g.failed:
 			return g.cause
 		case <-p.member.Lost():
@@ -232,99 +232,99 @@ func (r *run) untilFull(g *generation) error {
 }
 
 // afterFailure decides what a failed generation means: nil is to try again.
-func (r *run) afterFailure(err error) error {
-	p := r.p
+func (c *coordinator) afterFailure(err error) error {
+	p := c.p
 	p.aborts.add(1)
-	r.failures++
+	c.failures++
 	written := p.uncommitted.Load() - p.writer.Unacknowledged()
-	if settled, serr := p.settle(r.ctx, err); serr != nil {
+	if settled, serr := p.resolveEpoch(c.ctx, err); serr != nil {
 		return errors.Join(err, serr)
 	} else if !settled {
-		r.owned = false
+		c.owned = false
 	}
-	if r.stopped() {
+	if c.stopped() {
 		return fmt.Errorf("the last epoch could not be committed: %w", err)
 	}
 	var poison *poisonRow
 	var own *nodeFailure
 	var fail *RowFailure
 	var member memberLost
-	var refused *client.RefusedRecords
+	var rejected *client.RefusedRecords
 	var changed *statestore.LayoutError
 	switch {
-	case errors.Is(err, errGrown):
+	case errors.Is(err, errSplitsChanged):
 		p.logger.Info("a source has new splits; reading them too")
 		return nil
 	case errors.As(err, &fail):
 		return err
 	case errors.As(err, &changed):
-		return r.afterChange(changed)
-	case errors.As(err, &refused):
-		return r.afterRefusal(refused, err)
+		return c.afterLayoutError(changed)
+	case errors.As(err, &rejected):
+		return c.afterRejection(rejected, err)
 	case errors.As(err, &poison):
-		return r.afterPoison(poison)
+		return c.afterPoison(poison)
 	case errors.As(err, &own):
-		return r.afterNodeFailure(own)
+		return c.afterNodeFailure(own)
 	case lostGroup(err):
-		r.owned = false
+		c.owned = false
 		return nil
 	case errors.As(err, &member):
 		if errors.Is(err, client.ErrFenced) {
-			return r.displaced(err)
+			return c.fencedError(err)
 		}
-		r.owned = false
+		c.owned = false
 		return nil
 	case errors.Is(err, client.ErrNotAuthorized):
-		return r.denied(err)
-	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && time.Since(r.began) >= p.pace.timeout:
+		return c.afterDenial(err)
+	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && time.Since(c.began) >= p.limits.timeout:
 		// By the transaction's timeout, or by another worker; joining the group again
 		// tells which.
-		r.owned = false
-		p.pace.timedOut(written)
-		return r.pause(err)
+		c.owned = false
+		p.limits.timedOut(written)
+		return c.backOff(err)
 	case retriable(err):
-		return r.pause(err)
+		return c.backOff(err)
 	}
 	return err
 }
 
 // denied decides about a refusal for want of rights. A pipeline that never had them
 // ends; from one that has run, an ACL may have been taken by mistake, so it waits.
-func (r *run) denied(err error) error {
-	err = aclChecker{r.p.job}.explainDenial(r.ctx, err, r.p.member != nil && r.p.writer != nil)
-	if r.p.commits.load() == 0 {
+func (c *coordinator) afterDenial(err error) error {
+	err = aclChecker{c.p.job}.explainDenial(c.ctx, err, c.p.member != nil && c.p.writer != nil)
+	if c.p.commits.load() == 0 {
 		return err
 	}
-	return r.pause(err)
+	return c.backOff(err)
 }
 
 // displaced is the end of a worker whose place another process has taken.
-func (r *run) displaced(err error) error {
-	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", r.p.options.Worker, r.p.plan.graph.Name, err)
+func (c *coordinator) fencedError(err error) error {
+	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", c.p.options.Worker, c.p.plan.graph.Name, err)
 }
 
 // afterNodeFailure has the epoch run again, with the failed node row by row.
-func (r *run) afterNodeFailure(f *nodeFailure) error {
-	s := r.p.suspects[f.node]
-	if s.careful.Load() {
+func (c *coordinator) afterNodeFailure(f *nodeFailure) error {
+	s := c.p.isolation[f.node]
+	if s.rowByRow.Load() {
 		return f // it fails without a row: in Open, Watermark or Timer
 	}
-	r.p.logger.Warn("operator failed; the epoch runs again row by row", "node", f.node.Name, "cause", f.cause, "stack", string(f.stack))
-	s.careful.Store(true)
+	c.p.logger.Warn("operator failed; the epoch runs again row by row", "node", f.node.Name, "cause", f.cause, "stack", string(f.stack))
+	s.rowByRow.Store(true)
 	return nil
 }
 
 // afterRefusal has the epoch run again, in which the rows of refused records are found.
-func (r *run) afterRefusal(refused *client.RefusedRecords, err error) error {
-	if !r.p.refused.add(refused) {
+func (c *coordinator) afterRejection(rejected *client.RefusedRecords, err error) error {
+	if !c.p.rejected.add(rejected) {
 		return err // what wrote them is no sink, or goes on in spite of the refusal
 	}
-	r.p.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", refused.Partition.String(), "records", len(refused.Records), "cause", refused.Cause)
+	c.p.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", rejected.Partition.String(), "records", len(rejected.Records), "cause", rejected.Cause)
 	return nil
 }
 
-func (r *run) afterPoison(row *poisonRow) error {
-	s := r.p.suspects[row.node]
+func (c *coordinator) afterPoison(row *poisonRow) error {
+	s := c.p.isolation[row.node]
 	if row.at == "" || s.skip[row.at] != nil {
 		return row
 	}
@@ -358,18 +358,18 @@ func unreachable(err error) bool {
 }
 
 // pause waits before another try: 20 ms, doubling up to 10 s.
-func (r *run) pause(cause error) error {
-	wait := min(10*time.Millisecond<<min(r.failures, 12), 10*time.Second)
-	r.p.logger.Warn("the pipeline could not go on; trying again", "cause", cause, "wait", wait)
+func (c *coordinator) backOff(cause error) error {
+	wait := min(10*time.Millisecond<<min(c.failures, 12), 10*time.Second)
+	c.p.logger.Warn("the pipeline could not go on; trying again", "cause", cause, "wait", wait)
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return nil
-	case <-r.stopping:
+	case <-c.stopping:
 		return errStopped
-	case <-r.ctx.Done():
-		return context.Cause(r.ctx)
+	case <-c.ctx.Done():
+		return context.Cause(c.ctx)
 	}
 }
 
@@ -379,7 +379,7 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 	splits := map[*dsl.Node][]connectors.Split{}
 	for n, src := range p.sources {
 		if r, ok := src.(connectors.Resumer); ok {
-			r.Resume(p.last.committed(n.Name))
+			r.Resume(p.last.positionsOf(n.Name))
 		}
 		found, err := src.Splits(ctx)
 		if err != nil {
@@ -388,7 +388,7 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 		splits[n] = found
 		for _, s := range found {
 			if topic := connectors.LogTopic(n.Source); topic != "" {
-				if err := p.last.identify(topic, connectors.LogTopicID(s)); err != nil {
+				if err := p.last.checkTopicID(topic, connectors.LogTopicID(s)); err != nil {
 					return nil, err
 				}
 				p.last.topicSplits[splitKey{n.Name, s.ID}] = client.TopicPartition{Topic: topic, Partition: s.Partition}
@@ -399,23 +399,23 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 }
 
 // observe updates what progress shows.
-func (p *Pipeline) observe(meet *rendezvous) {
+func (p *Pipeline) publishWatermark(acks *barrierAcks) {
 	least := columnar.MaxTime
-	for _, s := range meet.splits {
+	for _, s := range acks.splits {
 		if !s.ended && !s.released && s.task.table == nil {
 			least = min(least, s.watermark)
 		}
 	}
-	if len(meet.splits) > 0 {
+	if len(acks.splits) > 0 {
 		p.watermark.Store(least)
 	}
 }
 
 // forgive ends the row-by-row mode of nodes once the epoch has committed.
-func (p *Pipeline) forgive() {
-	for _, s := range p.suspects {
-		s.careful.Store(false)
+func (p *Pipeline) endIsolation() {
+	for _, s := range p.isolation {
+		s.rowByRow.Store(false)
 		clear(s.skip) // those rows are behind the committed positions; tasks wait
 	}
-	p.refused.clear()
+	p.rejected.clear()
 }

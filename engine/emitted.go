@@ -12,7 +12,7 @@ import (
 
 // written is up to which event time the results of an operator have left at a watermark; was
 // is the same at an earlier one.
-func written(t *operators.Timing, watermark, was int64) int64 {
+func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
 	open := func(at int64) bool { return addTime(t.FirstEnd(at), t.Lateness) > watermark }
 	if was != columnar.MinTime && open(was) {
 		return was
@@ -39,28 +39,28 @@ func holdBack(t *operators.Timing, written int64) int64 {
 }
 
 // recordWritten updates p.written after a barrier.
-func (c *committedEpoch) recordWritten(meet *rendezvous) map[string]int64 {
-	for n, watermark := range meet.reached {
+func (c *committedEpoch) recordEmitted(acks *barrierAcks) map[string]int64 {
+	for n, watermark := range acks.watermarks {
 		if n.Op.Timing == nil || watermark == columnar.MinTime || watermark == columnar.MaxTime {
 			continue // nothing has left, or what has is provisional
 		}
-		as := c.keptAs(n)
-		was, known := c.written[as]
+		as := c.stableName(n)
+		was, known := c.emitted[as]
 		if !known {
 			was = columnar.MinTime
 		}
-		c.written[as] = written(n.Op.Timing, watermark, was)
+		c.emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
 	}
-	return c.written
+	return c.emitted
 }
 
 // loadWritten takes over what the last epoch has recorded of operators that are still there.
-func (c *committedEpoch) loadWritten(log *splitsLog) {
-	c.written = map[string]int64{}
+func (c *committedEpoch) loadEmitted(log *splitsLog) {
+	c.emitted = map[string]int64{}
 	owners := c.names.owners(dsl.Operator)
-	for as, at := range log.epoch.Written {
+	for as, at := range log.epoch.Emitted {
 		if owners[as] != "" {
-			c.written[as] = at
+			c.emitted[as] = at
 		}
 	}
 }

@@ -33,7 +33,7 @@ import (
 const provisionalMax = 1 << 18
 
 // crowded says that ended splits should let go of their windows.
-func (b *stateBackend) crowded() bool {
+func (b *stateBackend) underMemoryPressure() bool {
 	for _, k := range b.states {
 		if used, limit := k.store.MemoryBytes(); used > limit/4 {
 			return true
@@ -44,9 +44,9 @@ func (b *stateBackend) crowded() bool {
 
 // relieve tells splits that have ended to let go. Of splits whose rows meet, one always
 // holds on: the end of time is the closing epoch's.
-func (p *Pipeline) relieve(g *generation, meet *rendezvous) {
-	crowded := p.backend.crowded()
-	stays := map[*dsl.Node]*splitReport{} // in each group, who holds on for sure
+func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
+	crowded := p.backend.underMemoryPressure()
+	holders := map[*dsl.Node]*splitReport{} // in each group, who holds on for sure
 	better := func(s, than *splitReport) bool {
 		switch {
 		case than == nil:
@@ -58,54 +58,54 @@ func (p *Pipeline) relieve(g *generation, meet *rendezvous) {
 		}
 		return s.watermark > than.watermark
 	}
-	for i := range meet.splits {
-		s := &meet.splits[i]
+	for i := range acks.splits {
+		s := &acks.splits[i]
 		s.grown = s.rows > 0 || p.grown[s.key]
 		if s.task.table != nil {
 			continue // it has let go from the beginning
 		}
-		if group := g.groups[s.task.node]; !s.released && better(s, stays[group]) {
-			stays[group] = s
+		if group := g.groups[s.task.node]; !s.released && better(s, holders[group]) {
+			holders[group] = s
 		}
 	}
-	for i := range meet.splits {
-		s := &meet.splits[i]
-		if s.ended && stays[g.groups[s.task.node]] != s && (crowded || !s.grown) {
-			s.task.free.Store(true)
+	for i := range acks.splits {
+		s := &acks.splits[i]
+		if s.ended && holders[g.groups[s.task.node]] != s && (crowded || !s.grown) {
+			s.task.releasable.Store(true)
 		}
 	}
 }
 
 // settleEvery is how often the watermarks of splits that have let go are committed. There
 // may be thousands, each a record.
-const settleEvery = 10 * time.Second
+const advanceReleasedEvery = 10 * time.Second
 
 // settleWatermarks gives splits that have let go the watermark up to which windows are
 // closed if that is due: before the run ends, and now and then in case that it crashes.
-func (p *Pipeline) settleWatermarks(g *generation, meet *rendezvous, due bool) {
+func (p *Pipeline) advanceReleased(g *generation, acks *barrierAcks, due bool) {
 	if due {
-		p.settled = time.Now()
+		p.releasedAdvanced = time.Now()
 	}
 	least := map[*dsl.Node]int64{}
-	for _, s := range meet.splits {
+	for _, s := range acks.splits {
 		group := g.groups[s.task.node]
 		if to, ok := least[group]; !s.released && s.task.table == nil && (!ok || s.watermark < to) {
 			least[group] = s.watermark
 		}
 	}
-	for i := range meet.splits {
-		s := &meet.splits[i]
+	for i := range acks.splits {
+		s := &acks.splits[i]
 		if !s.released {
 			continue
 		}
-		s.watermark = max(s.watermark, p.last.positions[s.key].since())
+		s.watermark = max(s.watermark, p.last.positions[s.key].watermarkOrMin())
 		if !due {
 			continue
 		}
 		to, held := least[g.groups[s.task.node]]
 		if !held {
 			to = columnar.MinTime
-			for node, closed := range meet.closed {
+			for node, closed := range acks.closed {
 				if g.groups[node] == g.groups[s.task.node] {
 					to = max(to, closed)
 				}
@@ -116,15 +116,15 @@ func (p *Pipeline) settleWatermarks(g *generation, meet *rendezvous, due bool) {
 }
 
 // finish is the closing epoch; last is the barrier of the one before.
-func (r *run) finish(g *generation, last *rendezvous) error {
-	p := r.p
+func (c *coordinator) closingEpoch(g *generation, last *barrierAcks) error {
+	p := c.p
 	e := newEpoch(p.last.number.Load() + 1)
 	e.closing, e.tentative = true, last.entries <= p.provisionalMax && !p.plan.closedTables
 	p.tentative = e.tentative
 	for _, v := range p.provisional {
 		v.collect(e.tentative)
 	}
-	meet, err := g.barrier(e)
+	acks, err := g.barrier(e)
 	if err != nil {
 		return err
 	}
@@ -132,24 +132,24 @@ func (r *run) finish(g *generation, last *rendezvous) error {
 	for _, v := range p.provisional {
 		fresh = fresh || v.fresh > 0
 	}
-	p.settleWatermarks(g, meet, !e.tentative)
-	if fresh || !e.tentative && p.worthCommitting(meet) {
+	p.advanceReleased(g, acks, !e.tentative)
+	if fresh || !e.tentative && p.needsCommit(acks) {
 		if err := p.recordProvisional(e.number); err != nil {
 			return err
 		}
-		if err := p.commit(r.ctx, e, meet); err != nil {
+		if err := p.commit(c.ctx, e, acks); err != nil {
 			return err
 		}
-		r.failures = 0
+		c.failures = 0
 	}
-	p.last.landed = false
+	p.last.unannounced = false
 	close(e.decided)
 	p.ended.Store(true)
 	return nil
 }
 
 // endStates makes an epoch's changes of state final; a tentative epoch's are taken back.
-func (p *Pipeline) endStates() {
+func (p *Pipeline) finalizeStates() {
 	for _, st := range p.backend.states {
 		if p.tentative {
 			st.abort()

@@ -79,58 +79,58 @@ type taskReport struct {
 type splitKey struct{ source, split string }
 
 // rendezvous collects the reports of one epoch's barrier.
-type rendezvous struct {
-	mu      sync.Mutex
-	missing int // guarded by mu
-	splits  []splitReport
-	changed bool                // a task changed state
-	entries int64               // of state, see taskReport
-	closed  map[*dsl.Node]int64 // by operator
-	reached map[*dsl.Node]int64 // watermarks, by operator
-	full    chan struct{}
+type barrierAcks struct {
+	mu         sync.Mutex
+	missing    int // guarded by mu
+	splits     []splitReport
+	changed    bool                // a task changed state
+	entries    int64               // of state, see taskReport
+	closed     map[*dsl.Node]int64 // by operator
+	watermarks map[*dsl.Node]int64 // watermarks, by operator
+	complete   chan struct{}
 }
 
-func newRendezvous(parties int) *rendezvous {
-	r := &rendezvous{missing: parties, closed: map[*dsl.Node]int64{}, reached: map[*dsl.Node]int64{}, full: make(chan struct{})}
+func newBarrierAcks(parties int) *barrierAcks {
+	r := &barrierAcks{missing: parties, closed: map[*dsl.Node]int64{}, watermarks: map[*dsl.Node]int64{}, complete: make(chan struct{})}
 	if parties == 0 {
-		close(r.full)
+		close(r.complete)
 	}
 	return r
 }
 
-func (r *rendezvous) split(s splitReport) {
+func (r *barrierAcks) split(s splitReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.splits = append(r.splits, s)
 	r.arrived()
 }
 
-func (r *rendezvous) task(t taskReport) {
+func (r *barrierAcks) task(t taskReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.changed = r.changed || t.changed
 	r.entries += t.entries
-	r.reached[t.node] = t.watermark
+	r.watermarks[t.node] = t.watermark
 	if t.closed > columnar.MinTime {
 		r.closed[t.node] = max(r.closed[t.node], t.closed)
 	}
 	r.arrived()
 }
 
-func (r *rendezvous) arrived() {
+func (r *barrierAcks) arrived() {
 	r.missing--
 	if r.missing == 0 {
-		close(r.full)
+		close(r.complete)
 	}
 }
 
 // pulse wakes the coordinator when something happens that may close an epoch. It
 // never blocks the one who has news.
-type pulse struct{ c chan struct{} }
+type notifier struct{ c chan struct{} }
 
-func newPulse() pulse { return pulse{make(chan struct{}, 1)} }
+func newNotifier() notifier { return notifier{make(chan struct{}, 1)} }
 
-func (p pulse) beat() {
+func (p notifier) notify() {
 	select {
 	case p.c <- struct{}{}:
 	default:

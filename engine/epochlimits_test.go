@@ -17,14 +17,14 @@ import (
 
 func TestTransactionTimeoutFollowsTheEpoch(t *testing.T) {
 	for epoch, want := range map[time.Duration]time.Duration{200 * time.Millisecond: 60_400 * time.Millisecond, time.Minute: 3 * time.Minute, time.Hour: 15 * time.Minute} {
-		if got := newPace(epoch, 1<<20).timeout; got != want {
+		if got := newEpochLimits(epoch, 1<<20).timeout; got != want {
 			t.Errorf("epochs of %v: a timeout of %v, want %v", epoch, got, want)
 		}
 	}
 }
 
 func TestPace(t *testing.T) {
-	p := newPace(time.Second, 64<<20)
+	p := newEpochLimits(time.Second, 64<<20)
 	p.timedOut(10 << 20)
 	if p.bytes != 5<<20 || p.timeout != 124*time.Second {
 		t.Fatalf("after a timeout: %+v", p)

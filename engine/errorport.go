@@ -261,7 +261,7 @@ func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.E
 			}
 			continue
 		}
-		v, err := json.Marshal(plain(b.Cols[e.Column], b.Schema.Columns[e.Column].Type.Kind, int(row)))
+		v, err := json.Marshal(jsonValue(b.Cols[e.Column], b.Schema.Columns[e.Column].Type.Kind, int(row)))
 		if err != nil {
 			v = []byte("null")
 		}
@@ -270,7 +270,7 @@ func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.E
 	return append(out, '}')
 }
 
-func plain(a arrow.Array, kind columnar.Kind, row int) any {
+func jsonValue(a arrow.Array, kind columnar.Kind, row int) any {
 	if a.IsNull(row) {
 		return nil
 	}

@@ -33,16 +33,16 @@ type eventTime struct {
 	// open opens the split for a second reader; nil if the source allows none.
 	open func(pos []byte) (connectors.Reader, error)
 
-	times  []int64
-	before []int64
-	timed  []int32 // rows that have an event time
-	kept   []int32 // of them, those that are not too far ahead
-	behind []int64 // event times of the rows behind the batch
-	looked bool    // behind is filled
+	times     []int64
+	before    []int64
+	timed     []int32 // rows that have an event time
+	kept      []int32 // of them, those that are not too far ahead
+	lookahead []int64 // event times of the rows behind the batch
+	looked    bool    // behind is filled
 }
 
 // witnesses is how many of the rows behind one that is far ahead are looked at.
-const witnesses = 1000
+const lookaheadRows = 1000
 
 func newEventTime(n *dsl.Node) *eventTime {
 	e := &eventTime{node: n, col: -1, maxAhead: n.EventTime.MaxAhead.Microseconds()}
@@ -62,7 +62,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 		return b, nil
 	}
 	if e.node.RecordTimes {
-		return e.recorded(b, rd, clock), nil
+		return e.useRecordTimes(b, rd, clock), nil
 	}
 	var err error
 	e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })
@@ -78,7 +78,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	}
 	e.kept, e.looked = e.kept[:0], false
 	for n, i := range e.timed {
-		cause, err := e.ahead(ctx, n, rd, clock)
+		cause, err := e.checkMaxAhead(ctx, n, rd, clock)
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +93,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 }
 
 // recorded gives rows the time of their record, if it has one.
-func (e *eventTime) recorded(b *columnar.Batch, rd *connectors.Read, clock *splitClock) *columnar.Batch {
+func (e *eventTime) useRecordTimes(b *columnar.Batch, rd *connectors.Read, clock *splitClock) *columnar.Batch {
 	if rd.Timestamps == nil {
 		return b
 	}
@@ -145,7 +145,7 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 var errNoEventTime = errors.New("event time is null")
 
 // ahead is the cause if the n-th row with a time is further ahead than max_ahead allows.
-func (e *eventTime) ahead(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (cause, err error) {
+func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (cause, err error) {
 	if e.maxAhead == 0 {
 		return nil, nil
 	}
@@ -153,25 +153,25 @@ func (e *eventTime) ahead(ctx context.Context, n int, rd *connectors.Read, clock
 	if rd.Timestamps != nil {
 		return e.tooFar(t, rd.Timestamps[e.timed[n]], "the record's own time"), nil
 	}
-	if top := clock.top(); top != columnar.MinTime && t <= addTime(top, e.maxAhead) {
+	if top := clock.maxEventTime(); top != columnar.MinTime && t <= addTime(top, e.maxAhead) {
 		return nil, nil
 	}
 	if cause := e.tooFar(t, time.Now().UnixMicro(), "the present"); cause != nil {
 		return cause, nil
 	}
-	for _, i := range e.timed[n+1 : min(n+1+witnesses, len(e.timed))] {
+	for _, i := range e.timed[n+1 : min(n+1+lookaheadRows, len(e.timed))] {
 		if cause := e.tooFar(t, e.times[i], "that of a row behind it"); cause != nil {
 			return cause, nil
 		}
 	}
-	missing := n + 1 + witnesses - len(e.timed)
+	missing := n + 1 + lookaheadRows - len(e.timed)
 	if missing <= 0 {
 		return nil, nil
 	}
-	if err := e.look(ctx, rd.Next); err != nil {
+	if err := e.readAhead(ctx, rd.Next); err != nil {
 		return nil, err
 	}
-	for _, other := range e.behind[:min(missing, len(e.behind))] {
+	for _, other := range e.lookahead[:min(missing, len(e.lookahead))] {
 		if cause := e.tooFar(t, other, "that of a row behind it"); cause != nil {
 			return cause, nil
 		}
@@ -188,11 +188,11 @@ func (e *eventTime) tooFar(t, other int64, what string) error {
 
 // look reads the event times of the rows behind a batch that ends at pos: as many as
 // there are now, up to witnesses.
-func (e *eventTime) look(ctx context.Context, pos []byte) error {
+func (e *eventTime) readAhead(ctx context.Context, pos []byte) error {
 	if e.looked {
 		return nil
 	}
-	e.looked, e.behind = true, e.behind[:0]
+	e.looked, e.lookahead = true, e.lookahead[:0]
 	if e.open == nil {
 		return nil
 	}
@@ -202,7 +202,7 @@ func (e *eventTime) look(ctx context.Context, pos []byte) error {
 	}
 	defer r.Close()
 	record, ignore := newRecordColumns(e.node), func(int32, error) {}
-	for len(e.behind) < witnesses {
+	for len(e.lookahead) < lookaheadRows {
 		rd, err := r.Read(ctx)
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -220,7 +220,7 @@ func (e *eventTime) look(ctx context.Context, pos []byte) error {
 				return err
 			}
 			for _, i := range timed {
-				e.behind = append(e.behind, times[i])
+				e.lookahead = append(e.lookahead, times[i])
 			}
 		} else if len(rd.Errors) == 0 {
 			return nil

@@ -14,14 +14,14 @@ import (
 // It scatters to tasks, not to state partitions: sixteen small batches would cost
 // more than two large ones. Only columns that the operator reads are copied; the
 // others are nil in the batch that arrives.
-type scatter struct {
-	node    *dsl.Node
-	stage   *stage
-	sender  int // this chain's index among the stage's senders
-	stats   *nodeStats
-	suspect *suspect
+type exchange struct {
+	node      *dsl.Node
+	stage     *stage
+	sender    int // this chain's index among the stage's senders
+	stats     *nodeStats
+	isolation *isolation
 
-	inputs []scatterInput
+	inputs []exchangeInput
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	rows   [][]int32 // per task, the rows that go there
@@ -29,37 +29,37 @@ type scatter struct {
 	drop   []int32   // rows that are
 	sent   int64     // the watermark that was sent last
 
-	outOfOrder int64   // of the source whose split this is
-	standing   int64   // where a table's split stands, see tablesplit.go
-	ever       bool    // its changes count since ever
-	times      []int64 // see rising
+	outOfOrder     int64   // of the source whose split this is
+	tableWatermark int64   // where a table's split stands, see tablesplit.go
+	snapshot       bool    // its changes count since ever
+	times          []int64 // see rising
 }
 
 // scatterInput is one input of the keyed operator as a consumer.
-type scatterInput struct {
-	s     *scatter
+type exchangeInput struct {
+	s     *exchange
 	index int
 	key   []int  // columns of the key
 	carry []bool // columns that are copied
 	late  []*port
 	// changes says that the rows are changes of a table that are read themselves.
 	changes bool
-	spares  *spares
+	pool    *batchPool
 }
 
-func newScatter(n *dsl.Node, st *stage, sender int, stats *nodeStats, sus *suspect) *scatter {
-	s := &scatter{node: n, stage: st, sender: sender, stats: stats, suspect: sus, rows: make([][]int32, len(st.tasks)), sent: columnar.MinTime}
+func newExchange(n *dsl.Node, st *stage, sender int, stats *nodeStats, iso *isolation) *exchange {
+	s := &exchange{node: n, stage: st, sender: sender, stats: stats, isolation: iso, rows: make([][]int32, len(st.tasks)), sent: columnar.MinTime}
 	for i, edges := range n.Inputs {
 		schema := edgeSchema(edges[0])
-		in := scatterInput{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
+		in := exchangeInput{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
 		for _, name := range n.Op.Key[i] {
 			in.key = append(in.key, schema.Index(name))
 		}
-		in.mark(n, schema, sus.careful.Load())
-		if i == len(st.spares) { // the first of the stage's senders
-			st.spares = append(st.spares, &spares{made: func() *carried { return newCarried(schema, in.carry) }})
+		in.selectColumns(n, schema, iso.rowByRow.Load())
+		if i == len(st.pools) { // the first of the stage's senders
+			st.pools = append(st.pools, &batchPool{create: func() *pooledBatch { return newPooledBatch(schema, in.carry) }})
 		}
-		in.spares = st.spares[i]
+		in.pool = st.pools[i]
 		s.inputs = append(s.inputs, in)
 	}
 	return s
@@ -67,7 +67,7 @@ func newScatter(n *dsl.Node, st *stage, sender int, stats *nodeStats, sus *suspe
 
 // mark chooses the columns to copy: those that are needed, or all if a row is looked for
 // that shall go to the error port whole.
-func (in *scatterInput) mark(n *dsl.Node, schema *columnar.Schema, all bool) {
+func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all bool) {
 	if all || n.Needs == nil || n.Needs[in.index] == nil {
 		for c := range in.carry {
 			in.carry[c] = true
@@ -92,17 +92,17 @@ func edgeSchema(e dsl.Edge) *columnar.Schema {
 	return e.From.Ports[e.Port]
 }
 
-func (in *scatterInput) push(b *columnar.Batch) error {
+func (in *exchangeInput) push(b *columnar.Batch) error {
 	s := in.s
 	s.stats.in.add(b.Len())
-	b, err := in.divide(b)
+	b, err := in.divertLate(b)
 	if err != nil || b.Len() == 0 {
 		return err
 	}
 	if in.changes {
-		b = s.effective(b)
+		b = s.effectiveTimes(b)
 	} else {
-		b = s.rising(b)
+		b = s.monotonicTimes(b)
 	}
 	s.encode.Encode(b, in.key, int32(s.stage.partitions), &s.keys)
 	for t := range s.rows {
@@ -116,8 +116,8 @@ func (in *scatterInput) push(b *columnar.Batch) error {
 		if len(rows) == 0 {
 			continue
 		}
-		c := in.spares.get()
-		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.suspect.careful.Load())
+		c := in.pool.get()
+		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.isolation.rowByRow.Load())
 		if err := s.stage.tasks[t].inbox.put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message}); err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func (in *scatterInput) push(b *columnar.Batch) error {
 // accepted if W < FirstEnd(t) + Lateness. A stage's watermark is never above W,
 // so whatever is accepted here is still in time at the operator, under any
 // interleaving. This is the only place that decides it.
-func (in *scatterInput) divide(b *columnar.Batch) (*columnar.Batch, error) {
+func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 	s := in.s
 	timing := s.node.Op.Timing
 	if timing == nil || b.Before == nil || !s.node.DecidesLate || in.changes {
@@ -162,7 +162,7 @@ func (in *scatterInput) divide(b *columnar.Batch) (*columnar.Batch, error) {
 // rising is the batch with event times that never fall within its split, if the operator
 // wants them. What the highest time before a row was, its watermark tells, also after a
 // restart.
-func (s *scatter) rising(b *columnar.Batch) *columnar.Batch {
+func (s *exchange) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 	if !s.node.Op.RisingTimes || b.Before == nil {
 		return b
 	}
@@ -176,14 +176,14 @@ func (s *scatter) rising(b *columnar.Batch) *columnar.Batch {
 }
 
 // effective gives the changes of a table the times at which they take effect.
-func (s *scatter) effective(b *columnar.Batch) *columnar.Batch {
+func (s *exchange) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
-		t := max(s.standing, operators.SinceEver)
+		t := max(s.tableWatermark, operators.SinceEver)
 		if b.Before != nil {
 			t = max(b.EventTime[i], b.Before[i])
 		}
-		if s.ever {
+		if s.snapshot {
 			t -= operators.Ever
 		}
 		s.times[i] = t
@@ -194,19 +194,19 @@ func (s *scatter) effective(b *columnar.Batch) *columnar.Batch {
 }
 
 // watermark sends the chain's watermark to every task, if it rose.
-func (s *scatter) watermark(t int64) error {
+func (s *exchange) watermark(t int64) error {
 	if t <= s.sent {
 		return nil
 	}
 	s.sent = t
-	return s.all(message{kind: watermarkKind, watermark: t})
+	return s.broadcast(message{kind: watermarkKind, watermark: t})
 }
 
-func (s *scatter) barrier() error {
-	return s.all(message{kind: barrierKind})
+func (s *exchange) barrier() error {
+	return s.broadcast(message{kind: barrierKind})
 }
 
-func (s *scatter) all(m message) error {
+func (s *exchange) broadcast(m message) error {
 	for _, t := range s.stage.tasks {
 		if err := t.inbox.put(s.sender, m); err != nil {
 			return err

@@ -31,7 +31,7 @@ func noError(t *testing.T, err error) {
 }
 
 // testExchange returns the only sender to a windowed operator with four state partitions.
-func testExchange(tasks int, configure func(*dsl.Node)) *scatter {
+func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
 	n := newTestGraph("exchange", &memSource{}).graph.Nodes[1]
 	if configure != nil {
 		configure(n)
@@ -41,18 +41,18 @@ func testExchange(tasks int, configure func(*dsl.Node)) *scatter {
 		st.owner = append(st.owner, int32(p%tasks))
 	}
 	for range tasks {
-		st.tasks = append(st.tasks, &task{inbox: newInbox(1, &allowance{limit: unbounded})})
+		st.tasks = append(st.tasks, &task{inbox: newInbox(1, &memoryBudget{limit: unbounded})})
 	}
-	return newScatter(n, st, 0, &nodeStats{}, &suspect{})
+	return newExchange(n, st, 0, &nodeStats{}, &isolation{})
 }
 
-func nextMessage(s *scatter, task int) (message, bool) {
+func nextMessage(s *exchange, task int) (message, bool) {
 	_, m, _, ok := s.stage.tasks[task].inbox.poll(0)
 	return m, ok
 }
 
 // wantMessages drains a task's inbox. Rows are shown by their event times.
-func wantMessages(t *testing.T, s *scatter, task int, want ...string) {
+func wantMessages(t *testing.T, s *exchange, task int, want ...string) {
 	t.Helper()
 	var got []string
 	for m, ok := nextMessage(s, task); ok; m, ok = nextMessage(s, task) {

@@ -25,15 +25,15 @@ func (f *nodeFailure) Unwrap() error { return f.cause }
 
 // passedOn marks an error that came from further down the chain, so that it is
 // not blamed on the operator whose Emit returned it.
-type passedOn struct{ error }
+type downstreamError struct{ error }
 
-func (p passedOn) Unwrap() error { return p.error }
+func (p downstreamError) Unwrap() error { return p.error }
 
 func downstream(err error) error {
 	if err == nil {
 		return nil
 	}
-	return passedOn{err}
+	return downstreamError{err}
 }
 
 // guard runs a node's code. What the node itself gets wrong comes back as
@@ -48,7 +48,7 @@ func guard(node *dsl.Node, run func() error) (err error) {
 	if err == nil {
 		return nil
 	}
-	var p passedOn
+	var p downstreamError
 	if errors.As(err, &p) {
 		return p.error
 	}

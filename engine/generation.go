@@ -55,8 +55,8 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 	}
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	g.build = &builder{
-		p: p, ctx: g.ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, suspects: p.suspects,
-		out: &recorder{ctx: g.ctx, w: p.writer, bytes: &p.uncommitted, limit: p.pace.bytes, pulse: p.pulse, refused: p.refused},
+		p: p, ctx: g.ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
+		out: &epochWriter{ctx: g.ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
 	}
 	if err := g.assemble(p, splits); err != nil {
 		g.cancel(errAborted)
@@ -70,7 +70,7 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.plan.sources {
 		peers[f.head] = &splitPeers{}
-		arrival := p.last.arrival(f.head, splits)
+		arrival := p.last.initialWatermark(f.head, splits)
 		for _, s := range splits[f.head] {
 			t, err := g.build.split(f, p.sources[f.head], s, peers[f.head], arrival)
 			if err != nil {
@@ -126,7 +126,7 @@ func (g *generation) stop() error {
 	g.cancel(errAborted)
 	g.wait.Wait()
 	for _, t := range g.tasks {
-		t.conclude()
+		t.finalizeState()
 	}
 	return g.build.close()
 }
@@ -143,16 +143,16 @@ func (g *generation) ended() bool {
 
 // barrier ends the epoch e: it asks every split and waits until all splits and
 // tasks have answered.
-func (g *generation) barrier(e *epoch) (*rendezvous, error) {
-	meet := newRendezvous(g.parties)
-	req := &barrierRequest{e, meet}
+func (g *generation) barrier(e *epoch) (*barrierAcks, error) {
+	acks := newBarrierAcks(g.parties)
+	req := &barrierRequest{e, acks}
 	g.open.Store(req)
 	for _, s := range g.splits {
-		s.ask(e, meet)
+		s.injectBarrier(e, acks)
 	}
 	select {
-	case <-meet.full:
-		return meet, nil
+	case <-acks.complete:
+		return acks, nil
 	case <-g.failed:
 		return nil, g.cause
 	case <-g.ctx.Done():

@@ -61,26 +61,26 @@ func (m *rowsMessage) release() {
 //  4. The queued bytes of all inboxes exceed the allowance by two messages per task at most.
 //  5. While a task has nothing to take, no sender that is not held waits for room.
 type inbox struct {
-	shared *allowance
+	shared *memoryBudget
 
-	mu      sync.Mutex
-	ready   sync.Cond // a message came, or the inbox closed
-	senders []senderQueue
-	next    int // the sender after the one that was served last
-	held    int // senders whose barrier was taken
-	work    int // messages of senders that are not held
-	waiting int // senders that wait for room
-	woken   int // the sender after the one that was woken last
-	err     error
+	mu        sync.Mutex
+	ready     sync.Cond // a message came, or the inbox closed
+	senders   []senderQueue
+	next      int // the sender after the one that was served last
+	blocked   int // senders whose barrier was taken
+	available int // messages of senders that are not held
+	waiting   int // senders that wait for room
+	woken     int // the sender after the one that was woken last
+	err       error
 }
 
 type senderQueue struct {
 	queue   []message
 	head    int
 	bytes   int
-	held    bool
+	blocked bool
 	waiting bool
-	room    sync.Cond // the sender may have room, or the inbox closed
+	space   sync.Cond // the sender may have room, or the inbox closed
 }
 
 // inboxBytes bounds the rows that wait between one sender and one task, so that a fast
@@ -91,18 +91,18 @@ const inboxBytes = 4 << 20
 const unbounded = math.MaxInt64
 
 // allowance is the memory for rows that wait in all inboxes of a running pipeline.
-type allowance struct {
+type memoryBudget struct {
 	limit int64
 	used  atomic.Int64
 }
 
-func (a *allowance) usedUp() bool { return a.used.Load() >= a.limit }
+func (a *memoryBudget) exhausted() bool { return a.used.Load() >= a.limit }
 
-func newInbox(senders int, shared *allowance) *inbox {
+func newInbox(senders int, shared *memoryBudget) *inbox {
 	in := &inbox{shared: shared, senders: make([]senderQueue, senders)}
 	in.ready.L = &in.mu
 	for i := range in.senders {
-		in.senders[i].room.L = &in.mu
+		in.senders[i].space.L = &in.mu
 	}
 	return in
 }
@@ -117,7 +117,7 @@ func (in *inbox) put(sender int, m message) error {
 		in.wake() // this sender may have been woken instead of one that has room
 		q.waiting = true
 		in.waiting++
-		q.room.Wait()
+		q.space.Wait()
 	}
 	if in.err != nil {
 		return in.err
@@ -126,8 +126,8 @@ func (in *inbox) put(sender int, m message) error {
 		q.queue, q.head = q.queue[:0], 0
 	}
 	q.queue = append(q.queue, m)
-	if !q.held {
-		in.work++
+	if !q.blocked {
+		in.available++
 	}
 	if m.rows != nil {
 		q.bytes += m.rows.bytes
@@ -143,8 +143,8 @@ func (in *inbox) admits(q *senderQueue) bool {
 	if in.shared.limit == unbounded {
 		return true
 	}
-	if in.shared.usedUp() {
-		return in.work == 0 && !q.held
+	if in.shared.exhausted() {
+		return in.available == 0 && !q.blocked
 	}
 	return q.bytes < inboxBytes
 }
@@ -152,7 +152,7 @@ func (in *inbox) admits(q *senderQueue) bool {
 // wake wakes one waiting sender that has room. When that has put its message, it wakes the
 // next one. Room that other inboxes give back is noticed when the next message is taken here.
 func (in *inbox) wake() {
-	if in.waiting == 0 || in.work > 0 && in.shared.usedUp() {
+	if in.waiting == 0 || in.available > 0 && in.shared.exhausted() {
 		return
 	}
 	n := len(in.senders)
@@ -171,7 +171,7 @@ func (in *inbox) free(q *senderQueue) {
 	if q.waiting {
 		q.waiting = false
 		in.waiting--
-		q.room.Signal()
+		q.space.Signal()
 	}
 }
 
@@ -186,7 +186,7 @@ func (in *inbox) take() (sender int, m message, aligned bool, err error) {
 		}
 		if sender, ok := in.pick(); ok {
 			m := in.pop(sender)
-			return sender, m, in.held == len(in.senders), nil
+			return sender, m, in.blocked == len(in.senders), nil
 		}
 		in.ready.Wait()
 	}
@@ -202,14 +202,14 @@ func (in *inbox) poll(first int) (sender int, m message, aligned, ok bool) {
 		return 0, message{}, false, false
 	}
 	m = in.pop(sender)
-	return sender, m, in.held == len(in.senders), true
+	return sender, m, in.blocked == len(in.senders), true
 }
 
 func (in *inbox) pick() (int, bool) {
 	n := len(in.senders)
 	for k := range n {
 		i := (in.next + k) % n
-		if q := &in.senders[i]; !q.held && q.head < len(q.queue) {
+		if q := &in.senders[i]; !q.blocked && q.head < len(q.queue) {
 			in.next = (i + 1) % n
 			return i, true
 		}
@@ -222,15 +222,15 @@ func (in *inbox) pop(sender int) message {
 	m := q.queue[q.head]
 	q.queue[q.head] = message{}
 	q.head++
-	in.work--
+	in.available--
 	switch m.kind {
 	case rowsKind:
 		q.bytes -= m.rows.bytes
 		in.shared.used.Add(-int64(m.rows.bytes))
 	case barrierKind:
-		q.held = true
-		in.held++
-		in.work -= len(q.queue) - q.head
+		q.blocked = true
+		in.blocked++
+		in.available -= len(q.queue) - q.head
 	}
 	in.wake()
 	return m
@@ -241,12 +241,12 @@ func (in *inbox) release() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for i := range in.senders {
-		if q := &in.senders[i]; q.held {
-			q.held = false
-			in.work += len(q.queue) - q.head
+		if q := &in.senders[i]; q.blocked {
+			q.blocked = false
+			in.available += len(q.queue) - q.head
 		}
 	}
-	in.held = 0
+	in.blocked = 0
 	in.wake()
 }
 

@@ -16,7 +16,7 @@ func rowsOf(bytes int) message {
 func TestInboxesShareAnAllowance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const senders, tasks, rounds, size = 400, 3, 5, 1000
-		shared := &allowance{limit: 50 * size}
+		shared := &memoryBudget{limit: 50 * size}
 		var inboxes []*inbox
 		for range tasks {
 			inboxes = append(inboxes, newInbox(senders, shared))
@@ -36,7 +36,7 @@ func TestInboxesShareAnAllowance(t *testing.T) {
 				t.Fatalf("%d bytes wait, the allowance is %d", used, shared.limit)
 			}
 			i := turn % tasks
-			for k := 0; inboxes[i].work == 0; k++ {
+			for k := 0; inboxes[i].available == 0; k++ {
 				if k == tasks {
 					t.Fatalf("after %d messages no task has work, and the senders wait", turn)
 				}
@@ -53,7 +53,7 @@ func TestInboxesShareAnAllowance(t *testing.T) {
 // epoch, and its rows may use up the allowance. The others must still reach their barriers.
 func TestRowsBehindBarriersLeaveRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in := newInbox(2, &allowance{limit: 10})
+		in := newInbox(2, &memoryBudget{limit: 10})
 		put := func(sender int, messages ...message) {
 			for _, m := range messages {
 				if err := in.put(sender, m); err != nil {
@@ -96,7 +96,7 @@ func TestExchangesNeverLock(t *testing.T) {
 
 func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 	const epochs = 5
-	shared := &allowance{limit: limit}
+	shared := &memoryBudget{limit: limit}
 	stages := [2][]*inbox{}
 	for range tasks {
 		stages[0] = append(stages[0], newInbox(senders, shared))

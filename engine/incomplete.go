@@ -25,7 +25,7 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 	had := p.log.epoch.Names.owners(dsl.Operator)
 	for _, f := range p.plan.stages {
 		n := f.head
-		s := OperatorState{Operator: n.Name, as: p.last.keptAs(n), unreadable: n}
+		s := OperatorState{Operator: n.Name, as: p.last.stableName(n), unreadable: n}
 		switch {
 		case p.retractsOtherRows(n):
 			s.Reason = "the expressions between it and its table have changed, so updates and deletes would not match the rows that it holds"
@@ -45,7 +45,7 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 
 // hadInput reports whether an earlier run has read a source that feeds one of the nodes.
 func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
-	return slices.ContainsFunc(inFront(p.plan.graph, nodes), func(n *dsl.Node) bool {
+	return slices.ContainsFunc(upstreamOf(p.plan.graph, nodes), func(n *dsl.Node) bool {
 		if n.Kind != dsl.Source {
 			return false
 		}
@@ -55,7 +55,7 @@ func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
 			}
 		}
 		for k, s := range p.log.splits {
-			if k.source == p.last.keptAs(n) && s.position != nil {
+			if k.source == p.last.stableName(n) && s.position != nil {
 				return true
 			}
 		}
@@ -66,7 +66,7 @@ func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
 // retractsOtherRows reports whether the expressions between a table and an operator have
 // changed, so that retracted rows no longer match those that the operator has counted.
 func (p *statePlanner) retractsOtherRows(n *dsl.Node) bool {
-	was := p.log.epoch.Views[p.last.keptAs(n)]
+	was := p.log.epoch.Views[p.last.stableName(n)]
 	return was != "" && was != tableView(n)
 }
 
@@ -91,7 +91,7 @@ func (c *committedEpoch) tableViews() map[string]string {
 	views := map[string]string{}
 	for _, f := range c.plan.stages {
 		if view := tableView(f.head); view != "" {
-			views[c.keptAs(f.head)] = view
+			views[c.stableName(f.head)] = view
 		}
 	}
 	return views
@@ -102,9 +102,9 @@ func (c *committedEpoch) tableViews() map[string]string {
 // state was made, and a rebuild knows whether there is anything to do.
 
 // madeBy is a hash of the expressions in front of a keyed operator.
-func madeBy(g *dsl.Graph, n *dsl.Node) string {
-	return hashExpressions(slices.DeleteFunc(inFront(g, []*dsl.Node{n}), func(front *dsl.Node) bool {
-		return front == n || front.Kind != dsl.Operator
+func upstreamHash(g *dsl.Graph, n *dsl.Node) string {
+	return hashExpressions(slices.DeleteFunc(upstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
+		return upstream == n || upstream.Kind != dsl.Operator
 	}))
 }
 
@@ -126,18 +126,18 @@ func hashExpressions(operators []*dsl.Node) string {
 
 // loadMade takes over what the last epoch has recorded; state of which it says nothing counts
 // as made by the expressions of now.
-func (c *committedEpoch) loadMade(log *splitsLog) {
-	c.made = map[string]string{}
+func (c *committedEpoch) loadUpstreamHashes(log *splitsLog) {
+	c.upstreamHashes = map[string]string{}
 	for _, f := range c.plan.stages {
-		as := c.keptAs(f.head)
-		if c.made[as] = log.epoch.Made[as]; c.made[as] == "" {
-			c.made[as] = madeBy(c.plan.graph, f.head)
+		as := c.stableName(f.head)
+		if c.upstreamHashes[as] = log.epoch.UpstreamHashes[as]; c.upstreamHashes[as] == "" {
+			c.upstreamHashes[as] = upstreamHash(c.plan.graph, f.head)
 		}
 	}
 }
 
 // mixes says whether state has rows that have gone through other expressions than those of now.
-func (p *statePlanner) mixes(n *dsl.Node) bool {
-	made := p.log.epoch.Made[p.last.keptAs(n)]
-	return made != "" && made != madeBy(p.plan.graph, n)
+func (p *statePlanner) upstreamChanged(n *dsl.Node) bool {
+	made := p.log.epoch.UpstreamHashes[p.last.stableName(n)]
+	return made != "" && made != upstreamHash(p.plan.graph, n)
 }

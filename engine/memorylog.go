@@ -66,7 +66,7 @@ func (*memoryLog) awaitVisible(context.Context) error                { return ni
 // shutLog is the log of a replay: what is written there is never seen. Of a table's topic it
 // keeps the last record of each key, for what the replay has in the end takes the place of
 // what the topic has.
-type shutLog struct {
+type replayLog struct {
 	memoryLog
 	partitions func(ctx context.Context, topic string) (int32, error)
 
@@ -81,12 +81,12 @@ type topicKey struct {
 }
 
 // Partitions implements writer.
-func (l *shutLog) Partitions(ctx context.Context, topic string) (int32, error) {
+func (l *replayLog) Partitions(ctx context.Context, topic string) (int32, error) {
 	return l.partitions(ctx, topic)
 }
 
 // Append implements writer.
-func (l *shutLog) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
+func (l *replayLog) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
 	if l.tables[topic] == nil {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (l *shutLog) Append(topic string, partition int32, ms int64, key, value []b
 	return l.memoryLog.Append(topic, partition, ms, key, value, headers...)
 }
 
-func (l *shutLog) commit(context.Context, client.GroupMeta, map[client.TopicPartition]client.Committed) error {
+func (l *replayLog) commit(context.Context, client.GroupMeta, map[client.TopicPartition]client.Committed) error {
 	for _, r := range l.open {
 		k := topicKey{r.Partition, string(r.key)}
 		if r.value == nil {

@@ -16,17 +16,17 @@ import (
 // a node is renamed twice, when two change names, and when `was` is taken out of the
 // file again. So every epoch records the names, and `was` counts once: in the first
 // epoch of the file that says it.
-type keptName struct {
+type stableName struct {
 	As  string `json:"as"`
 	Was string `json:"was,omitempty"` // what the file says
 }
 
 // keptNames are the names of the nodes that keep something, by kind (dsl.Kind's text)
 // and then by the node's name.
-type keptNames map[string]map[string]keptName
+type stableNames map[string]map[string]stableName
 
 // owners are the nodes of a kind by the names under which they keep what they have.
-func (k keptNames) owners(kind dsl.Kind) map[string]string {
+func (k stableNames) owners(kind dsl.Kind) map[string]string {
 	nodes := map[string]string{}
 	for node, name := range k[kind.String()] {
 		nodes[name.As] = node
@@ -38,14 +38,14 @@ func (k keptNames) owners(kind dsl.Kind) map[string]string {
 // there was none, or if it was written before epochs recorded names: then state is under
 // `was`, if there is one, or under the node's name. dropped are names of operators' state
 // that nobody goes on with.
-func nameNodes(g *dsl.Graph, last keptNames, dropped []string) (keptNames, error) {
+func nameNodes(g *dsl.Graph, last stableNames, dropped []string) (stableNames, error) {
 	byKind := map[dsl.Kind][]*dsl.Node{}
 	for _, n := range g.Nodes {
 		if n.Kind != dsl.Operator || keyed(n) {
 			byKind[n.Kind] = append(byKind[n.Kind], n)
 		}
 	}
-	names := keptNames{}
+	names := stableNames{}
 	for kind, nodes := range byKind {
 		var err error
 		var gone []string
@@ -59,13 +59,13 @@ func nameNodes(g *dsl.Graph, last keptNames, dropped []string) (keptNames, error
 	return names, nil
 }
 
-func nameKind(nodes []*dsl.Node, last map[string]keptName, dropped []string) (map[string]keptName, error) {
-	now, owners := map[string]keptName{}, map[string]*dsl.Node{}
+func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (map[string]stableName, error) {
+	now, owners := map[string]stableName{}, map[string]*dsl.Node{}
 	take := func(n *dsl.Node, as string) error {
 		if o := owners[as]; o != nil {
 			return fmt.Errorf("%s: %s says that it was %s, but %s goes on with what that one had; take `was` out of one of them", n.Pos, n.Name, cmp.Or(n.Was, as), o.Name)
 		}
-		now[n.Name], owners[as] = keptName{as, n.Was}, n
+		now[n.Name], owners[as] = stableName{as, n.Was}, n
 		return nil
 	}
 	var others []*dsl.Node // that the last epoch does not know under any name
@@ -96,7 +96,7 @@ func nameKind(nodes []*dsl.Node, last map[string]keptName, dropped []string) (ma
 }
 
 // rename puts what the last epoch left under the names of this graph's nodes.
-func (p *Pipeline) rename(log *splitsLog) error {
+func (p *Pipeline) loadEpoch(log *splitsLog) error {
 	moved, err := p.last.load(log)
 	if err != nil {
 		return err

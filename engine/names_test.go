@@ -36,7 +36,7 @@ func TestNameKind(t *testing.T) {
 		{"comes back after it was dropped", "a, b !a, a b", "a=a~2 b=b"},
 		{"was what has been dropped", "a, b !a, b c<a", "b=b c=a~2"},
 	} {
-		var names map[string]keptName
+		var names map[string]stableName
 		var dropped []string
 		got := ""
 		for file := range strings.SplitSeq(test.files, ", ") {
@@ -110,14 +110,14 @@ func TestStateIsNotLost(t *testing.T) {
 		source, operator, layout string
 		drop                     []string
 		plan                     string   // what PlanState says
-		refused                  bool     // so is the run
+		rejected                 bool     // so is the run
 		says                     []string // the refusal, or warnings
 	}{
 		{source: "mem", operator: "sums", layout: "sum"},
 		{source: "mem", operator: "sums", layout: "sum", plan: "sums kept"},
-		{source: "mem", operator: "totals", layout: "sum", plan: "sums lost", refused: true, says: []string{"operator sums (2 entries)", "`was: sums`", "--drop-state sums"}},
-		{source: "mem", operator: "sums", layout: "max", plan: "sums lost", refused: true, says: []string{`"sum"`, `"max"`, "--drop-state sums"}},
-		{source: "mem", operator: "sums", layout: "max", drop: []string{"totals"}, plan: "sums lost", refused: true, says: []string{"operator sums (2 entries)"}},
+		{source: "mem", operator: "totals", layout: "sum", plan: "sums lost", rejected: true, says: []string{"operator sums (2 entries)", "`was: sums`", "--drop-state sums"}},
+		{source: "mem", operator: "sums", layout: "max", plan: "sums lost", rejected: true, says: []string{`"sum"`, `"max"`, "--drop-state sums"}},
+		{source: "mem", operator: "sums", layout: "max", drop: []string{"totals"}, plan: "sums lost", rejected: true, says: []string{"operator sums (2 entries)"}},
 		{source: "mem", operator: "sums", layout: "max", drop: []string{"sums"}, plan: "sums lost", says: []string{"operator sums is lost"}},
 		{source: "mem", operator: "sums", layout: "max", plan: "sums kept"},
 		{source: "rows", operator: "totals", layout: "sum", drop: []string{AllOperators}, plan: "sums lost", says: []string{"positions of mem", "operator sums is lost"}},
@@ -135,14 +135,14 @@ func TestStateIsNotLost(t *testing.T) {
 		plan := ""
 		for _, s := range states {
 			plan += fmt.Sprint(s.Operator, " ", s.Fate)
-			if s.Refused != life.refused {
+			if s.Refused != life.rejected {
 				t.Errorf("life %d: the plan says that it is refused: %v", i, s.Refused)
 			}
 		}
 		if plan != life.plan {
 			t.Errorf("life %d: the plan is %q, want %q", i, plan, life.plan)
 		}
-		if !life.refused {
+		if !life.rejected {
 			src.splits[0] = append(src.splits[0], memRow{"a", 1, 11_700})
 		}
 		p, err := Open(o)
@@ -159,9 +159,9 @@ func TestStateIsNotLost(t *testing.T) {
 		cancel()
 		p.Close()
 		text := said.String()
-		if refusal := (*StateRefusal)(nil); errors.As(err, &refusal) != life.refused || err != nil && !life.refused {
+		if refusal := (*StateRefusal)(nil); errors.As(err, &refusal) != life.rejected || err != nil && !life.rejected {
 			t.Fatalf("life %d: %v", i, err)
-		} else if life.refused {
+		} else if life.rejected {
 			text = err.Error()
 		}
 		for _, part := range life.says {
@@ -179,8 +179,8 @@ func TestStateIsNotLost(t *testing.T) {
 // called, so none are left behind.
 func TestRenamedTopicSource(t *testing.T) {
 	log := &splitsLog{splits: map[splitKey]splitState{{"clicks", "0"}: {known: true}, {"files", "a.log"}: {known: true, position: []byte{1}}}}
-	log.epoch = epochRecord{Epoch: 3, Names: keptNames{"source": {"clicks": {As: "clicks"}, "files": {As: "files"}}}}
-	got := goneSources(log, keptNames{"source": {"events": {As: "events"}}})
+	log.epoch = epochRecord{Epoch: 3, Names: stableNames{"source": {"clicks": {As: "clicks"}, "files": {As: "files"}}}}
+	got := removedSources(log, stableNames{"source": {"events": {As: "events"}}})
 	if want := map[string]int{"files": 1}; !maps.Equal(got, want) {
 		t.Errorf("left behind: %v, want %v", got, want)
 	}

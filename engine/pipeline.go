@@ -88,9 +88,9 @@ type Pipeline struct {
 	last    *committedEpoch
 	backend *stateBackend
 
-	sources  map[*dsl.Node]connectors.Source
-	sinks    map[*dsl.Node]*sharedSink
-	suspects map[*dsl.Node]*suspect
+	sources   map[*dsl.Node]connectors.Source
+	sinks     map[*dsl.Node]*sharedSink
+	isolation map[*dsl.Node]*isolation
 
 	// Review and rebuild of state after the pipeline file has changed.
 	rebuilding []*dsl.Node // operators whose state must be rebuilt first
@@ -99,18 +99,18 @@ type Pipeline struct {
 	unreadable error // the layout error that forced a second review
 
 	// How bounded input ends; see endofinput.go.
-	provisional    map[*dsl.Node]*provisional // by sink
-	provisionalMax int64                      // the constant, or less in a test
-	grown          map[splitKey]bool          // splits that had rows since Open
-	tentative      bool                       // the open epoch changes no state
-	settled        time.Time                  // see settleWatermarks
+	provisional      map[*dsl.Node]*provisional // by sink
+	provisionalMax   int64                      // the constant, or less in a test
+	grown            map[splitKey]bool          // splits that had rows since Open
+	tentative        bool                       // the open epoch changes no state
+	releasedAdvanced time.Time                  // see settleWatermarks
 
 	exchangeBytes int64 // the constant, or less in a test
 
 	// The open epoch.
-	refused     *refusals
-	pace        pace
-	pulse       pulse
+	rejected    *rejections
+	limits      epochLimits
+	wakeup      notifier
 	uncommitted atomic.Int64 // bytes written
 	refresh     bool         // it commits all positions, changed or not
 
@@ -121,11 +121,11 @@ type Pipeline struct {
 // job is the configuration and the log client that all parts of a Pipeline share.
 type job struct {
 	options  Options
-	graph    dsl.Options
+	settings dsl.Options
 	plan     *plan
 	logger   *slog.Logger
 	client   *client.Client
-	onlooker bool // set by PlanState: another process may be running the pipeline
+	readOnly bool // set by PlanState: another process may be running the pipeline
 }
 
 // errStopped ends a run that was asked to end.
@@ -134,7 +134,7 @@ var errStopped = errors.New("stopped")
 // Open opens what a run needs beside the log: sources, and sinks that are not part
 // of its transaction. Close it.
 func Open(o Options) (*Pipeline, error) {
-	o.fill()
+	o.setDefaults()
 	p := newPipeline(o)
 	if err := p.openConnectors(); err != nil {
 		return nil, errors.Join(err, p.closeConnectors())
@@ -145,26 +145,26 @@ func Open(o Options) (*Pipeline, error) {
 // newPipeline is a pipeline without sources and sinks. The options are filled.
 func newPipeline(o Options) *Pipeline {
 	j := &job{
-		options: o, graph: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
+		options: o, settings: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
 		client: client.New(o.Cluster, client.Options{Logger: o.Logger}),
 	}
 	last := newCommittedEpoch(j.plan)
 	p := &Pipeline{
-		job: j, last: last, backend: &stateBackend{job: j, last: last}, pulse: newPulse(),
-		sources: map[*dsl.Node]connectors.Source{}, suspects: map[*dsl.Node]*suspect{},
-		refused: newRefusals(), pace: newPace(o.Epoch, uncommittedMax(o.Graph.Options)),
+		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: newNotifier(),
+		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
+		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
 		grown: map[splitKey]bool{}, provisionalMax: provisionalMax, exchangeBytes: exchangeBytes,
 	}
 	p.stats = map[*dsl.Node]*nodeStats{}
 	p.watermark.Store(columnar.MinTime)
 	for _, n := range o.Graph.Nodes {
 		p.stats[n] = &nodeStats{}
-		p.suspects[n] = &suspect{skip: map[string]error{}}
+		p.isolation[n] = &isolation{skip: map[string]error{}}
 	}
 	return p
 }
 
-func (o *Options) fill() {
+func (o *Options) setDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
@@ -220,11 +220,11 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
-		p.pulse.beat()
+		p.wakeup.notify()
 		time.AfterFunc(stopTimeout, cancel)
 	})
 	defer stop()
-	r := &run{p: p, ctx: inner, stopping: ctx.Done()}
+	r := &coordinator{p: p, ctx: inner, stopping: ctx.Done()}
 	err := r.loop()
 	if errors.Is(err, errStopped) {
 		err = nil

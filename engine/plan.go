@@ -149,7 +149,7 @@ func (p *plan) cut(head *dsl.Node) *fragment {
 
 // behind is nodes and all that get rows of their results: what these have is of what those
 // were.
-func behind(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
+func downstreamOf(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 	reached := map[*dsl.Node]bool{}
 	for _, n := range g.Nodes {
 		found := slices.Contains(from, n)
@@ -165,7 +165,7 @@ func behind(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 
 // inFront is what is needed of a graph to have the state of operators: they, what stands in
 // front of them, and the sinks, since which ports are read decides about rows that fail.
-func inFront(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
+func upstreamOf(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
 	needed, everything := map[*dsl.Node]bool{}, false
 	for _, n := range slices.Backward(g.Nodes) {
 		if !needed[n] && !everything && !slices.Contains(operators, n) {

@@ -35,7 +35,7 @@ func (p *plan) changelogTopic() string { return p.graph.Name + ".changelog" }
 
 // home is the partition that stands for the pipeline in the group: who is
 // assigned it runs the pipeline, and its commit carries every epoch's number.
-func (p *plan) home() client.TopicPartition {
+func (p *plan) splitsPartition() client.TopicPartition {
 	return client.TopicPartition{Topic: p.splitsTopic()}
 }
 
@@ -47,11 +47,11 @@ type epochRecord struct {
 	// TopicIDs are those of the topics in Offsets, and of the changelog if there is
 	// state, in hex by the topics' names.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
-	Names    keptNames         `json:"names,omitempty"`
+	Names    stableNames       `json:"names,omitempty"`
 	// Written is up to which event time the results of operators have left, by kept name.
-	Written map[string]int64 `json:"written,omitempty"`
+	Emitted map[string]int64 `json:"written,omitempty"`
 	// Made is by which expressions operators' state was made, by kept name; see madeBy.
-	Made map[string]string `json:"made,omitempty"`
+	UpstreamHashes map[string]string `json:"made,omitempty"`
 	// Views is through which expressions operators read their tables, by kept name; see tableView.
 	Views map[string]string `json:"views,omitempty"`
 	// Dropped are the kept names of operators' state that was given up. They are not used again.
@@ -206,7 +206,7 @@ func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) 
 // readSplits replays the splits topic up to its high watermark of now.
 func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 	l := newSplitsLog()
-	err := j.replay(ctx, map[client.TopicPartition]int64{j.plan.home(): 0}, func(_ client.TopicPartition, key, value []byte) error {
+	err := j.replay(ctx, map[client.TopicPartition]int64{j.plan.splitsPartition(): 0}, func(_ client.TopicPartition, key, value []byte) error {
 		return l.apply(key, value)
 	})
 	return l, err
@@ -220,7 +220,7 @@ func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
 	all := slices.Collect(maps.Keys(from))
 	until := client.HighWatermark
-	if j.onlooker {
+	if j.readOnly {
 		until = client.LastStable // a transaction may be open for as long as it likes
 	}
 	ends, err := j.client.ListOffsets(ctx, until, all...)

@@ -20,15 +20,15 @@ import (
 type provisional struct {
 	active atomic.Bool // there is something to compare or to collect
 
-	mu     sync.Mutex     // guards what follows: chains write side by side
-	known  map[uint64]int // less those that have come again
-	again  []uint64       // of known, in the open epoch
-	ending bool           // the open epoch is the closing one
-	now    map[uint64]int // its rows; nil if they need not be remembered
-	fresh  int            // of them, those that were not known
-	encode columnar.KeyEncoder
-	keys   columnar.Keys
-	cols   []int
+	mu        sync.Mutex     // guards what follows: chains write side by side
+	known     map[uint64]int // less those that have come again
+	repeated  []uint64       // of known, in the open epoch
+	ending    bool           // the open epoch is the closing one
+	collected map[uint64]int // its rows; nil if they need not be remembered
+	fresh     int            // of them, those that were not known
+	encode    columnar.KeyEncoder
+	keys      columnar.Keys
+	cols      []int
 }
 
 // filter is the batch without rows that are there already.
@@ -51,12 +51,12 @@ func (v *provisional) filter(b *columnar.Batch) *columnar.Batch {
 		if b.EventTime != nil {
 			h = bits.RotateLeft64(h, 32) ^ uint64(b.EventTime[i])*0x9e3779b97f4a7c15
 		}
-		if v.now != nil {
-			v.now[h]++
+		if v.collected != nil {
+			v.collected[h]++
 		}
 		if v.known[h] > 0 {
 			v.known[h]--
-			v.again = append(v.again, h)
+			v.repeated = append(v.repeated, h)
 			continue
 		}
 		v.fresh++
@@ -69,9 +69,9 @@ func (v *provisional) filter(b *columnar.Batch) *columnar.Batch {
 func (v *provisional) collect(remember bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.ending, v.now, v.fresh = true, nil, 0
+	v.ending, v.collected, v.fresh = true, nil, 0
 	if remember {
-		v.now = map[uint64]int{}
+		v.collected = map[uint64]int{}
 	}
 	v.active.Store(true)
 }
@@ -80,25 +80,25 @@ func (v *provisional) collect(remember bool) {
 func (v *provisional) committed() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.again = v.again[:0]
+	v.repeated = v.repeated[:0]
 	if v.ending {
-		v.known, v.now, v.ending = v.now, nil, false
+		v.known, v.collected, v.ending = v.collected, nil, false
 	}
-	v.rest()
+	v.prune()
 }
 
 // aborted takes it back.
 func (v *provisional) aborted() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, h := range v.again {
+	for _, h := range v.repeated {
 		v.known[h]++
 	}
-	v.again, v.now, v.ending = v.again[:0], nil, false
-	v.rest()
+	v.repeated, v.collected, v.ending = v.repeated[:0], nil, false
+	v.prune()
 }
 
-func (v *provisional) rest() {
+func (v *provisional) prune() {
 	for h, n := range v.known {
 		if n > 0 {
 			break
@@ -126,7 +126,7 @@ const (
 func (p *Pipeline) recordProvisional(epoch uint64) error {
 	for n, v := range p.provisional {
 		var parts [][]byte
-		for h, count := range v.now {
+		for h, count := range v.collected {
 			for range count {
 				if len(parts) == 0 || len(parts[len(parts)-1]) == 8*provisionalPart {
 					parts = append(parts, nil)
@@ -135,11 +135,11 @@ func (p *Pipeline) recordProvisional(epoch uint64) error {
 				*last = binary.LittleEndian.AppendUint64(*last, h)
 			}
 		}
-		if len(parts) == 0 && len(v.known)+len(v.again) > 0 {
+		if len(parts) == 0 && len(v.known)+len(v.repeated) > 0 {
 			parts = [][]byte{nil}
 		}
 		for i, rows := range parts {
-			if err := p.write(provisionalKind+"/"+p.last.keptAs(n)+"/"+strconv.Itoa(i), provisionalRecord{epoch, rows}); err != nil {
+			if err := p.write(provisionalKind+"/"+p.last.stableName(n)+"/"+strconv.Itoa(i), provisionalRecord{epoch, rows}); err != nil {
 				return err
 			}
 		}
@@ -167,8 +167,8 @@ func (p *Pipeline) loadProvisional(log *splitsLog) {
 	p.provisional = map[*dsl.Node]*provisional{}
 	for _, n := range p.plan.graph.Nodes {
 		if n.Kind == dsl.Sink {
-			v := &provisional{known: log.provisional[p.last.keptAs(n)].known}
-			v.rest()
+			v := &provisional{known: log.provisional[p.last.stableName(n)].known}
+			v.prune()
 			p.provisional[n] = v
 		}
 	}

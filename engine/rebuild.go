@@ -65,31 +65,31 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 // replay runs a part of a pipeline again, over the input up to where that one stands.
 type replay struct {
 	*Pipeline
-	log    *shutLog
-	splits map[*dsl.Node][]connectors.Split
-	ends   map[splitKey]splitState // of the splits
-	free   map[splitKey]bool       // splits that no operator was waiting for
-	had    map[string]int64        // see Pipeline.written
+	log        *replayLog
+	splits     map[*dsl.Node][]connectors.Split
+	ends       map[splitKey]splitState // of the splits
+	releasable map[splitKey]bool       // splits that no operator was waiting for
+	emitted    map[string]int64        // see Pipeline.written
 }
 
 func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 	o, g := p.options, *p.plan.graph
-	g.Nodes, g.Options.Checkpoint = inFront(&g, p.rebuilding), 0
-	log := &shutLog{partitions: p.writer.Partitions, tables: map[string]map[topicKey]memoryRecord{}}
-	sinks, changed := map[*dsl.Node]*sharedSink{}, behind(&g, p.rebuilding...)
+	g.Nodes, g.Options.Checkpoint = upstreamOf(&g, p.rebuilding), 0
+	log := &replayLog{partitions: p.writer.Partitions, tables: map[string]map[topicKey]memoryRecord{}}
+	sinks, changed := map[*dsl.Node]*sharedSink{}, downstreamOf(&g, p.rebuilding...)
 	for i, n := range g.Nodes {
 		switch {
 		case n.Kind != dsl.Sink:
 		case n.Table != nil && changed[n]:
 			log.tables[n.Sink.Topic] = map[topicKey]memoryRecord{}
 		default:
-			shut := *n
-			shut.Sink, g.Nodes[i] = &connectors.SinkPlan{}, &shut
-			sinks[&shut] = &sharedSink{node: &shut, after: shutSink{}}
+			discard := *n
+			discard.Sink, g.Nodes[i] = &connectors.SinkPlan{}, &discard
+			sinks[&discard] = &sharedSink{node: &discard, after: discardSink{}}
 		}
 	}
 	o.Graph, o.FS, o.StateDir = &g, vfs.NewMem(), "/replay"
-	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.written}
+	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.emitted}
 	r.client, r.writer, r.member, r.last.names, r.sinks = p.client, log, p.member, p.last.names, sinks
 	r.loadProvisional(newSplitsLog())
 	splits, err := p.discover(ctx)
@@ -114,14 +114,14 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 
 // addSource decides which splits of a source are replayed, and where each ends.
 func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed map[*dsl.Node][]connectors.Split) error {
-	src, unread := p.sources[n].(connectors.Replayer), p.last.startsAnew(n)
-	splits := withRetired(n, p.sources[n], listed[n], p.last.committed(n.Name))
+	src, unread := p.sources[n].(connectors.Replayer), p.last.isUnread(n)
+	splits := withRetired(n, p.sources[n], listed[n], p.last.positionsOf(n.Name))
 	if n.Source.Whole && unread && feedsTable(p.plan.graph, n, p.rebuilding) {
 		splits = nil // its rows arrive when the pipeline continues
 	}
 	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
-	arrival, reached := p.last.arrival(n, listed), p.last.sourceWatermark(n, listed[n])
-	letsGo := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see endofinput.go
+	arrival, reached := p.last.initialWatermark(n, listed), p.last.sourceWatermark(n, listed[n])
+	releases := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see endofinput.go
 	for i, s := range splits {
 		key := splitKey{n.Name, s.ID}
 		at := p.last.positions[key]
@@ -134,12 +134,12 @@ func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed
 			at.watermark = max(at.watermark, reached)
 		}
 		r.ends[key] = at
-		if letsGo {
+		if releases {
 			e, err := src.Extent(ctx, s, at.position)
 			if err != nil {
 				return err
 			}
-			r.free[key] = e.Ended || absent
+			r.releasable[key] = e.Ended || absent
 		}
 	}
 	return nil
@@ -176,7 +176,7 @@ func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
 
 // run reads to the end, whatever fails on the way that may work when it is tried again.
 func (r *replay) run(ctx context.Context) error {
-	c := &run{p: r.Pipeline, ctx: ctx, stopping: ctx.Done(), owned: true}
+	c := &coordinator{p: r.Pipeline, ctx: ctx, stopping: ctx.Done(), owned: true}
 	for {
 		err := r.generation(c)
 		if err == nil || ctx.Err() != nil {
@@ -191,7 +191,7 @@ func (r *replay) run(ctx context.Context) error {
 	}
 }
 
-func (r *replay) generation(c *run) error {
+func (r *replay) generation(c *coordinator) error {
 	if _, err := r.discover(c.ctx); err != nil {
 		return err
 	}
@@ -200,17 +200,17 @@ func (r *replay) generation(c *run) error {
 		return err
 	}
 	for _, s := range g.splits {
-		s.last = max(r.ends[s.key].watermark, r.closing())
-		s.free.Store(r.free[s.key]) // for all others the end of time does not come
+		s.finalWatermark = max(r.ends[s.key].watermark, r.closingWatermark())
+		s.releasable.Store(r.releasable[s.key]) // for all others the end of time does not come
 	}
 	for _, t := range g.tasks {
-		if at, known := r.had[r.last.keptAs(t.node)]; known && t.node.Op.Timing != nil {
+		if at, known := r.emitted[r.last.stableName(t.node)]; known && t.node.Op.Timing != nil {
 			t.limit = holdBack(t.node.Op.Timing, at)
 		}
 	}
 	g.run()
 	for ended := false; !ended; {
-		if err := r.epochOf(c, g, &ended); err != nil {
+		if err := r.runEpoch(c, g, &ended); err != nil {
 			return errors.Join(err, g.stop())
 		}
 	}
@@ -219,11 +219,11 @@ func (r *replay) generation(c *run) error {
 
 // closing is a watermark at which no operator has results open that were written. It is above
 // the pipeline's own where lateness has grown; MinTime if nobody knows what was written.
-func (r *replay) closing() int64 {
+func (r *replay) closingWatermark() int64 {
 	to := columnar.MinTime
 	for _, f := range r.plan.stages {
 		if timing := f.head.Op.Timing; timing != nil {
-			at, known := r.had[r.last.keptAs(f.head)]
+			at, known := r.emitted[r.last.stableName(f.head)]
 			if !known {
 				return columnar.MinTime
 			}
@@ -234,8 +234,8 @@ func (r *replay) closing() int64 {
 }
 
 // epochOf runs one epoch; ended says whether it was the last.
-func (r *replay) epochOf(c *run, g *generation, ended *bool) error {
-	if err := c.untilFull(g); err != nil {
+func (r *replay) runEpoch(c *coordinator, g *generation, ended *bool) error {
+	if err := c.awaitEpochEnd(g); err != nil {
 		return err
 	}
 	if c.stopped() {
@@ -243,14 +243,14 @@ func (r *replay) epochOf(c *run, g *generation, ended *bool) error {
 	}
 	*ended = g.ended()
 	e := newEpoch(r.last.number.Load() + 1)
-	meet, err := g.barrier(e)
+	acks, err := g.barrier(e)
 	if err != nil {
 		return err
 	}
-	if err := c.conclude(e, meet); err != nil {
+	if err := c.commitIfNeeded(e, acks); err != nil {
 		return err
 	}
-	r.last.landed = false
+	r.last.unannounced = false
 	close(e.decided)
 	return nil
 }
@@ -259,9 +259,9 @@ func (r *replay) epochOf(c *run, g *generation, ended *bool) error {
 func (p *Pipeline) adopt(ctx context.Context, r *replay) error {
 	began := time.Now()
 	err := p.commitState(ctx, r)
-	p.last.landed, p.last.doubtful = false, nil // no task knows of the epoch, and all is loaded after it
-	if err != nil && time.Since(began) >= p.pace.timeout {
-		p.pace.timedOut(p.uncommitted.Load())
+	p.last.unannounced, p.last.inDoubt = false, nil // no task knows of the epoch, and all is loaded after it
+	if err != nil && time.Since(began) >= p.limits.timeout {
+		p.limits.timedOut(p.uncommitted.Load())
 		return fmt.Errorf("%w: the log took longer for the state than its transactions may: %v", connectors.ErrTransient, err)
 	}
 	return err
@@ -270,13 +270,13 @@ func (p *Pipeline) adopt(ctx context.Context, r *replay) error {
 func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 	ours := func(key []byte) (bool, error) {
 		name, err := statestore.Operator(key)
-		return slices.ContainsFunc(p.rebuilding, func(n *dsl.Node) bool { return p.last.keptAs(n) == name }), err
+		return slices.ContainsFunc(p.rebuilding, func(n *dsl.Node) bool { return p.last.stableName(n) == name }), err
 	}
 	now := time.Now().UnixMilli()
 	err := p.replaceRecords(ctx, p.plan.changelogTopic(), ours, func(put putRecord) error {
 		for _, n := range p.rebuilding {
 			for _, t := range r.backend.states[n].tasks {
-				err := t.View(p.last.keptAs(n)).Entries(func(partition int32, key, value []byte) error {
+				err := t.View(p.last.stableName(n)).Entries(func(partition int32, key, value []byte) error {
 					return put(partition, now, key, value)
 				})
 				if err != nil {
@@ -304,9 +304,9 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 		}
 	}
 	for _, n := range p.rebuilding {
-		p.last.made[p.last.keptAs(n)] = madeBy(p.plan.graph, n)
+		p.last.upstreamHashes[p.last.stableName(n)] = upstreamHash(p.plan.graph, n)
 	}
-	return p.commit(ctx, newEpoch(p.last.number.Load()+1), newRendezvous(0))
+	return p.commit(ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0))
 }
 
 type putRecord func(partition int32, ms int64, key, value []byte, headers ...client.Header) error
@@ -378,9 +378,9 @@ func (s *replayedSource) Open(ctx context.Context, split connectors.Split, pos [
 func (*replayedSource) Close() error { return nil }
 
 // shutSink takes the results of a replay: the sinks have them.
-type shutSink struct{}
+type discardSink struct{}
 
-func (shutSink) Write(*columnar.Batch, func(int32, error)) error { return nil }
-func (shutSink) Committed(context.Context) error                 { return nil }
-func (shutSink) Aborted()                                        {}
-func (shutSink) Close() error                                    { return nil }
+func (discardSink) Write(*columnar.Batch, func(int32, error)) error { return nil }
+func (discardSink) Committed(context.Context) error                 { return nil }
+func (discardSink) Aborted()                                        {}
+func (discardSink) Close() error                                    { return nil }

@@ -58,7 +58,7 @@ func rows(n int64) string {
 }
 
 // wantsRebuilt says whether an operator's state shall be rebuilt if it cannot be read.
-func (p *statePlanner) wantsRebuilt(n *dsl.Node) bool {
+func (p *statePlanner) rebuildRequested(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.options.DropState, n.Name) {
 		return false
 	}
@@ -68,13 +68,13 @@ func (p *statePlanner) wantsRebuilt(n *dsl.Node) bool {
 
 // offerRebuilds decides about the operators that cannot read their state, and about those
 // whose state has rows of two versions.
-func (p *statePlanner) offerRebuilds(ctx context.Context, all []OperatorState) error {
+func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) error {
 	for i := range all {
 		s := &all[i]
 		if s.mixed != nil {
 			s.Reason = "expressions in front of it have changed, and what is open has rows of both versions"
 		}
-		if p.wantsRebuilt(s.mixed) {
+		if p.rebuildRequested(s.mixed) {
 			s.unreadable = s.mixed
 		} else if s.mixed != nil {
 			s.Remedy = "to have them all of the new one, run with --rebuild-state " + s.Operator
@@ -82,7 +82,7 @@ func (p *statePlanner) offerRebuilds(ctx context.Context, all []OperatorState) e
 		if s.unreadable == nil {
 			continue
 		}
-		if err := p.offerRebuild(ctx, s); err != nil {
+		if err := p.planRebuild(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -99,35 +99,35 @@ func (p *statePlanner) offerRebuilds(ctx context.Context, all []OperatorState) e
 }
 
 // follow is the fate of state that is rebuilt with that of an operator in front.
-func (s *OperatorState) follow(front *OperatorState) {
+func (s *OperatorState) follow(upstream *OperatorState) {
 	if s.unreadable == nil {
-		s.Fate, s.Reason, s.Remedy = StateRebuilt, "it has results of "+front.Operator, ""
+		s.Fate, s.Reason, s.Remedy = StateRebuilt, "it has results of "+upstream.Operator, ""
 	}
-	if s.Fate == StateRebuilt && !front.Refused {
+	if s.Fate == StateRebuilt && !upstream.Refused {
 		s.Refused, s.Remedy = false, ""
 	}
 }
 
-func (p *statePlanner) offerRebuild(ctx context.Context, s *OperatorState) error {
+func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error {
 	s.Remedy = "go back to the previous version of the file"
-	changed := behind(p.plan.graph, s.unreadable)
+	changed := downstreamOf(p.plan.graph, s.unreadable)
 	with := slices.DeleteFunc(slices.Clone(p.plan.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
 	reads, err := p.rereads(ctx, changed, with)
-	var cannot irreplaceable
+	var cannot notRebuildable
 	if errors.As(err, &cannot) && s.mixed != nil {
 		s.Reason, s.Remedy = s.Reason+"; it cannot be rebuilt, because "+string(cannot), ""
 		return nil
 	}
 	if errors.As(err, &cannot) {
 		s.Reason += "; it cannot be rebuilt, because " + string(cannot)
-		p.lose(s)
+		p.markLost(s)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if !p.wantsRebuilt(s.unreadable) && p.mayDrop(s) {
-		p.lose(s)
+	if !p.rebuildRequested(s.unreadable) && p.mayDrop(s) {
+		p.markLost(s)
 		return nil
 	}
 	s.Fate, s.Reads, s.rebuilds = StateRebuilt, reads, with
@@ -137,7 +137,7 @@ func (p *statePlanner) offerRebuild(ctx context.Context, s *OperatorState) error
 		texts = append(texts, r.String())
 	}
 	again := strings.Join(texts, ", and ")
-	if p.wantsRebuilt(s.unreadable) {
+	if p.rebuildRequested(s.unreadable) {
 		s.Remedy, s.Reason = "", s.Reason+"; the run reads "+again
 		return nil
 	}
@@ -147,15 +147,15 @@ func (p *statePlanner) offerRebuild(ctx context.Context, s *OperatorState) error
 }
 
 // irreplaceable is why state cannot be rebuilt.
-type irreplaceable string
+type notRebuildable string
 
-func (i irreplaceable) Error() string { return string(i) }
+func (i notRebuildable) Error() string { return string(i) }
 
 // rereads is what is read again to rebuild the state of operators; changed are they and all
 // nodes behind them.
 func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, operators []*dsl.Node) ([]Reread, error) {
 	if p.options.AtLeastOnce {
-		return nil, irreplaceable("the pipeline has no transactions")
+		return nil, notRebuildable("the pipeline has no transactions")
 	}
 	writers := map[string]int{}
 	for _, n := range p.plan.graph.Nodes {
@@ -165,11 +165,11 @@ func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, 
 	}
 	for n := range changed {
 		if n.Kind == dsl.Sink && n.Table != nil && (n.Sink.Topic == "" || writers[n.Sink.Topic] > 1) {
-			return nil, irreplaceable(fmt.Sprintf("sink %s has rows of a table and is not a topic of its own, where they could be replaced", n.Name))
+			return nil, notRebuildable(fmt.Sprintf("sink %s has rows of a table and is not a topic of its own, where they could be replaced", n.Name))
 		}
 	}
 	var all []Reread
-	for _, n := range inFront(p.plan.graph, operators) {
+	for _, n := range upstreamOf(p.plan.graph, operators) {
 		if n.Kind != dsl.Source {
 			continue
 		}
@@ -178,7 +178,7 @@ func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, 
 			return nil, err
 		}
 		if r.Changed && feedsTable(p.plan.graph, n, operators) {
-			return nil, irreplaceable(fmt.Sprintf("the file of source %s has changed since it was read (run the previous version of the pipeline once more first)", n.Name))
+			return nil, notRebuildable(fmt.Sprintf("the file of source %s has changed since it was read (run the previous version of the pipeline once more first)", n.Name))
 		}
 		all = append(all, r)
 	}
@@ -197,11 +197,11 @@ func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) 
 	}
 	again, ok := src.(connectors.Replayer)
 	if !ok {
-		return r, irreplaceable(fmt.Sprintf("source %s cannot be read again up to where the pipeline has stopped", n.Name))
+		return r, notRebuildable(fmt.Sprintf("source %s cannot be read again up to where the pipeline has stopped", n.Name))
 	}
 	committed := map[string][]byte{}
 	for k, at := range p.log.splits {
-		if k.source == p.last.keptAs(n) {
+		if k.source == p.last.stableName(n) {
 			committed[k.split] = at.position
 		}
 	}
@@ -215,7 +215,7 @@ func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) 
 	for _, s := range withRetired(n, src, splits, committed) {
 		e, err := again.Extent(ctx, s, p.stoppedAt(n, s))
 		if errors.Is(err, connectors.ErrNoReplay) {
-			return r, irreplaceable(fmt.Sprintf("source %s %v", n.Name, err))
+			return r, notRebuildable(fmt.Sprintf("source %s %v", n.Name, err))
 		}
 		if err != nil {
 			return r, fmt.Errorf("source %s: %w", n.Name, err)
@@ -235,7 +235,7 @@ func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) 
 // stoppedAt is the position of a split in the last epoch, nil if it had none.
 func (p *statePlanner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
 	if connectors.LogTopic(n.Source) == "" {
-		return p.log.splits[splitKey{p.last.keptAs(n), s.ID}].position
+		return p.log.splits[splitKey{p.last.stableName(n), s.ID}].position
 	}
 	at, known := p.log.epoch.position(client.TopicPartition{Topic: connectors.LogTopic(n.Source), Partition: s.Partition})
 	if !known {

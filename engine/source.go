@@ -28,7 +28,7 @@ type splitTask struct {
 	gate   *gate
 	clock  *splitClock
 	stats  *nodeStats
-	pulse  pulse
+	wakeup notifier
 	peers  *splitPeers
 	// maxSkew is how far the split may run ahead of the slowest, microseconds; 0 is
 	// no limit.
@@ -46,31 +46,31 @@ type splitTask struct {
 
 	released bool // the end of time was sent
 	// last is a watermark that the split has once it has ended; MinTime: it stays as it is.
-	last int64
+	finalWatermark int64
 
-	dirty   atomic.Bool  // something was read since the last barrier
-	drained atomic.Bool  // the last read had nothing more behind it
-	ended   atomic.Bool  // a bounded split was read to its end
-	free    atomic.Bool  // once it has ended, the tasks behind it need not wait for it
-	seen    atomic.Int64 // watermark, for progress and skew
+	dirty      atomic.Bool  // something was read since the last barrier
+	drained    atomic.Bool  // the last read had nothing more behind it
+	ended      atomic.Bool  // a bounded split was read to its end
+	releasable atomic.Bool  // once it has ended, the tasks behind it need not wait for it
+	seen       atomic.Int64 // watermark, for progress and skew
 
-	mu      sync.Mutex
-	barrier *barrierRequest    // guarded by mu
-	cut     context.CancelFunc // guarded by mu; ends the read in progress
+	mu        sync.Mutex
+	barrier   *barrierRequest    // guarded by mu
+	interrupt context.CancelFunc // guarded by mu; ends the read in progress
 }
 
 type barrierRequest struct {
 	epoch *epoch
-	meet  *rendezvous
+	acks  *barrierAcks
 }
 
 // ask hands the task a barrier; it answers through meet.
-func (s *splitTask) ask(e *epoch, meet *rendezvous) {
+func (s *splitTask) injectBarrier(e *epoch, acks *barrierAcks) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.barrier = &barrierRequest{e, meet}
-	if s.cut != nil {
-		s.cut()
+	s.barrier = &barrierRequest{e, acks}
+	if s.interrupt != nil {
+		s.interrupt()
 	}
 }
 
@@ -90,7 +90,7 @@ func (s *splitTask) run(ctx context.Context) error {
 			cut()
 			readCtx, cut = context.WithCancel(ctx)
 		}
-		s.cut = cut
+		s.interrupt = cut
 		s.mu.Unlock()
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -138,7 +138,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if drained := rd.AtEnd || rd.Batch == nil || rd.Batch.Rows == 0; drained != s.drained.Load() {
 		s.drained.Store(drained)
 	}
-	s.pulse.beat()
+	s.wakeup.notify()
 	return nil
 }
 
@@ -148,7 +148,7 @@ const skewPause = 5 * time.Millisecond
 // tooFarAhead says that reading on would only open windows that the slowest split
 // holds open.
 func (s *splitTask) tooFarAhead() bool {
-	if s.maxSkew == 0 || s.node.Source.Whole || s.table != nil && s.table.ever || s.clock.watermark == columnar.MinTime {
+	if s.maxSkew == 0 || s.node.Source.Whole || s.table != nil && s.table.snapshot || s.clock.watermark == columnar.MinTime {
 		return false
 	}
 	return s.clock.watermark > addTime(s.peers.least(), s.maxSkew)
@@ -167,10 +167,10 @@ func pauseFor(ctx context.Context, d time.Duration) {
 // end stops reading a bounded split. Its watermark stays what it is; see endofinput.go.
 func (s *splitTask) end() error {
 	if s.table != nil {
-		s.table.read(s.clock)
+		s.table.endSnapshot(s.clock)
 	}
-	if s.last > s.clock.watermark {
-		s.clock.raise(s.last)
+	if s.finalWatermark > s.clock.watermark {
+		s.clock.raise(s.finalWatermark)
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}
@@ -178,24 +178,24 @@ func (s *splitTask) end() error {
 	s.ended.Store(true)
 	s.drained.Store(true)
 	s.seen.Store(columnar.MaxTime) // no other split waits for it
-	if err := s.release(); err != nil {
+	if err := s.releaseIfEnded(); err != nil {
 		return err
 	}
-	s.pulse.beat()
+	s.wakeup.notify()
 	return nil
 }
 
 // release sends the end of time, if the split has ended and may let go.
-func (s *splitTask) release() error {
-	if !s.ended.Load() || !s.free.Load() {
+func (s *splitTask) releaseIfEnded() error {
+	if !s.ended.Load() || !s.releasable.Load() {
 		return nil
 	}
-	return s.letGo()
+	return s.release()
 }
 
 // letGo has nobody wait for the split's watermark any more. A table that is read whole does so
 // once it has been read: its rows hold from when they are read, whatever the event time.
-func (s *splitTask) letGo() error {
+func (s *splitTask) release() error {
 	if s.released {
 		return nil
 	}
@@ -224,7 +224,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 		}
 		if s.table != nil {
-			s.chain.effective(s.clock.watermark, s.table.ever)
+			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 		}
 		if err := s.chain.push(s.node, mainPort, b); err != nil {
 			return err
@@ -247,7 +247,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	s.position = append(s.position[:0], rd.Next...)
 	if s.node.Source.Whole && rd.AtEnd {
-		return s.letGo()
+		return s.release()
 	}
 	s.idle(rd.AtEnd)
 	return s.sendWatermark()
@@ -269,11 +269,11 @@ func (s *splitTask) idle(atEnd bool) {
 	now := time.Now()
 	s.clock.tick(now, atEnd)
 	if s.table != nil {
-		s.table.stand(s.clock, now)
+		s.table.followStreams(s.clock, now)
 		return
 	}
 	if s.clock.watermark == columnar.MinTime && atEnd {
-		s.clock.lean(now, s.peers.least())
+		s.clock.followPeers(now, s.peers.least())
 	}
 }
 
@@ -282,7 +282,7 @@ func (s *splitTask) sendWatermark() error {
 		return nil
 	}
 	if s.table != nil {
-		if w, ok := s.table.sends(s.clock.watermark); ok {
+		if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
 			return s.chain.watermark(w)
 		}
 		return nil
@@ -300,15 +300,15 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		return err
 	}
 	if req.epoch.closing {
-		s.free.Store(true)
+		s.releasable.Store(true)
 	}
 	if s.table != nil && !s.ended.Load() {
-		s.table.stand(s.clock, time.Now())
+		s.table.followStreams(s.clock, time.Now())
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}
 	}
-	if err := s.release(); err != nil {
+	if err := s.releaseIfEnded(); err != nil {
 		return err
 	}
 	if err := s.chain.barrier(); err != nil {
@@ -322,6 +322,6 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	s.rows = 0
 	s.dirty.Store(false)
 	s.gate.prev = req.epoch
-	req.meet.split(report)
+	req.acks.split(report)
 	return nil
 }

@@ -17,7 +17,7 @@ type stage struct {
 	partitions int     // state partitions
 	owner      []int32 // task of each state partition
 	tasks      []*task
-	spares     []*spares // of each input
+	pools      []*batchPool // of each input
 }
 
 // task runs a keyed operator over a set of state partitions, one goroutine.
@@ -38,10 +38,10 @@ type task struct {
 	out   *nodeOutput
 	view  *statestore.View
 	state *statestore.Task
-	min   *minimum
+	min   *minWatermark
 	// tables is the least watermark of the senders that bring changes of tables; nil where
 	// the operator reads none.
-	tables *minimum
+	tables *minWatermark
 
 	closed int64 // up to where the end of time has closed windows; MinTime: it has not come
 	// limit is the highest watermark that the operator gets.
@@ -49,8 +49,8 @@ type task struct {
 
 	reported *epoch // the last one whose changes are in its transaction and not yet final
 
-	suspect       *suspect // watched after a failure
-	checkpointing bool     // a checkpoint of this task is being written in slices
+	isolation     *isolation // watched after a failure
+	checkpointing bool       // a checkpoint of this task is being written in slices
 
 	log     changelogWriter                                    // of the epoch
 	current func() *barrierRequest                             // the coordinator's open barrier
@@ -109,8 +109,8 @@ func (t *task) call(f func() error) error {
 }
 
 func (t *task) process(input int, b *columnar.Batch) error {
-	if t.suspect.careful.Load() {
-		return t.processCarefully(input, b)
+	if t.isolation.rowByRow.Load() {
+		return t.processRowByRow(input, b)
 	}
 	return t.call(func() error { return t.op.Process(input, b, t.out) })
 }
@@ -118,10 +118,10 @@ func (t *task) process(input int, b *columnar.Batch) error {
 // processCarefully feeds rows one by one after a failure. The row that fails is
 // remembered by its origin, the epoch is aborted once more (the row may have
 // changed state half-way), and the next try sends the row to the error port.
-func (t *task) processCarefully(input int, b *columnar.Batch) error {
+func (t *task) processRowByRow(input int, b *columnar.Batch) error {
 	err := eachRow(b, func(one *columnar.Batch, row int32) error {
 		at := rowID(input, b, row)
-		if cause, known := t.suspect.skip[at]; known {
+		if cause, known := t.isolation.skip[at]; known {
 			t.out.RowError(b, row, cause)
 			return nil
 		}
@@ -148,9 +148,9 @@ func rowID(input int, b *columnar.Batch, row int32) string {
 
 // suspect is what the engine remembers about a node that failed, from one try of
 // an epoch to the next.
-type suspect struct {
-	careful atomic.Bool      // feed rows one by one, until the epoch has committed
-	skip    map[string]error // origins of rows that made it fail; written between tries only
+type isolation struct {
+	rowByRow atomic.Bool      // feed rows one by one, until the epoch has committed
+	skip     map[string]error // origins of rows that made it fail; written between tries only
 }
 
 // poisonRow is a row that makes an operator fail whenever it is processed.
@@ -194,7 +194,7 @@ func (t *task) advance(w int64) error {
 }
 
 // settle lets the operator finish the epoch, if it wants to.
-func (t *task) settle() error {
+func (t *task) flushOperator() error {
 	s, ok := t.op.(operators.Settler)
 	if !ok {
 		return nil
@@ -216,7 +216,7 @@ func (t *task) endEpoch(ctx context.Context) error {
 
 // startEpoch goes on behind the epoch e, which has committed.
 func (t *task) startEpoch(ctx context.Context, e *epoch) error {
-	t.conclude()
+	t.finalizeState()
 	if e.tentative {
 		return nil // nothing comes after it
 	}
@@ -229,7 +229,7 @@ func (t *task) startEpoch(ctx context.Context, e *epoch) error {
 
 // conclude makes the changes of a committed epoch final. A task may end with its generation
 // while the epoch commits, and does not hear of it: then the generation calls this.
-func (t *task) conclude() {
+func (t *task) finalizeState() {
 	switch e := t.reported; {
 	case e == nil || !e.committed():
 		return
@@ -243,7 +243,7 @@ func (t *task) conclude() {
 
 // report ends the epoch: it passes the barrier on and writes the epoch's state changes.
 func (t *task) report(req *barrierRequest) error {
-	if err := t.settle(); err != nil {
+	if err := t.flushOperator(); err != nil {
 		return err
 	}
 	if err := t.chain.barrier(); err != nil {
@@ -263,6 +263,6 @@ func (t *task) report(req *barrierRequest) error {
 		report.entries = t.state.Stats().Keys
 	}
 	t.reported = req.epoch
-	req.meet.task(report)
+	req.acks.task(report)
 	return nil
 }

@@ -66,11 +66,11 @@ func (b *stateBackend) openStates() error {
 	b.states = map[*dsl.Node]*keyedState{}
 	for _, f := range b.plan.stages {
 		store, err := statestore.Open(statestore.Options{
-			FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.keptAs(f.head)), Logger: b.logger,
-			MemoryBytes: b.graph.StateMemory / int64(len(b.plan.stages)),
+			FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.stableName(f.head)), Logger: b.logger,
+			MemoryBytes: b.settings.StateMemory / int64(len(b.plan.stages)),
 			Identity: statestore.Identity{
 				ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
-				ChangelogTopicID: b.changelogID, Partitions: int32(b.graph.StatePartitions),
+				ChangelogTopicID: b.changelogID, Partitions: int32(b.settings.StatePartitions),
 			},
 		})
 		if err != nil {
@@ -92,7 +92,7 @@ func (b *stateBackend) loadStates(ctx context.Context) error {
 	for _, f := range b.plan.stages {
 		k := b.states[f.head]
 		k.release()
-		owners[b.last.keptAs(f.head)] = k
+		owners[b.last.stableName(f.head)] = k
 		if err := b.loadState(ctx, k, from); err != nil {
 			return fmt.Errorf("load state of operator %s: %w", f.head.Name, err)
 		}
@@ -101,7 +101,7 @@ func (b *stateBackend) loadStates(ctx context.Context) error {
 		return nil
 	}
 	return b.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
-		if err := b.last.sameSplitsTopic(1); err != nil && !b.options.AtLeastOnce {
+		if err := b.last.checkSplitsTopic(1); err != nil && !b.options.AtLeastOnce {
 			return err // state, and no epoch that it is of
 		}
 		return restore(owners, tp, key, value)
@@ -124,7 +124,7 @@ func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value
 // makeTasks divides the state partitions of one operator among its tasks and loads what
 // the store holds of them.
 func (b *stateBackend) makeTasks(k *keyedState) error {
-	partitions := b.graph.StatePartitions
+	partitions := b.settings.StatePartitions
 	tasks := min(b.parallelism(k.node), partitions)
 	owned := make([][]int32, tasks)
 	k.owner = make([]int32, partitions)
@@ -235,7 +235,7 @@ func (p *plan) changelogPartitions() []client.TopicPartition {
 	return all
 }
 
-func (p *plan) changelogFor(out *recorder) changelogWriter {
+func (p *plan) changelogFor(out *epochWriter) changelogWriter {
 	topic := p.changelogTopic()
 	return func(partition int32, key, value []byte) error {
 		return out.Append(topic, partition, time.Now().UnixMilli(), key, value)

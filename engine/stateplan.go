@@ -76,9 +76,9 @@ const MaxEntries = 1 << 20
 // operator. Operators without state are left out. It needs Graph and Cluster only, and
 // changes nothing; the pipeline may be running meanwhile.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
-	o.fill()
+	o.setDefaults()
 	p := newPipeline(o)
-	p.onlooker = true
+	p.readOnly = true
 	if _, err := p.client.DescribeTopic(ctx, p.plan.splitsTopic()); errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil // it has never run
 	} else if err != nil {
@@ -95,7 +95,7 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 		return nil, err
 	}
 	planner := &statePlanner{p.job, p.last, log, nil}
-	return planner.stateFates(ctx)
+	return planner.planAll(ctx)
 }
 
 // statePlanner decides whether each operator's state is kept, migrated, rebuilt or lost.
@@ -108,15 +108,15 @@ type statePlanner struct {
 }
 
 // stateFates decides what becomes of the state in the changelog.
-func (p *statePlanner) stateFates(ctx context.Context) ([]OperatorState, error) {
+func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 	last := p.log.epoch.Names // nil if the last epoch did not record any
-	left, err := p.surveyState(ctx)
+	left, err := p.scanChangelog(ctx)
 	if err != nil {
 		return nil, err
 	}
 	nodes := map[string]*dsl.Node{} // by kept name
 	for _, f := range p.plan.stages {
-		nodes[p.last.keptAs(f.head)] = f.head
+		nodes[p.last.stableName(f.head)] = f.head
 	}
 	had := last.owners(dsl.Operator)
 	all := p.incompleteStates()
@@ -128,40 +128,40 @@ func (p *statePlanner) stateFates(ctx context.Context) ([]OperatorState, error) 
 	}
 	for as, state := range left {
 		n, was := nodes[as], had[as]
-		if len(state.keys) == 0 && !p.wantsRebuilt(n) || n == nil && last != nil && was == "" {
+		if len(state.keys) == 0 && !p.rebuildRequested(n) || n == nil && last != nil && was == "" {
 			continue // nothing to lose, or lost by an earlier run
 		}
 		s := OperatorState{Operator: cmp.Or(was, as), Fate: StateKept, Entries: len(state.keys), as: as}
 		if n == nil {
-			p.loseGone(&s, last != nil)
+			p.planOrphaned(&s, last != nil)
 		} else {
 			s.Operator = n.Name
-			p.judge(&s, n, state.layout, was, last != nil)
-			if s.unreadable == nil && p.mixes(n) {
+			p.planExisting(&s, n, state.layout, was, last != nil)
+			if s.unreadable == nil && p.upstreamChanged(n) {
 				s.mixed = n
 			}
 		}
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
-	return all, p.offerRebuilds(ctx, all)
+	return all, p.planRebuilds(ctx, all)
 }
 
 // loseGone is the fate of state that no operator goes on with. An epoch of the first release
 // did not record its operators: then nobody knows whether the last run had this one, and a
 // pipeline that has not changed must start.
-func (p *statePlanner) loseGone(s *OperatorState, recorded bool) {
+func (p *statePlanner) planOrphaned(s *OperatorState, recorded bool) {
 	s.Reason = "no operator of the file goes on with its state"
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
 	if recorded {
-		p.lose(s)
+		p.markLost(s)
 		return
 	}
 	s.Fate, s.warn = StateLost, true
 }
 
 // judge is the fate of state that an operator of the file has.
-func (p *statePlanner) judge(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
+func (p *statePlanner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
 	if layout != nil {
 		if err := layout.Check(n.Name, cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout); err != nil {
 			s.Reason = fmt.Sprintf("its state is of %q, and the file now needs %q", layout.Text, n.Op.StateLayout)
@@ -184,7 +184,7 @@ func (p *statePlanner) judge(s *OperatorState, n *dsl.Node, layout *statestore.S
 }
 
 // lose makes a run refuse, unless the loss is allowed.
-func (p *statePlanner) lose(s *OperatorState) {
+func (p *statePlanner) markLost(s *OperatorState) {
 	s.Fate, s.dropped = StateLost, p.mayDrop(s)
 	if s.dropped {
 		s.warn, s.Remedy = true, ""
@@ -200,13 +200,13 @@ func (p *statePlanner) mayDrop(s *OperatorState) bool {
 }
 
 // leftState is what the changelog holds of one operator.
-type leftState struct {
+type storedState struct {
 	keys   map[uint64]struct{} // by their hashes
 	layout *statestore.StateLayout
 }
 
 // surveyState reads the whole changelog and counts the live entries by kept name.
-func (p *statePlanner) surveyState(ctx context.Context) (map[string]*leftState, error) {
+func (p *statePlanner) scanChangelog(ctx context.Context) (map[string]*storedState, error) {
 	topic, err := p.client.DescribeTopic(ctx, p.plan.changelogTopic())
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil
@@ -214,14 +214,14 @@ func (p *statePlanner) surveyState(ctx context.Context) (map[string]*leftState, 
 	if err != nil {
 		return nil, err
 	}
-	if n := len(topic.Partitions); len(p.plan.stages) > 0 && n != p.graph.StatePartitions {
-		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", p.graph.StatePartitions, n, n)
+	if n := len(topic.Partitions); len(p.plan.stages) > 0 && n != p.settings.StatePartitions {
+		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", p.settings.StatePartitions, n, n)
 	}
 	from := map[client.TopicPartition]int64{}
 	for i := range topic.Partitions {
 		from[client.TopicPartition{Topic: topic.Name, Partition: int32(i)}] = 0
 	}
-	found, seed := map[string]*leftState{}, maphash.MakeSeed()
+	found, seed := map[string]*storedState{}, maphash.MakeSeed()
 	err = p.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {
@@ -229,7 +229,7 @@ func (p *statePlanner) surveyState(ctx context.Context) (map[string]*leftState, 
 		}
 		s := found[operator]
 		if s == nil {
-			s = &leftState{keys: map[uint64]struct{}{}}
+			s = &storedState{keys: map[uint64]struct{}{}}
 			found[operator] = s
 		}
 		h := maphash.Bytes(seed, key) + uint64(tp.Partition)

@@ -52,7 +52,7 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 			return nil
 		}
 	}
-	found, err := planner.stateFates(ctx)
+	found, err := planner.planAll(ctx)
 	if err != nil {
 		return fmt.Errorf("look for state that would be lost: %w", err)
 	}
@@ -79,7 +79,7 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
 		}
 	}
-	return p.rename(log)
+	return p.loadEpoch(log)
 }
 
 func sameKeys(a, b map[string]string) bool {
@@ -87,17 +87,17 @@ func sameKeys(a, b map[string]string) bool {
 }
 
 // afterChange has all state reviewed after an operator could not read its own.
-func (r *run) afterChange(changed *statestore.LayoutError) error {
-	if r.p.unreadable != nil {
+func (c *coordinator) afterLayoutError(changed *statestore.LayoutError) error {
+	if c.p.unreadable != nil {
 		return changed
 	}
-	r.p.unreadable, r.p.reviewed, r.owned = changed, false, false
+	c.p.unreadable, c.p.reviewed, c.owned = changed, false, false
 	return nil
 }
 
 // reportSources names the sources whose positions nobody goes on with.
 func (p *statePlanner) reportSources() {
-	gone := goneSources(p.log, p.last.names)
+	gone := removedSources(p.log, p.last.names)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		p.logger.Warn(fmt.Sprintf("no source goes on with the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; else its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])
@@ -106,7 +106,7 @@ func (p *statePlanner) reportSources() {
 
 // goneSources are the sources of the last epoch that no source of now goes on with, and the
 // number of their splits.
-func goneSources(log *splitsLog, now keptNames) map[string]int {
+func removedSources(log *splitsLog, now stableNames) map[string]int {
 	gone := map[string]int{}
 	owners, had := now.owners(dsl.Source), log.epoch.Names.owners(dsl.Source)
 	for k, s := range log.splits {

@@ -22,10 +22,10 @@ import (
 //     history. Those changes count since ever: see operators.SinceEver. A split's committed
 //     watermark is before that, too, while this lasts.
 type tableSplit struct {
-	streams *splitPeers
-	ever    bool // what is read counts since ever
-	quiet   time.Duration
-	over    bool // the streams have ended: nobody will ask for later changes
+	streams      *splitPeers
+	snapshot     bool // what is read counts since ever
+	quiet        time.Duration
+	streamsEnded bool // the streams have ended: nobody will ask for later changes
 }
 
 // tableQuiet is how long a table's split has nothing to read before it goes with the streams.
@@ -37,12 +37,12 @@ func (p *plan) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) 
 	if !p.tables[n] {
 		return nil
 	}
-	return &tableSplit{streams: streams, ever: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
+	return &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
 }
 
 // committed is the watermark to commit for a clock's.
 func (t *tableSplit) committed(watermark int64) int64 {
-	if t == nil || !t.ever || watermark == columnar.MinTime {
+	if t == nil || !t.snapshot || watermark == columnar.MinTime {
 		return watermark
 	}
 	return watermark - operators.Ever
@@ -57,35 +57,35 @@ func fromCommitted(watermark int64) int64 {
 }
 
 // stand moves the split's clock once nothing more came for as long as is needed.
-func (t *tableSplit) stand(c *splitClock, now time.Time) {
+func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
 	if c.atEndSince.IsZero() {
 		return
 	}
-	t.read(c)
+	t.endSnapshot(c)
 	if now.Sub(c.atEndSince) < t.quiet {
 		return
 	}
-	switch least, began := t.streams.stand(); {
+	switch least, began := t.streams.watermark(); {
 	case !began:
 	case least == columnar.MaxTime:
-		t.over = true
+		t.streamsEnded = true
 	default:
 		c.raise(addTime(least, 1))
 	}
 }
 
 // read notes that all that the source held has been read.
-func (t *tableSplit) read(c *splitClock) {
-	t.ever = false
+func (t *tableSplit) endSnapshot(c *splitClock) {
+	t.snapshot = false
 	c.raise(operators.SinceEver)
 }
 
 // sends is the watermark to pass on for a clock's; false: none.
-func (t *tableSplit) sends(watermark int64) (int64, bool) {
-	if t.over {
+func (t *tableSplit) outputWatermark(watermark int64) (int64, bool) {
+	if t.streamsEnded {
 		return columnar.MaxTime, true
 	}
-	if t.ever {
+	if t.snapshot {
 		return 0, false
 	}
 	return watermark, watermark != columnar.MinTime
@@ -93,7 +93,7 @@ func (t *tableSplit) sends(watermark int64) (int64, bool) {
 
 // stand is the least watermark of the splits that have one; false if none has. The end of time
 // is that of all.
-func (p *splitPeers) stand() (least int64, began bool) {
+func (p *splitPeers) watermark() (least int64, began bool) {
 	least = columnar.MaxTime
 	waits := false
 	for _, s := range p.seen {
@@ -112,7 +112,7 @@ func (p *splitPeers) stand() (least int64, began bool) {
 // event time, do not count, and an operator that reads changes is told how far these are.
 
 // brings says what a fragment's rows are for a keyed operator that it feeds.
-func (f *fragment) brings(n *dsl.Node) (stream, changes bool) {
+func (f *fragment) inputKinds(n *dsl.Node) (stream, changes bool) {
 	for i, edges := range n.Inputs {
 		for _, e := range edges {
 			if e.From != f.head && !slices.Contains(f.nodes, e.From) && !(slices.Contains(f.keyed, e.From) && e.From.IsLate(e.Port)) {
@@ -139,11 +139,11 @@ func joinsTable(n *dsl.Node) bool {
 }
 
 // expect tells the tasks of a stage what a sender brings.
-func (st *stage) expect(n *dsl.Node, sender int, f *fragment) {
+func (st *stage) registerSender(n *dsl.Node, sender int, f *fragment) {
 	if !joinsTable(n) {
 		return
 	}
-	stream, changes := f.brings(n)
+	stream, changes := f.inputKinds(n)
 	for _, t := range st.tasks {
 		if !stream && !changes {
 			t.min.each[sender] = columnar.MaxTime

@@ -30,7 +30,7 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
 		return err
 	}
-	if err := (aclChecker{p.job}).checkRights(ctx); err != nil {
+	if err := (aclChecker{p.job}).check(ctx); err != nil {
 		return err
 	}
 	if err := p.ensureTopics(ctx); err != nil {
@@ -167,7 +167,7 @@ func (p *Pipeline) openWriter(ctx context.Context) error {
 		}
 	}
 	if t, ok := p.writer.(transaction); ok {
-		t.SetTimeout(p.pace.timeout)
+		t.SetTimeout(p.limits.timeout)
 	}
 	if err := p.writer.init(ctx); err != nil {
 		return fmt.Errorf("take over the transactional id: %w", err)
@@ -186,7 +186,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 	if err != nil {
 		return fmt.Errorf("read the splits topic: %w", err)
 	}
-	if err := p.rename(log); err != nil {
+	if err := p.loadEpoch(log); err != nil {
 		return err
 	}
 	if err := p.reviewState(ctx, log); err != nil {
@@ -196,7 +196,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 	clear(p.last.topicIDs)
 	maps.Copy(p.last.topicIDs, log.epoch.TopicIDs)
 	if len(p.plan.stages) > 0 {
-		if err := p.last.identify(p.plan.changelogTopic(), p.backend.changelogID); err != nil {
+		if err := p.last.checkTopicID(p.plan.changelogTopic(), p.backend.changelogID); err != nil {
 			return err
 		}
 	}

@@ -44,13 +44,13 @@ type TrialOptions struct {
 // end of bounded ones, `max_ahead`, `max_skew` and checkpoints.
 type Trial struct {
 	p       *Pipeline
-	r       *run
+	r       *coordinator
 	g       *generation
 	log     *memoryLog
 	sources map[string]*trialSource
 	each    int        // rows per piece; 0 is all
 	rng     *rand.Rand // nil: pieces in their order
-	pieces  int        // given so far
+	chunks  int        // given so far
 }
 
 // Crash is a moment at which an epoch of a Trial loses all that is in memory.
@@ -87,7 +87,7 @@ func OpenTrial(ctx context.Context, o TrialOptions) (*Trial, error) {
 		return nil, err
 	}
 	t.p.writer, t.p.member, t.p.exchangeBytes = t.log, &client.Generation{}, unbounded
-	t.r = &run{p: t.p, ctx: ctx, owned: true}
+	t.r = &coordinator{p: t.p, ctx: ctx, owned: true}
 	if err := t.restart(ctx); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -155,14 +155,14 @@ func needRising(g *dsl.Graph) map[*dsl.Node]bool {
 func (t *Trial) Rows(source string, b *columnar.Batch) error {
 	s := t.sources[source]
 	if t.rng != nil {
-		return s.spread(&t.pieces, b)
+		return s.spread(&t.chunks, b)
 	}
-	s.add(&t.pieces, b, t.each)
+	s.add(&t.chunks, b, t.each)
 	return nil
 }
 
 // Advance moves a source's event time on, as a row of that time would in every partition.
-func (t *Trial) Advance(source string, to int64) { t.sources[source].advance(&t.pieces, to) }
+func (t *Trial) Advance(source string, to int64) { t.sources[source].advance(&t.chunks, to) }
 
 // Epoch runs what was given since the last one, and commits it. After a crash, or when a
 // row fails in an operator's code, it runs again as in a Pipeline.
@@ -218,8 +218,8 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 		}
 	}
 	e := newEpoch(t.p.last.number.Load() + 1)
-	meet := newRendezvous(t.g.parties)
-	t.g.open.Store(&barrierRequest{e, meet})
+	acks := newBarrierAcks(t.g.parties)
+	t.g.open.Store(&barrierRequest{e, acks})
 	for _, s := range t.g.splits {
 		if err := s.endEpoch(t.g.open.Load()); err != nil {
 			return false, err
@@ -231,13 +231,13 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 	if crash == BeforeCommit {
 		return false, errCrash
 	}
-	if err := t.r.conclude(e, meet); err != nil {
+	if err := t.r.commitIfNeeded(e, acks); err != nil {
 		return false, err
 	}
 	if crash == AfterCommit {
 		return true, errCrash
 	}
-	t.p.last.landed = false
+	t.p.last.unannounced = false
 	close(e.decided)
 	for _, task := range t.g.tasks {
 		if err := task.startEpoch(ctx, e); err != nil {
@@ -307,12 +307,12 @@ func (t *Trial) restart(ctx context.Context) error {
 		return err
 	}
 	p.options.FS = vfs.NewMem()
-	if err := p.rename(last); err != nil {
+	if err := p.loadEpoch(last); err != nil {
 		return err
 	}
 	p.last.number.Store(last.epoch.Epoch)
 	p.uncommitted.Store(0)
-	p.last.landed = false
+	p.last.unannounced = false
 	if err := t.restoreStates(); err != nil {
 		return err
 	}
@@ -329,7 +329,7 @@ func (t *Trial) restoreStates() error {
 	}
 	owners := map[string]*keyedState{}
 	for _, k := range p.backend.states {
-		owners[p.last.keptAs(k.node)] = k
+		owners[p.last.stableName(k.node)] = k
 		if err := p.backend.makeTasks(k); err != nil {
 			return fmt.Errorf("load state of operator %s: %w", k.node.Name, err)
 		}

@@ -18,17 +18,17 @@ import (
 // trialSource holds the rows that a Trial was given for one source, by partition. Like a
 // topic it keeps them, so that an epoch can be read again.
 type trialSource struct {
-	node       *dsl.Node
-	partitions [][]piece
-	times      *eventTime    // nil: the source declares none
-	top        int64         // the highest event time so far, over all partitions
-	home       map[int64]int // the partition of each event time, if rows are spread
-	start      int           // the partition of the first
-	rising     bool          // an operator counts a row as no earlier than those before it
+	node        *dsl.Node
+	partitions  [][]chunk
+	times       *eventTime    // nil: the source declares none
+	top         int64         // the highest event time so far, over all partitions
+	partitionOf map[int64]int // the partition of each event time, if rows are spread
+	start       int           // the partition of the first
+	rising      bool          // an operator counts a row as no earlier than those before it
 }
 
 // piece is what one Read brings.
-type piece struct {
+type chunk struct {
 	number int             // in the order in which the pieces were given to the Trial
 	rows   *columnar.Batch // nil: none
 	first  int64           // offset of the first row
@@ -38,7 +38,7 @@ type piece struct {
 }
 
 func newTrialSource(n *dsl.Node, partitions int) *trialSource {
-	s := &trialSource{node: n, partitions: make([][]piece, partitions), top: columnar.MinTime, home: map[int64]int{}}
+	s := &trialSource{node: n, partitions: make([][]chunk, partitions), top: columnar.MinTime, partitionOf: map[int64]int{}}
 	if n.EventTime != nil {
 		s.times = newEventTime(n)
 	}
@@ -80,10 +80,10 @@ func (s *trialSource) spread(number *int, b *columnar.Batch) error {
 		if s.node.RecordTimes {
 			at = recordTime(*number)
 		}
-		if _, known := s.home[at]; !known {
-			s.home[at] = (s.start + len(s.home)) % len(s.partitions)
+		if _, known := s.partitionOf[at]; !known {
+			s.partitionOf[at] = (s.start + len(s.partitionOf)) % len(s.partitions)
 		}
-		s.append(s.home[at], number, cutRows(b, i, i+1), s.top)
+		s.append(s.partitionOf[at], number, cutRows(b, i, i+1), s.top)
 		s.top = max(s.top, times[i])
 	}
 	s.advance(number, s.top)
@@ -100,13 +100,13 @@ func (s *trialSource) advance(number *int, to int64) {
 
 func (s *trialSource) append(partition int, number *int, rows *columnar.Batch, reached int64) {
 	before := int64(0)
-	if pieces := s.partitions[partition]; len(pieces) > 0 {
-		last := pieces[len(pieces)-1]
+	if chunks := s.partitions[partition]; len(chunks) > 0 {
+		last := chunks[len(chunks)-1]
 		if before = last.first; last.rows != nil {
 			before += int64(last.rows.Rows)
 		}
 	}
-	s.partitions[partition] = append(s.partitions[partition], piece{*number, rows, before, reached})
+	s.partitions[partition] = append(s.partitions[partition], chunk{*number, rows, before, reached})
 	*number++
 }
 
@@ -161,9 +161,9 @@ type trialReader struct {
 }
 
 // next is the piece that Read brings; nil if there is none yet.
-func (r *trialReader) next() *piece {
-	if pieces := r.source.partitions[r.split.Partition]; r.at < len(pieces) {
-		return &pieces[r.at]
+func (r *trialReader) next() *chunk {
+	if chunks := r.source.partitions[r.split.Partition]; r.at < len(chunks) {
+		return &chunks[r.at]
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (c *splitClock) observe(eventTimes, before []int64) {
 
 // top is the highest event time seen, as far as the watermark tells; MinTime before the
 // first row.
-func (c *splitClock) top() int64 {
+func (c *splitClock) maxEventTime() int64 {
 	if c.watermark == columnar.MinTime {
 		return columnar.MinTime
 	}
@@ -92,7 +92,7 @@ func (c *splitClock) tick(now time.Time, atEnd bool) {
 // lean gives a split that never had a row a place for its idle clock to start
 // from: where the others stand. (Its own watermark rises from there only once it
 // has been silent for idle, and the rise is committed like every other.)
-func (c *splitClock) lean(now time.Time, others int64) {
+func (c *splitClock) followPeers(now time.Time, others int64) {
 	if c.idle == 0 || others == columnar.MaxTime || others == columnar.MinTime {
 		return
 	}
@@ -117,17 +117,17 @@ func subtractTime(t, d int64) int64 {
 }
 
 // minimum is the watermark of a stage: the least over its senders.
-type minimum struct {
+type minWatermark struct {
 	each []int64
 	min  int64
 }
 
-func newMinimum(senders int) *minimum {
-	return &minimum{each: slices.Repeat([]int64{columnar.MinTime}, senders), min: columnar.MinTime}
+func newMinWatermark(senders int) *minWatermark {
+	return &minWatermark{each: slices.Repeat([]int64{columnar.MinTime}, senders), min: columnar.MinTime}
 }
 
 // set records a sender's watermark and says whether the minimum rose.
-func (m *minimum) set(sender int, t int64) bool {
+func (m *minWatermark) set(sender int, t int64) bool {
 	if t <= m.each[sender] {
 		return false
 	}

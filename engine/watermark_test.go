@@ -19,8 +19,8 @@ func TestWatermarkIgnoresBatchBoundaries(t *testing.T) {
 				c = newSplitClock(10*time.Microsecond, 0, c.watermark)
 			}
 			c.observe(times[cut:], before[cut:])
-			if !slices.Equal(before, want) || c.watermark != 190 || c.top() != 200 {
-				t.Errorf("cut %d, restart %t: before %v, watermark %d, highest time %d", cut, restart, before, c.watermark, c.top())
+			if !slices.Equal(before, want) || c.watermark != 190 || c.maxEventTime() != 200 {
+				t.Errorf("cut %d, restart %t: before %v, watermark %d, highest time %d", cut, restart, before, c.watermark, c.maxEventTime())
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func TestWatermarkOfEmptySplitFollowsPeers(t *testing.T) {
 	} {
 		c := newSplitClock(0, 5*time.Second, columnar.MinTime)
 		c.tick(time.Unix(0, 0), true)
-		if c.lean(time.Unix(test.seconds, 0), test.peers); c.watermark != test.want {
+		if c.followPeers(time.Unix(test.seconds, 0), test.peers); c.watermark != test.want {
 			t.Errorf("%+v: watermark %d", test, c.watermark)
 		}
 	}
@@ -68,7 +68,7 @@ func TestWatermarkOfEmptySplitFollowsPeers(t *testing.T) {
 // TestWatermarkMinimum compares all sequences of five updates by three senders with a model.
 func TestWatermarkMinimum(t *testing.T) {
 	for sequence := range 9 * 9 * 9 * 9 * 9 {
-		m, model := newMinimum(3), slices.Repeat([]int64{columnar.MinTime}, 3)
+		m, model := newMinWatermark(3), slices.Repeat([]int64{columnar.MinTime}, 3)
 		for rest, i := sequence, 0; i < 5; rest, i = rest/9, i+1 {
 			sender, w, old := rest%3, int64(rest/3%3), slices.Min(model)
 			model[sender] = max(model[sender], w)

@@ -47,7 +47,7 @@ func (t transaction) commit(ctx context.Context, g client.GroupMeta, offsets map
 	}
 	err := t.End(ctx, true)
 	if err != nil && !errors.Is(err, client.ErrAborted) {
-		return unsettled{err}
+		return inDoubtError{err}
 	}
 	return err
 }
@@ -91,28 +91,28 @@ func (p *plainWriter) abort(context.Context) error {
 
 // recorder is what sinks and changelogs write through: it counts the epoch's
 // bytes and wakes the coordinator when there are too many.
-type recorder struct {
-	ctx   context.Context
-	w     writer
-	bytes *atomic.Int64
-	limit int64
-	pulse pulse
+type epochWriter struct {
+	ctx    context.Context
+	w      writer
+	bytes  *atomic.Int64
+	limit  int64
+	wakeup notifier
 
-	refused *refusals
+	rejected *rejections
 }
 
 // Partitions implements connectors.LogWriter.
-func (r *recorder) Partitions(topic string) (int32, error) { return r.w.Partitions(r.ctx, topic) }
+func (r *epochWriter) Partitions(topic string) (int32, error) { return r.w.Partitions(r.ctx, topic) }
 
 // Append implements connectors.LogWriter.
-func (r *recorder) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
+func (r *epochWriter) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
 	return r.AppendWithHeaders(topic, partition, timestampMs, key, value, nil)
 }
 
 // AppendWithHeaders implements connectors.HeaderWriter.
-func (r *recorder) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
-	if err := r.refused.check(topic, key, value); err != nil {
-		return refusedRecord{err}
+func (r *epochWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
+	if err := r.rejected.check(topic, key, value); err != nil {
+		return rejectedRecord{err}
 	}
 	const overhead = 16 // of a record beside its key, value and headers
 	size := len(key) + len(value) + overhead
@@ -120,19 +120,19 @@ func (r *recorder) AppendWithHeaders(topic string, partition int32, timestampMs 
 		size += len(h.Key) + len(h.Value)
 	}
 	if n := r.bytes.Add(int64(size)); n >= r.limit {
-		r.pulse.beat()
+		r.wakeup.notify()
 	}
 	err := r.w.Append(topic, partition, timestampMs, key, value, headers...)
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, client.ErrRecordRefused) && !errors.As(err, new(*client.RefusedRecords)):
-		return refusedRecord{err}
+		return rejectedRecord{err}
 	}
 	return fmt.Errorf("write to %s/%d: %w", topic, partition, err)
 }
 
 // unsettled is an error of a commit that may or may not have happened.
-type unsettled struct{ error }
+type inDoubtError struct{ error }
 
-func (u unsettled) Unwrap() error { return u.error }
+func (u inDoubtError) Unwrap() error { return u.error }

@@ -23,16 +23,16 @@ type Difference struct {
 
 // compare finds the expected rows among those that came, in any order. A row is what was
 // expected if it has the values of all columns that the test names.
-func compare(expected *dsl.Rows, came *columnar.Batch, way Way) Check {
-	c := Check{Expected: expected, Came: came}
-	m := matching{of: slices.Repeat([]int{-1}, came.Rows)}
-	want, got := texts(expected.Batch), texts(came)
+func compare(expected *dsl.Rows, actual *columnar.Batch, way Way) Check {
+	c := Check{Expected: expected, Came: actual}
+	m := matching{of: slices.Repeat([]int{-1}, actual.Rows)}
+	want, got := texts(expected.Batch), texts(actual)
 	m.equal = func(e, g int) bool {
 		for _, col := range expected.Each[e].Named {
-			if way == Interleaved && isPosition(came.Schema, col) {
+			if way == Interleaved && isPosition(actual.Schema, col) {
 				continue
 			}
-			if !sameValue(came.Schema.Columns[col].Type, want[e][col], got[g][col]) {
+			if !sameValue(actual.Schema.Columns[col].Type, want[e][col], got[g][col]) {
 				return false
 			}
 		}
@@ -40,34 +40,34 @@ func compare(expected *dsl.Rows, came *columnar.Batch, way Way) Check {
 	}
 	var missing []int
 	for e := range expected.Each {
-		if !m.find(e, make([]bool, came.Rows)) {
+		if !m.find(e, make([]bool, actual.Rows)) {
 			missing = append(missing, e)
 		}
 	}
-	leastAlike := 1 // columns that are the same in two rows shown as one
-	if len(missing) == 1 && len(expected.Each) == came.Rows {
-		leastAlike = 0
+	minSimilarity := 1 // columns that are the same in two rows shown as one
+	if len(missing) == 1 && len(expected.Each) == actual.Rows {
+		minSimilarity = 0
 	}
 	for _, e := range missing {
-		alike, most := -1, leastAlike-1
+		closest, most := -1, minSimilarity-1
 		for g, taken := range m.of {
 			if taken >= 0 {
 				continue
 			}
 			same := 0
 			for _, col := range expected.Each[e].Named {
-				if sameValue(came.Schema.Columns[col].Type, want[e][col], got[g][col]) {
+				if sameValue(actual.Schema.Columns[col].Type, want[e][col], got[g][col]) {
 					same++
 				}
 			}
 			if same > most {
-				alike, most = g, same
+				closest, most = g, same
 			}
 		}
-		if alike >= 0 {
-			m.of[alike] = e
+		if closest >= 0 {
+			m.of[closest] = e
 		}
-		c.Differences = append(c.Differences, Difference{e, alike})
+		c.Differences = append(c.Differences, Difference{e, closest})
 	}
 	for g, taken := range m.of {
 		if taken < 0 {
@@ -87,7 +87,7 @@ func isPosition(s *columnar.Schema, col int) bool {
 // matching gives as many expected rows as possible a row that came. Taking the first that
 // fits is not enough: {a: 1} would take the only row that fits {a: 1, b: 2}.
 type matching struct {
-	equal func(expected, came int) bool
+	equal func(expected, actual int) bool
 	of    []int // the expected row of each row that came; -1: none
 }
 

@@ -30,11 +30,11 @@ func newSink(n *dsl.Node) *sink {
 			s.key = append(s.key, s.schema.Index(name))
 		}
 	}
-	s.open, s.committed = s.none(), s.none()
+	s.open, s.committed = s.emptyRows(), s.emptyRows()
 	return s
 }
 
-func (s *sink) none() *rows {
+func (s *sink) emptyRows() *rows {
 	r := &rows{}
 	for _, c := range s.schema.Columns {
 		r.cols = append(r.cols, columnar.NewBuffer(c.Type, 0))
@@ -57,12 +57,12 @@ func (s *sink) Committed(context.Context) error {
 		c.Gather(s.open.cols[i].Array(), nil)
 	}
 	s.committed.n += s.open.n
-	s.open = s.none()
+	s.open = s.emptyRows()
 	return nil
 }
 
 // Aborted implements connectors.AfterCommitSink.
-func (s *sink) Aborted() { s.open = s.none() }
+func (s *sink) Aborted() { s.open = s.emptyRows() }
 
 // Close implements connectors.AfterCommitSink.
 func (*sink) Close() error { return nil }
@@ -73,7 +73,7 @@ func (s *sink) take() *columnar.Batch {
 	for _, c := range s.committed.cols {
 		b.Cols = append(b.Cols, c.Array())
 	}
-	s.committed = s.none()
+	s.committed = s.emptyRows()
 	if s.key != nil {
 		return s.lastRows(b)
 	}

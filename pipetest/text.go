@@ -63,11 +63,11 @@ func (c *Check) table(to *strings.Builder) {
 			case d.Came < 0 && !named:
 				cells = append(cells, "")
 			case d.Came < 0:
-				cells = append(cells, c.shown(want[d.Expected][col], col))
+				cells = append(cells, c.cell(want[d.Expected][col], col))
 			case named && !sameValue(c.Came.Schema.Columns[col].Type, want[d.Expected][col], got[d.Came][col]):
-				cells = append(cells, c.shown(got[d.Came][col], col)+", not "+c.shown(want[d.Expected][col], col))
+				cells = append(cells, c.cell(got[d.Came][col], col)+", not "+c.cell(want[d.Expected][col], col))
 			default:
-				cells = append(cells, c.shown(got[d.Came][col], col))
+				cells = append(cells, c.cell(got[d.Came][col], col))
 			}
 		}
 		line(mark, cells, what)
@@ -95,7 +95,7 @@ func (c *Check) columns() []int {
 
 // shown is a value for a table: a text without quotes, unless it could be taken for
 // something else.
-func (c *Check) shown(value string, col int) string {
+func (c *Check) cell(value string, col int) string {
 	var text string
 	isText := c.Came.Schema.Columns[col].Type.Kind != columnar.JSON && json.Unmarshal([]byte(value), &text) == nil && value != "null"
 	if !isText || text == "" || text == "null" || text != strings.TrimSpace(text) || strings.ContainsAny(text, "\t\n\r") {

@@ -22,10 +22,10 @@ type Source struct {
 }
 
 // patience bounds every wait for a source.
-const patience = 20 * time.Second
+const readTimeout = 20 * time.Second
 
 // stop is one result of a reader: what it held, and the position after it.
-type stop struct {
+type readResult struct {
 	rows []string
 	next []byte
 }
@@ -73,22 +73,22 @@ func (s Source) splits(t *testing.T, src connectors.Source) []connectors.Split {
 }
 
 // readAll reads to the end of a split.
-func (s Source) readAll(t *testing.T, r connectors.Reader) []stop {
+func (s Source) readAll(t *testing.T, r connectors.Reader) []readResult {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), readTimeout)
 	defer cancel()
-	var stops []stop
+	var results []readResult
 	for {
 		got, err := r.Read(ctx)
 		if errors.Is(err, io.EOF) {
-			return stops
+			return results
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		stops = append(stops, stop{contents(t, got), slices.Clone(got.Next)})
+		results = append(results, readResult{contents(t, got), slices.Clone(got.Next)})
 		if got.AtEnd {
-			return stops
+			return results
 		}
 	}
 }
@@ -127,9 +127,9 @@ func contents(t *testing.T, got *connectors.Read) []string {
 	return rows
 }
 
-func flatten(stops []stop) []string {
+func flatten(results []readResult) []string {
 	var rows []string
-	for _, s := range stops {
+	for _, s := range results {
 		rows = append(rows, s.rows...)
 	}
 	return rows
@@ -167,13 +167,13 @@ func (s Source) resumes(t *testing.T) {
 	defer src.Close()
 	for _, split := range s.splits(t, src) {
 		r := s.open(t, src, split, nil)
-		stops := s.readAll(t, r)
+		results := s.readAll(t, r)
 		r.Close()
-		all := flatten(stops)
+		all := flatten(results)
 		taken := 0
-		for i, at := range stops {
+		for i, at := range results {
 			taken += len(at.rows)
-			if len(stops) > 50 && rng.IntN(len(stops)) > 50 && i < len(stops)-1 {
+			if len(results) > 50 && rng.IntN(len(results)) > 50 && i < len(results)-1 {
 				continue
 			}
 			other := src
@@ -201,7 +201,7 @@ func (s Source) replays(t *testing.T) {
 		return
 	}
 	for _, split := range s.splits(t, src) {
-		replay := func(from, until []byte) []stop {
+		replay := func(from, until []byte) []readResult {
 			r, err := again.Replay(t.Context(), split, from, until)
 			if err != nil {
 				t.Fatalf("replay split %s: %v", split.ID, err)
@@ -210,10 +210,10 @@ func (s Source) replays(t *testing.T) {
 			return s.readAll(t, r)
 		}
 		r := s.open(t, src, split, nil)
-		stops := s.readAll(t, r)
+		results := s.readAll(t, r)
 		r.Close()
-		for _, i := range rng.Perm(len(stops))[:min(len(stops), 5)] {
-			until, want := stops[i].next, flatten(stops[:i+1])
+		for _, i := range rng.Perm(len(results))[:min(len(results), 5)] {
+			until, want := results[i].next, flatten(results[:i+1])
 			got := replay(nil, until)
 			if len(got) > 0 && slices.Equal(flatten(got), want) {
 				cut := rng.IntN(len(got))

@@ -44,7 +44,7 @@ type sink struct {
 	before *written // the bytes that are kept
 	begins []byte   // the first of what the open epoch has written behind them
 	last   *handle  // of the last committed epoch; nil if there is none
-	lead   []byte   // what the first epoch writes in front of its rows
+	prefix []byte   // what the first epoch writes in front of its rows
 	buf    []byte
 	dirty  bool // something was written since the last Prepare
 }
@@ -115,7 +115,7 @@ func (s *sink) appendLines(lines []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.first && s.length == s.kept && len(s.buf) == 0 {
-		s.buf = append(s.buf, s.lead...)
+		s.buf = append(s.buf, s.prefix...)
 	}
 	s.buf = append(s.buf, lines...)
 	s.dirty = s.dirty || len(lines) > 0
@@ -189,22 +189,22 @@ func (s *sink) replace() error {
 	}
 	rows = append(rows, s.buf...)
 	if s.first {
-		rows = rows[len(s.lead):]
+		rows = rows[len(s.prefix):]
 	}
-	if err := s.leave(); err != nil {
+	if err := s.abandon(); err != nil {
 		return err
 	}
 	if err := s.begin(); err != nil {
 		return err
 	}
-	s.buf = append(append(s.buf[:0], s.lead...), rows...)
+	s.buf = append(append(s.buf[:0], s.prefix...), rows...)
 	return nil
 }
 
 // Commit implements connectors.StagedSink: the rows are where they belong since
 // Prepare.
 func (s *sink) Commit(_ context.Context, b []byte) error {
-	if err := s.took(b); err != nil {
+	if err := s.setLast(b); err != nil {
 		return err
 	}
 	s.keep(s.last)
@@ -212,7 +212,7 @@ func (s *sink) Commit(_ context.Context, b []byte) error {
 }
 
 // took notes the handle of the last committed epoch.
-func (s *sink) took(b []byte) error {
+func (s *sink) setLast(b []byte) error {
 	s.last = nil
 	if b == nil {
 		return nil
@@ -246,7 +246,7 @@ func (s *sink) unmark() error {
 // Recover implements connectors.StagedSink.
 func (s *sink) Recover(_ context.Context, last []byte) error {
 	s.buf, s.dirty = s.buf[:0], false
-	if err := s.took(last); err != nil {
+	if err := s.setLast(last); err != nil {
 		return err
 	}
 	if s.file == nil {
@@ -256,15 +256,15 @@ func (s *sink) Recover(_ context.Context, last []byte) error {
 		s.keep(s.last)
 	}
 	if !s.inPlace() {
-		return errors.Join(s.leave(), s.begin())
+		return errors.Join(s.abandon(), s.begin())
 	}
-	return errors.Join(s.cut(s.kept), s.settled())
+	return errors.Join(s.truncate(s.kept), s.unmarkIfCommitted())
 }
 
 // leave closes the file, which somebody has taken away, with what has committed.
-func (s *sink) leave() error {
+func (s *sink) abandon() error {
 	if s.before.is(s.file, s.kept) {
-		if err := s.cut(s.kept); err != nil {
+		if err := s.truncate(s.kept); err != nil {
 			return err
 		}
 	}
@@ -309,19 +309,19 @@ func (s *sink) begin() error {
 		if err := s.unmark(); err != nil {
 			return err
 		}
-		s.tellAppends()
+		s.warnIfReplaced()
 	}
 	if s.before, err = writtenTo(s.file, s.kept); err != nil {
 		return err
 	}
-	if err := s.findLead(); err != nil {
+	if err := s.findPrefix(); err != nil {
 		return err
 	}
-	return errors.Join(s.cut(s.kept), s.settled())
+	return errors.Join(s.truncate(s.kept), s.unmarkIfCommitted())
 }
 
 // tellAppends warns that another file has taken the place of the one that was written.
-func (s *sink) tellAppends() {
+func (s *sink) warnIfReplaced() {
 	if s.kept > 0 && s.last != nil {
 		s.logger.Warn("this is not the file that the pipeline wrote to last; new rows go behind what it holds", "file", s.path, "bytes", s.kept)
 	}
@@ -329,11 +329,11 @@ func (s *sink) tellAppends() {
 
 // findLead finds what the file needs in front of the first row: a header if it is empty, a
 // line end if its last line has none.
-func (s *sink) findLead() error {
-	s.lead = nil
+func (s *sink) findPrefix() error {
+	s.prefix = nil
 	if s.kept == 0 {
 		if h := s.writer.encoder.Header(); h != nil {
-			s.lead = append(append(s.lead, h...), '\n')
+			s.prefix = append(append(s.prefix, h...), '\n')
 		}
 		return nil
 	}
@@ -342,13 +342,13 @@ func (s *sink) findLead() error {
 		return fmt.Errorf("read %s: %w", s.path, err)
 	}
 	if last[0] != '\n' {
-		s.lead = []byte{'\n'}
+		s.prefix = []byte{'\n'}
 	}
 	return nil
 }
 
 // settled removes the mark if an epoch has committed to the file.
-func (s *sink) settled() error {
+func (s *sink) unmarkIfCommitted() error {
 	if s.first {
 		return nil
 	}
@@ -356,7 +356,7 @@ func (s *sink) settled() error {
 }
 
 // cut shortens the file to want, if it is longer.
-func (s *sink) cut(want int64) error {
+func (s *sink) truncate(want int64) error {
 	end, err := s.file.Seek(0, io.SeekEnd)
 	if err == nil && end > want {
 		err = s.file.Truncate(want)
@@ -374,7 +374,7 @@ func (s *sink) cut(want int64) error {
 func (s *sink) open() error {
 	f, err := os.OpenFile(s.path, os.O_RDWR|os.O_CREATE|openNow, 0o644)
 	if err != nil {
-		return s.explain(err)
+		return s.openError(err)
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
@@ -388,7 +388,7 @@ func (s *sink) open() error {
 }
 
 // explain says what to do about a file that cannot be opened.
-func (s *sink) explain(err error) error {
+func (s *sink) openError(err error) error {
 	advice := ""
 	if dir := filepath.Dir(s.path); isMissing(err) {
 		advice = fmt.Sprintf(": create the directory first (mkdir -p %s)", dir)

@@ -58,15 +58,15 @@ func (k *keyEncoder) encode(b *columnar.Batch, row int32) ([]byte, error) {
 // single is the key of one column.
 func (k *keyEncoder) single(b *columnar.Batch, c int, row int32) ([]byte, error) {
 	dst, err := appendText(k.buf[:0], b.Schema.Columns[c].Type, b.Cols[c], row)
-	return dst, inKey(b, c, err)
+	return dst, keyError(b, c, err)
 }
 
 func (k *keyEncoder) json(dst []byte, b *columnar.Batch, c int, row int32) ([]byte, error) {
 	dst, err := codec.AppendJSON(dst, b.Schema.Columns[c].Type, b.Cols[c], int(row))
-	return dst, inKey(b, c, err)
+	return dst, keyError(b, c, err)
 }
 
-func inKey(b *columnar.Batch, c int, err error) error {
+func keyError(b *columnar.Batch, c int, err error) error {
 	if err != nil {
 		return fmt.Errorf("key column %s: %w", b.Schema.Columns[c].Name, err)
 	}

@@ -72,14 +72,14 @@ func (r *reader) fill(ctx context.Context) error {
 			if r.next >= r.until {
 				return io.EOF
 			}
-			got, err := r.take(ctx)
+			got, err := r.nextFetch(ctx)
 			if got == nil || err != nil {
 				return err
 			}
 			r.fetched = got
 			r.records.Reset(got)
 		}
-		n, err := r.walk(targetBytes - size)
+		n, err := r.decodeFetch(targetBytes - size)
 		size += n
 		if err != nil {
 			return err
@@ -95,13 +95,13 @@ func (r *reader) fill(ctx context.Context) error {
 func (r *reader) taken() int { return r.decoder.Rows() + len(r.out.Errors) }
 
 // take is the next stretch of the partition; nil if there is none at hand.
-func (r *reader) take(ctx context.Context) (*client.Fetched, error) {
+func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 	if r.taken() > 0 {
 		got, _, err := r.cursor.TryNext()
-		return got, dress(err)
+		return got, wrapError(err)
 	}
 	if got, ok, err := r.cursor.TryNext(); ok {
-		return got, dress(err)
+		return got, wrapError(err)
 	}
 	wait, cancel := context.WithTimeout(ctx, connectors.Linger)
 	defer cancel()
@@ -109,11 +109,11 @@ func (r *reader) take(ctx context.Context) (*client.Fetched, error) {
 	if err != nil && wait.Err() != nil {
 		return nil, ctx.Err()
 	}
-	return got, dress(err)
+	return got, wrapError(err)
 }
 
 // dress gives a client's error the sentinel that the engine branches on.
-func dress(err error) error {
+func wrapError(err error) error {
 	var lost *client.OffsetOutOfRangeError
 	if errors.As(err, &lost) {
 		return fmt.Errorf("%w: %w", connectors.ErrOutOfRange, err)
@@ -122,7 +122,7 @@ func dress(err error) error {
 }
 
 // walk decodes records of the current stretch and returns their size in bytes.
-func (r *reader) walk(budget int) (int, error) {
+func (r *reader) decodeFetch(budget int) (int, error) {
 	size := 0
 	it := &r.records
 	for r.taken() < r.batchRows && size < budget {
@@ -130,11 +130,11 @@ func (r *reader) walk(budget int) (int, error) {
 			if err := it.Err(); err != nil {
 				return size, err
 			}
-			r.leave(r.fetched.Next)
+			r.finishFetch(r.fetched.Next)
 			return size, nil
 		}
 		if it.Offset >= r.until {
-			r.leave(r.until)
+			r.finishFetch(r.until)
 			return size, nil
 		}
 		r.next = it.Offset + 1
@@ -160,7 +160,7 @@ func (r *reader) walk(budget int) (int, error) {
 }
 
 // leave ends the walk over the current stretch.
-func (r *reader) leave(next int64) {
+func (r *reader) finishFetch(next int64) {
 	r.next, r.fetched = next, nil
 	r.records.Release()
 }

@@ -13,7 +13,7 @@ var _ connectors.Replayer = (*source)(nil)
 
 // Replay implements connectors.Replayer.
 func (s *source) Replay(ctx context.Context, split connectors.Split, from, until []byte) (connectors.Reader, error) {
-	r, err := s.replayed(ctx, split, until)
+	r, err := s.replayRange(ctx, split, until)
 	if err == nil && from != nil {
 		r.from, err = s.offset(ctx, client.TopicPartition{Topic: s.topic, Partition: split.Partition}, from)
 	}
@@ -25,7 +25,7 @@ func (s *source) Replay(ctx context.Context, split connectors.Split, from, until
 
 // Extent implements connectors.Replayer.
 func (s *source) Extent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
-	r, err := s.replayed(ctx, split, until)
+	r, err := s.replayRange(ctx, split, until)
 	e := connectors.Extent{Deleted: r.deleted}
 	if err != nil || r.from >= r.until {
 		return e, err
@@ -35,7 +35,7 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 	for cursor.Position() < r.until {
 		got, err := cursor.Next(ctx)
 		if err != nil {
-			return e, fmt.Errorf("look at the first record of %s: %w", split.ID, dress(err))
+			return e, fmt.Errorf("look at the first record of %s: %w", split.ID, wrapError(err))
 		}
 		var records client.Records
 		if records.Reset(got); records.Next() {
@@ -50,14 +50,14 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 }
 
 // replayed is a range of offsets that is read again.
-type replayed struct {
+type offsetRange struct {
 	from, until int64
 	deleted     int64 // records in front of it that the log no longer has
 }
 
 // replayed is what a pipeline has read that stands at until. Where it began with `start:
 // latest` nobody knows; then it is the whole partition up to there.
-func (s *source) replayed(ctx context.Context, split connectors.Split, until []byte) (r replayed, err error) {
+func (s *source) replayRange(ctx context.Context, split connectors.Split, until []byte) (r offsetRange, err error) {
 	if until == nil {
 		return r, nil
 	}

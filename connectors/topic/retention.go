@@ -18,9 +18,9 @@ import (
 type retention struct {
 	client *client.Client
 
-	mu    sync.Mutex
-	keep  time.Duration // guarded by mu; 0: for ever, or not known
-	asked time.Time     // guarded by mu
+	mu        sync.Mutex
+	keep      time.Duration // guarded by mu; 0: for ever, or not known
+	refreshed time.Time     // guarded by mu
 }
 
 // retentionAge is how long the answer is believed: the topic can be changed.
@@ -33,9 +33,9 @@ func (r *retention) oldest(topic string, now time.Time) int64 {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now.Sub(r.asked) >= retentionAge {
-		r.ask(topic)
-		r.asked = now
+	if now.Sub(r.refreshed) >= retentionAge {
+		r.refresh(topic)
+		r.refreshed = now
 	}
 	if r.keep == 0 {
 		return math.MinInt64
@@ -45,7 +45,7 @@ func (r *retention) oldest(topic string, now time.Time) int64 {
 
 // ask learns retention.ms; r.mu is held. Who may not read the configuration goes on
 // with what is known.
-func (r *retention) ask(topic string) {
+func (r *retention) refresh(topic string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	configs, err := r.client.TopicConfigs(ctx, topic)

@@ -13,18 +13,18 @@ import (
 
 // sink turns rows into records. It belongs to one goroutine.
 type sink struct {
-	topic   string
-	encoder codec.Encoder
-	key     *keyEncoder // nil: records have no key
-	turn    int32       // partition of the next batch without keys
-	kept    *retention  // nil: records carry the time of writing, not the event time
-	headers *headerEncoder
+	topic         string
+	encoder       codec.Encoder
+	key           *keyEncoder // nil: records have no key
+	nextPartition int32       // partition of the next batch without keys
+	retention     *retention  // nil: records carry the time of writing, not the event time
+	headers       *headerEncoder
 
 	value []byte // reused
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram, kept *retention) *sink {
-	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), kept: kept}
+	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), retention: kept}
 }
 
 // Write implements connectors.LogSink.
@@ -36,21 +36,21 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	if err := s.headers.begin(b); err != nil {
 		return err
 	}
-	keyless := s.turn % partitions
-	s.turn = keyless + 1
+	keyless := s.nextPartition % partitions
+	s.nextPartition = keyless + 1
 	now := time.Now()
-	oldest := s.kept.oldest(s.topic, now)
+	oldest := s.retention.oldest(s.topic, now)
 	write := func(row int32) error {
 		at := now.UnixMilli()
-		if s.kept != nil && b.EventTime != nil {
+		if s.retention != nil && b.EventTime != nil {
 			if at = max(b.EventTime[row]/1000, 0); at < oldest { // Kafka has no time before 1970
-				rowError(row, s.kept.expired(s.topic, at))
+				rowError(row, s.retention.expired(s.topic, at))
 				return nil
 			}
 		}
 		var value []byte // none deletes the key
-		gone := b.Back != nil && b.Back[row]
-		if !gone {
+		deleted := b.Back != nil && b.Back[row]
+		if !deleted {
 			if value, err = s.encoder.Encode(s.value[:0], b, row); err != nil {
 				rowError(row, err)
 				return nil
@@ -68,7 +68,7 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 			}
 		}
 		var headers []client.Header
-		if !gone {
+		if !deleted {
 			if headers, err = s.headers.row(row); err != nil {
 				rowError(row, err)
 				return nil

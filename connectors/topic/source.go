@@ -36,25 +36,25 @@ type source struct {
 // those of many partitions are smaller, down to leastRows.
 const (
 	sourceRows = 64 << 10
-	leastRows  = 512
+	minRows    = 512
 )
 
 func (s *source) readRows() int {
-	return min(s.batchRows, max(sourceRows/max(int(s.partitions.Load()), 1), leastRows))
+	return min(s.batchRows, max(sourceRows/max(int(s.partitions.Load()), 1), minRows))
 }
 
 // bufferBytes is what the partitions of a source have in memory before they are decoded,
 // all together.
 const (
 	bufferBytes = 32 << 20
-	answerBytes = 8 << 20 // of one fetch
+	fetchBytes  = 8 << 20 // of one fetch
 )
 
 func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoder func() (codec.Decoder, error)) *source {
 	c := client.New(Cluster(env), client.Options{})
 	return &source{
 		node: node, topic: topic, start: start, decoder: decoder, parts: env.Record, client: c, batchRows: batchRows,
-		fetcher: c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: answerBytes}),
+		fetcher: c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
 	}
 }
 
