@@ -1,8 +1,8 @@
-// Package connectors is the contract between Millrace and the outside: how a
-// source is read in splits from positions, how a sink makes an epoch's rows
-// visible exactly once (or says that it cannot), and how both are found.
+// Package connectors defines the interfaces that sources and sinks implement, and their registry.
+// A source is read in splits, from resumable positions. A sink makes each epoch's rows visible
+// exactly once, or declares a weaker Guarantee.
 //
-// A connector is one folder that registers a SourceSpec, a SinkSpec or both.
+// A connector is a package that registers a SourceSpec, a SinkSpec or both.
 package connectors
 
 import (
@@ -22,10 +22,10 @@ import (
 var (
 	// ErrTransient: try again with backoff.
 	ErrTransient = errors.New("transient")
-	// ErrOutOfRange: the position is no longer there (retention overtook it).
+	// ErrOutOfRange: retention has deleted the data at the position.
 	ErrOutOfRange = errors.New("position out of range")
-	// ErrRecordRefused: the topic does not take this record, however often it is sent.
-	// A LogSink reports it as the row's error and goes on.
+	// ErrRecordRefused: the topic permanently rejects this record. A LogSink reports it as a row
+	// error and continues.
 	ErrRecordRefused = errors.New("the topic does not take the record")
 	// ErrNoReplay: a Replayer cannot read this split again. The error that wraps it gives the
 	// reason, and is shown after the source's name.
@@ -34,44 +34,43 @@ var (
 
 // ---- sources ----
 
-// SourceSpec declares a source verb. The common keys format, schema and
-// event_time are the dsl's; the rest stands in Fields.
+// SourceSpec declares a source verb. Package dsl handles the common keys format, schema and
+// event_time; Fields declares the others.
 type SourceSpec struct {
 	Name    string
 	Summary string
 	Doc     string
 	Fields  []spec.Field
-	Formats []string // the formats it reads; nil means it makes rows itself and has no `format`
+	Formats []string // supported formats; nil if the source generates rows and has no `format`
 	Default string   // the default format
-	// Record is what the records have beside their value, for the common key `record`;
-	// nil if there is nothing. The source brings what Env.Record names.
+	// Record lists the metadata available to the common key `record`, if any. The source supplies
+	// the parts named in Env.Record.
 	Record  []Part
 	Example string
-	// Plan checks the configuration; no effects. Faults are *spec.Error.
+	// Plan validates the configuration without side effects. It reports faults as *spec.Error.
 	Plan func(SourceInput) (*SourcePlan, error)
 }
 
-// Part is something that a record has beside its value, such as its key.
+// Part is a piece of record metadata, such as the key.
 type Part struct {
 	Name string
 	Type columnar.Type
 	Doc  string
-	// Members says that there are many, each with a name of the user's: headers["trace"].
-	// Env.Record and Type are then about one of them, "headers.trace".
+	// Members marks a part that users index by name: headers["trace"]. Env.Record and Type then
+	// refer to one member, "headers.trace".
 	Members bool
 }
 
-// SourceInput is what a source's Plan may look at.
+// SourceInput is the argument of SourceSpec.Plan.
 type SourceInput struct {
 	Name   string
 	Config spec.Config
 	Format Format           // the zero Format if Formats is nil
-	Schema *columnar.Schema // what the pipeline declares; nil if it declares none
-	// Table says that the rows are changes of a table. A row that deletes the one of its key has
-	// Batch.Back, and needs values in the columns of the key only.
+	Schema *columnar.Schema // the declared schema, or nil
+	// Table marks the rows as table changes. A delete has Batch.Back and needs only key columns.
 	Table bool
-	Key   []string // the columns by which the table's rows are known; nil for a stream
-	// History says that the source has every change of the table since the beginning.
+	Key   []string // the table's key columns; nil for a stream
+	// History is set if the source holds every change since the table was created.
 	History bool
 }
 
@@ -81,50 +80,47 @@ type Format struct {
 	Config spec.Config
 }
 
-// SourcePlan is a checked source.
+// SourcePlan is a validated source.
 type SourcePlan struct {
 	Schema *columnar.Schema // of the rows
-	// Bounded says that every split ends by itself.
+	// Bounded is set if every split is finite.
 	Bounded bool
-	// SplitsEvery is how often the engine asks for new splits; 0 leaves it to the engine.
+	// SplitsEvery is the split discovery interval; 0 selects the engine's default.
 	SplitsEvery time.Duration
-	// Rereads says that a split can be opened while another Reader of it is open, and that
-	// neither notices the other. Where rows have no Timestamps, the engine then looks ahead
-	// for `max_ahead`; without it, no further than the rows of one Read.
+	// Rereads is set if a split supports independent concurrent Readers. If rows have no
+	// Timestamps, the engine then looks ahead beyond the current Read to check `max_ahead`.
 	Rereads bool
-	// Changes says that the rows are changes of a table and tell deletes themselves, so that a
-	// record without a value needs no column that is made of its key.
+	// Changes is set if the format itself encodes table deletes, so that a tombstone needs no
+	// column derived from its key.
 	Changes bool
-	// Whole says that the rows are a table that is read whole whenever it has changed: they
-	// have Positions.Reading, and Read.Complete ends each reading.
+	// Whole is set for a table that is reread in full whenever it changes. Its rows have
+	// Positions.Reading, and Read.Complete ends each reading.
 	Whole bool
 	// Origin optionally describes what the source reads. Its type is the connector's own;
 	// the engine looks for optional interfaces on it, such as LogOrigin.
 	Origin any
 	// Deprecated: Set Origin to a topic.Origin, and read it with LogTopic.
 	Topic string
-	// New makes the source. want lists the columns that are read downstream (nil:
-	// all); the others may be left out of decoding, and are null columns then.
+	// New creates the source. want lists the columns used downstream (nil: all); the source may
+	// skip decoding the others and leave them null.
 	New func(env Env, want []string) (Source, error)
 }
 
-// Env is what a connector may use of its worker.
+// Env is the runtime environment that a worker provides to a connector.
 type Env struct {
 	Pipeline string
 	Node     string
 	// Deprecated: Use topic.Cluster to get it and WithService to set it.
 	Cluster client.Cluster
-	// Dir is what relative paths are relative to: the working directory of the
-	// command, unless the pipeline runs on a server.
+	// Dir is the base of relative paths: the command's working directory, except on a server.
 	Dir string
 	// Stdout is where the stdout sink prints; never closed by a connector.
 	Stdout interface{ Write([]byte) (int, error) }
-	// Logger takes what a user should know of while the pipeline runs on; nil: nobody does.
+	// Logger receives non-fatal messages for the user. It may be nil.
 	Logger *slog.Logger
-	// Record names the parts of a record that a source has to bring; see Read.Record.
+	// Record names the record parts that a source must supply; see Read.Record.
 	Record []string
-	// Endless says that the pipeline has a source that never ends. Only then is it worth
-	// looking again at one that is Whole.
+	// Endless is set if any source is unbounded. Only then should a Whole source poll.
 	Endless bool
 
 	services []any
@@ -153,17 +149,14 @@ func Service[T any](e Env) (service T, ok bool) {
 
 // Source finds splits and opens them.
 type Source interface {
-	// Splits lists what there is to read. The engine calls it at the start and
-	// from time to time; a split keeps its ID for ever.
+	// Splits lists the current splits, at startup and periodically. A split's ID never changes.
 	Splits(ctx context.Context) ([]Split, error)
-	// Open reads a split from pos; nil means from where the configuration says a
-	// new pipeline starts.
+	// Open returns a Reader at pos, or at the configured start if pos is nil.
 	Open(ctx context.Context, s Split, pos []byte) (Reader, error)
 	Close() error
 }
 
-// Resumer is a Source whose splits depend on what was read, such as files that get other
-// names.
+// Resumer is a Source whose splits depend on what was already read, such as rotated files.
 type Resumer interface {
 	// Resume is called before each Splits, with the last committed position of every split
 	// that the source ever had, by the split's ID.
@@ -173,19 +166,19 @@ type Resumer interface {
 // Replayer is a Source that can be read again, for an operator whose state is rebuilt.
 // A Resumer is also asked for splits that it no longer lists, unless it is Whole.
 type Replayer interface {
-	// Replay opens a split for a Reader that ends (io.EOF) at the position until. From nil it
-	// brings all that a pipeline has read that stands there, as far as the source still has it.
-	// Any other from is a position that such a Reader has returned.
+	// Replay returns a Reader that ends with io.EOF at the position until. If from is nil, it
+	// yields everything that a pipeline at until has read and the source still holds. Otherwise
+	// from is a position that such a Reader has returned.
 	Replay(ctx context.Context, s Split, from, until []byte) (Reader, error)
-	// Extent is what Replay would read from nil. Until is nil if nothing was read.
+	// Extent describes what Replay would read from nil. until is nil if nothing was read.
 	Extent(ctx context.Context, s Split, until []byte) (Extent, error)
 }
 
-// Extent is how much there is to read again of a split.
+// Extent describes the replayable part of a split.
 type Extent struct {
-	Rows    int64     // about
+	Rows    int64     // approximate
 	From    time.Time // when the first of them was written; zero if unknown
-	Deleted int64     // rows in front of them that are no longer there, about
+	Deleted int64     // approximate number of earlier rows that no longer exist
 	Missing string    // names the files that held the deleted rows, if any
 	Changed bool      // a Whole table is no longer the one that was read; Replay reads the new one
 	Ended   bool      // a bounded split had been read to its end
@@ -204,47 +197,43 @@ type Split struct {
 
 // Reader reads one split in order. One goroutine at a time calls it.
 type Reader interface {
-	// Read waits for rows, ctx or its own linger (at most 100 ms), whichever is
-	// first. The result is lent until the next call. io.EOF (with no rows) is the
-	// end of a bounded split. Reading again after an error starts at the same row.
+	// Read waits until rows arrive, ctx is done or at most Linger has passed. The result is valid
+	// until the next call. A bounded split ends with io.EOF and no rows. After an error, the next
+	// Read resumes at the same row.
 	Read(ctx context.Context) (*Read, error)
-	// Committed says that everything before pos is durable downstream. Repeatable;
-	// may be skipped.
+	// Committed confirms that all rows before pos are durable. Calls may repeat or be skipped.
 	Committed(ctx context.Context, pos []byte) error
 	Close() error
 }
 
 // Read is the result of one Reader.Read.
 type Read struct {
-	// Batch holds the rows that decoded; Rows may be 0. Batch.Pos.Offset is always
-	// set here. EventTime and Before are the engine's to fill.
+	// Batch holds the decoded rows, possibly none. The source always sets Batch.Pos.Offset; the
+	// engine fills in EventTime and Before.
 	Batch *columnar.Batch
 	// Errors are the rows that did not decode, by ascending offset.
 	Errors []DecodeError
-	// Warning says what is odd about rows that did decode, such as times of January
-	// 1970; "" if nothing is. The engine logs the same text once.
+	// Warning describes suspicious rows that did decode, such as times in January 1970. The engine
+	// logs each distinct text once.
 	Warning string
 	// Next is the position after everything in this result.
 	Next []byte
-	// Timestamps are the records' own timestamps (log append or create time,
-	// microseconds), Batch.Rows long, or nil if the source has none. MinTime is none: the
-	// row's is then that of the row before it.
+	// Timestamps holds each row's record timestamp (log append or create time) in microseconds, or
+	// is nil if the source has none. A row with MinTime inherits the previous row's.
 	Timestamps []int64
 	// Record has a column for each name of Env.Record, in that order and Batch.Rows long.
 	Record []arrow.Array
-	// Complete is the number of the reading that ends with these rows; 0: none does. See
-	// SourcePlan.Whole.
+	// Complete numbers the reading that these rows finish, or is 0. See SourcePlan.Whole.
 	Complete int64
-	// AtEnd says that the position equals the end of the log as the last fetch saw
-	// it; what idleness is measured by. False if unknown.
+	// AtEnd is set if the reader is known to have caught up. It drives idle detection.
 	AtEnd bool
 }
 
-// DecodeError is one input record that is not a row.
+// DecodeError describes an input record that failed to decode.
 type DecodeError struct {
 	Offset int64
-	Raw    []byte // the record's bytes, lent
-	Key    []byte // a log record's key, lent
+	Raw    []byte // the record's bytes; valid until the next Read
+	Key    []byte // a log record's key; valid until the next Read
 	Err    error
 }
 
@@ -267,7 +256,7 @@ func (g Guarantee) String() string {
 	return [...]string{"exactly once", "at least once", "at most once"}[g]
 }
 
-// SinkSpec declares a sink verb. The common keys key and format are the dsl's.
+// SinkSpec declares a sink verb. Package dsl handles the common keys key and format.
 type SinkSpec struct {
 	Name    string
 	Summary string
@@ -276,9 +265,8 @@ type SinkSpec struct {
 	Formats []string
 	Default string
 	Example string
-	// Tables says that the sink replaces and deletes rows: of a table it gets rows to set, and
-	// rows that are gone, which have Batch.Back. Others get each change as a row with a first
-	// column `change`, ChangeSet or ChangeDelete.
+	// Tables is set if the sink applies upserts and deletes (rows with Batch.Back). Other sinks
+	// receive table changes with a leading column `change`: ChangeSet or ChangeDelete.
 	Tables bool
 	Plan   func(SinkInput) (*SinkPlan, error)
 }
@@ -290,42 +278,40 @@ const (
 	ChangeDelete = "delete"
 )
 
-// SinkInput is what a sink's Plan may look at.
+// SinkInput is the argument of SinkSpec.Plan.
 type SinkInput struct {
 	Name   string
 	Config spec.Config
 	Format Format
 	Schema *columnar.Schema // of the rows that arrive
 	Key    []spec.Value     // the common key `key`: column names, checked to exist
-	Table  bool             // the rows are a table's; Key is then its key, and empty for one of one row
+	Table  bool             // the input is a table with key Key, which is empty for a single-row table
 }
 
-// SinkPlan is a checked sink. Exactly one of Log, Staged and AfterCommit is set.
+// SinkPlan is a validated sink. Exactly one of Log, Staged and AfterCommit is set.
 type SinkPlan struct {
 	Guarantee Guarantee
 	Topic     string // of a log sink, for explain and for creating the topic
 
-	// Log makes a sink whose rows go into the epoch's transaction.
+	// Log creates a sink that writes into the epoch's transaction.
 	Log func(Env) (LogSink, error)
-	// Staged makes a sink with prepare and commit.
+	// Staged creates a two-phase commit sink.
 	Staged func(Env) (StagedSink, error)
-	// AfterCommit makes a sink that acts once the epoch is committed.
+	// AfterCommit creates a sink that delivers rows once the epoch has committed.
 	AfterCommit func(Env) (AfterCommitSink, error)
 }
 
-// StagedSink makes rows durable but invisible, and visible once the epoch's
-// transaction has committed. Commit and Recover may be called again with the
-// same handles after a crash and must then do nothing more.
+// StagedSink is a two-phase commit sink: rows become durable first, and visible after the epoch
+// commits. Commit and Recover must be idempotent, since a crash can repeat them.
 type StagedSink interface {
 	Write(b *columnar.Batch, rowError func(row int32, err error)) error
-	// Prepare makes everything written since the last Prepare durable. The handle
-	// is stored in the epoch's transaction; nil means that there is nothing.
+	// Prepare makes everything written since the last Prepare durable. The engine stores the handle
+	// in the epoch's transaction; nil means that nothing was written.
 	Prepare(ctx context.Context, epoch uint64) (handle []byte, err error)
 	// Commit makes the handle's rows visible.
 	Commit(ctx context.Context, handle []byte) error
-	// Recover is called before the first Write of a life and after every abort,
-	// with the handle of the last committed epoch (nil if there never was one): it
-	// commits that and removes whatever is beyond it.
+	// Recover commits last, the latest committed handle (nil if none), and discards everything
+	// after it. The engine calls it before the first Write and after every abort.
 	Recover(ctx context.Context, last []byte) error
 	Close() error
 }
@@ -347,14 +333,13 @@ type StagedWriter interface {
 	Close() error
 }
 
-// AfterCommitSink acts on rows after their epoch has committed. Nothing keeps
-// them for it: a crash between the commit and the act loses them.
+// AfterCommitSink delivers rows after their epoch has committed. A crash in between loses them.
 type AfterCommitSink interface {
 	// Write keeps a copy of the rows, encoded.
 	Write(b *columnar.Batch, rowError func(row int32, err error)) error
 	// Committed delivers what was written since the last Committed or Aborted.
 	Committed(ctx context.Context) error
-	// Aborted forgets it.
+	// Aborted discards those rows.
 	Aborted()
 	Close() error
 }

@@ -38,16 +38,15 @@ type LogSink interface {
 
 // LogWriter is the epoch's open transaction.
 type LogWriter interface {
-	// Partitions is the number of partitions of a topic (created if need be).
+	// Partitions returns a topic's partition count, creating the topic if necessary.
 	Partitions(topic string) (int32, error)
-	// Append adds one record. key and value are copied. timestampMs is the record's
-	// timestamp. key nil means no key. ErrRecordRefused is about this record alone;
-	// after another error nothing more can be appended.
+	// Append adds one record, copying key and value; a nil key means no key. ErrRecordRefused
+	// affects only this record. After any other error, all further appends fail.
 	Append(topic string, partition int32, timestampMs int64, key, value []byte) error
 }
 
-// HeaderWriter is a LogWriter that writes headers, too. The engine's is one.
+// HeaderWriter is a LogWriter that also writes headers. The engine's writer implements it.
 type HeaderWriter interface {
-	// AppendWithHeaders is LogWriter.Append of a record with headers, which are copied.
+	// AppendWithHeaders is like LogWriter.Append, with headers. It copies them.
 	AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error
 }

@@ -18,8 +18,7 @@ type Registry struct {
 // Default is the registry that RegisterSource and RegisterSink fill.
 var Default = &Registry{}
 
-// RegisterSource adds a source to the default registry; it panics on a fault of
-// the program: no name, no Plan, a name twice.
+// RegisterSource adds a source to Default. It panics on a nil Plan or an empty or duplicate name.
 func RegisterSource(s *SourceSpec) {
 	if err := Default.AddSource(s); err != nil {
 		panic(err)
@@ -80,14 +79,14 @@ func (r *Registry) Sink(name string) (*SinkSpec, bool) {
 	return s, ok
 }
 
-// Sources is all sources by name.
+// Sources returns all sources, sorted by name.
 func (r *Registry) Sources() []*SourceSpec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return sortedByName(r.sources)
 }
 
-// Sinks is all sinks by name.
+// Sinks returns all sinks, sorted by name.
 func (r *Registry) Sinks() []*SinkSpec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -14,20 +14,20 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// right is something that a pipeline has to be allowed.
+// permission is an ACL that a pipeline needs.
 type permission struct {
-	operations string // as the flag --operation takes them: "read,write"
-	resource   string // as the flag for its name is called: topic, group, transactional-id
+	operations string // value of --operation: "read,write"
+	resource   string // name of the resource flag: topic, group or transactional-id
 	name       string
 }
 
-// RightsMissing says that the log does not allow a pipeline what it takes.
+// RightsMissing is the error of a pipeline that lacks ACLs.
 type RightsMissing struct {
 	Pipeline  string
-	Principal string // who is not allowed, "" if that is not known
-	Cause     error  // what was refused; nil if nothing was tried yet
+	Principal string // "" if unknown
+	Cause     error  // the denied request; nil if the startup check failed
 
-	permissions []permission // none if they cannot be told
+	permissions []permission // empty if they cannot be determined
 }
 
 func (e *RightsMissing) Error() string {
@@ -45,11 +45,10 @@ func (e *RightsMissing) Error() string {
 	return s
 }
 
-// Unwrap gives client.ErrNotAuthorized, and the cause.
+// Unwrap returns client.ErrNotAuthorized and the cause.
 func (e *RightsMissing) Unwrap() []error { return []error{client.ErrNotAuthorized, e.Cause} }
 
-// Commands are the commands that give the rights, one for each set of operations
-// and kind of resource.
+// Commands returns commands that grant the missing ACLs, one per operation set and resource type.
 func (e *RightsMissing) Commands() []string {
 	principal := e.Principal
 	if principal == "" {
@@ -72,7 +71,7 @@ func (e *RightsMissing) Commands() []string {
 
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:@=-]+$`)
 
-// shellWord quotes what a shell would take apart, such as the name in a certificate.
+// shellWord quotes s for a shell if necessary, as for a certificate's distinguished name.
 func shellWord(s string) string {
 	if plainWord.MatchString(s) {
 		return s
@@ -80,14 +79,14 @@ func shellWord(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// topicRight is what a pipeline does with one topic.
+// topicPermission holds the operations that a pipeline performs on one topic.
 type topicPermission struct {
 	topic      string
 	operations client.Operations
-	own        bool // nobody else makes it
+	own        bool // an internal topic, which only the pipeline creates
 }
 
-// topicRights are what the pipeline takes on topics, in the graph's order.
+// topicPermissions returns the topic permissions that the pipeline needs, in graph order.
 func (p *plan) topicPermissions() []topicPermission {
 	const both = client.ReadOperation | client.WriteOperation
 	all := []topicPermission{{p.splitsTopic(), both, true}}
@@ -114,9 +113,8 @@ func (p *plan) topicPermissions() []topicPermission {
 // aclChecker works out which ACLs a pipeline lacks.
 type aclChecker struct{ *job }
 
-// checkRights finds out before anything is done whether the log allows what the
-// pipeline does with topics, as far as it tells. A sink's first row may come hours
-// later.
+// check verifies topic ACLs at startup, as far as the broker reports them. Otherwise a sink might
+// fail only hours later, at its first row.
 func (a aclChecker) check(ctx context.Context) error {
 	permissions, err := a.missingOnTopics(ctx, nil)
 	if err != nil || len(permissions) == 0 {
@@ -125,7 +123,7 @@ func (a aclChecker) check(ctx context.Context) error {
 	return &RightsMissing{Pipeline: a.plan.graph.Name, Principal: a.options.Principal, permissions: a.withMembership(permissions)}
 }
 
-// explainDenial is a refusal with the rights that are missing.
+// explainDenial adds the missing ACLs to an authorization error.
 func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool) error {
 	if missing := (*RightsMissing)(nil); errors.As(cause, &missing) {
 		return cause
@@ -136,7 +134,7 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 	}
 	name := a.plan.graph.Name
 	switch {
-	case !joined: // it will take these next
+	case !joined: // the pipeline needs these next
 		permissions = a.withMembership(permissions)
 	case errors.Is(cause, kerr.GroupAuthorizationFailed):
 		permissions = append(permissions, permission{"read", "group", name})
@@ -146,8 +144,7 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 	return &RightsMissing{Pipeline: name, Principal: a.options.Principal, Cause: cause, permissions: permissions}
 }
 
-// withMembership adds what a pipeline takes beside topics. Brokers tell nobody
-// whether he has these rights before he uses them.
+// withMembership adds the group and transactional ID ACLs, which cannot be checked before use.
 func (a aclChecker) withMembership(permissions []permission) []permission {
 	permissions = append(permissions, permission{"read", "group", a.plan.graph.Name})
 	if a.options.AtLeastOnce {
@@ -156,9 +153,8 @@ func (a aclChecker) withMembership(permissions []permission) []permission {
 	return append(permissions, permission{"write", "transactional-id", a.transactionalID()})
 }
 
-// lackingTopics asks the log for the rights on topics and returns those that are
-// missing. A cause that is a refusal of a topic tells about topics that are not
-// there yet too.
+// missingOnTopics returns the topic ACLs that the pipeline lacks. If cause is a topic
+// authorization error, it also covers topics that do not exist yet.
 func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permission, error) {
 	all := a.plan.topicPermissions()
 	names := make([]string, len(all))
@@ -175,7 +171,7 @@ func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permiss
 		has := have[t.topic]
 		lacks := t.operations &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
-		if has.Missing && has.Allowed == 0 { // nothing is told of it
+		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
 			lacks = 0
 		}
 		if has.Missing && rejected || hidden && t.own { // a hidden one may have to be created too

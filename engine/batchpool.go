@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// carried is a batch that owns its memory: the rows of one message of the
-// exchange. It is filled by the sender, read by the task, and filled again.
+// pooledBatch holds a copy of the rows of one exchange message. The sender fills it, and the
+// receiving task returns it to its pool.
 type pooledBatch struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer // nil where the column is not copied
@@ -67,7 +67,7 @@ func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32,
 	c.message.bytes = c.bytes()
 }
 
-// bytes is the memory that the batch holds, which may have been filled with more rows before.
+// bytes returns the capacity of the batch's buffers, which can exceed their contents.
 func (c *pooledBatch) bytes() int {
 	n := cap(c.back) + 8*(cap(c.times)+cap(c.pos.Offset)+cap(c.keys.Hash)) + 4*(cap(c.keys.Off)+cap(c.keys.Partition)) + cap(c.keys.Data)
 	for _, col := range c.cols {
@@ -87,19 +87,17 @@ func gather[T any](dst, src []T, rows []int32) []T {
 	return dst
 }
 
-// spares keeps carried batches between uses, for all senders of an input and all its tasks.
-// A sync.Pool would forget them at every garbage collection, just when memory is
-// turned over fast. The one that came back last goes out first: it is still in the
-// processor's cache.
+// batchPool recycles batches among all senders and tasks of one input. It is LIFO, for cache
+// locality. A sync.Pool would be emptied by every garbage collection, just when load is high.
 type batchPool struct {
 	create func() *pooledBatch
 
 	mu    sync.Mutex
 	idle  []*pooledBatch // guarded by mu
-	bytes int            // of kept; guarded by mu
+	bytes int            // total size of idle; guarded by mu
 }
 
-// spareBytes bounds the memory of the batches kept.
+// poolBytes bounds the memory of a pool's idle batches.
 const poolBytes = 16 << 20
 
 func (s *batchPool) get() *pooledBatch {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// builder makes the running things of one generation from the plan.
+// builder instantiates the plan for one generation.
 type builder struct {
 	p         *Pipeline
 	ctx       context.Context // the generation's
@@ -25,7 +25,7 @@ type builder struct {
 	closers   []func() error
 }
 
-// makeStages makes the stages with their inboxes; splits are the sources' splits.
+// makeStages creates the stages and their inboxes for the given splits.
 func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	feeding, shared := map[*dsl.Node]int{}, &memoryBudget{limit: b.p.exchangeBytes}
 	for _, f := range b.p.plan.sources {
@@ -55,7 +55,7 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	}
 }
 
-// exchangeBytes is the allowance of the inboxes of a pipeline.
+// exchangeBytes is the memory budget of all inboxes of a pipeline.
 const exchangeBytes = 32 << 20
 
 // chain instantiates a fragment.
@@ -121,12 +121,12 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 	return c, nil
 }
 
-// port is the chain's port of that name, made on first use.
+// port returns a port of the chain, creating it on first use.
 func (b *builder) port(c *chain, key portKey) *port {
 	p := c.ports[key]
 	if p == nil {
 		p = &port{count: &counter{}}
-		if key.node != nil && !key.node.IsLate(key.name) && key.name != errorsPort { // those are counted apart
+		if key.node != nil && !key.node.IsLate(key.name) && key.name != errorsPort { // late and error rows are counted separately
 			p.count = &b.p.stats[key.node].out
 		}
 		c.ports[key] = p
@@ -177,7 +177,7 @@ func (b *builder) sink(n *dsl.Node, g *gate, fails *failureSink) (consumer, erro
 	return s, nil
 }
 
-// keyedTask finishes a task of a stage: its operator and the chain behind it.
+// keyedTask opens a task's operator and builds its downstream chain.
 func (b *builder) keyedTask(t *task, f *fragment) error {
 	var err error
 	if t.chain, err = b.chain(f, t.gate); err != nil {
@@ -189,7 +189,7 @@ func (b *builder) keyedTask(t *task, f *fragment) error {
 	}
 	if err := t.view.CheckLayoutSince(cmp.Or(t.node.Op.OldestState, t.node.Op.StateVersion), t.node.Op.StateVersion, t.node.Op.StateLayout); err != nil {
 		if changed := (*statestore.LayoutError)(nil); errors.As(err, &changed) {
-			changed.Operator = t.node.Name // and not the name that it had on its first day
+			changed.Operator = t.node.Name // rather than its stable name
 			return changed
 		}
 		return fmt.Errorf("operator %s: %w", t.node.Name, err)
@@ -202,13 +202,12 @@ func (b *builder) keyedTask(t *task, f *fragment) error {
 		return err
 	}
 	if t.tables != nil && !slices.ContainsFunc(t.tables.each, func(w int64) bool { return w != columnar.MaxTime }) {
-		return t.advanceTables(columnar.MaxTime) // a table without any split is known
+		return t.advanceTables(columnar.MaxTime) // a table without splits is complete
 	}
 	return nil
 }
 
-// split makes the task of one split of a source, at its committed position, or, if
-// it is new, with the watermark arrival.
+// split creates a split's task at its committed position. arrival is a new split's watermark.
 func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, peers *splitPeers, arrival int64) (*splitTask, error) {
 	n := f.head
 	key := splitKey{n.Name, s.ID}
@@ -258,7 +257,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 	return t, nil
 }
 
-// close releases what was built, the last first.
+// close releases what was built, in reverse order.
 func (b *builder) close() error {
 	var first error
 	for i := len(b.closers) - 1; i >= 0; i-- {

@@ -8,33 +8,29 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// chain is one goroutine's share of the pipeline: everything from a head (a
-// source's split, or a keyed operator) down to the next exchanges and sinks.
-// Rows are pushed through it by calls, a batch at a time; nothing is queued and
-// nothing of a batch outlives the call, so buffers are reused batch after batch.
-//
-// The same stateless node may stand in several chains (two sources merged by
-// `from: [a, b]`): it is instantiated once in each.
+// chain is an operator chain, run by one goroutine: everything from a split or a keyed operator
+// to the next exchanges and sinks. Batches pass through it by direct calls and are never
+// retained, so buffers can be reused. A stateless node with merged inputs (`from: [a, b]`) has
+// one instance in each chain that feeds it.
 type chain struct {
 	ports     map[portKey]*port
-	nodes     []*opNode    // stateless operators in topological order
-	exchanges []*exchange  // exchanges that this chain feeds
+	nodes     []*opNode // stateless operators in topological order
+	exchanges []*exchange
 	fails     *failureSink // where row errors go
 }
 
-// portKey names a port of a node in this chain; the node nil is the pipeline's
-// own port `errors`.
+// portKey identifies a node's port. A nil node denotes the pipeline-wide port `errors`.
 type portKey struct {
 	node *dsl.Node
 	name string
 }
 
-// consumer takes the batches of one port. A batch is lent for the call.
+// consumer receives the batches of one port. It must not retain them.
 type consumer interface {
 	push(b *columnar.Batch) error
 }
 
-// port fans a node's rows out to whoever reads them and counts them.
+// port counts a node's rows and fans them out to its consumers.
 type port struct {
 	outs  []consumer
 	count *counter
@@ -59,8 +55,7 @@ type opNode struct {
 	op    operators.Operator
 	out   *nodeOutput
 	stats *nodeStats
-	// suspect is careful after a failure in this node's code: rows go in one by
-	// one, and the one that fails goes to the error port.
+	// isolation feeds rows singly after a failure; the failing one goes to the error port.
 	isolation *isolation
 }
 
@@ -105,7 +100,7 @@ type nodeOutput struct {
 	ports map[string]*port
 	fails *failureSink
 
-	latest *int64 // if not nil: behind the latest event time emitted
+	latest *int64 // if not nil, tracks the highest emitted event time plus one
 }
 
 // Emit implements operators.Output.
@@ -127,8 +122,7 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	return downstream(p.push(b))
 }
 
-// RowError implements operators.Output. A row that is taken back fails as it did when it was
-// added, and that was reported.
+// RowError implements operators.Output. It skips retractions: their insert already failed.
 func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 	if b.Back != nil && b.Back[row] {
 		return
@@ -136,20 +130,19 @@ func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 	o.fails.row(o.node, b, row, cause)
 }
 
-// push runs a batch from the chain's head through everything.
+// push sends a batch through the chain, starting at a port of its head.
 func (c *chain) push(node *dsl.Node, name string, b *columnar.Batch) error {
 	return c.ports[portKey{node, name}].push(b)
 }
 
-// effective says of the rows that follow, changes of a table, where their split stands and
-// whether they count since ever.
+// setTableTime sets the watermark and snapshot flag for the table changes that follow.
 func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
 	for _, s := range c.exchanges {
 		s.tableWatermark, s.snapshot = tableWatermark, snapshot
 	}
 }
 
-// watermark lets stateless operators see the watermark, then sends it on.
+// watermark delivers t to the stateless operators, then sends it downstream.
 func (c *chain) watermark(t int64) error {
 	for _, n := range c.nodes {
 		if err := guard(n.node, func() error { return n.op.Watermark(t, n.out) }); err != nil {
@@ -167,7 +160,7 @@ func (c *chain) watermark(t int64) error {
 	return nil
 }
 
-// complete tells the operators right behind a source that they have all rows of a reading.
+// complete notifies the operators directly downstream of a source that a reading has ended.
 func (c *chain) complete(source *dsl.Node, reading int64) error {
 	for _, out := range c.ports[portKey{source, mainPort}].outs {
 		if in, ok := out.(*exchangeInput); ok {
@@ -179,7 +172,7 @@ func (c *chain) complete(source *dsl.Node, reading int64) error {
 	return nil
 }
 
-// barrier ends the epoch for everyone that this chain feeds.
+// barrier flushes error rows and sends the epoch barrier downstream.
 func (c *chain) barrier() error {
 	if err := c.fails.flush(); err != nil {
 		return err

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// flusher makes checkpoints durable beside the tasks: a flush waits for the disk,
-// and tasks must not.
+// flusher syncs checkpoints in the background, so that tasks never wait for the disk.
 type flusher struct {
 	store *statestore.Store
 	want  notifier
@@ -44,24 +43,24 @@ func (f *flusher) run() {
 	}
 }
 
-// ask has everything flushed that was written so far.
+// request schedules a flush of everything written so far.
 func (f *flusher) request() { f.want.notify() }
 
-// failed is the error of a flush that failed.
+// failed returns the first flush error, if any.
 func (f *flusher) failed() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.err
 }
 
-// close ends the goroutine; a flush in progress ends first.
+// close stops the goroutine, waiting for a flush in progress.
 func (f *flusher) close() error {
 	close(f.stop)
 	f.done.Wait()
 	return f.failed()
 }
 
-// wantsCheckpoint says whether state should be written back after this epoch.
+// wantsCheckpoint reports whether a checkpoint should start after this epoch.
 func (b *stateBackend) wantsCheckpoint() bool {
 	if len(b.states) == 0 || b.settings.Checkpoint == 0 {
 		return false
@@ -78,8 +77,7 @@ func (b *stateBackend) wantsCheckpoint() bool {
 	return due
 }
 
-// checkpointSlice is how much of a checkpoint is written between two epochs: some
-// ten milliseconds' worth.
+// checkpointSlice is the number of checkpoint bytes written between two epochs: about 10 ms.
 const checkpointSlice = 4 << 20
 
 // checkpoint runs on a task's goroutine between two epochs: it starts a
@@ -110,8 +108,8 @@ func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error 
 	return b.states[t.node].flush.failed()
 }
 
-// checkpointPositions are the changelog offsets behind the epoch that has just
-// committed: a replay from there sees every later change.
+// checkpointPositions returns the changelog offsets just after the committed epoch e. A replay
+// from there sees every later change.
 func (b *stateBackend) checkpointPositions(ctx context.Context, t *task, e *epoch) (map[int32]statestore.Position, error) {
 	var mine []client.TopicPartition
 	for part, owner := range b.states[t.node].owner {

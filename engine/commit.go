@@ -13,16 +13,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// outcome is what becomes true when an epoch commits.
+// outcome holds what an epoch changes in committedEpoch if it commits.
 type outcome struct {
 	epoch     uint64
 	positions map[splitKey]splitState
-	handles   map[string][]byte // staged sinks, all of them
-	staged    map[string][]byte // those of this epoch
+	handles   map[string][]byte // the latest handle of every staged sink
+	staged    map[string][]byte // the handles prepared in this epoch
 	rows      int64
 }
 
-// worthCommitting says whether anything happened in the epoch, or the offsets are old.
+// needsCommit reports whether the epoch changed anything, or the offsets need a refresh.
 func (p *Pipeline) needsCommit(acks *barrierAcks) bool {
 	if acks.changed || p.last.renamed || p.uncommitted.Load() > 0 || len(p.last.topicSplits) > 0 && time.Since(p.last.refreshed) >= refreshEvery {
 		return true
@@ -36,13 +36,11 @@ func (p *Pipeline) needsCommit(acks *barrierAcks) bool {
 	return false
 }
 
-// refreshEvery is how often positions are committed that have not changed. A
-// cluster forgets offsets that nobody has committed for long, a week by default.
+// refreshEvery is how often unchanged offsets are recommitted: by default they expire in a week.
 const refreshEvery = time.Hour
 
-// commit makes the epoch visible: staged sinks prepare, positions and handles go
-// into the transaction, the offsets go last, then the transaction commits. The
-// order is the promise: everything that the commit makes true is durable before.
+// commit prepares staged sinks, writes positions and handles, adds the offsets, and commits the
+// transaction. This order ensures that everything is durable before it becomes visible.
 func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) error {
 	began := time.Now()
 	p.refresh = began.Sub(p.last.refreshed) >= refreshEvery
@@ -54,8 +52,7 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	if err := p.writer.Flush(ctx); err != nil {
 		return fmt.Errorf("commit epoch %d: %w", e.number, err)
 	}
-	// Nobody reads by the offset of the splits topic. It stands at the end so that no
-	// tool sees a lag.
+	// The splits topic's offset is unused. Commit its end so that tools show no lag.
 	home := offsets[p.plan.splitsPartition()]
 	home.Offset = p.writer.end(p.plan.splitsPartition())
 	offsets[p.plan.splitsPartition()] = home
@@ -127,8 +124,7 @@ func (p *Pipeline) recordSplit(o *outcome, s splitReport, offsets map[client.Top
 	if !p.refresh && was.known && string(was.position) == string(now.position) && was.watermark == now.watermark {
 		return nil
 	}
-	// A partition from which nothing was read yet has no offset to commit, but is
-	// known from now on; later its offset takes the record's place.
+	// A partition that has no offset yet gets a split record, which marks it as known.
 	if tp, isTopic := p.last.topicSplits[s.key]; isTopic && s.position != nil {
 		at, err := topicOffset(s.position)
 		if err != nil {
@@ -159,7 +155,7 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.uncommitted.Store(0)
 	p.commits.add(1)
 	p.rowsIn.add(int(o.rows))
-	var errs []error // of one sink; the others deliver what has committed all the same
+	var errs []error // one failing sink must not keep the others from delivering
 	for _, v := range p.provisional {
 		v.committed()
 	}
@@ -169,22 +165,20 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	return errors.Join(errs...)
 }
 
-// settle finds out what became of the epoch that was open when a generation
-// failed, and brings state and sinks to the last committed one. False means that
-// the pipeline has to be taken over anew.
+// resolveEpoch determines the outcome of a failed generation's open epoch and resets state and
+// sinks to the last commit. It returns false if a new takeover is needed.
 func (p *Pipeline) resolveEpoch(ctx context.Context, cause error) (bool, error) {
 	o := p.last.inDoubt
 	p.last.inDoubt = nil
 	if p.last.unannounced {
-		// The epoch committed and something after that failed, such as a sink: the
-		// tasks have not heard of it yet.
+		// The epoch committed, but a later step, such as a sink's commit, failed.
 		p.finalizeStates()
 		p.last.unannounced = false
 	}
 	if o != nil {
 		committed, err := p.wasCommitted(ctx, o.epoch)
 		if err != nil {
-			return false, nil // takeOver settles it with the coordinator, and reloads
+			return false, nil // takeOver resolves the transaction and reloads
 		}
 		if committed {
 			p.finalizeStates()
@@ -203,8 +197,8 @@ func (p *Pipeline) resolveEpoch(ctx context.Context, cause error) (bool, error) 
 	return true, p.recoverSinks(ctx)
 }
 
-// wasCommitted asks the coordinator for the outcome of an epoch: Init ends what
-// is open, one way or the other; the group's stable offsets then tell which.
+// wasCommitted reports whether an in-doubt epoch committed. Reinitializing the producer completes
+// the open transaction; the group's stable offsets then show its outcome.
 func (p *Pipeline) wasCommitted(ctx context.Context, epoch uint64) (bool, error) {
 	if err := p.writer.init(ctx); err != nil {
 		return false, err
@@ -231,7 +225,7 @@ func (p *Pipeline) recoverSinks(ctx context.Context) error {
 	return nil
 }
 
-// uncommittedMax is the pipeline's limit on the bytes of one epoch.
+// uncommittedMax returns the pipeline's limit on the bytes of one epoch.
 func uncommittedMax(g dsl.Options) int64 {
 	if g.UncommittedMaxBytes > 0 {
 		return g.UncommittedMaxBytes

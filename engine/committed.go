@@ -94,14 +94,14 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 		}
 		k, ours := topics[tp]
 		if !ours {
-			continue // of a source that the pipeline had before
+			continue // the pipeline no longer has this source
 		}
 		c.positions[k] = splitState{known: true, position: topicPosition(o.Offset), watermark: w}
 	}
 	for tp, k := range topics {
 		if _, committed := got[tp.String()]; !committed {
 			if at, recorded := record.position(tp); recorded {
-				c.positions[k] = at // the cluster has forgotten the offset: nobody committed it for long
+				c.positions[k] = at // the group's offset has expired
 			}
 		}
 	}
@@ -148,7 +148,7 @@ type splitState struct {
 	watermark int64
 }
 
-// since is the committed watermark, MinTime if there is none.
+// watermarkOrMin returns the committed watermark, or MinTime if there is none.
 func (s splitState) watermarkOrMin() int64 {
 	if !s.known {
 		return columnar.MinTime
@@ -156,13 +156,12 @@ func (s splitState) watermarkOrMin() int64 {
 	return s.watermark
 }
 
-// keptAs is the name under which a node keeps what it has. Before the last epoch is
-// known it is the likely one.
+// stableName returns a node's stable name, or the most likely one before load has run.
 func (c *committedEpoch) stableName(n *dsl.Node) string {
 	return cmp.Or(c.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
 }
 
-// committed is the positions of all splits that a source ever had.
+// positionsOf returns the positions of all splits that a source ever had.
 func (c *committedEpoch) positionsOf(source string) map[string][]byte {
 	of := map[string][]byte{}
 	for k, at := range c.positions {
@@ -173,7 +172,7 @@ func (c *committedEpoch) positionsOf(source string) map[string][]byte {
 	return of
 }
 
-// hasRead says whether a committed epoch knows of any partition of the source's topic.
+// hasRead reports whether any partition of the source's topic has been committed.
 func (c *committedEpoch) hasRead(source *dsl.Node) bool {
 	for k := range c.topicSplits {
 		if k.source == source.Name && c.positions[k].known {
@@ -183,7 +182,7 @@ func (c *committedEpoch) hasRead(source *dsl.Node) bool {
 	return false
 }
 
-// startsAnew says whether no epoch knows of any split of a source.
+// isUnread reports whether no split of a source has been committed.
 func (c *committedEpoch) isUnread(n *dsl.Node) bool {
 	for k := range c.positions {
 		if k.source == n.Name {
@@ -210,11 +209,10 @@ func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split)
 	return watermark
 }
 
-// arrival is the watermark at which a split begins that no epoch knows, such as a
-// new partition of a topic: the least of its peers' in the last epoch. Windows up to
-// there may have closed, so a row before it is late; from MinTime on it would open
-// them anew and yield them twice. Where all input is bounded a new split is often a file
-// of an earlier time that came late, and it begins with no watermark.
+// initialWatermark returns the watermark of a new split, such as an added partition: the lowest
+// committed watermark of its peers. Starting lower could reopen closed windows and emit them
+// twice. If all input is bounded it returns MinTime, because a new split is then often a delayed
+// file of older data.
 func (c *committedEpoch) initialWatermark(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
 	groups, least, bounded := c.plan.groups(), columnar.MaxTime, true
 	for n, of := range splits {
@@ -234,17 +232,13 @@ func (c *committedEpoch) initialWatermark(source *dsl.Node, splits map[*dsl.Node
 	return least
 }
 
-// A topic's name does not tell it from one that was deleted and has been created
-// again. Offsets that were committed for the old one point somewhere into the new,
-// and state holds rows that nobody has any more. So every epoch records the ids of
-// the topics that its offsets and its state belong to, and nothing goes on over
-// others.
+// A recreated topic has the same name, but committed offsets and state do not match its records.
+// So every epoch records the IDs of its topics, and the pipeline stops if one changes.
 
-// identify compares a topic's id with the one that epochs have recorded, and keeps
-// it for the next epoch's record.
+// checkTopicID compares a topic's ID with the recorded one and stores it for the next epoch.
 func (c *committedEpoch) checkTopicID(topic string, id [16]byte) error {
 	if id == [16]byte{} {
-		return nil // the cluster is older than topic ids
+		return nil // the cluster predates topic IDs
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
@@ -254,9 +248,8 @@ func (c *committedEpoch) checkTopicID(topic string, id [16]byte) error {
 	return nil
 }
 
-// sameSplitsTopic refuses a splits topic that lacks an epoch: last is one that a
-// committed offset or the changelog knows of. Every epoch writes its record there
-// before anything of it can be seen.
+// checkSplitsTopic fails if the splits topic lacks epoch last, which an offset or the changelog
+// refers to. Every epoch writes its record there before any of its effects are visible.
 func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 	if last <= c.number.Load() {
 		return nil
@@ -264,7 +257,7 @@ func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted, and positions are lost with it", c.plan.splitsTopic(), last, c.plan.graph.Name)
 }
 
-// recreated is the end of a pipeline whose topics are not the ones that it knows.
+// recreatedError returns a client.ErrTopicRecreated with advice.
 func (c *committedEpoch) recreatedError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s; to begin anew, run the pipeline under another name, and delete group %s and the topics %s.* when nobody needs them",
 		client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.graph.Name, c.plan.graph.Name)

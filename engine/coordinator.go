@@ -16,19 +16,17 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// run is the coordinator of one Run: a single goroutine that takes the pipeline
-// over, starts generations, and decides where epochs end.
+// coordinator is the goroutine of Run. It takes over, starts generations and ends epochs.
 type coordinator struct {
 	p        *Pipeline
 	ctx      context.Context
 	stopping <-chan struct{}
 	owned    bool      // the group's generation is ours and positions are loaded
 	failures int       // generations that ended without a commit in between
-	began    time.Time // when the open epoch did
+	began    time.Time // start of the open epoch
 }
 
-// loop runs generation after generation until the pipeline ends, is stopped, or
-// fails for good.
+// loop runs generations until the pipeline ends, is stopped, or fails permanently.
 func (c *coordinator) loop() error {
 	for {
 		if !c.owned {
@@ -78,7 +76,7 @@ func (c *coordinator) takeOver() error {
 	}
 }
 
-// untilStopped is a context that ends when the run is asked to stop.
+// untilStopped returns a context that is canceled when the run is asked to stop.
 func (c *coordinator) untilStopped() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	go func() {
@@ -128,7 +126,7 @@ func (c *coordinator) generation() error {
 		switch now, err := p.discover(c.ctx); {
 		case errors.Is(err, client.ErrTopicRecreated):
 			return errors.Join(err, g.stop())
-		case err != nil: // no reason to end: if it lasts, the readers will say so
+		case err != nil: // not fatal: the readers report a lasting problem
 			p.logger.Warn("could not look for new splits; trying again later", "cause", err, "wait", p.plan.discoverEvery())
 		case !sameSplits(splits, now):
 			return errors.Join(errSplitsChanged, g.stop())
@@ -136,8 +134,7 @@ func (c *coordinator) generation() error {
 	}
 }
 
-// discoverEvery is how often sources are asked for new splits, unless one wants it more
-// often.
+// discoverEvery is the split discovery interval, unless a source asks for a shorter one.
 const discoverEvery = 30 * time.Second
 
 func (p *plan) discoverEvery() time.Duration {
@@ -150,15 +147,14 @@ func (p *plan) discoverEvery() time.Duration {
 	return every
 }
 
-// errGrown ends a generation because a source has other splits now, such as a
-// topic that got more partitions.
+// errSplitsChanged ends a generation when, for example, a topic gains partitions.
 var errSplitsChanged = errors.New("a source has new splits")
 
 func sameSplits(a, b map[*dsl.Node][]connectors.Split) bool {
 	return maps.EqualFunc(a, b, func(x, y []connectors.Split) bool { return slices.Equal(x, y) })
 }
 
-// nextEpoch runs one epoch to its commit; done says that it was the last.
+// nextEpoch runs and commits one epoch, and reports whether it was the last.
 func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	c.began = time.Now()
 	if err := c.awaitEpochEnd(g); err != nil {
@@ -186,7 +182,7 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	return stopping, nil
 }
 
-// conclude commits the epoch if there is something in it. The tasks do not know of it yet.
+// commitIfNeeded commits the epoch unless it is empty. It does not notify the tasks.
 func (c *coordinator) commitIfNeeded(e *epoch, acks *barrierAcks) error {
 	c.p.publishWatermark(acks)
 	if !c.p.needsCommit(acks) {
@@ -200,14 +196,14 @@ func (c *coordinator) commitIfNeeded(e *epoch, acks *barrierAcks) error {
 	return nil
 }
 
-// untilFull waits until the open epoch should close.
+// awaitEpochEnd waits until the open epoch should close.
 func (c *coordinator) awaitEpochEnd(g *generation) error {
 	p := c.p
 	full := time.NewTimer(p.options.Epoch)
 	defer full.Stop()
 	quick := time.NewTimer(max(epochMin, epochMinCommits*p.times.median()))
 	defer quick.Stop()
-	early := false // the least time of an epoch has passed
+	early := false // the minimum epoch duration has passed
 	for {
 		switch {
 		case c.stopped() || g.ended():
@@ -231,7 +227,7 @@ func (c *coordinator) awaitEpochEnd(g *generation) error {
 	}
 }
 
-// afterFailure decides what a failed generation means: nil is to try again.
+// afterFailure recovers from a failed generation. It returns nil if the run should retry.
 func (c *coordinator) afterFailure(err error) error {
 	p := c.p
 	p.aborts.add(1)
@@ -277,8 +273,7 @@ func (c *coordinator) afterFailure(err error) error {
 	case errors.Is(err, client.ErrNotAuthorized):
 		return c.afterDenial(err)
 	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && time.Since(c.began) >= p.limits.timeout:
-		// By the transaction's timeout, or by another worker; joining the group again
-		// tells which.
+		// Either the transaction timed out or another worker fenced it. Rejoining shows which.
 		c.owned = false
 		p.limits.timedOut(written)
 		return c.backOff(err)
@@ -288,8 +283,8 @@ func (c *coordinator) afterFailure(err error) error {
 	return err
 }
 
-// denied decides about a refusal for want of rights. A pipeline that never had them
-// ends; from one that has run, an ACL may have been taken by mistake, so it waits.
+// afterDenial handles an authorization error. It is fatal before the first commit. After that the
+// pipeline retries, since an ACL may have been removed by mistake.
 func (c *coordinator) afterDenial(err error) error {
 	err = aclChecker{c.p.job}.explainDenial(c.ctx, err, c.p.member != nil && c.p.writer != nil)
 	if c.p.commits.load() == 0 {
@@ -298,12 +293,12 @@ func (c *coordinator) afterDenial(err error) error {
 	return c.backOff(err)
 }
 
-// displaced is the end of a worker whose place another process has taken.
+// fencedError returns the error of a worker that another process has replaced.
 func (c *coordinator) fencedError(err error) error {
 	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", c.p.options.Worker, c.p.plan.graph.Name, err)
 }
 
-// afterNodeFailure has the epoch run again, with the failed node row by row.
+// afterNodeFailure switches the failed node to row-by-row mode for the retry.
 func (c *coordinator) afterNodeFailure(f *nodeFailure) error {
 	s := c.p.isolation[f.node]
 	if s.rowByRow.Load() {
@@ -314,10 +309,10 @@ func (c *coordinator) afterNodeFailure(f *nodeFailure) error {
 	return nil
 }
 
-// afterRefusal has the epoch run again, in which the rows of refused records are found.
+// afterRejection remembers the rejected records, so that the retry can find their rows.
 func (c *coordinator) afterRejection(rejected *client.RefusedRecords, err error) error {
 	if !c.p.rejected.add(rejected) {
-		return err // what wrote them is no sink, or goes on in spite of the refusal
+		return err // their writer is not a sink, or ignores the rejection
 	}
 	c.p.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", rejected.Partition.String(), "records", len(rejected.Records), "cause", rejected.Cause)
 	return nil
@@ -337,27 +332,26 @@ type memberLost struct{ error }
 
 func (m memberLost) Unwrap() error { return m.error }
 
-// lostGroup says whether the group has to be joined again.
+// lostGroup reports whether the worker must rejoin the group.
 func lostGroup(err error) bool {
 	return errors.Is(err, client.ErrGeneration) || errors.Is(err, client.ErrRebalance) || errors.Is(err, client.ErrSessionExpired)
 }
 
-// retriable says whether trying again may help.
+// retriable reports whether a retry may succeed.
 func retriable(err error) bool {
 	if errors.Is(err, client.ErrRecordRefused) {
-		return false // the same record comes again
+		return false // a retry would send the same record
 	}
 	return unreachable(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
 }
 
-// unreachable says that an error is the way to the log, such as a refused
-// connection, and not an answer. The log may be back in a while.
+// unreachable reports whether err is a network failure, such as a refused connection.
 func unreachable(err error) bool {
-	// Not net.Error: every error number of the system is one, a full disk too.
+	// Not net.Error: every syscall.Errno implements it, including a full disk.
 	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
 }
 
-// pause waits before another try: 20 ms, doubling up to 10 s.
+// backOff waits before a retry: 20 ms, doubling up to 10 s.
 func (c *coordinator) backOff(cause error) error {
 	wait := min(10*time.Millisecond<<min(c.failures, 12), 10*time.Second)
 	c.p.logger.Warn("the pipeline could not go on; trying again", "cause", cause, "wait", wait)
@@ -373,8 +367,7 @@ func (c *coordinator) backOff(cause error) error {
 	}
 }
 
-// discover lists the splits of all sources. ErrTopicRecreated: a topic is another
-// one than epochs know.
+// discover lists the splits of all sources. It returns ErrTopicRecreated if a topic ID changed.
 func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Split, error) {
 	splits := map[*dsl.Node][]connectors.Split{}
 	for n, src := range p.sources {
@@ -398,7 +391,7 @@ func (p *Pipeline) discover(ctx context.Context) (map[*dsl.Node][]connectors.Spl
 	return splits, nil
 }
 
-// observe updates what progress shows.
+// publishWatermark updates the watermark that Stats reports.
 func (p *Pipeline) publishWatermark(acks *barrierAcks) {
 	least := columnar.MaxTime
 	for _, s := range acks.splits {
@@ -411,11 +404,11 @@ func (p *Pipeline) publishWatermark(acks *barrierAcks) {
 	}
 }
 
-// forgive ends the row-by-row mode of nodes once the epoch has committed.
+// endIsolation ends the row-by-row mode of nodes once the epoch has committed.
 func (p *Pipeline) endIsolation() {
 	for _, s := range p.isolation {
 		s.rowByRow.Store(false)
-		clear(s.skip) // those rows are behind the committed positions; tasks wait
+		clear(s.skip) // those rows are committed, and the tasks are paused
 	}
 	p.rejected.clear()
 }

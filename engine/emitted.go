@@ -6,18 +6,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Which results of an operator have left is not the same question as how far its watermark
-// is: of two versions with different windows, one has closed what the other has open. So
-// epochs record it as the event time of the first row that would still be taken.
+// A watermark does not determine which results were emitted once a new pipeline version changes
+// the windows. So epochs record the earliest event time that each operator still accepts.
 
-// written is up to which event time the results of an operator have left at a watermark; was
-// is the same at an earlier one.
+// emittedUntil returns that time for a watermark. was is its result for an earlier watermark.
 func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
 	open := func(at int64) bool { return addTime(t.FirstEnd(at), t.Lateness) > watermark }
 	if was != columnar.MinTime && open(was) {
 		return was
 	}
-	high := subtractTime(watermark, t.Lateness) // is open: a result ends behind its rows
+	high := subtractTime(watermark, t.Lateness) // open, because a window ends after its rows
 	low := high
 	for step := int64(1); low != columnar.MinTime && open(low); step *= 2 {
 		high, low = low, subtractTime(low, step)
@@ -32,17 +30,16 @@ func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
 	return high
 }
 
-// holdBack is the highest watermark at which an operator lets no result go that has rows from
-// there on.
+// holdBack returns the highest watermark that emits no result with rows at or after written.
 func holdBack(t *operators.Timing, written int64) int64 {
 	return subtractTime(addTime(t.FirstEnd(written), t.Lateness), 1)
 }
 
-// recordWritten updates p.written after a barrier.
+// recordEmitted updates and returns c.emitted after a barrier.
 func (c *committedEpoch) recordEmitted(acks *barrierAcks) map[string]int64 {
 	for n, watermark := range acks.watermarks {
 		if n.Op.Timing == nil || watermark == columnar.MinTime || watermark == columnar.MaxTime {
-			continue // nothing has left, or what has is provisional
+			continue // nothing was emitted, or only provisional results
 		}
 		as := c.stableName(n)
 		was, known := c.emitted[as]
@@ -54,7 +51,7 @@ func (c *committedEpoch) recordEmitted(acks *barrierAcks) map[string]int64 {
 	return c.emitted
 }
 
-// loadWritten takes over what the last epoch has recorded of operators that are still there.
+// loadEmitted restores c.emitted for the operators that still exist.
 func (c *committedEpoch) loadEmitted(log *splitsLog) {
 	c.emitted = map[string]int64{}
 	owners := c.names.owners(dsl.Operator)

@@ -7,32 +7,28 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Bounded input ends, and the windows that it leaves open have to come out although no
-// watermark closes them. Tomorrow the same files may have grown, and the pipeline is to go
-// on as if it had never stopped. (The simple way, a watermark of the end of time, closes
-// every window there will ever be: all that is read later is late.) So a run ends in two
-// epochs:
+// When bounded input ends, open windows must be emitted although no watermark closes them. But
+// the files may grow, and the next run must continue as if this one had never stopped. Committing
+// a MaxTime watermark would make all future rows late. So a run ends in two epochs:
 //
-//  1. The last ordinary one commits positions, state and watermarks as they are.
-//  2. The closing one sends the end of time through the graph and commits what comes
-//     out, but no change of state. Its rows are provisional: the next run goes on with
-//     the open windows, yields them again, and leaves out the rows that are there
-//     already (see provisional).
+//  1. The last regular epoch commits positions, state and watermarks as usual.
+//  2. The closing epoch sends MaxTime through the graph and commits the output, but no state. Its
+//     rows are provisional: the next run resumes the open windows, emits them again, and
+//     suppresses unchanged rows (see provisional).
 //
-// While other splits are still being read, one that has ended holds its windows open at
-// its own watermark if it had new rows: when the run is over it may go on from there. It
-// lets go if state gets large, if the pipeline has sources that never end, and if it has
-// not grown since the last run. From then on it is committed with the watermark that the
-// others have reached, for up to there windows are closed.
+// While other splits are being read, a finished split with new rows holds windows open at its
+// watermark, since a later run may resume there. It releases them if state grows large, if the
+// pipeline has unbounded sources, or if it has not grown since the last run. A released split
+// commits the watermark of the other splits, up to which windows have closed.
 //
-// Tables of windows' results are the exception: what the closing epoch changes in them
-// cannot be told from what it leaves, so it closes the windows for good.
+// Tables of window results are the exception. Provisional changes to them cannot be told from
+// final ones, so the closing epoch closes their windows permanently.
 
-// provisionalMax is how many entries of state a closing epoch leaves as they are. With
-// more it closes their windows for good, and their rows need not be remembered.
+// provisionalMax is the most state entries that a closing epoch preserves. Above it, windows
+// close permanently and their rows need not be remembered.
 const provisionalMax = 1 << 18
 
-// crowded says that ended splits should let go of their windows.
+// underMemoryPressure reports whether finished splits should release their windows.
 func (b *stateBackend) underMemoryPressure() bool {
 	for _, k := range b.states {
 		if used, limit := k.store.MemoryBytes(); used > limit/4 {
@@ -42,11 +38,11 @@ func (b *stateBackend) underMemoryPressure() bool {
 	return false
 }
 
-// relieve tells splits that have ended to let go. Of splits whose rows meet, one always
-// holds on: the end of time is the closing epoch's.
+// releaseEndedSplits lets finished splits release their windows. One split per group always keeps
+// its hold, because only the closing epoch may reach MaxTime.
 func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
 	crowded := p.backend.underMemoryPressure()
-	holders := map[*dsl.Node]*splitReport{} // in each group, who holds on for sure
+	holders := map[*dsl.Node]*splitReport{} // by group, the split that keeps its hold
 	better := func(s, than *splitReport) bool {
 		switch {
 		case than == nil:
@@ -62,7 +58,7 @@ func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
 		s := &acks.splits[i]
 		s.grown = s.rows > 0 || p.grown[s.key]
 		if s.task.table != nil {
-			continue // it has let go from the beginning
+			continue // table splits are always releasable
 		}
 		if group := g.groups[s.task.node]; !s.released && better(s, holders[group]) {
 			holders[group] = s
@@ -76,12 +72,12 @@ func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
 	}
 }
 
-// settleEvery is how often the watermarks of splits that have let go are committed. There
-// may be thousands, each a record.
+// advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
+// there may be thousands.
 const advanceReleasedEvery = 10 * time.Second
 
-// settleWatermarks gives splits that have let go the watermark up to which windows are
-// closed if that is due: before the run ends, and now and then in case that it crashes.
+// advanceReleased raises the watermarks of released splits to where windows have closed. This is
+// due before the run ends, and periodically in case it crashes.
 func (p *Pipeline) advanceReleased(g *generation, acks *barrierAcks, due bool) {
 	if due {
 		p.releasedAdvanced = time.Now()
@@ -115,7 +111,7 @@ func (p *Pipeline) advanceReleased(g *generation, acks *barrierAcks, due bool) {
 	}
 }
 
-// finish is the closing epoch; last is the barrier of the one before.
+// closingEpoch runs the closing epoch. last holds the reports of the previous one.
 func (c *coordinator) closingEpoch(g *generation, last *barrierAcks) error {
 	p := c.p
 	e := newEpoch(p.last.number.Load() + 1)
@@ -148,7 +144,7 @@ func (c *coordinator) closingEpoch(g *generation, last *barrierAcks) error {
 	return nil
 }
 
-// endStates makes an epoch's changes of state final; a tentative epoch's are taken back.
+// finalizeStates commits an epoch's state changes, or rolls them back if it is tentative.
 func (p *Pipeline) finalizeStates() {
 	for _, st := range p.backend.states {
 		if p.tentative {

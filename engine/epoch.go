@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// epoch is one transaction's worth of work. Everyone who took part waits on
-// decided before anything of the next epoch may touch state or the transaction.
+// epoch is one transaction's worth of work. Every participant waits on decided before it lets the
+// next epoch touch state or the transaction.
 type epoch struct {
 	number  uint64
-	decided chan struct{} // closed once the outcome is known and is commit
+	decided chan struct{} // closed once the epoch has committed
 
 	last      bool // all input has ended; the closing epoch follows
 	closing   bool // see endofinput.go
@@ -26,9 +26,8 @@ func newEpoch(number uint64) *epoch {
 	return &epoch{number: number, decided: make(chan struct{})}
 }
 
-// wait returns once the epoch has committed; an abort ends ctx instead. When both
-// have happened the epoch has committed: whoever would not apply it then would
-// have it taken back by the abort of the next.
+// wait blocks until the epoch commits; an abort cancels ctx instead. If both happened, the commit
+// wins, or the next epoch's abort would roll back committed changes.
 func (e *epoch) wait(ctx context.Context) error {
 	select {
 	case <-e.decided:
@@ -41,7 +40,7 @@ func (e *epoch) wait(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// committed says whether wait would return at once.
+// committed reports whether the epoch has committed.
 func (e *epoch) committed() bool {
 	select {
 	case <-e.decided:
@@ -51,8 +50,7 @@ func (e *epoch) committed() bool {
 	}
 }
 
-// splitReport is what a source's split says at a barrier: everything before
-// position is in the epoch.
+// splitReport is a split's answer to a barrier. The epoch includes all rows before position.
 type splitReport struct {
 	key       splitKey
 	position  []byte // nil: nothing was read yet
@@ -60,33 +58,33 @@ type splitReport struct {
 	rows      int64 // rows read in this epoch
 
 	task     *splitTask
-	ended    bool // all there is was read
-	released bool // the tasks behind it no longer wait for its watermark
+	ended    bool // the split was read to its end
+	released bool // downstream tasks no longer wait for its watermark
 	grown    bool // it had rows in this run
 }
 
-// taskReport is what a keyed operator's task says at a barrier.
+// taskReport is a keyed task's answer to a barrier.
 type taskReport struct {
 	node    *dsl.Node
 	changed bool  // it changed state
-	entries int64 // of state; counted in the last epoch
-	closed  int64 // up to where the end of time has closed windows; MinTime: nowhere
-	// watermark is that of the task, the same for all of an operator.
+	entries int64 // number of state entries; set only if epoch.last
+	closed  int64 // event time up to which MaxTime closed windows, or MinTime
+	// watermark is the same for all tasks of an operator.
 	watermark int64
 }
 
 // splitKey names a split of a source node.
 type splitKey struct{ source, split string }
 
-// rendezvous collects the reports of one epoch's barrier.
+// barrierAcks collects the reports of one epoch's barrier.
 type barrierAcks struct {
 	mu         sync.Mutex
 	missing    int // guarded by mu
 	splits     []splitReport
 	changed    bool                // a task changed state
-	entries    int64               // of state, see taskReport
+	entries    int64               // sum over all taskReports
 	closed     map[*dsl.Node]int64 // by operator
-	watermarks map[*dsl.Node]int64 // watermarks, by operator
+	watermarks map[*dsl.Node]int64 // by operator
 	complete   chan struct{}
 }
 
@@ -124,8 +122,7 @@ func (r *barrierAcks) arrived() {
 	}
 }
 
-// pulse wakes the coordinator when something happens that may close an epoch. It
-// never blocks the one who has news.
+// notifier wakes a goroutine without blocking the sender. Notifications coalesce.
 type notifier struct{ c chan struct{} }
 
 func newNotifier() notifier { return notifier{make(chan struct{}, 1)} }
@@ -148,7 +145,7 @@ func (c *commitTimes) add(d time.Duration) {
 	c.n++
 }
 
-// median is 0 before the first commit.
+// median returns 0 before the first commit.
 func (c *commitTimes) median() time.Duration {
 	n := min(c.n, len(c.last))
 	if n == 0 {
@@ -159,9 +156,8 @@ func (c *commitTimes) median() time.Duration {
 	return sorted[n/2]
 }
 
-// The shortest an epoch may be, and how much longer than a commit it has to be,
-// so that committing takes at most a tenth of the time under load and a quiet
-// pipeline still answers in milliseconds.
+// The minimum epoch duration, absolute and in commit durations. Commits then take at most a tenth
+// of the time under load, and a quiet pipeline still responds in milliseconds.
 const (
 	epochMin        = 5 * time.Millisecond
 	epochMinCommits = 10

@@ -2,37 +2,34 @@ package engine
 
 import "time"
 
-// pace is how much one epoch may write. The coordinator of transactions ends one that
-// takes longer than its timeout, and the same epoch would take as long again. So after
-// a timeout the next epoch is smaller and has more time, and it grows back only while
-// commits are quick.
+// epochLimits adapts epoch size and transaction timeout. An epoch that timed out would do so
+// again, so its retry is smaller and gets more time. The size recovers while commits are fast.
 type epochLimits struct {
 	maxBytes int64 // uncommitted_max_bytes
-	bytes    int64 // of the next epoch
+	bytes    int64 // limit for the next epoch
 	timeout  time.Duration
 }
 
 const (
-	// epochBytesMin is an epoch that any log can take within a timeout.
+	// epochBytesMin is small enough for any log to write within the timeout.
 	epochBytesMin = 64 << 10
 	// txnTimeoutMax is the most that Kafka allows by default (transaction.max.timeout.ms).
 	txnTimeoutMax = 15 * time.Minute
 )
 
-// newPace leaves the timeout a minute for the end of an epoch, besides twice the time
-// that one is open. A longer timeout would make readers, and the worker that takes over,
-// wait longer for the transaction of a worker that is gone.
+// newEpochLimits sets the timeout to twice the epoch duration plus a minute for the commit. A
+// longer one would keep consumers and a standby waiting for a dead worker's transaction.
 func newEpochLimits(epoch time.Duration, most int64) epochLimits {
 	return epochLimits{maxBytes: most, bytes: most, timeout: min(time.Minute+2*epoch, txnTimeoutMax)}
 }
 
-// timedOut sizes the next epoch by what the log took of the one that was too slow.
+// timedOut adapts the limits after a timeout. written is what the log acknowledged in time.
 func (p *epochLimits) timedOut(written int64) {
 	p.shrink(written)
 	p.timeout = min(2*p.timeout, txnTimeoutMax)
 }
 
-// committed follows what an epoch wrote and how long the log took for it.
+// committed adapts the size limit to the duration of a commit.
 func (p *epochLimits) committed(written int64, took time.Duration) {
 	switch {
 	case took > p.timeout/4:

@@ -17,12 +17,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// failureSink takes the rows that fail in one chain, applies each node's policy
-// and turns the routed ones into rows of dsl.ErrorSchema. It collects them per
-// node and pushes them on at flush, because a row may fail in the middle of
-// another node's call.
-//
-// Failing is meant to be rare: nothing here is fast.
+// failureSink applies each node's error policy to the failed rows of one chain. It converts
+// routed rows to dsl.ErrorSchema and buffers them until flush, because a row can fail in the
+// middle of another node's call. Failures should be rare, so it is not optimized.
 type failureSink struct {
 	routes map[*dsl.Node]*port // each node's error port or the pipeline's
 	stats  map[*dsl.Node]*nodeStats
@@ -76,7 +73,7 @@ func (r *errorRows) batch() *columnar.Batch {
 	return b
 }
 
-// row records a row that had decoded and failed at a node.
+// row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	s.take(node, cause, origin(b, row), func(r *errorRows) {
 		r.origin(b.Pos, row)
@@ -91,7 +88,7 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 	})
 }
 
-// undecoded records a source's record that is not a row.
+// undecoded records a source record that failed to decode.
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), func(r *errorRows) {
 		r.cols[2].AppendString(node.Name)
@@ -145,9 +142,8 @@ func (s *failureSink) fail(err error) {
 	}
 }
 
-// flush pushes the collected rows to their ports. An error row may fail in its
-// turn; one that goes round, such as at a sink that cannot encode the error rows of
-// its own, stops the pipeline.
+// flush pushes the buffered rows to their ports. An error row can itself fail; a cycle, such as a
+// sink that cannot encode its own error rows, stops the pipeline.
 func (s *failureSink) flush() error {
 	defer func() { s.depth = 0 }()
 	for len(s.order) > 0 && s.err == nil {
@@ -163,10 +159,10 @@ func (s *failureSink) flush() error {
 	return s.err
 }
 
-// errorPartBytes is how much of each part is left in an error row that was too large.
+// errorPartBytes is the size to which each field of an oversized error row is truncated.
 const errorPartBytes = 4 << 10
 
-// shortErrors are rows of a batch of dsl.ErrorSchema with the start of what they quote.
+// shortErrors returns the given rows of a dsl.ErrorSchema batch with truncated fields.
 func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 	r := newErrorRows()
 	for _, row := range rows {
@@ -191,7 +187,7 @@ func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 	return r.batch()
 }
 
-// shortText is the start of a text. That of a JSON value is a JSON string.
+// shortText truncates s. A truncated JSON value becomes a JSON string.
 func shortText(s string, isJSON bool) string {
 	if len(s) <= errorPartBytes {
 		return s
@@ -231,9 +227,8 @@ func appendOrNull(c *columnar.Buffer, v []byte) {
 	c.AppendBytes(v)
 }
 
-// rowJSON is a row as a JSON object, without the columns that an exchange left
-// behind because nobody reads them. Bytes are base64, timestamps RFC 3339;
-// floats that JSON has no number for are strings.
+// rowJSON encodes a row as a JSON object, omitting columns that an exchange pruned. Bytes become
+// base64, timestamps RFC 3339, and non-finite floats strings.
 func rowJSON(b *columnar.Batch, row int32) []byte {
 	return appendObject(nil, b, row, b.Schema.Entries())
 }

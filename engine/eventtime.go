@@ -16,32 +16,30 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// eventTime gives the rows of one split their event time and refuses those whose
-// clock is wrong (max_ahead): one row from far ahead would close every window there is.
+// eventTime assigns event times to the rows of one split. It rejects times too far in the future
+// (max_ahead), since one such row would close every window.
 //
-// A record of a log has a time of its own to compare with. Rows of a file have none, and
-// one that lies a day after the row before it may come from a wrong clock or follow a
-// quiet day. Only the rows behind it tell: after a wrong clock they go back. So they are
-// looked at, in the batch and, where that ends too soon, with a second reader. What is
-// decided about a row thus hangs on the rows around it, never on where a batch ends,
-// unless the source allows one reader alone (SourcePlan.Rereads).
+// A log record is compared with its own timestamp. A file row has none, so a jump of a day can
+// mean a wrong clock or a quiet day. The following rows decide: after a wrong clock, their times
+// drop again. eventTime looks ahead in the batch and then with a second reader, so batch
+// boundaries affect the result only if the source lacks SourcePlan.Rereads.
 type eventTime struct {
 	node     *dsl.Node
-	col      int        // the column that holds it; -1: the expression
-	eval     *expr.Eval // of the expression
-	maxAhead int64      // microseconds; 0: no limit
+	col      int // the event time column, or -1 to use eval
+	eval     *expr.Eval
+	maxAhead int64 // microseconds; 0: no limit
 	// open opens the split for a second reader; nil if the source allows none.
 	open func(pos []byte) (connectors.Reader, error)
 
 	times     []int64
 	before    []int64
 	timed     []int32 // rows that have an event time
-	kept      []int32 // of them, those that are not too far ahead
-	lookahead []int64 // event times of the rows behind the batch
-	looked    bool    // behind is filled
+	kept      []int32 // the subset that is not too far ahead
+	lookahead []int64 // event times of the rows after the batch
+	looked    bool    // lookahead is filled
 }
 
-// witnesses is how many of the rows behind one that is far ahead are looked at.
+// lookaheadRows is the number of rows examined after a jump in event time.
 const lookaheadRows = 1000
 
 func newEventTime(n *dsl.Node) *eventTime {
@@ -54,9 +52,8 @@ func newEventTime(n *dsl.Node) *eventTime {
 	return e
 }
 
-// assign returns the rows of b that have an event time and are not too far ahead, with
-// EventTime and Before, and moves the clock over them. The others go to the error port
-// and do not move it. Without a declared event time b comes back as it is.
+// assign returns the rows with valid event times, with EventTime and Before set, and advances the
+// clock over them. Other rows go to the error port. A nil e returns b unchanged.
 func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, clock *splitClock, fails *failureSink) (*columnar.Batch, error) {
 	if e == nil {
 		return b, nil
@@ -92,7 +89,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	return out.Select(e.kept), nil
 }
 
-// recorded gives rows the time of their record, if it has one.
+// useRecordTimes uses record timestamps, if there are any, as event times.
 func (e *eventTime) useRecordTimes(b *columnar.Batch, rd *connectors.Read, clock *splitClock) *columnar.Batch {
 	if rd.Timestamps == nil {
 		return b
@@ -104,9 +101,9 @@ func (e *eventTime) useRecordTimes(b *columnar.Batch, rd *connectors.Read, clock
 	return &out
 }
 
-// read appends the event times of a batch, one per physical row, to times, and the rows
-// that have one to timed. It calls failed for the others. A row that deletes one of a table
-// may have no values; its time is that of its record, or else that of the row before it.
+// read appends one event time per physical row to times, and the rows that have one to timed. It
+// calls failed for the others. A table delete without an event time uses its record's timestamp,
+// or else the previous row's time.
 func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int32, failed func(row int32, cause error)) ([]int64, []int32, error) {
 	col := b.Cols[max(e.col, 0)]
 	var faults *expr.RowErrors
@@ -144,7 +141,7 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 
 var errNoEventTime = errors.New("event time is null")
 
-// ahead is the cause if the n-th row with a time is further ahead than max_ahead allows.
+// checkMaxAhead returns a cause if the row timed[n] violates max_ahead.
 func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (cause, err error) {
 	if e.maxAhead == 0 {
 		return nil, nil
@@ -186,8 +183,7 @@ func (e *eventTime) tooFar(t, other int64, what string) error {
 	return fmt.Errorf("event time is %v after %s, more than max_ahead allows", time.Duration(t-other)*time.Microsecond, what)
 }
 
-// look reads the event times of the rows behind a batch that ends at pos: as many as
-// there are now, up to witnesses.
+// readAhead reads the event times of up to lookaheadRows rows that are available after pos.
 func (e *eventTime) readAhead(ctx context.Context, pos []byte) error {
 	if e.looked {
 		return nil

@@ -8,12 +8,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// scatter is the sending half of an exchange: it decides lateness, encodes each
-// row's key, and copies the row to the task that owns the key's state partition.
+// exchange is the sending side of a keyed shuffle. It diverts late rows, encodes keys, and copies
+// each row to the task that owns the key's state partition.
 //
-// It scatters to tasks, not to state partitions: sixteen small batches would cost
-// more than two large ones. Only columns that the operator reads are copied; the
-// others are nil in the batch that arrives.
+// It batches per task, not per state partition: two large batches are cheaper than sixteen small
+// ones. Columns that the operator does not read are not copied and arrive as nil.
 type exchange struct {
 	node      *dsl.Node
 	stage     *stage
@@ -26,23 +25,23 @@ type exchange struct {
 	keys   columnar.Keys
 	rows   [][]int32 // per task, the rows that go there
 	keep   []int32   // rows that are not late
-	drop   []int32   // rows that are
+	drop   []int32   // late rows
 	sent   int64     // the watermark that was sent last
 
-	outOfOrder     int64   // of the source whose split this is
-	tableWatermark int64   // where a table's split stands, see tablesplit.go
-	snapshot       bool    // its changes count since ever
-	times          []int64 // see rising
+	outOfOrder     int64   // the source's out_of_order, in microseconds
+	tableWatermark int64   // see tableSplit
+	snapshot       bool    // see tableSplit
+	times          []int64 // buffer for adjusted event times
 }
 
-// scatterInput is one input of the keyed operator as a consumer.
+// exchangeInput is the consumer for one input of the keyed operator.
 type exchangeInput struct {
 	s     *exchange
 	index int
 	key   []int  // columns of the key
 	carry []bool // columns that are copied
 	late  []*port
-	// changes says that the rows are changes of a table that are read themselves.
+	// changes is set if the operator reads this input as raw table changes.
 	changes bool
 	pool    *batchPool
 }
@@ -65,8 +64,7 @@ func newExchange(n *dsl.Node, st *stage, sender int, stats *nodeStats, iso *isol
 	return s
 }
 
-// mark chooses the columns to copy: those that are needed, or all if a row is looked for
-// that shall go to the error port whole.
+// selectColumns chooses the columns to copy. Row-by-row mode needs all, for the error port.
 func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all bool) {
 	if all || n.Needs == nil || n.Needs[in.index] == nil {
 		for c := range in.carry {
@@ -125,12 +123,11 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 	return nil
 }
 
-// divide sends late rows to the input's late ports and returns the others.
+// divertLate sends late rows to the input's late ports and returns the others.
 //
-// A row with event time t, from a split whose watermark before the row was W, is
-// accepted if W < FirstEnd(t) + Lateness. A stage's watermark is never above W,
-// so whatever is accepted here is still in time at the operator, under any
-// interleaving. This is the only place that decides it.
+// This is the only place that decides lateness. A row with event time t is accepted if W <
+// FirstEnd(t) + Lateness, where W is its split's watermark before the row. A stage's watermark
+// never exceeds W, so the row reaches the operator in time under any interleaving.
 func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 	s := in.s
 	timing := s.node.Op.Timing
@@ -139,8 +136,7 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 	}
 	s.keep, s.drop = s.keep[:0], s.drop[:0]
 	for i := range b.Selected() {
-		// Before is below the event time of most rows, and FirstEnd above it; only the
-		// others need the division that FirstEnd does.
+		// FirstEnd(t) > t, so the first test spares most rows the division in FirstEnd.
 		if b.Before[i] <= b.EventTime[i] || b.Before[i] < addTime(timing.FirstEnd(b.EventTime[i]), timing.Lateness) {
 			s.keep = append(s.keep, i)
 		} else {
@@ -159,9 +155,8 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 	return b.Select(s.keep), nil
 }
 
-// rising is the batch with event times that never fall within its split, if the operator
-// wants them. What the highest time before a row was, its watermark tells, also after a
-// restart.
+// monotonicTimes makes event times non-decreasing within the split, if the operator asks for it.
+// It derives the running maximum from the watermark, which survives restarts.
 func (s *exchange) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 	if !s.node.Op.RisingTimes || b.Before == nil {
 		return b
@@ -175,7 +170,7 @@ func (s *exchange) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// effective gives the changes of a table the times at which they take effect.
+// effectiveTimes stamps table changes with the times at which they take effect.
 func (s *exchange) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {

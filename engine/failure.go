@@ -23,8 +23,7 @@ func (f *nodeFailure) Error() string {
 
 func (f *nodeFailure) Unwrap() error { return f.cause }
 
-// passedOn marks an error that came from further down the chain, so that it is
-// not blamed on the operator whose Emit returned it.
+// downstreamError wraps a consumer's error, so that the emitting operator is not blamed.
 type downstreamError struct{ error }
 
 func (p downstreamError) Unwrap() error { return p.error }
@@ -36,8 +35,7 @@ func downstream(err error) error {
 	return downstreamError{err}
 }
 
-// guard runs a node's code. What the node itself gets wrong comes back as
-// *nodeFailure; what a consumer got wrong comes back as it is.
+// guard runs a node's code and wraps its own errors and panics in a *nodeFailure.
 func guard(node *dsl.Node, run func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -53,12 +51,12 @@ func guard(node *dsl.Node, run func() error) (err error) {
 		return p.error
 	}
 	if errors.Is(err, statestore.ErrMemory) {
-		return err // no row is to blame: the same rows one by one take as much
+		return err // no single row is to blame, so a row-by-row retry cannot help
 	}
 	return &nodeFailure{node: node, cause: err}
 }
 
-// asNodeFailure is the cause if err is the given node's own failure.
+// asNodeFailure returns the cause if err is the given node's own failure.
 func asNodeFailure(err error, node *dsl.Node) (error, bool) {
 	var f *nodeFailure
 	if errors.As(err, &f) && f.node == node {

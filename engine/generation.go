@@ -11,15 +11,14 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// generation is the pipeline's goroutines between two aborts: everything in it is
-// made from the last committed epoch and thrown away as a whole. That an abort
-// discards operator instances, queues and readers is what makes "take it all
-// back" one mechanism instead of one per part.
+// generation is one execution attempt: the goroutines, operator instances, queues and readers
+// between two aborts. It is built from the last committed epoch and discarded as a whole, so no
+// part needs its own rollback.
 type generation struct {
 	splits  []*splitTask
 	groups  map[*dsl.Node]*dsl.Node // see plan.groups
 	tasks   []*task
-	parties int // who reports at a barrier
+	parties int // number of splits and tasks that answer a barrier
 
 	build  *builder
 	ctx    context.Context
@@ -32,7 +31,7 @@ type generation struct {
 	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
 }
 
-// errAborted ends the goroutines of a generation that is given up.
+// errAborted cancels the goroutines of a generation.
 var errAborted = errors.New("the epoch was aborted")
 
 // run starts the goroutines.
@@ -45,8 +44,7 @@ func (g *generation) run() {
 	}
 }
 
-// buildGeneration makes what a generation runs, from the pipeline's committed positions
-// and state.
+// buildGeneration builds a generation from the committed positions and state.
 func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]connectors.Split) (*generation, error) {
 	g := &generation{failed: make(chan struct{}), groups: p.plan.groups()}
 	p.tentative = false
@@ -131,18 +129,17 @@ func (g *generation) stop() error {
 	return g.build.close()
 }
 
-// drained says that every split has been read up to what there is now.
+// drained reports whether every split has caught up.
 func (g *generation) drained() bool {
 	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.drained.Load() })
 }
 
-// ended says that every split is bounded and was read to its end.
+// ended reports whether every split is bounded and was read to its end.
 func (g *generation) ended() bool {
 	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.ended.Load() })
 }
 
-// barrier ends the epoch e: it asks every split and waits until all splits and
-// tasks have answered.
+// barrier injects the barrier of e into every split and waits for all splits and tasks to report.
 func (g *generation) barrier(e *epoch) (*barrierAcks, error) {
 	acks := newBarrierAcks(g.parties)
 	req := &barrierRequest{e, acks}
@@ -156,8 +153,7 @@ func (g *generation) barrier(e *epoch) (*barrierAcks, error) {
 	case <-g.failed:
 		return nil, g.cause
 	case <-g.ctx.Done():
-		// By the first failure, or from outside, as when a stop takes too long: then
-		// nobody fails, and nobody answers either.
+		// Canceled by a failure, or externally, as by the stop timeout.
 		select {
 		case <-g.failed:
 			return nil, g.cause
@@ -167,8 +163,7 @@ func (g *generation) barrier(e *epoch) (*barrierAcks, error) {
 	}
 }
 
-// hasRows says that something was read since the last barrier. It is a hint: a
-// row that comes meanwhile is in the next epoch.
+// hasRows reports whether any split has read rows since the last barrier. It is only a hint.
 func (g *generation) hasRows() bool {
 	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
 }

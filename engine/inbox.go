@@ -14,9 +14,9 @@ import (
 type message struct {
 	kind      messageKind
 	input     int          // which input of the keyed operator the rows are for
-	rows      *rowsMessage // of kind rows
-	watermark int64        // of kind watermark
-	reading   int64        // of kind complete
+	rows      *rowsMessage // for rowsKind
+	watermark int64        // for watermarkKind
+	reading   int64        // for completeKind
 }
 
 type messageKind uint8
@@ -44,32 +44,29 @@ func (m *rowsMessage) release() {
 
 // inbox is a task's queue of messages from all its senders.
 //
-// One channel for all senders would not do: after a sender's barrier the task
-// must go on reading the others, and only the others, until theirs have come
-// (barriers are aligned, so that state at the barrier is that of whole epochs).
-// So every sender has a queue of its own, and take skips the held ones.
+// Barriers are aligned, so that state at a barrier reflects whole epochs: after a sender's
+// barrier, the task reads only the other senders until theirs arrive. A single channel cannot do
+// that, so each sender has its own queue, and take skips the blocked ones.
 //
-// Bounding each queue alone is not enough: with a source of 400 partitions every task has
-// 400 of them. So all inboxes of a pipeline share an allowance. If it were strict, rows
-// behind barriers could use it up while a task waits for the rows of another sender: a
-// deadlock. So a task with nothing to take gets a message whatever the others hold.
+// A source of 400 partitions gives every task 400 queues, so all inboxes also share a memory
+// budget. A strict budget could deadlock, with blocked queues holding all of it. Therefore an
+// idle task always admits a message.
 //
 //  1. A sender's messages are taken in the order in which they were put.
-//  2. After take returns a sender's barrier, nothing of that sender is taken
-//     until release.
+//  2. After take returns a sender's barrier, that sender is blocked until release.
 //  3. One sender's queued bytes exceed inboxBytes by less than a message.
-//  4. The queued bytes of all inboxes exceed the allowance by two messages per task at most.
-//  5. While a task has nothing to take, no sender that is not held waits for room.
+//  4. The queued bytes of all inboxes exceed the budget by at most two messages per task.
+//  5. While a task has nothing to take, no unblocked sender waits for space.
 type inbox struct {
 	shared *memoryBudget
 
 	mu        sync.Mutex
-	ready     sync.Cond // a message came, or the inbox closed
+	ready     sync.Cond // a message arrived, or the inbox closed
 	senders   []senderQueue
 	next      int // the sender after the one that was served last
 	blocked   int // senders whose barrier was taken
-	available int // messages of senders that are not held
-	waiting   int // senders that wait for room
+	available int // messages of unblocked senders
+	waiting   int // senders that wait for space
 	woken     int // the sender after the one that was woken last
 	err       error
 }
@@ -80,17 +77,16 @@ type senderQueue struct {
 	bytes   int
 	blocked bool
 	waiting bool
-	space   sync.Cond // the sender may have room, or the inbox closed
+	space   sync.Cond // the sender may have space, or the inbox closed
 }
 
-// inboxBytes bounds the rows that wait between one sender and one task, so that a fast
-// sender leaves room to the others.
+// inboxBytes bounds one sender's queue, so that a fast sender cannot starve the others.
 const inboxBytes = 4 << 20
 
-// unbounded is the limit of an allowance whose inboxes take everything at once.
+// unbounded is the memoryBudget limit that disables backpressure.
 const unbounded = math.MaxInt64
 
-// allowance is the memory for rows that wait in all inboxes of a running pipeline.
+// memoryBudget bounds the rows queued in all inboxes of a pipeline.
 type memoryBudget struct {
 	limit int64
 	used  atomic.Int64
@@ -107,14 +103,13 @@ func newInbox(senders int, shared *memoryBudget) *inbox {
 	return in
 }
 
-// put queues a message; rows wait while there is no room for them. It fails only after
-// close.
+// put queues a message, waiting for space if it carries rows. It fails only after close.
 func (in *inbox) put(sender int, m message) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	q := &in.senders[sender]
 	for m.rows != nil && in.err == nil && !in.admits(q) {
-		in.wake() // this sender may have been woken instead of one that has room
+		in.wake() // this sender may have been woken instead of one that has space
 		q.waiting = true
 		in.waiting++
 		q.space.Wait()
@@ -138,7 +133,7 @@ func (in *inbox) put(sender int, m message) error {
 	return nil
 }
 
-// admits says whether a sender has room for rows.
+// admits reports whether a sender may queue rows.
 func (in *inbox) admits(q *senderQueue) bool {
 	if in.shared.limit == unbounded {
 		return true
@@ -149,8 +144,8 @@ func (in *inbox) admits(q *senderQueue) bool {
 	return q.bytes < inboxBytes
 }
 
-// wake wakes one waiting sender that has room. When that has put its message, it wakes the
-// next one. Room that other inboxes give back is noticed when the next message is taken here.
+// wake wakes one waiting sender that has space, which wakes the next after its put. Space that
+// other inboxes free is noticed at the next take from this one.
 func (in *inbox) wake() {
 	if in.waiting == 0 || in.available > 0 && in.shared.exhausted() {
 		return
@@ -166,7 +161,7 @@ func (in *inbox) wake() {
 	}
 }
 
-// free ends a sender's wait; put then checks again whether there is room.
+// free ends a sender's wait; put then checks for space again.
 func (in *inbox) free(q *senderQueue) {
 	if q.waiting {
 		q.waiting = false
@@ -175,8 +170,8 @@ func (in *inbox) free(q *senderQueue) {
 	}
 }
 
-// take waits for the next message of a sender that is not held. A taken barrier
-// holds its sender; aligned says that it was the last one missing.
+// take waits for the next message of an unblocked sender. A barrier blocks its sender; aligned
+// reports whether it was the last one missing.
 func (in *inbox) take() (sender int, m message, aligned bool, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -192,8 +187,7 @@ func (in *inbox) take() (sender int, m message, aligned bool, err error) {
 	}
 }
 
-// poll is take without waiting: ok says whether there was a message. The senders' turns
-// begin at the one with the index first.
+// poll is a non-blocking take that starts its round-robin at sender first.
 func (in *inbox) poll(first int) (sender int, m message, aligned, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -236,7 +230,7 @@ func (in *inbox) pop(sender int) message {
 	return m
 }
 
-// release lets every held sender go on, once the epoch of its barrier is decided.
+// release unblocks all senders once the epoch has committed.
 func (in *inbox) release() {
 	in.mu.Lock()
 	defer in.mu.Unlock()

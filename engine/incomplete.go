@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// An operator on a stream can start anywhere. One on a table cannot: the table retracts rows
-// that it emitted earlier, so the operator must have seen all of them, through the same
-// expressions. Otherwise its results stay wrong for good, and a run refuses to start.
+// An operator on a stream can start anywhere. One on a table cannot: the table retracts earlier
+// rows, so the operator must have seen all of them, through the same expressions. Otherwise its
+// results would stay wrong, and the run refuses to start.
 
 // incompleteStates returns the operators whose state lacks rows that earlier runs have read, if
 // they need those rows or Options.RebuildState names them.
@@ -86,7 +86,7 @@ func tableView(n *dsl.Node) string {
 	return hashExpressions(between)
 }
 
-// tableViews returns the tableView of each operator that has one, by kept name.
+// tableViews returns the tableView of each operator that has one, by stable name.
 func (c *committedEpoch) tableViews() map[string]string {
 	views := map[string]string{}
 	for _, f := range c.plan.stages {
@@ -97,11 +97,10 @@ func (c *committedEpoch) tableViews() map[string]string {
 	return views
 }
 
-// State can be read whatever stands in front of its operator: after a filter has changed,
-// open windows have rows that went through either one. So epochs record by which expressions
-// state was made, and a rebuild knows whether there is anything to do.
+// State stays readable when an upstream filter changes, but open windows then mix rows of both
+// versions. Epochs record a hash of the upstream expressions to show when a rebuild would help.
 
-// madeBy is a hash of the expressions in front of a keyed operator.
+// upstreamHash returns a hash of the expressions upstream of a keyed operator.
 func upstreamHash(g *dsl.Graph, n *dsl.Node) string {
 	return hashExpressions(slices.DeleteFunc(upstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
 		return upstream == n || upstream.Kind != dsl.Operator
@@ -124,8 +123,7 @@ func hashExpressions(operators []*dsl.Node) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// loadMade takes over what the last epoch has recorded; state of which it says nothing counts
-// as made by the expressions of now.
+// loadUpstreamHashes restores the recorded hashes. A missing one defaults to the current hash.
 func (c *committedEpoch) loadUpstreamHashes(log *splitsLog) {
 	c.upstreamHashes = map[string]string{}
 	for _, f := range c.plan.stages {
@@ -136,7 +134,7 @@ func (c *committedEpoch) loadUpstreamHashes(log *splitsLog) {
 	}
 }
 
-// mixes says whether state has rows that have gone through other expressions than those of now.
+// upstreamChanged reports whether an operator's state was built with other upstream expressions.
 func (p *statePlanner) upstreamChanged(n *dsl.Node) bool {
 	made := p.log.epoch.UpstreamHashes[p.last.stableName(n)]
 	return made != "" && made != upstreamHash(p.plan.graph, n)

@@ -7,10 +7,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Compaction never touches the segment that is being written. With Kafka's default of
-// 1 GiB a segment, the splits topic, which gets a record with every epoch and is read
-// whole at every start, would grow that large before the first record goes. The size
-// alone bounds it: a quiet pipeline needs no segment.ms.
+// Compaction skips the active segment. With Kafka's default of 1 GiB, the splits topic, which
+// grows with every epoch and is read in full at startup, would reach that size uncompacted. A
+// size limit suffices: a quiet pipeline needs no segment.ms.
 const (
 	splitsSegmentBytes    = 16 << 20 // read in less than a second
 	changelogSegmentBytes = 64 << 20 // there may be hundreds of partitions with a lot of state
@@ -21,11 +20,10 @@ const (
 // Readers need far less than an hour from the topic's start to its end.
 const splitsTombstones = time.Hour
 
-// splitsDirtyRatio has every finished segment compacted, also beside an hour of markers.
+// splitsDirtyRatio is low enough to compact every closed segment despite an hour of markers.
 const splitsDirtyRatio = "0.1"
 
-// splitsSpec is how the splits topic is created. docs/kafka.md has the same settings for
-// those who create it themselves.
+// splitsSpec returns the settings of the splits topic. docs/kafka.md repeats them.
 func (p *plan) splitsSpec() client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.splitsTopic(), Partitions: 1,
@@ -37,7 +35,7 @@ func (p *plan) splitsSpec() client.TopicSpec {
 	}
 }
 
-// changelogSpec is how the changelog is created.
+// changelogSpec returns the settings of the changelog topic.
 func (p *plan) changelogSpec() client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.changelogTopic(), Partitions: int32(p.graph.Options.StatePartitions),

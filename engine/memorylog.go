@@ -8,8 +8,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// memoryLog is the log of a Trial: one transaction at a time, all in memory. It holds what
-// the pipeline writes for itself, since a Trial's sinks write to no topic.
+// memoryLog is a Trial's in-memory log. It holds only internal topics and one open transaction.
 type memoryLog struct {
 	committed, open []memoryRecord
 }
@@ -42,7 +41,7 @@ func (l *memoryLog) abort(context.Context) error {
 	return nil
 }
 
-// replay gives the committed records of a topic in their order.
+// replay calls do for each committed record of a topic, in order.
 func (l *memoryLog) replay(topic string, do func(memoryRecord) error) error {
 	for _, r := range l.committed {
 		if r.Topic != topic {
@@ -63,14 +62,13 @@ func (*memoryLog) end(client.TopicPartition) int64                   { return 0 
 func (*memoryLog) init(context.Context) error                        { return nil }
 func (*memoryLog) awaitVisible(context.Context) error                { return nil }
 
-// shutLog is the log of a replay: what is written there is never seen. Of a table's topic it
-// keeps the last record of each key, for what the replay has in the end takes the place of
-// what the topic has.
+// replayLog is the log of a replay. It discards all writes except the last record of each key in
+// table topics, which later replace those topics' contents.
 type replayLog struct {
 	memoryLog
 	partitions func(ctx context.Context, topic string) (int32, error)
 
-	mu     sync.Mutex // guards memoryLog's open records: chains write side by side
+	mu     sync.Mutex // guards memoryLog.open, since chains write concurrently
 	tables map[string]map[topicKey]memoryRecord
 }
 

@@ -8,24 +8,21 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// keptName is the name under which a node keeps what it has in the log and on disk:
-// state, positions, handles. It is that of the node's first day and does not change when
-// the node is renamed.
+// stableName is the name under which a node's state, positions and handles are stored. It is the
+// node's original name and survives renames.
 //
-// The simple way is to look under `was`, or under the node's name. That loses state when
-// a node is renamed twice, when two change names, and when `was` is taken out of the
-// file again. So every epoch records the names, and `was` counts once: in the first
-// epoch of the file that says it.
+// Looking up `was` or the current name would lose state when a node is renamed twice, two nodes
+// swap names, or `was` is removed. So every epoch records the names, and `was` takes effect only
+// in the first epoch of the file that declares it.
 type stableName struct {
 	As  string `json:"as"`
-	Was string `json:"was,omitempty"` // what the file says
+	Was string `json:"was,omitempty"` // `was` in the pipeline file
 }
 
-// keptNames are the names of the nodes that keep something, by kind (dsl.Kind's text)
-// and then by the node's name.
+// stableNames holds the names of stateful nodes, by dsl.Kind string and then by node name.
 type stableNames map[string]map[string]stableName
 
-// owners are the nodes of a kind by the names under which they keep what they have.
+// owners maps stable names to node names, for one kind of node.
 func (k stableNames) owners(kind dsl.Kind) map[string]string {
 	nodes := map[string]string{}
 	for node, name := range k[kind.String()] {
@@ -34,10 +31,9 @@ func (k stableNames) owners(kind dsl.Kind) map[string]string {
 	return nodes
 }
 
-// nameNodes finds the names of a graph's nodes. last are those of the last epoch; nil if
-// there was none, or if it was written before epochs recorded names: then state is under
-// `was`, if there is one, or under the node's name. dropped are names of operators' state
-// that nobody goes on with.
+// nameNodes assigns stable names to a graph's nodes. last holds the names of the last epoch, or
+// is nil if none were recorded; `was` or the node's name then applies. dropped lists the names of
+// discarded operator state.
 func nameNodes(g *dsl.Graph, last stableNames, dropped []string) (stableNames, error) {
 	byKind := map[dsl.Kind][]*dsl.Node{}
 	for _, n := range g.Nodes {
@@ -68,7 +64,7 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 		now[n.Name], owners[as] = stableName{as, n.Was}, n
 		return nil
 	}
-	var others []*dsl.Node // that the last epoch does not know under any name
+	var others []*dsl.Node // unknown to the last epoch under any name
 	for _, n := range nodes {
 		from, known := last[n.Name]
 		if !known || n.Was != "" && n.Was != from.Was {
@@ -86,7 +82,7 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 		first := cmp.Or(n.Was, n.Name)
 		as := first
 		for i := 2; (n.Was == "" || as != first) && owners[as] != nil || slices.Contains(dropped, as); i++ {
-			as = fmt.Sprintf("%s~%d", first, i) // the name is that of a node that was renamed, or of dropped state
+			as = fmt.Sprintf("%s~%d", first, i) // a renamed node or dropped state has the name
 		}
 		if err := take(n, as); err != nil {
 			return nil, err
@@ -95,7 +91,7 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 	return now, nil
 }
 
-// rename puts what the last epoch left under the names of this graph's nodes.
+// loadEpoch loads the last committed epoch and reopens the stores if their names have changed.
 func (p *Pipeline) loadEpoch(log *splitsLog) error {
 	moved, err := p.last.load(log)
 	if err != nil {
@@ -105,8 +101,7 @@ func (p *Pipeline) loadEpoch(log *splitsLog) error {
 	if !moved {
 		return nil
 	}
-	// The stores were opened before the last epoch was known, to find out early whether
-	// another process has them.
+	// The stores were opened under guessed names, to detect early if another process holds them.
 	if err := p.backend.closeStates(); err != nil {
 		return err
 	}

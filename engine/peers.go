@@ -8,12 +8,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitPeers are the splits whose rows meet in some keyed operator: those for which
-// it means something where the others stand in event time. Sources that have no
-// operator in common neither wait for one another nor lean on one another.
+// splitPeers holds the watermarks of splits that feed a common keyed operator. Only such splits
+// wait for or follow one another in event time.
 type splitPeers struct{ seen []*atomic.Int64 }
 
-// least is the least watermark of the splits that have one.
+// least returns the lowest watermark of the splits that have one.
 func (p *splitPeers) least() int64 {
 	least := columnar.MaxTime
 	for _, s := range p.seen {
@@ -51,8 +50,7 @@ func (p *plan) peerSources(source *dsl.Node, groups map[*dsl.Node]*dsl.Node) map
 	return peers
 }
 
-// groups gives sources whose rows can meet, and the keyed operators where they do, the
-// same representative.
+// groups maps each source and keyed operator to a representative of its connected component.
 func (p *plan) groups() map[*dsl.Node]*dsl.Node {
 	up := map[*dsl.Node]*dsl.Node{}
 	root := func(n *dsl.Node) *dsl.Node {

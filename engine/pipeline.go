@@ -1,6 +1,6 @@
-// Package engine runs a pipeline's graph over a log: it cuts the graph into tasks,
-// carries rows between them in batches, and commits everything that a stretch of
-// input does, in outputs, state and positions, in one transaction of the log.
+// Package engine runs pipelines with exactly-once semantics over a Kafka-compatible log. It
+// divides a graph into tasks, moves batches between them, and commits each epoch's output, state
+// changes and input positions in one transaction.
 package engine
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Options say what to run and where. Graph, Cluster and StateDir are required.
+// Options configures a Pipeline. Graph, Cluster and StateDir are required.
 type Options struct {
 	Graph   *dsl.Graph
 	Cluster client.Cluster
@@ -31,13 +31,11 @@ type Options struct {
 	StateDir string
 	FS       vfs.FS    // default the operating system's
 	Stdout   io.Writer // of the stdout sink; default os.Stdout
-	// Dir is what relative paths in the pipeline are relative to; default the
-	// process's working directory.
+	// Dir is the base of relative paths in the pipeline; default the working directory.
 	Dir string
 	// Worker names this worker among those of the pipeline; default "0".
 	Worker string
-	// Principal is whom the log takes this process for, "User:" and a name; only for
-	// messages about missing rights, "" if it is not known.
+	// Principal is this process's "User:name", if known. It only appears in ACL error messages.
 	Principal string
 	// DropState names operators whose state may be lost, or AllOperators. Without it Run ends
 	// with a *StateRefusal instead.
@@ -47,39 +45,31 @@ type Options struct {
 	RebuildState []string
 	// Parallelism is the number of tasks per keyed operator; default GOMAXPROCS.
 	Parallelism int
-	// AtLeastOnce gives up the transaction: a crash repeats what was written since
-	// the last commit, in outputs and in state. For measuring what the transaction
-	// costs, and for clusters without transactions.
+	// AtLeastOnce disables transactions: a crash repeats output and state changes since the last
+	// commit. It is meant for benchmarks and for clusters without transactions.
 	AtLeastOnce bool
-	// SessionTimeout is after how long without a sign of life another worker may
-	// take over; default 45 s.
+	// SessionTimeout is the time without heartbeats before a standby takes over; default 45 s.
 	SessionTimeout time.Duration
-	// Epoch, if not 0, takes the place of the pipeline's options.epoch_max.
+	// Epoch, if not 0, overrides the pipeline's options.epoch_max.
 	Epoch  time.Duration
 	Logger *slog.Logger // default slog.Default()
 }
 
 // Pipeline runs a graph exactly once over a log.
 //
-// The simple way to run a pipeline is a goroutine per operator that reads, keeps
-// state and writes; after a crash it starts at the last committed offset, with
-// state that has seen rows beyond it and outputs that are already out. Here
-// everything that a stretch of input does happens in one transaction of the log:
-// an epoch. Its outputs, the changes of its state (as records of the changelog),
-// the positions in its inputs and their watermarks become visible together or
-// not at all. The engine needs nothing else from the log.
+// A pipeline that only commits offsets restarts with state and output that are ahead of them.
+// Pipeline instead divides its input into epochs, each one transaction of the log. An epoch's
+// output, changelog records, input positions and watermarks become visible together or not at
+// all. The engine needs nothing else from the log.
 //
 // Invariants:
 //
 //  1. One epoch is open at a time. It commits or aborts as a whole, for every task.
-//  2. No epoch commits without its offset commit, so a worker that was fenced from
-//     the group cannot commit anything.
-//  3. State in memory is final, and may reach the disk, only once the epoch's
-//     transaction has committed.
-//  4. After an abort every operator instance is new and every reader is at the
-//     last committed position.
-//  5. An outcome that is not known is neither applied nor taken back before it is
-//     settled with the coordinator.
+//  2. Every epoch commits offsets, so a worker fenced from the group cannot commit anything.
+//  3. State changes become final, and may reach the disk, only after their epoch has committed.
+//  4. After an abort every operator instance is new and every reader at its committed position.
+//  5. An in-doubt epoch is neither applied nor rolled back until the transaction coordinator has
+//     resolved it.
 type Pipeline struct {
 	*job
 	writer  writer
@@ -103,7 +93,7 @@ type Pipeline struct {
 	provisionalMax   int64                      // the constant, or less in a test
 	grown            map[splitKey]bool          // splits that had rows since Open
 	tentative        bool                       // the open epoch changes no state
-	releasedAdvanced time.Time                  // see settleWatermarks
+	releasedAdvanced time.Time                  // see advanceReleased
 
 	exchangeBytes int64 // the constant, or less in a test
 
@@ -131,8 +121,7 @@ type job struct {
 // errStopped ends a run that was asked to end.
 var errStopped = errors.New("stopped")
 
-// Open opens what a run needs beside the log: sources, and sinks that are not part
-// of its transaction. Close it.
+// Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
 func Open(o Options) (*Pipeline, error) {
 	o.setDefaults()
 	p := newPipeline(o)
@@ -142,7 +131,7 @@ func Open(o Options) (*Pipeline, error) {
 	return p, nil
 }
 
-// newPipeline is a pipeline without sources and sinks. The options are filled.
+// newPipeline returns a pipeline without sources and sinks. o must have its defaults set.
 func newPipeline(o Options) *Pipeline {
 	j := &job{
 		options: o, settings: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
@@ -238,7 +227,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 // visibleTimeout is how long the end of a run waits for its last results to be visible.
 const visibleTimeout = 5 * time.Second
 
-// awaitVisible lets whoever reads the results after a run find all of them.
+// awaitVisible waits until read_committed consumers can see the run's last results.
 func (p *Pipeline) awaitVisible(ctx context.Context) {
 	if p.writer == nil || p.commits.load() == 0 {
 		return
@@ -253,10 +242,10 @@ func (p *Pipeline) awaitVisible(ctx context.Context) {
 // stopTimeout is how long the last epoch may take after Run was asked to end.
 const stopTimeout = 30 * time.Second
 
-// Close releases what Open took. Run must have returned.
+// Close closes the sources and sinks. Run must have returned.
 func (p *Pipeline) Close() error { return p.closeConnectors() }
 
-// release gives back the group, the writer and the stores.
+// release closes the stores and the writer, and leaves the group.
 func (p *Pipeline) release() error {
 	errs := []error{p.backend.closeStates()}
 	if p.writer != nil {

@@ -17,9 +17,9 @@ type plan struct {
 	stages    []*fragment // heads are keyed operators, in topological order
 	consumers map[portKey][]input
 	hasErrors bool // something reads the pipeline's own error port
-	// closedTables says that a table is made of rows that leave when event time has passed.
+	// closedTables is set if a table is computed from rows that a watermark emits.
 	closedTables bool
-	tables       map[*dsl.Node]bool // sources whose changes an operator reads itself
+	tables       map[*dsl.Node]bool // sources that an operator reads as raw table changes
 }
 
 // input is one input of a node.
@@ -28,8 +28,7 @@ type input struct {
 	index int
 }
 
-// fragment is what one goroutine runs: a head and the stateless nodes and sinks
-// behind it, up to the next keyed operators.
+// fragment is the plan of one chain: a head and its downstream nodes up to the next exchanges.
 type fragment struct {
 	head  *dsl.Node
 	nodes []*dsl.Node // stateless operators, in topological order
@@ -39,7 +38,7 @@ type fragment struct {
 
 func keyed(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }
 
-// newPlan cuts a graph.
+// newPlan divides a graph into fragments.
 func newPlan(g *dsl.Graph) *plan {
 	p := &plan{graph: g, consumers: map[portKey][]input{}, tables: map[*dsl.Node]bool{}}
 	for _, n := range g.Nodes {
@@ -85,8 +84,7 @@ const (
 	errorsPort = "errors"
 )
 
-// errorRoute is the port that takes a node's error rows, and whether anyone
-// reads it.
+// errorRoute returns the port for a node's error rows, and whether it has a consumer.
 func (p *plan) errorRoute(n *dsl.Node) (portKey, bool) {
 	own := portKey{n, errorsPort}
 	if len(p.consumers[own]) > 0 {
@@ -95,7 +93,7 @@ func (p *plan) errorRoute(n *dsl.Node) (portKey, bool) {
 	return portKey{nil, errorsPort}, p.hasErrors
 }
 
-// cut collects the fragment behind a head.
+// cut returns the fragment that starts at head.
 func (p *plan) cut(head *dsl.Node) *fragment {
 	reached := map[*dsl.Node]bool{}
 	var follow func(portKey)
@@ -147,8 +145,7 @@ func (p *plan) cut(head *dsl.Node) *fragment {
 	return f
 }
 
-// behind is nodes and all that get rows of their results: what these have is of what those
-// were.
+// downstreamOf returns the given nodes and all nodes that depend on their output.
 func downstreamOf(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 	reached := map[*dsl.Node]bool{}
 	for _, n := range g.Nodes {
@@ -163,8 +160,8 @@ func downstreamOf(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 	return reached
 }
 
-// inFront is what is needed of a graph to have the state of operators: they, what stands in
-// front of them, and the sinks, since which ports are read decides about rows that fail.
+// upstreamOf returns the nodes needed to compute the operators' state: the operators, their
+// ancestors, and all sinks, because the routing of failed rows depends on which ports are read.
 func upstreamOf(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
 	needed, everything := map[*dsl.Node]bool{}, false
 	for _, n := range slices.Backward(g.Nodes) {

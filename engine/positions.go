@@ -15,26 +15,22 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Beside its outputs, a pipeline keeps two topics of its own: the changelog of its
-// state, and <pipeline>.splits, compacted, one partition, with keyed JSON records:
+// A pipeline has two internal topics: its state changelog and <pipeline>.splits. The latter is
+// compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
-//	epoch                   what the last epoch holds: its number, the offsets with their
-//	                        watermarks, the ids of the topics that these and the state
-//	                        are of, the names under which nodes keep what they have or
-//	                        have given up, and which results have left
-//	split/<source>/<split>  position and watermark of a split that is no topic's
+//	epoch                   the last epoch; see epochRecord
+//	split/<source>/<split>  position and watermark of a split that has no group offset
 //	sink/<name>             handle of a staged sink's last Prepare
-//	provisional/<name>/<n>  rows that a sink has of windows that are still open
+//	provisional/<name>/<n>  rows that a sink has received for windows that are still open
 //
-// They are written in the epoch's transaction. Positions in topics are the
-// group's committed offsets, whose metadata string carries epoch and watermark. A
-// cluster forgets those of a pipeline that was stopped for long; then the epoch's count.
+// Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
+// If they expire while the pipeline is stopped, the copies in the epoch record apply.
 
 func (p *plan) splitsTopic() string    { return p.graph.Name + ".splits" }
 func (p *plan) changelogTopic() string { return p.graph.Name + ".changelog" }
 
-// home is the partition that stands for the pipeline in the group: who is
-// assigned it runs the pipeline, and its commit carries every epoch's number.
+// splitsPartition returns the splits topic's only partition. The group member assigned to it runs
+// the pipeline, and its offset metadata carries the epoch number.
 func (p *plan) splitsPartition() client.TopicPartition {
 	return client.TopicPartition{Topic: p.splitsTopic()}
 }
@@ -44,21 +40,20 @@ type epochRecord struct {
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
 	// Watermarks are those of the partitions in Offsets that have one, in microseconds.
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
-	// TopicIDs are those of the topics in Offsets, and of the changelog if there is
-	// state, in hex by the topics' names.
+	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 	Names    stableNames       `json:"names,omitempty"`
-	// Written is up to which event time the results of operators have left, by kept name.
+	// Emitted holds each operator's emittedUntil, by stable name.
 	Emitted map[string]int64 `json:"written,omitempty"`
-	// Made is by which expressions operators' state was made, by kept name; see madeBy.
+	// UpstreamHashes holds the upstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
-	// Views is through which expressions operators read their tables, by kept name; see tableView.
+	// Views holds each operator's tableView, by stable name.
 	Views map[string]string `json:"views,omitempty"`
-	// Dropped are the kept names of operators' state that was given up. They are not used again.
+	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
 }
 
-// position is what the epoch recorded of a partition.
+// position returns the recorded offset and watermark of a partition.
 func (r *epochRecord) position(tp client.TopicPartition) (splitState, bool) {
 	at, ok := r.Offsets[tp.String()]
 	s := splitState{known: true, position: topicPosition(at), watermark: columnar.MinTime}
@@ -84,8 +79,7 @@ const epochKey = "epoch"
 func splitRecordKey(k splitKey) string { return "split/" + k.source + "/" + escape(k.split) }
 func sinkRecordKey(name string) string { return "sink/" + name }
 
-// escape keeps the slashes of a split's id, such as a file's path, apart from
-// those of the key.
+// escape encodes a split ID, such as a file path, so that it contains no key separator.
 func escape(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
 
 func unescape(s string) (string, error) {
@@ -93,7 +87,7 @@ func unescape(s string) (string, error) {
 	return string(b), err
 }
 
-// offsetMetadata is the metadata string of an offset commit.
+// offsetMetadata returns the metadata string of an offset commit.
 func offsetMetadata(epoch uint64, watermark int64) string {
 	if watermark == columnar.MinTime {
 		return fmt.Sprintf("v1 %d", epoch)
@@ -101,8 +95,7 @@ func offsetMetadata(epoch uint64, watermark int64) string {
 	return fmt.Sprintf("v1 %d %d", epoch, watermark)
 }
 
-// parseOffsetMetadata reads it; what is not of this engine, such as a person's, has
-// epoch 0 and no watermark.
+// parseOffsetMetadata reverses offsetMetadata. Foreign metadata yields epoch 0 and MinTime.
 func parseOffsetMetadata(s string) (epoch uint64, watermark int64, err error) {
 	watermark = columnar.MinTime
 	n, err := fmt.Sscanf(s, "v1 %d %d", &epoch, &watermark)
@@ -112,7 +105,7 @@ func parseOffsetMetadata(s string) (epoch uint64, watermark int64, err error) {
 	return 0, columnar.MinTime, fmt.Errorf("offset metadata %q is not of this engine: %w", s, err)
 }
 
-// topicPosition is the 8-byte position of a log offset.
+// topicPosition encodes a log offset as a position.
 func topicPosition(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset)) }
 
 func topicOffset(position []byte) (int64, error) {
@@ -127,7 +120,7 @@ type splitsLog struct {
 	epoch  epochRecord
 	splits map[splitKey]splitState
 	sinks  map[string][]byte
-	// provisional is what the last run's end has written, by sink.
+	// provisional holds the rows of the last closing epoch, by sink.
 	provisional map[string]provisionalRows
 }
 
@@ -135,11 +128,11 @@ func newSplitsLog() *splitsLog {
 	return &splitsLog{splits: map[splitKey]splitState{}, sinks: map[string][]byte{}, provisional: map[string]provisionalRows{}}
 }
 
-// apply takes one record. A nil value is a tombstone; the engine writes none.
+// apply replays one record. It ignores tombstones, which the engine never writes.
 func (l *splitsLog) apply(key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
-		return nil // of a split or sink that somebody has forgotten on purpose
+		return nil // a user deliberately deleted a split or sink
 	}
 	var err error
 	switch kind {
@@ -180,16 +173,15 @@ func (l *splitsLog) applySplit(rest string, value []byte) error {
 		return err
 	}
 	s := splitState{known: true, position: r.Position, watermark: columnar.MinTime}
-	if r.Watermark != nil && *r.Watermark != columnar.MaxTime { // the first release committed the end of time
+	if r.Watermark != nil && *r.Watermark != columnar.MaxTime { // the first release committed MaxTime
 		s.watermark = *r.Watermark
 	}
 	l.splits[splitKey{source, split}] = s
 	return nil
 }
 
-// startOf is the position at which a split is opened; nil leaves it to the source's
-// configuration. That is about where a pipeline begins, so a partition that was added
-// to the topic since is read from its start.
+// startOf returns the position at which to open a split, or nil for the source's configured
+// start. That applies only to new pipelines: a partition added later is read from its log start.
 func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
 	at := p.last.positions[key]
 	tp, isTopic := p.last.topicSplits[key]
@@ -203,7 +195,7 @@ func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) 
 	return topicPosition(starts[tp]), nil
 }
 
-// readSplits replays the splits topic up to its high watermark of now.
+// readSplits replays the splits topic up to its current end.
 func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 	l := newSplitsLog()
 	err := j.replay(ctx, map[client.TopicPartition]int64{j.plan.splitsPartition(): 0}, func(_ client.TopicPartition, key, value []byte) error {
@@ -212,16 +204,15 @@ func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 	return l, err
 }
 
-// replay reads partitions, committed records only, from the given offsets (or the
-// log's start, if that is later) until the position passes what is the high
-// watermark now. Not the last stable offset: markers of one transaction reach
-// partitions one after the other, and a commit that the group already shows must
-// be waited for here. Not the last record: it may be a marker.
+// replay reads committed records from the given offsets, or the log start if later, until its
+// position reaches the current high watermark. The last stable offset would not do: markers reach
+// partitions one by one, and replay must wait for a commit that the group already shows. Nor
+// would the last record, which may be a marker.
 func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
 	all := slices.Collect(maps.Keys(from))
 	until := client.HighWatermark
 	if j.readOnly {
-		until = client.LastStable // a transaction may be open for as long as it likes
+		until = client.LastStable // do not wait for the running pipeline's transaction
 	}
 	ends, err := j.client.ListOffsets(ctx, until, all...)
 	if err != nil {

@@ -11,27 +11,26 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// provisional remembers which rows a sink was given by the closing epoch of the last run
-// (see endofinput.go). When a window comes out again and is the same, its row is there
-// already and is left out; one that has changed since is written.
+// provisional remembers the rows that a sink received in the last run's closing epoch (see
+// endofinput.go), and suppresses them if their windows are emitted again unchanged.
 //
-// Rows are known by a hash of their event time and values, as often as they came. The
-// event time keeps rows of different windows apart whose columns do not tell them.
+// It keeps a multiset of hashes over each row's values and event time. The event time
+// distinguishes equal rows of different windows.
 type provisional struct {
 	active atomic.Bool // there is something to compare or to collect
 
-	mu        sync.Mutex     // guards what follows: chains write side by side
-	known     map[uint64]int // less those that have come again
-	repeated  []uint64       // of known, in the open epoch
+	mu        sync.Mutex     // guards the fields below, since chains write concurrently
+	known     map[uint64]int // remembered rows that have not been repeated yet
+	repeated  []uint64       // removed from known in the open epoch
 	ending    bool           // the open epoch is the closing one
 	collected map[uint64]int // its rows; nil if they need not be remembered
-	fresh     int            // of them, those that were not known
+	fresh     int            // number of its rows that were not in known
 	encode    columnar.KeyEncoder
 	keys      columnar.Keys
 	cols      []int
 }
 
-// filter is the batch without rows that are there already.
+// filter returns b without the rows that the sink already has.
 func (v *provisional) filter(b *columnar.Batch) *columnar.Batch {
 	if !v.active.Load() {
 		return b
@@ -87,7 +86,7 @@ func (v *provisional) committed() {
 	v.prune()
 }
 
-// aborted takes it back.
+// aborted rolls the open epoch back.
 func (v *provisional) aborted() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -108,8 +107,7 @@ func (v *provisional) prune() {
 	v.active.Store(len(v.known) > 0)
 }
 
-// provisionalRecord is a part of what a sink has to remember. Parts of an older epoch
-// than the newest part's do not count.
+// provisionalRecord stores part of a sink's hashes. Only the newest epoch's parts are valid.
 type provisionalRecord struct {
 	Epoch uint64 `json:"epoch"`
 	Rows  []byte `json:"rows,omitempty"` // hashes, 8 bytes each, little endian
@@ -117,8 +115,7 @@ type provisionalRecord struct {
 
 const (
 	provisionalKind = "provisional"
-	// provisionalPart is how many rows a record names: it is far below the largest
-	// record that a topic takes.
+	// provisionalPart is the number of hashes per record, well below the record size limit.
 	provisionalPart = 32 << 10
 )
 
@@ -147,7 +144,7 @@ func (p *Pipeline) recordProvisional(epoch uint64) error {
 	return nil
 }
 
-// provisionalRows are the rows that the records of one sink name.
+// provisionalRows accumulates the provisionalRecords of one sink.
 type provisionalRows struct {
 	epoch uint64
 	known map[uint64]int
@@ -162,7 +159,7 @@ func (r *provisionalRows) add(rec provisionalRecord) {
 	}
 }
 
-// loadProvisional gives the sinks what the last run's end has written.
+// loadProvisional restores each sink's rows of the last closing epoch.
 func (p *Pipeline) loadProvisional(log *splitsLog) {
 	p.provisional = map[*dsl.Node]*provisional{}
 	for _, n := range p.plan.graph.Nodes {

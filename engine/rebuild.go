@@ -16,28 +16,23 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// rebuild makes the state of p.rebuilding from the input that the pipeline has read, before
-// it goes on.
+// rebuild recomputes the state of p.rebuilding from the input that was already read.
 //
-// The simple way is to move the pipeline's positions back. Then all operators count that
-// input twice, and sinks get results again that they have. Here a second pipeline, the
-// replay, runs only what stands in front of those operators, with state of its own and with
-// its sinks shut. It reads up to exactly the committed positions, where its watermarks become
-// the committed ones. So the state is what the new version would have here, had it read
-// everything. Where its windows are others, results that the old version has not written yet
-// are held back (see emitted.go).
+// Rewinding the pipeline would make other operators count that input twice and sinks receive
+// duplicates. Instead a second pipeline, the replay, runs only the upstream subgraph, with its
+// own state and with its output discarded. It stops exactly at the committed positions and
+// watermarks, so its state is what the new version would have had there. If the windows differ,
+// it holds back results that the old version has not emitted (see emitted.go).
 //
-// That state takes the place of the old one in one epoch, which moves no position. Until it
-// has committed nothing has happened: after a crash the next run starts the rebuild again.
-//
-// (A replay that ran beside the old version would read on from where the first one ended,
-// until both stand at the same positions, and only then replace the state.)
+// One epoch, which moves no position, then replaces the old state. After a crash before that
+// commit, the next run restarts the rebuild. (To rebuild while the old version is running, a
+// replay would have to catch up with it repeatedly before replacing the state.)
 func (p *Pipeline) rebuild(ctx context.Context) error {
 	if len(p.rebuilding) == 0 {
 		return nil
 	}
 	for _, k := range p.backend.states {
-		k.release() // memory for the replay; loadStates comes after it
+		k.release() // frees memory for the replay; loadStates reloads it
 	}
 	var names []string
 	for _, n := range p.rebuilding {
@@ -62,14 +57,14 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 	return nil
 }
 
-// replay runs a part of a pipeline again, over the input up to where that one stands.
+// replay reruns part of a pipeline up to that pipeline's committed positions.
 type replay struct {
 	*Pipeline
 	log        *replayLog
 	splits     map[*dsl.Node][]connectors.Split
 	ends       map[splitKey]splitState // of the splits
 	releasable map[splitKey]bool       // splits that no operator was waiting for
-	emitted    map[string]int64        // see Pipeline.written
+	emitted    map[string]int64        // copied from the pipeline's committedEpoch
 }
 
 func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
@@ -174,7 +169,7 @@ func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
 	return slices.ContainsFunc(operators, func(n *dsl.Node) bool { return fed[n] })
 }
 
-// run reads to the end, whatever fails on the way that may work when it is tried again.
+// run replays all input, retrying after recoverable failures.
 func (r *replay) run(ctx context.Context) error {
 	c := &coordinator{p: r.Pipeline, ctx: ctx, stopping: ctx.Done(), owned: true}
 	for {
@@ -201,7 +196,7 @@ func (r *replay) generation(c *coordinator) error {
 	}
 	for _, s := range g.splits {
 		s.finalWatermark = max(r.ends[s.key].watermark, r.closingWatermark())
-		s.releasable.Store(r.releasable[s.key]) // for all others the end of time does not come
+		s.releasable.Store(r.releasable[s.key]) // other splits never send MaxTime
 	}
 	for _, t := range g.tasks {
 		if at, known := r.emitted[r.last.stableName(t.node)]; known && t.node.Op.Timing != nil {
@@ -217,8 +212,8 @@ func (r *replay) generation(c *coordinator) error {
 	return g.stop()
 }
 
-// closing is a watermark at which no operator has results open that were written. It is above
-// the pipeline's own where lateness has grown; MinTime if nobody knows what was written.
+// closingWatermark returns a watermark that closes all results already emitted, or MinTime if
+// those are unknown. It exceeds the pipeline's watermark if lateness was increased.
 func (r *replay) closingWatermark() int64 {
 	to := columnar.MinTime
 	for _, f := range r.plan.stages {
@@ -233,7 +228,7 @@ func (r *replay) closingWatermark() int64 {
 	return to
 }
 
-// epochOf runs one epoch; ended says whether it was the last.
+// runEpoch runs one epoch and sets ended if it was the last.
 func (r *replay) runEpoch(c *coordinator, g *generation, ended *bool) error {
 	if err := c.awaitEpochEnd(g); err != nil {
 		return err
@@ -255,11 +250,11 @@ func (r *replay) runEpoch(c *coordinator, g *generation, ended *bool) error {
 	return nil
 }
 
-// adopt commits the state of a replay in the place of what the changelog has.
+// adopt replaces the state in the changelog with that of a replay.
 func (p *Pipeline) adopt(ctx context.Context, r *replay) error {
 	began := time.Now()
 	err := p.commitState(ctx, r)
-	p.last.unannounced, p.last.inDoubt = false, nil // no task knows of the epoch, and all is loaded after it
+	p.last.unannounced, p.last.inDoubt = false, nil // no task took part, and state is reloaded next
 	if err != nil && time.Since(began) >= p.limits.timeout {
 		p.limits.timedOut(p.uncommitted.Load())
 		return fmt.Errorf("%w: the log took longer for the state than its transactions may: %v", connectors.ErrTransient, err)
@@ -311,8 +306,8 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 
 type putRecord func(partition int32, ms int64, key, value []byte, headers ...client.Header) error
 
-// replaceRecords writes to a compacted topic what is to take the place of all keys that are
-// ours: records, and tombstones for those that it has besides.
+// replaceRecords replaces the keys of a compacted topic that match ours. It appends the records
+// from write, then tombstones for the remaining keys.
 func (p *Pipeline) replaceRecords(ctx context.Context, topic string, ours func(key []byte) (bool, error), write func(putRecord) error) error {
 	had, err := p.keysOf(ctx, topic, ours)
 	if err != nil {
@@ -334,7 +329,7 @@ func (p *Pipeline) replaceRecords(ctx context.Context, topic string, ours func(k
 	return nil
 }
 
-// keysOf are those of our keys that have a value in a compacted topic.
+// keysOf returns the live keys of a compacted topic that match ours.
 func (j *job) keysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[topicKey]bool, error) {
 	t, err := j.client.DescribeTopic(ctx, topic)
 	if err != nil {
@@ -374,10 +369,10 @@ func (s *replayedSource) Open(ctx context.Context, split connectors.Split, pos [
 	return s.Replay(ctx, split, pos, s.ends[splitKey{s.node, split.ID}].position)
 }
 
-// Close implements connectors.Source: the pipeline goes on with it.
+// Close implements connectors.Source. The pipeline keeps using the underlying source.
 func (*replayedSource) Close() error { return nil }
 
-// shutSink takes the results of a replay: the sinks have them.
+// discardSink drops the output of a replay, which the real sinks already have.
 type discardSink struct{}
 
 func (discardSink) Write(*columnar.Batch, func(int32, error)) error { return nil }

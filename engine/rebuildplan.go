@@ -13,12 +13,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Reread is what a rebuild reads again of a source.
+// Reread describes the part of a source that a rebuild reads again.
 type Reread struct {
 	Source string    `json:"source"`
-	Rows   int64     `json:"rows"`          // about
+	Rows   int64     `json:"rows"`          // approximate
 	From   time.Time `json:"from,omitzero"` // when the first of them was written; zero if unknown
-	// Deleted is how many rows in front of them are gone, so that they are in no result.
+	// Deleted is the number of earlier rows that no longer exist, and that results will lack.
 	Deleted int64 `json:"deleted"`
 	// Missing names the files that held the deleted rows.
 	Missing []string `json:"missing,omitempty"`
@@ -57,7 +57,7 @@ func rows(n int64) string {
 	return fmt.Sprintf("%d rows", n)
 }
 
-// wantsRebuilt says whether an operator's state shall be rebuilt if it cannot be read.
+// rebuildRequested reports whether the options ask to rebuild an operator's unreadable state.
 func (p *statePlanner) rebuildRequested(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.options.DropState, n.Name) {
 		return false
@@ -66,8 +66,7 @@ func (p *statePlanner) rebuildRequested(n *dsl.Node) bool {
 	return slices.Contains(wanted, n.Name) || slices.Contains(wanted, AllOperators)
 }
 
-// offerRebuilds decides about the operators that cannot read their state, and about those
-// whose state has rows of two versions.
+// planRebuilds decides the fate of state that is unreadable or mixes rows of two versions.
 func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) error {
 	for i := range all {
 		s := &all[i]
@@ -98,7 +97,7 @@ func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) er
 	return nil
 }
 
-// follow is the fate of state that is rebuilt with that of an operator in front.
+// follow marks s as rebuilt together with an upstream operator.
 func (s *OperatorState) follow(upstream *OperatorState) {
 	if s.unreadable == nil {
 		s.Fate, s.Reason, s.Remedy = StateRebuilt, "it has results of "+upstream.Operator, ""
@@ -146,13 +145,12 @@ func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error 
 	return nil
 }
 
-// irreplaceable is why state cannot be rebuilt.
+// notRebuildable is the reason why state cannot be rebuilt.
 type notRebuildable string
 
 func (i notRebuildable) Error() string { return string(i) }
 
-// rereads is what is read again to rebuild the state of operators; changed are they and all
-// nodes behind them.
+// rereads returns the input needed to rebuild operators. changed also holds their descendants.
 func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, operators []*dsl.Node) ([]Reread, error) {
 	if p.options.AtLeastOnce {
 		return nil, notRebuildable("the pipeline has no transactions")
@@ -232,7 +230,7 @@ func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) 
 	return r, nil
 }
 
-// stoppedAt is the position of a split in the last epoch, nil if it had none.
+// stoppedAt returns the position of a split in the last epoch, or nil.
 func (p *statePlanner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
 	if connectors.LogTopic(n.Source) == "" {
 		return p.log.splits[splitKey{p.last.stableName(n), s.ID}].position

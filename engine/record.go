@@ -11,21 +11,20 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// recordColumns completes the rows of one split with the columns that come from what the
-// records have beside their value. Those that nobody reads are null, like the columns
-// that a format does not decode.
+// recordColumns adds columns computed from record metadata to a split's rows. Unused ones are
+// null.
 type recordColumns struct {
-	schema *columnar.Schema // of the whole rows
-	want   []int            // columns of parts that the source brings, in its order
+	schema *columnar.Schema // including the added columns
+	want   []int            // index in parts of each column of Read.Record
 	parts  columnar.Batch
-	evals  []*expr.Eval         // by column; nil: nobody reads it
-	nulls  []*columnar.Constant // by column, where nobody reads it
+	evals  []*expr.Eval         // by column; nil if unused
+	nulls  []*columnar.Constant // by column; set if unused
 	cols   []arrow.Array
 	lost   []bool
 	sel    []int32
 }
 
-// newRecordColumns is nil for a source without any.
+// newRecordColumns returns nil for a source without such columns.
 func newRecordColumns(n *dsl.Node) *recordColumns {
 	rec := n.Record
 	if rec == nil {
@@ -47,7 +46,7 @@ func newRecordColumns(n *dsl.Node) *recordColumns {
 	return r
 }
 
-// sourceColumns is which columns of its own a source has to bring; nil: all.
+// sourceColumns returns the columns that a source must decode, or nil for all.
 func sourceColumns(n *dsl.Node) []string {
 	if n.Want == nil || n.Record == nil {
 		return n.Want
@@ -55,8 +54,8 @@ func sourceColumns(n *dsl.Node) []string {
 	return slices.DeleteFunc(slices.Clone(n.Want), func(name string) bool { return n.Source.Schema.Index(name) < 0 })
 }
 
-// complete returns the batch of a read with all columns. Rows for which an expression fails
-// are reported and left out. It is lent until the next call.
+// complete returns a read's batch with all columns, valid until the next call. It reports and
+// omits rows for which an expression fails.
 func (r *recordColumns) complete(rd *connectors.Read, failed func(row int32, cause error)) (*columnar.Batch, error) {
 	b := rd.Batch
 	if r == nil {

@@ -10,13 +10,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// refusals are the records that the log refused for good in the open epoch. When a
-// broker says so, the sink has long gone on, and nobody knows the row. So the epoch is
-// aborted and runs again; the sink that writes the same record again is refused at
-// once, while it has the row in its hands, and reports it as a failed row.
+// rejections holds the records that the log permanently rejected in the open epoch. A rejection
+// arrives asynchronously, when its row is no longer known, so the epoch is retried. This time the
+// same record fails synchronously, and the sink reports its row.
 //
-// Rows are told by topic, key and value, since those are what comes out the same. Only
-// the coordinator adds and clears, while no task runs.
+// Records are matched by topic, key and value, which are the same in the retry. Only the
+// coordinator adds and clears, while no task runs.
 type rejections struct {
 	seed  maphash.Seed
 	known map[uint64][]rejection
@@ -36,8 +35,7 @@ func (r *rejections) hash(topic string, key, value []byte) uint64 {
 	return maphash.String(r.seed, topic) ^ maphash.Bytes(r.seed, key) ^ 3*maphash.Bytes(r.seed, value)
 }
 
-// add notes what a broker refused. False means that nothing of it is new: to run the
-// epoch again would end the same way.
+// add stores rejected records. It returns false if none is new, so that a retry would be futile.
 func (r *rejections) add(e *client.RefusedRecords) bool {
 	fresh := false
 	for _, rec := range e.Records {
@@ -51,7 +49,7 @@ func (r *rejections) add(e *client.RefusedRecords) bool {
 	return fresh
 }
 
-// check is an ErrRecordRefused if the log has refused this record.
+// check returns an ErrRecordRefused if the log has rejected this record.
 func (r *rejections) check(topic string, key, value []byte) error {
 	if len(r.known) == 0 {
 		return nil
@@ -66,14 +64,13 @@ func (r *rejections) check(topic string, key, value []byte) error {
 
 func (r *rejections) clear() { clear(r.known) }
 
-// refusedRecord is the error of a record that the log does not take, while the sink has
-// its row in hand.
+// rejectedRecord marks a synchronous rejection as a connectors.ErrRecordRefused.
 type rejectedRecord struct{ error }
 
 func (e rejectedRecord) Unwrap() []error { return []error{connectors.ErrRecordRefused, e.error} }
 
-// refusedRow is a refusal that is about one row. It keeps the reason and not the kinds
-// of the broker's error, which was about a batch and its transaction.
+// rejectedRow is the rejection of one row. It keeps the broker's reason but does not wrap its
+// error, which concerned a whole batch and its transaction.
 type rejectedRow struct {
 	cause  error
 	reason string

@@ -12,14 +12,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// sharedSink is a staged or after-commit sink: one per pipeline, kept over aborts,
-// written to by all chains in turn.
+// sharedSink is a staged or after-commit sink. All chains share it, and it survives aborts.
 type sharedSink struct {
 	node   *dsl.Node
 	staged connectors.StagedSink
 	after  connectors.AfterCommitSink
 
-	mu sync.Mutex // one Write at a time
+	mu sync.Mutex // serializes calls; the writers of a ConcurrentSink bypass it
 }
 
 // openSinks opens the sinks that are not part of the log's transaction.
@@ -70,7 +69,7 @@ func (s *sharedSink) write(b *columnar.Batch, rowError func(int32, error)) error
 	return s.after.Write(b, rowError)
 }
 
-// recover brings the sink to where the last committed epoch left it.
+// recover resets the sink to the last committed epoch.
 func (s *sharedSink) recover(ctx context.Context, last []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,8 +114,7 @@ func (s *sharedSink) commit(ctx context.Context, handle []byte) error {
 	return nil
 }
 
-// sinkInput is a sink as a consumer in one chain. Nothing of an epoch reaches a
-// sink before the epoch in front of it has committed.
+// sinkInput feeds a sink from one chain. Its rows wait until the previous epoch has committed.
 type sinkInput struct {
 	node  *dsl.Node
 	stats *nodeStats
@@ -124,9 +122,9 @@ type sinkInput struct {
 	fails *failureSink
 
 	provisional *provisional
-	table       *tableRows // nil: the rows are a stream's
+	table       *tableRows // nil for a stream
 
-	log   connectors.LogSink // per chain; or
+	log   connectors.LogSink // this chain's own instance
 	out   connectors.LogWriter
 	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
@@ -157,8 +155,7 @@ func (s *sinkInput) push(b *columnar.Batch) error {
 	return nil
 }
 
-// writeErrors writes error rows. One that is too large for the topic, as that of a row
-// that was too large itself, is written without most of what failed.
+// writeErrors writes error rows. It truncates those that are too large for the topic.
 func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) error {
 	var large []int32
 	err := s.log.Write(b, s.out, func(row int32, err error) {
@@ -175,14 +172,14 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 	return s.log.Write(short, s.out, func(row int32, err error) { s.fails.row(s.node, short, row, err) })
 }
 
-// gate holds a chain's output back until the previous epoch has committed. A
-// chain that ended its epoch may go on reading and computing meanwhile.
+// gate holds back a chain's output until the previous epoch has committed. The chain can keep
+// reading and computing meanwhile.
 type gate struct {
 	ctx  context.Context // the generation's
 	prev *epoch          // nil: open
 }
 
-// open says whether pass would not wait.
+// open reports whether pass would return immediately.
 func (g *gate) open() bool { return g.prev == nil || g.prev.committed() }
 
 func (g *gate) pass() error {

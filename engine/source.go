@@ -14,11 +14,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitTask reads one split of a source and runs the chain behind it.
+// splitTask reads one split of a source and runs its chain.
 //
-// It answers the coordinator's barrier between two reads: the epoch then holds
-// exactly the rows before its position. A read that waits for rows is cut short
-// by the barrier (readers promise to go on at the same row).
+// It handles barriers between reads, so an epoch holds exactly the rows before its position. A
+// barrier interrupts a blocked read; the reader then resumes at the same row.
 type splitTask struct {
 	node   *dsl.Node
 	split  connectors.Split
@@ -30,10 +29,9 @@ type splitTask struct {
 	stats  *nodeStats
 	wakeup notifier
 	peers  *splitPeers
-	// maxSkew is how far the split may run ahead of the slowest, microseconds; 0 is
-	// no limit.
+	// maxSkew is the maximum lead over the slowest peer, in microseconds; 0 means no limit.
 	maxSkew int64
-	table   *tableSplit // nil: its rows are a stream's
+	table   *tableSplit // nil for a stream
 	warn    func(source, text string)
 
 	record *recordColumns // nil: all columns are the source's own
@@ -44,14 +42,14 @@ type splitTask struct {
 	rows      int64
 	committed []byte // position to confirm to the reader, once the gate is open
 
-	released bool // the end of time was sent
-	// last is a watermark that the split has once it has ended; MinTime: it stays as it is.
+	released bool // MaxTime was sent
+	// finalWatermark is a lower bound on the watermark once the split has ended.
 	finalWatermark int64
 
 	dirty      atomic.Bool  // something was read since the last barrier
-	drained    atomic.Bool  // the last read had nothing more behind it
+	drained    atomic.Bool  // the last read caught up
 	ended      atomic.Bool  // a bounded split was read to its end
-	releasable atomic.Bool  // once it has ended, the tasks behind it need not wait for it
+	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
 	seen       atomic.Int64 // watermark, for progress and skew
 
 	mu        sync.Mutex
@@ -64,7 +62,7 @@ type barrierRequest struct {
 	acks  *barrierAcks
 }
 
-// ask hands the task a barrier; it answers through meet.
+// injectBarrier asks the task to end the epoch e and to report to acks.
 func (s *splitTask) injectBarrier(e *epoch, acks *barrierAcks) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,7 +105,7 @@ func (s *splitTask) run(ctx context.Context) error {
 	}
 }
 
-// step reads once and pushes what came.
+// step reads once and pushes the result through the chain.
 func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if s.ended.Load() {
 		<-readCtx.Done()
@@ -145,8 +143,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 // skewPause is how long a split that is too far ahead waits before it looks again.
 const skewPause = 5 * time.Millisecond
 
-// tooFarAhead says that reading on would only open windows that the slowest split
-// holds open.
+// tooFarAhead reports whether the split exceeds maxSkew, so that reading would only add state.
 func (s *splitTask) tooFarAhead() bool {
 	if s.maxSkew == 0 || s.node.Source.Whole || s.table != nil && s.table.snapshot || s.clock.watermark == columnar.MinTime {
 		return false
@@ -185,7 +182,7 @@ func (s *splitTask) end() error {
 	return nil
 }
 
-// release sends the end of time, if the split has ended and may let go.
+// releaseIfEnded releases the split if it has ended and is releasable.
 func (s *splitTask) releaseIfEnded() error {
 	if !s.ended.Load() || !s.releasable.Load() {
 		return nil
@@ -193,8 +190,8 @@ func (s *splitTask) releaseIfEnded() error {
 	return s.release()
 }
 
-// letGo has nobody wait for the split's watermark any more. A table that is read whole does so
-// once it has been read: its rows hold from when they are read, whatever the event time.
+// release sends MaxTime, so that no task waits for the split any longer. A Whole table does so
+// after its first reading: its rows apply as soon as they are read, regardless of event time.
 func (s *splitTask) release() error {
 	if s.released {
 		return nil
@@ -210,7 +207,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if rd.Batch != nil {
 		rows = rd.Batch.Rows
 	}
-	s.stats.in.add(rows + len(rd.Errors)) // before any of them fails: the error policy compares
+	s.stats.in.add(rows + len(rd.Errors)) // first, because the error rate is relative to it
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}
@@ -253,18 +250,17 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	return s.sendWatermark()
 }
 
-// sourceWarning is what a source's reader found odd about its rows.
+// sourceWarning is a connectors.Read.Warning and its source.
 type sourceWarning struct{ source, text string }
 
-// warnOnce puts a reader's warning into the log, the same one once per run.
+// warnOnce logs each distinct warning once per run.
 func (p *Pipeline) warnOnce(source, text string) {
 	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
 		p.logger.Warn("the rows of a source look wrong", "source", source, "cause", text)
 	}
 }
 
-// idle lets the clock move a silent split's watermark. The epoch commits it with
-// the split's position, like what a row does to it.
+// idle advances an idle split's watermark, which the epoch commits with the position.
 func (s *splitTask) idle(atEnd bool) {
 	now := time.Now()
 	s.clock.tick(now, atEnd)

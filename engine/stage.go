@@ -11,8 +11,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// stage is a keyed operator in a running generation: its tasks, and who owns
-// which state partition.
+// stage holds the running tasks of a keyed operator and their state partition assignment.
 type stage struct {
 	partitions int     // state partitions
 	owner      []int32 // task of each state partition
@@ -20,14 +19,13 @@ type stage struct {
 	pools      []*batchPool // of each input
 }
 
-// task runs a keyed operator over a set of state partitions, one goroutine.
+// task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.
 //
-//  1. State at a barrier is that of whole epochs: a sender whose barrier has come
-//     is not read until the epoch is decided.
-//  2. Changes reach the changelog inside the epoch's transaction and become final
-//     in memory only once it has committed.
-//  3. The operator sees the least watermark of its senders, and what it emits at
-//     a watermark leaves before the watermark does.
+//  1. State at a barrier reflects whole epochs: the task does not read past a sender's barrier
+//     until the epoch has committed.
+//  2. Changes reach the changelog in the epoch's transaction and become final when it commits.
+//  3. The operator sees the lowest watermark of its senders. Rows that a watermark triggers are
+//     emitted before that watermark.
 type task struct {
 	node  *dsl.Node
 	index int
@@ -39,31 +37,30 @@ type task struct {
 	view  *statestore.View
 	state *statestore.Task
 	min   *minWatermark
-	// tables is the least watermark of the senders that bring changes of tables; nil where
-	// the operator reads none.
+	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables *minWatermark
 
-	closed int64 // up to where the end of time has closed windows; MinTime: it has not come
+	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
 	limit int64
 
-	reported *epoch // the last one whose changes are in its transaction and not yet final
+	reported *epoch // the epoch whose changes are written but not yet final
 
-	isolation     *isolation // watched after a failure
-	checkpointing bool       // a checkpoint of this task is being written in slices
+	isolation     *isolation
+	checkpointing bool // a checkpoint of this task is being written in slices
 
 	log     changelogWriter                                    // of the epoch
 	current func() *barrierRequest                             // the coordinator's open barrier
 	after   func(ctx context.Context, t *task, e *epoch) error // between epochs: checkpoints
 }
 
-// changelogWriter takes the state's changes into the epoch's transaction.
+// changelogWriter appends a state change to the epoch's transaction.
 type changelogWriter func(partition int32, key, value []byte) error
 
 // run takes messages until ctx ends.
 func (t *task) run(ctx context.Context) error {
-	// The watch outlives the task: senders may be waiting for room in the inbox of a
-	// task that has failed. Every generation's ctx ends.
+	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
+	// not leak: every generation's ctx is canceled.
 	t.inbox.closeOn(ctx)
 	for {
 		sender, m, aligned, err := t.inbox.take()
@@ -79,7 +76,7 @@ func (t *task) run(ctx context.Context) error {
 	}
 }
 
-// handle takes rows or a watermark. A barrier does nothing before it is aligned.
+// handle processes one message. Barriers have no effect until they are aligned.
 func (t *task) handle(sender int, m message) error {
 	switch m.kind {
 	case rowsKind:
@@ -115,9 +112,8 @@ func (t *task) process(input int, b *columnar.Batch) error {
 	return t.call(func() error { return t.op.Process(input, b, t.out) })
 }
 
-// processCarefully feeds rows one by one after a failure. The row that fails is
-// remembered by its origin, the epoch is aborted once more (the row may have
-// changed state half-way), and the next try sends the row to the error port.
+// processRowByRow looks for the row that caused a failure. That row may have left state half
+// changed, so the epoch aborts once more, and the next attempt sends the row to the error port.
 func (t *task) processRowByRow(input int, b *columnar.Batch) error {
 	err := eachRow(b, func(one *columnar.Batch, row int32) error {
 		at := rowID(input, b, row)
@@ -137,8 +133,8 @@ func (t *task) processRowByRow(input int, b *columnar.Batch) error {
 	return t.chain.fails.flush()
 }
 
-// rowID names a row from one try of an epoch to the next; "" if its origin is not
-// known. Splits of two sources may have the same name.
+// rowID identifies a row across attempts, or returns "" if its origin is unknown. It includes the
+// source because split IDs are unique only within one.
 func rowID(input int, b *columnar.Batch, row int32) string {
 	if b.Pos == nil {
 		return ""
@@ -146,18 +142,17 @@ func rowID(input int, b *columnar.Batch, row int32) string {
 	return fmt.Sprintf("%d/%s/%s", input, b.Pos.Source, origin(b, row))
 }
 
-// suspect is what the engine remembers about a node that failed, from one try of
-// an epoch to the next.
+// isolation tracks the search for a node's poison rows across attempts of an epoch.
 type isolation struct {
 	rowByRow atomic.Bool      // feed rows one by one, until the epoch has committed
-	skip     map[string]error // origins of rows that made it fail; written between tries only
+	skip     map[string]error // poison rows by rowID; written only between attempts
 }
 
 // poisonRow is a row that makes an operator fail whenever it is processed.
 type poisonRow struct {
 	node  *dsl.Node
 	at    string // its rowID, "" if the row's origin is not known
-	row   string // where it comes from, for people
+	row   string // its origin, for messages
 	cause error
 }
 
@@ -193,7 +188,7 @@ func (t *task) advance(w int64) error {
 	return t.chain.watermark(w)
 }
 
-// settle lets the operator finish the epoch, if it wants to.
+// flushOperator calls the operator's end-of-epoch hook, if it has one.
 func (t *task) flushOperator() error {
 	s, ok := t.op.(operators.Settler)
 	if !ok {
@@ -214,7 +209,7 @@ func (t *task) endEpoch(ctx context.Context) error {
 	return t.startEpoch(ctx, req.epoch)
 }
 
-// startEpoch goes on behind the epoch e, which has committed.
+// startEpoch resumes the task after the epoch e has committed.
 func (t *task) startEpoch(ctx context.Context, e *epoch) error {
 	t.finalizeState()
 	if e.tentative {
@@ -227,8 +222,8 @@ func (t *task) startEpoch(ctx context.Context, e *epoch) error {
 	return nil
 }
 
-// conclude makes the changes of a committed epoch final. A task may end with its generation
-// while the epoch commits, and does not hear of it: then the generation calls this.
+// finalizeState makes the changes of a committed epoch final. generation.stop also calls it, for
+// tasks that exited while their epoch was committing.
 func (t *task) finalizeState() {
 	switch e := t.reported; {
 	case e == nil || !e.committed():

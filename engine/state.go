@@ -102,13 +102,13 @@ func (b *stateBackend) loadStates(ctx context.Context) error {
 	}
 	return b.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
 		if err := b.last.checkSplitsTopic(1); err != nil && !b.options.AtLeastOnce {
-			return err // state, and no epoch that it is of
+			return err // there is state, but no epoch record
 		}
 		return restore(owners, tp, key, value)
 	})
 }
 
-// restore applies a record of the changelog; owners are the states by their kept names.
+// restore applies a changelog record. owners is indexed by stable name.
 func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value []byte) error {
 	name, err := statestore.Operator(key)
 	if err != nil {
@@ -121,8 +121,7 @@ func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value
 	return k.tasks[k.owner[tp.Partition]].Restore(tp.Partition, key, value)
 }
 
-// makeTasks divides the state partitions of one operator among its tasks and loads what
-// the store holds of them.
+// makeTasks assigns an operator's state partitions to tasks and loads their checkpoints.
 func (b *stateBackend) makeTasks(k *keyedState) error {
 	partitions := b.settings.StatePartitions
 	tasks := min(b.parallelism(k.node), partitions)
@@ -146,8 +145,7 @@ func (b *stateBackend) makeTasks(k *keyedState) error {
 	return nil
 }
 
-// loadState makes the tasks of one operator and lowers from to where its
-// checkpoints end.
+// loadState creates an operator's tasks and lowers from to their checkpoint offsets.
 func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[client.TopicPartition]int64) error {
 	if err := b.makeTasks(k); err != nil {
 		return err
@@ -171,10 +169,8 @@ func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[cl
 	return nil
 }
 
-// tombstoneRetention is how long compaction keeps the tombstones of a changelog that the
-// engine creates (delete.retention.ms). The tail is not replayed from a checkpoint that
-// is not fresh by the retention: that could bring deleted keys, such as closed windows,
-// back.
+// tombstoneRetention is the delete.retention.ms of a changelog that the engine creates. A
+// checkpoint too old for it is not used: missed tombstones would resurrect closed windows.
 const tombstoneRetention = 24 * time.Hour
 
 const (
@@ -183,8 +179,7 @@ const (
 	shortRetention = 10 * time.Minute
 )
 
-// readRetention asks how long the changelog keeps tombstones: it may be an older one, with
-// the cluster's value, and anybody may have changed it.
+// readRetention fetches the changelog's delete.retention.ms, which may not be the one we set.
 func (b *stateBackend) readRetention(ctx context.Context) error {
 	b.tombstones = tombstoneRetention
 	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
@@ -205,9 +200,8 @@ func (b *stateBackend) readRetention(ctx context.Context) error {
 	return nil
 }
 
-// restoreFrom is the changelog offset from which a partition is replayed. A
-// checkpoint that the changelog no longer reaches back to is dropped, and the
-// partition restored from the start.
+// restoreFrom returns the changelog offset at which a partition's restore starts. It drops a
+// checkpoint that the changelog no longer covers, and restores from the beginning.
 func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart int64) (int64, error) {
 	pos, ok := t.Position(partition)
 	switch {
@@ -242,7 +236,7 @@ func (p *plan) changelogFor(out *epochWriter) changelogWriter {
 	}
 }
 
-// closeStates writes back what the checkpoints hold and closes the stores.
+// closeStates flushes the checkpoints and closes the stores.
 func (b *stateBackend) closeStates() error {
 	var errs []error
 	for _, k := range b.states {

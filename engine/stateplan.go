@@ -18,39 +18,38 @@ import (
 // StateFate is what a run does with the state that the last one left for an operator.
 type StateFate string
 
-// The fates.
+// The values of StateFate.
 const (
-	StateKept     StateFate = "kept"     // the run goes on with it
-	StateMigrated StateFate = "migrated" // so it does, and an older program no longer can
-	StateRebuilt  StateFate = "rebuilt"  // the run reads the input again and makes it anew
-	StateLost     StateFate = "lost"     // no result will have what it holds
+	StateKept     StateFate = "kept"     // used as it is
+	StateMigrated StateFate = "migrated" // upgraded to a format that older programs cannot read
+	StateRebuilt  StateFate = "rebuilt"  // recomputed from the input
+	StateLost     StateFate = "lost"     // its contents will not appear in any result
 )
 
 // OperatorState is the state that the last run left for one operator.
 type OperatorState struct {
-	// Operator is its name in the file; of one that is gone, its name in the last run.
+	// Operator is the name in the file or, for a removed operator, in the last run.
 	Operator string    `json:"operator"`
 	Fate     StateFate `json:"state"`
-	// Entries is how many keys it holds, in each window where there are windows. It is
-	// not counted beyond MaxEntries.
+	// Entries is the number of keys, or of (key, window) pairs, capped at MaxEntries.
 	Entries int    `json:"entries"`
 	Reason  string `json:"reason,omitempty"`
-	Remedy  string `json:"remedy,omitempty"` // all ways on
-	// Reads is what is read again for it, of each source.
+	Remedy  string `json:"remedy,omitempty"` // the user's options
+	// Reads lists the input that a rebuild reads, per source.
 	Reads []Reread `json:"reads,omitempty"`
-	// Refused says that a run does not start.
+	// Refused is set if this state prevents the run from starting.
 	Refused bool `json:"refused"`
 
-	as      string // the name that it is kept under
+	as      string // stable name
 	dropped bool   // lost, and Options.DropState allows it
-	warn    bool   // a run starts, but whoever starts it should know
-	// unreadable is the operator if it cannot read what it has.
+	warn    bool   // the run starts with a warning
+	// unreadable is the operator, if it cannot use its state.
 	unreadable *dsl.Node
-	mixed      *dsl.Node   // the operator if expressions in front of it have changed
-	rebuilds   []*dsl.Node // whose state is rebuilt, if this one's is
+	mixed      *dsl.Node   // the operator, if its upstream expressions have changed
+	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
 }
 
-// Why is the reason and the remedy, "" if there is nothing to say.
+// Why returns the reason and the remedy, if any.
 func (s *OperatorState) Why() string {
 	if s.Remedy == "" {
 		return s.Reason
@@ -58,7 +57,7 @@ func (s *OperatorState) Why() string {
 	return s.Reason + "; " + s.Remedy
 }
 
-// Size is the number of entries in words.
+// Size formats the number of entries.
 func (s *OperatorState) Size() string {
 	switch s.Entries {
 	case 1:
@@ -69,12 +68,11 @@ func (s *OperatorState) Size() string {
 	return fmt.Sprintf("%d entries", s.Entries)
 }
 
-// MaxEntries bounds what is counted of an operator's state: beyond it the number is no news.
+// MaxEntries caps OperatorState.Entries.
 const MaxEntries = 1 << 20
 
-// PlanState says what a run with these options would do with the state of the last one, by
-// operator. Operators without state are left out. It needs Graph and Cluster only, and
-// changes nothing; the pipeline may be running meanwhile.
+// PlanState reports what a run with these options would do with each operator's existing state.
+// It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.setDefaults()
 	p := newPipeline(o)
@@ -107,14 +105,14 @@ type statePlanner struct {
 	sources map[*dsl.Node]connectors.Source // nil if the pipeline is not open
 }
 
-// stateFates decides what becomes of the state in the changelog.
+// planAll decides the fate of all state in the changelog.
 func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 	last := p.log.epoch.Names // nil if the last epoch did not record any
 	left, err := p.scanChangelog(ctx)
 	if err != nil {
 		return nil, err
 	}
-	nodes := map[string]*dsl.Node{} // by kept name
+	nodes := map[string]*dsl.Node{} // by stable name
 	for _, f := range p.plan.stages {
 		nodes[p.last.stableName(f.head)] = f.head
 	}
@@ -147,9 +145,8 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 	return all, p.planRebuilds(ctx, all)
 }
 
-// loseGone is the fate of state that no operator goes on with. An epoch of the first release
-// did not record its operators: then nobody knows whether the last run had this one, and a
-// pipeline that has not changed must start.
+// planOrphaned handles state without an operator. The first release did not record operators, so
+// the state may be from an older run. That only warns: an unchanged pipeline must start.
 func (p *statePlanner) planOrphaned(s *OperatorState, recorded bool) {
 	s.Reason = "no operator of the file goes on with its state"
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
@@ -160,7 +157,7 @@ func (p *statePlanner) planOrphaned(s *OperatorState, recorded bool) {
 	s.Fate, s.warn = StateLost, true
 }
 
-// judge is the fate of state that an operator of the file has.
+// planExisting handles the state of an operator that is still in the file.
 func (p *statePlanner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
 	if layout != nil {
 		if err := layout.Check(n.Name, cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout); err != nil {
@@ -183,7 +180,7 @@ func (p *statePlanner) planExisting(s *OperatorState, n *dsl.Node, layout *state
 	}
 }
 
-// lose makes a run refuse, unless the loss is allowed.
+// markLost marks state as lost. The run refuses to start unless Options.DropState allows it.
 func (p *statePlanner) markLost(s *OperatorState) {
 	s.Fate, s.dropped = StateLost, p.mayDrop(s)
 	if s.dropped {
@@ -199,13 +196,13 @@ func (p *statePlanner) mayDrop(s *OperatorState) bool {
 	return slices.Contains(allowed, s.Operator) || slices.Contains(allowed, AllOperators)
 }
 
-// leftState is what the changelog holds of one operator.
+// storedState summarizes one operator's records in the changelog.
 type storedState struct {
 	keys   map[uint64]struct{} // by their hashes
 	layout *statestore.StateLayout
 }
 
-// surveyState reads the whole changelog and counts the live entries by kept name.
+// scanChangelog reads the whole changelog and counts the live entries by stable name.
 func (p *statePlanner) scanChangelog(ctx context.Context) (map[string]*storedState, error) {
 	topic, err := p.client.DescribeTopic(ctx, p.plan.changelogTopic())
 	if errors.Is(err, client.ErrUnknownTopic) {

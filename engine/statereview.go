@@ -11,10 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Taking an operator out of a pipeline is an ordinary change, and so is giving it another
-// name; but the second loses what its open windows have counted if the file does not say
-// `was`. Nothing here can tell them apart. So a run that would lose state does not start
-// until somebody has said which it is.
+// The engine cannot tell a removed operator from one renamed without `was`, which would lose its
+// open windows. So a run that would lose state does not start until the user has decided.
 
 // AllOperators in Options.DropState and Options.RebuildState stands for every operator.
 const AllOperators = "all"
@@ -34,10 +32,9 @@ func (e *StateRefusal) Error() string {
 	return b.String()
 }
 
-// reviewState looks for state that this run would lose. For that it reads the whole
-// changelog, so it only does if operators have come or gone since the last epoch, if one reads
-// a table through other expressions, if one has found
-// that it cannot read what it has, or if state shall be rebuilt.
+// reviewState looks for state that this run would lose. That reads the whole changelog, so it
+// runs only if operators were added or removed, a tableView changed, an operator found its state
+// unreadable, or a rebuild was requested.
 func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	if p.reviewed || log.epoch.Epoch == 0 {
 		return nil
@@ -86,7 +83,7 @@ func sameKeys(a, b map[string]string) bool {
 	return maps.EqualFunc(a, b, func(string, string) bool { return true })
 }
 
-// afterChange has all state reviewed after an operator could not read its own.
+// afterLayoutError schedules a state review after an operator could not read its state.
 func (c *coordinator) afterLayoutError(changed *statestore.LayoutError) error {
 	if c.p.unreadable != nil {
 		return changed
@@ -95,7 +92,7 @@ func (c *coordinator) afterLayoutError(changed *statestore.LayoutError) error {
 	return nil
 }
 
-// reportSources names the sources whose positions nobody goes on with.
+// reportSources warns about committed positions that no source resumes.
 func (p *statePlanner) reportSources() {
 	gone := removedSources(p.log, p.last.names)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
@@ -104,13 +101,12 @@ func (p *statePlanner) reportSources() {
 	}
 }
 
-// goneSources are the sources of the last epoch that no source of now goes on with, and the
-// number of their splits.
+// removedSources returns the split count of each source of the last epoch that has no successor.
 func removedSources(log *splitsLog, now stableNames) map[string]int {
 	gone := map[string]int{}
 	owners, had := now.owners(dsl.Source), log.epoch.Names.owners(dsl.Source)
 	for k, s := range log.splits {
-		// A record without a position is of a partition: those go by the topic's name.
+		// A record without a position belongs to a partition, which is tracked by topic name.
 		if s.position != nil && owners[k.source] == "" && (log.epoch.Names == nil || had[k.source] != "") {
 			gone[k.source]++
 		}

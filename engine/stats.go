@@ -25,8 +25,7 @@ type nodeStats struct {
 
 type rowErrorText struct{ at, cause string }
 
-// Stats is a pipeline's counts since Open. Rows of an epoch that was aborted and
-// replayed are counted once per replay, but in RowsIn.
+// Stats holds a pipeline's counters since Open. Except in RowsIn, retried rows count again.
 type Stats struct {
 	Nodes []NodeStats // in the graph's order
 	// RowsIn is the number of rows that sources read in committed epochs.
@@ -44,7 +43,7 @@ type Stats struct {
 	Reread int64
 }
 
-// NodeStats is one node's part.
+// NodeStats holds one node's counters.
 type NodeStats struct {
 	Name              string
 	Kind              dsl.Kind
@@ -54,7 +53,7 @@ type NodeStats struct {
 	LastErrorPosition string
 }
 
-// Stats is the pipeline's counts now. It may be called concurrently with Run.
+// Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {
 	s := Stats{
 		RowsIn:       p.rowsIn.load(),

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// tableRows makes what a sink takes of a table's rows: those that hold now, and those that
-// are gone.
+// tableRows converts a table's inserts and retractions into upserts and deletes for a sink.
 type tableRows struct {
 	key    []int            // columns of the table's key
 	schema *columnar.Schema // with the column `change`; nil if the sink replaces rows itself
@@ -23,7 +22,7 @@ type tableRows struct {
 	cols   []arrow.Array
 }
 
-// newTableRows is nil for a sink of a stream.
+// newTableRows returns nil if the sink reads a stream.
 func newTableRows(n *dsl.Node) *tableRows {
 	if n.Table == nil {
 		return nil
@@ -38,7 +37,7 @@ func newTableRows(n *dsl.Node) *tableRows {
 	return t
 }
 
-// changes leaves out each row that is taken back because the one behind it takes its place.
+// changes converts a batch. It drops a retraction if the next row replaces the same key.
 func (t *tableRows) changes(b *columnar.Batch) *columnar.Batch {
 	if b.Back != nil {
 		t.encode.Encode(b, t.key, 1, &t.keys)

@@ -9,30 +9,28 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A join with a table has to know the table up to a row's time. What a table's topic says last
-// may be from March, and nobody knows whether the next change is of April or of today. So a
-// split that is read for its changes has a watermark of its own kind:
+// tableSplit computes the watermark of a split that a temporal join reads as table changes. The
+// join needs the table up to each row's time, but a table can be quiet for months. Hence:
 //
-//  1. While there are changes to read it is the time of the last one.
-//  2. Once nothing more came for a second it goes with the least watermark of the streams that
-//     meet the table. (Not with that of other tables: two quiet ones would wait for each other.)
-//  3. A change that is read behind it takes effect at it. So none is late, and rows that
-//     have left need not be taken back.
-//  4. It is not passed on before what the source held at first is read, unless the table has its
-//     history. Those changes count since ever: see operators.SinceEver. A split's committed
-//     watermark is before that, too, while this lasts.
+//  1. While changes arrive, the watermark is the time of the last one.
+//  2. After tableQuiet without changes, it follows the lowest watermark of the joined streams. It
+//     ignores other tables, since two quiet ones would wait for each other.
+//  3. A change older than the watermark takes effect at the watermark. So no change is late, and
+//     no emitted row has to be retracted.
+//  4. Unless the table has its history, no watermark is sent before the initial snapshot is read.
+//     Snapshot rows are valid from the beginning of time: their times, and the watermarks
+//     committed meanwhile, are shifted below operators.SinceEver.
 type tableSplit struct {
 	streams      *splitPeers
-	snapshot     bool // what is read counts since ever
+	snapshot     bool // the initial snapshot is being read
 	quiet        time.Duration
-	streamsEnded bool // the streams have ended: nobody will ask for later changes
+	streamsEnded bool // no later change is needed
 }
 
-// tableQuiet is how long a table's split has nothing to read before it goes with the streams.
+// tableQuiet is how long a table split must be idle before it follows the streams.
 const tableQuiet = time.Second
 
-// newTableSplit is what a split of a source begins with whose changes an operator reads; nil for
-// all others.
+// newTableSplit returns nil unless an operator reads the source as table changes.
 func (p *plan) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
 	if !p.tables[n] {
 		return nil
@@ -40,7 +38,7 @@ func (p *plan) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) 
 	return &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
 }
 
-// committed is the watermark to commit for a clock's.
+// committed converts the clock's watermark to the one to commit.
 func (t *tableSplit) committed(watermark int64) int64 {
 	if t == nil || !t.snapshot || watermark == columnar.MinTime {
 		return watermark
@@ -56,7 +54,7 @@ func fromCommitted(watermark int64) int64 {
 	return watermark + operators.Ever
 }
 
-// stand moves the split's clock once nothing more came for as long as is needed.
+// followStreams advances the clock to the streams' watermark once the split is idle.
 func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
 	if c.atEndSince.IsZero() {
 		return
@@ -74,13 +72,13 @@ func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
 	}
 }
 
-// read notes that all that the source held has been read.
+// endSnapshot records that the initial snapshot has been read.
 func (t *tableSplit) endSnapshot(c *splitClock) {
 	t.snapshot = false
 	c.raise(operators.SinceEver)
 }
 
-// sends is the watermark to pass on for a clock's; false: none.
+// outputWatermark converts the clock's watermark to the one to send downstream, if any.
 func (t *tableSplit) outputWatermark(watermark int64) (int64, bool) {
 	if t.streamsEnded {
 		return columnar.MaxTime, true
@@ -91,8 +89,7 @@ func (t *tableSplit) outputWatermark(watermark int64) (int64, bool) {
 	return watermark, watermark != columnar.MinTime
 }
 
-// stand is the least watermark of the splits that have one; false if none has. The end of time
-// is that of all.
+// watermark is like least, but returns false if no split has one or only some are at MaxTime.
 func (p *splitPeers) watermark() (least int64, began bool) {
 	least = columnar.MaxTime
 	waits := false
@@ -107,11 +104,10 @@ func (p *splitPeers) watermark() (least int64, began bool) {
 	return least, began && !(waits && least == columnar.MaxTime)
 }
 
-// A stage's watermark is the least of its senders'. Behind an operator that joins streams with
-// tables, two things are different: senders that bring nothing but a computed table, whose rows have no
-// event time, do not count, and an operator that reads changes is told how far these are.
+// A stream-table join treats watermarks specially. It ignores senders of computed tables, whose
+// rows have no event time, and gets a separate watermark for the table changes that it reads.
 
-// brings says what a fragment's rows are for a keyed operator that it feeds.
+// inputKinds reports whether the fragment feeds n with stream rows, table changes or both.
 func (f *fragment) inputKinds(n *dsl.Node) (stream, changes bool) {
 	for i, edges := range n.Inputs {
 		for _, e := range edges {
@@ -126,10 +122,10 @@ func (f *fragment) inputKinds(n *dsl.Node) (stream, changes bool) {
 	return stream, changes
 }
 
-// isTable says whether an edge brings the rows of a computed table.
+// isTable reports whether an edge carries a computed table.
 func isTable(e dsl.Edge) bool { return e.From != nil && e.From.Table != nil }
 
-// joinsTable says whether a node has a stream and a table among its inputs.
+// joinsTable reports whether a node has both a stream and a table as inputs.
 func joinsTable(n *dsl.Node) bool {
 	tables, streams := len(n.Op.Changes) > 0, false
 	for _, edges := range n.Inputs {
@@ -138,7 +134,7 @@ func joinsTable(n *dsl.Node) bool {
 	return tables && streams
 }
 
-// expect tells the tasks of a stage what a sender brings.
+// registerSender excludes a sender from the watermarks to which it does not contribute.
 func (st *stage) registerSender(n *dsl.Node, sender int, f *fragment) {
 	if !joinsTable(n) {
 		return
@@ -154,7 +150,7 @@ func (st *stage) registerSender(n *dsl.Node, sender int, f *fragment) {
 	}
 }
 
-// tablesAt takes the watermark of a sender that may bring changes.
+// tablesAt updates the table watermark with that of a sender.
 func (t *task) tablesAt(sender int, w int64) error {
 	if t.tables == nil || !t.tables.set(sender, w) {
 		return nil

@@ -14,17 +14,16 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// takeOver makes this worker the one that runs the pipeline and loads the last
-// committed epoch. The order matters:
+// takeOver makes this worker the active one and loads the last committed epoch, in this order:
 //
-//  1. rights and topics, so that everything below exists and is allowed;
-//  2. the group: from here on an earlier worker's offset commits are fenced;
-//  3. the transactional id: its open transaction is ended, one way or the other;
-//  4. the group's offsets, waiting while any transaction that holds some is open;
-//  5. only then the end of the splits topic, which is read to there;
-//  6. staged sinks, which commit the last epoch's handle and drop what is beyond;
-//  7. state that a changed operator cannot read is rebuilt, in an epoch of its own;
-//  8. the changelog, to its end.
+//  1. check ACLs and create topics, which all later steps need;
+//  2. join the group, which fences the previous worker's offset commits;
+//  3. initialize the transactional ID, which completes its open transaction;
+//  4. fetch the group's offsets, waiting for pending transactional commits;
+//  5. only then find the end of the splits topic and read up to it;
+//  6. recover staged sinks, which commit the last handle and discard the rest;
+//  7. rebuild state that a changed operator cannot read, in a separate epoch;
+//  8. replay the changelog to its end.
 func (p *Pipeline) takeOver(ctx context.Context) error {
 	var err error
 	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
@@ -63,8 +62,7 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 	return p.backend.loadStates(ctx)
 }
 
-// ensureTopics creates what is missing: topics that sources read and sinks write,
-// and the pipeline's own.
+// ensureTopics creates missing source, sink and internal topics.
 func (p *Pipeline) ensureTopics(ctx context.Context) error {
 	specs := []client.TopicSpec{p.plan.splitsSpec()}
 	named := map[string]bool{}
@@ -101,8 +99,7 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 	return p.backend.openStates()
 }
 
-// absentSources are the sources whose topics are not there. A misspelt name would else
-// be waited for without a word.
+// absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
 func (j *job) absentSources(ctx context.Context) []*dsl.Node {
 	var absent []*dsl.Node
 	for _, n := range j.plan.graph.Nodes {
@@ -126,9 +123,8 @@ func topicsOf(n *dsl.Node) []string {
 	return nil
 }
 
-// joinGroup enters the pipeline's group as a static member, so that a restart goes
-// on at once. The group subscribes to the splits topic, which has one partition:
-// who is assigned it runs the pipeline, the others stand by.
+// joinGroup joins as a static member, so that a restart resumes immediately. The member assigned
+// to the splits topic's only partition runs the pipeline; the others stand by.
 func (p *Pipeline) joinGroup(ctx context.Context) error {
 	name := p.plan.graph.Name
 	if p.group == nil {
@@ -155,8 +151,7 @@ func (p *Pipeline) joinGroup(ctx context.Context) error {
 	}
 }
 
-// openWriter makes the writer on the first take-over and settles what an earlier
-// life, or this one, left open.
+// openWriter creates the writer if necessary and completes any transaction left open.
 func (p *Pipeline) openWriter(ctx context.Context) error {
 	if p.writer == nil {
 		o := client.ProducerOptions{Logger: p.logger}
@@ -175,12 +170,11 @@ func (p *Pipeline) openWriter(ctx context.Context) error {
 	return nil
 }
 
-// transactionalID is also the worker's place in the group: who takes the one takes
-// the other.
+// transactionalID returns the worker's transactional ID, which is also its group instance ID.
 func (j *job) transactionalID() string { return j.plan.graph.Name + "/" + j.options.Worker }
 
-// loadPositions sets the committed positions from the group's offsets and the
-// splits topic, and refuses offsets that somebody else has moved.
+// loadPositions loads the committed positions from the group's offsets and the splits topic. It
+// fails if the offsets were changed externally.
 func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPartition]client.Committed) error {
 	log, err := p.readSplits(ctx)
 	if err != nil {
@@ -213,9 +207,8 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 	return sameOffsets(p.plan.graph.Name, log.epoch.Offsets, got)
 }
 
-// OffsetsMoved says that the group's offsets are not those of the last epoch:
-// somebody moved them. State holds the rows up to the epoch's, so going on from
-// anywhere else would lose rows or count them twice.
+// OffsetsMoved is returned if the group's offsets were changed since the last epoch. State
+// reflects the epoch's offsets, so resuming elsewhere would lose or duplicate rows.
 type OffsetsMoved struct {
 	Group   string
 	Epoch   map[string]int64 // "topic/partition" as the last epoch committed them
@@ -233,8 +226,7 @@ func (e *OffsetsMoved) Error() string {
 	return fmt.Sprintf("the offsets of group %s were moved: %s; state holds everything before the epoch's offsets: set them back, or start the pipeline under another name to replay", e.Group, strings.Join(parts, "; "))
 }
 
-// sameOffsets refuses offsets that differ from the epoch's. One that is absent has
-// expired, and the epoch's counts.
+// sameOffsets fails if an offset differs from the epoch's. It ignores expired offsets.
 func sameOffsets(group string, epoch, current map[string]int64) error {
 	for tp, want := range epoch {
 		if got, ok := current[tp]; ok && got != want {

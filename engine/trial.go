@@ -17,13 +17,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// TrialOptions say what a Trial runs and in which order. Graph and Sink are required.
+// TrialOptions configures a Trial. Graph and Sink are required.
 type TrialOptions struct {
 	Graph *dsl.Graph
-	// Sink makes what takes the rows of a sink; the pipeline's own is never opened. They have
-	// the schema n.ChangeSchema.
+	// Sink creates the substitute for a sink, which receives rows of n.ChangeSchema.
 	Sink func(n *dsl.Node) connectors.AfterCommitSink
-	// RowByRow hands each row over in a batch of its own.
+	// RowByRow sends each row in a separate batch.
 	RowByRow bool
 	// Seed, if not 0, spreads the rows of each source over several partitions, and lets
 	// partitions and tasks take turns at random. The same seed gives the same run.
@@ -31,32 +30,29 @@ type TrialOptions struct {
 	Logger *slog.Logger // default: nothing is logged
 }
 
-// Trial runs a graph on rows that are handed to it, an epoch at a time, on a log in memory
-// and without a clock.
+// Trial runs a graph deterministically on supplied rows, one epoch at a time, in memory.
 //
-// The simple way to try a pipeline is a Pipeline over a log in memory. Then every epoch
-// takes milliseconds, a source that is silent holds windows open until it counts as idle,
-// and which row comes first is up to the scheduler. A Trial has the parts of a Pipeline
-// (chains, exchanges, tasks, state, the commit and the restart from what it wrote), but
-// one goroutine that gives them their turns. So it waits for nothing and can be repeated.
+// With a real Pipeline, each epoch takes milliseconds, a silent source holds windows open until
+// it is idle, and the scheduler decides the row order. A Trial uses the same chains, exchanges,
+// tasks, state, commit and recovery, but drives them from one goroutine and never waits.
 //
-// What it leaves out: the formats and connectors of sources and sinks, idle sources, the
-// end of bounded ones, `max_ahead`, `max_skew` and checkpoints.
+// It does not cover formats, connectors, idle sources, the end of bounded input, `max_ahead`,
+// `max_skew` or checkpoints.
 type Trial struct {
 	p       *Pipeline
 	r       *coordinator
 	g       *generation
 	log     *memoryLog
 	sources map[string]*trialSource
-	each    int        // rows per piece; 0 is all
-	rng     *rand.Rand // nil: pieces in their order
-	chunks  int        // given so far
+	each    int        // rows per chunk; 0 means all
+	rng     *rand.Rand // nil reads chunks in order
+	chunks  int        // number supplied so far
 }
 
-// Crash is a moment at which an epoch of a Trial loses all that is in memory.
+// Crash is a point in an epoch at which a Trial simulates a process crash.
 type Crash uint8
 
-// The moments.
+// The crash points.
 const (
 	NoCrash      Crash = iota
 	BeforeEpoch        // when nothing is open
@@ -64,10 +60,10 @@ const (
 	AfterCommit        // before the operators know of the commit
 )
 
-// trialPartitions is into how many partitions a seed spreads the rows of a source.
+// trialPartitions is the number of partitions per source in a seeded trial.
 const trialPartitions = 3
 
-// OpenTrial prepares a trial. Close it.
+// OpenTrial prepares a trial. The caller must Close it.
 func OpenTrial(ctx context.Context, o TrialOptions) (*Trial, error) {
 	t := &Trial{log: &memoryLog{}, sources: map[string]*trialSource{}}
 	partitions, parallelism := 1, 1
@@ -94,7 +90,7 @@ func OpenTrial(ctx context.Context, o TrialOptions) (*Trial, error) {
 	return t, nil
 }
 
-// graph is the graph with sources and sinks of the trial's.
+// graph returns a copy of the graph with the trial's sources and sinks.
 func (t *Trial) graph(o *TrialOptions, partitions int) (*dsl.Graph, error) {
 	g := *o.Graph
 	g.Options.Checkpoint, g.Options.MaxSkew = 0, 0
@@ -110,7 +106,7 @@ func (t *Trial) graph(o *TrialOptions, partitions int) (*dsl.Graph, error) {
 		}
 		switch n.Kind {
 		case dsl.Source:
-			n.Record = nil // the rows that are handed over have all columns
+			n.Record = nil // supplied rows already have all columns
 			if n.EventTime != nil {
 				times := *n.EventTime
 				times.Idle, times.MaxAhead = 0, 0
@@ -118,7 +114,7 @@ func (t *Trial) graph(o *TrialOptions, partitions int) (*dsl.Graph, error) {
 			}
 			spread := partitions
 			if tables[original] {
-				spread = 1 // of changes that the streams have passed, only a partition keeps the order
+				spread = 1 // changes older than the watermark keep their order only within a partition
 			}
 			src := newTrialSource(&n, spread)
 			src.rising = rising[original]
@@ -161,11 +157,11 @@ func (t *Trial) Rows(source string, b *columnar.Batch) error {
 	return nil
 }
 
-// Advance moves a source's event time on, as a row of that time would in every partition.
+// Advance advances a source's event time, as a row of that time in every partition would.
 func (t *Trial) Advance(source string, to int64) { t.sources[source].advance(&t.chunks, to) }
 
-// Epoch runs what was given since the last one, and commits it. After a crash, or when a
-// row fails in an operator's code, it runs again as in a Pipeline.
+// Epoch processes and commits the input supplied since the last call. Like a Pipeline, it retries
+// after a crash or an operator failure.
 func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 	if crash == BeforeEpoch {
 		if err := t.restart(ctx); err != nil {
@@ -193,10 +189,10 @@ func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 	}
 }
 
-// errCrash ends an epoch that crashes as it was asked to.
+// errCrash signals a simulated crash.
 var errCrash = errors.New("the trial crashes here")
 
-// epoch is one try.
+// epoch makes one attempt at an epoch.
 func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err error) {
 	for s := nextSplit(t.g.splits, t.rng); s != nil; s = nextSplit(t.g.splits, t.rng) {
 		if at := s.reader.(*trialReader).next().reached; at != columnar.MinTime {
@@ -247,10 +243,10 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 	return true, nil
 }
 
-// everything is more messages than there are.
+// everything is an unlimited number of messages.
 const everything = 1 << 62
 
-// turns is how many messages tasks may take before the next rows are read.
+// turns returns how many messages the tasks process before the next read.
 func (t *Trial) turns() int {
 	if t.rng == nil {
 		return everything
@@ -258,7 +254,7 @@ func (t *Trial) turns() int {
 	return t.rng.IntN(4)
 }
 
-// work lets tasks take messages, most of them in the order of the graph.
+// work lets the tasks process up to the given number of messages.
 func (t *Trial) work(messages int) error {
 	for ; messages > 0; messages-- {
 		worked, err := t.takeTurn()
@@ -269,7 +265,7 @@ func (t *Trial) work(messages int) error {
 	return nil
 }
 
-// takeTurn lets one task take one message; false: there is none.
+// takeTurn lets one task process one message. It returns false if there is none.
 func (t *Trial) takeTurn() (bool, error) {
 	first, sender := 0, 0
 	if t.rng != nil && len(t.g.tasks) > 0 {
@@ -290,7 +286,7 @@ func (t *Trial) takeTurn() (bool, error) {
 	return false, nil
 }
 
-// restart begins as a process does that has crashed: from what the log holds.
+// restart recovers from the log, as a process does after a crash.
 func (t *Trial) restart(ctx context.Context) error {
 	p := t.p
 	if t.g != nil {
@@ -337,7 +333,7 @@ func (t *Trial) restoreStates() error {
 	return t.log.replay(p.plan.changelogTopic(), func(r memoryRecord) error { return restore(owners, r.TopicPartition, r.key, r.value) })
 }
 
-// build makes the generation of the next epochs.
+// build creates the next generation.
 func (t *Trial) build(ctx context.Context) error {
 	splits, err := t.p.discover(ctx)
 	if err != nil {

@@ -15,25 +15,23 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// trialSource holds the rows that a Trial was given for one source, by partition. Like a
-// topic it keeps them, so that an epoch can be read again.
+// trialSource holds a source's supplied rows by partition. It retains them for retried epochs.
 type trialSource struct {
 	node        *dsl.Node
 	partitions  [][]chunk
 	times       *eventTime    // nil: the source declares none
 	top         int64         // the highest event time so far, over all partitions
 	partitionOf map[int64]int // the partition of each event time, if rows are spread
-	start       int           // the partition of the first
-	rising      bool          // an operator counts a row as no earlier than those before it
+	start       int           // the partition of the first row
+	rising      bool          // the rows reach an operator with RisingTimes
 }
 
-// piece is what one Read brings.
+// chunk is the result of one Read.
 type chunk struct {
-	number int             // in the order in which the pieces were given to the Trial
+	number int             // sequence number within the Trial
 	rows   *columnar.Batch // nil: none
 	first  int64           // offset of the first row
-	// reached is the event time that the source has reached before these rows; MinTime:
-	// nothing is said of it.
+	// reached is the source's event time before these rows, or MinTime if unspecified.
 	reached int64
 }
 
@@ -45,7 +43,7 @@ func newTrialSource(n *dsl.Node, partitions int) *trialSource {
 	return s
 }
 
-// add gives rows to the only partition, each pieces of so many rows; 0 is all at once.
+// add appends b to the only partition, in chunks of each rows (0: one chunk).
 func (s *trialSource) add(number *int, b *columnar.Batch, each int) {
 	if each == 0 {
 		each = b.Rows
@@ -55,13 +53,12 @@ func (s *trialSource) add(number *int, b *columnar.Batch, each int) {
 	}
 }
 
-// spread gives rows to all partitions in turn, one by one.
+// spread distributes rows over the partitions, one row per chunk.
 //
-// What a row does must not hang on its partition, or a test that expects its result would
-// be wrong about nothing. So every partition knows the event time that the source has
-// reached in the order of the test, and the same rows are late. And rows of one event time
-// stay together, since functions such as `last` tell them apart by their order; so do, for
-// tables, a row and those behind it that are older.
+// Results must not depend on the distribution, or tests would fail spuriously. So every partition
+// learns the source's event time in test order, which makes the same rows late. Rows of equal
+// event time share a partition, since functions such as `last` depend on their order. For tables,
+// so do a row and the older rows that follow it.
 func (s *trialSource) spread(number *int, b *columnar.Batch) error {
 	times := slices.Repeat([]int64{columnar.MinTime}, b.Rows)
 	if s.times != nil {
@@ -110,11 +107,10 @@ func (s *trialSource) append(partition int, number *int, rows *columnar.Batch, r
 	*number++
 }
 
-// recordTime is when the first row of a piece was written, where that counts: each later
-// than all rows that were given before.
+// recordTime returns the record timestamp of a chunk's first row: later than all earlier rows.
 func recordTime(number int) int64 { return int64(number) * time.Second.Microseconds() }
 
-// cutRows is a copy of the rows from up to end.
+// cutRows returns a copy of the rows [from, end).
 func cutRows(b *columnar.Batch, from, end int) *columnar.Batch {
 	var sel []int32
 	for i := from; i < end; i++ {
@@ -153,14 +149,14 @@ func (s *trialSource) Open(_ context.Context, split connectors.Split, pos []byte
 // Close implements connectors.Source.
 func (*trialSource) Close() error { return nil }
 
-// trialReader reads a partition piece by piece.
+// trialReader reads a partition chunk by chunk.
 type trialReader struct {
 	source *trialSource
 	split  connectors.Split
-	at     int // the next piece
+	at     int // index of the next chunk
 }
 
-// next is the piece that Read brings; nil if there is none yet.
+// next returns the next chunk without consuming it, or nil.
 func (r *trialReader) next() *chunk {
 	if chunks := r.source.partitions[r.split.Partition]; r.at < len(chunks) {
 		return &chunks[r.at]
@@ -196,8 +192,7 @@ func (*trialReader) Committed(context.Context, []byte) error { return nil }
 // Close implements connectors.Reader.
 func (*trialReader) Close() error { return nil }
 
-// nextSplit chooses the split that reads next: that of the oldest piece, or any with rng.
-// Nil: all has been read.
+// nextSplit returns the split with the oldest chunk, a random one with rng, or nil at the end.
 func nextSplit(splits []*splitTask, rng *rand.Rand) *splitTask {
 	var next *splitTask
 	least, seen := 0, 0

@@ -7,16 +7,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitClock is the watermark of one split of a source: the highest event time
-// seen, less out_of_order, never falling. Rows that a filter removes count too,
-// because it runs before any filter.
+// splitClock generates the watermark of one split: the highest event time seen, minus
+// out_of_order. It never decreases, and it sees rows before any filter does.
 //
-// A split that has nothing more to read would hold every window of the pipeline
-// open for ever. It does not leave the minimum over the splits (a row that then
-// came would be late although it was not); instead its watermark advances with
-// the time that passes, from where it stood. What the clock added is input like a
-// row: it is committed with the epoch, beside the position at which it stood, so that
-// what is done again after a crash starts from the same watermark.
+// An idle split would hold every window open. Excluding it from the minimum would make its next
+// rows late, so instead its watermark advances with the wall clock. Epochs commit that advance
+// with the position, so a replay after a crash starts from the same watermark.
 type splitClock struct {
 	outOfOrder int64 // microseconds
 	idle       time.Duration
@@ -34,8 +30,7 @@ func newSplitClock(outOfOrder, idle time.Duration, watermark int64) *splitClock 
 	return &splitClock{outOfOrder: outOfOrder.Microseconds(), idle: idle, watermark: watermark, maxEvent: columnar.MinTime}
 }
 
-// observe runs over the event times of a batch in order and fills before with the
-// watermark ahead of each row.
+// observe advances over eventTimes in order, and stores the watermark preceding each in before.
 func (c *splitClock) observe(eventTimes, before []int64) {
 	w, top := c.watermark, c.maxEvent
 	for i, t := range eventTimes {
@@ -53,8 +48,7 @@ func (c *splitClock) observe(eventTimes, before []int64) {
 	}
 }
 
-// top is the highest event time seen, as far as the watermark tells; MinTime before the
-// first row.
+// maxEventTime returns the highest event time that the watermark implies, or MinTime.
 func (c *splitClock) maxEventTime() int64 {
 	if c.watermark == columnar.MinTime {
 		return columnar.MinTime
@@ -62,11 +56,10 @@ func (c *splitClock) maxEventTime() int64 {
 	return addTime(c.watermark, c.outOfOrder)
 }
 
-// idleStep is the most often that a silent split's watermark advances: each
-// advance makes an epoch that is committed.
+// idleStep is the minimum interval between advances of an idle split: each costs a commit.
 const idleStep = time.Second
 
-// tick tells the clock what the last read said and advances an idle split.
+// tick records whether the last read caught up, and advances an idle split.
 func (c *splitClock) tick(now time.Time, atEnd bool) {
 	if !atEnd {
 		c.atEndSince, c.idleSince = time.Time{}, time.Time{}
@@ -89,9 +82,7 @@ func (c *splitClock) tick(now time.Time, atEnd bool) {
 	c.raise(c.idleBase + now.Sub(c.idleSince).Microseconds())
 }
 
-// lean gives a split that never had a row a place for its idle clock to start
-// from: where the others stand. (Its own watermark rises from there only once it
-// has been silent for idle, and the rise is committed like every other.)
+// followPeers starts a split that never had a row at its peers' watermark, once it is idle.
 func (c *splitClock) followPeers(now time.Time, others int64) {
 	if c.idle == 0 || others == columnar.MaxTime || others == columnar.MinTime {
 		return
@@ -105,7 +96,7 @@ func (c *splitClock) followPeers(now time.Time, others int64) {
 // raise moves the watermark to t if that is later.
 func (c *splitClock) raise(t int64) { c.watermark = max(c.watermark, t) }
 
-// subtractTime is t-d without wrapping below MinTime.
+// subtractTime returns t-d, saturating at MinTime. MaxTime is preserved.
 func subtractTime(t, d int64) int64 {
 	if t == columnar.MaxTime {
 		return t
@@ -116,7 +107,7 @@ func subtractTime(t, d int64) int64 {
 	return columnar.MinTime
 }
 
-// minimum is the watermark of a stage: the least over its senders.
+// minWatermark tracks a task's input watermark: the minimum over its senders.
 type minWatermark struct {
 	each []int64
 	min  int64
@@ -126,7 +117,7 @@ func newMinWatermark(senders int) *minWatermark {
 	return &minWatermark{each: slices.Repeat([]int64{columnar.MinTime}, senders), min: columnar.MinTime}
 }
 
-// set records a sender's watermark and says whether the minimum rose.
+// set records a sender's watermark and reports whether the minimum rose.
 func (m *minWatermark) set(sender int, t int64) bool {
 	if t <= m.each[sender] {
 		return false
@@ -142,7 +133,7 @@ func (m *minWatermark) set(sender int, t int64) bool {
 	return rose
 }
 
-// addTime is t+d without wrapping above MaxTime.
+// addTime returns t+d, saturating at MaxTime.
 func addTime(t, d int64) int64 {
 	if r := t + d; r >= t {
 		return r

@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// writer is where an epoch's records go: into a transaction, or, for a pipeline
-// that asks for no more than at least once, straight into the log.
+// writer produces an epoch's records, in a transaction unless Options.AtLeastOnce is set.
 type writer interface {
 	Partitions(ctx context.Context, topic string) (int32, error)
 	Append(topic string, partition int32, timestampMs int64, key, value []byte, headers ...client.Header) error
@@ -18,25 +17,24 @@ type writer interface {
 	Unacknowledged() int64
 	Close() error
 
-	// end is where a partition ends for readers once the open epoch has committed, if
-	// nobody else writes to it. Everything was flushed.
+	// end returns a partition's end offset after the commit, assuming a Flush and no other writer.
 	end(tp client.TopicPartition) int64
 
 	init(ctx context.Context) error
 	// commit makes everything since the last commit visible, with the offsets.
 	commit(ctx context.Context, g client.GroupMeta, offsets map[client.TopicPartition]client.Committed) error
-	// abort drops it.
+	// abort discards everything since the last commit.
 	abort(ctx context.Context) error
 	// awaitVisible waits until readers see what was committed last.
 	awaitVisible(ctx context.Context) error
 }
 
-// transaction is the writer of exactly once.
+// transaction is the exactly-once writer.
 type transaction struct{ *client.TxnProducer }
 
 func (t transaction) init(ctx context.Context) error { return t.Init(ctx) }
 
-func (t transaction) end(tp client.TopicPartition) int64 { return t.Written(tp) + 1 } // behind the marker
+func (t transaction) end(tp client.TopicPartition) int64 { return t.Written(tp) + 1 } // after the commit marker
 
 func (t transaction) commit(ctx context.Context, g client.GroupMeta, offsets map[client.TopicPartition]client.Committed) error {
 	if err := t.Flush(ctx); err != nil {
@@ -56,13 +54,12 @@ func (t transaction) abort(ctx context.Context) error {
 	if err := t.End(ctx, false); err == nil {
 		return nil
 	}
-	return t.Init(ctx) // settles whatever is open
+	return t.Init(ctx) // completes any open transaction
 }
 
 func (t transaction) awaitVisible(ctx context.Context) error { return t.AwaitVisible(ctx) }
 
-// plainWriter is the writer of at least once: a crash repeats what was written
-// since the last commit of offsets.
+// plainWriter is the at-least-once writer: a crash repeats writes since the last offset commit.
 type plainWriter struct {
 	*client.Producer
 	client  *client.Client
@@ -82,15 +79,15 @@ func (p *plainWriter) commit(ctx context.Context, g client.GroupMeta, offsets ma
 	return p.client.CommitOffsets(ctx, g, offsets)
 }
 
-// abort makes another producer: one that has failed stays so.
+// abort replaces the producer, because a failed one is unusable.
 func (p *plainWriter) abort(context.Context) error {
 	err := p.Close()
 	p.Producer = p.client.NewProducer(p.options)
 	return err
 }
 
-// recorder is what sinks and changelogs write through: it counts the epoch's
-// bytes and wakes the coordinator when there are too many.
+// epochWriter counts the bytes that sinks and changelogs write, and wakes the coordinator at
+// limit.
 type epochWriter struct {
 	ctx    context.Context
 	w      writer
@@ -114,7 +111,7 @@ func (r *epochWriter) AppendWithHeaders(topic string, partition int32, timestamp
 	if err := r.rejected.check(topic, key, value); err != nil {
 		return rejectedRecord{err}
 	}
-	const overhead = 16 // of a record beside its key, value and headers
+	const overhead = 16 // bytes per record besides key, value and headers
 	size := len(key) + len(value) + overhead
 	for _, h := range headers {
 		size += len(h.Key) + len(h.Value)
@@ -132,7 +129,7 @@ func (r *epochWriter) AppendWithHeaders(topic string, partition int32, timestamp
 	return fmt.Errorf("write to %s/%d: %w", topic, partition, err)
 }
 
-// unsettled is an error of a commit that may or may not have happened.
+// inDoubtError is the error of a commit whose outcome is unknown.
 type inDoubtError struct{ error }
 
 func (u inDoubtError) Unwrap() error { return u.error }

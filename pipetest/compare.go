@@ -14,15 +14,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Difference is an expected row that did not come, a row that came and was not expected,
-// or one of each that are alike. A row is -1 if there is none.
+// Difference is a missing row, an unexpected row, or a similar pair of both.
 type Difference struct {
-	Expected int // of the check's expected rows
-	Came     int // of the rows that came
+	Expected int // index in Check.Expected, or -1
+	Came     int // index in Check.Came, or -1
 }
 
-// compare finds the expected rows among those that came, in any order. A row is what was
-// expected if it has the values of all columns that the test names.
+// compare matches expected and actual rows in any order, on the columns that the test names.
 func compare(expected *dsl.Rows, actual *columnar.Batch, way Way) Check {
 	c := Check{Expected: expected, Came: actual}
 	m := matching{of: slices.Repeat([]int{-1}, actual.Rows)}
@@ -44,7 +42,7 @@ func compare(expected *dsl.Rows, actual *columnar.Batch, way Way) Check {
 			missing = append(missing, e)
 		}
 	}
-	minSimilarity := 1 // columns that are the same in two rows shown as one
+	minSimilarity := 1 // equal columns needed to show two rows as a pair
 	if len(missing) == 1 && len(expected.Each) == actual.Rows {
 		minSimilarity = 0
 	}
@@ -84,14 +82,14 @@ func isPosition(s *columnar.Schema, col int) bool {
 	return s == dsl.ErrorSchema && (name == "split" || name == "offset")
 }
 
-// matching gives as many expected rows as possible a row that came. Taking the first that
-// fits is not enough: {a: 1} would take the only row that fits {a: 1, b: 2}.
+// matching computes a maximum bipartite matching of expected and actual rows. A greedy one is not
+// enough: {a: 1} could take the only row that matches {a: 1, b: 2}.
 type matching struct {
 	equal func(expected, actual int) bool
-	of    []int // the expected row of each row that came; -1: none
+	of    []int // the expected row of each actual row, or -1
 }
 
-// find gives the expected row e a row that came, if need be by giving others another one.
+// find looks for an augmenting path from the expected row e.
 func (m *matching) find(e int, tried []bool) bool {
 	for g := range m.of {
 		if tried[g] || !m.equal(e, g) {
@@ -106,7 +104,7 @@ func (m *matching) find(e int, tried []bool) bool {
 	return false
 }
 
-// texts is the values of all rows as JSON.
+// texts returns the values of all rows as JSON.
 func texts(b *columnar.Batch) [][]string {
 	all := make([][]string, b.Rows)
 	for row := range all {
@@ -121,9 +119,8 @@ func texts(b *columnar.Batch) [][]string {
 	return all
 }
 
-// sameValue says whether a person would take two values for the same: 0.3 and
-// 0.30000000000000004 are, and objects with their members in another order. Decimals are
-// compared exactly.
+// sameValue reports whether two values are equal, ignoring float rounding (0.3 and
+// 0.30000000000000004) and the order of object members. Decimals are compared exactly.
 func sameValue(t columnar.Type, a, b string) bool {
 	if a == b {
 		return true
@@ -185,8 +182,7 @@ func sameJSON(a, b any) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// tolerance is by how much of their size two floats may differ: far more than what
-// rounding does to a sum, and less than anybody writes.
+// tolerance is the relative error allowed in floats: above rounding, below typed precision.
 const tolerance = 1e-9
 
 func sameNumber(a, b string) bool {

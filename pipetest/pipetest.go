@@ -1,5 +1,5 @@
-// Package pipetest runs the tests that stand in a pipeline file. It is what `millrace test`
-// does, and a program with verbs of its own can call it from a Go test:
+// Package pipetest runs the tests declared in a pipeline file. It implements `millrace test`, and
+// a program with custom verbs can call it from a Go test:
 //
 //	graph, err := dsl.Load("pipeline.yaml", dsl.Catalog{})
 //	for i := range graph.Tests {
@@ -9,8 +9,7 @@
 //		}
 //	}
 //
-// The rows go through the engine, but nothing of what the pipeline's sources and sinks
-// name is opened. See engine.Trial for what is left out.
+// Rows pass through the engine, but no real source or sink is opened; see engine.Trial.
 package pipetest
 
 import (
@@ -25,16 +24,16 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Options are about how a test is run.
+// Options configures Run.
 type Options struct {
-	// Seed is for the run with interleaved partitions; 0 is 1.
+	// Seed seeds the Interleaved run; default 1.
 	Seed uint64
 }
 
-// Way is one of the ways in which a test runs.
+// Way is a mode of feeding a test's rows to the engine.
 type Way uint8
 
-// The ways, in their order.
+// The modes, in the order in which Run tries them.
 const (
 	AsWritten   Way = iota // each list of rows at once
 	RowByRow               // each row in a batch of its own
@@ -45,7 +44,7 @@ func (w Way) String() string {
 	return [...]string{"as written", "row by row", "with partitions interleaved"}[w]
 }
 
-// Report says how a test went. It ends with the first way in which the test fails.
+// Report is the result of a test: that of the first Way that failed, if any did.
 type Report struct {
 	Test *dsl.Test
 	Way  Way
@@ -65,7 +64,7 @@ type Check struct {
 	Differences []Difference
 }
 
-// Passed says whether everything was as expected.
+// Passed reports whether the pipeline ran and every check matched.
 func (r *Report) Passed() bool {
 	for _, c := range r.Checks {
 		if len(c.Differences) > 0 {
@@ -75,8 +74,7 @@ func (r *Report) Passed() bool {
 	return r.Stopped == nil
 }
 
-// Changes are what would make the test pass, for dsl.UpdateTests. There are none if it
-// passes or fails in another way than as written.
+// Changes returns the edits, for dsl.UpdateTests, that fix a test that fails AsWritten.
 func (r *Report) Changes() []dsl.ExpectedRows {
 	var changes []dsl.ExpectedRows
 	for _, c := range r.Checks {
@@ -85,7 +83,7 @@ func (r *Report) Changes() []dsl.ExpectedRows {
 		}
 		change := dsl.ExpectedRows{Old: c.Expected, New: c.Came, Replace: map[int]int{}}
 		for _, d := range c.Differences {
-			// A row that is gone says so, and one that holds says nothing.
+			// Only deletes are marked in the file, so a delete and an upsert cannot be paired.
 			other := d.Expected >= 0 && d.Came >= 0 && c.Expected.Node.Table != nil &&
 				c.Expected.Batch.Cols[0].ValueStr(d.Expected) != c.Came.Cols[0].ValueStr(d.Came)
 			if d.Expected >= 0 && d.Came >= 0 && !other {
@@ -104,7 +102,7 @@ func (r *Report) Changes() []dsl.ExpectedRows {
 	return changes
 }
 
-// Run runs a test in all ways. A test with faults, or a ctx that ends, is an error.
+// Run runs a test in every Way. It returns an error if the test is invalid or ctx is done.
 func Run(ctx context.Context, g *dsl.Graph, test *dsl.Test, o Options) (*Report, error) {
 	if len(test.Faults) > 0 {
 		return nil, test.Faults
@@ -155,7 +153,7 @@ func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
 		switch {
 		case step.Crash != "":
 			if crash != engine.NoCrash {
-				err = epoch() // one of its own for each
+				err = epoch() // each crash gets its own epoch
 			}
 			crash = crashes[step.Crash]
 		case step.Expect != nil:

@@ -12,11 +12,11 @@ import (
 // sink keeps the rows that a sink of the pipeline gets.
 type sink struct {
 	schema          *columnar.Schema
-	key             []int // of a table; nil: the rows are a stream's
+	key             []int // a table's key columns; nil for a stream
 	open, committed *rows
 }
 
-// rows are columns that grow.
+// rows is a growable batch.
 type rows struct {
 	cols []*columnar.Buffer
 	n    int
@@ -67,7 +67,7 @@ func (s *sink) Aborted() { s.open = s.emptyRows() }
 // Close implements connectors.AfterCommitSink.
 func (*sink) Close() error { return nil }
 
-// take is the rows since the last take, of a table the last one of each key.
+// take returns the rows committed since the last take; for a table, the last row of each key.
 func (s *sink) take() *columnar.Batch {
 	b := &columnar.Batch{Schema: s.schema, Rows: s.committed.n}
 	for _, c := range s.committed.cols {
@@ -80,7 +80,7 @@ func (s *sink) take() *columnar.Batch {
 	return b
 }
 
-// lastRows is a batch with the last row of each key.
+// lastRows returns the last row of each key.
 func (s *sink) lastRows(b *columnar.Batch) *columnar.Batch {
 	var encoder columnar.KeyEncoder
 	var keys columnar.Keys

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// String is what a person has to know: nothing if the test has passed, else each row that
-// is not as expected. It ends with a line break.
+// String returns newline-terminated lines that describe each failure, or "" if the test passed.
 func (r *Report) String() string {
 	var b strings.Builder
 	way := ""
@@ -33,8 +32,8 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// table shows the differences as rows, - for what is missing, + for what is too much and
-// ~ for a row in which values differ.
+// table prints the differences: - for a missing row, + for an unexpected one, ~ for a changed
+// one.
 func (c *Check) table(to *strings.Builder) {
 	columns := c.columns()
 	want, got := texts(c.Expected.Batch), texts(c.Came)
@@ -78,7 +77,7 @@ func (c *Check) table(to *strings.Builder) {
 	}
 }
 
-// columns are those that any expected row names; all if there is none.
+// columns returns the columns that any expected row names, or all if none does.
 func (c *Check) columns() []int {
 	var named []int
 	for _, row := range c.Expected.Each {
@@ -93,8 +92,7 @@ func (c *Check) columns() []int {
 	return slices.Compact(named)
 }
 
-// shown is a value for a table: a text without quotes, unless it could be taken for
-// something else.
+// cell formats a JSON value for the table. It unquotes strings unless that would be ambiguous.
 func (c *Check) cell(value string, col int) string {
 	var text string
 	isText := c.Came.Schema.Columns[col].Type.Kind != columnar.JSON && json.Unmarshal([]byte(value), &text) == nil && value != "null"

@@ -1,12 +1,11 @@
-// Package connectortest is the conformance suite of connectors: what every source
-// and sink must do whatever it talks to. A connector's own tests call it.
+// Package connectortest provides conformance tests for sources and sinks. Call it from a
+// connector's own tests:
 //
 //	func TestConformance(t *testing.T) {
 //		connectortest.TestSource(t, connectortest.Source{New: func(t *testing.T) connectors.Source { … }})
 //	}
 //
-// Its random choices are printed with their seed; -connectortest.seed repeats
-// them.
+// Each test logs its random seed; pass it to -connectortest.seed to reproduce a run.
 package connectortest
 
 import (
@@ -32,8 +31,7 @@ func random(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// Rows makes a batch of one int64 column named n with the given values, for the
-// Batch of a sink under test.
+// Rows returns a batch for a sink under test, with the given values in an int64 column n.
 func Rows(n ...int) *columnar.Batch {
 	schema := NumberSchema()
 	col := columnar.NewBuffer(schema.Columns[0].Type, len(n))
@@ -45,7 +43,7 @@ func Rows(n ...int) *columnar.Batch {
 	return b
 }
 
-// NumberSchema is the schema of Rows.
+// NumberSchema returns the schema of Rows.
 func NumberSchema() *columnar.Schema {
 	s, err := columnar.NewSchema(columnar.Column{Name: "n", Type: columnar.Type{Kind: columnar.Int64}})
 	if err != nil {
@@ -54,12 +52,10 @@ func NumberSchema() *columnar.Schema {
 	return s
 }
 
-// numbers hands out rows that were never written before, so that each can be
-// told from all others.
+// numbers generates unique rows.
 type numbers struct{ next int }
 
-// batch is a batch of up to 20 fresh rows, some of which a selection leaves out;
-// written are those that exist.
+// batch returns up to 20 new rows, possibly with a selection, and the selected values.
 func (n *numbers) batch(rng *rand.Rand) (b *columnar.Batch, written []int) {
 	var all []int
 	for range rng.IntN(20) {
@@ -80,7 +76,7 @@ func (n *numbers) batch(rng *rand.Rand) (b *columnar.Batch, written []int) {
 	return b.Select(sel), written
 }
 
-// row is a row of a batch as text.
+// row formats one row of a batch.
 func row(b *columnar.Batch, i int) string {
 	cells := make([]string, len(b.Cols))
 	for c, col := range b.Cols {

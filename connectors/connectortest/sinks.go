@@ -12,15 +12,14 @@ import (
 
 // Staged is a staged sink under test.
 type Staged struct {
-	// New makes the sink anew, as a process that starts would, over the same target.
+	// New creates a sink over the same target, as a restarted process would.
 	New func(t *testing.T) connectors.StagedSink
-	// Contents is what a reader of the target finds: the n of each row, in order.
+	// Contents returns the n of each row visible in the target, in order.
 	Contents func(t *testing.T) []int
 }
 
-// TestStaged drives epochs that commit, abort and crash between any two calls,
-// and checks that after each settling the target holds the rows of the committed
-// epochs, once and in order. Rows are those of Rows.
+// TestStaged runs epochs of Rows that commit, abort or crash between any two calls. After each
+// commit and recovery the target must hold the committed rows, once and in order.
 func TestStaged(t *testing.T, s Staged) {
 	rng := random(t)
 	run := &stagedRun{Staged: s, t: t, rng: rng}
@@ -43,7 +42,7 @@ type stagedRun struct {
 	epochs    uint64
 }
 
-// start is a process that starts: a new sink, recovered.
+// start simulates a process start: it creates and recovers a sink.
 func (r *stagedRun) start() {
 	r.t.Helper()
 	r.sink = r.New(r.t)
@@ -65,8 +64,7 @@ func (r *stagedRun) check(when string) {
 	}
 }
 
-// crash says whether the process dies here; the sink that it leaves is not
-// closed.
+// crash randomly restarts without closing the sink, and reports whether it did.
 func (r *stagedRun) crash() bool {
 	if r.rng.IntN(12) > 0 {
 		return false
@@ -128,12 +126,11 @@ func (r *stagedRun) epoch() {
 // AfterCommit is a sink under test that acts after the commit.
 type AfterCommit struct {
 	New func(t *testing.T) connectors.AfterCommitSink
-	// Delivered is what has come out so far: the n of each row, in order.
+	// Delivered returns the n of each row delivered so far, in order.
 	Delivered func(t *testing.T) []int
 }
 
-// TestAfterCommit checks that rows come out at Committed, once, and not at all if
-// their epoch is aborted. Rows are those of Rows.
+// TestAfterCommit checks that Committed delivers Rows once, and never those of aborted epochs.
 func TestAfterCommit(t *testing.T, s AfterCommit) {
 	rng := random(t)
 	sink := s.New(t)
@@ -169,13 +166,12 @@ func TestAfterCommit(t *testing.T, s AfterCommit) {
 // Log is a log sink under test.
 type Log struct {
 	New func(t *testing.T) connectors.LogSink
-	// Number is the n of the row that a record holds.
+	// Number decodes the n of a record.
 	Number func(t *testing.T, key, value []byte) int
 }
 
-// TestLog checks that every row that exists is appended once, in order, into a
-// partition that exists, and that an error of the writer comes back. Rows are
-// those of Rows.
+// TestLog checks that the sink appends each selected row of Rows once, in order, to an existing
+// partition, and that it returns the writer's errors.
 func TestLog(t *testing.T, s Log) {
 	rng := random(t)
 	sink := s.New(t)

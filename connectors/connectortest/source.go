@@ -14,17 +14,16 @@ import (
 
 // Source is a source under test. What it reads must not change meanwhile.
 type Source struct {
-	// New makes the source anew, over the same data each time.
+	// New creates a source over the same data each time.
 	New func(t *testing.T) connectors.Source
-	// Rows is how many rows and decode errors there are over all splits, at least
-	// one.
+	// Rows is the total number of rows and decode errors in all splits; at least 1.
 	Rows int
 }
 
-// patience bounds every wait for a source.
+// readTimeout bounds every wait for a source.
 const readTimeout = 20 * time.Second
 
-// stop is one result of a reader: what it held, and the position after it.
+// readResult holds the rows of one Read and the position after them.
 type readResult struct {
 	rows []string
 	next []byte
@@ -32,13 +31,11 @@ type readResult struct {
 
 // TestSource checks that
 //
-//   - splits keep their ids, and a split read twice gives the same rows;
-//   - a batch is consistent: columns, offsets and timestamps of one length,
-//     offsets rising, a position with every result;
-//   - reading on from any position gives exactly the rows that were still to come,
-//     by the same source or another;
-//   - an ended context ends a read, and reading goes on at the same row;
-//   - a Replayer gives exactly the rows before a position, also if it is reopened;
+//   - split IDs are stable, and reading a split twice yields the same rows;
+//   - every result has a position, ascending offsets, and columns and timestamps of one length;
+//   - resuming at any position yields exactly the remaining rows, in any instance of the source;
+//   - cancellation interrupts a read, and the next read resumes at the same row;
+//   - a Replayer yields exactly the rows before a position, even if it is reopened;
 //   - Close may be called twice.
 func TestSource(t *testing.T, s Source) {
 	t.Run("rereads", s.rereads)
@@ -159,8 +156,7 @@ func (s Source) rereads(t *testing.T) {
 	closeTwice(t, other)
 }
 
-// resumes stops at every position that a first pass sees, and at random ones of
-// passes that begin at random ones.
+// resumes reopens each split at the positions of a first pass, or at a sample of them.
 func (s Source) resumes(t *testing.T) {
 	rng := random(t)
 	src := s.New(t)
@@ -234,7 +230,7 @@ func (s Source) cancels(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	var rows []string
-	for range 3 { // rows that are at hand may come all the same
+	for range 3 { // buffered rows may still be returned
 		got, err := r.Read(ended)
 		switch {
 		case err == nil:
@@ -244,7 +240,7 @@ func (s Source) cancels(t *testing.T) {
 		}
 	}
 	rows = append(rows, flatten(s.readAll(t, r))...)
-	r.Close() // a split is open once at a time
+	r.Close() // a split need not support two readers
 	fresh := s.open(t, src, split, nil)
 	defer fresh.Close()
 	if want := flatten(s.readAll(t, fresh)); !slices.Equal(rows, want) {

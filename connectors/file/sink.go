@@ -18,16 +18,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// sink appends rows to a file and cuts it back to the last committed length.
+// sink appends rows to a file and, on recovery, truncates it to the last committed length.
 //
-// In a file to which no epoch has committed there is no such length: what it held before
-// is to stay, and what a crash leaves of the first epoch is to go. So that a restart can
-// tell them apart, the file's length is noted beside it (see mark) before the first byte
-// is written, and the note is removed by the first commit.
+// Before the first commit there is no such length, yet recovery must keep the file's original
+// contents and remove a partial epoch. So the sink records the original length in a sidecar file
+// (see mark) before its first write, and the first commit removes the sidecar.
 //
-// Somebody may take the file away, or put another in its place, at any time. Handle and
-// mark tell which file they are about, so only that is ever cut, and a new one is begun
-// where it is gone.
+// The file can be moved or replaced at any time. Handles and marks identify their file, so the
+// sink never truncates another one, and starts a new file if its own is gone.
 type sink struct {
 	path       string
 	owner      string // the pipeline and its node
@@ -40,11 +38,11 @@ type sink struct {
 	length int64    // bytes in the file
 	kept   int64    // bytes that the file keeps if the open epoch aborts
 	first  bool     // no epoch has committed to the file
-	marked bool     // kept is noted beside the file
-	before *written // the bytes that are kept
-	begins []byte   // the first of what the open epoch has written behind them
+	marked bool     // the sidecar file records kept
+	before *written // fingerprint of the kept bytes
+	begins []byte   // the first bytes that the open epoch appended
 	last   *handle  // of the last committed epoch; nil if there is none
-	prefix []byte   // what the first epoch writes in front of its rows
+	prefix []byte   // precedes the rows of the first epoch
 	buf    []byte
 	dirty  bool // something was written since the last Prepare
 }
@@ -53,12 +51,11 @@ type sink struct {
 type handle struct {
 	Path   string `json:"path"`
 	Length int64  `json:"length"`
-	// Written tells the file from others; nil in a handle of versions that knew it by its
-	// name.
+	// Written fingerprints the file. It is nil in handles of older versions.
 	Written *written `json:"file,omitempty"`
 }
 
-// flushBytes is how much is gathered before it is written to the file.
+// flushBytes is the size at which the buffer is written to the file.
 const flushBytes = 256 << 10
 
 func newSink(path string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
@@ -168,8 +165,7 @@ func (s *sink) Prepare(context.Context, uint64) ([]byte, error) {
 	return json.Marshal(handle{s.path, s.length, w})
 }
 
-// inPlace says that the open file is still the one at the path, and has what was written
-// to it.
+// inPlace reports whether the open file is still at the path and holds what the sink wrote.
 func (s *sink) inPlace() bool {
 	at, err := os.Stat(s.path)
 	if err != nil {
@@ -180,8 +176,8 @@ func (s *sink) inPlace() bool {
 		(s.length == s.kept || beganBy(s.file, s.kept, s.begins))
 }
 
-// replace begins a new file, since the old one was taken away while the pipeline runs. The
-// rows of the open epoch move there; the old file keeps what has committed.
+// replace starts a new file after the old one was moved or deleted. The open epoch's rows move to
+// the new file; the old one keeps the committed rows.
 func (s *sink) replace() error {
 	rows := make([]byte, s.length-s.kept, s.length-s.kept+int64(len(s.buf)))
 	if !readFull(s.file, rows, s.kept) {
@@ -201,8 +197,7 @@ func (s *sink) replace() error {
 	return nil
 }
 
-// Commit implements connectors.StagedSink: the rows are where they belong since
-// Prepare.
+// Commit implements connectors.StagedSink. Prepare has already put the rows in place.
 func (s *sink) Commit(_ context.Context, b []byte) error {
 	if err := s.setLast(b); err != nil {
 		return err
@@ -211,7 +206,7 @@ func (s *sink) Commit(_ context.Context, b []byte) error {
 	return s.unmark()
 }
 
-// took notes the handle of the last committed epoch.
+// setLast decodes and stores the handle of the last committed epoch.
 func (s *sink) setLast(b []byte) error {
 	s.last = nil
 	if b == nil {
@@ -226,7 +221,7 @@ func (s *sink) setLast(b []byte) error {
 	return nil
 }
 
-// keep has the open file keep what a committed epoch says.
+// keep advances the committed length to that of a handle.
 func (s *sink) keep(h *handle) {
 	s.first, s.kept = false, h.Length
 	if h.Written != nil {
@@ -234,7 +229,7 @@ func (s *sink) keep(h *handle) {
 	}
 }
 
-// unmark forgets the length before the first epoch, which has committed.
+// unmark removes the sidecar file.
 func (s *sink) unmark() error {
 	if !s.marked {
 		return nil
@@ -261,7 +256,7 @@ func (s *sink) Recover(_ context.Context, last []byte) error {
 	return errors.Join(s.truncate(s.kept), s.unmarkIfCommitted())
 }
 
-// leave closes the file, which somebody has taken away, with what has committed.
+// abandon truncates a moved or deleted file to its committed length and closes it.
 func (s *sink) abandon() error {
 	if s.before.is(s.file, s.kept) {
 		if err := s.truncate(s.kept); err != nil {
@@ -271,7 +266,7 @@ func (s *sink) abandon() error {
 	return s.Close()
 }
 
-// isOf says that the handle is about f: its epoch wrote what f begins with.
+// isOf reports whether f starts with the bytes that the handle describes.
 func (h *handle) isOf(f *os.File) bool {
 	if h.Written != nil {
 		return h.Written.is(f, h.Length)
@@ -280,7 +275,7 @@ func (h *handle) isOf(f *os.File) bool {
 	return readFull(f, last, h.Length-int64(len(last))) && (h.Length == 0 || last[0] == '\n')
 }
 
-// begin opens the file at the path and finds out how much of it is to stay.
+// begin opens the file at the path and determines how much of it to keep.
 func (s *sink) begin() error {
 	if err := s.open(); err != nil {
 		return err
@@ -303,7 +298,7 @@ func (s *sink) begin() error {
 	case ours:
 		s.keep(s.last)
 	case found && m.isOf(s.file, info):
-		s.first, s.kept = true, m.Length // what a crash has left of the first epoch goes
+		s.first, s.kept = true, m.Length // drop the remains of a crashed first epoch
 	default:
 		s.first, s.kept = true, info.Size()
 		if err := s.unmark(); err != nil {
@@ -320,15 +315,14 @@ func (s *sink) begin() error {
 	return errors.Join(s.truncate(s.kept), s.unmarkIfCommitted())
 }
 
-// tellAppends warns that another file has taken the place of the one that was written.
+// warnIfReplaced warns if the sink is about to append to a file that replaced its own.
 func (s *sink) warnIfReplaced() {
 	if s.kept > 0 && s.last != nil {
 		s.logger.Warn("this is not the file that the pipeline wrote to last; new rows go behind what it holds", "file", s.path, "bytes", s.kept)
 	}
 }
 
-// findLead finds what the file needs in front of the first row: a header if it is empty, a
-// line end if its last line has none.
+// findPrefix sets prefix to the header of an empty file, or to a missing final newline.
 func (s *sink) findPrefix() error {
 	s.prefix = nil
 	if s.kept == 0 {
@@ -347,7 +341,7 @@ func (s *sink) findPrefix() error {
 	return nil
 }
 
-// settled removes the mark if an epoch has committed to the file.
+// unmarkIfCommitted removes the sidecar file if an epoch has committed to the file.
 func (s *sink) unmarkIfCommitted() error {
 	if s.first {
 		return nil
@@ -355,7 +349,7 @@ func (s *sink) unmarkIfCommitted() error {
 	return s.unmark()
 }
 
-// cut shortens the file to want, if it is longer.
+// truncate shortens the file to want, if it is longer.
 func (s *sink) truncate(want int64) error {
 	end, err := s.file.Seek(0, io.SeekEnd)
 	if err == nil && end > want {
@@ -387,7 +381,7 @@ func (s *sink) open() error {
 	return syncDir(s.path)
 }
 
-// explain says what to do about a file that cannot be opened.
+// openError adds advice to an error from opening the file.
 func (s *sink) openError(err error) error {
 	advice := ""
 	if dir := filepath.Dir(s.path); isMissing(err) {

@@ -36,7 +36,7 @@ func planHeaders(entries []spec.Entry, schema *columnar.Schema) ([]headerProgram
 	return programs, nil
 }
 
-// headerEncoder makes the headers of records.
+// headerEncoder computes record headers.
 type headerEncoder struct {
 	columns []headerColumn
 	headers []client.Header // of the row, reused
@@ -51,7 +51,7 @@ type headerColumn struct {
 	buf    []byte // reused
 }
 
-// newHeaderEncoder is nil if records get no headers.
+// newHeaderEncoder returns nil if no headers are configured.
 func newHeaderEncoder(programs []headerProgram) *headerEncoder {
 	if len(programs) == 0 {
 		return nil
@@ -77,8 +77,7 @@ func (h *headerEncoder) begin(b *columnar.Batch) (err error) {
 	return nil
 }
 
-// row is the headers of a row of that batch, lent until the next call. A null leaves its
-// header out.
+// row returns a row's non-null headers. They are valid until the next call.
 func (h *headerEncoder) row(row int32) ([]client.Header, error) {
 	if h == nil {
 		return nil, nil

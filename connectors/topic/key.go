@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// keyEncoder makes the keys of records.
+// keyEncoder computes record keys.
 type keyEncoder struct {
 	cols []int
-	// always: every row has a key, as those of a table must. Then a null is [null].
+	// always gives every row a key, as a table requires. A null is then encoded as [null].
 	always bool
 	buf    []byte // reused
 }
@@ -30,7 +30,7 @@ func newKeyEncoder(schema *columnar.Schema, names []string) *keyEncoder {
 	return k
 }
 
-// encode is the key of a row, nil for none. It is lent until the next call.
+// encode returns a row's key, or nil if it has none. The key is valid until the next call.
 func (k *keyEncoder) encode(b *columnar.Batch, row int32) ([]byte, error) {
 	var err error
 	if len(k.cols) == 1 {
@@ -55,7 +55,7 @@ func (k *keyEncoder) encode(b *columnar.Batch, row int32) ([]byte, error) {
 	return k.buf, nil
 }
 
-// single is the key of one column.
+// single encodes a single-column key.
 func (k *keyEncoder) single(b *columnar.Batch, c int, row int32) ([]byte, error) {
 	dst, err := appendText(k.buf[:0], b.Schema.Columns[c].Type, b.Cols[c], row)
 	return dst, keyError(b, c, err)
@@ -73,7 +73,7 @@ func keyError(b *columnar.Batch, c int, err error) error {
 	return nil
 }
 
-// appendText is a value as keys and headers have it: text as it is, anything else as JSON.
+// appendText appends a key or header value: strings and bytes verbatim, other types as JSON.
 func appendText(dst []byte, t columnar.Type, values arrow.Array, row int32) ([]byte, error) {
 	switch a := values.(type) {
 	case *array.String:

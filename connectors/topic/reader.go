@@ -15,33 +15,31 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// targetBytes bounds a batch of large records. Of small ones the number of rows
-// does: the default, 4096, amortises what a batch costs and keeps its columns in
-// the second-level cache.
+// targetBytes bounds a batch of large records. Small records reach the row limit first, whose
+// default of 4096 amortises the per-batch cost and keeps the columns in the L2 cache.
 const targetBytes = 4 << 20
 
 // errTombstone is the decode error of a record without a value.
 var errTombstone = errors.New("the record has no value (a tombstone)")
 
-// reader reads one partition. What a fetch brought may fill several batches, and
-// several fetches one batch; next is always after the last record that was taken.
+// reader reads one partition. Its batches need not align with fetches.
 type reader struct {
 	cursor  *client.Cursor
 	decoder codec.Decoder
-	changes codec.ChangeDecoder // the decoder, if it says itself which rows are deleted
+	changes codec.ChangeDecoder // the decoder, if its format encodes deletes
 	parts   *parts              // nil: only values are read
 	table   bool                // a record without a value deletes a row
-	// batchRows is the most rows of one Read.
+	// batchRows is the maximum number of rows per Read.
 	batchRows int
-	until     int64 // the offset at which the partition ends; math.MaxInt64: nowhere
+	until     int64 // end offset; math.MaxInt64 if unbounded
 
-	fetched *client.Fetched // being walked; nil: take another
+	fetched *client.Fetched // being decoded; nil between fetches
 	records client.Records
 	next    int64
 	failed  error // to be returned by the next Read, after the rows before it
 
 	// The result's memory, reused from Read to Read.
-	back   []bool // of a table: which rows are deleted
+	back   []bool // marks the deletes of a table
 	out    connectors.Read
 	pos    columnar.Positions
 	posBuf [8]byte
@@ -63,8 +61,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	return r.result(), nil
 }
 
-// fill decodes until the batch is full or nothing more is at hand. It waits only
-// while there is nothing at all.
+// fill decodes buffered records until the batch is full. It blocks only for an empty batch.
 func (r *reader) fill(ctx context.Context) error {
 	size := 0
 	for r.taken() < r.batchRows && size < targetBytes {
@@ -85,16 +82,16 @@ func (r *reader) fill(ctx context.Context) error {
 			return err
 		}
 		if r.fetched == nil && r.taken() == 0 {
-			return nil // the position has passed what holds no rows, or stands at the end
+			return nil // the fetch held no rows, or the reader has caught up
 		}
 	}
 	return nil
 }
 
-// taken is the number of records in the batch so far.
+// taken returns the number of records in the batch so far.
 func (r *reader) taken() int { return r.decoder.Rows() + len(r.out.Errors) }
 
-// take is the next stretch of the partition; nil if there is none at hand.
+// nextFetch returns the next fetched data, or nil if none is available.
 func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 	if r.taken() > 0 {
 		got, _, err := r.cursor.TryNext()
@@ -112,7 +109,7 @@ func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 	return got, wrapError(err)
 }
 
-// dress gives a client's error the sentinel that the engine branches on.
+// wrapError adds the connectors sentinel that matches a client error.
 func wrapError(err error) error {
 	var lost *client.OffsetOutOfRangeError
 	if errors.As(err, &lost) {
@@ -121,7 +118,7 @@ func wrapError(err error) error {
 	return err
 }
 
-// walk decodes records of the current stretch and returns their size in bytes.
+// decodeFetch decodes records of the current fetch and returns their size in bytes.
 func (r *reader) decodeFetch(budget int) (int, error) {
 	size := 0
 	it := &r.records
@@ -147,7 +144,7 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 			continue
 		}
 		if r.decoder.Rows() == had {
-			continue // a record that says nothing of any row
+			continue // the record changes no row
 		}
 		r.parts.add(&it.Record)
 		if r.table {
@@ -159,14 +156,14 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 	return size, nil
 }
 
-// leave ends the walk over the current stretch.
+// finishFetch releases the current fetch and sets the next offset.
 func (r *reader) finishFetch(next int64) {
 	r.next, r.fetched = next, nil
 	r.records.Release()
 }
 
-// time is a record's own time. A change's tombstone repeats a delete, and by when it was written
-// all changes behind it would count as later than they are.
+// time returns a record's timestamp. A CDC tombstone gets none: it only repeats a delete, and its
+// write time would make all following changes look later than they are.
 func (r *reader) time(rec *record.Record) int64 {
 	if r.changes != nil && rec.Value == nil {
 		return columnar.MinTime

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The parts of a record that a pipeline can read beside its value.
+// The record metadata that a pipeline can read.
 const (
 	keyPart       = "key"
 	keyBytesPart  = "key_bytes"
@@ -37,12 +37,12 @@ var recordParts = []connectors.Part{
 		Doc: "the value of a header as text; null if the record has none of that name, and the last one if it has several. A record in which it is not UTF-8 fails"},
 }
 
-// parts collects what is read of the records beside their values.
+// parts collects record metadata into columns.
 type parts struct {
 	names  []string // of the columns
 	arrays []arrow.Array
 
-	text, time bool             // the key has to be text; there has to be a time
+	text, time bool             // require a UTF-8 key; require a timestamp
 	key        *columnar.Buffer // nil: not read
 	keyBytes   *columnar.Buffer // nil: not read
 	headers    []header
@@ -50,14 +50,14 @@ type parts struct {
 	partition  *columnar.Constant
 }
 
-// header is one that is read.
+// header is a record header that the pipeline reads.
 type header struct {
 	name   string
 	value  []byte // of the current record; nil if it has none
 	column *columnar.Buffer
 }
 
-// newParts prepares for what Env.Record names; nil if that is nothing.
+// newParts returns a collector for the names in Env.Record, or nil if there are none.
 func newParts(names []string, tp client.TopicPartition) *parts {
 	if len(names) == 0 {
 		return nil
@@ -82,7 +82,7 @@ func newParts(names []string, tp client.TopicPartition) *parts {
 	return p
 }
 
-// reset forgets the rows so far.
+// reset discards the collected rows.
 func (p *parts) reset() {
 	if p == nil {
 		return
@@ -102,7 +102,7 @@ var (
 	errNoTime  = errors.New("the record has no timestamp")
 )
 
-// check says why a record cannot become a row, and finds its headers for add.
+// check validates a record's metadata and looks up its headers for add.
 func (p *parts) check(r *record.Record) error {
 	switch {
 	case p == nil:
@@ -158,8 +158,7 @@ func appendOrNull(c *columnar.Buffer, v []byte) {
 	}
 }
 
-// result is the columns of the rows so far, which have these offsets and times. It is lent
-// until the next reset.
+// result returns the columns of the collected rows. They are valid until the next reset.
 func (p *parts) result(offsets, times []int64) []arrow.Array {
 	if p == nil {
 		return nil

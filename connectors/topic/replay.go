@@ -49,14 +49,14 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 	return e, nil
 }
 
-// replayed is a range of offsets that is read again.
+// offsetRange is a range of offsets to replay.
 type offsetRange struct {
 	from, until int64
-	deleted     int64 // records in front of it that the log no longer has
+	deleted     int64 // number of earlier records that the log has deleted
 }
 
-// replayed is what a pipeline has read that stands at until. Where it began with `start:
-// latest` nobody knows; then it is the whole partition up to there.
+// replayRange returns the offsets that a pipeline at until has read. With `start: latest` its
+// first offset is unknown, so the range begins at the log start.
 func (s *source) replayRange(ctx context.Context, split connectors.Split, until []byte) (r offsetRange, err error) {
 	if until == nil {
 		return r, nil

@@ -12,21 +12,20 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// retention knows how long a topic keeps records. A log deletes by the records' own
-// timestamps, so one that carries an older event time could be gone at once, after it
-// was written and counted. The sinks of a pipeline's tasks share it.
+// retention caches a topic's retention.ms for all tasks of a sink. The log deletes by record
+// timestamp, so a record with an old event time could vanish right after it is written.
 type retention struct {
 	client *client.Client
 
 	mu        sync.Mutex
-	keep      time.Duration // guarded by mu; 0: for ever, or not known
+	keep      time.Duration // guarded by mu; 0 if unlimited or unknown
 	refreshed time.Time     // guarded by mu
 }
 
-// retentionAge is how long the answer is believed: the topic can be changed.
+// retentionAge is how long the cached value stays valid.
 const retentionAge = time.Minute
 
-// oldest is the earliest timestamp, in milliseconds, that the topic keeps.
+// oldest returns the earliest timestamp, in milliseconds, that the topic retains.
 func (r *retention) oldest(topic string, now time.Time) int64 {
 	if r == nil {
 		return math.MinInt64
@@ -43,8 +42,7 @@ func (r *retention) oldest(topic string, now time.Time) int64 {
 	return now.Add(-r.keep).UnixMilli()
 }
 
-// ask learns retention.ms; r.mu is held. Who may not read the configuration goes on
-// with what is known.
+// refresh fetches retention.ms, keeping the old value on errors such as a denial. r.mu is held.
 func (r *retention) refresh(topic string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

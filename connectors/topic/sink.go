@@ -48,7 +48,7 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 				return nil
 			}
 		}
-		var value []byte // none deletes the key
+		var value []byte // nil is a tombstone
 		deleted := b.Back != nil && b.Back[row]
 		if !deleted {
 			if value, err = s.encoder.Encode(s.value[:0], b, row); err != nil {

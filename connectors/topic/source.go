@@ -23,17 +23,17 @@ type source struct {
 	topic   string
 	start   start
 	decoder func() (codec.Decoder, error)
-	parts   []string // of records that are read beside their values
+	parts   []string // record metadata to read
 	table   bool     // a record without a value deletes a row
 	client  *client.Client
 	fetcher *client.Fetcher
-	// batchRows is the most rows of one Read of a source with few partitions.
+	// batchRows is the maximum number of rows per Read; see readRows.
 	batchRows  int
 	partitions atomic.Int32
 }
 
-// Every partition has a batch in memory, with what the chain behind it makes of that. So
-// those of many partitions are smaller, down to leastRows.
+// Each partition holds one batch in memory, plus whatever its chain derives from it. So batches
+// shrink as the partition count grows, down to minRows.
 const (
 	sourceRows = 64 << 10
 	minRows    = 512
@@ -43,8 +43,7 @@ func (s *source) readRows() int {
 	return min(s.batchRows, max(sourceRows/max(int(s.partitions.Load()), 1), minRows))
 }
 
-// bufferBytes is what the partitions of a source have in memory before they are decoded,
-// all together.
+// bufferBytes bounds the fetched, undecoded data of all partitions of a source.
 const (
 	bufferBytes = 32 << 20
 	fetchBytes  = 8 << 20 // of one fetch
@@ -58,8 +57,7 @@ func newSource(env connectors.Env, node, topic string, start start, batchRows in
 	}
 }
 
-// Splits implements connectors.Source: a split per partition, as many as the
-// topic has now.
+// Splits implements connectors.Source. It returns one split per partition.
 func (s *source) Splits(ctx context.Context) ([]connectors.Split, error) {
 	t, err := s.client.DescribeTopic(ctx, s.topic)
 	switch {
@@ -88,7 +86,7 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	return s.read(split, offset, math.MaxInt64)
 }
 
-// read reads a partition from an offset up to another.
+// read returns a reader of the offsets [offset, until).
 func (s *source) read(split connectors.Split, offset, until int64) (connectors.Reader, error) {
 	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
 	d, err := s.decoder()
@@ -101,7 +99,7 @@ func (s *source) read(split connectors.Split, offset, until int64) (connectors.R
 	return r, nil
 }
 
-// offset reads a position, or finds where to start without one.
+// offset decodes a position, or looks up the configured start if it is empty.
 func (s *source) offset(ctx context.Context, tp client.TopicPartition, pos []byte) (int64, error) {
 	if len(pos) == 8 {
 		return int64(binary.BigEndian.Uint64(pos)), nil

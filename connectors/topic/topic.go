@@ -1,8 +1,7 @@
-// Package topic is the source and the sink `topic`: the log.
+// Package topic implements the `topic` source and sink, which read and write the log.
 //
-// The source moves raw record batches and decodes straight from their bytes into
-// columns; a split is a partition, a position is the next offset. The sink's rows
-// become records of the epoch's transaction.
+// The source decodes raw record batches straight into columns; a split is a partition, and a
+// position is the next offset. The sink writes into the epoch's transaction.
 package topic
 
 //lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
@@ -73,7 +72,7 @@ is a ` + "`table`" + `: then it deletes the row of its key. The changes of a dat
 	Plan: planSource,
 }
 
-// What a record's timestamp can be.
+// The values of the sink option `timestamp`.
 const (
 	writtenTime = "written"
 	eventTime   = "event_time"
