@@ -114,7 +114,7 @@ sinks:
 	b.until(t, "source=s topic=misspelt")
 	b.stop(t)
 	said := b.stderr.String()
-	for _, want := range []string{"was not there and has been created", "state in ", "misspelt is empty"} {
+	for _, want := range []string{"created the missing topic", "state in ", "misspelt is empty"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("nothing of %q in:\n%s", want, said)
 		}

@@ -26,7 +26,7 @@ var (
 	ErrOutOfRange = errors.New("position out of range")
 	// ErrRecordRefused: the topic permanently rejects this record. A LogSink reports it as a row
 	// error and continues.
-	ErrRecordRefused = errors.New("the topic does not take the record")
+	ErrRecordRefused = errors.New("the topic rejects the record")
 	// ErrNoReplay: a Replayer cannot read this split again. The error that wraps it gives the
 	// reason, and is shown after the source's name.
 	ErrNoReplay = errors.New("cannot be read again")

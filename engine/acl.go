@@ -38,7 +38,7 @@ func (e *RightsMissing) Error() string {
 	if len(e.permissions) == 0 {
 		return s
 	}
-	s += "; whoever may change ACLs gives them with"
+	s += "; an administrator can grant them with"
 	for _, c := range e.Commands() {
 		s += "\n  " + c
 	}
@@ -130,7 +130,7 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 	}
 	permissions, err := a.missingOnTopics(ctx, cause)
 	if err != nil {
-		a.logger.Warn("cannot find out which rights are missing", "cause", err)
+		a.logger.Warn("cannot determine which ACLs are missing", "cause", err)
 	}
 	name := a.plan.graph.Name
 	switch {

@@ -79,7 +79,7 @@ func grant(t *testing.T, admin client.Cluster, commands []string) {
 	}
 }
 
-// TestRightsMissing: a pipeline without rights used to try again for ever, with a
+// TestRightsMissing: a pipeline without rights used to try again forever, with a
 // warning that named one refusal after the other. It ends, and what it says is all
 // that an administrator has to do.
 func TestRightsMissing(t *testing.T) {
@@ -155,7 +155,7 @@ func TestEachRightAlone(t *testing.T) {
 }
 
 // TestRightsTakenMeanwhile: a pipeline that has run waits for a right that somebody
-// takes from it, and goes on with it.
+// takes from it, and continues with it.
 func TestRightsTakenMeanwhile(t *testing.T) {
 	admin, anna := guarded(t)
 	const create = "millrace acl create --allow User:anna --operation "

@@ -137,7 +137,7 @@ func (b *builder) port(c *chain, key portKey) *port {
 func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 	op, err := n.Op.New()
 	if err != nil {
-		return nil, fmt.Errorf("make operator %s: %w", n.Name, err)
+		return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
 	}
 	if err := guard(n, func() error { return op.Open(&operators.Context{Name: n.Name}) }); err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (b *builder) keyedTask(t *task, f *fragment) error {
 	}
 	t.out = b.output(t.chain, t.node)
 	if t.op, err = t.node.Op.New(); err != nil {
-		return fmt.Errorf("make operator %s: %w", t.node.Name, err)
+		return fmt.Errorf("create operator %s: %w", t.node.Name, err)
 	}
 	if err := t.view.CheckLayoutSince(cmp.Or(t.node.Op.OldestState, t.node.Op.StateVersion), t.node.Op.StateVersion, t.node.Op.StateLayout); err != nil {
 		if changed := (*statestore.LayoutError)(nil); errors.As(err, &changed) {

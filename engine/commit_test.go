@@ -17,7 +17,7 @@ import (
 )
 
 // TestNothingPassesACommit: while an epoch commits, its sources read on, and what
-// they read waits in front of the sinks. A row that passed would be in the epoch that
+// they read waits upstream of the sinks. A row that passed would be in the epoch that
 // commits without its position, and come again.
 func TestNothingPassesACommit(t *testing.T) {
 	src := &memSource{splits: rowsFor(9, 2, 3000), step: 10}
@@ -69,7 +69,7 @@ func TestNothingPassesACommit(t *testing.T) {
 }
 
 // TestAReadFailsDuringACommit: a source read on while an epoch committed, and failed. The
-// tasks ended before they heard of the commit, and their changes of state were taken back
+// tasks ended before they heard of the commit, and their changes of state were rolled back
 // although the positions of the epoch stood.
 func TestAReadFailsDuringACommit(t *testing.T) {
 	src := &memSource{splits: rowsFor(5, 2, 3000), step: 10}
@@ -152,11 +152,11 @@ func TestPositionsAreRefreshed(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.Close()
-		// Of the second life one partition has more rows.
+		// In the second run one partition has more rows.
 		last := splits[0][len(splits[0])-1]
 		splits[0] = append(splits[0], memRow{last.key, 1, last.at + 10})
 	}
 	if len(first) != 3 {
-		t.Errorf("the first commit of the second life has partitions %v of three", first)
+		t.Errorf("the first commit of the second run has partitions %v of three", first)
 	}
 }

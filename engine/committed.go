@@ -111,7 +111,8 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 // record returns the record that the next epoch writes to the splits topic.
 func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, error) {
 	r := &epochRecord{
-		Epoch: o.epoch, Names: c.names, Dropped: c.dropped, Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Views: c.tableViews(),
+		Epoch: o.epoch, Names: c.names, Dropped: c.dropped,
+		Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Views: c.tableViews(),
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
 	if id := c.topicIDs[c.plan.changelogTopic()]; id != "" && len(c.plan.stages) > 0 {
@@ -242,7 +243,7 @@ func (c *committedEpoch) checkTopicID(topic string, id [16]byte) error {
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
-		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which has read or written the one that is gone", topic, c.number.Load(), c.plan.graph.Name)
+		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which used the old topic", topic, c.number.Load(), c.plan.graph.Name)
 	}
 	c.topicIDs[topic] = now
 	return nil
@@ -259,6 +260,6 @@ func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 
 // recreatedError returns a client.ErrTopicRecreated with advice.
 func (c *committedEpoch) recreatedError(format string, args ...any) error {
-	return fmt.Errorf("%w: %s; to begin anew, run the pipeline under another name, and delete group %s and the topics %s.* when nobody needs them",
+	return fmt.Errorf("%w: %s; to start over, run the pipeline under another name, and delete group %s and the topics %s.* once they are no longer needed",
 		client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.graph.Name, c.plan.graph.Name)
 }

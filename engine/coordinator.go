@@ -354,7 +354,7 @@ func unreachable(err error) bool {
 // backOff waits before a retry: 20 ms, doubling up to 10 s.
 func (c *coordinator) backOff(cause error) error {
 	wait := min(10*time.Millisecond<<min(c.failures, 12), 10*time.Second)
-	c.p.logger.Warn("the pipeline could not go on; trying again", "cause", cause, "wait", wait)
+	c.p.logger.Warn("the pipeline failed; retrying", "cause", cause, "wait", wait)
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	select {

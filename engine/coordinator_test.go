@@ -37,7 +37,7 @@ func TestTheLogComesBack(t *testing.T) {
 		t.Errorf("sums differ: %d rows, want %d", len(got), len(want))
 	}
 	if retriable(&fs.PathError{Op: "write", Path: "f", Err: syscall.ENOSPC}) {
-		t.Error("a full disk is tried again for ever")
+		t.Error("a full disk is tried again forever")
 	}
 }
 
@@ -52,7 +52,7 @@ func (s spying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	return s.Cluster.Request(ctx, req)
 }
 
-// TestOffsetsAreStable: where to go on from is asked for only while no transaction
+// TestOffsetsAreStable: the resume position is asked for only while no transaction
 // holds offsets of the group, be it of a worker that another has taken over from.
 func TestOffsetsAreStable(t *testing.T) {
 	var fetches, unstable atomic.Int32

@@ -157,17 +157,17 @@ func debeziumAgainstHistory(t *testing.T, rng *rand.Rand) {
 	if rng.IntN(2) == 0 {
 		eventTime = ", event_time: __source_ts_ms"
 	}
-	lives := 1 + rng.IntN(3)
-	for life := range lives {
-		f.write(t, 50+rng.IntN(200), int64(life))
+	attempts := 1 + rng.IntN(3)
+	for attempt := range attempts {
+		f.write(t, 50+rng.IntN(200), int64(attempt))
 		if rng.IntN(4) == 0 {
 			dir = t.TempDir()
 		}
 		some := 0
-		if life < lives-1 {
+		if attempt < attempts-1 {
 			some = rng.IntN(60)
 		}
-		f.run(t, cluster, dir, eventTime, int64(life), some)
+		f.run(t, cluster, dir, eventTime, int64(attempt), some)
 	}
 	want := map[string]string{}
 	for id, row := range f.rows {

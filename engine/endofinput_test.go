@@ -102,7 +102,7 @@ func TestEndedBesideOpen(t *testing.T) {
 	}
 }
 
-// TestEndOfTimeOfTheFirstRelease: it committed the end of time for input that had ended.
+// TestEndOfTimeOfTheFirstRelease: it committed MaxTime for input that had ended.
 func TestEndOfTimeOfTheFirstRelease(t *testing.T) {
 	l := &splitsLog{splits: map[splitKey]splitState{}}
 	if err := l.apply([]byte("split/log/YS5sb2c"), []byte(`{"epoch":3,"position":"AAAAAAAAAAkAAAAAAAAAAg==","watermark":9223372036854775807}`)); err != nil {

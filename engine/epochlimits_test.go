@@ -23,7 +23,7 @@ func TestTransactionTimeoutFollowsTheEpoch(t *testing.T) {
 	}
 }
 
-func TestPace(t *testing.T) {
+func TestEpochLimits(t *testing.T) {
 	p := newEpochLimits(time.Second, 64<<20)
 	p.timedOut(10 << 20)
 	if p.bytes != 5<<20 || p.timeout != 124*time.Second {

@@ -45,7 +45,7 @@ func (f *RowFailure) Error() string {
 		where += ", row " + f.Source
 	}
 	if f.Rate > 0 {
-		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; nothing of this epoch was committed (raise on_error.max_rate, or mend the input)", where, f.Rate*100, f.Cause)
+		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; nothing of this epoch was committed (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause)
 	}
 	return fmt.Sprintf("%s: %v; nothing of this epoch was committed (set on_error: route to send such rows to the error port)", where, f.Cause)
 }

@@ -31,7 +31,7 @@ func (refuser) Watermark(int64, operators.Output) error            { return nil 
 func (refuser) Close() error                                       { return nil }
 
 // TestErrorRowsThatGoRound: error rows that fail where error rows are read would go
-// round for ever.
+// round forever.
 func TestErrorRowsThatGoRound(t *testing.T) {
 	g := newTestGraph("round", &memSource{splits: rowsFor(1, 1, 10), step: 5})
 	add := func(name string, from dsl.Edge) *dsl.Node {
@@ -52,7 +52,7 @@ func TestErrorRowsThatGoRound(t *testing.T) {
 	}
 }
 
-// TestErrorRowOfPrunedColumns: a row that fails behind an exchange lacks the columns
+// TestErrorRowOfPrunedColumns: a row that fails downstream of an exchange lacks the columns
 // that nobody reads.
 func TestErrorRowOfPrunedColumns(t *testing.T) {
 	c := columnar.NewBuffer(memSchema.Columns[1].Type, 1)

@@ -157,7 +157,7 @@ func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Rea
 		return cause, nil
 	}
 	for _, i := range e.timed[n+1 : min(n+1+lookaheadRows, len(e.timed))] {
-		if cause := e.tooFar(t, e.times[i], "that of a row behind it"); cause != nil {
+		if cause := e.tooFar(t, e.times[i], "that of a later row"); cause != nil {
 			return cause, nil
 		}
 	}
@@ -169,7 +169,7 @@ func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Rea
 		return nil, err
 	}
 	for _, other := range e.lookahead[:min(missing, len(e.lookahead))] {
-		if cause := e.tooFar(t, other, "that of a row behind it"); cause != nil {
+		if cause := e.tooFar(t, other, "that of a later row"); cause != nil {
 			return cause, nil
 		}
 	}
@@ -194,7 +194,7 @@ func (e *eventTime) readAhead(ctx context.Context, pos []byte) error {
 	}
 	r, err := e.open(pos)
 	if err != nil {
-		return fmt.Errorf("look at the rows behind: %w", err)
+		return fmt.Errorf("read ahead: %w", err)
 	}
 	defer r.Close()
 	record, ignore := newRecordColumns(e.node), func(int32, error) {}
@@ -204,7 +204,7 @@ func (e *eventTime) readAhead(ctx context.Context, pos []byte) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("look at the rows behind: %w", err)
+			return fmt.Errorf("read ahead: %w", err)
 		}
 		if rd.Batch != nil && rd.Batch.Rows > 0 {
 			b, err := record.complete(rd, ignore)

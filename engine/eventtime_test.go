@@ -31,7 +31,7 @@ func TestNoEventTime(t *testing.T) {
 }
 
 // TestMaxAhead: without record times, a row from a wrong clock is told from one that
-// follows a pause by the rows behind it, wherever a batch ends.
+// follows a pause by the rows after it, wherever a batch ends.
 func TestMaxAhead(t *testing.T) {
 	cluster := newCluster(t)
 	at := func(times ...int64) (rows []memRow) {

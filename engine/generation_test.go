@@ -16,7 +16,7 @@ func newTestGeneration(ctx context.Context) *generation {
 	return g
 }
 
-// TestAFailedTaskFreesItsSenders: whoever waits for room in the inbox of a task
+// TestAFailedTaskFreesItsSenders: a sender that waits for space in the inbox of a task
 // that has failed ends with the generation.
 func TestAFailedTaskFreesItsSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

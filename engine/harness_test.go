@@ -72,7 +72,7 @@ type memSource struct {
 	mu     sync.Mutex // one gate at a time
 	splits [][]memRow
 	step   int                        // rows per read
-	gate   func(split, row int) error // before each read; nil: go on
+	gate   func(split, row int) error // before each read; nil: continue
 	hold   func(row int) bool         // a read from this row on brings nothing yet; nil: none is held
 	open   bool                       // unbounded: at the end it waits
 	name   string                     // of the node, default "mem"
@@ -326,7 +326,7 @@ func grownSource(rng *rand.Rand, splits [][]memRow, run, runs int) *memSource {
 	for _, rows := range splits {
 		src.splits = append(src.splits, rows[:len(rows)*(run+1)/runs])
 	}
-	failures, reads := rng.IntN(3), rand.New(rand.NewPCG(rng.Uint64(), 0)) // sources read side by side
+	failures, reads := rng.IntN(3), rand.New(rand.NewPCG(rng.Uint64(), 0)) // sources read concurrently
 	src.gate = func(int, int) error {
 		if failures > 0 && reads.IntN(10) == 0 {
 			failures--

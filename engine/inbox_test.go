@@ -11,9 +11,9 @@ func rowsOf(bytes int) message {
 	return message{kind: rowsKind, rows: &rowsMessage{bytes: bytes}}
 }
 
-// TestInboxesShareAnAllowance: a source of 400 partitions has 400 senders for every task.
+// TestInboxesShareABudget: a source of 400 partitions has 400 senders for every task.
 // Each could once have 4 MiB wait in each inbox, which took 700 MB.
-func TestInboxesShareAnAllowance(t *testing.T) {
+func TestInboxesShareABudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const senders, tasks, rounds, size = 400, 3, 5, 1000
 		shared := &memoryBudget{limit: 50 * size}
@@ -33,7 +33,7 @@ func TestInboxesShareAnAllowance(t *testing.T) {
 		for turn := range senders * rounds * tasks {
 			synctest.Wait()
 			if used := shared.used.Load(); used > shared.limit+tasks*size {
-				t.Fatalf("%d bytes wait, the allowance is %d", used, shared.limit)
+				t.Fatalf("%d bytes wait, the budget is %d", used, shared.limit)
 			}
 			i := turn % tasks
 			for k := 0; inboxes[i].available == 0; k++ {
@@ -49,9 +49,9 @@ func TestInboxesShareAnAllowance(t *testing.T) {
 	})
 }
 
-// TestRowsBehindBarriersLeaveRoom: a sender whose barrier was taken goes on with the next
-// epoch, and its rows may use up the allowance. The others must still reach their barriers.
-func TestRowsBehindBarriersLeaveRoom(t *testing.T) {
+// TestBlockedSendersDoNotStarveOthers: a sender whose barrier was taken continues with the next
+// epoch, and its rows may use up the budget. The others must still reach their barriers.
+func TestBlockedSendersDoNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := newInbox(2, &memoryBudget{limit: 10})
 		put := func(sender int, messages ...message) {
@@ -85,7 +85,7 @@ func TestRowsBehindBarriersLeaveRoom(t *testing.T) {
 }
 
 // TestExchangesNeverLock runs epochs through two stages whose tasks are all slower than
-// their senders, with next to no allowance. A deadlock ends the test.
+// their senders, with next to no budget. A deadlock ends the test.
 func TestExchangesNeverLock(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	for range 50 {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestOperatorsSeeTheirWholeTable: an operator that was added behind a table, or whose filter
+// TestOperatorsSeeTheirWholeTable: an operator that was added downstream of a table, or whose filter
 // had changed, got retractions of rows that it had never counted, without a word.
 func TestOperatorsSeeTheirWholeTable(t *testing.T) {
 	const latest = "  latest: {from: some, table: {key: value}}\n"

@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// TestOwnTopics: the pipeline's own topics have the settings that docs/kafka.md gives to
+// TestInternalTopics: the pipeline's own topics have the settings that docs/kafka.md gives to
 // those who create them by hand. They used to have the cluster's segments of 1 GiB, which
 // compaction leaves alone until they are full: after a few days every start read all of it.
-func TestOwnTopics(t *testing.T) {
+func TestInternalTopics(t *testing.T) {
 	cluster := newCluster(t)
 	g := newTestGraph("ad_metrics", &memSource{splits: rowsFor(3, 2, 50), step: 20})
 	p := openPipeline(t, g, cluster, t.TempDir())

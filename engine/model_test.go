@@ -86,17 +86,17 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 	for i := range whole {
 		whole[i] = randomRows(rng)
 	}
-	lives := 1 + rng.IntN(4)
+	attempts := 1 + rng.IntN(4)
 	var late []string
 	fails := 0
 	names := [2]string{"mem", "sums"}
-	for life := range lives {
-		src := grownSource(rng, whole, life, lives)
+	for attempt := range attempts {
+		src := grownSource(rng, whole, attempt, attempts)
 		g := newTestGraph("model", src)
 		for i := range names {
 			n := g.graph.Nodes[i]
-			if n.Name = names[i]; life > 0 && rng.IntN(2) == 0 {
-				n.Name, n.Was = fmt.Sprint(names[i][:3], life), names[i]
+			if n.Name = names[i]; attempt > 0 && rng.IntN(2) == 0 {
+				n.Name, n.Was = fmt.Sprint(names[i][:3], attempt), names[i]
 			}
 			names[i] = n.Name
 		}
@@ -104,7 +104,7 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 			g.sums.failAfter, g.sums.failure = 1+rng.IntN(3), fmt.Errorf("the pipe is full: %w", connectors.ErrTransient)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		if life < lives-1 && rng.IntN(3) == 0 {
+		if attempt < attempts-1 && rng.IntN(3) == 0 {
 			g.sums.onCommit = func(int) { cancel() }
 			g.sums.failAfter = 0
 		}
@@ -117,11 +117,11 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 		}
 		p.provisionalMax = []int64{provisionalMax, provisionalMax, 0}[rng.IntN(3)]
 		p.exchangeBytes = []int64{exchangeBytes, 4096, 1}[rng.IntN(3)]
-		if life < lives-1 {
+		if attempt < attempts-1 {
 			p.provisionalMax = provisionalMax // what comes later belongs to windows of now
 		}
 		if err := p.Run(ctx); err != nil {
-			t.Errorf("run %d of %d: %v", life+1, lives, err)
+			t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 		}
 		cancel()
 		p.Close()

@@ -67,20 +67,20 @@ func TestNameKind(t *testing.T) {
 }
 
 // TestRenamedNodesGoOn renames the source and the operator again and again while
-// windows are open. Both used to begin anew.
+// windows are open. Both used to start over.
 func TestRenamedNodesGoOn(t *testing.T) {
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{splits: rowsFor(5, 2, 3000), step: 50}
 	var all []string
-	lives := []struct{ source, was, operator, has string }{
+	attempts := []struct{ source, was, operator, has string }{
 		{"mem", "", "sums", ""}, {"rows", "mem", "totals", "sums"}, {"input", "rows", "sums", "totals"}, {"input", "", "per_key", "sums"},
 	}
-	for i, life := range lives {
+	for i, attempt := range attempts {
 		g := newTestGraph("renamed", src)
-		g.graph.Nodes[0].Name, g.graph.Nodes[0].Was = life.source, life.was
-		g.graph.Nodes[1].Name, g.graph.Nodes[1].Was = life.operator, life.has
+		g.graph.Nodes[0].Name, g.graph.Nodes[0].Was = attempt.source, attempt.was
+		g.graph.Nodes[1].Name, g.graph.Nodes[1].Was = attempt.operator, attempt.has
 		ctx, cancel := context.WithCancel(t.Context())
-		last := i == len(lives)-1
+		last := i == len(attempts)-1
 		src.open, src.hold = !last, func(row int) bool { return !last && row >= 700*(i/2+1) } // the second reads nothing
 		p := openPipeline(t, g, cluster, dir)
 		g.sums.onCommit = func(int) {
@@ -89,7 +89,7 @@ func TestRenamedNodesGoOn(t *testing.T) {
 			}
 		}
 		if err := p.Run(ctx); err != nil {
-			t.Fatalf("life %d: %v", i, err)
+			t.Fatalf("run %d: %v", i, err)
 		}
 		cancel()
 		p.Close()
@@ -106,7 +106,7 @@ func TestRenamedNodesGoOn(t *testing.T) {
 func TestStateIsNotLost(t *testing.T) {
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{open: true, splits: [][]memRow{nil}, step: 1}
-	for i, life := range []struct {
+	for i, attempt := range []struct {
 		source, operator, layout string
 		drop                     []string
 		plan                     string   // what PlanState says
@@ -125,9 +125,9 @@ func TestStateIsNotLost(t *testing.T) {
 		{source: "rows", operator: "sums", layout: "sum", plan: "sums kept"},
 	} {
 		g := newTestGraph("leftovers", src)
-		g.graph.Nodes[0].Name, g.graph.Nodes[1].Name, g.graph.Nodes[1].Op.StateLayout = life.source, life.operator, life.layout
+		g.graph.Nodes[0].Name, g.graph.Nodes[1].Name, g.graph.Nodes[1].Op.StateLayout = attempt.source, attempt.operator, attempt.layout
 		var said bytes.Buffer
-		o := Options{Graph: g.graph, Cluster: cluster, StateDir: dir, DropState: life.drop, Logger: slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+		o := Options{Graph: g.graph, Cluster: cluster, StateDir: dir, DropState: attempt.drop, Logger: slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 		states, err := PlanState(t.Context(), o)
 		if err != nil {
 			t.Fatal(err)
@@ -135,14 +135,14 @@ func TestStateIsNotLost(t *testing.T) {
 		plan := ""
 		for _, s := range states {
 			plan += fmt.Sprint(s.Operator, " ", s.Fate)
-			if s.Refused != life.rejected {
-				t.Errorf("life %d: the plan says that it is refused: %v", i, s.Refused)
+			if s.Refused != attempt.rejected {
+				t.Errorf("run %d: the plan says that it is refused: %v", i, s.Refused)
 			}
 		}
-		if plan != life.plan {
-			t.Errorf("life %d: the plan is %q, want %q", i, plan, life.plan)
+		if plan != attempt.plan {
+			t.Errorf("run %d: the plan is %q, want %q", i, plan, attempt.plan)
 		}
-		if !life.rejected {
+		if !attempt.rejected {
 			src.splits[0] = append(src.splits[0], memRow{"a", 1, 11_700})
 		}
 		p, err := Open(o)
@@ -159,18 +159,18 @@ func TestStateIsNotLost(t *testing.T) {
 		cancel()
 		p.Close()
 		text := said.String()
-		if refusal := (*StateRefusal)(nil); errors.As(err, &refusal) != life.rejected || err != nil && !life.rejected {
-			t.Fatalf("life %d: %v", i, err)
-		} else if life.rejected {
+		if refusal := (*StateRefusal)(nil); errors.As(err, &refusal) != attempt.rejected || err != nil && !attempt.rejected {
+			t.Fatalf("run %d: %v", i, err)
+		} else if attempt.rejected {
 			text = err.Error()
 		}
-		for _, part := range life.says {
+		for _, part := range attempt.says {
 			if !strings.Contains(text, part) {
-				t.Errorf("life %d: %q is not in: %s", i, part, text)
+				t.Errorf("run %d: %q is not in: %s", i, part, text)
 			}
 		}
-		if life.says == nil && text != "" {
-			t.Errorf("life %d says %s", i, text)
+		if attempt.says == nil && text != "" {
+			t.Errorf("run %d says %s", i, text)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 // TestRowsInOrderAcrossRuns gives dedup, which holds rows back, input that grows from run
 // to run, with failures between. Every row that passes when all are there at once comes
-// out once, held over the end of a run or not. Where the end of a run is for good, no row
+// out once, held over the end of a run or not. Where the end of a run is final, no row
 // repeats one of an earlier run.
 func TestRowsInOrderAcrossRuns(t *testing.T) {
 	seed := rand.Uint64()
@@ -36,22 +36,22 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 				whole[i] = append(whole[i], memRow{fmt.Sprint("k", rng.IntN(4)), int64(1000*i + n), 10_000 + int64(n)*50 - rng.Int64N(400)})
 			}
 		}
-		cluster, dir, lives, forGood := newCluster(t), t.TempDir(), 1+rng.IntN(4), rng.IntN(3) == 0
-		for life := range lives {
-			src := grownSource(rng, whole, life, lives)
+		cluster, dir, attempts, final := newCluster(t), t.TempDir(), 1+rng.IntN(4), rng.IntN(3) == 0
+		for attempt := range attempts {
+			src := grownSource(rng, whole, attempt, attempts)
 			p, err := Open(Options{Graph: orderedGraph(src, plan), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if forGood {
+			if final {
 				p.provisionalMax = -1
 			}
 			if err := p.Run(t.Context()); err != nil {
-				t.Errorf("run %d of %d: %v", life+1, lives, err)
+				t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 			}
 			p.Close()
 		}
-		if forGood {
+		if final {
 			checkApart(t, cluster, 3*time.Millisecond)
 			continue
 		}
@@ -69,14 +69,14 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 			}
 		}
 		// The end of a run lets rows pass that one of the next run then precedes.
-		if len(got) > len(want)+4*(lives-1) {
-			t.Errorf("%d rows passed in %d runs, want %d", len(got), lives, len(want))
+		if len(got) > len(want)+4*(attempts-1) {
+			t.Errorf("%d rows passed in %d runs, want %d", len(got), attempts, len(want))
 		}
 	}
 }
 
 // TestPairsAcrossRuns joins rows of one run with those of the next, where the end of a run is
-// for good.
+// permanently.
 func TestPairsAcrossRuns(t *testing.T) {
 	const pairs = tableSource + `
   odd: {from: mem, filter: value % 2 == 1}

@@ -89,18 +89,18 @@ func TestStopAndGoOn(t *testing.T) {
 	dir := t.TempDir()
 	src := &memSource{splits: rowsFor(5, 4, 4000), step: 50}
 	var all []string
-	for life := range 5 {
-		g := newTestGraph("lives", src)
+	for attempt := range 5 {
+		g := newTestGraph("attempts", src)
 		ctx, cancel := context.WithCancel(t.Context())
-		if life < 4 {
+		if attempt < 4 {
 			g.sums.onCommit = func(int) { cancel() }
 		}
-		if life == 3 {
+		if attempt == 3 {
 			dir = t.TempDir()
 		}
 		p := openPipeline(t, g, cluster, dir)
 		if err := p.Run(ctx); err != nil {
-			t.Fatalf("life %d: %v", life, err)
+			t.Fatalf("run %d: %v", attempt, err)
 		}
 		cancel()
 		if err := p.Close(); err != nil {
@@ -108,7 +108,7 @@ func TestStopAndGoOn(t *testing.T) {
 		}
 		all = append(all, g.sums.rows...)
 		if len(g.late.rows) > 0 {
-			t.Errorf("life %d: late rows %v", life, g.late.rows)
+			t.Errorf("run %d: late rows %v", attempt, g.late.rows)
 		}
 	}
 	slices.Sort(all)
@@ -217,7 +217,7 @@ func TestSinkFailsAfterTheCommit(t *testing.T) {
 }
 
 // TestSinkFailsForAWhile is the same with a sink that can be tried again: the tasks of
-// this process go on, and they had not heard of the commit.
+// this process continue, and they had not heard of the commit.
 func TestSinkFailsForAWhile(t *testing.T) {
 	cluster := newCluster(t)
 	src := &memSource{splits: rowsFor(11, 2, 2000), step: 20}

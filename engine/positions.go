@@ -102,7 +102,7 @@ func parseOffsetMetadata(s string) (epoch uint64, watermark int64, err error) {
 	if n >= 1 {
 		return epoch, watermark, nil
 	}
-	return 0, columnar.MinTime, fmt.Errorf("offset metadata %q is not of this engine: %w", s, err)
+	return 0, columnar.MinTime, fmt.Errorf("offset metadata %q was not written by this engine: %w", s, err)
 }
 
 // topicPosition encodes a log offset as a position.

@@ -116,9 +116,9 @@ func readingsAgainstModel(t *testing.T, rng *rand.Rand) {
 		}
 	}
 	cluster, dir := newCluster(t), t.TempDir()
-	lives := 1 + rng.IntN(3)
-	for life := range lives {
-		src := &versionedSource{rng: rand.New(rand.NewPCG(rng.Uint64(), 0)), versions: versions[:len(versions)*(life+1)/lives]}
+	attempts := 1 + rng.IntN(3)
+	for attempt := range attempts {
+		src := &versionedSource{rng: rand.New(rand.NewPCG(rng.Uint64(), 0)), versions: versions[:len(versions)*(attempt+1)/attempts]}
 		src.gate = grownSource(rng, nil, 0, 1).gate
 		if rng.IntN(4) == 0 {
 			dir = t.TempDir()
@@ -128,7 +128,7 @@ func readingsAgainstModel(t *testing.T, rng *rand.Rand) {
 			t.Fatal(err)
 		}
 		if err := p.Run(t.Context()); err != nil {
-			t.Errorf("run %d of %d: %v", life+1, lives, err)
+			t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 		}
 		p.Close()
 	}

@@ -257,7 +257,7 @@ func (p *Pipeline) adopt(ctx context.Context, r *replay) error {
 	p.last.unannounced, p.last.inDoubt = false, nil // no task took part, and state is reloaded next
 	if err != nil && time.Since(began) >= p.limits.timeout {
 		p.limits.timedOut(p.uncommitted.Load())
-		return fmt.Errorf("%w: the log took longer for the state than its transactions may: %v", connectors.ErrTransient, err)
+		return fmt.Errorf("%w: writing the state exceeded the transaction timeout: %v", connectors.ErrTransient, err)
 	}
 	return err
 }

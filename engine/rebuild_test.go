@@ -50,7 +50,7 @@ var changes = []struct {
 	{"key", "last", time.Second,
 		`  last: {from: some, aggregate: {by: [key], window: {tumbling: 1s}, compute: {n: sum(value)}}}`,
 		`  last: {from: some, aggregate: {by: [value], window: {tumbling: 1s}, compute: {n: count()}}}`},
-	{"a filter in front", "last", time.Second, `
+	{"an upstream filter", "last", time.Second, `
   odd: {from: some, filter: value % 2 == 1}
   last: {from: odd, aggregate: {by: [key], window: {tumbling: 1s}, compute: {n: sum(value)}}}`, `
   odd: {from: some, filter: value % 2 == 0}
@@ -87,7 +87,7 @@ var tables = []struct {
 	{"key", "last",
 		`  last: {from: some, aggregate: {by: [key], compute: {n: count()}}}`,
 		`  last: {from: some, aggregate: {by: [value], compute: {n: count()}}}`},
-	{"behind windows", "first", `
+	{"downstream of windows", "first", `
   first: {from: some, aggregate: {by: [key], window: {tumbling: 100ms}, compute: {n: sum(value)}}}
   last: {from: first, aggregate: {by: [n], compute: {m: count()}}}`, `
   first: {from: some, aggregate: {by: [key], window: {tumbling: 100ms}, compute: {n: count()}}}

@@ -71,12 +71,12 @@ func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) er
 	for i := range all {
 		s := &all[i]
 		if s.mixed != nil {
-			s.Reason = "expressions in front of it have changed, and what is open has rows of both versions"
+			s.Reason = "upstream expressions have changed, so its state mixes rows of both versions"
 		}
 		if p.rebuildRequested(s.mixed) {
 			s.unreadable = s.mixed
 		} else if s.mixed != nil {
-			s.Remedy = "to have them all of the new one, run with --rebuild-state " + s.Operator
+			s.Remedy = "to recompute it with the new version, run with --rebuild-state " + s.Operator
 		}
 		if s.unreadable == nil {
 			continue
@@ -100,7 +100,7 @@ func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) er
 // follow marks s as rebuilt together with an upstream operator.
 func (s *OperatorState) follow(upstream *OperatorState) {
 	if s.unreadable == nil {
-		s.Fate, s.Reason, s.Remedy = StateRebuilt, "it has results of "+upstream.Operator, ""
+		s.Fate, s.Reason, s.Remedy = StateRebuilt, "it depends on results of "+upstream.Operator, ""
 	}
 	if s.Fate == StateRebuilt && !upstream.Refused {
 		s.Refused, s.Remedy = false, ""
@@ -141,7 +141,7 @@ func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error 
 		return nil
 	}
 	s.Refused = true
-	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s; with --drop-state %s to go on without what it holds; or %s", s.Operator, again, s.Operator, s.Remedy)
+	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s; with --drop-state %s to discard its state; or %s", s.Operator, again, s.Operator, s.Remedy)
 	return nil
 }
 
@@ -163,7 +163,7 @@ func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, 
 	}
 	for n := range changed {
 		if n.Kind == dsl.Sink && n.Table != nil && (n.Sink.Topic == "" || writers[n.Sink.Topic] > 1) {
-			return nil, notRebuildable(fmt.Sprintf("sink %s has rows of a table and is not a topic of its own, where they could be replaced", n.Name))
+			return nil, notRebuildable(fmt.Sprintf("sink %s holds table rows, which can be replaced only in a topic that no other sink writes", n.Name))
 		}
 	}
 	var all []Reread

@@ -36,7 +36,7 @@ func (s topicSource) Splits(ctx context.Context) ([]connectors.Split, error) {
 
 // TestRecreatedTopic: a topic that was deleted and created again between two runs
 // has the name of the old one, and the group may still have offsets for it. The
-// second run used to go on in the middle of records that it had never seen, over a
+// second run used to continue in the middle of records that it had never seen, over a
 // state of records that nobody has any more.
 func TestRecreatedTopic(t *testing.T) {
 	for _, test := range []struct{ name, source, deleted, want string }{

@@ -72,7 +72,7 @@ func (b pickyBroker) bad(topic string, batch []byte) bool {
 	return found
 }
 
-// A row that the log refuses for good stopped a pipeline in spite of `on_error: route`,
+// A row that the log refuses permanently stopped a pipeline in spite of `on_error: route`,
 // and stopped it again after every restart.
 func TestRefusedRowsGoToTheErrorPort(t *testing.T) {
 	for _, action := range []dsl.Action{dsl.Route, dsl.Drop, dsl.Fail} {

@@ -184,7 +184,7 @@ func (b *stateBackend) readRetention(ctx context.Context) error {
 	b.tombstones = tombstoneRetention
 	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
 	if errors.Is(err, client.ErrNotAuthorized) {
-		b.logger.Info("the log does not allow to read the changelog's configuration; tombstones are taken to stay for a day", "topic", b.plan.changelogTopic())
+		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.changelogTopic())
 		return nil
 	}
 	if err != nil {
@@ -194,7 +194,7 @@ func (b *stateBackend) readRetention(ctx context.Context) error {
 		b.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
 	}
 	if b.tombstones < shortRetention {
-		b.logger.Warn("the changelog forgets too soon which keys were deleted: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
+		b.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
 			"topic", b.plan.changelogTopic(), "retention", b.tombstones)
 	}
 	return nil

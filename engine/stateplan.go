@@ -148,7 +148,7 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 // planOrphaned handles state without an operator. The first release did not record operators, so
 // the state may be from an older run. That only warns: an unchanged pipeline must start.
 func (p *statePlanner) planOrphaned(s *OperatorState, recorded bool) {
-	s.Reason = "no operator of the file goes on with its state"
+	s.Reason = "no operator in the file uses its state"
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
 	if recorded {
 		p.markLost(s)
@@ -161,7 +161,7 @@ func (p *statePlanner) planOrphaned(s *OperatorState, recorded bool) {
 func (p *statePlanner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
 	if layout != nil {
 		if err := layout.Check(n.Name, cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout); err != nil {
-			s.Reason = fmt.Sprintf("its state is of %q, and the file now needs %q", layout.Text, n.Op.StateLayout)
+			s.Reason = fmt.Sprintf("its state has layout %q, and the file now needs %q", layout.Text, n.Op.StateLayout)
 			if layout.Text == n.Op.StateLayout {
 				s.Reason = fmt.Sprintf("its state has version %d, and this program reads version %d", layout.Version, n.Op.StateVersion)
 			}
@@ -188,7 +188,7 @@ func (p *statePlanner) markLost(s *OperatorState) {
 		return
 	}
 	s.Refused = true
-	s.Remedy += fmt.Sprintf("; to go on without what it holds, run with --drop-state %s", s.Operator)
+	s.Remedy += fmt.Sprintf("; to discard its state, run with --drop-state %s", s.Operator)
 }
 
 func (p *statePlanner) mayDrop(s *OperatorState) bool {

@@ -96,7 +96,7 @@ func (c *coordinator) afterLayoutError(changed *statestore.LayoutError) error {
 func (p *statePlanner) reportSources() {
 	gone := removedSources(p.log, p.last.names)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
-		p.logger.Warn(fmt.Sprintf("no source goes on with the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; else its input is read from the start under the new name", name, name),
+		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])
 	}
 }

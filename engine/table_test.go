@@ -113,9 +113,9 @@ func tablesAgainstModel(t *testing.T, rng *rand.Rand) {
 			whole[i] = append(whole[i], memRow{fmt.Sprint("k", rng.IntN(40)), rng.Int64N(50), 10_000 + rng.Int64N(3000)})
 		}
 	}
-	lives, pipeline := 1+rng.IntN(4), tablePipelines[rng.IntN(len(tablePipelines))]
-	for life := range lives {
-		src := grownSource(rng, whole, life, lives)
+	attempts, pipeline := 1+rng.IntN(4), tablePipelines[rng.IntN(len(tablePipelines))]
+	for attempt := range attempts {
+		src := grownSource(rng, whole, attempt, attempts)
 		if rng.IntN(4) == 0 {
 			dir = t.TempDir()
 		}
@@ -124,7 +124,7 @@ func tablesAgainstModel(t *testing.T, rng *rand.Rand) {
 			t.Fatal(err)
 		}
 		if err := p.Run(t.Context()); err != nil {
-			t.Errorf("run %d of %d: %v", life+1, lives, err)
+			t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 		}
 		p.Close()
 	}

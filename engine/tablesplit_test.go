@@ -69,23 +69,23 @@ func TestJoinWithTableAcrossRuns(t *testing.T) {
 				}
 			}
 		}
-		lives := 1 + rng.IntN(3)
-		for life := range lives {
+		attempts := 1 + rng.IntN(3)
+		for attempt := range attempts {
 			if rng.IntN(4) == 0 {
 				dir = t.TempDir()
 			}
-			g := parseAsOf(t, history, grownSource(rng, clicks, life, lives), grownSource(rng, users, 0, 1))
+			g := parseAsOf(t, history, grownSource(rng, clicks, attempt, attempts), grownSource(rng, users, 0, 1))
 			p, err := Open(Options{Graph: g, Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
 			if err := p.Run(t.Context()); err != nil {
-				t.Errorf("run %d of %d: %v", life+1, lives, err)
+				t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 			}
 			p.Close()
 		}
 		if got, want := joinedRows(t, cluster), withUsers(clicks, users, history); !slices.Equal(got, want) {
-			t.Fatalf("history %v, %d runs: got %d rows, want %d\n%v\n%v", history, lives, len(got), len(want), got, want)
+			t.Fatalf("history %v, %d runs: got %d rows, want %d\n%v\n%v", history, attempts, len(got), len(want), got, want)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 		return fmt.Errorf("create the pipeline's topics: %w", err)
 	}
 	for _, n := range absent {
-		p.logger.Warn("the topic of a source was not there and has been created: is its name right?", "source", n.Name, "topic", connectors.LogTopic(n.Source))
+		p.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
 	}
 	if len(p.plan.stages) == 0 {
 		return nil
@@ -219,7 +219,7 @@ func (e *OffsetsMoved) Error() string {
 	var parts []string
 	for tp, want := range e.Epoch {
 		if got, ok := e.Current[tp]; ok && got != want {
-			parts = append(parts, fmt.Sprintf("%s stands at %d, the last epoch committed %d", tp, got, want))
+			parts = append(parts, fmt.Sprintf("%s is at %d, the last epoch committed %d", tp, got, want))
 		}
 	}
 	sort.Strings(parts)

@@ -181,7 +181,7 @@ func (s *sink) inPlace() bool {
 func (s *sink) replace() error {
 	rows := make([]byte, s.length-s.kept, s.length-s.kept+int64(len(s.buf)))
 	if !readFull(s.file, rows, s.kept) {
-		return fmt.Errorf("%s was cut while the pipeline wrote to it; the epoch is written again: %w", s.path, connectors.ErrTransient)
+		return fmt.Errorf("%s was truncated while the pipeline wrote to it; the epoch is written again: %w", s.path, connectors.ErrTransient)
 	}
 	rows = append(rows, s.buf...)
 	if s.first {
@@ -216,7 +216,7 @@ func (s *sink) setLast(b []byte) error {
 		return fmt.Errorf("handle of %s: %w", s.path, err)
 	}
 	if s.last.Path != s.path {
-		return fmt.Errorf("the last epoch wrote to %s, the pipeline now says %s: set the path back, or give the sink another name", s.last.Path, s.path)
+		return fmt.Errorf("the last epoch wrote to %s, but the path is now %s: set the path back, or give the sink another name", s.last.Path, s.path)
 	}
 	return nil
 }
@@ -318,7 +318,7 @@ func (s *sink) begin() error {
 // warnIfReplaced warns if the sink is about to append to a file that replaced its own.
 func (s *sink) warnIfReplaced() {
 	if s.kept > 0 && s.last != nil {
-		s.logger.Warn("this is not the file that the pipeline wrote to last; new rows go behind what it holds", "file", s.path, "bytes", s.kept)
+		s.logger.Warn("this is not the file that the pipeline wrote to last; appending to it", "file", s.path, "bytes", s.kept)
 	}
 }
 
@@ -359,7 +359,7 @@ func (s *sink) truncate(want int64) error {
 		s.length, err = s.file.Seek(want, io.SeekStart)
 	}
 	if err != nil {
-		return fmt.Errorf("cut %s to what has committed: %w", s.path, err)
+		return fmt.Errorf("truncate %s to its committed length: %w", s.path, err)
 	}
 	return nil
 }
@@ -372,7 +372,7 @@ func (s *sink) open() error {
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s %w: the sink cuts it back after a crash; write to a file, or use the sink stdout", s.path, errNotRegular)
+		err = fmt.Errorf("%s %w: the sink truncates it after a crash; write to a file, or use the sink stdout", s.path, errNotRegular)
 	}
 	if err != nil {
 		return errors.Join(err, f.Close())
@@ -387,7 +387,7 @@ func (s *sink) openError(err error) error {
 	if dir := filepath.Dir(s.path); isMissing(err) {
 		advice = fmt.Sprintf(": create the directory first (mkdir -p %s)", dir)
 	} else if errors.Is(err, fs.ErrPermission) {
-		advice = ": the user who runs this may not write there; give that right, or name another file"
+		advice = ": grant this user write permission, or name another file"
 	} else if info, stat := os.Stat(s.path); stat == nil && info.IsDir() {
 		advice = ": name a file in it"
 	}

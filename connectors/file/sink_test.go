@@ -80,7 +80,7 @@ func TestSinkConformance(t *testing.T) {
 
 // TestCrashInTheFirstEpoch: the file had rows, the pipeline crashes before its
 // first commit. The restart once took what the crash had left for rows that were
-// there before, and wrote the epoch again behind it.
+// there before, and wrote the epoch again after it.
 func TestCrashInTheFirstEpoch(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "out.csv")
 	if err := os.WriteFile(path, []byte("n\n1\n"), 0o644); err != nil {

@@ -107,7 +107,7 @@ func appendRecord(out connectors.LogWriter, topic string, partition int32, times
 	}
 	w, ok := out.(connectors.HeaderWriter)
 	if !ok {
-		return fmt.Errorf("write to %s: %T takes no headers", topic, out)
+		return fmt.Errorf("write to %s: %T does not support headers", topic, out)
 	}
 	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, headers)
 }

@@ -28,7 +28,7 @@ const (
 var recordParts = []connectors.Part{
 	{Name: keyPart, Type: columnar.Type{Kind: columnar.String, Nullable: true},
 		Doc: "the record's key as text; null if it has none. A record whose key is not UTF-8 fails"},
-	{Name: keyBytesPart, Type: columnar.Type{Kind: columnar.Bytes, Nullable: true}, Doc: "the key as it is, for keys that are no text"},
+	{Name: keyBytesPart, Type: columnar.Type{Kind: columnar.Bytes, Nullable: true}, Doc: "the key as it is, for binary keys"},
 	{Name: timePart, Type: columnar.Type{Kind: columnar.Timestamp}, Doc: "the record's timestamp. A record without one fails"},
 	{Name: topicPart, Type: columnar.Type{Kind: columnar.String}, Doc: "the topic's name"},
 	{Name: partitionPart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the partition's number"},

@@ -60,6 +60,6 @@ func (r *retention) refresh(topic string) {
 func (r *retention) expired(topic string, ms int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return fmt.Errorf("its event time, %s, is further back than topic %s keeps records (retention.ms=%d), so it would be deleted: raise that, or leave out `timestamp: event_time`",
+	return fmt.Errorf("its event time, %s, is older than the retention of topic %s (retention.ms=%d), so it would be deleted: raise that, or leave out `timestamp: event_time`",
 		time.UnixMilli(ms).UTC().Format(time.RFC3339), topic, r.keep.Milliseconds())
 }

@@ -154,7 +154,7 @@ func TestSinkRowErrors(t *testing.T) {
 	}
 }
 
-// A row that the topic never takes stopped the pipeline for good.
+// A row that the topic never takes stopped the pipeline permanently.
 func TestSinkReportsRefusedRows(t *testing.T) {
 	s := schema(t, "n:int64")
 	w := &written{partitions: 1, refuse: `{"n":2}`}
@@ -171,7 +171,7 @@ func TestSinkReportsRefusedRows(t *testing.T) {
 }
 
 // Results of last year's data were gone minutes after a run: Kafka deletes by the
-// records' timestamps. Whoever asks for event times is told which rows cannot be kept.
+// records' timestamps. A user who asks for event times is told which rows cannot be kept.
 func TestEventTimesThatTheTopicKeeps(t *testing.T) {
 	c := cluster(t)
 	day := fmt.Sprint((24 * time.Hour).Milliseconds())

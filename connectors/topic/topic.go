@@ -48,7 +48,7 @@ var nameField = spec.Field{Name: "name", Type: spec.String, Primary: true, Requi
 var SourceSpec = &connectors.SourceSpec{
 	Name:    "topic",
 	Summary: "Reads a topic of the log.",
-	Doc: `Each partition is read in order, several side by side. Only committed records are read. The pipeline keeps its own
+	Doc: `Partitions are read in parallel, each in order. Only committed records are read. The pipeline keeps its own
 positions, in the consumer group named after it; ` + "`start`" + ` says where it begins the first time. Partitions that are added to the topic later
 are found within half a minute and read from their start. If retention has removed what comes next, the pipeline stops and names the range that is lost.
 
@@ -59,7 +59,7 @@ is a ` + "`table`" + `: then it deletes the row of its key. The changes of a dat
 		{Name: "start", Type: spec.String, Default: "earliest", Example: "2026-01-01T00:00:00Z",
 			Doc: "where a new pipeline begins: `earliest`, `latest`, or a time (RFC 3339): the first record at or after it"},
 		{Name: "batch_rows", Type: spec.Int, Default: "4096", Min: "1", Max: "65536",
-			Doc: "the most rows that travel together: smaller batches cost more per row"},
+			Doc: "the maximum number of rows per batch: smaller batches cost more per row"},
 	},
 	Formats: readFormats,
 	Default: "json",
@@ -90,17 +90,17 @@ record's key. The record's key is the text itself if ` + "`key`" + ` is one colu
 column of another type, and a JSON array of the values if it names several. A row whose only key column is null has no key.
 Rows without a key go to one partition after the other, a batch at a time.
 
-Of a table each record holds the latest row of its key, which is the table's, and a record without a value (a tombstone) says that the row
+For a table, each record holds the latest row of a table key, and a record without a value (a tombstone) says that the row
 is gone. So the topic, which is created with ` + "`cleanup.policy=compact`" + `, holds the table. There a null as the only key is ` + "`[null]`" + `.
 
-A row that the topic does not take fails, and ` + "`on_error`" + ` decides about it: one that is larger than ` + "`max.message.bytes`" + `, that has
+A row that the topic rejects fails, and ` + "`on_error`" + ` decides about it: one that is larger than ` + "`max.message.bytes`" + `, that has
 no key although the topic is compacted, or whose timestamp is out of the topic's bounds.
 
 A record's timestamp is the time of writing, so that the topic keeps each row for its whole retention, however old the events are.`,
 	Fields: []spec.Field{
 		nameField,
 		{Name: "timestamp", Type: spec.Enum, Values: []string{writtenTime, eventTime}, Default: writtenTime,
-			Doc: "the records' timestamp. `event_time` suits readers that go by it, such as Kafka Streams; rows without one have the time of writing. The log deletes by it: a row that is older than the topic's `retention.ms` fails"},
+			Doc: "the records' timestamp. `event_time` suits consumers that rely on it, such as Kafka Streams; rows without one have the time of writing. The log deletes by it: a row that is older than the topic's `retention.ms` fails"},
 		{Name: "headers", Type: spec.ExprMap, Example: "{trace: trace}",
 			Doc: "the records' headers: name and expression. Text is written as it is, other values as JSON; a null leaves its header out"},
 	},
@@ -192,7 +192,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, *spec.Error) {
 	found, ok := codec.Lookup(f.Name)
 	if !ok {
-		return nil, spec.Errorf(cfg.Pos, "unknown-format", "there is no format %q", f.Name)
+		return nil, spec.Errorf(cfg.Pos, "unknown-format", "unknown format %q", f.Name)
 	}
 	return found, nil
 }
