@@ -10,12 +10,12 @@ import (
 
 // Pending is an append that is ordered and waits for its acknowledgement.
 type Pending struct {
-	p       *Partition
-	id      uint64
-	result  Result
-	err     error
-	settled chan struct{}       // closed when result and err are final
-	done    func(Result, error) // called instead, of an Enqueue
+	p        *Partition
+	id       uint64
+	result   Result
+	err      error
+	resolved chan struct{}       // closed when result and err are final
+	done     func(Result, error) // called instead, of an Enqueue
 }
 
 // Result is where the append went; it is acknowledged when Wait says so.
@@ -26,12 +26,12 @@ func (a *Pending) Result() Result { return a.result }
 // is one.
 func (a *Pending) Wait(ctx context.Context) (Result, error) {
 	select { // of a request's appends most are acknowledged when the first is
-	case <-a.settled:
+	case <-a.resolved:
 		return a.result, a.err
 	default:
 	}
 	select {
-	case <-a.settled:
+	case <-a.resolved:
 		return a.result, a.err
 	case <-ctx.Done():
 		a.p.step(Cancel{ID: a.id})
@@ -40,7 +40,7 @@ func (a *Pending) Wait(ctx context.Context) (Result, error) {
 	}
 }
 
-func (a *Pending) settle(err error) {
+func (a *Pending) resolve(err error) {
 	a.err = err
 	if a.done != nil {
 		if err != nil {
@@ -49,7 +49,7 @@ func (a *Pending) settle(err error) {
 		a.done(a.result, err)
 		return
 	}
-	close(a.settled)
+	close(a.resolved)
 }
 
 // forget drops an append that nobody waits for.
@@ -67,12 +67,12 @@ func (p *Partition) Start(ctx context.Context, batches []byte, o AppendOptions) 
 	select {
 	case p.gate <- struct{}{}:
 		defer func() { <-p.gate }()
-	case <-p.gone:
+	case <-p.resigned:
 		return nil, p.closedError()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	a := &Pending{p: p, settled: make(chan struct{})}
+	a := &Pending{p: p, resolved: make(chan struct{})}
 	return a, p.append(a, batches, o)
 }
 
@@ -96,14 +96,14 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) error {
 	}
 	ticket, err := p.log.Append(batches, storage.AppendOptions{Origin: origin, LeaderEpoch: p.epoch.Load(), FromZero: o.FromZero, Header: o.Header})
 	if err != nil {
-		return fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+		return fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	a.result = Result{BaseOffset: ticket.BaseOffset, LastOffset: ticket.LastOffset,
 		AppendTimeMs: ticket.AppendTimeMs, LogStart: ticket.LogStart, Duplicate: ticket.Duplicate}
 	in := Appended{Acks: o.Acks, End: ticket.LastOffset + 1}
 	if o.Acks == AcksNone {
 		p.step(in)
-		a.settle(nil)
+		a.resolve(nil)
 		return nil
 	}
 	p.mu.Lock()
@@ -191,11 +191,11 @@ func (p *Partition) appendQueued(q queued) {
 	case p.gate <- struct{}{}:
 		err = p.append(a, q.batches, q.o)
 		<-p.gate
-	case <-p.gone:
+	case <-p.resigned:
 		err = p.closedError()
 	}
 	if err != nil {
-		a.settle(err)
+		a.resolve(err)
 	}
 }
 

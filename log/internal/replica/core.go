@@ -33,11 +33,11 @@ type Core struct {
 	isr       []int32
 	minInSync int
 
-	end     int64
-	durable map[int32]int64 // by node of the ISR, self too
-	high    int64
-	shown   int64 // the high watermark that was installed last
-	waiting []waiter
+	end       int64
+	durable   map[int32]int64 // by node of the ISR, self too
+	high      int64
+	installed int64 // the high watermark that was installed last
+	waiting   []waiter
 }
 
 // waiter is an append that is not acknowledged yet.
@@ -153,8 +153,8 @@ func (c *Core) advance(out *core.Duties) {
 		return
 	}
 	c.high = max(c.high, c.committed())
-	if c.high > c.shown {
-		c.shown = c.high
+	if c.high > c.installed {
+		c.installed = c.high
 		out.Add(core.Install{State: HighWatermark(c.high)})
 	}
 	n := 0

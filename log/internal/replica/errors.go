@@ -44,8 +44,8 @@ var codes = []struct {
 	{storage.ErrClosed, kerr.NotLeaderForPartition},
 }
 
-// coded adds Kafka's code to an error of storage, so that errors.As finds it.
-func coded(err error) error {
+// withCode adds Kafka's code to an error of storage, so that errors.As finds it.
+func withCode(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -71,18 +71,18 @@ type Manager struct {
 	o      Options
 	broker *meta.Broker
 
-	stop  chan struct{}
-	once  sync.Once
-	work  sync.WaitGroup
-	image *meta.Image // the last that was followed; of the goroutine that follows
-	bin   bin
+	stop    chan struct{}
+	once    sync.Once
+	work    sync.WaitGroup
+	image   *meta.Image // the last that was followed; of the goroutine that follows
+	deleter deleter
 
 	mu       sync.RWMutex
 	open     map[meta.ID]*topic
 	unmarked []meta.PartitionRef            // opened for the first time, which the metadata is yet to know
 	waiting  map[meta.PartitionRef]struct{} // could not be opened for a reason that passes
 	applied  uint64                         // index of the image that open is true to
-	moved    chan struct{}                  // closed and replaced when applied rises
+	advanced chan struct{}                  // closed and replaced when applied rises
 	closed   bool
 }
 
@@ -99,8 +99,8 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	m := &Manager{o: o, stop: make(chan struct{}), open: map[meta.ID]*topic{}, waiting: map[meta.PartitionRef]struct{}{}, moved: make(chan struct{}), bin: newBin(o)}
-	if err := m.makeNew(o.Meta.Image()); err != nil {
+	m := &Manager{o: o, stop: make(chan struct{}), open: map[meta.ID]*topic{}, waiting: map[meta.PartitionRef]struct{}{}, advanced: make(chan struct{}), deleter: newDeleter(o)}
+	if err := m.createUnopened(o.Meta.Image()); err != nil {
 		return nil, err
 	}
 	if err := m.register(ctx); err != nil {
@@ -108,17 +108,17 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	}
 	changed, stop := o.Meta.Watch()
 	im := o.Meta.Image()
-	if err := m.tidy(im); err != nil {
+	if err := m.removeOrphans(im); err != nil {
 		stop()
 		return nil, err
 	}
 	m.reconcile(im)
 	m.work.Go(func() {
-		defer m.bin.close()
+		defer m.deleter.close()
 		defer stop()
 		m.follow(changed)
 	})
-	m.work.Go(m.bin.empty)
+	m.work.Go(m.deleter.run)
 	m.work.Go(m.retain)
 	return m, nil
 }
@@ -168,11 +168,11 @@ func (m *Manager) Partition(id meta.ID, index int32) (*Partition, error) {
 			return nil, refuse(kerr.KafkaStorageError, "%s/%d is out of service: %v", t.image.Name, index, err)
 		}
 	}
-	return nil, m.absent(id, index)
+	return nil, m.notOpenError(id, index)
 }
 
-// absent says why a partition is not open here; with mu held.
-func (m *Manager) absent(id meta.ID, index int32) error {
+// notOpenError says why a partition is not open here; with mu held.
+func (m *Manager) notOpenError(id meta.ID, index int32) error {
 	t := m.o.Meta.Image().Topic(id)
 	switch {
 	case m.closed:
@@ -198,7 +198,7 @@ func (m *Manager) PartitionByName(name string, index int32) (*Partition, error) 
 func (m *Manager) Sync(ctx context.Context, index uint64) error {
 	for {
 		m.mu.RLock()
-		applied, moved, closed := m.applied, m.moved, m.closed
+		applied, moved, closed := m.applied, m.advanced, m.closed
 		m.mu.RUnlock()
 		if applied >= index {
 			return nil
@@ -230,8 +230,8 @@ func (m *Manager) Close(context.Context) error {
 	m.mu.Lock()
 	open := m.open
 	m.open, m.closed = map[meta.ID]*topic{}, true
-	close(m.moved)
-	m.moved = make(chan struct{})
+	close(m.advanced)
+	m.advanced = make(chan struct{})
 	m.mu.Unlock()
 	var errs []error
 	for _, t := range open {
@@ -243,4 +243,14 @@ func (m *Manager) Close(context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Fail takes every partition that is open out of service because the disk has
+// failed: what waits for an acknowledgement gets KAFKA_STORAGE_ERROR instead, at
+// once, and so does whoever comes. It may be called from any goroutine, but not
+// from one that an append or a sync waits for.
+func (m *Manager) Fail(cause error) {
+	for _, p := range m.all() {
+		p.resign(refuse(kerr.KafkaStorageError, "%s/%d is out of service: %v", p.name, p.index, cause))
+	}
 }

@@ -36,9 +36,9 @@ type Partition struct {
 	node  int32
 	log   *storage.Log
 
-	gate chan struct{} // holds a value while somebody may append
-	gone chan struct{} // closed when the partition is not led any more
-	work sync.WaitGroup
+	gate     chan struct{} // holds a value while somebody may append
+	resigned chan struct{} // closed when the partition is not led any more
+	work     sync.WaitGroup
 
 	epoch       atomic.Int32
 	high        atomic.Int64
@@ -70,7 +70,7 @@ const maxKeptOutbox = 64
 
 func newPartition(t *meta.Topic, index, node int32, log *storage.Log) *Partition {
 	p := &Partition{topic: t.ID, name: t.Name, index: index, node: node, log: log, core: NewCore(node),
-		gate: make(chan struct{}, 1), gone: make(chan struct{}), pending: map[uint64]*Pending{}}
+		gate: make(chan struct{}, 1), resigned: make(chan struct{}), pending: map[uint64]*Pending{}}
 	log.OnDurable(func(end int64) { p.step(Durable{Node: node, End: end}) })
 	return p
 }
@@ -138,7 +138,7 @@ func (p *Partition) resign(err error) {
 	for i := range p.watches {
 		p.outbox = p.watches[i].wake(math.MaxInt64, p.outbox)
 	}
-	close(p.gone)
+	close(p.resigned)
 	p.drain()
 	p.gate <- struct{}{} // for ever: no append runs, none begins
 	p.work.Wait()
@@ -158,7 +158,7 @@ func (p *Partition) stepLocked(in core.Input) {
 	for _, d := range p.duties.List {
 		switch do := d.Do.(type) {
 		case core.Install:
-			p.show(int64(do.State.(HighWatermark)))
+			p.publish(int64(do.State.(HighWatermark)))
 		case core.Reply:
 			err, _ := do.Response.(error)
 			p.outbox = append(p.outbox, outcome{ack: p.pending[do.ID], err: err})
@@ -167,9 +167,9 @@ func (p *Partition) stepLocked(in core.Input) {
 	}
 }
 
-// show lets readers see more; with mu held. The high watermark is stored first, so
+// publish lets readers see more; with mu held. The high watermark is stored first, so
 // that a reader that loads the last stable offset before it finds them in order.
-func (p *Partition) show(high int64) {
+func (p *Partition) publish(high int64) {
 	p.high.Store(high)
 	stable := p.log.LastStable(high)
 	p.stable.Store(stable)
@@ -191,7 +191,7 @@ func (p *Partition) drain() {
 		p.mu.Unlock()
 		for _, c := range calls {
 			if c.ack != nil {
-				c.ack.settle(c.err)
+				c.ack.resolve(c.err)
 			} else {
 				c.waker.Wake()
 			}

@@ -46,7 +46,7 @@ func TestNothingUnsyncedIsShown(t *testing.T) {
 	}
 	for _, a := range []*Pending{one, all} {
 		select {
-		case <-a.settled:
+		case <-a.resolved:
 			t.Errorf("%+v was acknowledged", a.Result())
 		default:
 		}

@@ -31,7 +31,7 @@ func (p *Partition) FetchInto(room storage.Room, offset int64, maxBytes int, iso
 		return r, refuse(kerr.OffsetOutOfRange, "%s/%d: offset %d, the log has %d to %d", p.name, p.index, offset, r.LogStart, p.log.LogEnd())
 	}
 	select {
-	case <-p.gone:
+	case <-p.resigned:
 		return r, p.closedError()
 	default:
 	}
@@ -40,7 +40,7 @@ func (p *Partition) FetchInto(room storage.Room, offset int64, maxBytes int, iso
 	}
 	batches, large, err := p.log.ReadInto(room, offset, maxBytes, end)
 	if err != nil {
-		return r, fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+		return r, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	switch {
 	case large != nil:
@@ -50,7 +50,7 @@ func (p *Partition) FetchInto(room storage.Room, offset int64, maxBytes int, iso
 		}
 		if err := large.Check(); err != nil {
 			large.Close()
-			return r, fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+			return r, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 		}
 		r.Large = large
 	case len(batches) > maxBytes && !atLeastOne:
@@ -79,7 +79,7 @@ func (r *FetchResult) next() int64 {
 func (p *Partition) aborted(offset, end int64) ([]AbortedTransaction, error) {
 	found, err := p.log.AbortedTransactions(offset, end)
 	if err != nil {
-		return nil, fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+		return nil, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	aborted := make([]AbortedTransaction, len(found))
 	for i, t := range found {
@@ -114,7 +114,7 @@ func (p *Partition) OffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int
 func (p *Partition) OffsetForTimestamp(ts int64, iso Isolation) (offset, timestamp int64, err error) {
 	at, ok, err := p.log.OffsetForTimestamp(ts, p.visible(iso))
 	if err != nil {
-		return -1, -1, fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+		return -1, -1, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	if !ok {
 		return -1, -1, nil
@@ -128,7 +128,7 @@ func (p *Partition) OffsetForTimestamp(ts int64, iso Isolation) (offset, timesta
 func (p *Partition) MaxTimestamp(iso Isolation) (offset, timestamp int64, err error) {
 	at, ok, err := p.log.MaxTimestamp()
 	if err != nil {
-		return -1, -1, fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+		return -1, -1, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	if !ok || at.Offset >= p.visible(iso) {
 		return -1, -1, nil
@@ -153,7 +153,7 @@ func (p *Partition) DeleteRecords(before int64) (int64, error) {
 	}
 	start, err := p.log.DeleteRecords(before)
 	if err != nil {
-		return 0, fmt.Errorf("%s/%d: %w", p.name, p.index, coded(err))
+		return 0, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
 	return start, nil
 }

@@ -22,7 +22,7 @@ func (m *Manager) follow(changed <-chan struct{}) {
 	for {
 		// An image may have come before this loop.
 		m.reconcile(m.o.Meta.Image())
-		if wait := m.leftOver(); later == nil && wait > 0 {
+		if wait := m.deferredDelay(); later == nil && wait > 0 {
 			later = time.After(wait)
 		}
 		select {
@@ -37,9 +37,9 @@ func (m *Manager) follow(changed <-chan struct{}) {
 	}
 }
 
-// makeNew makes the files of partitions that no node has opened yet: they were created
+// createUnopened makes the files of partitions that no node has opened yet: they were created
 // when the last life of this node ended. From the registration on they count as opened.
-func (m *Manager) makeNew(im *meta.Image) error {
+func (m *Manager) createUnopened(im *meta.Image) error {
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
 			if p.Leader != m.o.NodeID || p.Opened() {
@@ -53,9 +53,9 @@ func (m *Manager) makeNew(im *meta.Image) error {
 	return nil
 }
 
-// tidy removes what the disk holds of deleted topics, and moves to quarantine what
+// removeOrphans removes what the disk holds of deleted topics, and moves to quarantine what
 // nobody knows. It runs before anything is open.
-func (m *Manager) tidy(im *meta.Image) error {
+func (m *Manager) removeOrphans(im *meta.Image) error {
 	held, err := m.o.Disk.Partitions()
 	if err != nil {
 		return err
@@ -91,15 +91,15 @@ func (m *Manager) reconcile(im *meta.Image) {
 		if is == nil {
 			m.remove(was.ID)
 		} else {
-			changes = append(changes, m.behind(is)...)
+			changes = append(changes, m.staleIn(is)...)
 		}
 	}
 	m.lead(changes)
 	m.image = im
 	m.mu.Lock()
 	m.applied = im.Index()
-	close(m.moved)
-	m.moved = make(chan struct{})
+	close(m.advanced)
+	m.advanced = make(chan struct{})
 	m.mu.Unlock()
 }
 
@@ -115,7 +115,7 @@ func (m *Manager) remove(id meta.ID) {
 	for _, p := range t.partitions {
 		p.resign(refuse(kerr.UnknownTopicID, "topic %q was deleted", t.image.Name))
 	}
-	m.bin.add(storage.DeletedTopic{ID: id, Partitions: int32(len(t.image.Partitions))})
+	m.deleter.add(storage.DeletedTopic{ID: id, Partitions: int32(len(t.image.Partitions))})
 	m.o.Logger.Info("topic deleted", "topic", t.image.Name, "id", id.String())
 }
 
@@ -126,9 +126,9 @@ type change struct {
 	open  *Partition // nil if it is not
 }
 
-// behind are the partitions of a topic that are led here and are not as the topic has
+// staleIn are the partitions of a topic that are led here and are not as the topic has
 // them now.
-func (m *Manager) behind(t *meta.Topic) []change {
+func (m *Manager) staleIn(t *meta.Topic) []change {
 	have := m.open[t.ID]
 	if have == nil {
 		have = &topic{partitions: map[int32]*Partition{}, failed: map[int32]error{}}
@@ -137,7 +137,7 @@ func (m *Manager) behind(t *meta.Topic) []change {
 	var changes []change
 	for _, p := range t.Partitions {
 		open := have.partitions[p.Index]
-		if p.Leader != m.o.NodeID || open != nil && configured && leadAlike(have.image.Partitions[p.Index], p) {
+		if p.Leader != m.o.NodeID || open != nil && configured && sameLeadership(have.image.Partitions[p.Index], p) {
 			continue
 		}
 		changes = append(changes, change{t, p, open})
@@ -152,8 +152,8 @@ func (m *Manager) behind(t *meta.Topic) []change {
 	return changes
 }
 
-// leadAlike reports whether a leader does the same in two states of its partition.
-func leadAlike(a, b *meta.Partition) bool {
+// sameLeadership reports whether a leader does the same in two states of its partition.
+func sameLeadership(a, b *meta.Partition) bool {
 	return a == b || a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch && slices.Equal(a.ISR, b.ISR) && slices.Equal(a.Replicas, b.Replicas)
 }
 
@@ -206,7 +206,7 @@ func (m *Manager) leadOne(c change) {
 			p.resign(err)
 			err = errors.Join(err, p.log.Close())
 		}
-		m.failed(t, c.state.Index, err)
+		m.markFailed(t, c.state.Index, err)
 		return
 	}
 	delete(t.failed, c.state.Index)
@@ -216,8 +216,8 @@ func (m *Manager) leadOne(c change) {
 	}
 }
 
-// failed takes a partition out of service; with mu held.
-func (m *Manager) failed(t *topic, index int32, err error) {
+// markFailed takes a partition out of service; with mu held.
+func (m *Manager) markFailed(t *topic, index int32, err error) {
 	if t.failed[index] == nil {
 		m.o.Logger.Error("partition is out of service", "topic", t.image.Name, "partition", index, "error", err)
 	}

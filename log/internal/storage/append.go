@@ -89,7 +89,7 @@ func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
 	if !t.Duplicate {
 		// stage has queued the log. If a round has taken it since, queueing it again would
 		// cause a round with nothing for the journal, which syncs the segment.
-		l.disk.commit.poke()
+		l.disk.commit.notify()
 	}
 	return t, nil
 }
@@ -103,7 +103,7 @@ func (a *appender) validate(dst []record.Header, batches []byte, o AppendOptions
 	limits := record.Limits{Sparse: o.Origin == Replication}
 	if o.Origin == Client {
 		limits.MaxBytes = a.log.cfg.Load().MaxBatchBytes
-		if err := a.log.disk.admitClient(len(batches)); err != nil {
+		if err := a.log.disk.checkClientSpace(len(batches)); err != nil {
 			return nil, err
 		}
 	}
@@ -191,8 +191,8 @@ func (a *appender) append(batches []byte, headers []record.Header, o AppendOptio
 		return t, err
 	}
 	a.log.disk.commit.stage(a.log, a.planned, batches, o.Origin, a.publish(now.UnixMilli()))
-	a.log.disk.spend(len(batches))
-	a.log.disk.counted.appended.Add(int64(len(batches)))
+	a.log.disk.consumeSpace(len(batches))
+	a.log.disk.counters.appended.Add(int64(len(batches)))
 	return t, nil
 }
 
@@ -214,7 +214,7 @@ func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions
 		if o.Origin != Replication {
 			p.header.BaseOffset, p.header.LeaderEpoch = next, o.LeaderEpoch
 		}
-		if err := place(&p.header, next, epoch); err != nil {
+		if err := checkPosition(&p.header, next, epoch); err != nil {
 			return t, false, err
 		}
 		if h.Control() && h.Count > 0 {
@@ -246,8 +246,8 @@ func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions
 	return t, false, nil
 }
 
-// place checks that a batch goes on where the log ends.
-func place(h *record.Header, next int64, epoch int32) error {
+// checkPosition checks that a batch goes on where the log ends.
+func checkPosition(h *record.Header, next int64, epoch int32) error {
 	switch {
 	case h.BaseOffset < next:
 		return fmt.Errorf("%w: batch at offset %d, the log ends at %d", ErrOffsetOutOfRange, h.BaseOffset, next)

@@ -173,59 +173,59 @@ func decodeCheckpoint(payload []byte) (*segment.Checkpoint, error) {
 	return c, nil
 }
 
-// keeper does for all logs of a disk what is not urgent: it writes the index files
+// housekeeper does for all logs of a disk what is not urgent: it writes the index files
 // of finished segments and checkpoints, closes files that nobody writes to, and
 // looks up the free space. What it writes are caches: if it cannot (the disk is
 // full), it tries again at the next turn.
 //
 // It looks only at logs that were opened or written to since it last had nothing to do
 // for them: ten thousand idle ones cost it nothing.
-type keeper struct {
+type housekeeper struct {
 	d    *Disk
 	quit chan struct{}
 	done chan struct{}
 
-	mu     sync.Mutex
-	tended map[*Log]struct{} // guarded by mu
+	mu      sync.Mutex
+	watched map[*Log]struct{} // guarded by mu
 }
 
 const (
-	keepInterval = time.Second
+	housekeepingInterval = time.Second
 	// idleTime is how long a log's file stays open for appends that do not come.
 	idleTime = time.Minute
 )
 
-func startKeeper(d *Disk) *keeper {
-	k := &keeper{d: d, quit: make(chan struct{}), done: make(chan struct{}), tended: map[*Log]struct{}{}}
+func startHousekeeper(d *Disk) *housekeeper {
+	k := &housekeeper{d: d, quit: make(chan struct{}), done: make(chan struct{}), watched: map[*Log]struct{}{}}
 	go k.loop()
 	return k
 }
 
-func (k *keeper) stop() {
+func (k *housekeeper) stop() {
 	close(k.quit)
 	<-k.done
 }
 
-// tend has the keeper look at a log from its next turn on.
-func (k *keeper) tend(l *Log) {
+// watch has the keeper look at a log from its next turn on.
+func (k *housekeeper) watch(l *Log) {
 	k.mu.Lock()
-	k.tended[l] = struct{}{}
+	k.watched[l] = struct{}{}
 	k.mu.Unlock()
 }
 
 // take is what is tended; each log is forgotten before it is looked at, so that who
 // writes to it meanwhile is not overlooked.
-func (k *keeper) take() []*Log {
+func (k *housekeeper) take() []*Log {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	list := slices.Collect(maps.Keys(k.tended))
-	clear(k.tended)
+	list := slices.Collect(maps.Keys(k.watched))
+	clear(k.watched)
 	return list
 }
 
-func (k *keeper) loop() {
+func (k *housekeeper) loop() {
 	defer close(k.done)
-	t := time.NewTicker(keepInterval)
+	t := time.NewTicker(housekeepingInterval)
 	defer t.Stop()
 	for {
 		select {
@@ -233,17 +233,17 @@ func (k *keeper) loop() {
 			return
 		case now := <-t.C:
 			if k.d.Err() == nil {
-				k.turn(now)
+				k.runOnce(now)
 			}
 		}
 	}
 }
 
-func (k *keeper) turn(now time.Time) {
-	if err := k.d.measure(); err != nil {
+func (k *housekeeper) runOnce(now time.Time) {
+	if err := k.d.refreshFree(); err != nil {
 		k.d.o.Logger.Warn("cannot look up the free space", "dir", k.d.o.Dir, "error", err)
 	}
-	k.d.lookForRoom()
+	k.d.checkSpaceRecovered()
 	logs := k.take()
 	if err := k.d.saveEpochs(logs, k.quit); err != nil {
 		k.d.o.Logger.Warn("cannot write the leader epochs of idle partitions; the first append to each does", "error", err)
@@ -256,7 +256,7 @@ func (k *keeper) turn(now time.Time) {
 		}
 		again, err := l.checkpointer.maintain(now)
 		if again {
-			k.tend(l)
+			k.watch(l)
 		}
 		// Of a full disk and of a shortage the disk tells, of a damaged partition who found
 		// the damage.

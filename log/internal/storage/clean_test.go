@@ -282,7 +282,7 @@ func TestCleanInSeveralPasses(t *testing.T) {
 	rollNow(t, l)
 	stats := mustClean(t, l, time.Now())
 	if stats.Passes < 3 {
-		t.Fatalf("%+v: the map has %d slots", stats, mapFirst)
+		t.Fatalf("%+v: the map has %d slots", stats, minMapSlots)
 	}
 	if got := strings.Count(contents(t, l), "="); got != len(last) {
 		t.Fatalf("%d records of %d keys are left", got, len(last))

@@ -50,7 +50,7 @@ type failedCleaning struct {
 // The pauses after the first failure and after many.
 const (
 	firstCleanPause = time.Minute
-	mostCleanPause  = time.Hour
+	maxCleanPause   = time.Hour
 )
 
 func startCleaner(d *Disk) *cleaner {
@@ -76,14 +76,14 @@ func (c *cleaner) loop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-t.C:
-			c.turn(ctx, now)
+			c.runOnce(ctx, now)
 		}
 	}
 }
 
-// turn compacts what needs it, each log once, the dirtiest first.
-func (c *cleaner) turn(ctx context.Context, now time.Time) {
-	for _, l := range c.dirty(now) {
+// runOnce compacts what needs it, each log once, the dirtiest first.
+func (c *cleaner) runOnce(ctx context.Context, now time.Time) {
+	for _, l := range c.dirtyLogs(now) {
 		if ctx.Err() != nil || c.d.Err() != nil {
 			return
 		}
@@ -98,11 +98,11 @@ type dirtyLog struct {
 	cleanRange
 }
 
-// dirty are the logs that need compaction, those that need it most in front.
-func (c *cleaner) dirty(now time.Time) []dirtyLog {
+// dirtyLogs are the logs that need compaction, those that need it most in front.
+func (c *cleaner) dirtyLogs(now time.Time) []dirtyLog {
 	var list []dirtyLog
 	open := c.d.openLogs()
-	c.forget(open)
+	c.pruneFailures(open)
 	for _, l := range open {
 		cfg := l.cfg.Load()
 		if !cfg.Compact || now.Before(c.failed[l.id].until) {
@@ -112,7 +112,7 @@ func (c *cleaner) dirty(now time.Time) []dirtyLog {
 		high := l.compactor.highWatermark
 		l.mu.Unlock()
 		r, err := l.compactor.cleanable(now, high)
-		if err != nil || !r.wants(cfg) {
+		if err != nil || !r.due(cfg) {
 			continue // a log that is closed or damaged has said so
 		}
 		list = append(list, dirtyLog{l, high, r})
@@ -129,17 +129,17 @@ func (c *cleaner) dirty(now time.Time) []dirtyLog {
 	return list
 }
 
-// forget drops failures of logs that are not there any more.
-func (c *cleaner) forget(open []*Log) {
+// pruneFailures drops failures of logs that are not there any more.
+func (c *cleaner) pruneFailures(open []*Log) {
 	if len(c.failed) == 0 {
 		return
 	}
-	there := make(map[TopicPartition]bool, len(open))
+	isOpen := make(map[TopicPartition]bool, len(open))
 	for _, l := range open {
-		there[l.id] = true
+		isOpen[l.id] = true
 	}
-	maps.DeleteFunc(c.failed, func(id TopicPartition, _ failedCleaning) bool { return !there[id] })
-	c.d.counted.cleanFailing.Store(int64(len(c.failed)))
+	maps.DeleteFunc(c.failed, func(id TopicPartition, _ failedCleaning) bool { return !isOpen[id] })
+	c.d.counters.cleanFailing.Store(int64(len(c.failed)))
 }
 
 func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermark int64) {
@@ -149,7 +149,7 @@ func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermar
 	switch {
 	case err == nil:
 		delete(c.failed, l.id)
-		c.d.counted.cleaned(&stats, time.Since(began))
+		c.d.counters.cleaned(&stats, time.Since(began))
 		c.d.o.Logger.Info("compacted", "log", l.id.String(), "took", time.Since(began), "removed", stats.Removed,
 			"read", stats.ReadBytes, "written", stats.WrittenBytes, "before", stats.BeforeBytes, "after", stats.AfterBytes)
 		if stats.Keyless > 0 {
@@ -160,11 +160,11 @@ func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermar
 	case errors.Is(err, ErrFull), errors.Is(err, ErrShortage):
 		c.d.o.Logger.Warn("no room to compact, will try again", "log", l.id.String(), "error", err)
 	default:
-		pause := min(max(2*c.failed[l.id].pause, firstCleanPause), mostCleanPause)
+		pause := min(max(2*c.failed[l.id].pause, firstCleanPause), maxCleanPause)
 		c.failed[l.id] = failedCleaning{now.Add(pause), pause}
 		c.d.o.Logger.Error("cannot compact a partition; it grows until that succeeds", "log", l.id.String(), "next_try_in", pause, "error", err)
 	}
-	c.d.counted.cleanFailing.Store(int64(len(c.failed)))
+	c.d.counters.cleanFailing.Store(int64(len(c.failed)))
 }
 
 // throttle keeps work in the background at a rate: who has done more than its

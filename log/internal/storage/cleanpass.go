@@ -73,7 +73,7 @@ func (p *cleanPass) run() error {
 			return err
 		}
 	}
-	return p.l.compactor.storeDirty(p.upTo, p.cuts)
+	return p.l.compactor.storeDirty(p.upTo, p.truncations)
 }
 
 // mapKeys reads the dirty segments.
@@ -83,7 +83,7 @@ func (p *cleanPass) mapKeys() error {
 		if s.End <= p.dirty {
 			continue
 		}
-		if err := p.each(s, p.mapBatch); err != nil {
+		if err := p.eachBatch(s, p.mapBatch); err != nil {
 			return err
 		}
 		if p.upTo != math.MaxInt64 {
@@ -145,9 +145,9 @@ func (p *cleanPass) cleanGroup(group []*logSegment) error {
 	}
 	for i, s := range group {
 		w.source(s)
-		err = p.each(s, func(pos int64, h *record.Header, marker record.Control) error {
+		err = p.eachBatch(s, func(pos int64, h *record.Header, marker record.Control) error {
 			final := i == len(group)-1 && pos+int64(h.Size()) == s.Size
-			kept, err := p.judge(h, marker, final)
+			kept, err := p.filterBatch(h, marker, final)
 			if err != nil {
 				return err
 			}
@@ -163,13 +163,13 @@ func (p *cleanPass) cleanGroup(group []*logSegment) error {
 	return w.finish()
 }
 
-// judge is what is to be written of a batch: p.batch if all of it stays, nil for
+// filterBatch is what is to be written of a batch: p.batch if all of it stays, nil for
 // nothing. final is the last one of a group.
-func (p *cleanPass) judge(h *record.Header, marker record.Control, final bool) ([]byte, error) {
+func (p *cleanPass) filterBatch(h *record.Header, marker record.Control, final bool) ([]byte, error) {
 	if h.Control() {
-		return p.judgeMarker(h, marker, final)
+		return p.filterMarker(h, marker, final)
 	}
-	p.txns.meet(h)
+	p.txns.noteData(h)
 	aborted := p.txns.isAborted(h)
 	if h.BaseOffset >= p.upTo || aborted && h.LastOffset() >= p.upTo {
 		return p.batch, nil
@@ -205,10 +205,10 @@ func (p *cleanPass) judge(h *record.Header, marker record.Control, final bool) (
 	return record.Envelope(*h), nil
 }
 
-// judgeMarker is judge for a control batch, which is never emptied: it is whole or
+// filterMarker is judge for a control batch, which is never emptied: it is whole or
 // gone.
-func (p *cleanPass) judgeMarker(h *record.Header, marker record.Control, final bool) ([]byte, error) {
-	met := p.txns.marker(h)
+func (p *cleanPass) filterMarker(h *record.Header, marker record.Control, final bool) ([]byte, error) {
+	met := p.txns.endTxn(h)
 	ends := h.Count == 0 || marker.Marker == record.Abort || marker.Marker == record.Commit
 	if met || !ends || h.LastOffset() >= p.upTo {
 		return p.batch, nil
@@ -225,12 +225,12 @@ func (p *cleanPass) judgeMarker(h *record.Header, marker record.Control, final b
 	return nil, nil
 }
 
-// each calls f for every batch of a segment, with its position; p.batch has its
+// eachBatch calls f for every batch of a segment, with its position; p.batch has its
 // bytes. Every checksum is verified, and damage takes the log out of service.
-func (p *cleanPass) each(s *logSegment, f func(pos int64, h *record.Header, marker record.Control) error) error {
+func (p *cleanPass) eachBatch(s *logSegment, f func(pos int64, h *record.Header, marker record.Control) error) error {
 	file, err := p.l.disk.o.FS.Open(s.path + segment.LogSuffix)
 	if err != nil {
-		return p.explain(s, err)
+		return p.classify(s, err)
 	}
 	defer file.Close()
 	sc := segment.NewScanner(file, 0, s.Size, s.Base)
@@ -251,26 +251,26 @@ func (p *cleanPass) each(s *logSegment, f func(pos int64, h *record.Header, mark
 			err = f(pos, &h, marker)
 		}
 		if err != nil {
-			return p.explainAt(s, file, sc, err)
+			return p.classifyAt(s, file, sc, err)
 		}
 	}
 }
 
-// explainAt turns a fault in a segment into what it means.
-func (p *cleanPass) explainAt(s *logSegment, file vfs.File, sc *segment.Scanner, err error) error {
+// classifyAt turns a fault in a segment into what it means.
+func (p *cleanPass) classifyAt(s *logSegment, file vfs.File, sc *segment.Scanner, err error) error {
 	if errors.Is(err, segment.ErrBadBatch) {
 		err = &CorruptError{File: file.Name(), Position: sc.Pos, Durable: s.End, Cause: err}
 	}
-	return p.explain(s, err)
+	return p.classify(s, err)
 }
 
-func (p *cleanPass) explain(s *logSegment, err error) error {
+func (p *cleanPass) classify(s *logSegment, err error) error {
 	var damage *CorruptError
 	switch {
 	case p.ctx.Err() != nil:
 		return p.ctx.Err()
 	case !p.l.reader.contains(s):
-		return errMoved
+		return errReplaced
 	case errors.As(err, &damage):
 		return p.l.markDamaged(damage)
 	}
@@ -289,7 +289,7 @@ func (p *cleanPass) explain(s *logSegment, err error) error {
 //     a segment that has just been replaced still learns that it was aborted.
 type cleanTxns struct {
 	aborted map[int64][]segment.AbortedEntry // by producer, by first offset
-	met     map[int64]bool                   // producers with data since their last marker
+	hasData map[int64]bool                   // producers with data since their last marker
 	last    map[int64]*lastWrite
 }
 
@@ -305,7 +305,7 @@ type lastWrite struct {
 // newCleanTxns takes the state of all producers and the aborted transactions with
 // data below an offset.
 func (lc *compactor) newCleanTxns(before int64) (*cleanTxns, error) {
-	t := &cleanTxns{aborted: map[int64][]segment.AbortedEntry{}, met: map[int64]bool{}, last: map[int64]*lastWrite{}}
+	t := &cleanTxns{aborted: map[int64][]segment.AbortedEntry{}, hasData: map[int64]bool{}, last: map[int64]*lastWrite{}}
 	lc.log.mu.Lock()
 	segments := lc.log.segments
 	v := lc.log.reader.newView()
@@ -344,17 +344,17 @@ func (t *cleanTxns) isAborted(h *record.Header) bool {
 	return i >= 0 && h.BaseOffset < list[i].Marker
 }
 
-// meet takes a data batch, marker the marker of a producer; met says whether a
+// noteData takes a data batch, marker the marker of a producer; met says whether a
 // batch of the transaction that it ends was met.
-func (t *cleanTxns) meet(h *record.Header) {
+func (t *cleanTxns) noteData(h *record.Header) {
 	if h.Transactional() {
-		t.met[h.ProducerID] = true
+		t.hasData[h.ProducerID] = true
 	}
 }
 
-func (t *cleanTxns) marker(h *record.Header) (met bool) {
-	met = t.met[h.ProducerID]
-	delete(t.met, h.ProducerID)
+func (t *cleanTxns) endTxn(h *record.Header) (met bool) {
+	met = t.hasData[h.ProducerID]
+	delete(t.hasData, h.ProducerID)
 	return met
 }
 

@@ -67,7 +67,7 @@ func (w *cleanWriter) source(s *logSegment) { w.from = s }
 // group, and leaves room for those who need it more.
 func (w *cleanWriter) begin() (err error) {
 	d := w.p.l.disk
-	if err := d.measure(); err != nil {
+	if err := d.refreshFree(); err != nil {
 		return err
 	}
 	need := d.o.MinFreeBytes

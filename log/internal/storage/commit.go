@@ -48,10 +48,10 @@ type committer struct {
 	queue      []*Log         // guarded by mu: logs with something to sync or to tell, each once
 	staged     journal.Record // guarded by mu: what the next round may write to the journal
 	stageLimit int            // guarded by mu: bytes of staged
-	forgets    []forgetting   // guarded by mu
+	voids      []voidRequest  // guarded by mu
 
-	idle    journal.Record // of the loop: the memory that staged gets next
-	staying bool           // loop only: recent rounds used the journal
+	spare      journal.Record // of the loop: the memory that staged gets next
+	journaling bool           // loop only: recent rounds used the journal
 }
 
 func startCommitter(d *Disk, j *journal.Journal) *committer {
@@ -74,7 +74,7 @@ func (c *committer) add(l *Log) {
 	c.mu.Lock()
 	c.enqueue(l)
 	c.mu.Unlock()
-	c.poke()
+	c.notify()
 }
 
 // enqueue needs mu.
@@ -85,8 +85,8 @@ func (c *committer) enqueue(l *Log) {
 	}
 }
 
-// poke has a round begin.
-func (c *committer) poke() {
+// notify has a round begin.
+func (c *committer) notify() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -119,9 +119,9 @@ func (c *committer) loop() {
 
 // round is what one turn of the loop deals with.
 type round struct {
-	logs    []roundLog
-	forgets []forgetting
-	rec     journal.Record // entries of the logs; with the journal it becomes the record
+	logs  []roundLog
+	voids []voidRequest
+	rec   journal.Record // entries of the logs; with the journal it becomes the record
 }
 
 // roundLog is a log in a round.
@@ -136,7 +136,7 @@ type roundLog struct {
 func (c *committer) take() round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := round{forgets: c.forgets, rec: c.staged}
+	r := round{voids: c.voids, rec: c.staged}
 	if len(c.queue) > 0 {
 		r.logs = make([]roundLog, 0, len(c.queue))
 	}
@@ -145,7 +145,7 @@ func (c *committer) take() round {
 		l.commit.queued, l.commit.stagedEnd, l.commit.unstaged = false, -1, false
 	}
 	clear(c.queue)
-	c.queue, c.forgets, c.staged, c.idle = c.queue[:0], nil, c.idle, journal.Record{}
+	c.queue, c.voids, c.staged, c.spare = c.queue[:0], nil, c.spare, journal.Record{}
 	return r
 }
 
@@ -153,12 +153,12 @@ func (c *committer) take() round {
 // ones may use.
 func (c *committer) finish(r *round) {
 	r.rec.Reset()
-	c.idle = r.rec
+	c.spare = r.rec
 	limit := maxStagedIdle
-	if c.staying {
+	if c.journaling {
 		limit = maxStaged
-	} else if c.idle.Cap() > maxStagedIdle*2 {
-		c.idle = journal.Record{}
+	} else if c.spare.Cap() > maxStagedIdle*2 {
+		c.spare = journal.Record{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,20 +168,20 @@ func (c *committer) finish(r *round) {
 func (c *committer) round() {
 	r := c.take()
 	if err := c.d.Err(); err != nil {
-		answer(r.forgets, err)
+		finishVoids(r.voids, err)
 		return
 	}
-	if len(r.logs) == 0 && len(r.forgets) == 0 {
+	if len(r.logs) == 0 && len(r.voids) == 0 {
 		return
 	}
 	began := time.Now()
-	journaled, record, err := c.record(&r)
+	journaled, record, err := c.writeRecord(&r)
 	if err != nil {
 		_ = c.d.fail(err) // everyone learns it from Disk.Err
-		answer(r.forgets, c.d.Err())
+		finishVoids(r.voids, c.d.Err())
 		return
 	}
-	jobs := c.lock(&r, journaled)
+	jobs := c.lockLogs(&r, journaled)
 	calls := syncCalls(c.d.o.FS, jobs)
 	if record {
 		calls = append(calls, c.journal.Sync)
@@ -197,7 +197,7 @@ func (c *committer) round() {
 		jobs[i].log.syncing.unlock()
 	}
 	if err != nil {
-		answer(r.forgets, err)
+		finishVoids(r.voids, err)
 		return
 	}
 	if journaled {
@@ -207,44 +207,44 @@ func (c *committer) round() {
 			lags, wants := l.commit.markJournaled(r.logs[i].stagedEnd, c.journal.Round(), began)
 			wanted = wanted || wants
 			if lags {
-				c.d.settle.add(l)
+				c.d.flusher.add(l)
 			}
 		}
-		if c.d.settle.resting.CompareAndSwap(true, false) || wanted {
-			c.d.settle.poke()
+		if c.d.flusher.idle.CompareAndSwap(true, false) || wanted {
+			c.d.flusher.notify()
 		}
 	}
 	if record {
 		c.journal.Complete()
 	}
 	if len(calls) > 0 {
-		c.d.counted.synced(journaled, time.Since(began))
+		c.d.counters.synced(journaled, time.Since(began))
 	}
 	for i := range r.logs {
 		r.logs[i].log.commit.announce()
 	}
-	answer(r.forgets, nil)
+	finishVoids(r.voids, nil)
 	if c.journal != nil {
 		c.finish(&r)
 	}
 }
 
-// record decides how the round is made durable, and writes what of it goes to the
+// writeRecord decides how the round is made durable, and writes what of it goes to the
 // journal: the appends, what voids earlier ones, or nothing.
-func (c *committer) record(r *round) (journaled, record bool, err error) {
+func (c *committer) writeRecord(r *round) (journaled, record bool, err error) {
 	j := c.journal
 	if j == nil {
 		return false, false, nil
 	}
-	r.connect()
+	r.dropGaps()
 	staged := 0
 	for i := range r.logs {
 		if r.logs[i].stagedEnd >= 0 && !r.logs[i].unstaged {
 			staged++
 		}
 	}
-	if journaled = c.takes(staged); journaled {
-		c.voids(&r.rec, r.forgets, r.logs)
+	if journaled = c.shouldJournal(staged); journaled {
+		c.addVoids(&r.rec, r.voids, r.logs)
 		if record, err = j.Put(&r.rec); record || err != nil {
 			for i := range r.logs {
 				if r.logs[i].stagedEnd >= 0 {
@@ -255,7 +255,7 @@ func (c *committer) record(r *round) (journaled, record bool, err error) {
 		}
 	}
 	r.rec.Reset()
-	c.voids(&r.rec, r.forgets, nil)
+	c.addVoids(&r.rec, r.voids, nil)
 	if r.rec.Empty() {
 		return false, false, nil
 	}
@@ -266,25 +266,25 @@ func (c *committer) record(r *round) (journaled, record bool, err error) {
 	return false, record, err
 }
 
-// connect takes the entries out of the record that do not go on where their log's
+// dropGaps takes the entries out of the record that do not go on where their log's
 // durable part ends. There are some after the loop has passed over a log with
 // appends that were not staged, if others came between it taking the log and
 // trying its lock.
-func (r *round) connect() {
-	var apart map[journal.Key]bool // nil but then
+func (r *round) dropGaps() {
+	var gaps map[journal.Key]bool // nil but then
 	for i := range r.logs {
 		l := &r.logs[i]
 		if l.stagedEnd < 0 || l.stagedBase <= l.log.Durable() {
 			continue
 		}
-		if apart == nil {
-			apart = map[journal.Key]bool{}
+		if gaps == nil {
+			gaps = map[journal.Key]bool{}
 		}
-		apart[journal.Key(l.log.id)] = true
+		gaps[journal.Key(l.log.id)] = true
 		l.stagedEnd, l.unstaged = -1, true
 	}
-	if apart != nil {
-		r.rec.Remove(apart)
+	if gaps != nil {
+		r.rec.Remove(gaps)
 	}
 }
 
@@ -293,20 +293,20 @@ func (r *round) connect() {
 // wait for space.
 func (c *committer) postpone(r *round) {
 	if c.journal.Disabled() {
-		answer(r.forgets, fmt.Errorf("%w: the journal of %s cannot be written: make room and restart the node", ErrFull, c.d.o.Dir))
+		finishVoids(r.voids, fmt.Errorf("%w: the journal of %s cannot be written: make room and restart the node", ErrFull, c.d.o.Dir))
 	} else {
 		c.mu.Lock()
-		c.forgets = append(r.forgets, c.forgets...)
+		c.voids = append(r.voids, c.voids...)
 		c.mu.Unlock()
-		c.d.settle.starved.Store(true)
-		c.d.settle.poke()
+		c.d.flusher.starved.Store(true)
+		c.d.flusher.notify()
 	}
-	r.forgets = nil
+	r.voids = nil
 }
 
-// lock takes hold of the logs whose segments the round syncs: all, or, beside the
+// lockLogs takes hold of the logs whose segments the round syncs: all, or, beside the
 // journal, those with appends that are not in it.
-func (c *committer) lock(r *round, journaled bool) []syncJob {
+func (c *committer) lockLogs(r *round, journaled bool) []syncJob {
 	var jobs []syncJob
 	for i := range r.logs {
 		l := &r.logs[i]

@@ -278,7 +278,7 @@ func (cs *commitState) journalLag() uint64 {
 
 // lagOrFlushed is journalLag for the settler, which forgets a log that is settled: the
 // journal has nothing of it alone, or it is closed.
-func (cs *commitState) lagOrFlushed() (round uint64, settled bool) {
+func (cs *commitState) lagOrFlushed() (round uint64, flushed bool) {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
 	if errors.Is(cs.log.broken, ErrClosed) {

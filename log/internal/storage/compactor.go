@@ -33,8 +33,8 @@ func (lc *compactor) truncate(end int64) {
 type cleanRange struct {
 	// segments are finished and wholly below the bound, from the log's first on;
 	// only their batches are read and replaced.
-	segments []*logSegment
-	cuts     int // Log.cuts then
+	segments    []*logSegment
+	truncations int // Log.truncations then
 	// dirty is the first offset that no pass has seen yet.
 	dirty int64
 	// dirtyBytes of bytes are in segments that reach above dirty.
@@ -64,7 +64,7 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	if err := lc.log.usable(); err != nil {
 		return cleanRange{}, err
 	}
-	r := cleanRange{cuts: lc.truncations, dirty: max(dirty, lc.log.start)}
+	r := cleanRange{truncations: lc.truncations, dirty: max(dirty, lc.log.start)}
 	if highWatermark < lc.recoveredEnd {
 		return r, nil // a marker above it may be lost, and after a start nobody knows which those are
 	}
@@ -86,8 +86,8 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	return r, nil
 }
 
-// wants says whether the configuration asks for a pass over a range.
-func (r *cleanRange) wants(cfg *Config) bool {
+// due says whether the configuration asks for a pass over a range.
+func (r *cleanRange) due(cfg *Config) bool {
 	return len(r.segments) > 0 && (r.overdue || r.ratio() > cfg.DirtyRatio)
 }
 
@@ -122,9 +122,9 @@ func (lc *compactor) firstDirty() (int64, error) {
 }
 
 // storeDirty remembers where a pass ended, unless the log was cut meanwhile.
-func (lc *compactor) storeDirty(at int64, cuts int) error {
+func (lc *compactor) storeDirty(at int64, truncations int) error {
 	lc.log.mu.Lock()
-	if lc.truncations != cuts {
+	if lc.truncations != truncations {
 		lc.log.mu.Unlock()
 		return nil
 	}
@@ -151,7 +151,7 @@ func (lc *compactor) clean(ctx context.Context, now time.Time, highWatermark int
 		}
 		p := &cleanPass{ctx: ctx, l: lc.log, cfg: lc.log.cfg.Load(), nowMs: now.UnixMilli(), cleanRange: r, keys: keys, limit: limit, stats: stats}
 		switch err = p.run(); {
-		case errors.Is(err, errMoved), errors.Is(err, ErrOffsetOutOfRange):
+		case errors.Is(err, errReplaced), errors.Is(err, ErrOffsetOutOfRange):
 			continue // truncated or deleted from meanwhile: look again
 		case errors.Is(err, context.Canceled):
 			return cmp.Or(lc.log.checkUsable(), err)
@@ -194,8 +194,8 @@ const (
 	cleanerFile = "cleaner" // cache
 )
 
-// errMoved says that a segment was replaced by its compacted successor: look again.
-var errMoved = errors.New("segment was replaced meanwhile")
+// errReplaced says that a segment was replaced by its compacted successor: look again.
+var errReplaced = errors.New("segment was replaced meanwhile")
 
 // contains says whether a segment is one of the log's.
 func (rd *reader) contains(s *logSegment) bool {
@@ -205,7 +205,7 @@ func (rd *reader) contains(s *logSegment) bool {
 }
 
 // swap puts a compacted segment, whose file is synced, in the place of a group. If
-// one of the group has gone meanwhile it is errMoved and nothing happens.
+// one of the group has gone meanwhile it is errReplaced and nothing happens.
 //
 // Readers go on: who has an old segment open finishes with it. The old files and
 // their indexes are held open until the log shows the new segment, so that a reader
@@ -232,7 +232,7 @@ func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 	lc.log.mu.Lock()
 	lc.log.checkpointer.lastEnd = -1 // there is none: the keeper writes one if this does not get there
 	lc.log.mu.Unlock()
-	lc.log.disk.keeper.tend(lc.log)
+	lc.log.disk.housekeeper.watch(lc.log)
 	m := segment.Swap{Base: fresh.Base, End: fresh.End, Size: fresh.Size}
 	for _, s := range group[1:] {
 		m.Replaced = append(m.Replaced, s.Base)
@@ -241,11 +241,11 @@ func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 		return onDisk("write swap", err)
 	}
 	if err := lc.log.dir.beginSwap(fresh.path); err != nil {
-		return final(err)
+		return fatalError(err)
 	}
 	lc.publish(at, group, fresh)
 	if err := lc.log.dir.endSwap(&m); err != nil {
-		return final(err)
+		return fatalError(err)
 	}
 	return lc.log.checkpointer.checkpoint()
 }
@@ -259,7 +259,7 @@ func (lc *compactor) locate(group []*logSegment) (at int, err error) {
 	}
 	at = segmentAt(lc.log.segments, group[0].Base)
 	if at+len(group) >= len(lc.log.segments) || !slices.Equal(lc.log.segments[at:at+len(group)], group) {
-		return 0, errMoved
+		return 0, errReplaced
 	}
 	return at, nil
 }
@@ -328,14 +328,14 @@ func (r *recovery) resumeSwap() error {
 	l := r.l
 	payload, err := l.dir.read(swapFile, segment.KindSwap)
 	if err != nil {
-		return r.refuse(swapFile, err)
+		return r.corrupt(swapFile, err)
 	}
 	if payload == nil {
 		return nil
 	}
 	m, err := segment.DecodeSwap(payload)
 	if err != nil {
-		return r.refuse(swapFile, err)
+		return r.corrupt(swapFile, err)
 	}
 	r.changed = true
 	path := l.dir.segmentPath(m.Base)
@@ -347,7 +347,7 @@ func (r *recovery) resumeSwap() error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err != nil || info.Size() != m.Size:
-		return r.refuse(swapFile, fmt.Errorf("%w: it promises a segment at %d of %d bytes, which is not there", segment.ErrDamaged, m.Base, m.Size))
+		return r.corrupt(swapFile, fmt.Errorf("%w: it promises a segment at %d of %d bytes, which is not there", segment.ErrDamaged, m.Base, m.Size))
 	}
 	return onDisk("finish swap", l.dir.endSwap(&m))
 }

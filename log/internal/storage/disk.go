@@ -58,26 +58,26 @@ func (tp TopicPartition) String() string { return journal.Key(tp).String() }
 // keeper, which does what is not urgent: checkpoints, the index files of finished
 // segments, the count of free bytes; and the cleaner, which compacts.
 type Disk struct {
-	o        Options // its FS is files
-	files    *sparing
-	identity Identity
-	clean    bool // the previous shutdown was
-	settled  bool // all that this process found is durable
-	held     int  // partitions that it found
-	epoch    int64
-	lock     io.Closer
+	o                 Options // its FS is files
+	files             *reclaimingFS
+	identity          Identity
+	clean             bool // the previous shutdown was
+	volumeSynced      bool // all that this process found is durable
+	partitionsAtStart int  // partitions that it found
+	epoch             int64
+	lock              io.Closer
 
-	handles *handleCache
-	writers *writers
-	commit  *committer
-	journal *journal.Journal // nil but under the policy Always
-	settle  *settler         // nil without a journal
-	keeper  *keeper
-	cleaner *cleaner
-	free    atomic.Uint64 // bytes, at the keeper's last look less what was appended since
-	counted counters
+	handles     *handleCache
+	writers     *writers
+	commit      *committer
+	journal     *journal.Journal // nil but under the policy Always
+	flusher     *flusher         // nil without a journal
+	housekeeper *housekeeper
+	cleaner     *cleaner
+	free        atomic.Uint64 // bytes, at the keeper's last look less what was appended since
+	counters    counters
 
-	fullness fullness
+	alerts spaceAlerts
 
 	fatal  sync.Once
 	failed atomic.Pointer[error]
@@ -107,12 +107,12 @@ func Open(o Options) (*Disk, error) {
 	}
 	lock, err := o.FS.Lock(o.Dir + "/" + lockFile)
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, inUse{refuse(o.Dir, "is in use by another process: stop that one or use another directory")}
+		return nil, inUse{dirError(o.Dir, "is in use by another process: stop that one or use another directory")}
 	} else if err != nil {
 		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
 	d := &Disk{o: o, lock: lock, closing: newIOLock(), logs: map[TopicPartition]*Log{}, replayed: map[TopicPartition]*Log{}}
-	d.files = &sparing{FS: o.FS, failed: d.Err}
+	d.files = &reclaimingFS{FS: o.FS, failed: d.Err}
 	d.o.FS = d.files
 	if err := d.open(); err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -147,18 +147,18 @@ func (d *Disk) open() (err error) {
 	if err := d.finishDeletions(); err != nil {
 		return err
 	}
-	if d.epoch, d.clean, err = takeClean(d.o.FS, d.o.Dir); err != nil {
+	if d.epoch, d.clean, err = takeCleanMarker(d.o.FS, d.o.Dir); err != nil {
 		return err
 	}
-	if err := d.measure(); err != nil {
+	if err := d.refreshFree(); err != nil {
 		return err
 	}
-	d.lookAtStart()
+	d.checkSpaceAtStart()
 	d.handles = newHandleCache(d.o.FS, d.o.MaxOpenSegments)
 	d.files.handles.Store(d.handles)
 	d.writers = newWriters(d)
 	d.files.writers.Store(d.writers)
-	if err := d.syncFound(); err != nil {
+	if err := d.syncAfterCrash(); err != nil {
 		return err
 	}
 	if err := d.replayJournal(contents); err != nil {
@@ -166,31 +166,31 @@ func (d *Disk) open() (err error) {
 	}
 	if d.o.Policy == Always && d.o.Journal != JournalOff {
 		d.journal = newJournal(d)
-		d.settle = startSettler(d, d.journal)
+		d.flusher = startFlusher(d, d.journal)
 	}
 	d.commit = startCommitter(d, d.journal)
-	d.keeper = startKeeper(d)
+	d.housekeeper = startHousekeeper(d)
 	d.cleaner = startCleaner(d)
 	return nil
 }
 
-// syncFound makes durable what a crash has left, all at once where there are many
+// syncAfterCrash makes durable what a crash has left, all at once where there are many
 // partitions: each by itself takes several syncs. The volume may have much else to write,
 // so a few partitions are better synced one by one.
-func (d *Disk) syncFound() error {
+func (d *Disk) syncAfterCrash() error {
 	found, err := d.Partitions()
 	if err != nil {
 		return err
 	}
-	d.held = len(found)
-	if d.clean || d.held < d.o.syncAllFrom {
+	d.partitionsAtStart = len(found)
+	if d.clean || d.partitionsAtStart < d.o.syncAllFrom {
 		return nil
 	}
 	err = vfs.SyncAll(d.o.FS, d.o.Dir)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}
-	d.settled = err == nil
+	d.volumeSynced = err == nil
 	return err
 }
 
@@ -264,7 +264,7 @@ func (tp TopicPartition) fileName(name string) string {
 // broker epoch (-1 for none). A disk that has failed gets no mark, and Close is
 // ErrFailed. It may be called twice, with the same result.
 func (d *Disk) Close(brokerEpoch int64) error {
-	return d.close(func() error { return writeClean(d.o.FS, d.o.Dir, brokerEpoch) })
+	return d.close(func() error { return writeCleanMarker(d.o.FS, d.o.Dir, brokerEpoch) })
 }
 
 // CloseUnused is Close for a caller who did not come to open what is there: the
@@ -275,7 +275,7 @@ func (d *Disk) CloseUnused() error {
 		if !d.clean {
 			return nil
 		}
-		return writeClean(d.o.FS, d.o.Dir, d.epoch)
+		return writeCleanMarker(d.o.FS, d.o.Dir, d.epoch)
 	})
 }
 
@@ -292,7 +292,7 @@ func (d *Disk) close(mark func() error) error {
 	}
 	// 2. Finish: nothing happens in the background.
 	d.cleaner.close()
-	d.keeper.stop()
+	d.housekeeper.stop()
 	// 3. Flush: every log is durable and has a checkpoint.
 	var errs []error
 	for _, l := range d.Logs() {
@@ -302,7 +302,7 @@ func (d *Disk) close(mark func() error) error {
 	}
 	d.commit.stop()
 	if d.journal != nil {
-		d.settle.stop()
+		d.flusher.stop()
 		errs = append(errs, d.journal.Close(errors.Join(append(errs, d.Err())...) == nil))
 	}
 	// 4. Mark, but only what is true.
@@ -369,7 +369,7 @@ type Stats struct {
 
 // Stats reads what was counted. It takes each log's lock for a moment.
 func (d *Disk) Stats() Stats {
-	c := &d.counted
+	c := &d.counters
 	s := Stats{
 		AppendedBytes: c.appended.Load(), SegmentSyncs: c.segmentSyncs.Read(), JournalSyncs: c.journalSyncs.Read(),
 		Cleanings: c.cleanings.Load(), CleaningTime: time.Duration(c.cleaningNanos.Load()),

@@ -126,7 +126,7 @@ func (le *leaderEpochs) begin(epoch int32) error {
 	le.log.mu.Lock()
 	err := le.log.usable()
 	was, next := le.history, le.history.begin(epoch, le.log.end)
-	later := len(was) > 0 && le.log.disk.held >= le.log.disk.o.syncAllFrom
+	later := len(was) > 0 && le.log.disk.partitionsAtStart >= le.log.disk.o.syncAllFrom
 	if err == nil && later && epoch > was.latest() {
 		le.history, le.unsaved = next, true
 	}
@@ -135,7 +135,7 @@ func (le *leaderEpochs) begin(epoch int32) error {
 	case err != nil || epoch <= was.latest():
 		return err
 	case later:
-		le.log.disk.keeper.tend(le.log)
+		le.log.disk.housekeeper.watch(le.log)
 		return nil
 	}
 	return le.store(next)

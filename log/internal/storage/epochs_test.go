@@ -82,7 +82,7 @@ func TestEpochSurvivesACrash(t *testing.T) {
 
 // TestEpochsOfManyPartitionsAreWrittenTogether: ten thousand partitions that began an epoch
 // one by one had a start last for a quarter of a minute. There it takes no call of the disk
-// to begin one; the first append, or the keeper with two syncs for all, writes it.
+// to begin one; the first append, or the housekeeper with two syncs for all, writes it.
 func TestEpochsOfManyPartitionsAreWrittenTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const partitions = 20
@@ -149,7 +149,7 @@ func TestEpochsOfManyPartitionsAreWrittenTogether(t *testing.T) {
 		mu.Lock()
 		syncs = 0
 		mu.Unlock()
-		time.Sleep(keepInterval + keepInterval/2)
+		time.Sleep(housekeepingInterval + housekeepingInterval/2)
 		synctest.Wait()
 		mu.Lock()
 		if syncs != 2 {

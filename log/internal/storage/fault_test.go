@@ -80,7 +80,7 @@ func TestClientsLeaveRoomForTheNode(t *testing.T) {
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
 	m.Limit(m.Used() + 9_000)
-	if err := n.measure(); err != nil {
+	if err := n.refreshFree(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := l.Append(plainBatch("x"), AppendOptions{}); !errors.Is(err, ErrFull) {
@@ -273,8 +273,8 @@ func TestWaitDurableEnds(t *testing.T) {
 
 // TestAFailedSyncIsKnownAtOnce: a test with crashes at random found, in two of two hundred
 // runs, less in a log than had been acknowledged. The process had been killed within a sync
-// of the settler's, which failed. Before the settler had said so, a round of the commit loop
-// locked the log, found nothing dirty, since the settler had taken that, and so nothing to
+// of the flusher's, which failed. Before the flusher had said so, a round of the commit loop
+// locked the log, found nothing dirty, since the flusher had taken that, and so nothing to
 // sync, and acknowledged what the failed sync was to have made durable. On a real disk the
 // same would have turned a failed fsync into an acknowledgement.
 func TestAFailedSyncIsKnownAtOnce(t *testing.T) {
@@ -324,7 +324,7 @@ func TestAFullDiskIsToldOnce(t *testing.T) {
 		refuse := func() {
 			t.Helper()
 			m.Limit(m.Used() + 5_000)
-			if err := n.measure(); err != nil {
+			if err := n.refreshFree(); err != nil {
 				t.Fatal(err)
 			}
 			for range 1000 {
@@ -332,18 +332,18 @@ func TestAFullDiskIsToldOnce(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(10 * keepInterval)
+			time.Sleep(10 * housekeepingInterval)
 		}
 		refuse()
 		told(1, 0)
 		m.Limit(0)
 		mustAppend(t, l, plainBatch("x"))
-		time.Sleep(3 * keepInterval)
+		time.Sleep(3 * housekeepingInterval)
 		told(1, 1)
 		refuse()
 		told(1, 1)
 		m.Limit(0)
-		time.Sleep(tellAgain)
+		time.Sleep(alertInterval)
 		told(1, 1)
 		refuse()
 		told(2, 1)

@@ -185,7 +185,7 @@ func (l *Log) verify(ctx context.Context) error {
 		err = v.scan(ctx)
 		v.release()
 		if err != nil {
-			if err = v.explain(err); errors.Is(err, errMoved) {
+			if err = v.classify(err); errors.Is(err, errReplaced) {
 				continue
 			}
 			return err

@@ -70,7 +70,7 @@ func (il *indexLoader) replace(s *logSegment, x *segment.Index, old *unusableInd
 			return err
 		}
 	}
-	if err := il.log.dir.writeIndex(s, x); err != nil && !passes(err) {
+	if err := il.log.dir.writeIndex(s, x); err != nil && !isTransient(err) {
 		return err
 	}
 	return nil
@@ -78,7 +78,7 @@ func (il *indexLoader) replace(s *logSegment, x *segment.Index, old *unusableInd
 
 // loadOrRebuild reads a finished segment's index files. If one is missing or damaged, the
 // index is rebuilt from the segment, and old says which. Then before, if it is not nil,
-// is told the producers before the segment, as a snapshot has them, if they are sure.
+// is told the producers before the segment, as a snapshot has them, if they are exact.
 func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]byte) error) (x *segment.Index, old *unusableIndex, err error) {
 	x, name, err := il.log.dir.readIndex(s)
 	if err == nil && x != nil {
@@ -88,7 +88,7 @@ func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]by
 		return nil, nil, err
 	}
 	old = &unusableIndex{name, err}
-	p, sure, err := il.producersAt(s)
+	p, exact, err := il.producersAt(s)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -96,7 +96,7 @@ func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]by
 	if x, err = il.rebuild(s, f, p); err != nil {
 		return nil, nil, err // and nothing was written beside a segment that is damaged
 	}
-	if sure && before != nil {
+	if exact && before != nil {
 		if err := before(snapshot); err != nil {
 			return nil, nil, err
 		}
@@ -141,8 +141,8 @@ func (il *indexLoader) replay(scratch *logState, shadow *logSegment, f vfs.File,
 // producersAt is the state of the producers before a segment: of the nearest snapshot,
 // and the segments from there on. Without one, in a log whose first records are
 // deleted, it is a guess: those are missing whose last batch was among them. If a
-// segment is replaced or deleted meanwhile it is errMoved.
-func (il *indexLoader) producersAt(s *logSegment) (p producerTable, sure bool, err error) {
+// segment is replaced or deleted meanwhile it is errReplaced.
+func (il *indexLoader) producersAt(s *logSegment) (p producerTable, exact bool, err error) {
 	il.log.mu.Lock()
 	segments := il.log.segments
 	il.log.mu.Unlock()
@@ -152,26 +152,26 @@ func (il *indexLoader) producersAt(s *logSegment) (p producerTable, sure bool, e
 	}
 	from, at := to, s
 	for {
-		if p, sure, err = il.log.dir.readSnapshot(at); err != nil {
+		if p, exact, err = il.log.dir.readSnapshot(at); err != nil {
 			return p, false, err
 		}
-		if sure || from == 0 {
+		if exact || from == 0 {
 			break
 		}
 		from--
 		at = segments[from]
 	}
-	if !sure {
+	if !exact {
 		p = newProducerTable()
 	}
 	scratch := newLogState(at.Base, p)
-	sure = sure || at.Base == 0
+	exact = exact || at.Base == 0
 	for _, before := range segments[from:to] {
 		if err := il.replayInto(&scratch, before); err != nil {
 			return p, false, err
 		}
 	}
-	return scratch.producers, sure, nil
+	return scratch.producers, exact, nil
 }
 
 // replayInto applies the batches of a segment that others may be replacing.

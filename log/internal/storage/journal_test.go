@@ -109,7 +109,7 @@ func TestJournalStays(t *testing.T) {
 	c := &committer{d: &Disk{}, journal: journal.New(journal.Options{})}
 	var got []bool
 	for _, staged := range []int{2, 3, 3, 2, 0, 2, 1, 2, 3} {
-		got = append(got, c.takes(staged))
+		got = append(got, c.shouldJournal(staged))
 	}
 	if want := []bool{false, true, true, true, false, true, false, false, true}; !slices.Equal(got, want) {
 		t.Fatalf("%v, want %v", got, want)
@@ -199,7 +199,7 @@ func TestJournalWithoutRoom(t *testing.T) {
 }
 
 // TestFullJournalIsFreed: all files are full of what logs have not synced yet, and
-// one is deleted. The deletion gets its entry, because the settler makes room, also
+// one is deleted. The deletion gets its entry, because the flusher makes room, also
 // if the disk had room for one file only.
 func TestFullJournalIsFreed(t *testing.T) {
 	for files := range 2 {
@@ -261,7 +261,7 @@ func TestFailedJournalSyncEndsAcknowledgements(t *testing.T) {
 }
 
 // TestNothingIsAcknowledgedAboveAGap: a crash test lost what was acknowledged, once
-// in fifty runs. The settler was syncing a segment when a round came with an append
+// in fifty runs. The flusher was syncing a segment when a round came with an append
 // that was too large to be staged: the round passed over the log. A small append had
 // come after the round had taken its appends, and was staged for the next round,
 // which passed over the log again, but wrote the small append to the journal and
@@ -275,10 +275,10 @@ func TestNothingIsAcknowledgedAboveAGap(t *testing.T) {
 	roundOver(t, logs)
 	before := held.Durable()
 
-	held.syncing.lock() // as the settler does
+	held.syncing.lock() // as the flusher does
 	release := sync.OnceFunc(func() {
 		held.syncing.unlock()
-		n.commit.add(held) // as the settler does
+		n.commit.add(held) // as the flusher does
 	})
 	defer release()
 	var records atomic.Int64
@@ -486,7 +486,7 @@ func TestTopicDeletionSurvivesCrashes(t *testing.T) {
 	for range records {
 		roundOver(t, logs)
 	}
-	var mu sync.Mutex // the settler makes calls, too
+	var mu sync.Mutex // the flusher makes calls, too
 	var clones []*vfs.Mem
 	cut := func() {
 		mu.Lock()

@@ -131,14 +131,14 @@ func (l *Log) markDamaged(cause *CorruptError) error {
 }
 
 // wrapError dresses an error for a caller of the log; no lock is held.
-func (l *Log) wrapError(doing string, err error) error {
+func (l *Log) wrapError(op string, err error) error {
 	if err == nil {
 		return nil
 	}
 	if l.dir.lostFiles(err) {
 		err = l.markDamaged(&CorruptError{File: l.dir.path, Durable: l.Durable(), Cause: errors.New(err.Error())}) // no fault of the disk
 	}
-	return fmt.Errorf("%s %v: %w", doing, l.id, l.disk.ioError(err))
+	return fmt.Errorf("%s %v: %w", op, l.id, l.disk.ioError(err))
 }
 
 // LastStable is the first offset of a transaction that is open, or whose marker is
@@ -166,10 +166,10 @@ func (l *Log) Producers() []ProducerState {
 type logSegment struct {
 	segment.Info
 	path string // without suffix
-	// fresh is where the bytes begin that this process has appended. They were checked
+	// trustedFrom is where the bytes begin that this process has appended. They were checked
 	// when they came and are most likely still in memory, so as long as the segment is
 	// the last one, who reads them does not check them again. All others do.
-	fresh int64
+	trustedFrom int64
 
 	// index is in memory for the last segment and until a finished one's is written
 	// to files; then it is nil and the handle loads it. Guarded by Log.mu.
@@ -186,7 +186,7 @@ func (l *Log) Close() error {
 	err := l.close(true)
 	l.unlockAll()
 	l.compactor.wait()
-	if errors.Is(err, errTold) {
+	if errors.Is(err, errAlreadyClosed) {
 		return nil
 	}
 	return l.wrapError("close", err)
@@ -204,8 +204,8 @@ func (l *Log) abandon() {
 	l.compactor.wait()
 }
 
-// errTold is what close returns the second time.
-var errTold = errors.New("closed before")
+// errAlreadyClosed is what close returns the second time.
+var errAlreadyClosed = errors.New("closed before")
 
 // close needs keeping, writing and syncing.
 func (l *Log) close(save bool) (err error) {
@@ -213,7 +213,7 @@ func (l *Log) close(save bool) (err error) {
 	was := l.broken
 	l.mu.Unlock()
 	if errors.Is(was, ErrClosed) {
-		return errTold
+		return errAlreadyClosed
 	}
 	if save && l.disk.Err() == nil { // what the journal has is to be here, even of a damaged log
 		err = l.commit.syncNow()
@@ -223,7 +223,7 @@ func (l *Log) close(save bool) (err error) {
 	}
 	if save && err == nil && was == nil && l.disk.Err() == nil {
 		l.commit.announceClosing()
-		if err = l.checkpointer.save(); passes(err) {
+		if err = l.checkpointer.save(); isTransient(err) {
 			l.disk.o.Logger.Warn("closed without a checkpoint, the next start reads more", "log", l.id.String(), "error", err)
 			err = nil
 		}
@@ -244,6 +244,6 @@ func (l *Log) close(save bool) (err error) {
 		l.disk.handles.drop(s)
 	}
 	l.commit.failWaiters(fmt.Errorf("%v: %w", l.id, ErrClosed))
-	l.disk.forget(l.id)
+	l.disk.unregister(l.id)
 	return err
 }

@@ -137,7 +137,7 @@ func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err 
 
 // quarantineEntries copies the batches of some entries to quarantine/.
 func (ld *logDir) quarantineEntries(entries []journal.Entry) (kept string, err error) {
-	kept, err = ld.disk.keepName(ld.id.fileName(journal.Dir))
+	kept, err = ld.disk.quarantinePath(ld.id.fileName(journal.Dir))
 	if err != nil {
 		return "", err
 	}
@@ -193,14 +193,14 @@ func (ld *logDir) create(existed bool) error {
 	if existed && !ld.disk.isDir(ld.path) {
 		return &MissingError{ld.path}
 	}
-	if existed && (ld.disk.clean || ld.disk.settled) {
+	if existed && (ld.disk.clean || ld.disk.volumeSynced) {
 		return nil
 	}
 	return onDisk("make directory", vfs.MkdirAll(ld.disk.o.FS, ld.path))
 }
 
 func (ld *logDir) quarantineCache(path, name string, cause error) error {
-	kept, err := ld.disk.setAside(path, ld.id.fileName(name))
+	kept, err := ld.disk.quarantine(path, ld.id.fileName(name))
 	if err != nil {
 		return onDisk("set aside "+name, err)
 	}

@@ -27,7 +27,7 @@ func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, o
 			return at, false, nil
 		}
 		at, ok, err = l.reader.searchTime(timestampMs, max(from, s.Base), upTo)
-		if errors.Is(err, errMoved) {
+		if errors.Is(err, errReplaced) {
 			continue
 		}
 		if start := l.LogStart(); errors.Is(err, ErrOffsetOutOfRange) && start > from {
@@ -64,7 +64,7 @@ func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset,
 	defer v.release()
 	x, err := rd.log.indexes.get(v.handle)
 	if err != nil {
-		return at, false, v.explain(err)
+		return at, false, v.classify(err)
 	}
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
@@ -88,7 +88,7 @@ func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset,
 		pos += int64(h.Size())
 	}
 	if err != nil {
-		return at, false, v.explain(err)
+		return at, false, v.classify(err)
 	}
 	return at, false, nil
 }
@@ -100,7 +100,7 @@ func (l *Log) MaxTimestamp() (at TimestampOffset, ok bool, err error) {
 		start := l.LogStart()
 		at, ok, err = l.reader.findMaxTimestamp()
 		deleted := errors.Is(err, ErrOffsetOutOfRange) && l.LogStart() > start
-		if !deleted && !errors.Is(err, errMoved) {
+		if !deleted && !errors.Is(err, errReplaced) {
 			return at, ok, l.wrapError("find highest timestamp in", err)
 		}
 	}
@@ -142,27 +142,27 @@ func (rd *reader) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, 
 	defer v.release()
 	x, err := rd.log.indexes.get(v.handle)
 	if err != nil {
-		return at, false, v.explain(err)
+		return at, false, v.classify(err)
 	}
-	v.catchUp()
+	v.refresh()
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
 	pos, err := v.seek(w, v.handle.seg.Base+int64(x.MaxRel))
 	if err != nil || pos == v.size {
-		return at, false, v.explain(err)
+		return at, false, v.classify(err)
 	}
 	h, err := w.header(pos)
 	if err != nil {
-		return at, false, v.explain(err)
+		return at, false, v.classify(err)
 	}
 	return v.recordWithTime(&h, pos, func(r *record.Record) bool {
 		return r.Timestamp == h.MaxTimestamp && r.Offset >= start
 	})
 }
 
-// catchUp has a view reach as far as what was taken of its segment's index since: that
+// refresh has a view reach as far as what was taken of its segment's index since: that
 // may name a batch that was not there when the view began.
-func (v *view) catchUp() {
+func (v *view) refresh() {
 	v.log.mu.Lock()
 	defer v.log.mu.Unlock()
 	v.size, v.end = v.handle.seg.Size, v.handle.seg.End
@@ -172,7 +172,7 @@ func (v *view) catchUp() {
 func (v *view) recordWithTime(h *record.Header, pos int64, match func(*record.Record) bool) (TimestampOffset, bool, error) {
 	batch := make([]byte, h.Size())
 	if n, err := v.handle.file.ReadAt(batch, pos); n < len(batch) {
-		return TimestampOffset{}, false, v.explain(fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), pos, err))
+		return TimestampOffset{}, false, v.classify(fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), pos, err))
 	}
 	var found TimestampOffset
 	ok := false
@@ -197,7 +197,7 @@ type AbortedTxn struct {
 func (l *Log) AbortedTransactions(from, to int64) ([]AbortedTxn, error) {
 	for {
 		found, err := l.reader.abortedBetween(from, to)
-		if !errors.Is(err, errMoved) {
+		if !errors.Is(err, errReplaced) {
 			return found, l.wrapError("find aborted transactions of", err)
 		}
 	}
@@ -248,7 +248,7 @@ func (v *view) abortedIn(s *logSegment) ([]segment.AbortedEntry, error) {
 	}
 	h, x, err := l.reader.open(s)
 	if err != nil {
-		return nil, v.explain(err)
+		return nil, v.classify(err)
 	}
 	l.disk.handles.release(h)
 	return x.Aborted, nil

@@ -26,8 +26,8 @@ const (
 // knownEntries may stand in a data directory; lost+found is the file system's own.
 var knownEntries = []string{nodeFile, cleanFile, lockFile, topicsDir, journal.Dir, journal.ClearedDir, quarantineDir, "lost+found"}
 
-// refuse is ErrRefused in one sentence.
-func refuse(dir, format string, args ...any) error {
+// dirError is ErrRefused in one sentence.
+func dirError(dir, format string, args ...any) error {
 	return fmt.Errorf("%w: %s %s", ErrRefused, dir, fmt.Sprintf(format, args...))
 }
 
@@ -46,17 +46,17 @@ func identify(o *Options) (Identity, error) {
 	}
 	payload, err := segment.ReadFrame(o.FS, o.Dir+"/"+nodeFile, segment.KindNode)
 	if err != nil {
-		return Identity{}, refuseFrame(o.Dir, err)
+		return Identity{}, dirFileError(o.Dir, err)
 	}
 	id, err := decodeNode(payload)
 	if err != nil {
-		return Identity{}, refuseFrame(o.Dir, fmt.Errorf("%s: %w", nodeFile, err))
+		return Identity{}, dirFileError(o.Dir, fmt.Errorf("%s: %w", nodeFile, err))
 	}
 	if o.ClusterID != [16]byte{} && o.ClusterID != id.ClusterID {
-		return Identity{}, refuse(o.Dir, "belongs to cluster %x, not %x: use another directory", id.ClusterID, o.ClusterID)
+		return Identity{}, dirError(o.Dir, "belongs to cluster %x, not %x: use another directory", id.ClusterID, o.ClusterID)
 	}
 	if o.NodeID != 0 && o.NodeID != id.NodeID {
-		return Identity{}, refuse(o.Dir, "belongs to node %d, not %d: use another directory", id.NodeID, o.NodeID)
+		return Identity{}, dirError(o.Dir, "belongs to node %d, not %d: use another directory", id.NodeID, o.NodeID)
 	}
 	return id, nil
 }
@@ -75,23 +75,23 @@ func checkEntries(o *Options, names []string) (isNew bool, err error) {
 				return false, err
 			}
 		case !slices.Contains(knownEntries, name) && !slices.Contains(o.Entries, name):
-			return false, refuse(o.Dir, "holds %q, which is not Millrace's: use an empty directory or move it away", name)
+			return false, dirError(o.Dir, "holds %q, which is not Millrace's: use an empty directory or move it away", name)
 		}
 	}
 	if isNew && slices.Contains(names, topicsDir) {
-		return false, refuse(o.Dir, "holds topics but no file %q: restore that file from a backup", nodeFile)
+		return false, dirError(o.Dir, "holds topics but no file %q: restore that file from a backup", nodeFile)
 	}
 	return isNew, nil
 }
 
-// refuseFrame turns a damaged or newer file of the directory into a refusal; what
+// dirFileError turns a damaged or newer file of the directory into a refusal; what
 // the disk cannot read stays what it is.
-func refuseFrame(dir string, err error) error {
+func dirFileError(dir string, err error) error {
 	switch {
 	case errors.Is(err, segment.ErrNewer):
-		return refuse(dir, "needs a newer version of millrace (%v)", err)
+		return dirError(dir, "needs a newer version of millrace (%v)", err)
 	case errors.Is(err, segment.ErrDamaged):
-		return refuse(dir, "is damaged (%v): restore that file from a backup", err)
+		return dirError(dir, "is damaged (%v): restore that file from a backup", err)
 	}
 	return err
 }
@@ -129,14 +129,14 @@ func decodeNode(payload []byte) (Identity, error) {
 	return id, d.Finish()
 }
 
-// takeClean reads the clean-shutdown mark and removes it durably: from here on the
+// takeCleanMarker reads the clean-shutdown mark and removes it durably: from here on the
 // directory is in use. Its payload is the broker epoch, int64.
-func takeClean(fsys vfs.FS, dir string) (brokerEpoch int64, ok bool, err error) {
+func takeCleanMarker(fsys vfs.FS, dir string) (brokerEpoch int64, ok bool, err error) {
 	payload, err := segment.ReadFrame(fsys, dir+"/"+cleanFile, segment.KindClean)
 	if errors.Is(err, segment.ErrDamaged) {
 		payload = nil // a torn mark was never finished
 	} else if err != nil {
-		return 0, false, refuseFrame(dir, err)
+		return 0, false, dirFileError(dir, err)
 	}
 	if payload != nil {
 		d := segment.Decoder{Rest: payload}
@@ -151,6 +151,6 @@ func takeClean(fsys vfs.FS, dir string) (brokerEpoch int64, ok bool, err error) 
 	return brokerEpoch, ok, fsys.SyncDir(dir)
 }
 
-func writeClean(fsys vfs.FS, dir string, brokerEpoch int64) error {
+func writeCleanMarker(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	return segment.WriteFrame(fsys, dir+"/"+cleanFile, segment.KindClean, binary.BigEndian.AppendUint64(nil, uint64(brokerEpoch)))
 }

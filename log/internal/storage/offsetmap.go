@@ -19,9 +19,9 @@ import (
 // Open addressing, linear probing, at most seven eighths full. It doubles up to its
 // limit; while it does, the old table is there too, half as large.
 type offsetMap struct {
-	slots []mapSlot
-	used  int
-	most  int // slots at most
+	slots    []mapSlot
+	used     int
+	maxSlots int // slots at most
 }
 
 type mapSlot struct {
@@ -31,17 +31,17 @@ type mapSlot struct {
 
 const (
 	mapSlotBytes = 24
-	mapFirst     = 1 << 10 // slots of a new map, at least
+	minMapSlots  = 1 << 10 // slots of a new map, at least
 )
 
 // newOffsetMap is a map that takes up to so many bytes.
 func newOffsetMap(limitBytes int64) *offsetMap {
-	most := max(int(limitBytes/mapSlotBytes), mapFirst)
+	most := max(int(limitBytes/mapSlotBytes), minMapSlots)
 	first := most
-	for first >= 2*mapFirst {
+	for first >= 2*minMapSlots {
 		first /= 2
 	}
-	return &offsetMap{slots: make([]mapSlot, first), most: most}
+	return &offsetMap{slots: make([]mapSlot, first), maxSlots: most}
 }
 
 // put takes a key at an offset that is above all earlier ones. It is false if there
@@ -83,11 +83,11 @@ func (m *offsetMap) find(hash [16]byte) *mapSlot {
 }
 
 func (m *offsetMap) grow() bool {
-	if len(m.slots) >= m.most {
+	if len(m.slots) >= m.maxSlots {
 		return false
 	}
 	old := m.slots
-	m.slots = make([]mapSlot, min(2*len(old)+1, m.most))
+	m.slots = make([]mapSlot, min(2*len(old)+1, m.maxSlots))
 	for i := range old {
 		if old[i].next != 0 {
 			*m.find(old[i].hash) = old[i]

@@ -42,7 +42,7 @@ func (d *Disk) openLog(topicID [16]byte, partition int32, c Config, existed bool
 		return nil, fmt.Errorf("open log %v: %w", id, err)
 	}
 	d.logs[id] = l
-	d.keeper.tend(l)
+	d.housekeeper.watch(l)
 	return l, nil
 }
 
@@ -71,7 +71,7 @@ func (d *Disk) reserve(id TopicPartition) error {
 	return nil
 }
 
-func (d *Disk) forget(id TopicPartition) {
+func (d *Disk) unregister(id TopicPartition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.logs, id)
@@ -128,23 +128,23 @@ func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) e
 			return fmt.Errorf("quarantine log %v: %w", id, err)
 		}
 	}
-	if err := d.shut(id); err != nil {
+	if err := d.abandonLog(id); err != nil {
 		return fmt.Errorf("quarantine log %v: %w", id, err)
 	}
-	defer d.forget(id)
-	kept, err := d.setAside(d.dirOf(id).path, id.fileName(""))
+	defer d.unregister(id)
+	kept, err := d.quarantine(d.dirOf(id).path, id.fileName(""))
 	if err != nil {
 		return fmt.Errorf("quarantine log %v: %w", id, d.ioError(err))
 	}
-	if err := d.commit.forget(id); err != nil {
+	if err := d.commit.void(id); err != nil {
 		return fmt.Errorf("quarantine log %v: %w", id, d.ioError(err))
 	}
 	d.o.Logger.Warn("partition moved to quarantine", "log", id.String(), "kept", kept, "reason", reason)
 	return nil
 }
 
-// shut closes a log without saving anything, and keeps it reserved.
-func (d *Disk) shut(id TopicPartition) error {
+// abandonLog closes a log without saving anything, and keeps it reserved.
+func (d *Disk) abandonLog(id TopicPartition) error {
 	d.mu.Lock()
 	l := d.logs[id]
 	d.mu.Unlock()
@@ -202,10 +202,10 @@ func (d *Disk) DeleteLog(topicID [16]byte, partition int32) error {
 	if d.journal != nil {
 		defer d.journal.Release(journal.Key(id)) // at the latest: what cannot be renamed must not fill the journal
 	}
-	if err := d.shut(id); err != nil {
+	if err := d.abandonLog(id); err != nil {
 		return fmt.Errorf("delete log %v: %w", id, err)
 	}
-	defer d.forget(id)
+	defer d.unregister(id)
 	if err := d.deleteDir(id); err != nil {
 		return fmt.Errorf("delete log %v: %w", id, d.ioError(err))
 	}
@@ -230,7 +230,7 @@ func (d *Disk) deleteDir(id TopicPartition) error {
 	}
 	// A replay that finds no directory passes over the log; one that is made again
 	// under this name must not get what was in this one.
-	if err := d.commit.forget(id); err != nil {
+	if err := d.commit.void(id); err != nil {
 		return err
 	}
 	if err := d.o.FS.RemoveAll(dir + deletedSuffix); err != nil {
@@ -261,13 +261,13 @@ func (d *Disk) DeleteTopics(topics []DeletedTopic) error {
 			if d.journal != nil {
 				d.journal.Release(journal.Key(id))
 			}
-			d.forget(id)
+			d.unregister(id)
 		}
 	}()
 	for _, t := range topics {
 		for p := range t.Partitions {
 			id := TopicPartition{t.ID, p}
-			if err := d.shut(id); err != nil {
+			if err := d.abandonLog(id); err != nil {
 				return fmt.Errorf("delete log %v: %w", id, err)
 			}
 			ids = append(ids, id)
@@ -299,7 +299,7 @@ func (d *Disk) deleteTopicDirs(topics []DeletedTopic, ids []TopicPartition) erro
 			d.journal.Release(journal.Key(id))
 		}
 	}
-	if err := d.commit.forget(ids...); err != nil {
+	if err := d.commit.void(ids...); err != nil {
 		return err
 	}
 	for _, dir := range gone {

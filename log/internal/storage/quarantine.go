@@ -14,8 +14,8 @@ import (
 // What does not fit is never deleted: it goes to quarantine/, under a name that
 // says where it came from, and a person decides. Nothing ever reads it back.
 
-// keepName is a free name in quarantine/.
-func (d *Disk) keepName(what string) (string, error) {
+// quarantinePath is a free name in quarantine/.
+func (d *Disk) quarantinePath(what string) (string, error) {
 	name := d.o.Dir + "/" + quarantineDir + "/" + what
 	for i := 0; ; i++ {
 		try := name
@@ -30,9 +30,9 @@ func (d *Disk) keepName(what string) (string, error) {
 	}
 }
 
-// setAside moves a file or directory to quarantine/, durably.
-func (d *Disk) setAside(name, what string) (kept string, err error) {
-	kept, err = d.keepName(what)
+// quarantine moves a file or directory to quarantine/, durably.
+func (d *Disk) quarantine(name, what string) (kept string, err error) {
+	kept, err = d.quarantinePath(what)
 	if err != nil {
 		return "", err
 	}
@@ -45,10 +45,10 @@ func (d *Disk) setAside(name, what string) (kept string, err error) {
 	return kept, d.o.FS.SyncDir(path.Dir(name))
 }
 
-// copyAside copies what stands in a file from a position on to quarantine/,
+// quarantineTail copies what stands in a file from a position on to quarantine/,
 // durably.
-func (d *Disk) copyAside(from vfs.File, pos, size int64, what string) (kept string, err error) {
-	kept, err = d.keepName(what)
+func (d *Disk) quarantineTail(from vfs.File, pos, size int64, what string) (kept string, err error) {
+	kept, err = d.quarantinePath(what)
 	if err != nil {
 		return "", err
 	}
@@ -122,7 +122,7 @@ func (d *Disk) isDir(name string) bool {
 }
 
 func (d *Disk) moveStray(name, what string) error {
-	kept, err := d.setAside(name, "stray-"+what)
+	kept, err := d.quarantine(name, "stray-"+what)
 	if err != nil {
 		return onDisk("move stray entry", err)
 	}

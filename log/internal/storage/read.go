@@ -23,19 +23,19 @@ type reader struct {
 }
 
 // newView returns a view that has no segment yet. Requires mu.
-func (rd *reader) newView() *view { return &view{log: rd.log, gen: rd.removals, swaps: rd.swaps} }
+func (rd *reader) newView() *view { return &view{log: rd.log, removals: rd.removals, swaps: rd.swaps} }
 
 // view is what a reader takes of a log under mu: one segment as it was then.
 type view struct {
-	log     *Log
-	gen     int
-	swaps   int
-	handle  *handle
-	own     handle // of the end, where no other is needed: not one of the cache's
-	size    int64  // bytes of the segment that may be read
-	end     int64  // offset after them
-	suspect int64  // bytes below it are checked when they are read
-	entries []segment.OffsetEntry
+	log         *Log
+	removals    int
+	swaps       int
+	handle      *handle
+	own         handle // of the end, where no other is needed: not one of the cache's
+	size        int64  // bytes of the segment that may be read
+	end         int64  // offset after them
+	verifyBelow int64  // bytes below it are checked when they are read
+	entries     []segment.OffsetEntry
 }
 
 // Read returns whole batches from the one that holds offset on, all of whose
@@ -69,11 +69,11 @@ func (rd *reader) read(room Room, offset int64, maxBytes int, upTo int64) ([]byt
 		}
 		v.release()
 		if err != nil {
-			if v.handle == &v.own && (errors.Is(err, fs.ErrClosed) || err == errStay) {
+			if v.handle == &v.own && (errors.Is(err, fs.ErrClosed) || err == errNeedsHandle) {
 				atEnd = false
 				continue
 			}
-			if err = v.explain(err); errors.Is(err, errMoved) {
+			if err = v.classify(err); errors.Is(err, errReplaced) {
 				continue
 			}
 			return nil, nil, err
@@ -95,7 +95,7 @@ func (rd *reader) read(room Room, offset int64, maxBytes int, upTo int64) ([]byt
 func (rd *reader) view(offset, upTo int64, atEnd bool) (*view, error) {
 	for {
 		v, err := rd.tryView(offset, upTo, atEnd)
-		if !errors.Is(err, errMoved) {
+		if !errors.Is(err, errReplaced) {
 			return v, err
 		}
 	}
@@ -109,9 +109,9 @@ func (rd *reader) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 	v := rd.newView()
 	if err == nil && offset >= start && offset < end {
 		s = rd.log.segments[segmentAt(rd.log.segments, offset)]
-		v.size, v.end, v.suspect = s.Size, s.End, s.Size
+		v.size, v.end, v.verifyBelow = s.Size, s.End, s.Size
 		if s == rd.log.lastSegment() {
-			v.suspect = s.fresh
+			v.verifyBelow = s.trustedFrom
 			if atEnd && rd.log.commit.active != nil {
 				v.own = handle{seg: s, file: rd.log.commit.active}
 				v.handle, v.entries = &v.own, s.index.Offsets
@@ -131,7 +131,7 @@ func (rd *reader) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 	}
 	var x *segment.Index
 	if v.handle, x, err = rd.open(s); err != nil {
-		return nil, v.explain(err)
+		return nil, v.classify(err)
 	}
 	v.entries = x.Offsets
 	return v, nil
@@ -145,7 +145,7 @@ func (v *view) release() {
 }
 
 // open opens a segment that was one of the log's a moment ago, with its index, or is
-// errMoved.
+// errReplaced.
 func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
 	h, err := rd.openFile(s)
 	if err != nil {
@@ -160,7 +160,7 @@ func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
 }
 
 // openFile opens a segment that was one of the log's a moment ago. If it is none any
-// more it is errMoved: the file under its name may be another's. A handle that was got
+// more it is errReplaced: the file under its name may be another's. A handle that was got
 // while the segment was there stays right, see swap.
 func (rd *reader) openFile(s *logSegment) (*handle, error) {
 	h, err := rd.log.disk.handles.acquire(s)
@@ -171,7 +171,7 @@ func (rd *reader) openFile(s *logSegment) (*handle, error) {
 		rd.log.disk.handles.drop(s)
 		rd.log.disk.handles.release(h)
 	}
-	return nil, errMoved
+	return nil, errReplaced
 }
 
 // segmentAt is the last segment that begins at or before an offset.
@@ -188,9 +188,9 @@ func segmentAt(segments []*logSegment, offset int64) int {
 	return lo
 }
 
-// explain turns what a reader stumbled over into what it means: a segment that was
+// classify turns what a reader stumbled over into what it means: a segment that was
 // deleted or cut meanwhile, or damage.
-func (v *view) explain(err error) error {
+func (v *view) classify(err error) error {
 	var damage *CorruptError
 	if !errors.As(err, &damage) && !errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, io.EOF) &&
 		!errors.Is(err, io.ErrUnexpectedEOF) && !isGone(err) {
@@ -198,7 +198,7 @@ func (v *view) explain(err error) error {
 	}
 	l := v.log
 	l.mu.Lock()
-	changed, moved := l.reader.removals != v.gen, l.reader.swaps != v.swaps
+	changed, moved := l.reader.removals != v.removals, l.reader.swaps != v.swaps
 	broken := l.usable()
 	l.mu.Unlock()
 	switch {
@@ -207,7 +207,7 @@ func (v *view) explain(err error) error {
 	case changed:
 		return fmt.Errorf("%w: the log was cut meanwhile", ErrOffsetOutOfRange)
 	case moved:
-		return errMoved
+		return errReplaced
 	case damage != nil:
 		return l.markDamaged(damage)
 	}
@@ -324,7 +324,7 @@ func (v *view) verify(data []byte, pos int64) error {
 			return &CorruptError{File: v.handle.file.Name(), Position: pos + int64(at), Durable: v.end,
 				Cause: fmt.Errorf("%w: offset %d", segment.ErrBadBatch, base)}
 		}
-		if pos+int64(at) < v.suspect {
+		if pos+int64(at) < v.verifyBelow {
 			if sum, want := record.Checksum(b[:size]), binary.BigEndian.Uint32(b[17:]); sum != want {
 				return &CorruptError{File: v.handle.file.Name(), Position: pos + int64(at), Durable: v.end,
 					Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum, base, want)}

@@ -43,23 +43,23 @@ type Recovery struct {
 // Everything that is kept is synced before the log opens: after a mere kill the
 // bytes are there, but only in the kernel's memory.
 type recovery struct {
-	l       *Log
-	fsys    vfs.FS
-	bases   []int64 // of the .log files found, ordered
-	sizes   map[int64]int64
-	cp      *segment.Checkpoint // nil: none that can be used
-	start   int64               // as the file log-start has it
-	durable int64               // everything below is known to be on the disk
-	guessed bool                // producers began with nothing, behind deleted records
+	l                *Log
+	fsys             vfs.FS
+	bases            []int64 // of the .log files found, ordered
+	sizes            map[int64]int64
+	cp               *segment.Checkpoint // nil: none that can be used
+	start            int64               // as the file log-start has it
+	durable          int64               // everything below is known to be on the disk
+	producersPartial bool                // producers began with nothing, behind deleted records
 
-	changed   bool            // names of segments changed, which the directory's sync has yet to keep
-	accepted  bool            // the operator accepts that a log without files begins empty
-	noEpochs  bool            // the file leader-epochs is missing
-	epochs    []byte          // what it holds
-	lastEpoch int32           // of the batch read last
-	journal   []journal.Entry // nil but while the journal is replayed
-	known     int64           // everything below was durable, as the journal has or had it
-	report    Recovery
+	changed        bool            // names of segments changed, which the directory's sync has yet to keep
+	accepted       bool            // the operator accepts that a log without files begins empty
+	noEpochs       bool            // the file leader-epochs is missing
+	epochs         []byte          // what it holds
+	lastEpoch      int32           // of the batch read last
+	journal        []journal.Entry // nil but while the journal is replayed
+	journalDurable int64           // everything below was durable, as the journal has or had it
+	report         Recovery
 }
 
 // openLog recovers a log, or makes it if it did not exist.
@@ -83,7 +83,7 @@ func (l *Log) recover(entries []journal.Entry) error {
 	r := &recovery{l: l, fsys: l.disk.o.FS, sizes: map[int64]int64{}, lastEpoch: -1, journal: entries}
 	l.producers = newProducerTable()
 	for _, step := range []func() error{
-		r.resumeSwap, r.list, r.truth, r.loadCheckpoint, r.first, r.compare, r.expect, r.build, r.scan, r.replay, r.finish,
+		r.resumeSwap, r.list, r.loadStartAndEpochs, r.loadCheckpoint, r.ensureSegment, r.checkCheckpoint, r.applyJournalBounds, r.buildSegments, r.scan, r.replay, r.finish,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -124,31 +124,31 @@ func (r *recovery) list() error {
 	return nil
 }
 
-// truth reads log start and leader epochs; what is damaged there cannot be
+// loadStartAndEpochs reads log start and leader epochs; what is damaged there cannot be
 // rebuilt.
-func (r *recovery) truth() error {
+func (r *recovery) loadStartAndEpochs() error {
 	start, err := r.l.dir.readOffset(startFile, segment.KindStart)
 	if err == nil && start < 0 {
 		err = segment.ErrDamaged
 	}
 	if err != nil {
-		return r.refuse(startFile, err)
+		return r.corrupt(startFile, err)
 	}
 	r.start, r.l.start = start, start
 	payload, err := r.l.dir.read(epochsFile, segment.KindEpochs)
 	if err != nil {
-		return r.refuse(epochsFile, err)
+		return r.corrupt(epochsFile, err)
 	}
 	if payload != nil {
 		if r.l.epochs.history, err = decodeEpochs(payload); err != nil {
-			return r.refuse(epochsFile, err)
+			return r.corrupt(epochsFile, err)
 		}
 	}
 	r.epochs, r.noEpochs = payload, payload == nil
 	return r.readDurable()
 }
 
-func (r *recovery) refuse(name string, err error) error {
+func (r *recovery) corrupt(name string, err error) error {
 	if errors.Is(err, segment.ErrDamaged) {
 		return &CorruptError{File: r.l.dir.file(name), Durable: r.l.start, Cause: err}
 	}
@@ -162,14 +162,14 @@ func (r *recovery) loadCheckpoint() error {
 		r.cp, err = decodeCheckpoint(payload)
 	}
 	if err != nil {
-		return r.setAside(checkpointFile, err)
+		return r.quarantineCache(checkpointFile, err)
 	}
 	return nil
 }
 
-// setAside moves a cache that cannot be used to quarantine/. Errors of the disk
+// quarantineCache moves a cache that cannot be used to quarantine/. Errors of the disk
 // stay errors.
-func (r *recovery) setAside(name string, cause error) error {
+func (r *recovery) quarantineCache(name string, cause error) error {
 	if !segment.IsUndecodable(cause) {
 		return cause
 	}
@@ -180,14 +180,14 @@ func (r *recovery) setAside(name string, cause error) error {
 	return nil
 }
 
-// first finds the first segment, or makes that of a new log.
-func (r *recovery) first() error {
+// ensureSegment finds the first segment, or makes that of a new log.
+func (r *recovery) ensureSegment() error {
 	switch {
 	case len(r.bases) > 0:
 		r.l.start = max(r.l.start, r.bases[0])
-		return r.withdrawAcceptance()
+		return r.removeAcceptFile()
 	case r.accepted:
-		if err := r.accept(); err != nil {
+		if err := r.acceptLoss(); err != nil {
 			return err
 		}
 	case r.cp != nil:
@@ -198,7 +198,7 @@ func (r *recovery) first() error {
 	if err := r.create(r.l.start); err != nil {
 		return err
 	}
-	return r.withdrawAcceptance()
+	return r.removeAcceptFile()
 }
 
 // create makes an empty segment, durably.
@@ -223,8 +223,8 @@ func (r *recovery) missing(base int64, what string) error {
 	}
 }
 
-// compare looks whether the disk still holds what the checkpoint says it does.
-func (r *recovery) compare() error {
+// checkCheckpoint looks whether the disk still holds what the checkpoint says it does.
+func (r *recovery) checkCheckpoint() error {
 	if n := len(r.bases); n > 1 {
 		r.durable = max(r.durable, r.bases[n-2]) // invariant 3 of Log
 	}
@@ -249,8 +249,8 @@ func (r *recovery) compare() error {
 	return nil
 }
 
-// build makes the segments as far as they are known without reading them.
-func (r *recovery) build() error {
+// buildSegments makes the segments as far as they are known without reading them.
+func (r *recovery) buildSegments() error {
 	known := map[int64]*segment.Info{}
 	if r.cp != nil {
 		for i := range r.cp.Segments {
@@ -294,7 +294,7 @@ func (r *recovery) summarize(s *logSegment) error {
 	defer f.Close()
 	x, old, err := r.l.indexes.loadOrRebuild(s, f, func(producers []byte) error {
 		err := segment.WriteFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers, producers)
-		if passes(err) {
+		if isTransient(err) {
 			return nil
 		}
 		return onDisk("write producer snapshot", err)
@@ -355,20 +355,20 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	return nil
 }
 
-// accept takes the emptiness of a log that had records for right: the operator says so,
+// acceptLoss takes the emptiness of a log that had records for right: the operator says so,
 // or a reset was interrupted. What else is known of them goes.
-func (r *recovery) accept() error {
+func (r *recovery) acceptLoss() error {
 	r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
-	r.cp, r.known, r.durable = nil, 0, 0
+	r.cp, r.journalDurable, r.durable = nil, 0, 0
 	if err := r.fsys.Remove(r.l.dir.file(durableFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove "+durableFile, err)
 	}
 	return r.l.dir.removeCheckpoint()
 }
 
-// withdrawAcceptance removes that file once it has had its effect: it is not meant for
+// removeAcceptFile removes that file once it has had its effect: it is not meant for
 // the next loss.
-func (r *recovery) withdrawAcceptance() error {
+func (r *recovery) removeAcceptFile() error {
 	if !r.accepted {
 		return nil
 	}

@@ -13,14 +13,14 @@ import (
 
 // scan reads what is not known, and cuts the log where no batch is any more.
 func (r *recovery) scan() error {
-	first, err := r.begin()
+	first, err := r.scanStart()
 	if err != nil {
 		return err
 	}
 	for i := first; i < len(r.l.segments); i++ {
 		s := r.l.segments[i]
 		if i > first {
-			if err := r.between(s); err != nil {
+			if err := r.enterSegment(s); err != nil {
 				return err
 			}
 		}
@@ -47,12 +47,12 @@ func (r *recovery) scan() error {
 // deletion has left only some.
 func (r *recovery) skip(to int64) {
 	r.l.logState = newLogState(to, newProducerTable())
-	r.guessed = true
+	r.producersPartial = true
 }
 
-// begin decides from which segment on batches are read, and sets the producers as
+// scanStart decides from which segment on batches are read, and sets the producers as
 // they were there.
-func (r *recovery) begin() (first int, err error) {
+func (r *recovery) scanStart() (first int, err error) {
 	l := r.l
 	if r.cp != nil {
 		l.producers, l.end, err = decodeProducers(r.cp.Producers)
@@ -66,14 +66,14 @@ func (r *recovery) begin() (first int, err error) {
 	}
 	first = max(0, len(l.segments)-2)
 	for ; first >= 0; first-- {
-		if found, err := r.snapshot(l.segments[first]); err != nil {
+		if found, err := r.loadSnapshot(l.segments[first]); err != nil {
 			return 0, err
 		} else if found {
 			break
 		}
 	}
 	if first < 0 { // nothing is known of producers before the first segment
-		first, r.guessed = 0, l.segments[0].Base > 0
+		first, r.producersPartial = 0, l.segments[0].Base > 0
 	}
 	for _, s := range l.segments[first:] { // they are read anew, with all that is kept in memory
 		s.End, s.Size, s.MaxMs, s.Aborted, s.index = s.Base, 0, -1, 0, segment.NewIndex()
@@ -82,8 +82,8 @@ func (r *recovery) begin() (first int, err error) {
 	return first, nil
 }
 
-// snapshot reads the producers as they were before a segment, if it has a snapshot.
-func (r *recovery) snapshot(s *logSegment) (found bool, err error) {
+// loadSnapshot reads the producers as they were before a segment, if it has a snapshot.
+func (r *recovery) loadSnapshot(s *logSegment) (found bool, err error) {
 	payload, err := segment.ReadFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers)
 	if err == nil && payload == nil {
 		return false, nil
@@ -97,20 +97,20 @@ func (r *recovery) snapshot(s *logSegment) (found bool, err error) {
 		}
 	}
 	if err != nil {
-		return false, r.setAside(segment.Name(s.Base)+segment.SnapshotSuffix, err)
+		return false, r.quarantineCache(segment.Name(s.Base)+segment.SnapshotSuffix, err)
 	}
 	r.l.producers = t
 	r.l.txns.fromProducers(t)
 	return true, nil
 }
 
-// between is at a segment's first offset. Producers that were only read from what
+// enterSegment is at a segment's first offset. Producers that were only read from what
 // deletion has left are better known by the segment's snapshot, if it has one; the
 // others have it written.
-func (r *recovery) between(s *logSegment) error {
-	if r.guessed {
-		found, err := r.snapshot(s)
-		r.guessed = !found
+func (r *recovery) enterSegment(s *logSegment) error {
+	if r.producersPartial {
+		found, err := r.loadSnapshot(s)
+		r.producersPartial = !found
 		if found || err != nil {
 			return err
 		}
@@ -147,17 +147,17 @@ func (r *recovery) scanSegment(s *logSegment) (cause, err error) {
 			return nil, fmt.Errorf("read %s: %w", f.Name(), err)
 		}
 		r.report.Scanned += int64(h.Size())
-		if err := r.epoch(&h); err != nil {
+		if err := r.checkEpoch(&h); err != nil {
 			return err, nil
 		}
 		r.l.apply(s, &h, marker, interval, nowMs)
 	}
 }
 
-// epoch checks a batch's leader epoch, which the checksum does not cover: epochs
+// checkEpoch checks a batch's leader epoch, which the checksum does not cover: epochs
 // rise, and each is in the file leader-epochs before the first batch of it is
 // written. Only where that file is missing are they taken from the batches.
-func (r *recovery) epoch(h *record.Header) error {
+func (r *recovery) checkEpoch(h *record.Header) error {
 	if h.LastOffset() < r.l.start {
 		return nil // the file does not reach back to deleted records
 	}
@@ -182,7 +182,7 @@ func (r *recovery) cut(i int, cause error) error {
 	}
 	r.report.CutAt, r.changed = l.end, true
 	for k := len(l.segments) - 1; k > i; k-- {
-		if err := r.moveSegment(l.segments[k]); err != nil {
+		if err := r.quarantineSegment(l.segments[k]); err != nil {
 			return err
 		}
 	}
@@ -198,12 +198,12 @@ func (r *recovery) cut(i int, cause error) error {
 	return nil
 }
 
-// moveSegment sets a whole segment aside; its caches go.
-func (r *recovery) moveSegment(s *logSegment) error {
+// quarantineSegment sets a whole segment aside; its caches go.
+func (r *recovery) quarantineSegment(s *logSegment) error {
 	if r.sizes[s.Base] == 0 {
 		return r.l.dir.removeSegment(s.path)
 	}
-	kept, err := r.l.disk.setAside(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
+	kept, err := r.l.disk.quarantine(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
 	if err != nil {
 		return onDisk("set aside segment", err)
 	}
@@ -222,7 +222,7 @@ func (r *recovery) cutTail(s *logSegment) error {
 	if err != nil {
 		return onDisk("open segment", err)
 	}
-	kept, err := r.l.disk.copyAside(f, s.Size, size, fmt.Sprintf("%s-at-%d", r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix), s.Size))
+	kept, err := r.l.disk.quarantineTail(f, s.Size, size, fmt.Sprintf("%s-at-%d", r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix), s.Size))
 	if err == nil {
 		err = f.Truncate(s.Size)
 	}
@@ -244,7 +244,7 @@ func (r *recovery) finish() error {
 			return err
 		}
 		for _, s := range l.segments {
-			if err := r.moveSegment(s); err != nil {
+			if err := r.quarantineSegment(s); err != nil {
 				return err
 			}
 		}
@@ -259,8 +259,8 @@ func (r *recovery) finish() error {
 	}
 	l.commit.reset(l.end)
 	l.compactor.recoveredEnd = l.end
-	l.lastSegment().fresh = l.lastSegment().Size
-	if err := r.settleEpochs(); passes(err) {
+	l.lastSegment().trustedFrom = l.lastSegment().Size
+	if err := r.trimEpochs(); isTransient(err) {
 		return nil // without a checkpoint they are settled at the next start
 	} else if err != nil {
 		return err
@@ -271,13 +271,13 @@ func (r *recovery) finish() error {
 	case r.report.Scanned == 0 && r.unchanged() && (r.cp != nil || isNew):
 		l.checkpointer.lastEnd, l.checkpointer.lastTime = l.end, time.Now()
 		err = l.checkpointer.writeSegmentCaches()
-	case l.disk.settled && r.unchanged() && len(l.segments) == 1 && r.report.Scanned < laterCheckpoint:
-		l.checkpointer.lastEnd, l.checkpointer.lastTime = -1, time.Now().Add(rand.N(time.Duration(l.disk.held+1)*checkpointSpacing))
+	case l.disk.volumeSynced && r.unchanged() && len(l.segments) == 1 && r.report.Scanned < deferCheckpointBytes:
+		l.checkpointer.lastEnd, l.checkpointer.lastTime = -1, time.Now().Add(rand.N(time.Duration(l.disk.partitionsAtStart+1)*checkpointSpacing))
 		return nil
 	default:
 		err = l.checkpointer.save()
 	}
-	if passes(err) {
+	if isTransient(err) {
 		return nil // a full disk must not keep a log from opening
 	} else if err != nil {
 		return err
@@ -289,8 +289,8 @@ func (r *recovery) finish() error {
 // A checkpoint takes three syncs, which thousands of partitions that are read in no time
 // do not have a start wait for. The keeper writes those, one after the other.
 const (
-	laterCheckpoint   = 1 << 20 // bytes that were read for want of one
-	checkpointSpacing = 100 * time.Millisecond
+	deferCheckpointBytes = 1 << 20 // bytes that were read for want of one
+	checkpointSpacing    = 100 * time.Millisecond
 )
 
 // unchanged reports whether recovery has left the log as it was found.
@@ -300,7 +300,7 @@ func (r *recovery) unchanged() bool {
 
 // sync makes durable what was read. Files that the checkpoint covers are.
 func (r *recovery) sync() error {
-	if r.unchanged() && (r.l.disk.settled || r.l.disk.clean && r.report.Scanned == 0) {
+	if r.unchanged() && (r.l.disk.volumeSynced || r.l.disk.clean && r.report.Scanned == 0) {
 		return nil
 	}
 	for _, s := range r.l.segments {
@@ -321,8 +321,8 @@ func (r *recovery) sync() error {
 	return nil
 }
 
-// settleEpochs removes epochs of what was cut or deleted.
-func (r *recovery) settleEpochs() error {
+// trimEpochs removes epochs of what was cut or deleted.
+func (r *recovery) trimEpochs() error {
 	l := r.l
 	c := l.epochs.history.cutEnd(l.end + 1).cutStart(l.start)
 	l.epochs.history = c

@@ -18,10 +18,10 @@ import (
 func readJournal(fsys vfs.FS, dir string) (*journal.Contents, error) {
 	j, err := journal.Read(fsys, dir)
 	if errors.Is(err, segment.ErrDamaged) {
-		return nil, refuse(dir, "has a damaged journal (%v): acknowledged batches are in it; restore the directory from a backup, "+
+		return nil, dirError(dir, "has a damaged journal (%v): acknowledged batches are in it; restore the directory from a backup, "+
 			"or move %s away to start with what the partitions themselves hold", err, journal.Dir)
 	}
-	return j, refuseFrame(dir, err)
+	return j, dirFileError(dir, err)
 }
 
 // replayJournal puts back into segments what they have lost of the journal, and
@@ -84,18 +84,18 @@ func (d *Disk) takeReplayed(id TopicPartition, c *Config) *Log {
 	return l
 }
 
-// expect learns from the journal what the segments must have: everything below an
+// applyJournalBounds learns from the journal what the segments must have: everything below an
 // entry that does not go on where the one before ended.
-func (r *recovery) expect() error {
+func (r *recovery) applyJournalBounds() error {
 	end := int64(-1)
 	for i := range r.journal {
 		e := &r.journal[i]
 		if e.Base > end && !e.InLastRound {
-			r.known = max(r.known, e.Base)
+			r.journalDurable = max(r.journalDurable, e.Base)
 		}
 		end = e.End
 	}
-	r.durable = max(r.durable, r.known)
+	r.durable = max(r.durable, r.journalDurable)
 	return nil
 }
 
@@ -116,8 +116,8 @@ var errShort = errors.New("the segments end before what was durable")
 func (r *recovery) replay() (err error) {
 	l := r.l
 	s := l.lastSegment()
-	if l.end < r.known {
-		return &CorruptError{File: s.path + segment.LogSuffix, Position: s.Size, Durable: r.known, Cause: errShort}
+	if l.end < r.journalDurable {
+		return &CorruptError{File: s.path + segment.LogSuffix, Position: s.Size, Durable: r.journalDurable, Cause: errShort}
 	}
 	var f vfs.File
 	defer func() {
@@ -167,7 +167,7 @@ func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, err
 				return f, &CorruptError{File: journal.Dir, Durable: l.end, Cause: err}
 			}
 		}
-		if err := r.epoch(&h); err != nil {
+		if err := r.checkEpoch(&h); err != nil {
 			return f, &CorruptError{File: journal.Dir, Durable: l.end, Cause: err}
 		}
 		if f == nil {
@@ -188,9 +188,9 @@ func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, err
 // readDurable reads it: the log stays out of service until its directory is
 // restored.
 func (r *recovery) readDurable() (err error) {
-	if r.known, err = r.l.dir.readOffset(durableFile, segment.KindDurable); err != nil {
-		return r.refuse(durableFile, err)
+	if r.journalDurable, err = r.l.dir.readOffset(durableFile, segment.KindDurable); err != nil {
+		return r.corrupt(durableFile, err)
 	}
-	r.durable = max(r.durable, r.known)
+	r.durable = max(r.durable, r.journalDurable)
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 // TestReplay puts journals against segments that went on, stayed behind, or are not
 // what they were.
 func TestReplay(t *testing.T) {
-	forget := journalEntry{kind: entryForget, log: TopicPartition{topic, 0}, epoch: -1, base: -1}
+	forget := journalEntry{kind: entryVoid, log: TopicPartition{topic, 0}, epoch: -1, base: -1}
 	rounds := func(entries ...journalEntry) (list []testRound) {
 		for i, e := range entries {
 			list = append(list, testRound{uint64(i + 1), 1, []journalEntry{e}})
@@ -233,7 +233,7 @@ type testRound struct {
 // write what package journal never would.
 const (
 	recordHeader, entryHeader = 40, 37
-	entryBatches, entryForget = 1, 2
+	entryBatches, entryVoid   = 1, 2
 )
 
 var goldenSalt = [8]byte{1, 2, 3, 4, 5, 6, 7, 8}
@@ -283,7 +283,7 @@ func setChecksum(b []byte) {
 // goldenRecord returns a record with an entry of each kind.
 func goldenRecord() []byte {
 	id := TopicPartition{topic, 3}
-	return testRound{7, 5, []journalEntry{{entryBatches, id, 4, 1000, plainBatch("x")}, {entryForget, id, -1, -1, nil}}}.encode()
+	return testRound{7, 5, []journalEntry{{entryBatches, id, 4, 1000, plainBatch("x")}, {entryVoid, id, -1, -1, nil}}}.encode()
 }
 
 // batchAt is a batch of one value as the log has it at an offset.

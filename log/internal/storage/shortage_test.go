@@ -133,7 +133,7 @@ func appendAsClients(t *testing.T, l *Log, batch []byte) {
 		} else if !errors.Is(err, ErrShortage) {
 			t.Fatal(err)
 		}
-		time.Sleep(sparePause)
+		time.Sleep(reclaimPause)
 	}
 	t.Fatal("the shortage does not pass")
 }

@@ -60,19 +60,19 @@ func (c *committer) stage(l *Log, planned []plannedBatch, batches []byte, origin
 	l.commit.stagedEnd = last.LastOffset() + 1
 }
 
-// takes decides for a round in which that many logs have all their appends staged.
-func (c *committer) takes(staged int) bool {
+// shouldJournal decides for a round in which that many logs have all their appends staged.
+func (c *committer) shouldJournal(staged int) bool {
 	from := journalFrom
 	switch {
 	case c.journal.Disabled() || staged == 0: // a round that only tells changes no mind
 		return false
 	case c.d.o.Journal == JournalOn:
 		from = 1
-	case c.staying:
+	case c.journaling:
 		from = journalStay
 	}
-	c.staying = staged >= from
-	return c.staying
+	c.journaling = staged >= from
+	return c.journaling
 }
 
 // newJournal returns the disk's journal.
@@ -80,46 +80,46 @@ func newJournal(d *Disk) *journal.Journal {
 	return journal.New(journal.Options{
 		FS: d.o.FS, DataDir: d.o.Dir, FileBytes: d.o.JournalFileBytes, Files: d.o.JournalFiles,
 		Eager: d.o.Journal == JournalOn, Logger: d.o.Logger,
-		Wake:      func() { d.settle.poke() },
+		Wake:      func() { d.flusher.notify() },
 		HasSpace:  func(bytes int64) bool { return d.free.Load() >= d.o.MinFreeBytes+uint64(bytes) },
-		Allocated: d.spend,
-		Transient: passes,
+		Allocated: d.consumeSpace,
+		Transient: isTransient,
 		Fail:      func(err error) { _ = d.fail(err) },
 	})
 }
 
-// forgetting is a caller who waits until no replay will find what the journal has
+// voidRequest is a caller who waits until no replay will find what the journal has
 // of some logs.
-type forgetting struct {
+type voidRequest struct {
 	ids  []TopicPartition
 	done chan error // of capacity 1
 }
 
-// maxForgotten bounds the logs of one forgetting, so that their entries fit into a
+// maxVoided bounds the logs of one forgetting, so that their entries fit into a
 // record of the smallest journal.
-const maxForgotten = 256
+const maxVoided = 256
 
-// forget voids all entries of some logs, durably, also those of appends that are on
+// void voids all entries of some logs, durably, also those of appends that are on
 // their way to the journal; who calls it makes sure that no further ones come. The
 // logs' segments are synced, or their directories are gone.
-func (c *committer) forget(ids ...TopicPartition) error {
+func (c *committer) void(ids ...TopicPartition) error {
 	if c.journal == nil {
 		return nil // replay has emptied it
 	}
-	for some := range slices.Chunk(ids, maxForgotten) {
-		if err := c.forgetSome(some); err != nil {
+	for some := range slices.Chunk(ids, maxVoided) {
+		if err := c.voidChunk(some); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *committer) forgetSome(ids []TopicPartition) error {
-	f := forgetting{ids, make(chan error, 1)}
+func (c *committer) voidChunk(ids []TopicPartition) error {
+	f := voidRequest{ids, make(chan error, 1)}
 	c.mu.Lock()
-	c.forgets = append(c.forgets, f)
+	c.voids = append(c.voids, f)
 	c.mu.Unlock()
-	c.poke()
+	c.notify()
 	select {
 	case err := <-f.done:
 		return err
@@ -128,17 +128,17 @@ func (c *committer) forgetSome(ids []TopicPartition) error {
 	}
 }
 
-// answer ends the wait of who needed the round.
-func answer(forgets []forgetting, err error) {
-	for _, f := range forgets {
+// finishVoids ends the wait of who needed the round.
+func finishVoids(voids []voidRequest, err error) {
+	for _, f := range voids {
 		f.done <- err
 	}
 }
 
-// voids adds what is to be forgotten to a record. What replay would not find
+// addVoids adds what is to be forgotten to a record. What replay would not find
 // anyway, nor find in this record, is left out.
-func (c *committer) voids(rec *journal.Record, forgets []forgetting, logs []roundLog) {
-	if len(forgets) == 0 {
+func (c *committer) addVoids(rec *journal.Record, voids []voidRequest, logs []roundLog) {
+	if len(voids) == 0 {
 		return
 	}
 	staged := make(map[TopicPartition]bool, len(logs))
@@ -147,7 +147,7 @@ func (c *committer) voids(rec *journal.Record, forgets []forgetting, logs []roun
 			staged[logs[i].log.id] = true
 		}
 	}
-	for _, f := range forgets {
+	for _, f := range voids {
 		for _, id := range f.ids {
 			if staged[id] || c.journal.IsLive(journal.Key(id)) {
 				rec.Void(journal.Key(id))

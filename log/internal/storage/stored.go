@@ -27,13 +27,13 @@ type Stored struct {
 	start int64 // where it begins in the segment
 }
 
-// errStay is that a batch stays in a file that its log may close at any time.
-var errStay = errors.New("the batch needs a file of its own")
+// errNeedsHandle is that a batch stays in a file that its log may close at any time.
+var errNeedsHandle = errors.New("the batch needs a file of its own")
 
 // stored leaves a batch in its file. The view is released when that is closed.
 func (v *view) stored(w *walker, start int64) (*Stored, error) {
 	if v.handle == &v.own {
-		return nil, errStay
+		return nil, errNeedsHandle
 	}
 	h, err := w.header(start)
 	if err != nil {
@@ -59,12 +59,12 @@ func (s *Stored) ReadAt(b []byte, at int64) (n int, err error) {
 	case n == len(b):
 		return n, io.EOF
 	}
-	return n, s.view.log.wrapError("read", s.view.explain(err))
+	return n, s.view.log.wrapError("read", s.view.classify(err))
 }
 
 // Check reads the batch once and looks for damage, as Log.Read does.
 func (s *Stored) Check() error {
-	if s.start >= s.view.suspect {
+	if s.start >= s.view.verifyBelow {
 		return nil
 	}
 	sum := crc32.New(segment.Castagnoli)
@@ -74,7 +74,7 @@ func (s *Stored) Check() error {
 	if sum.Sum32() == s.Header.CRC {
 		return nil
 	}
-	return s.view.log.wrapError("read", s.view.explain(&CorruptError{
+	return s.view.log.wrapError("read", s.view.classify(&CorruptError{
 		File: s.view.handle.file.Name(), Position: s.start, Durable: s.view.end,
 		Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum.Sum32(), s.Header.BaseOffset, s.Header.CRC),
 	}))

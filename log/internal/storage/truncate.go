@@ -42,7 +42,7 @@ func (l *Log) Reset(at int64) error {
 }
 
 // rewrite holds everybody off while the log's end goes back.
-func (l *Log) rewrite(doing string, change func(t *truncation) error) error {
+func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 	l.lockAll()
 	err := l.checkUsable()
 	if err == nil {
@@ -50,8 +50,8 @@ func (l *Log) rewrite(doing string, change func(t *truncation) error) error {
 	}
 	l.unlockAll()
 	l.disk.commit.add(l) // it may have passed over the log meanwhile
-	l.disk.keeper.tend(l)
-	return l.wrapError(doing, err)
+	l.disk.housekeeper.watch(l)
+	return l.wrapError(op, err)
 }
 
 // truncation moves a log's end backwards. It exists only inside rewrite, so all its
@@ -64,7 +64,7 @@ func (t *truncation) leaveJournal() error {
 	if err := t.log.commit.syncNow(); err != nil {
 		return err
 	}
-	return t.log.disk.commit.forget(t.log.id)
+	return t.log.disk.commit.void(t.log.id)
 }
 
 func (t *truncation) truncateTo(to int64) error {
@@ -85,20 +85,20 @@ func (t *truncation) truncateTo(to int64) error {
 	t.log.commit.closeActive()
 	for i := len(segments) - 1; segments[i] != s; i-- {
 		if err := t.log.dir.dropSegment(segments[i]); err != nil {
-			return final(err)
+			return fatalError(err)
 		}
 	}
 	if err := t.log.dir.truncateSegment(s, pos); err != nil {
-		return final(err)
+		return fatalError(err)
 	}
 	if err := t.reload(); err != nil {
-		return final(err)
+		return fatalError(err)
 	}
 	return t.log.epochs.truncate()
 }
 
-// final keeps a full disk from excusing a change that was left half done.
-func final(err error) error {
+// fatalError keeps a full disk from excusing a change that was left half done.
+func fatalError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -115,14 +115,14 @@ func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, e
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
 	if pos, err = v.seek(w, to); err != nil {
-		return nil, 0, 0, v.explain(err)
+		return nil, 0, 0, v.classify(err)
 	}
 	if pos == v.size {
 		return v.handle.seg, pos, v.end, nil
 	}
 	h, err := w.header(pos)
 	if err != nil {
-		return nil, 0, 0, v.explain(err)
+		return nil, 0, 0, v.classify(err)
 	}
 	return v.handle.seg, pos, min(h.BaseOffset, to), nil
 }
@@ -160,11 +160,11 @@ func (t *truncation) resetTo(at int64) error {
 	t.log.commit.closeActive()
 	for i := len(segments) - 1; i >= 0; i-- {
 		if err := t.log.dir.dropSegment(segments[i]); err != nil {
-			return final(err)
+			return fatalError(err)
 		}
 	}
 	if err := t.reload(); err != nil {
-		return final(err)
+		return fatalError(err)
 	}
 	return t.log.epochs.truncate()
 }

@@ -90,7 +90,7 @@ func (r *VerifyReport) Damage() int {
 func VerifyDir(ctx context.Context, fsys vfs.FS, dir string, also ...func(*VerifyReport) error) (VerifyReport, error) {
 	v := &dirVerifier{ctx: ctx, fsys: fsys, dir: dir, report: VerifyReport{Dir: dir, Findings: []Finding{}}}
 	if _, err := fsys.Stat(dir + "/" + nodeFile); errors.Is(err, fs.ErrNotExist) {
-		return v.report, refuse(dir, "holds no file %q: it is no data directory of a node", nodeFile)
+		return v.report, dirError(dir, "holds no file %q: it is no data directory of a node", nodeFile)
 	} else if err != nil {
 		return v.report, err
 	}
@@ -98,7 +98,7 @@ func VerifyDir(ctx context.Context, fsys vfs.FS, dir string, also ...func(*Verif
 	restored := errors.Is(err, fs.ErrNotExist) // from a backup that left it out
 	lock, err := fsys.Lock(dir + "/" + lockFile)
 	if errors.Is(err, vfs.ErrLocked) {
-		return v.report, refuse(dir, "is in use: stop the node that runs on it first")
+		return v.report, dirError(dir, "is in use: stop the node that runs on it first")
 	} else if err != nil {
 		return v.report, fmt.Errorf("lock data directory: %w", err)
 	}
@@ -125,7 +125,7 @@ type dirVerifier struct {
 
 func (v *dirVerifier) run() error {
 	v.disk = &Disk{o: Options{FS: v.fsys, Dir: v.dir, Logger: slog.New(slog.DiscardHandler)}}
-	if err := v.own(); err != nil {
+	if err := v.rootFiles(); err != nil {
 		return err
 	}
 	ids, err := v.partitions()
@@ -146,8 +146,8 @@ func (v *dirVerifier) run() error {
 	return nil
 }
 
-// own reads what belongs to the whole directory.
-func (v *dirVerifier) own() error {
+// rootFiles reads what belongs to the whole directory.
+func (v *dirVerifier) rootFiles() error {
 	payload, err := segment.ReadFrame(v.fsys, v.dir+"/"+nodeFile, segment.KindNode)
 	if err == nil {
 		v.report.Identity, err = decodeNode(payload)

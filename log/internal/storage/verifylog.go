@@ -20,27 +20,27 @@ type logVerifier struct {
 	id     TopicPartition
 	logDir logDir
 
-	bases   []int64
-	files   map[int64]string // the .log file of each, or what will be it
-	sizes   map[int64]int64
-	start   int64
-	epochs  epochCache
-	haveEp  bool
-	epoch   int32 // of the last batch
-	durable int64 // what is known to be on the disk
-	next    int64 // where the last segment ends
-	whole   bool  // nothing bad was found in it
-	short   bool  // a file is shorter than the checkpoint says, which was reported
+	bases      []int64
+	files      map[int64]string // the .log file of each, or what will be it
+	sizes      map[int64]int64
+	start      int64
+	epochs     epochCache
+	haveEpochs bool
+	epoch      int32 // of the last batch
+	durable    int64 // what is known to be on the disk
+	next       int64 // where the last segment ends
+	intact     bool  // nothing bad was found in it
+	short      bool  // a file is shorter than the checkpoint says, which was reported
 }
 
 const (
-	restoreIt = "restore the partition's directory from a replica or a backup; the node starts without this partition"
-	rebuildIt = "nothing: the next start sets it aside and rebuilds it"
+	adviceRestore = "restore the partition's directory from a replica or a backup; the node starts without this partition"
+	adviceRebuild = "nothing: the next start sets it aside and rebuilds it"
 )
 
 func (p *logVerifier) run() error {
 	p.files, p.sizes, p.epoch = map[int64]string{}, map[int64]int64{}, -1
-	for _, step := range []func() error{p.list, p.swap, p.truth, p.checkpoint} {
+	for _, step := range []func() error{p.list, p.swap, p.startAndEpochs, p.checkpoint} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -50,10 +50,10 @@ func (p *logVerifier) run() error {
 			return err
 		}
 	}
-	if p.whole && !p.short && p.next < p.durable { // the end is missing, and what is left is in order
+	if p.intact && !p.short && p.next < p.durable { // the end is missing, and what is left is in order
 		p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[len(p.bases)-1]) + segment.LogSuffix),
 			Position: p.sizes[p.bases[len(p.bases)-1]], FirstOffset: p.next, EndOffset: p.durable,
-			What: fmt.Sprintf("it ends at offset %d, and %d was on the disk", p.next, p.durable), Do: restoreIt})
+			What: fmt.Sprintf("it ends at offset %d, and %d was on the disk", p.next, p.durable), Do: adviceRestore})
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (p *logVerifier) list() error {
 			if err == nil && payload != nil {
 				_, _, err = decodeProducers(payload)
 			}
-			if err := p.file(p.id.String(), p.rel(name), CacheDamaged, err, rebuildIt); err != nil {
+			if err := p.file(p.id.String(), p.rel(name), CacheDamaged, err, adviceRebuild); err != nil {
 				return err
 			}
 		case ok, slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile, swapFile, durableFile, acceptFile}, name):
@@ -100,7 +100,7 @@ func (p *logVerifier) swap() error {
 		m, err = segment.DecodeSwap(payload)
 	}
 	if err != nil {
-		return p.file(p.id.String(), p.rel(swapFile), Damaged, err, restoreIt)
+		return p.file(p.id.String(), p.rel(swapFile), Damaged, err, adviceRestore)
 	}
 	if payload != nil {
 		p.add(Finding{Kind: Unfinished, Partition: p.id.String(), File: p.rel(swapFile), What: "the end of a compaction was interrupted", Do: "nothing: the next start finishes it"})
@@ -119,18 +119,18 @@ func (p *logVerifier) swap() error {
 	return nil
 }
 
-func (p *logVerifier) truth() error {
+func (p *logVerifier) startAndEpochs() error {
 	start, err := p.logDir.readOffset(startFile, segment.KindStart)
 	p.start = start
-	if err := p.file(p.id.String(), p.rel(startFile), Damaged, err, restoreIt); err != nil {
+	if err := p.file(p.id.String(), p.rel(startFile), Damaged, err, adviceRestore); err != nil {
 		return err
 	}
 	payload, err := p.logDir.read(epochsFile, segment.KindEpochs)
 	if err == nil && payload != nil {
 		p.epochs, err = decodeEpochs(payload)
-		p.haveEp = err == nil
+		p.haveEpochs = err == nil
 	}
-	return p.file(p.id.String(), p.rel(epochsFile), Damaged, err, restoreIt)
+	return p.file(p.id.String(), p.rel(epochsFile), Damaged, err, adviceRestore)
 }
 
 // checkpoint learns what must be there.
@@ -139,12 +139,12 @@ func (p *logVerifier) checkpoint() error {
 		p.durable = p.bases[n-2] // invariant 3 of Log
 	}
 	_, err := p.logDir.readOffset(cleanerFile, segment.KindCleaner)
-	if err := p.file(p.id.String(), p.rel(cleanerFile), CacheDamaged, err, rebuildIt); err != nil {
+	if err := p.file(p.id.String(), p.rel(cleanerFile), CacheDamaged, err, adviceRebuild); err != nil {
 		return err
 	}
 	durable, err := p.logDir.readOffset(durableFile, segment.KindDurable)
 	p.durable = max(p.durable, durable)
-	if err := p.file(p.id.String(), p.rel(durableFile), Damaged, err, restoreIt); err != nil {
+	if err := p.file(p.id.String(), p.rel(durableFile), Damaged, err, adviceRestore); err != nil {
 		return err
 	}
 	var cp *segment.Checkpoint
@@ -153,7 +153,7 @@ func (p *logVerifier) checkpoint() error {
 		cp, err = decodeCheckpoint(payload)
 	}
 	if err != nil || cp == nil {
-		return p.file(p.id.String(), p.rel(checkpointFile), CacheDamaged, err, rebuildIt)
+		return p.file(p.id.String(), p.rel(checkpointFile), CacheDamaged, err, adviceRebuild)
 	}
 	p.durable = max(p.durable, cp.End)
 	for i := range cp.Segments {
@@ -165,7 +165,7 @@ func (p *logVerifier) checkpoint() error {
 			}
 			p.short = true
 			p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segment.Name(s.Base) + segment.LogSuffix), Position: size,
-				FirstOffset: s.Base, EndOffset: s.End, What: what, Do: restoreIt})
+				FirstOffset: s.Base, EndOffset: s.End, What: what, Do: adviceRestore})
 		}
 	}
 	return nil
@@ -198,13 +198,13 @@ func (p *logVerifier) segment(i int) error {
 		pos := sc.Pos
 		h, _, err := sc.Next()
 		if err == nil {
-			err = p.orderly(&h)
+			err = p.checkEpoch(&h)
 		}
 		switch {
 		case err == io.EOF:
-			return p.ended(i, sc, index)
+			return p.checkEnd(i, sc, index)
 		case errors.Is(err, segment.ErrBadBatch):
-			p.bad(i, pos, sc, err)
+			p.reportBadBatch(i, pos, sc, err)
 			return nil
 		case err != nil:
 			return fmt.Errorf("read %s: %w", f.Name(), err)
@@ -215,9 +215,9 @@ func (p *logVerifier) segment(i int) error {
 	}
 }
 
-// orderly checks a batch's leader epoch, as recovery does.
-func (p *logVerifier) orderly(h *record.Header) error {
-	if h.LastOffset() < p.start || !p.haveEp {
+// checkEpoch checks a batch's leader epoch, as recovery does.
+func (p *logVerifier) checkEpoch(h *record.Header) error {
+	if h.LastOffset() < p.start || !p.haveEpochs {
 		return nil
 	}
 	if h.LeaderEpoch < p.epoch || h.LeaderEpoch > p.epochs.latest() {
@@ -227,15 +227,15 @@ func (p *logVerifier) orderly(h *record.Header) error {
 	return nil
 }
 
-// ended is at a segment's end: the next one begins there.
-func (p *logVerifier) ended(i int, sc *segment.Scanner, index *indexVerifier) error {
+// checkEnd is at a segment's end: the next one begins there.
+func (p *logVerifier) checkEnd(i int, sc *segment.Scanner, index *indexVerifier) error {
 	if i+1 < len(p.bases) && sc.NextOffset != p.bases[i+1] {
 		if p.bases[i+1] > p.start {
-			p.bad(i, sc.Pos, sc, fmt.Errorf("%w: it ends at offset %d, the next begins at %d", segment.ErrBadBatch, sc.NextOffset, p.bases[i+1]))
+			p.reportBadBatch(i, sc.Pos, sc, fmt.Errorf("%w: it ends at offset %d, the next begins at %d", segment.ErrBadBatch, sc.NextOffset, p.bases[i+1]))
 		}
 		return nil
 	}
-	p.next, p.whole = sc.NextOffset, i+1 == len(p.bases)
+	p.next, p.intact = sc.NextOffset, i+1 == len(p.bases)
 	if index.fault != "" {
 		p.add(Finding{Kind: CacheDamaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[i]) + segment.IndexSuffix), What: index.fault,
 			Do: "remove it; it is rebuilt when somebody reads there"})
@@ -243,10 +243,10 @@ func (p *logVerifier) ended(i int, sc *segment.Scanner, index *indexVerifier) er
 	return nil
 }
 
-// bad reports where a segment has no batch: damage, or the end that a crash leaves.
-func (p *logVerifier) bad(i int, pos int64, sc *segment.Scanner, cause error) {
+// reportBadBatch reports where a segment has no batch: damage, or the end that a crash leaves.
+func (p *logVerifier) reportBadBatch(i int, pos int64, sc *segment.Scanner, cause error) {
 	f := Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(p.files[p.bases[i]]), Position: pos,
-		FirstOffset: sc.NextOffset, EndOffset: p.durable, What: cause.Error(), Do: restoreIt}
+		FirstOffset: sc.NextOffset, EndOffset: p.durable, What: cause.Error(), Do: adviceRestore}
 	if i+1 < len(p.bases) {
 		f.EndOffset = p.bases[i+1]
 	}
@@ -264,7 +264,7 @@ func (p *logVerifier) index(s *logSegment) (*indexVerifier, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	if err := p.file(p.id.String(), p.rel(path.Base(name)), CacheDamaged, err, rebuildIt); err != nil {
+	if err := p.file(p.id.String(), p.rel(path.Base(name)), CacheDamaged, err, adviceRebuild); err != nil {
 		return nil, err
 	}
 	v := &indexVerifier{}

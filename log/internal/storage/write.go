@@ -90,7 +90,7 @@ func (a *appender) openActive() error {
 		return onDisk("open segment", err)
 	}
 	a.log.commit.opened(f)
-	a.log.disk.keeper.tend(a.log)
+	a.log.disk.housekeeper.watch(a.log)
 	return nil
 }
 
@@ -134,7 +134,7 @@ func (a *appender) roll() error {
 		}
 	}
 	a.log.mu.Unlock()
-	a.log.disk.keeper.tend(a.log)
+	a.log.disk.housekeeper.watch(a.log)
 	a.log.commit.wantSync()
 	return nil
 }

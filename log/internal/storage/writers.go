@@ -24,8 +24,8 @@ import (
 // them. Then the bound is lowered for good, and a little further than needed: a round of
 // the commit loop needs some to sync directories.
 type writers struct {
-	d    *Disk
-	room ioLock // held by who makes room
+	d        *Disk
+	evicting ioLock // held by who makes room
 
 	mu    sync.Mutex
 	limit int               // guarded by mu
@@ -34,12 +34,12 @@ type writers struct {
 }
 
 func newWriters(d *Disk) *writers {
-	return &writers{d: d, limit: d.o.MaxOpenWriters, room: newIOLock(), open: map[*Log]struct{}{}}
+	return &writers{d: d, limit: d.o.MaxOpenWriters, evicting: newIOLock(), open: map[*Log]struct{}{}}
 }
 
 // file opens the last segment of a log. Needs its writing lock.
 func (w *writers) file(l *Log, open func() (vfs.File, error)) (vfs.File, error) {
-	f, err := w.openWithRoom(open)
+	f, err := w.openWithinLimit(open)
 	if err != nil {
 		return nil, err
 	}
@@ -49,29 +49,29 @@ func (w *writers) file(l *Log, open func() (vfs.File, error)) (vfs.File, error) 
 	return f, nil
 }
 
-// roomTries bounds how often openWithRoom tries. Logs that begin segments at the same time
+// openTries bounds how often openWithinLimit tries. Logs that begin segments at the same time
 // can wait for each other.
-const roomTries = 30
+const openTries = 30
 
-// openWithRoom opens a file once there is room for it. Where the process has run out of
+// openWithinLimit opens a file once there is room for it. Where the process has run out of
 // files before, that can mean to wait until the commit loop is done with some: whoever
 // takes the last one leaves none to sync a directory with, and the loop waits for ever.
-func (w *writers) openWithRoom(open func() (vfs.File, error)) (vfs.File, error) {
+func (w *writers) openWithinLimit(open func() (vfs.File, error)) (vfs.File, error) {
 	for try := 0; ; try++ {
-		if err := w.makeRoom(); err != nil {
+		if err := w.evict(); err != nil {
 			return nil, err
 		}
-		if try == roomTries || !w.crowded() {
+		if try == openTries || !w.exhausted() {
 			f, err := open()
-			if try == roomTries || !vfs.OutOfFiles(err) {
+			if try == openTries || !vfs.OutOfFiles(err) {
 				return f, err
 			}
 		}
-		time.Sleep(sparePause)
+		time.Sleep(reclaimPause)
 	}
 }
 
-func (w *writers) crowded() bool {
+func (w *writers) exhausted() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.short && len(w.open) >= w.limit
@@ -88,13 +88,13 @@ func (w *writers) closeSynced() bool {
 	return false
 }
 
-// haveFewer lowers the bound below what is open, closes files, and reports whether it did.
-func (w *writers) haveFewer() bool {
+// shrink lowers the bound below what is open, closes files, and reports whether it did.
+func (w *writers) shrink() bool {
 	w.mu.Lock()
 	before := len(w.open)
 	w.limit, w.short = max(min(w.limit, before-before/4), 1), true
 	w.mu.Unlock()
-	return w.makeRoom() == nil && w.count() < before // what failed has failed the disk
+	return w.evict() == nil && w.count() < before // what failed has failed the disk
 }
 
 // closed is told that the log's file is closed.
@@ -126,13 +126,13 @@ func (w *writers) full() (full bool, closing int) {
 	return len(w.open) >= w.limit, max(len(w.open)-w.limit+1, w.limit/8)
 }
 
-// makeRoom closes files until one more can be open, or somebody is at all that are left.
-func (w *writers) makeRoom() error {
+// evict closes files until one more can be open, or somebody is at all that are left.
+func (w *writers) evict() error {
 	if full, _ := w.full(); !full {
 		return nil
 	}
-	w.room.lock()
-	defer w.room.unlock()
+	w.evicting.lock()
+	defer w.evicting.unlock()
 	oldest := w.oldest()
 	for full, closing := w.full(); full && len(oldest) > 0; full, closing = w.full() {
 		var rest []func() error
@@ -197,14 +197,14 @@ func (a *appender) closeFile(dirtyToo bool) error {
 	return nil
 }
 
-// sparing is the disk's file system for a process that can run out of open files. What is
+// reclaimingFS is the disk's file system for a process that can run out of open files. What is
 // open for reading alone is closed then, or segments that are written to, and the call is
 // made once more.
 //
 // A directory is synced after names in it have changed, and that cannot be refused any
 // more. So SyncDir waits until the process has a file to spare; nothing that depends on
 // it is acknowledged before.
-type sparing struct {
+type reclaimingFS struct {
 	vfs.FS
 	handles atomic.Pointer[handleCache] // nil until the disk has one
 	writers atomic.Pointer[writers]     // likewise
@@ -212,18 +212,18 @@ type sparing struct {
 }
 
 const (
-	// sparePause is between attempts to open a directory that has to be synced.
-	sparePause = 10 * time.Millisecond
-	// spareTries bounds those to open a file: others may take what was spared.
-	spareTries = 5
+	// reclaimPause is between attempts to open a directory that has to be synced.
+	reclaimPause = 10 * time.Millisecond
+	// reclaimTries bounds those to open a file: others may take what was spared.
+	reclaimTries = 5
 )
 
-// again makes a call of the file system, and repeats it if it only lacked a file that
+// withReclaim makes a call of the file system, and repeats it if it only lacked a file that
 // could be spared.
-func again[T any](s *sparing, call func() (T, error)) (T, error) {
+func withReclaim[T any](s *reclaimingFS, call func() (T, error)) (T, error) {
 	result, err := call()
-	for range spareTries {
-		if !vfs.OutOfFiles(err) || !s.spareRead() && !s.spareWritten() {
+	for range reclaimTries {
+		if !vfs.OutOfFiles(err) || !s.closeReaders() && !s.closeWriters() {
 			break
 		}
 		result, err = call()
@@ -231,44 +231,44 @@ func again[T any](s *sparing, call func() (T, error)) (T, error) {
 	return result, err
 }
 
-// spareRead closes what nobody is reading, and reports whether there was something.
-func (s *sparing) spareRead() bool {
+// closeReaders closes what nobody is reading, and reports whether there was something.
+func (s *reclaimingFS) closeReaders() bool {
 	c := s.handles.Load()
 	return c != nil && c.closeIdle() > 0
 }
 
-// spareWritten closes some of the segments that are written to.
-func (s *sparing) spareWritten() bool {
+// closeWriters closes some of the segments that are written to.
+func (s *reclaimingFS) closeWriters() bool {
 	w := s.writers.Load()
-	return w != nil && w.haveFewer()
+	return w != nil && w.shrink()
 }
 
-func (s *sparing) Create(name string) (vfs.File, error) {
-	return again(s, func() (vfs.File, error) { return s.FS.Create(name) })
+func (s *reclaimingFS) Create(name string) (vfs.File, error) {
+	return withReclaim(s, func() (vfs.File, error) { return s.FS.Create(name) })
 }
 
-func (s *sparing) Open(name string) (vfs.File, error) {
-	return again(s, func() (vfs.File, error) { return s.FS.Open(name) })
+func (s *reclaimingFS) Open(name string) (vfs.File, error) {
+	return withReclaim(s, func() (vfs.File, error) { return s.FS.Open(name) })
 }
 
-func (s *sparing) OpenAppend(name string) (vfs.File, error) {
-	return again(s, func() (vfs.File, error) { return s.FS.OpenAppend(name) })
+func (s *reclaimingFS) OpenAppend(name string) (vfs.File, error) {
+	return withReclaim(s, func() (vfs.File, error) { return s.FS.OpenAppend(name) })
 }
 
-func (s *sparing) OpenWrite(name string) (vfs.File, error) {
-	return again(s, func() (vfs.File, error) { return s.FS.OpenWrite(name) })
+func (s *reclaimingFS) OpenWrite(name string) (vfs.File, error) {
+	return withReclaim(s, func() (vfs.File, error) { return s.FS.OpenWrite(name) })
 }
 
-func (s *sparing) List(dir string) ([]string, error) {
-	return again(s, func() ([]string, error) { return s.FS.List(dir) })
+func (s *reclaimingFS) List(dir string) ([]string, error) {
+	return withReclaim(s, func() ([]string, error) { return s.FS.List(dir) })
 }
 
-func (s *sparing) SyncDir(dir string) error {
+func (s *reclaimingFS) SyncDir(dir string) error {
 	for {
 		err := s.FS.SyncDir(dir)
 		switch {
 		case !vfs.OutOfFiles(err):
-			if meaningOf(err) == shortage { // no excuse for a sync
+			if classifyFault(err) == shortage { // no excuse for a sync
 				return fmt.Errorf("sync directory %s: %v", dir, err)
 			}
 			return err
@@ -277,19 +277,19 @@ func (s *sparing) SyncDir(dir string) error {
 		}
 		// Of the segments that are written to only synced ones: to close another can take a
 		// SyncDir.
-		if w := s.writers.Load(); !s.spareRead() && (w == nil || !w.closeSynced()) {
-			time.Sleep(sparePause)
+		if w := s.writers.Load(); !s.closeReaders() && (w == nil || !w.closeSynced()) {
+			time.Sleep(reclaimPause)
 		}
 	}
 }
 
 // Total implements vfs.Sized.
-func (s *sparing) Total(dir string) (uint64, error) { return vfs.Total(s.FS, dir) }
+func (s *reclaimingFS) Total(dir string) (uint64, error) { return vfs.Total(s.FS, dir) }
 
 // SyncAll implements vfs.AllSyncer.
-func (s *sparing) SyncAll(dir string) error { return vfs.SyncAll(s.FS, dir) }
+func (s *reclaimingFS) SyncAll(dir string) error { return vfs.SyncAll(s.FS, dir) }
 
 var (
-	_ vfs.Sized     = (*sparing)(nil)
-	_ vfs.AllSyncer = (*sparing)(nil)
+	_ vfs.Sized     = (*reclaimingFS)(nil)
+	_ vfs.AllSyncer = (*reclaimingFS)(nil)
 )

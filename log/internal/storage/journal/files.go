@@ -14,10 +14,10 @@ import (
 // RetryInterval is how long a disk without room for a file is left alone.
 const RetryInterval = 10 * time.Second
 
-// want asks for a file, unless there are enough.
-func (j *Journal) want() {
+// requestFile asks for a file, unless there are enough.
+func (j *Journal) requestFile() {
 	j.mu.Lock()
-	wanted := j.spare == nil && !j.wanted && j.made < j.o.Files && (j.failed.IsZero() || time.Since(j.failed) >= RetryInterval)
+	wanted := j.spare == nil && !j.wanted && j.created < j.o.Files && (j.failed.IsZero() || time.Since(j.failed) >= RetryInterval)
 	j.wanted = j.wanted || wanted
 	j.mu.Unlock()
 	if wanted {
@@ -29,7 +29,7 @@ func (j *Journal) want() {
 // way, if there may be more.
 func (j *Journal) takeSpare() *file {
 	if j.o.Eager {
-		j.want()
+		j.requestFile()
 		j.Preallocate()
 	}
 	j.mu.Lock()
@@ -40,7 +40,7 @@ func (j *Journal) takeSpare() *file {
 	}
 	j.mu.Unlock()
 	if f == nil {
-		j.want()
+		j.requestFile()
 	}
 	return f
 }
@@ -49,25 +49,25 @@ func (j *Journal) takeSpare() *file {
 // and rounds sync segments. If another goroutine is creating the file, provide waits
 // for it: under JournalOn the commit loop counts on having it afterwards.
 func (j *Journal) Preallocate() {
-	j.making <- struct{}{}
-	defer func() { <-j.making }()
+	j.creating <- struct{}{}
+	defer func() { <-j.creating }()
 	j.mu.Lock()
-	slot := j.made
+	slot := j.created
 	wanted := j.wanted
 	j.wanted = false
 	if wanted {
-		j.made++ // nobody else takes the name
+		j.created++ // nobody else takes the name
 	}
 	j.mu.Unlock()
 	if !wanted {
 		return
 	}
-	f, err := j.make(slot)
+	f, err := j.createFile(slot)
 	j.mu.Lock()
 	if err == nil {
 		j.spare = f
 	} else {
-		j.made--
+		j.created--
 		j.failed = time.Now()
 	}
 	j.mu.Unlock()
@@ -76,9 +76,9 @@ func (j *Journal) Preallocate() {
 	}
 }
 
-// make fills a new file. It gets its name when it is whole, so that a file with
+// createFile fills a new file. It gets its name when it is whole, so that a file with
 // that name always has a header.
-func (j *Journal) make(slot int) (*file, error) {
+func (j *Journal) createFile(slot int) (*file, error) {
 	size := j.o.FileBytes
 	if !j.o.HasSpace(size) {
 		return nil, fmt.Errorf("a journal file of %d bytes: %w", size, syscall.ENOSPC)

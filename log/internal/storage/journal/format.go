@@ -54,9 +54,9 @@ type entryKind uint8
 const (
 	// entryBatches were appended.
 	entryBatches entryKind = 1
-	// entryForget voids all earlier entries of the log: they are in its segments, or
+	// entryVoid voids all earlier entries of the log: they are in its segments, or
 	// were cut off these, or the log was deleted.
-	entryForget entryKind = 2
+	entryVoid entryKind = 2
 )
 
 // journalEntry is one entry, decoded.
@@ -85,9 +85,9 @@ type recordHead struct {
 	round, oldest uint64
 }
 
-// sealRecord fills in the header of a record, whose first recordHeader bytes are
+// finalizeRecord fills in the header of a record, whose first recordHeader bytes are
 // room for it, and pads it to whole pages.
-func sealRecord(b []byte, h recordHead) []byte {
+func finalizeRecord(b []byte, h recordHead) []byte {
 	h.length = uint32(len(b) - recordHeader)
 	copy(b, recordMagic)
 	binary.BigEndian.PutUint32(b[8:], h.length)
@@ -117,8 +117,8 @@ func parseRecordHead(b []byte, salt [8]byte, left int64) (h recordHead, ok bool)
 	return h, h.length <= maxRecord && int64(h.length)+recordHeader <= left
 }
 
-// recordIsWhole compares a record, header and payload, with its checksum.
-func recordIsWhole(b []byte) bool {
+// checksumMatches compares a record, header and payload, with its checksum.
+func checksumMatches(b []byte) bool {
 	return crc32.Checksum(b[8:], segment.Castagnoli) == binary.BigEndian.Uint32(b[4:])
 }
 
@@ -136,7 +136,7 @@ func walkEntries(payload []byte, count uint32, f func(e journalEntry, at int) er
 		e.batches = d.Rest[:size]
 		d.Rest = d.Rest[size:]
 		switch {
-		case e.kind == entryForget && size == 0:
+		case e.kind == entryVoid && size == 0:
 		case e.kind == entryBatches && size > 0 && e.base >= 0 && e.log.Partition >= 0:
 		default:
 			return fmt.Errorf("%w: entry of kind %d with %d bytes", segment.ErrDamaged, e.kind, size)

@@ -20,8 +20,8 @@ func goldenRecord() []byte {
 	batch := plainBatch("x")
 	s.entry(entryBatches, id, 4, 1000, len(batch))
 	s.buf = append(s.buf, batch...)
-	s.entry(entryForget, id, -1, -1, 0)
-	return sealRecord(s.buf, recordHead{count: s.count, salt: goldenSalt, round: 7, oldest: 5})
+	s.entry(entryVoid, id, -1, -1, 0)
+	return finalizeRecord(s.buf, recordHead{count: s.count, salt: goldenSalt, round: 7, oldest: 5})
 }
 
 var goldenSalt = [8]byte{1, 2, 3, 4, 5, 6, 7, 8}
@@ -68,7 +68,7 @@ func checkGoldenHeader(t *testing.T, page []byte) {
 
 func checkGoldenRecord(t *testing.T, page []byte) {
 	h, ok := parseRecordHead(page, goldenSalt, PageSize)
-	if !ok || h.round != 7 || h.oldest != 5 || h.count != 2 || !recordIsWhole(page[:recordHeader+h.length]) {
+	if !ok || h.round != 7 || h.oldest != 5 || h.count != 2 || !checksumMatches(page[:recordHeader+h.length]) {
 		t.Fatalf("%+v %v", h, ok)
 	}
 	var kinds []entryKind
@@ -94,7 +94,7 @@ func TestJournalRecordsAreChecked(t *testing.T) {
 		b := bytes.Clone(good)
 		b[i] ^= 0x10
 		h, ok := parseRecordHead(b, goldenSalt, int64(len(b)))
-		if ok && recordIsWhole(b[:recordHeader+int(h.length)]) {
+		if ok && checksumMatches(b[:recordHeader+int(h.length)]) {
 			t.Errorf("a flipped bit in byte %d passes", i)
 		}
 	}

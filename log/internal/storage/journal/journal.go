@@ -83,27 +83,27 @@ type Journal struct {
 	written atomic.Int64 // bytes of all records
 
 	// Of the commit loop.
-	active *file
-	files  []*file
-	round  uint64         // of the record written last
-	naming uint64         // the oldest round, as the record put last names it
-	oldest uint64         // as a synced record names it: rounds below it are void
-	marked uint64         // the last round that mark wrote: it has no entries
-	live   map[Key]uint64 // the last round that has an entry of a log
-	broken bool           // overwriting failed for lack of space: not to be used
-	begins []uint64       // the first rounds in the files used last, the active one at the end
+	active        *file
+	files         []*file
+	round         uint64         // of the record written last
+	writtenOldest uint64         // the oldest round, as the record put last names it
+	oldest        uint64         // as a synced record names it: rounds below it are void
+	marked        uint64         // the last round that mark wrote: it has no entries
+	live          map[Key]uint64 // the last round that has an entry of a log
+	disabled      bool           // overwriting failed for lack of space: not to be used
+	firstRounds   []uint64       // the first rounds in the files used last, the active one at the end
 
 	due    atomic.Uint64 // the segments of rounds below it are to be synced now
 	done   atomic.Uint64 // the last round whose effect on its logs is complete
 	needed atomic.Uint64 // no log needs a round below it; set by the settler
 
-	making chan struct{} // held while a file is created
+	creating chan struct{} // held while a file is created
 
-	mu     sync.Mutex
-	spare  *file     // guarded by mu: filled and not used yet
-	made   int       // guarded by mu: files there are
-	wanted bool      // guarded by mu: the loop will need another file
-	failed time.Time // guarded by mu: when there was no room for one
+	mu      sync.Mutex
+	spare   *file     // guarded by mu: filled and not used yet
+	created int       // guarded by mu: files there are
+	wanted  bool      // guarded by mu: the loop will need another file
+	failed  time.Time // guarded by mu: when there was no room for one
 
 	held map[Key]uint64 // guarded by mu: see hold
 }
@@ -118,7 +118,7 @@ type file struct {
 
 // New returns an empty journal. It creates its files on demand.
 func New(o Options) *Journal {
-	j := &Journal{o: o, oldest: 1, making: make(chan struct{}, 1), live: map[Key]uint64{}, held: map[Key]uint64{}}
+	j := &Journal{o: o, oldest: 1, creating: make(chan struct{}, 1), live: map[Key]uint64{}, held: map[Key]uint64{}}
 	rand.Read(j.salt[:]) //nolint:errcheck // it never fails (Go 1.24)
 	j.needed.Store(1)
 	return j
@@ -128,7 +128,7 @@ func New(o Options) *Journal {
 func (j *Journal) Round() uint64 { return j.round }
 
 // Disabled reports whether the journal is out of use because an overwrite failed.
-func (j *Journal) Disabled() bool { return j.broken }
+func (j *Journal) Disabled() bool { return j.disabled }
 
 // WrittenBytes returns the size of all records written by Put.
 func (j *Journal) WrittenBytes() int64 { return j.written.Load() }
@@ -139,13 +139,13 @@ func (j *Journal) MarkLive(id Key) { j.live[id] = j.round }
 // Put writes a record, without syncing it. ok is false if there is no room: the
 // round does without the journal.
 func (j *Journal) Put(rec *Record) (ok bool, err error) {
-	if j.broken || !j.fit(inPages(len(rec.buf))) {
+	if j.disabled || !j.ensureSpace(inPages(len(rec.buf))) {
 		return false, nil
 	}
-	j.naming = j.name()
-	rec.buf = sealRecord(rec.buf, recordHead{count: rec.count, salt: j.salt, round: j.round + 1, oldest: j.naming})
+	j.writtenOldest = j.oldestNeeded()
+	rec.buf = finalizeRecord(rec.buf, recordHead{count: rec.count, salt: j.salt, round: j.round + 1, oldest: j.writtenOldest})
 	if _, err := j.active.f.WriteAt(rec.buf, j.active.pos); j.o.Transient(err) {
-		j.giveUp(err)
+		j.disable(err)
 		return false, nil
 	} else if err != nil {
 		return false, fmt.Errorf("write journal: %w", err)
@@ -157,18 +157,18 @@ func (j *Journal) Put(rec *Record) (ok bool, err error) {
 	return true, nil
 }
 
-// giveUp ends the use of a journal that cannot be overwritten: file systems that copy on
+// disable ends the use of a journal that cannot be overwritten: file systems that copy on
 // write need space for it. What is there now is neither synced nor sure not to be; so
 // nothing may follow it.
-func (j *Journal) giveUp(err error) {
-	j.broken = true
+func (j *Journal) disable(err error) {
+	j.disabled = true
 	j.o.Logger.Warn("the journal cannot be overwritten, as on a full disk that copies on write; segments are synced instead until the next start",
 		"dir", j.o.DataDir, "error", err)
 }
 
-// name is the oldest round that replay needs. A mark is not needed once there is a
+// oldestNeeded is the oldest round that replay needs. A mark is not needed once there is a
 // record after it: its file may be begun anew at once, before the settler knows of it.
-func (j *Journal) name() uint64 {
+func (j *Journal) oldestNeeded() uint64 {
 	needed := j.needed.Load()
 	if needed == j.marked {
 		needed++
@@ -188,28 +188,28 @@ func (j *Journal) Sync() error {
 // Complete is told that the record is durable and its logs know: what it names as old
 // is void for good.
 func (j *Journal) Complete() {
-	j.oldest = j.naming
+	j.oldest = j.writtenOldest
 	j.done.Store(j.round)
 }
 
-// fit makes sure that the active file has room for a record, and goes on to
+// ensureSpace makes sure that the active file has room for a record, and goes on to
 // another file if need be.
-func (j *Journal) fit(size int64) bool {
+func (j *Journal) ensureSpace(size int64) bool {
 	a := j.active
 	if a == nil || a.pos+size > a.size-PageSize {
-		if !j.next() {
+		if !j.rotate() {
 			return false
 		}
 		a = j.active
 	} else if a.pos > a.size/2 {
-		j.want()
+		j.requestFile()
 	}
 	return a.pos+size <= a.size-PageSize
 }
 
-// next makes another file the active one: a used one that is void, or a new one.
-func (j *Journal) next() bool {
-	f := j.void()
+// rotate makes another file the active one: a used one that is void, or a new one.
+func (j *Journal) rotate() bool {
+	f := j.reusableFile()
 	if f == nil {
 		if f = j.takeSpare(); f == nil {
 			j.due.Store(j.round + 1)
@@ -221,10 +221,10 @@ func (j *Journal) next() bool {
 	j.active = f
 	// Half of the files may wait: the longer, the more rounds one sync of a segment
 	// serves. The others are due, so that there is always one to go on with.
-	j.begins = append(j.begins, j.round+1)
-	if wait := j.o.Files / 2; len(j.begins) > wait {
-		j.begins = slices.Clone(j.begins[len(j.begins)-wait:])
-		j.due.Store(max(j.due.Load(), j.begins[0]))
+	j.firstRounds = append(j.firstRounds, j.round+1)
+	if wait := j.o.Files / 2; len(j.firstRounds) > wait {
+		j.firstRounds = slices.Clone(j.firstRounds[len(j.firstRounds)-wait:])
+		j.due.Store(max(j.due.Load(), j.firstRounds[0]))
 		j.o.Wake()
 	}
 	for id, round := range j.live {
@@ -235,9 +235,9 @@ func (j *Journal) next() bool {
 	return true
 }
 
-// void finds a file that replay does not need; the active one only if there is no
+// reusableFile finds a file that replay does not need; the active one only if there is no
 // other: it is full, so that it can be begun anew.
-func (j *Journal) void() *file {
+func (j *Journal) reusableFile() *file {
 	needed := j.needed.Load()
 	free := j.active
 	for _, f := range j.files {
@@ -245,25 +245,25 @@ func (j *Journal) void() *file {
 			free = f
 		}
 	}
-	if free == nil || free.last >= needed || free.last >= j.oldest && !j.mark() {
+	if free == nil || free.last >= needed || free.last >= j.oldest && !j.writeMark() {
 		return nil
 	}
 	return free
 }
 
-// mark has a synced record name the oldest round, in the last page of the active
+// writeMark has a synced record name the oldest round, in the last page of the active
 // file, which it leaves full. Records of rounds do not use that page, so that a
 // journal whose files are all full can still free one.
-func (j *Journal) mark() bool {
+func (j *Journal) writeMark() bool {
 	a := j.active
-	if j.broken || a.pos+PageSize > a.size {
+	if j.disabled || a.pos+PageSize > a.size {
 		return false
 	}
-	j.naming = j.name()
-	rec := sealRecord(make([]byte, recordHeader, PageSize), recordHead{salt: j.salt, round: j.round + 1, oldest: j.naming})
+	j.writtenOldest = j.oldestNeeded()
+	rec := finalizeRecord(make([]byte, recordHeader, PageSize), recordHead{salt: j.salt, round: j.round + 1, oldest: j.writtenOldest})
 	_, err := a.f.WriteAt(rec, a.pos)
 	if j.o.Transient(err) {
-		j.giveUp(err)
+		j.disable(err)
 		return false
 	}
 	if err == nil {
@@ -285,7 +285,7 @@ func (j *Journal) IsLive(id Key) bool { return j.live[id] >= j.oldest }
 
 // Close closes the files and, if everything in them is in segments now, leaves an
 // empty journal behind.
-func (j *Journal) Close(settled bool) error {
+func (j *Journal) Close(flushed bool) error {
 	j.mu.Lock()
 	files := j.files
 	if j.spare != nil {
@@ -296,7 +296,7 @@ func (j *Journal) Close(settled bool) error {
 	for _, f := range files {
 		_ = f.f.Close() // what counts is synced
 	}
-	if !settled {
+	if !flushed {
 		return nil
 	}
 	return Clear(j.o.FS, j.o.DataDir)

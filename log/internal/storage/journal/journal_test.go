@@ -27,14 +27,14 @@ func TestEagerJournalWaitsForItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
 		j := newTestJournal(t, m, true)
-		j.made = 1 // so that Put cannot create a second file instead
+		j.created = 1 // so that Put cannot create a second file instead
 		m.Inject(func(op vfs.Op, _ string) error {
 			if op == vfs.OpCreate {
 				time.Sleep(time.Second)
 			}
 			return nil
 		})
-		j.want()
+		j.requestFile()
 		go j.Preallocate()
 		synctest.Wait()
 		var rec Record
@@ -46,24 +46,24 @@ func TestEagerJournalWaitsForItsFile(t *testing.T) {
 }
 
 // TestJournalOfOneFileIsNeverShort: on a disk with room for one journal file, that
-// file is begun anew right behind the mark that frees it. Until the settler had
+// file is begun anew right behind the mark that frees it. Until the flusher had
 // looked again, all new records named the mark as the oldest round that replay
 // needs, also the one that overwrote it: after a power cut in that moment the node
-// did not start, since a round was missing. The crash tests let the settler run all
+// did not start, since a round was missing. The crash tests let the flusher run all
 // the time, so this one does without.
 func TestJournalOfOneFileIsNeverShort(t *testing.T) {
 	m := vfs.NewMem()
 	j := newTestJournal(t, m, false)
-	f, err := j.make(0)
+	f, err := j.createFile(0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j.spare, j.made = f, j.o.Files
+	j.spare, j.created = f, j.o.Files
 	put := func(entries int) {
 		t.Helper()
 		var rec Record
 		for range entries {
-			rec.entry(entryForget, Key{topic, 0}, -1, -1, 0)
+			rec.entry(entryVoid, Key{topic, 0}, -1, -1, 0)
 		}
 		if ok, err := j.Put(&rec); !ok || err != nil {
 			t.Fatal(ok, err)
@@ -84,7 +84,7 @@ func TestJournalOfOneFileIsNeverShort(t *testing.T) {
 		put(threePages)
 	}
 	full := j.active.pos
-	j.needed.Store(j.done.Load() + 1) // the settler's only turn
+	j.needed.Store(j.done.Load() + 1) // the flusher's only turn
 	put(threePages)
 	if j.active.pos >= full {
 		t.Fatal("the file was not begun anew")

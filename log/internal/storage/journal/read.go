@@ -136,7 +136,7 @@ func (j *Contents) scan(f vfs.File, size int64) error {
 		if n, err := f.ReadAt(buf, pos); n < len(buf) {
 			return fmt.Errorf("read %s: %w", f.Name(), err)
 		}
-		if !recordIsWhole(buf) {
+		if !checksumMatches(buf) {
 			pos += PageSize
 			continue
 		}
@@ -164,7 +164,7 @@ func (j *Contents) order() error {
 			return fmt.Errorf("%w: round %d of %d to %d is missing", segment.ErrDamaged, next, last.oldest, last.round)
 		}
 		next++
-		if err := j.take(&r, r.round == last.round); err != nil {
+		if err := j.addEntries(&r, r.round == last.round); err != nil {
 			return err
 		}
 	}
@@ -174,14 +174,14 @@ func (j *Contents) order() error {
 	return nil
 }
 
-// take sorts a record's entries by log.
-func (j *Contents) take(r *storedRecord, last bool) error {
+// addEntries sorts a record's entries by log.
+func (j *Contents) addEntries(r *storedRecord, last bool) error {
 	payload := make([]byte, r.length)
 	if n, err := r.file.ReadAt(payload, r.pos); n < len(payload) {
 		return fmt.Errorf("read %s: %w", r.file.Name(), err)
 	}
 	err := walkEntries(payload, r.count, func(e journalEntry, at int) error {
-		if e.kind == entryForget {
+		if e.kind == entryVoid {
 			delete(j.Logs, e.log)
 			return nil
 		}

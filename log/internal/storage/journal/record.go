@@ -32,7 +32,7 @@ func (r *Record) Add(id Key, epoch int32, base int64, batches []byte) []byte {
 }
 
 // Void adds an entry that makes replay skip all earlier entries of a log.
-func (r *Record) Void(id Key) { r.entry(entryForget, id, -1, -1, 0) }
+func (r *Record) Void(id Key) { r.entry(entryVoid, id, -1, -1, 0) }
 
 // Empty reports whether the record has no entries.
 func (r *Record) Empty() bool { return r.count == 0 }

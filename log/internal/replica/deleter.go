@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// bin removes the files of deleted topics. That takes as long as there are files, so it
+// deleter removes the files of deleted topics. That takes as long as there are files, so it
 // has a goroutine of its own, and what comes while it is at it goes together.
-type bin struct {
+type deleter struct {
 	disk   *storage.Disk
 	logger *slog.Logger
 	wake   chan struct{} // of capacity 1; closed when nothing comes any more
@@ -18,12 +18,12 @@ type bin struct {
 	topics []storage.DeletedTopic // guarded by mu
 }
 
-func newBin(o Options) bin {
-	return bin{disk: o.Disk, logger: o.Logger, wake: make(chan struct{}, 1)}
+func newDeleter(o Options) deleter {
+	return deleter{disk: o.Disk, logger: o.Logger, wake: make(chan struct{}, 1)}
 }
 
 // add takes a topic whose partitions nobody uses any more.
-func (b *bin) add(t storage.DeletedTopic) {
+func (b *deleter) add(t storage.DeletedTopic) {
 	b.mu.Lock()
 	b.topics = append(b.topics, t)
 	b.mu.Unlock()
@@ -34,10 +34,10 @@ func (b *bin) add(t storage.DeletedTopic) {
 }
 
 // close lets empty return when it is through.
-func (b *bin) close() { close(b.wake) }
+func (b *deleter) close() { close(b.wake) }
 
-// empty removes what comes. What cannot be removed now is at the next start.
-func (b *bin) empty() {
+// run removes what comes. What cannot be removed now is at the next start.
+func (b *deleter) run() {
 	for range b.wake {
 		b.mu.Lock()
 		topics := b.topics

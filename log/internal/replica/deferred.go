@@ -15,8 +15,8 @@ const (
 	openPause = 5 * time.Second
 )
 
-// leftOver is when what following an image has left over is to be done, 0 for nothing.
-func (m *Manager) leftOver() time.Duration {
+// deferredDelay is when what following an image has left over is to be done, 0 for nothing.
+func (m *Manager) deferredDelay() time.Duration {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	switch {
