@@ -8,24 +8,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Pending is an append that is ordered and waits for its acknowledgement.
+// Pending is an append that has its offsets and awaits acknowledgement.
 type Pending struct {
 	p        *Partition
 	id       uint64
 	result   Result
 	err      error
 	resolved chan struct{}       // closed when result and err are final
-	done     func(Result, error) // called instead, of an Enqueue
+	done     func(Result, error) // set by Enqueue, in place of resolved
 }
 
-// Result is where the append went; it is acknowledged when Wait says so.
+// Result returns the append's offsets, which are not acknowledged until Wait succeeds.
 func (a *Pending) Result() Result { return a.result }
 
-// Wait returns when the append is acknowledged. If ctx ends first, or the partition
-// is not led any more, it may still happen. An error has Kafka's code where there
-// is one.
+// Wait blocks until the append is acknowledged. If ctx or the leadership ends first, the
+// append may still commit. Errors carry a Kafka code where one applies.
 func (a *Pending) Wait(ctx context.Context) (Result, error) {
-	select { // of a request's appends most are acknowledged when the first is
+	select { // fast path: a request's appends are usually acknowledged together
 	case <-a.resolved:
 		return a.result, a.err
 	default:
@@ -52,17 +51,16 @@ func (a *Pending) resolve(err error) {
 	close(a.resolved)
 }
 
-// forget drops an append that nobody waits for.
+// forget drops an append whose waiter has gone.
 func (p *Partition) forget(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.pending, id)
 }
 
-// Start appends whole record batches, orders them and returns. batches is borrowed
-// until then and not written to. It waits for the writes of others, as long as ctx
-// lets it, and for its own write; it does not wait for a sync. An error means that
-// nothing was appended.
+// Start appends whole record batches without waiting for a sync. It waits for concurrent
+// appends until ctx is done. It neither modifies nor retains batches. On error nothing
+// was appended.
 func (p *Partition) Start(ctx context.Context, batches []byte, o AppendOptions) (*Pending, error) {
 	select {
 	case p.gate <- struct{}{}:
@@ -85,7 +83,7 @@ func (p *Partition) Append(ctx context.Context, batches []byte, o AppendOptions)
 	return a.Wait(ctx)
 }
 
-// append writes a batch and hands it to the core; with gate held.
+// append writes a batch and hands it to the core. Requires gate.
 func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) error {
 	if err := p.admit(o); err != nil {
 		return err
@@ -121,14 +119,13 @@ func (p *Partition) closedError() error {
 	return p.closed
 }
 
-// Limits of what waits in a queue of Enqueue. A coordinator's requests are bounded
-// by its driver long before.
+// Limits of Enqueue's queue. A coordinator's driver applies much lower limits first.
 const (
 	maxQueuedAppends = 4096
 	maxQueuedBytes   = 64 << 20
 )
 
-// appendQueue is what Enqueue was given and has not appended. Guarded by mu.
+// appendQueue holds the appends that Enqueue has not written yet. Guarded by mu.
 type appendQueue struct {
 	items   []queued
 	bytes   int
@@ -141,11 +138,10 @@ type queued struct {
 	done    func(Result, error)
 }
 
-// Enqueue appends in the order of the calls, from a goroutine of its own, and calls
-// done exactly once, from any goroutine: when the append is acknowledged, or with
-// why not; only a *meta.Error that is not NOT_LEADER_OR_FOLLOWER says that nothing
-// was appended. It does not block, so that cores may call it, and keeps batches
-// until then. done must not block.
+// Enqueue appends asynchronously, in call order. It never blocks, so cores may call it.
+// It calls done exactly once, from any goroutine, with the acknowledgement or an error,
+// and retains batches until then. Only a *meta.Error other than NOT_LEADER_OR_FOLLOWER
+// guarantees that nothing was appended. done must not block.
 func (p *Partition) Enqueue(batches []byte, o AppendOptions, done func(Result, error)) {
 	p.mu.Lock()
 	err := p.closed
@@ -166,7 +162,7 @@ func (p *Partition) Enqueue(batches []byte, o AppendOptions, done func(Result, e
 	p.mu.Unlock()
 }
 
-// runQueue appends what is queued and ends when nothing is.
+// runQueue appends until the queue is empty.
 func (p *Partition) runQueue() {
 	for {
 		p.mu.Lock()
@@ -199,8 +195,8 @@ func (p *Partition) appendQueued(q queued) {
 	}
 }
 
-// WaitCommitted returns when the high watermark has reached offset, or with the
-// reason why this node cannot tell.
+// WaitCommitted blocks until the high watermark reaches offset. It fails if ctx or the
+// leadership ends first.
 func (p *Partition) WaitCommitted(ctx context.Context, offset int64) error {
 	woken := make(chan struct{})
 	w := p.Watch(offset-1, ReadUncommitted, func() { close(woken) })

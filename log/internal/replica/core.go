@@ -8,24 +8,20 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Core is the leader's side of one partition: it says what is committed and which
-// appends may be acknowledged. It is pure; see package core.
+// Core is a partition leader's state machine: it computes the high watermark and decides
+// which appends to acknowledge. It is pure; see package core.
 //
-// Kafka's high watermark is the smallest log end of the in-sync replicas. A log end
-// is in memory: if all of them lose power, committed records are gone, and readers
-// saw what is not there any more. So here every replica counts with what it has
-// synced:
+// Kafka's high watermark is the smallest log end offset in the ISR, which includes
+// unsynced data. If all replicas lose power, committed records that consumers have seen
+// are lost. Here each replica counts only what it has synced:
 //
 //  1. log end >= durable end >= high watermark.
-//  2. The high watermark is the smallest durable end over the maximal ISR, and
-//     stands still while that has fewer than min.insync.replicas members (KIP-966).
-//     It never goes back.
-//  3. Acknowledgements leave in offset order, whatever each waits for.
-//  4. What waits belongs to the leader epoch: when that ends it fails, and whether
-//     it happened is not known.
+//  2. The high watermark is the smallest durable end in the maximal ISR. It does not
+//     advance below min.insync.replicas members (KIP-966), and never decreases.
+//  3. Appends are acknowledged in offset order, regardless of their acks setting.
+//  4. When a leader epoch ends, its pending appends fail with an unknown outcome.
 //
-// The last stable offset is no decision of its own: the log knows which
-// transactions have no marker below the high watermark.
+// The log derives the last stable offset from the high watermark.
 type Core struct {
 	self      int32
 	leading   bool
@@ -34,7 +30,7 @@ type Core struct {
 	minInSync int
 
 	end       int64
-	durable   map[int32]int64 // by node of the ISR, self too
+	durable   map[int32]int64 // by ISR member, including self
 	high      int64
 	installed int64 // the high watermark that was installed last
 	waiting   []waiter
@@ -47,39 +43,37 @@ type waiter struct {
 	acks Acks
 }
 
-// HighWatermark is installed when it has risen.
+// HighWatermark is the state that the core installs when the high watermark advances.
 type HighWatermark int64
 
-// Lead begins a leader epoch, or brings a changed ISR or min.insync.replicas into
-// the one there is.
+// Lead starts a leader epoch, or updates the current one's ISR or min.insync.replicas.
 type Lead struct {
 	LeaderEpoch int32
 	ISR         []int32
 	MinInSync   int
-	// Start and End are those of the log, Durable what of it is synced here. What is
-	// below Start was committed once.
+	// Start, End and Durable are the local log's offsets. Everything below Start was committed.
 	Start, End, Durable int64
 }
 
 // Resign ends the leader epoch.
 type Resign struct{ Err error }
 
-// Appended says that a batch is in the log. They come in offset order.
+// Appended reports a batch written to the log. These inputs arrive in offset order.
 type Appended struct {
-	// ID is that of the Reply that acknowledges it, an error or nil; 0 wants none.
+	// ID identifies the Reply, whose response is an error or nil. 0 requests no reply.
 	ID   uint64
 	Acks Acks
 	// End is the offset after its last record.
 	End int64
 }
 
-// Durable says that a node of the ISR has synced everything below End.
+// Durable reports that an ISR member has synced everything below End.
 type Durable struct {
 	Node int32
 	End  int64
 }
 
-// Cancel says that nobody waits for an acknowledgement any more.
+// Cancel withdraws the request for an acknowledgement.
 type Cancel struct{ ID uint64 }
 
 // NewCore returns the core of a partition on node self, which waits for a Lead.
@@ -111,8 +105,7 @@ func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 // Leading reports whether the node leads the partition, and in which epoch.
 func (c *Core) Leading() (epoch int32, ok bool) { return c.epoch, c.leading }
 
-// TooFewInSync reports whether an append that wants all acknowledgements must be
-// refused.
+// TooFewInSync reports whether appends with acks=all must be rejected.
 func (c *Core) TooFewInSync() bool { return len(c.isr) < c.minInSync }
 
 func (c *Core) lead(in Lead, out *core.Duties) {
@@ -136,7 +129,7 @@ func (c *Core) resign(err error, out *core.Duties) {
 }
 
 func (c *Core) appended(in Appended, out *core.Duties) {
-	c.end = max(c.end, in.End) // a duplicate waits for what is there
+	c.end = max(c.end, in.End) // a duplicate ends below the log end
 	if in.ID == 0 {
 		return
 	}
@@ -147,7 +140,7 @@ func (c *Core) appended(in Appended, out *core.Duties) {
 	c.waiting = append(c.waiting, waiter{in.ID, in.End, in.Acks})
 }
 
-// advance moves the offsets and acknowledges what it can.
+// advance raises the high watermark and acknowledges the appends that are ready.
 func (c *Core) advance(out *core.Duties) {
 	if !c.leading {
 		return
@@ -167,7 +160,7 @@ func (c *Core) advance(out *core.Duties) {
 	}
 }
 
-// committed is the smallest durable end in the ISR, or 0 if that is too small.
+// committed returns the smallest durable end in the ISR, or 0 if the ISR is too small.
 func (c *Core) committed() int64 {
 	if c.TooFewInSync() || len(c.isr) == 0 {
 		return 0

@@ -8,14 +8,13 @@ import (
 )
 
 const (
-	// markPause is how long a first opening waits for others, to be told to the metadata
-	// together with them.
+	// markPause is how long newly opened partitions are batched before markOpened.
 	markPause = 100 * time.Millisecond
-	// openPause is between attempts to open partitions that lacked room or files.
+	// openPause is the retry interval for partitions that lacked disk space or descriptors.
 	openPause = 5 * time.Second
 )
 
-// deferredDelay is when what following an image has left over is to be done, 0 for nothing.
+// deferredDelay returns the time until deferred work is due, or 0 if there is none.
 func (m *Manager) deferredDelay() time.Duration {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -28,8 +27,7 @@ func (m *Manager) deferredDelay() time.Duration {
 	return 0
 }
 
-// openWaiting tries again to open partitions that could not be opened for a reason that
-// may have passed.
+// openWaiting retries the partitions that failed to open with a transient error.
 func (m *Manager) openWaiting() {
 	m.mu.Lock()
 	var changes []change
@@ -47,8 +45,8 @@ func (m *Manager) openWaiting() {
 	m.lead(changes)
 }
 
-// markOpened has the metadata remember which partitions have files now. If the node dies
-// before that, it takes one whose files are missing for new.
+// markOpened records in the metadata which partitions now have files. If the node crashes
+// first, it treats such a partition as new should its files be missing.
 func (m *Manager) markOpened() {
 	m.mu.Lock()
 	opened := m.unmarked

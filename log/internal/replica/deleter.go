@@ -7,12 +7,12 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// deleter removes the files of deleted topics. That takes as long as there are files, so it
-// has a goroutine of its own, and what comes while it is at it goes together.
+// deleter removes the files of deleted topics. That is slow with many files, so it runs
+// on its own goroutine and batches the topics that arrive meanwhile.
 type deleter struct {
 	disk   *storage.Disk
 	logger *slog.Logger
-	wake   chan struct{} // of capacity 1; closed when nothing comes any more
+	wake   chan struct{} // capacity 1; closed at shutdown
 
 	mu     sync.Mutex
 	topics []storage.DeletedTopic // guarded by mu
@@ -22,7 +22,7 @@ func newDeleter(o Options) deleter {
 	return deleter{disk: o.Disk, logger: o.Logger, wake: make(chan struct{}, 1)}
 }
 
-// add takes a topic whose partitions nobody uses any more.
+// add queues a topic whose partitions are no longer in use.
 func (b *deleter) add(t storage.DeletedTopic) {
 	b.mu.Lock()
 	b.topics = append(b.topics, t)
@@ -33,10 +33,10 @@ func (b *deleter) add(t storage.DeletedTopic) {
 	}
 }
 
-// close lets empty return when it is through.
+// close makes run return once the queue is empty.
 func (b *deleter) close() { close(b.wake) }
 
-// run removes what comes. What cannot be removed now is at the next start.
+// run deletes the queued topics. The next start retries any that fail.
 func (b *deleter) run() {
 	for range b.wake {
 		b.mu.Lock()

@@ -10,8 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// errNewEpoch is what became of an append whose leader epoch ended first: it may
-// have happened.
+// errNewEpoch fails an append whose leader epoch ended. The append may still commit.
 var errNewEpoch = refuse(kerr.NotLeaderForPartition, "the leader epoch ended")
 
 // refuse is a reason why a partition does not do what was asked, with Kafka's code.
@@ -19,7 +18,7 @@ func refuse(code *kerr.Error, format string, args ...any) error {
 	return &meta.Error{Code: code, Reason: fmt.Sprintf(format, args...)}
 }
 
-// codes are Kafka's for the kinds of storage's errors. The first that fits counts.
+// codes maps storage errors to Kafka error codes. The first match wins.
 var codes = []struct {
 	kind error
 	code *kerr.Error
@@ -35,8 +34,7 @@ var codes = []struct {
 	{record.ErrMagic, kerr.UnsupportedForMessageFormat},
 	{record.ErrCodec, kerr.UnsupportedCompressionType},
 	{record.ErrCorrupt, kerr.CorruptMessage},
-	// What is damaged, full, short of files, failed or closed: the client tries again, perhaps
-	// elsewhere.
+	// The client retries these, possibly on another broker.
 	{storage.ErrCorrupt, kerr.KafkaStorageError},
 	{storage.ErrFull, kerr.KafkaStorageError},
 	{storage.ErrShortage, kerr.KafkaStorageError},
@@ -44,7 +42,7 @@ var codes = []struct {
 	{storage.ErrClosed, kerr.NotLeaderForPartition},
 }
 
-// withCode adds Kafka's code to an error of storage, so that errors.As finds it.
+// withCode attaches the Kafka error code to a storage error, for errors.As.
 func withCode(err error) error {
 	if err == nil {
 		return nil
@@ -57,7 +55,7 @@ func withCode(err error) error {
 	return &codedError{err, kerr.KafkaStorageError}
 }
 
-// codedError is an error of storage with its code.
+// codedError is a storage error with its Kafka code.
 type codedError struct {
 	cause error
 	code  *kerr.Error

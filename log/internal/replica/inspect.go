@@ -7,22 +7,22 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// Producer is what a partition knows of a producer.
+// Producer describes a producer of a partition.
 type Producer struct {
 	ID    int64
 	Epoch int16
-	// LastSequence is of its last record, -1 if it has sent none in this epoch.
+	// LastSequence is its last record's sequence, or -1 if it has sent none in this epoch.
 	LastSequence int32
 	// LastTimestampMs is the highest timestamp of its last batch.
 	LastTimestampMs int64
-	// CoordinatorEpoch is of the coordinator that ended its last transaction, or -1.
+	// CoordinatorEpoch is the epoch in its last transaction marker, or -1.
 	CoordinatorEpoch int32
-	// TransactionStart is the first offset of its open transaction, or -1. The
-	// smallest one of all is what the last stable offset waits for.
+	// TransactionStart is the first offset of its open transaction, or -1. The smallest of
+	// these holds back the last stable offset.
 	TransactionStart int64
 }
 
-// Producers are the producers that the partition remembers, by id.
+// Producers returns the partition's known producers, sorted by id.
 func (p *Partition) Producers() []Producer {
 	known := p.log.Producers()
 	producers := make([]Producer, len(known))
@@ -33,10 +33,10 @@ func (p *Partition) Producers() []Producer {
 	return producers
 }
 
-// Size is the number of bytes of records that the partition takes on disk.
+// Size returns the total size of the partition's segments in bytes.
 func (p *Partition) Size() int64 { return p.log.Size() }
 
-// Partitions are the partitions that this node leads now, by topic and number.
+// Partitions returns the partitions that this node leads, sorted by topic and index.
 func (m *Manager) Partitions() []*Partition {
 	ps := m.all()
 	slices.SortFunc(ps, func(a, b *Partition) int {
@@ -45,8 +45,8 @@ func (m *Manager) Partitions() []*Partition {
 	return ps
 }
 
-// Dir is the data directory.
+// Dir returns the data directory.
 func (m *Manager) Dir() string { return m.o.Disk.Dir() }
 
-// Space is how large the volume of the data directory is, and what is free of it.
+// Space returns the size and free space of the data volume.
 func (m *Manager) Space() (storage.Space, error) { return m.o.Disk.Space() }

@@ -15,21 +15,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Options say which partitions a Manager keeps. Disk and Meta are needed.
+// Options configures a Manager. Disk and Meta are required.
 type Options struct {
 	Disk *storage.Disk
 	Meta *meta.Meta
-	// NodeID is this node's; 0 is the disk's.
+	// NodeID defaults to the id stored on the disk.
 	NodeID int32
 	// Rack, Listeners and SyncPolicy (always, interval or os; "" is always) are what
 	// the node registers with.
 	Rack       string
 	Listeners  []meta.Listener
 	SyncPolicy string
-	// RetentionInterval is how often old segments are looked for; 0 is one minute.
+	// RetentionInterval is how often retention runs; 0 means one minute.
 	RetentionInterval time.Duration
-	// Logger is told of partitions that are opened, deleted, quarantined or damaged;
-	// nil is slog.Default.
+	// Logger reports opened, deleted, quarantined and damaged partitions; nil is slog.Default.
 	Logger *slog.Logger
 }
 
@@ -52,21 +51,19 @@ func (o *Options) setDefaults() error {
 	return nil
 }
 
-// Manager keeps open the partitions that this node leads, as the metadata says. It
-// may be used concurrently.
+// Manager keeps open the partitions that the metadata assigns to this node as leader. It
+// is safe for concurrent use.
 //
-//  1. It registers the node first, which raises the leader epoch of every partition
-//     that it leads, and opens none in an image that does not have that registration.
-//  2. A directory is removed only after the image says that its topic was deleted. A
-//     directory of a topic that the image neither has nor remembers as deleted goes
-//     to quarantine: metadata that is lost or old never costs data.
-//  3. One goroutine follows the images; partitions come and go on it alone. Images
-//     may be skipped: what counts is the difference to the last one that was followed,
-//     and that is also what it costs. Files of deleted topics are removed by another
-//     goroutine, so that no new topic waits for them.
-//  4. A partition that cannot be opened is out of service, with the reason for
-//     everyone who asks, and holds up no other. One whose files are missing although
-//     they were made is such a partition: it is never begun anew.
+//  1. It first registers the node, which bumps the leader epoch of every partition that
+//     the node leads. It opens no partition from an image older than that registration.
+//  2. It removes a directory only if the image lists the topic as deleted. Directories of
+//     unknown topics are quarantined, so lost or stale metadata never destroys data.
+//  3. One goroutine applies images and alone opens and removes partitions. It may skip
+//     images; its work is proportional to the delta from the last one applied. Another
+//     goroutine removes the files of deleted topics, so new topics do not wait for that.
+//  4. A partition that fails to open is out of service, returns the reason to callers,
+//     and affects no other. This includes one whose files have disappeared: it is never
+//     recreated.
 type Manager struct {
 	o      Options
 	broker *meta.Broker
@@ -74,27 +71,27 @@ type Manager struct {
 	stop    chan struct{}
 	once    sync.Once
 	work    sync.WaitGroup
-	image   *meta.Image // the last that was followed; of the goroutine that follows
+	image   *meta.Image // last image applied; owned by follow
 	deleter deleter
 
 	mu       sync.RWMutex
 	open     map[meta.ID]*topic
-	unmarked []meta.PartitionRef            // opened for the first time, which the metadata is yet to know
-	waiting  map[meta.PartitionRef]struct{} // could not be opened for a reason that passes
-	applied  uint64                         // index of the image that open is true to
+	unmarked []meta.PartitionRef            // newly opened, not yet recorded in the metadata
+	waiting  map[meta.PartitionRef]struct{} // failed to open with a transient error
+	applied  uint64                         // index of the image that open reflects
 	advanced chan struct{}                  // closed and replaced when applied rises
 	closed   bool
 }
 
-// topic is what is open of a topic.
+// topic holds a topic's local partitions.
 type topic struct {
-	image      *meta.Topic // the last that was looked at
+	image      *meta.Topic // last version applied
 	partitions map[int32]*Partition
 	failed     map[int32]error // why a partition is not open
 }
 
-// Open registers the node in this life of its process, opens its partitions, and
-// deletes and quarantines what the disk has besides them.
+// Open registers this incarnation of the node and opens its partitions. It deletes or
+// quarantines the others on the disk.
 func Open(ctx context.Context, o Options) (*Manager, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -123,7 +120,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	return m, nil
 }
 
-// register makes the node known with the epochs of this life.
+// register registers the node and obtains a new broker epoch.
 func (m *Manager) register(ctx context.Context) error {
 	held, err := m.o.Disk.Partitions()
 	if err != nil {
@@ -150,13 +147,13 @@ func (m *Manager) register(ctx context.Context) error {
 	return nil
 }
 
-// Broker is this node's registration, with its epoch.
+// Broker returns this node's registration, with its epoch.
 func (m *Manager) Broker() *meta.Broker { return m.broker }
 
-// Partition is a partition that this node leads. If it does not, the error is a
-// *meta.Error that says why: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION,
-// NOT_LEADER_OR_FOLLOWER, or KAFKA_STORAGE_ERROR for one that is out of service. What
-// was created at an index of the metadata is there after Sync of that index.
+// Partition returns a partition that this node leads. Otherwise it returns a *meta.Error:
+// UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, or
+// KAFKA_STORAGE_ERROR if it is out of service. A partition created at a metadata index is
+// available after Sync of that index.
 func (m *Manager) Partition(id meta.ID, index int32) (*Partition, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -171,7 +168,7 @@ func (m *Manager) Partition(id meta.ID, index int32) (*Partition, error) {
 	return nil, m.notOpenError(id, index)
 }
 
-// notOpenError says why a partition is not open here; with mu held.
+// notOpenError returns the reason why a partition is not open. Requires mu.
 func (m *Manager) notOpenError(id meta.ID, index int32) error {
 	t := m.o.Meta.Image().Topic(id)
 	switch {
@@ -185,7 +182,7 @@ func (m *Manager) notOpenError(id meta.ID, index int32) error {
 	return refuse(kerr.NotLeaderForPartition, "%s/%d is led by node %d", t.Name, index, t.Partitions[index].Leader)
 }
 
-// PartitionByName is Partition for those who only have a name.
+// PartitionByName is Partition with a topic name instead of an id.
 func (m *Manager) PartitionByName(name string, index int32) (*Partition, error) {
 	t := m.o.Meta.Image().TopicByName(name)
 	if t == nil {
@@ -194,7 +191,7 @@ func (m *Manager) PartitionByName(name string, index int32) (*Partition, error) 
 	return m.Partition(t.ID, index)
 }
 
-// Sync returns when the partitions are as the image at index says, or a later one.
+// Sync blocks until the partitions reflect the image at index or a later one.
 func (m *Manager) Sync(ctx context.Context, index uint64) error {
 	for {
 		m.mu.RLock()
@@ -216,13 +213,12 @@ func (m *Manager) Sync(ctx context.Context, index uint64) error {
 
 // Close resigns from all partitions and closes their logs, in this order:
 //
-//  1. Stop following the metadata, and retention; remove the files of deleted topics,
-//     and let the metadata know what was opened.
-//  2. Every partition fails what waits in it, and lets no more in.
-//  3. Every log is synced and closed.
+//  1. Stop applying metadata and retention, finish topic deletions, and record newly
+//     opened partitions in the metadata.
+//  2. Fail each partition's pending requests and reject new ones.
+//  3. Sync and close every log.
 //
-// It may be called twice. ctx is not needed for it, and kept for what a cluster
-// will do first: hand over what this node leads.
+// Close may be called twice. The context is reserved for leadership handover in a cluster.
 func (m *Manager) Close(context.Context) error {
 	m.once.Do(func() { close(m.stop) })
 	m.work.Wait()
@@ -245,10 +241,9 @@ func (m *Manager) Close(context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Fail takes every partition that is open out of service because the disk has
-// failed: what waits for an acknowledgement gets KAFKA_STORAGE_ERROR instead, at
-// once, and so does whoever comes. It may be called from any goroutine, but not
-// from one that an append or a sync waits for.
+// Fail takes all open partitions out of service after a disk failure. Pending and future
+// requests fail immediately with KAFKA_STORAGE_ERROR. Do not call it from a goroutine
+// that an append or a sync is waiting for.
 func (m *Manager) Fail(cause error) {
 	for _, p := range m.all() {
 		p.resign(refuse(kerr.KafkaStorageError, "%s/%d is out of service: %v", p.name, p.index, cause))

@@ -12,23 +12,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Partition is one partition that this node leads. It may be used concurrently.
+// Partition is one partition that this node leads. It is safe for concurrent use.
 //
-// Other cores run on a core.Driver: an input waits in a mailbox until a shard's
-// goroutine takes it up. For the data path that is two switches of goroutines for
-// every batch, and a queue that holds its bytes. A replica core needs neither: all
-// its duties, replies and new offsets, are done in memory at once. So it is stepped
-// where the input arises, under mu, and its rules hold all the same:
+// Other cores run on a core.Driver, which queues inputs for a shard goroutine. On the
+// data path that would cost two goroutine switches per batch and a queue of batch data.
+// The replica core's duties (replies and new offsets) complete in memory, so callers step
+// it directly, under mu:
 //
-//  1. gate is the right to append; it is held from the admission until the core has
-//     the Appended. So the core sees appends in offset order, and no leader epoch
-//     ends in the middle of one. Who waits for it waits with a context, and for a
-//     write into the page cache, never for a sync.
-//  2. mu is held for a step of the core and never across I/O or a callback. Readers
-//     do not take it: what they may see is in the atomics.
-//  3. What a step wants called goes to the outbox in order, and one goroutine at a
-//     time empties that, without mu. So acknowledgements leave in offset order
-//     although appends and syncs step the core from many goroutines.
+//  1. gate serializes appends, from admission until the core receives Appended. The core
+//     thus sees appends in offset order, and no leader epoch ends during one. Waiting for
+//     gate honours a context and lasts for a page cache write, not a sync.
+//  2. mu is held to step the core, never across I/O or a callback. Readers use the
+//     atomics instead.
+//  3. A step queues its callbacks in the outbox, which one goroutine at a time drains
+//     without mu. Acknowledgements thus stay in offset order although many goroutines
+//     step the core.
 type Partition struct {
 	topic meta.ID
 	name  string
@@ -36,8 +34,8 @@ type Partition struct {
 	node  int32
 	log   *storage.Log
 
-	gate     chan struct{} // holds a value while somebody may append
-	resigned chan struct{} // closed when the partition is not led any more
+	gate     chan struct{} // semaphore, held during an append
+	resigned chan struct{} // closed when the leadership ends
 	work     sync.WaitGroup
 
 	epoch       atomic.Int32
@@ -54,18 +52,18 @@ type Partition struct {
 	outbox   []outcome
 	spare    []outcome // memory for the next outbox
 	draining bool
-	closed   error // why nothing is served any more
+	closed   error // set by resign; returned to all later requests
 	queue    appendQueue
 }
 
-// outcome is something to be called, in order: an acknowledgement or a watch.
+// outcome is a queued callback: an acknowledgement or a watch.
 type outcome struct {
 	ack   *Pending
 	err   error
 	waker Waker
 }
 
-// maxKeptOutbox bounds the memory of an outbox that is kept for the next calls.
+// maxKeptOutbox is the largest outbox capacity that is reused.
 const maxKeptOutbox = 64
 
 func newPartition(t *meta.Topic, index, node int32, log *storage.Log) *Partition {
@@ -75,31 +73,31 @@ func newPartition(t *meta.Topic, index, node int32, log *storage.Log) *Partition
 	return p
 }
 
-// TopicID is that of the topic.
+// TopicID returns the topic's id.
 func (p *Partition) TopicID() meta.ID { return p.topic }
 
-// Topic is the topic's name, which another topic may have had or get.
+// Topic returns the topic's name. Unlike ids, names can be reused.
 func (p *Partition) Topic() string { return p.name }
 
-// Index is the partition's number.
+// Index returns the partition's number.
 func (p *Partition) Index() int32 { return p.index }
 
-// LeaderEpoch is the epoch in which this node leads the partition.
+// LeaderEpoch returns the epoch in which this node leads the partition.
 func (p *Partition) LeaderEpoch() int32 { return p.epoch.Load() }
 
-// HighWatermark is the offset after the last committed record.
+// HighWatermark returns the offset after the last committed record.
 func (p *Partition) HighWatermark() int64 { return p.high.Load() }
 
-// LastStable is the offset up to which transactions are decided.
+// LastStable returns the last stable offset, below which all transactions have ended.
 func (p *Partition) LastStable() int64 { return p.stable.Load() }
 
-// LogStart is the first offset that was not deleted.
+// LogStart returns the first offset that was not deleted.
 func (p *Partition) LogStart() int64 { return p.log.LogStart() }
 
-// LogEnd is the offset that the next record gets.
+// LogEnd returns the offset that the next record gets.
 func (p *Partition) LogEnd() int64 { return p.log.LogEnd() }
 
-// visible is the end of what iso may see.
+// visible returns the end offset visible at an isolation level.
 func (p *Partition) visible(iso Isolation) int64 {
 	if iso == ReadCommitted {
 		return p.stable.Load()
@@ -107,8 +105,8 @@ func (p *Partition) visible(iso Isolation) int64 {
 	return p.high.Load()
 }
 
-// lead begins the leader epoch of the metadata's state, or takes over what changed
-// in it. Reads and writes of an older epoch have ended when it returns.
+// lead starts the leader epoch in state, or applies changes within the current one. Reads
+// and writes of an older epoch have ended when it returns.
 func (p *Partition) lead(ctx context.Context, t *meta.Topic, state *meta.Partition) error {
 	p.compactOnly.Store(t.Cleans("compact") && !t.Cleans("delete"))
 	select {
@@ -126,7 +124,7 @@ func (p *Partition) lead(ctx context.Context, t *meta.Topic, state *meta.Partiti
 	return nil
 }
 
-// resign ends the leadership: what waits gets err, and so does whoever comes.
+// resign ends the leadership. Pending and future requests fail with err.
 func (p *Partition) resign(err error) {
 	p.mu.Lock()
 	if p.closed != nil {
@@ -140,18 +138,18 @@ func (p *Partition) resign(err error) {
 	}
 	close(p.resigned)
 	p.drain()
-	p.gate <- struct{}{} // for ever: no append runs, none begins
+	p.gate <- struct{}{} // never released, so no further append runs
 	p.work.Wait()
 }
 
-// step feeds the core and calls what it wants called.
+// step feeds the core an input and runs the resulting callbacks.
 func (p *Partition) step(in core.Input) {
 	p.mu.Lock()
 	p.stepLocked(in)
 	p.drain()
 }
 
-// stepLocked feeds the core; with mu held.
+// stepLocked feeds the core. Requires mu.
 func (p *Partition) stepLocked(in core.Input) {
 	p.duties.Reset()
 	p.core.Step(0, in, &p.duties)
@@ -167,8 +165,8 @@ func (p *Partition) stepLocked(in core.Input) {
 	}
 }
 
-// publish lets readers see more; with mu held. The high watermark is stored first, so
-// that a reader that loads the last stable offset before it finds them in order.
+// publish advances the offsets visible to readers. It stores the high watermark first, so
+// a reader that loads the last stable offset first never finds it higher. Requires mu.
 func (p *Partition) publish(high int64) {
 	p.high.Store(high)
 	stable := p.log.LastStable(high)
@@ -177,8 +175,7 @@ func (p *Partition) publish(high int64) {
 	p.outbox = p.watches[ReadCommitted].wake(stable, p.outbox)
 }
 
-// drain empties the outbox, unless somebody is at it who will. It is called with mu
-// and returns without.
+// drain runs the outbox unless another goroutine already does. It requires mu and releases it.
 func (p *Partition) drain() {
 	if p.draining {
 		p.mu.Unlock()
@@ -206,7 +203,7 @@ func (p *Partition) drain() {
 	p.mu.Unlock()
 }
 
-// admit refuses an append that must not begin; with gate held.
+// admit checks leadership, leader epoch and ISR size for an append. Requires gate.
 func (p *Partition) admit(o AppendOptions) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,18 +8,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Fetch reads whole record batches from the one that holds offset on, about
-// maxBytes of them; with atLeastOne at least one, however large. Above the end that
-// iso may see there is nothing. An offset that the log does not have is
-// OFFSET_OUT_OF_RANGE.
+// Fetch reads about maxBytes of whole batches visible at iso, starting with the one that
+// contains offset. With atLeastOne it returns the first batch regardless of size. An
+// offset outside the log fails with OFFSET_OUT_OF_RANGE.
 func (p *Partition) Fetch(offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
 	return p.FetchInto(nil, offset, maxBytes, iso, atLeastOne)
 }
 
-// FetchInto is Fetch into a buffer of room. A first batch for which there is none is not
-// read but left in the result as Large.
-func (p *Partition) FetchInto(room storage.Room, offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
-	// The stable offset first: then it is not above the high watermark.
+// FetchInto is Fetch into a buffer from alloc. If alloc has no buffer for the first
+// batch, the batch is returned unread as Large.
+func (p *Partition) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
+	// Load the last stable offset first, so that it cannot exceed the high watermark.
 	r := FetchResult{LastStable: p.stable.Load()}
 	r.HighWatermark = p.high.Load()
 	r.LogStart = p.log.LogStart()
@@ -38,7 +37,7 @@ func (p *Partition) FetchInto(room storage.Room, offset int64, maxBytes int, iso
 	if offset >= end || maxBytes <= 0 && !atLeastOne {
 		return r, nil
 	}
-	batches, large, err := p.log.ReadInto(room, offset, maxBytes, end)
+	batches, large, err := p.log.ReadInto(alloc, offset, maxBytes, end)
 	if err != nil {
 		return r, fmt.Errorf("%s/%d: %w", p.name, p.index, withCode(err))
 	}
@@ -67,7 +66,7 @@ func (p *Partition) FetchInto(room storage.Room, offset int64, maxBytes int, iso
 	return r, err
 }
 
-// next is the offset after what was read.
+// next returns the offset after the fetched batches.
 func (r *FetchResult) next() int64 {
 	if r.Large != nil {
 		return r.Large.Header.LastOffset() + 1
@@ -75,7 +74,7 @@ func (r *FetchResult) next() int64 {
 	return endOf(r.Batches)
 }
 
-// aborted are the aborted transactions that reach into batches from offset to end.
+// aborted returns the aborted transactions that overlap [offset, end).
 func (p *Partition) aborted(offset, end int64) ([]AbortedTransaction, error) {
 	found, err := p.log.AbortedTransactions(offset, end)
 	if err != nil {
@@ -88,7 +87,7 @@ func (p *Partition) aborted(offset, end int64) ([]AbortedTransaction, error) {
 	return aborted, nil
 }
 
-// endOf is the offset after the last of whole batches.
+// endOf returns the offset after the last batch.
 func endOf(batches []byte) int64 {
 	end := int64(-1)
 	for len(batches) > 0 {
@@ -109,8 +108,8 @@ func (p *Partition) OffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int
 	return p.log.EpochEnd(epoch)
 }
 
-// OffsetForTimestamp is the first record with at least that timestamp, in
-// milliseconds, among what iso may see; both are -1 if there is none.
+// OffsetForTimestamp returns the first record visible at iso with a timestamp of at least
+// ts milliseconds, or -1 and -1.
 func (p *Partition) OffsetForTimestamp(ts int64, iso Isolation) (offset, timestamp int64, err error) {
 	at, ok, err := p.log.OffsetForTimestamp(ts, p.visible(iso))
 	if err != nil {
@@ -122,9 +121,9 @@ func (p *Partition) OffsetForTimestamp(ts int64, iso Isolation) (offset, timesta
 	return at.Offset, at.TimestampMs, nil
 }
 
-// MaxTimestamp is the record with the highest timestamp, the first of several; both
-// are -1 if there is none, or as long as iso may not see that record: an earlier one is
-// not looked for, as in Kafka.
+// MaxTimestamp returns the first record with the highest timestamp. It returns -1 and -1
+// if there is none or it is not visible at iso; like Kafka, it does not fall back to an
+// earlier record.
 func (p *Partition) MaxTimestamp(iso Isolation) (offset, timestamp int64, err error) {
 	at, ok, err := p.log.MaxTimestamp()
 	if err != nil {
@@ -136,10 +135,9 @@ func (p *Partition) MaxTimestamp(iso Isolation) (offset, timestamp int64, err er
 	return at.Offset, at.TimestampMs, nil
 }
 
-// DeleteRecords makes before the first offset of the log, durably, and returns what
-// is the first now; -1 stands for the high watermark. What is above that is
-// OFFSET_OUT_OF_RANGE, and a topic that is only compacted refuses: what it keeps is
-// decided by its keys.
+// DeleteRecords durably raises the log start offset to before (-1 means the high
+// watermark) and returns the new start. It fails with OFFSET_OUT_OF_RANGE above the high
+// watermark, and with POLICY_VIOLATION on a compact-only topic.
 func (p *Partition) DeleteRecords(before int64) (int64, error) {
 	high := p.high.Load()
 	if before == -1 {

@@ -12,11 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// openers is how many partitions are opened at once: recovery reads, and a disk
-// answers several readers faster than one.
+// openers is the number of partitions opened in parallel, which speeds up recovery's reads.
 const openers = 8
 
-// follow brings the partitions to each new image.
+// follow applies each new metadata image and runs deferred work.
 func (m *Manager) follow(changed <-chan struct{}) {
 	var later <-chan time.Time // nil while nothing is left to do
 	for {
@@ -37,8 +36,8 @@ func (m *Manager) follow(changed <-chan struct{}) {
 	}
 }
 
-// createUnopened makes the files of partitions that no node has opened yet: they were created
-// when the last life of this node ended. From the registration on they count as opened.
+// createUnopened creates the files of partitions that were assigned but never opened
+// before the node last stopped. Registration marks them as opened.
 func (m *Manager) createUnopened(im *meta.Image) error {
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
@@ -53,15 +52,15 @@ func (m *Manager) createUnopened(im *meta.Image) error {
 	return nil
 }
 
-// removeOrphans removes what the disk holds of deleted topics, and moves to quarantine what
-// nobody knows. It runs before anything is open.
+// removeOrphans removes the files of deleted topics and quarantines unknown partitions.
+// It runs before any partition opens.
 func (m *Manager) removeOrphans(im *meta.Image) error {
 	held, err := m.o.Disk.Partitions()
 	if err != nil {
 		return err
 	}
 	var deleted []storage.DeletedTopic
-	for _, tp := range held { // in order, so all of a topic follow each other
+	for _, tp := range held { // sorted, so a topic's partitions are adjacent
 		id := meta.ID(tp.TopicID)
 		switch {
 		case im.Partition(id, tp.Partition) != nil:
@@ -80,8 +79,7 @@ func (m *Manager) removeOrphans(im *meta.Image) error {
 	return m.o.Disk.DeleteTopics(deleted)
 }
 
-// reconcile makes what is open true to an image. It costs by what has changed since the
-// last one.
+// reconcile applies the delta between the last image and im to the open partitions.
 func (m *Manager) reconcile(im *meta.Image) {
 	if im.Index() <= m.applied { // only this goroutine writes applied
 		return
@@ -103,7 +101,7 @@ func (m *Manager) reconcile(im *meta.Image) {
 	m.mu.Unlock()
 }
 
-// remove closes a deleted topic and has its files removed.
+// remove closes a deleted topic and queues its files for deletion.
 func (m *Manager) remove(id meta.ID) {
 	m.mu.Lock()
 	t := m.open[id]
@@ -119,15 +117,14 @@ func (m *Manager) remove(id meta.ID) {
 	m.o.Logger.Info("topic deleted", "topic", t.image.Name, "id", id.String())
 }
 
-// change is a partition of a topic that an image shows in another state.
+// change is a partition to open or update.
 type change struct {
 	topic *meta.Topic
 	state *meta.Partition
-	open  *Partition // nil if it is not
+	open  *Partition // nil if not open yet
 }
 
-// staleIn are the partitions of a topic that are led here and are not as the topic has
-// them now.
+// staleIn adopts a topic's new version and returns the partitions led here that need a change.
 func (m *Manager) staleIn(t *meta.Topic) []change {
 	have := m.open[t.ID]
 	if have == nil {
@@ -152,20 +149,19 @@ func (m *Manager) staleIn(t *meta.Topic) []change {
 	return changes
 }
 
-// sameLeadership reports whether a leader does the same in two states of its partition.
+// sameLeadership reports whether two partition states are equivalent for the leader.
 func sameLeadership(a, b *meta.Partition) bool {
 	return a == b || a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch && slices.Equal(a.ISR, b.ISR) && slices.Equal(a.Replicas, b.Replicas)
 }
 
-// setConfig tells logs that are open of a changed configuration.
+// setConfig applies changed topic configs to the open logs.
 func (t *topic) setConfig(image *meta.Topic) {
 	for _, p := range t.partitions {
 		p.log.SetConfig(logConfig(image))
 	}
 }
 
-// lead opens partitions, or brings them to another epoch or configuration, several
-// at once.
+// lead applies changes in parallel: it opens partitions or updates their epoch and configs.
 func (m *Manager) lead(changes []change) {
 	queue := make(chan change)
 	var wg sync.WaitGroup
@@ -211,12 +207,12 @@ func (m *Manager) leadOne(c change) {
 	}
 	delete(t.failed, c.state.Index)
 	t.partitions[c.state.Index] = p
-	if c.open == nil && !c.state.Opened() { // once, however often it changes before the metadata knows
+	if c.open == nil && !c.state.Opened() { // only on the first open, not on later changes
 		m.unmarked = append(m.unmarked, meta.PartitionRef{Topic: c.topic.ID, Index: c.state.Index})
 	}
 }
 
-// markFailed takes a partition out of service; with mu held.
+// markFailed takes a partition out of service. Requires mu.
 func (m *Manager) markFailed(t *topic, index int32, err error) {
 	if t.failed[index] == nil {
 		m.o.Logger.Error("partition is out of service", "topic", t.image.Name, "partition", index, "error", err)
@@ -228,24 +224,24 @@ func (m *Manager) markFailed(t *topic, index int32, err error) {
 	}
 }
 
-// logConfig is what a topic's configs say to its logs.
+// logConfig translates a topic's configs into a storage.Config.
 func logConfig(t *meta.Topic) storage.Config {
 	ms := func(key string) time.Duration {
-		// Above 292 years a duration overflows; that is no limit.
+		// A Duration overflows at 292 years, which is as good as unlimited.
 		return time.Duration(min(t.Number(key), int64(1<<63-1)/int64(time.Millisecond))) * time.Millisecond
 	}
 	c := storage.Config{SegmentBytes: t.Number("segment.bytes"), SegmentAge: ms("segment.ms"),
 		MaxBatchBytes: int(t.Number("max.message.bytes")), AppendTime: t.LogAppendTime()}
 	if t.Cleans("compact") {
 		c.Compact = true
-		// 0 is the default in storage; a limit of 0 is as little as it can be.
+		// Storage reads 0 as the default, so map it to the smallest positive value.
 		c.DirtyRatio = max(t.Ratio("min.cleanable.dirty.ratio"), 1e-9)
 		c.DeleteRetention = max(ms("delete.retention.ms"), 1)
 		c.MinCompactionLag, c.MaxCompactionLag = ms("min.compaction.lag.ms"), ms("max.compaction.lag.ms")
 		c.SegmentAge = min(c.SegmentAge, c.MaxCompactionLag) // the last segment is not compacted
 	}
 	if t.Cleans("delete") {
-		// Below 0 is no limit in Kafka, 0 in storage.
+		// Unlimited is negative in Kafka and 0 in storage.
 		switch v := t.Number("retention.bytes"); {
 		case v == 0:
 			c.RetentionBytes = -1
@@ -259,7 +255,7 @@ func logConfig(t *meta.Topic) storage.Config {
 	return c
 }
 
-// retain removes segments that no topic wants any more, now and then.
+// retain periodically enforces retention on all partitions.
 func (m *Manager) retain() {
 	ticker := time.NewTicker(m.o.RetentionInterval)
 	defer ticker.Stop()
@@ -278,7 +274,7 @@ func (m *Manager) retain() {
 	}
 }
 
-// all are the partitions that are open now.
+// all returns the open partitions.
 func (m *Manager) all() []*Partition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

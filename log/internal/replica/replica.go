@@ -1,15 +1,14 @@
-// Package replica is the leader's side of partitions: it orders what is appended,
-// says when it is committed, and shows readers what is, and nothing else.
+// Package replica implements partition leaders: it orders appends, advances the high
+// watermark, and serves only committed records to readers.
 //
 //	manager, err := replica.Open(ctx, replica.Options{Disk: disk, Meta: m, ...})
 //	p, err := manager.Partition(topicID, 0)
 //	result, err := p.Append(ctx, batches, replica.AppendOptions{Acks: replica.AcksAll, LeaderEpoch: -1})
 //	r, err := p.Fetch(offset, 1<<20, replica.ReadCommitted, true)
 //
-// A Manager keeps open the partitions that this node leads, as the metadata says:
-// it creates and deletes them when the image changes, and does not lead one before
-// its leader epoch was raised for this life of the process. Bytes and files are
-// package storage's; who may do what is decided before it comes here.
+// A Manager opens and deletes partitions as the metadata image changes. It leads a
+// partition only after the leader epoch was bumped for this process. Package storage
+// handles the files, and callers handle authorization.
 package replica
 
 import (
@@ -17,7 +16,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Isolation is what a reader may see.
+// Isolation is a reader's isolation level.
 type Isolation int8
 
 // The isolation levels, numbered as in Fetch and ListOffsets.
@@ -26,17 +25,17 @@ const (
 	ReadCommitted   Isolation = 1 // up to the last stable offset
 )
 
-// Acks says when an append is acknowledged, numbered as in Produce.
+// Acks determines when an append is acknowledged, numbered as in Produce.
 type Acks int16
 
 // The acknowledgements.
 const (
-	AcksNone   Acks = 0  // as soon as it is ordered
+	AcksNone   Acks = 0  // as soon as it has its offsets
 	AcksLeader Acks = 1  // when it is durable here
 	AcksAll    Acks = -1 // when it is committed: the high watermark has passed it
 )
 
-// Origin says who appends, and so what is checked.
+// Origin identifies the source of an append, which determines the checks it gets.
 type Origin int8
 
 // The origins.
@@ -45,43 +44,41 @@ const (
 	FromCoordinator               // state records and transaction markers
 )
 
-// AppendOptions say how a batch is appended.
+// AppendOptions configures one append.
 type AppendOptions struct {
 	Origin Origin
 	Acks   Acks
 	// LeaderEpoch, if not -1, must be the partition's.
 	LeaderEpoch int32
-	// FromZero requires a producer that the partition does not know to begin with
-	// sequence 0.
+	// FromZero requires an unknown producer to start at sequence 0.
 	FromZero bool
 	// Header is optional; see storage.AppendOptions.
 	Header *record.Header
 }
 
-// Result is where an append went.
+// Result holds the offsets assigned to an append.
 type Result struct {
 	BaseOffset, LastOffset int64
 	// AppendTimeMs is the log append time, or -1 if records keep their own.
 	AppendTimeMs int64
 	LogStart     int64
-	// Duplicate means that the same batch was there already, at BaseOffset.
+	// Duplicate means that the batch was already appended at BaseOffset.
 	Duplicate bool
 }
 
-// FetchResult is what a reader gets.
+// FetchResult is the result of Fetch.
 type FetchResult struct {
-	// Batches are whole record batches; the first may begin below the offset asked
-	// for. They are the caller's, and may be shared with others: never written to.
+	// Batches holds whole record batches; the first may start below the requested offset. The
+	// caller may keep them but must not modify them, as they can be shared.
 	Batches []byte
-	// Large is the one batch that was found, if the reader had no room for it. It must be
-	// closed.
+	// Large replaces Batches if the allocator had no buffer for the first batch. It must be closed.
 	Large                               *storage.Stored
 	HighWatermark, LastStable, LogStart int64
-	// Aborted, for ReadCommitted, are the aborted transactions that reach into
-	// these batches, by first offset.
+	// Aborted lists, for ReadCommitted, the aborted transactions that overlap the batches, by
+	// first offset.
 	Aborted []AbortedTransaction
 }
 
-// AbortedTransaction is one whose records, from FirstOffset to the producer's abort
-// marker, a reader of committed data leaves out.
+// AbortedTransaction tells a read_committed consumer to skip a producer's records from
+// FirstOffset to its abort marker.
 type AbortedTransaction struct{ ProducerID, FirstOffset int64 }

@@ -1,32 +1,32 @@
 package replica
 
-// Watch is a callback that waits for a partition to show more. Its zero value is ready
-// to be started; it must not be moved then.
+// Watch is a one-shot notification that a partition has new visible records. The zero
+// value is ready to start. A started Watch must not be copied.
 type Watch struct {
 	p      *Partition
 	list   *watchList
 	offset int64
 	waker  Waker
-	// Guarded by p.mu. linked tells a Watch in its list from one that was taken out.
+	// Guarded by p.mu. linked is set while the Watch is in its list.
 	prev, next *Watch
 	linked     bool
 }
 
-// Waker is told what a Watch waits for. Wake is called without a lock, one call of a
-// partition at a time, and must not block.
+// Waker receives a Watch's notification. A partition calls Wake serially and without a
+// lock. Wake must not block.
 type Waker interface{ Wake() }
 
 type wakeFunc func()
 
 func (f wakeFunc) Wake() { f() }
 
-// Start calls waker once, when the end that iso may see is above offset, or the
-// partition is not led any more. That may be at once, before Start returns. A Watch that
-// was started before must have called, or have been stopped.
+// Start calls waker once, when the end visible at iso exceeds offset or the leadership
+// ends, possibly before Start returns. A Watch can be restarted after it has fired or
+// been stopped.
 //
-// Ten thousand fetches may wait on one partition, and one fetch for a thousand of them:
-// to begin and to stop costs the same however many there are, and nothing is allocated;
-// an advance costs each that it wakes, once.
+// Ten thousand fetches may wait on one partition, and one fetch on a thousand partitions.
+// Start and Stop therefore take constant time and do not allocate, and an advance does
+// constant work per watch that it wakes.
 func (w *Watch) Start(p *Partition, offset int64, iso Isolation, waker Waker) {
 	w.p, w.list, w.offset, w.waker = p, &p.watches[iso], offset, waker
 	p.mu.Lock()
@@ -45,8 +45,7 @@ func (p *Partition) Watch(offset int64, iso Isolation, f func()) *Watch {
 	return w
 }
 
-// Stop takes the callback back. It may be called twice, and the callback may still
-// run once if it was about to.
+// Stop cancels the Watch and may be called twice. A callback already queued may still run.
 func (w *Watch) Stop() {
 	if w.p == nil {
 		return // it was never started
@@ -56,8 +55,8 @@ func (w *Watch) Stop() {
 	w.list.remove(w)
 }
 
-// watchList is the watches of a partition for one isolation level, in no order:
-// nearly all wait at the end, so the next advance wakes nearly all.
+// watchList holds a partition's watches for one isolation level. It is unordered, because
+// nearly all wait at the end and the next advance wakes them.
 type watchList struct{ first *Watch }
 
 func (l *watchList) add(w *Watch) {
@@ -83,8 +82,7 @@ func (l *watchList) remove(w *Watch) {
 	w.prev, w.next, w.linked = nil, nil, false
 }
 
-// wake takes out those that wait for less than end and puts their calls in the
-// outbox.
+// wake moves the watches below end to the outbox.
 func (l *watchList) wake(end int64, outbox []outcome) []outcome {
 	for w := l.first; w != nil; {
 		next := w.next

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Origin is who appends, which decides what is checked.
+// Origin identifies the source of an append, which determines the checks it gets.
 type Origin uint8
 
 const (
@@ -19,27 +19,27 @@ const (
 	// Coordinator appends markers and the records of coordinators; epochs are
 	// checked, sequences are not.
 	Coordinator
-	// Replication appends what a leader has checked, with its offsets and epochs.
+	// Replication appends batches that a leader has checked, keeping their offsets and epochs.
 	Replication
 )
 
-// AppendOptions says how batches are appended.
+// AppendOptions configures one append.
 type AppendOptions struct {
 	Origin Origin
 	// LeaderEpoch is stamped into the batches; Replication keeps what they carry.
 	LeaderEpoch int32
-	// FromZero requires a producer that the log does not know to begin with sequence 0.
+	// FromZero requires an unknown producer to start at sequence 0.
 	FromZero bool
 	// Header, if not nil, is the parsed header of a client's only batch and has passed
 	// CheckClientHeader. Append then repeats neither step.
 	Header *record.Header
 }
 
-// Ticket is where an append went. It is acknowledged when Durable() > LastOffset.
+// Ticket is the result of an append. Acknowledge it once Durable() > LastOffset.
 type Ticket struct {
 	BaseOffset int64
 	LastOffset int64
-	// LogStart is the log's start at that moment.
+	// LogStart is the log start offset at the time of the append.
 	LogStart int64
 	// AppendTimeMs is the timestamp that the broker set, -1 if it did not.
 	AppendTimeMs int64
@@ -49,31 +49,29 @@ type Ticket struct {
 }
 
 // appender is a log's write path. Its methods require writing, except validate and
-// those that close the file.
+// those that acquire it themselves.
 type appender struct {
 	log     *Log
 	planned []plannedBatch // the append in progress
 	buf     []byte         // write buffer, reused
 }
 
-// plannedBatch is a batch on its way into the log.
+// plannedBatch is a batch that has its offsets but is not written yet.
 type plannedBatch struct {
 	header record.Header // with its final offset and epoch
 	marker record.Control
-	raw    []byte // as it was given
+	raw    []byte // the caller's bytes
 	stamp  bool   // header differs from raw's in more than offset and epoch
 }
 
-// Append writes batches at the end and returns where they went; it does not wait
-// for the disk, but at the start of a segment whose last but one is not synced
-// yet, and where more logs are written to than files may be open. Every batch is
-// checked first (checksum, lengths, counts, size), then its producer's epoch and
-// sequence. Batches are borrowed until Append returns and never written to: base
-// offset, leader epoch and, where configured, the append time go into storage's own
-// copy of the header. Nothing is appended if it fails.
+// Append writes batches at the log end and returns their offsets. It checks each batch
+// (checksum, lengths, counts, size), then the producer's epoch and sequence. On error
+// nothing is appended. Append neither modifies nor retains batches: base offset, leader
+// epoch and log append time go into a copy of the header. A client may pass one batch, or
+// several without a producer id.
 //
-// A client gives one batch, or several without a producer id. Errors are the
-// kinds of this package; see IsBadBatch for the client's fault.
+// Append waits for a sync in only two cases: it rolls a segment whose predecessor is not
+// synced yet, or it must close another log's file to stay within MaxOpenWriters.
 func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
 	var one [1]record.Header // keeps the usual case off the heap
 	headers, err := l.appender.validate(one[:0], batches, o)
@@ -167,7 +165,7 @@ func checkClientAppend(h *record.Header, total int) error {
 	return nil
 }
 
-// append needs writing.
+// append plans, writes, publishes and stages validated batches.
 func (a *appender) append(batches []byte, headers []record.Header, o AppendOptions) (Ticket, error) {
 	defer func() { clear(a.planned) }() // it refers to the caller's bytes
 	now := time.Now()
@@ -196,8 +194,8 @@ func (a *appender) append(batches []byte, headers []record.Header, o AppendOptio
 	return t, nil
 }
 
-// plan gives every batch its place, and checks its producer. done reports a
-// duplicate. Needs writing; nothing changes.
+// plan assigns offsets and checks the producers without changing the log. done reports a
+// duplicate.
 func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions, nowMs int64) (t Ticket, done bool, err error) {
 	appendTime := o.Origin == Client && a.log.cfg.Load().AppendTime
 	a.planned = a.planned[:0]
@@ -246,7 +244,7 @@ func (a *appender) plan(batches []byte, headers []record.Header, o AppendOptions
 	return t, false, nil
 }
 
-// checkPosition checks that a batch goes on where the log ends.
+// checkPosition checks that a batch's offsets and epoch can follow the log end.
 func checkPosition(h *record.Header, next int64, epoch int32) error {
 	switch {
 	case h.BaseOffset < next:
@@ -259,8 +257,7 @@ func checkPosition(h *record.Header, next int64, epoch int32) error {
 	return nil
 }
 
-// beginEpochs makes the planned batches' new leader epochs durable before them.
-// Needs writing.
+// beginEpochs persists any new leader epochs before the planned batches are written.
 func (a *appender) beginEpochs() error {
 	a.log.mu.Lock()
 	was, unsaved := a.log.epochs.history, a.log.epochs.unsaved
@@ -275,7 +272,7 @@ func (a *appender) beginEpochs() error {
 	return a.log.epochs.store(c)
 }
 
-// mustRoll decides whether the next batches begin a new segment. Needs writing.
+// mustRoll reports whether the next batches need a new segment.
 func (a *appender) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
 	cfg := a.log.cfg.Load()
 	a.log.mu.Lock()
@@ -286,8 +283,7 @@ func (a *appender) mustRoll(sizeBytes, lastOffset int64, now time.Time) bool {
 		now.UnixMilli()-s.FirstMs > cfg.SegmentAge.Milliseconds())
 }
 
-// publish shows the planned batches, which are in the file, to everyone. base is
-// where the log ended before. Needs writing.
+// publish makes the written batches visible and returns the previous log end.
 func (a *appender) publish(nowMs int64) (base int64) {
 	cfg := a.log.cfg.Load()
 	a.log.mu.Lock()

@@ -20,8 +20,7 @@ type checkpointer struct {
 	lastTime time.Time // when it was written
 }
 
-// save writes the caches of a log whose files are all synced, as far as they are not
-// current. Needs keeping, writing and syncing.
+// save brings the caches of a fully synced log up to date. Requires lockAll.
 func (ck *checkpointer) save() error {
 	if err := ck.writeSegmentCaches(); err != nil {
 		return err
@@ -35,9 +34,8 @@ func (ck *checkpointer) save() error {
 	return ck.store(ck.capture())
 }
 
-// maintain is the keeper's turn: caches of finished segments, a checkpoint if one is
-// due, and the file of a log nobody writes to. It reports whether there will be more to
-// do although nobody writes.
+// maintain writes the caches of rolled segments, checkpoints if due, and closes an idle
+// file. It reports whether the housekeeper must return even without further appends.
 func (ck *checkpointer) maintain(now time.Time) (again bool, err error) {
 	pending, behind, open := ck.outstanding()
 	ck.log.mu.Lock()
@@ -60,7 +58,7 @@ func (ck *checkpointer) maintain(now time.Time) (again bool, err error) {
 	return pending || behind || open, nil
 }
 
-// outstanding is what the keeper has yet to do for a log.
+// outstanding reports unwritten indexes, a stale checkpoint and an open file.
 func (ck *checkpointer) outstanding() (pending, behind, open bool) {
 	ck.log.mu.Lock()
 	defer ck.log.mu.Unlock()
@@ -68,8 +66,8 @@ func (ck *checkpointer) outstanding() (pending, behind, open bool) {
 	return pending, ck.log.end != ck.lastEnd, ck.log.commit.active != nil
 }
 
-// Checkpoint records what is durable now, so that recovery need not read it. The
-// disk does this by itself; call it to have it done at a certain moment.
+// Checkpoint records what is durable now, so that recovery can skip it. The disk also
+// does this periodically.
 func (l *Log) Checkpoint() error {
 	l.maintaining.lock()
 	err := l.checkpointer.checkpoint()
@@ -77,7 +75,7 @@ func (l *Log) Checkpoint() error {
 	return l.wrapError("checkpoint", err)
 }
 
-// checkpoint needs keeping.
+// checkpoint waits for a sync of the log end, then writes the caches. Requires maintaining.
 func (ck *checkpointer) checkpoint() error {
 	err := ck.log.checkUsable()
 	if err != nil {
@@ -96,8 +94,8 @@ func (ck *checkpointer) checkpoint() error {
 	return ck.store(c)
 }
 
-// writeSegmentCaches writes the caches of finished segments and lets go of what they
-// had in memory. Needs keeping.
+// writeSegmentCaches writes pending indexes and snapshots and frees their memory.
+// Requires maintaining.
 func (ck *checkpointer) writeSegmentCaches() error {
 	type pending struct {
 		s        *logSegment
@@ -137,7 +135,7 @@ func (ck *checkpointer) writeSegmentCaches() error {
 	return nil
 }
 
-// capture takes a checkpoint of the log's end as it is. Needs keeping and writing.
+// capture returns a checkpoint at the current log end. Requires maintaining and writing.
 func (ck *checkpointer) capture() *segment.Checkpoint {
 	ck.log.mu.Lock()
 	defer ck.log.mu.Unlock()
@@ -150,7 +148,7 @@ func (ck *checkpointer) capture() *segment.Checkpoint {
 	return c
 }
 
-// store writes a checkpoint of what is synced. Needs keeping.
+// store writes a checkpoint whose data is synced. Requires maintaining.
 func (ck *checkpointer) store(c *segment.Checkpoint) error {
 	if err := ck.log.dir.write(checkpointFile, segment.KindCheckpoint, c.Encode()); err != nil {
 		return onDisk("write checkpoint", err)
@@ -173,13 +171,12 @@ func decodeCheckpoint(payload []byte) (*segment.Checkpoint, error) {
 	return c, nil
 }
 
-// housekeeper does for all logs of a disk what is not urgent: it writes the index files
-// of finished segments and checkpoints, closes files that nobody writes to, and
-// looks up the free space. What it writes are caches: if it cannot (the disk is
-// full), it tries again at the next turn.
+// housekeeper does a disk's background maintenance: it writes index files and
+// checkpoints, closes idle files and refreshes the free space. It writes only caches, so
+// after a failure (a full disk) it retries on its next run.
 //
-// It looks only at logs that were opened or written to since it last had nothing to do
-// for them: ten thousand idle ones cost it nothing.
+// It visits only logs opened or written since it last finished with them, so ten thousand
+// idle logs cost nothing.
 type housekeeper struct {
 	d    *Disk
 	quit chan struct{}
@@ -191,7 +188,7 @@ type housekeeper struct {
 
 const (
 	housekeepingInterval = time.Second
-	// idleTime is how long a log's file stays open for appends that do not come.
+	// idleTime is how long a log's file stays open after the last append.
 	idleTime = time.Minute
 )
 
@@ -206,15 +203,15 @@ func (k *housekeeper) stop() {
 	<-k.done
 }
 
-// watch has the keeper look at a log from its next turn on.
+// watch schedules a log for the next run.
 func (k *housekeeper) watch(l *Log) {
 	k.mu.Lock()
 	k.watched[l] = struct{}{}
 	k.mu.Unlock()
 }
 
-// take is what is tended; each log is forgotten before it is looked at, so that who
-// writes to it meanwhile is not overlooked.
+// take returns and clears the watched logs. Clearing before the visit ensures that a
+// concurrent write is not missed.
 func (k *housekeeper) take() []*Log {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -258,8 +255,7 @@ func (k *housekeeper) runOnce(now time.Time) {
 		if again {
 			k.watch(l)
 		}
-		// Of a full disk and of a shortage the disk tells, of a damaged partition who found
-		// the damage.
+		// A full disk, a shortage and damage are logged where they are detected.
 		if err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, ErrFull) && !errors.Is(err, ErrShortage) && !errors.Is(err, ErrCorrupt) {
 			k.d.o.Logger.Warn("cannot write indexes and checkpoint, will try again", "log", l.id.String(), "error", err)
 		}

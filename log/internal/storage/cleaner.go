@@ -9,45 +9,39 @@ import (
 	"time"
 )
 
-// cleaner compacts the logs of a disk: of the records with the same key it leaves
-// the last.
+// cleaner compacts a disk's logs, keeping the latest record of each key.
 //
-// The simple way keeps an index of all keys. A log instead is read again now and
-// then, dirtiest first, one at a time, by one goroutine with one map of bounded
-// size, at a bounded rate. What has to hold, whatever is removed (the numbers are
-// those of ARCHITECTURE.md where they are there):
+// It keeps no permanent key index. One goroutine periodically rereads the logs, dirtiest
+// first and one at a time, with bounded memory and at a bounded rate. Invariants:
 //
-//  1. Only finished segments wholly below the high watermark, the last stable offset
-//     and what is synced are touched. So nothing that may still be truncated, and no
-//     open transaction.
-//  2. Offsets never change. A reader that starts anywhere sees for each key a value
-//     at least as new as it would have, and the last one.
-//  3. Whoever begins to read at the log's start and takes less than
-//     Config.DeleteRetention to come to the end sees every tombstone that deletes
-//     something it has seen.
-//  4. What a producer's next batch is checked against survives, also if the caches
-//     are lost.
+//  1. It touches only rolled segments entirely below the high watermark, the last stable
+//     offset and the synced end: nothing that can be truncated, and no open transaction.
+//  2. Offsets never change. From any start offset, a reader sees values at least as new
+//     as without compaction, including each key's latest.
+//  3. A reader that gets from log start to log end within Config.DeleteRetention sees the
+//     tombstone of every deleted record that it has seen.
+//  4. Producer state can be rebuilt from the remaining batches if the caches are lost.
 //  5. A crash at any moment leaves all old segments of a group, or the new one.
 //
-// A log whose records cannot be read is left as it is and reported. It is tried again
-// after a pause that doubles each time: it grows without an end meanwhile, and perhaps
-// retention or a person has removed what was in the way.
+// A log with unreadable records is reported and left unchanged. It grows without bound
+// meanwhile, so the cleaner retries with exponential backoff: retention or an operator
+// may have removed the bad records.
 type cleaner struct {
 	d    *Disk
 	stop context.CancelFunc
 	done chan struct{}
 
 	limit  throttle
-	failed map[TopicPartition]failedCleaning // whose last compaction failed
+	failed map[TopicPartition]failedCleaning // logs whose last compaction failed
 }
 
-// failedCleaning is why a log is left alone for a while.
+// failedCleaning is a log's backoff after a failed compaction.
 type failedCleaning struct {
 	until time.Time
 	pause time.Duration
 }
 
-// The pauses after the first failure and after many.
+// Initial and maximum backoff.
 const (
 	firstCleanPause = time.Minute
 	maxCleanPause   = time.Hour
@@ -61,7 +55,7 @@ func startCleaner(d *Disk) *cleaner {
 	return c
 }
 
-// close ends the cleaner at once, in the middle of a pass if need be.
+// close stops the cleaner, interrupting any running pass.
 func (c *cleaner) close() {
 	c.stop()
 	<-c.done
@@ -81,7 +75,7 @@ func (c *cleaner) loop(ctx context.Context) {
 	}
 }
 
-// runOnce compacts what needs it, each log once, the dirtiest first.
+// runOnce compacts each log that needs it, dirtiest first.
 func (c *cleaner) runOnce(ctx context.Context, now time.Time) {
 	for _, l := range c.dirtyLogs(now) {
 		if ctx.Err() != nil || c.d.Err() != nil {
@@ -98,7 +92,7 @@ type dirtyLog struct {
 	cleanRange
 }
 
-// dirtyLogs are the logs that need compaction, those that need it most in front.
+// dirtyLogs returns the logs that need compaction, most urgent first.
 func (c *cleaner) dirtyLogs(now time.Time) []dirtyLog {
 	var list []dirtyLog
 	open := c.d.openLogs()
@@ -113,7 +107,7 @@ func (c *cleaner) dirtyLogs(now time.Time) []dirtyLog {
 		l.mu.Unlock()
 		r, err := l.compactor.cleanable(now, high)
 		if err != nil || !r.due(cfg) {
-			continue // a log that is closed or damaged has said so
+			continue // a closed or damaged log is reported elsewhere
 		}
 		list = append(list, dirtyLog{l, high, r})
 	}
@@ -129,7 +123,7 @@ func (c *cleaner) dirtyLogs(now time.Time) []dirtyLog {
 	return list
 }
 
-// pruneFailures drops failures of logs that are not there any more.
+// pruneFailures drops the backoff of logs that are no longer open.
 func (c *cleaner) pruneFailures(open []*Log) {
 	if len(c.failed) == 0 {
 		return
@@ -156,7 +150,7 @@ func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermar
 			c.d.o.Logger.Warn("a compacted topic held records without a key; they were removed", "log", l.id.String(), "records", stats.Keyless)
 		}
 	case errors.Is(err, ErrClosed), errors.Is(err, context.Canceled), errors.Is(err, ErrCorrupt), errors.Is(err, ErrFailed):
-		// Said already, or nothing to say.
+		// Expected, or already logged.
 	case errors.Is(err, ErrFull), errors.Is(err, ErrShortage):
 		c.d.o.Logger.Warn("no room to compact, will try again", "log", l.id.String(), "error", err)
 	default:
@@ -167,16 +161,14 @@ func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermar
 	c.d.counters.cleanFailing.Store(int64(len(c.failed)))
 }
 
-// throttle keeps work in the background at a rate: who has done more than its
-// share waits until the time for it has passed. What was not used is not saved up
-// beyond a tenth of a second.
+// throttle limits the I/O rate of background work. Unused credit accumulates for at most
+// throttleSlice.
 type throttle struct {
 	bytesPerSecond int64
 	free           time.Time // when everything spent so far is paid for
 }
 
-// spend counts bytes that were read or written, and waits. It is ctx's error if that
-// ends first.
+// spend accounts for bytes of I/O and waits until the rate allows them or ctx is done.
 func (t *throttle) spend(ctx context.Context, bytes int) error {
 	if t.bytesPerSecond <= 0 {
 		return ctx.Err()

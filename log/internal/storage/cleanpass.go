@@ -15,43 +15,41 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// CleanStats is what compaction of a log has done.
+// CleanStats summarizes the compaction of a log.
 type CleanStats struct {
 	Passes int
-	// ReadBytes and WrittenBytes are of segments; BeforeBytes and AfterBytes are the
-	// sizes of those that were replaced, and of what replaced them.
+	// ReadBytes and WrittenBytes count segment I/O. BeforeBytes and AfterBytes are the sizes
+	// of the replaced segments and of their replacements.
 	ReadBytes, WrittenBytes, BeforeBytes, AfterBytes int64
-	// Removed is the number of records that went: outdated, aborted, tombstones past
-	// their time, and, among them, Keyless ones, which a compacted topic cannot keep.
+	// Removed counts superseded and aborted records, expired tombstones, and records without
+	// a key, which Keyless also counts separately.
 	Removed, Keyless int64
-	Markers          int64 // markers that went
+	Markers          int64 // transaction markers removed
 }
 
 // cleanPass is one pass of compaction over a log (see cleaner).
 //
-// It reads the dirty segments and notes the last offset of every key in them; if
-// the map is full, the pass covers no more than what is in it. Then it reads all
-// segments from the first on, up to there, in groups, and writes each group anew
-// without what has a later value. Nothing that exists is changed: the new segment
-// takes the group's place at the end, at once (see swap.go).
+// It first maps each key in the dirty segments to its latest offset; a full map ends the
+// range early. It then rewrites the segments from the log start to that point, in groups,
+// dropping superseded records. Existing files are never modified: a new segment replaces
+// each group atomically (see swapFile).
 //
-//  1. A record stays if no later record below upTo has its key; a tombstone also
-//     until its batch's horizon, which the first pass that meets it sets.
-//  2. A record without a key goes, and so does one of an aborted transaction.
-//  3. What is not below upTo stays as it is.
-//  4. A batch of which everything stays is copied byte for byte. The last batch of a
-//     producer and that of a group keep their envelope if no record is left: from
-//     the one the producer's sequence can be rebuilt, from the other where the
-//     segment ends.
-//  5. A marker goes when no batch of its transaction is left and its horizon has
-//     passed; the first pass that meets none of them sets it.
+//  1. A record is kept unless a later record below upTo has its key. A tombstone is kept
+//     only until its batch's delete horizon, set by the first pass that sees it.
+//  2. Records without a key and records of aborted transactions are removed.
+//  3. Records at or above upTo are kept.
+//  4. An unchanged batch is copied byte for byte. An emptied batch keeps its header if it
+//     is the last of its producer (to preserve the sequence) or of its group (to preserve
+//     the segment's end offset).
+//  5. A marker is removed when its transaction has no batches left and its delete horizon
+//     has passed. The first pass that sees none of those batches sets the horizon.
 type cleanPass struct {
 	ctx   context.Context
 	l     *Log
 	cfg   *Config
 	nowMs int64
 	cleanRange
-	upTo  int64 // what the map covers
+	upTo  int64 // end of the range that keys covers
 	keys  *offsetMap
 	txns  *cleanTxns
 	limit *throttle
@@ -76,7 +74,7 @@ func (p *cleanPass) run() error {
 	return p.l.compactor.storeDirty(p.upTo, p.truncations)
 }
 
-// mapKeys reads the dirty segments.
+// mapKeys fills the offset map from the dirty segments and sets upTo.
 func (p *cleanPass) mapKeys() error {
 	p.upTo = math.MaxInt64
 	for _, s := range p.segments {
@@ -105,7 +103,7 @@ func (p *cleanPass) mapBatch(_ int64, h *record.Header, _ record.Control) error 
 	case h.Count == 0 || p.txns.isAborted(h):
 		return nil
 	}
-	// The sieve keeps everything: it is only asked to walk.
+	// The sieve only iterates here; it keeps every record.
 	_, err := p.sieve.Sift(p.batch, 0, func(r *record.Record) bool {
 		if p.upTo == math.MaxInt64 && r.Key != nil && r.Offset >= p.dirty && !p.keys.put(r.Key, r.Offset) {
 			p.upTo = r.Offset
@@ -115,10 +113,10 @@ func (p *cleanPass) mapBatch(_ int64, h *record.Header, _ record.Control) error 
 	return err
 }
 
-// maxGroup bounds the segments of one group, whose files are open at its end.
+// maxGroup limits the segments per group, since the swap holds all of them open.
 const maxGroup = 64
 
-// groups are the segments below upTo, small neighbours together.
+// groups returns the segments below upTo, with small adjacent segments grouped.
 func (p *cleanPass) groups() (groups [][]*logSegment) {
 	var group []*logSegment
 	size := int64(0)
@@ -137,7 +135,7 @@ func (p *cleanPass) groups() (groups [][]*logSegment) {
 	return groups
 }
 
-// cleanGroup writes the successor of some segments and puts it in their place.
+// cleanGroup writes a group's compacted segment and swaps it in.
 func (p *cleanPass) cleanGroup(group []*logSegment) error {
 	w, err := newCleanWriter(p, group)
 	if err != nil {
@@ -163,8 +161,8 @@ func (p *cleanPass) cleanGroup(group []*logSegment) error {
 	return w.finish()
 }
 
-// filterBatch is what is to be written of a batch: p.batch if all of it stays, nil for
-// nothing. final is the last one of a group.
+// filterBatch returns the bytes to write for a batch: p.batch if it is unchanged, nil if
+// it is removed. final marks the last batch of a group.
 func (p *cleanPass) filterBatch(h *record.Header, marker record.Control, final bool) ([]byte, error) {
 	if h.Control() {
 		return p.filterMarker(h, marker, final)
@@ -205,8 +203,7 @@ func (p *cleanPass) filterBatch(h *record.Header, marker record.Control, final b
 	return record.Envelope(*h), nil
 }
 
-// filterMarker is judge for a control batch, which is never emptied: it is whole or
-// gone.
+// filterMarker is filterBatch for a control batch, which is kept whole or removed.
 func (p *cleanPass) filterMarker(h *record.Header, marker record.Control, final bool) ([]byte, error) {
 	met := p.txns.endTxn(h)
 	ends := h.Count == 0 || marker.Marker == record.Abort || marker.Marker == record.Commit
@@ -256,7 +253,7 @@ func (p *cleanPass) eachBatch(s *logSegment, f func(pos int64, h *record.Header,
 	}
 }
 
-// classifyAt turns a fault in a segment into what it means.
+// classifyAt is classify that adds the position of a bad batch.
 func (p *cleanPass) classifyAt(s *logSegment, file vfs.File, sc *segment.Scanner, err error) error {
 	if errors.Is(err, segment.ErrBadBatch) {
 		err = &CorruptError{File: file.Name(), Position: sc.Pos, Durable: s.End, Cause: err}
@@ -277,33 +274,31 @@ func (p *cleanPass) classify(s *logSegment, err error) error {
 	return fmt.Errorf("segment %s: %w", segment.Name(s.Base), err)
 }
 
-// cleanTxns is what a pass of compaction knows of transactions. A range that may be
-// cleaned has no open one, so each is committed or aborted:
+// cleanTxns tracks transactions during a compaction pass. Every transaction in a
+// cleanable range is committed or aborted.
 //
-//  1. Data of an aborted transaction lies between the first offset and the marker of
-//     an entry of the aborted index, by its producer. It goes.
-//  2. A marker stays as long as a pass still meets a batch of its transaction, even
-//     an emptied one: without the marker that would look like an open transaction.
-//     So passes begin at the log's first segment.
-//  3. An entry of the aborted index stays as long as the marker: who reads data from
-//     a segment that has just been replaced still learns that it was aborted.
+//  1. A producer's data between the first offset and the marker of an aborted-index entry
+//     is aborted, and is removed.
+//  2. A marker is kept while its transaction has any batch left, even an empty one, which
+//     would otherwise look like an open transaction. Passes therefore start at the first
+//     segment.
+//  3. An aborted-index entry is kept as long as its marker, so a reader of a just
+//     replaced segment still learns of the abort.
 type cleanTxns struct {
-	aborted map[int64][]segment.AbortedEntry // by producer, by first offset
+	aborted map[int64][]segment.AbortedEntry // by producer, sorted by first offset
 	hasData map[int64]bool                   // producers with data since their last marker
 	last    map[int64]*lastWrite
 }
 
-// lastWrite is where the state of a producer would be rebuilt from, should its
-// snapshot be lost: its last batch with sequences, or, if it has none, its last
-// marker, which has its epoch.
+// lastWrite locates the batch that would rebuild a producer's state if the snapshot were
+// lost: its last batch with sequences or, failing that, its last marker.
 type lastWrite struct {
 	epoch  int16
-	data   int64 // last offset of the batch, -1 none
-	marker int64 // offset of the marker, -1 if not known: then any of that epoch
+	data   int64 // last offset of the batch, or -1
+	marker int64 // offset of the marker; -1 matches any marker of the epoch
 }
 
-// newCleanTxns takes the state of all producers and the aborted transactions with
-// data below an offset.
+// newCleanTxns collects all producers and the aborted transactions that start below before.
 func (lc *compactor) newCleanTxns(before int64) (*cleanTxns, error) {
 	t := &cleanTxns{aborted: map[int64][]segment.AbortedEntry{}, hasData: map[int64]bool{}, last: map[int64]*lastWrite{}}
 	lc.log.mu.Lock()
@@ -334,7 +329,7 @@ func (lc *compactor) newCleanTxns(before int64) (*cleanTxns, error) {
 	return t, nil
 }
 
-// isAborted says whether a data batch belongs to an aborted transaction.
+// isAborted reports whether a data batch belongs to an aborted transaction.
 func (t *cleanTxns) isAborted(h *record.Header) bool {
 	if !h.Transactional() {
 		return false
@@ -344,8 +339,7 @@ func (t *cleanTxns) isAborted(h *record.Header) bool {
 	return i >= 0 && h.BaseOffset < list[i].Marker
 }
 
-// noteData takes a data batch, marker the marker of a producer; met says whether a
-// batch of the transaction that it ends was met.
+// noteData notes a data batch. At the marker, endTxn reports whether there was one.
 func (t *cleanTxns) noteData(h *record.Header) {
 	if h.Transactional() {
 		t.hasData[h.ProducerID] = true
@@ -358,16 +352,15 @@ func (t *cleanTxns) endTxn(h *record.Header) (met bool) {
 	return met
 }
 
-// noteMarker is for the dirty range, which is read before anything is removed: of a
-// producer without sequences the last marker counts.
+// noteMarker tracks the last marker of a producer without sequences. It runs over the
+// dirty range before anything is removed.
 func (t *cleanTxns) noteMarker(h *record.Header) {
 	if w := t.last[h.ProducerID]; w != nil && w.data < 0 && w.epoch == h.ProducerEpoch {
 		w.marker = h.BaseOffset
 	}
 }
 
-// isLast says whether a batch is the one from which its producer's state would be
-// rebuilt.
+// isLast reports whether a batch is its producer's lastWrite.
 func (t *cleanTxns) isLast(h *record.Header) bool {
 	w := t.last[h.ProducerID]
 	switch {

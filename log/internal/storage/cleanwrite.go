@@ -10,26 +10,25 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// cleanedSuffix ends the name of a segment that compaction is writing. Without a
-// file swap that names it, it is garbage.
+// cleanedSuffix marks a segment that compaction is writing. The file is garbage unless a
+// swap file names it.
 const cleanedSuffix = segment.LogSuffix + ".cleaned"
 
 const (
 	cleanBuffer = 256 << 10
-	// cleanSync is how much is written between two syncs, so that the last one, and
-	// the commit loop beside it, need not wait for a gigabyte.
+	// cleanSync is the number of bytes between syncs, so that neither the final sync nor the
+	// commit loop waits for a gigabyte.
 	cleanSync = 16 << 20
 )
 
-// cleanWriter writes the segment that will replace a group. As long as everything
-// stays as it is it writes nothing: a single segment without anything to remove
-// costs a read.
+// cleanWriter writes the segment that replaces a group. It starts writing only at the
+// first change, so a single segment with nothing to remove is only read.
 type cleanWriter struct {
 	p       *cleanPass
 	group   []*logSegment
-	seg     *logSegment // the new one; its index is filled on the way
+	seg     *logSegment // the new segment, indexed as it is written
 	changed bool
-	from    *logSegment // what is read now
+	from    *logSegment // the segment being read
 	aborted map[int64]segment.AbortedEntry
 	file    vfs.File // nil while nothing has changed
 	buf     []byte
@@ -60,11 +59,11 @@ func newCleanWriter(p *cleanPass, group []*logSegment) (*cleanWriter, error) {
 	return w, nil
 }
 
-// source is the segment that the next batches come from.
+// source sets the segment that the next batches come from.
 func (w *cleanWriter) source(s *logSegment) { w.from = s }
 
-// begin opens the file, because something has changed. It may become as large as the
-// group, and leaves room for those who need it more.
+// begin creates the output file, provided the disk can take the group's full size and
+// still keep MinFreeBytes.
 func (w *cleanWriter) begin() (err error) {
 	d := w.p.l.disk
 	if err := d.refreshFree(); err != nil {
@@ -84,7 +83,7 @@ func (w *cleanWriter) begin() (err error) {
 
 func (w *cleanWriter) path() string { return w.seg.path + cleanedSuffix }
 
-// add takes what is left of the batch at a position of the source.
+// add writes what remains of the source's batch at pos.
 func (w *cleanWriter) add(pos int64, was *record.Header, batch []byte) error {
 	same := len(batch) > 0 && len(w.p.batch) > 0 && &batch[0] == &w.p.batch[0]
 	if !same && !w.changed {
@@ -119,7 +118,7 @@ func (w *cleanWriter) add(pos int64, was *record.Header, batch []byte) error {
 	return w.flush()
 }
 
-// copyPrefix copies what was found unchanged so far.
+// copyPrefix copies the unchanged start of the source.
 func (w *cleanWriter) copyPrefix(size int64) error {
 	f, err := w.p.l.disk.o.FS.Open(w.from.path + segment.LogSuffix)
 	if err != nil {
@@ -164,12 +163,12 @@ func (w *cleanWriter) flush() error {
 func (w *cleanWriter) sync() error {
 	w.dirty = 0
 	if err := syncFile(w.file); err != nil {
-		return &diskError{errors.New(err.Error())} // not %w: a full disk is no excuse for a sync
+		return &diskError{errors.New(err.Error())} // not %w: a failed sync is fatal even with ENOSPC
 	}
 	return nil
 }
 
-// finish makes the new segment durable and puts it in the place of the group.
+// finish syncs the new segment and swaps it in.
 func (w *cleanWriter) finish() error {
 	err := w.flush()
 	if err == nil {
@@ -192,10 +191,10 @@ func (w *cleanWriter) finish() error {
 	return nil
 }
 
-// discard removes what was written, if it still has that name.
+// discard removes the output file unless a swap has renamed it.
 func (w *cleanWriter) discard() error {
 	if w.file != nil {
-		_ = w.file.Close() // it goes
+		_ = w.file.Close() // about to be removed
 		w.file = nil
 	}
 	if !w.changed {

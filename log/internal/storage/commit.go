@@ -12,45 +12,43 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-// committer turns appended into durable, for all logs of a disk.
+// committer runs the group commit loop for all logs of a disk.
 //
-// The simple way syncs in every append: a disk does some thousand syncs a second,
-// so a thousand appends would wait in line. Instead one loop runs rounds. A round
-// takes every log that was written to since the last one, makes what was appended
-// durable, and then tells who waits; what is appended meanwhile waits for the next
-// round, which is as long as the disk needs and no longer.
+// A disk manages a few thousand syncs a second, so syncing each append would make appends
+// queue. Instead one loop runs rounds. A round takes every log written since the previous
+// round, makes the appends durable and wakes the waiters. Appends that arrive meanwhile
+// join the next round; there is no added delay.
 //
-// There are two ways to make it durable. Segments can be synced, side by side,
-// which costs by their number; or all that was appended can be written to the
-// journal and synced once, which costs by its size and has the segments synced
-// later. A round takes the cheaper way (see journal.takes); logs with appends that
-// are too large for the journal have their segments synced in any round.
+// A round either syncs the segments in parallel, at a cost per segment, or writes the
+// appends to the journal and syncs once, at a cost per byte, leaving the segments to the
+// flusher. It picks the cheaper way (see shouldJournal). A log whose appends are too
+// large for the journal always has its segments synced.
 //
-//  1. A round's target of a log is its end when the round began; nothing above it
-//     counts as durable, although the sync may have covered it.
-//  2. Nothing of a round counts unless all of it was synced: after one failure no
-//     log is acknowledged any more, and no sync is repeated (the kernel may have
-//     dropped the pages that it could not write). The disk has failed before the lock
-//     of a log whose sync did is free: it is not dirty any more, but not synced.
+//  1. A round's target for a log is the log end when the round began. Later data does not
+//     count as durable, even if the sync covered it.
+//  2. A round counts only if all its syncs succeed. After a failure nothing is
+//     acknowledged and no sync is retried, since the kernel may have dropped the dirty
+//     pages. The disk is marked failed before syncing is released, because the log then
+//     looks clean without being synced.
 //  3. Callbacks and wake-ups come from this loop only, so they are in order.
-//  4. The loop waits for no lock of a log that is held across I/O. What it cannot
-//     lock it passes over, and who held it queues the log again.
-//  5. A log's entries in a record go on where the durable part of the log ends. What
-//     comes after appends that were passed over has its segment synced with them.
+//  4. The loop never waits for a lock that is held across I/O. It skips such a log, and
+//     the lock's holder requeues it.
+//  5. A log's entries in a record start at its durable end. Appends that follow skipped
+//     appends become durable with them, through a segment sync.
 type committer struct {
 	d       *Disk
-	journal *journal.Journal // nil: under the policies that do not wait for the disk
-	wake    chan struct{}    // of capacity 1
+	journal *journal.Journal // nil if the disk uses no journal
+	wake    chan struct{}    // capacity 1
 	quit    chan struct{}
 	done    chan struct{}
 
 	mu         sync.Mutex
-	queue      []*Log         // guarded by mu: logs with something to sync or to tell, each once
+	queue      []*Log         // guarded by mu: logs to sync or announce, without duplicates
 	staged     journal.Record // guarded by mu: what the next round may write to the journal
-	stageLimit int            // guarded by mu: bytes of staged
+	stageLimit int            // guarded by mu: maximum size of staged
 	voids      []voidRequest  // guarded by mu
 
-	spare      journal.Record // of the loop: the memory that staged gets next
+	spare      journal.Record // loop only: the next buffer for staged
 	journaling bool           // loop only: recent rounds used the journal
 }
 
@@ -77,7 +75,7 @@ func (c *committer) add(l *Log) {
 	c.notify()
 }
 
-// enqueue needs mu.
+// enqueue is add without the wake-up. Requires mu.
 func (c *committer) enqueue(l *Log) {
 	if !l.commit.queued {
 		l.commit.queued = true
@@ -85,7 +83,7 @@ func (c *committer) enqueue(l *Log) {
 	}
 }
 
-// notify has a round begin.
+// notify requests a round without blocking.
 func (c *committer) notify() {
 	select {
 	case c.wake <- struct{}{}:
@@ -117,22 +115,22 @@ func (c *committer) loop() {
 	}
 }
 
-// round is what one turn of the loop deals with.
+// round is the work of one iteration of the loop.
 type round struct {
 	logs  []roundLog
 	voids []voidRequest
-	rec   journal.Record // entries of the logs; with the journal it becomes the record
+	rec   journal.Record // the logs' staged appends
 }
 
 // roundLog is a log in a round.
 type roundLog struct {
 	log        *Log
-	stagedBase int64 // where the log ended before its entries in the record
-	stagedEnd  int64 // the end of them, -1 if it has none
+	stagedBase int64 // log end before its entries in the record
+	stagedEnd  int64 // log end after them, or -1 if it has none
 	unstaged   bool  // it has appends that are not in the record
 }
 
-// take is everything that has come since the last round.
+// take removes and returns everything queued since the last round.
 func (c *committer) take() round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,8 +147,7 @@ func (c *committer) take() round {
 	return r
 }
 
-// finish gives the round's memory back, and looks ahead at how much of it the next
-// ones may use.
+// finish recycles the round's buffer and sets the staging limit for the next rounds.
 func (c *committer) finish(r *round) {
 	r.rec.Reset()
 	c.spare = r.rec
@@ -177,7 +174,7 @@ func (c *committer) round() {
 	began := time.Now()
 	journaled, record, err := c.writeRecord(&r)
 	if err != nil {
-		_ = c.d.fail(err) // everyone learns it from Disk.Err
+		_ = c.d.fail(err) // reported through Disk.Err
 		finishVoids(r.voids, c.d.Err())
 		return
 	}
@@ -189,7 +186,7 @@ func (c *committer) round() {
 	if err = runAll(calls, c.d.o.SyncParallel); err != nil {
 		_ = c.d.fail(err)
 	}
-	err = c.d.Err() // or what a sync beside the round has said since it began
+	err = c.d.Err() // also catches a concurrent sync that failed
 	for i := range jobs {
 		if err == nil {
 			jobs[i].log.commit.markSynced(&jobs[i])
@@ -229,8 +226,8 @@ func (c *committer) round() {
 	}
 }
 
-// writeRecord decides how the round is made durable, and writes what of it goes to the
-// journal: the appends, what voids earlier ones, or nothing.
+// writeRecord chooses how to make the round durable and writes its journal record, if
+// any. journaled means the record has the appends; otherwise it has only void entries.
 func (c *committer) writeRecord(r *round) (journaled, record bool, err error) {
 	j := c.journal
 	if j == nil {
@@ -266,12 +263,11 @@ func (c *committer) writeRecord(r *round) (journaled, record bool, err error) {
 	return false, record, err
 }
 
-// dropGaps takes the entries out of the record that do not go on where their log's
-// durable part ends. There are some after the loop has passed over a log with
-// appends that were not staged, if others came between it taking the log and
-// trying its lock.
+// dropGaps removes entries that start above their log's durable end. Such a gap arises
+// when a round skips a log with unstaged appends, and further appends were staged between
+// take and the attempt to lock the log.
 func (r *round) dropGaps() {
-	var gaps map[journal.Key]bool // nil but then
+	var gaps map[journal.Key]bool // usually stays nil
 	for i := range r.logs {
 		l := &r.logs[i]
 		if l.stagedEnd < 0 || l.stagedBase <= l.log.Durable() {
@@ -288,9 +284,8 @@ func (r *round) dropGaps() {
 	}
 }
 
-// postpone has those who wait for the journal wait for the next round: it has no
-// room now, and the settler makes some. Without a journal that can be written they
-// wait for space.
+// postpone defers the void requests until the flusher has freed journal space. If the
+// journal is disabled, they fail with ErrFull.
 func (c *committer) postpone(r *round) {
 	if c.journal.Disabled() {
 		finishVoids(r.voids, fmt.Errorf("%w: the journal of %s cannot be written: make room and restart the node", ErrFull, c.d.o.Dir))
@@ -304,8 +299,8 @@ func (c *committer) postpone(r *round) {
 	r.voids = nil
 }
 
-// lockLogs takes hold of the logs whose segments the round syncs: all, or, beside the
-// journal, those with appends that are not in it.
+// lockLogs acquires syncing for the logs whose segments the round syncs: all of them or,
+// in a journaled round, those with unstaged appends.
 func (c *committer) lockLogs(r *round, journaled bool) []syncJob {
 	var jobs []syncJob
 	for i := range r.logs {
@@ -316,8 +311,8 @@ func (c *committer) lockLogs(r *round, journaled bool) []syncJob {
 		if l.log.syncing.tryLock() {
 			jobs = append(jobs, l.log.commit.takeDirty())
 		} else if l.unstaged || l.stagedEnd >= 0 {
-			// Truncate, Close or the settler has it, and queues it again. What is staged
-			// of it by then does not connect.
+			// Truncate, Close or the flusher holds the lock and will requeue the log. Anything staged
+			// until then would follow a gap.
 			c.mu.Lock()
 			l.log.commit.unstaged = true
 			c.mu.Unlock()
@@ -326,20 +321,19 @@ func (c *committer) lockLogs(r *round, journaled bool) []syncJob {
 	return jobs
 }
 
-// syncJob is what one round does for one log.
+// syncJob lists the syncs that one log needs in a round.
 type syncJob struct {
 	log      *Log
 	target   int64      // the log's end
 	active   vfs.File   // to sync, nil if clean
 	finished []vfs.File // to sync and close: segments that were rolled
-	dir      bool       // a file was made
-	// round is the first in whose record entries above target can stand.
+	dir      bool       // a file was created, so sync the directory
+	// round is the first journal round that can have entries above target.
 	round uint64
 	at    time.Time
 }
 
-// syncFiles syncs all files of some jobs, several at a time: a disk orders
-// parallel syncs better than a loop does.
+// syncFiles syncs the jobs' files in parallel, which lets the disk reorder the writes.
 func syncFiles(fsys vfs.FS, jobs []syncJob, parallel int) error {
 	return runAll(syncCalls(fsys, jobs), parallel)
 }
@@ -386,7 +380,7 @@ func finishFile(f vfs.File, err error) error {
 	return cmp.Or(err, f.Close())
 }
 
-// runAll makes all calls, some at a time, and returns the first error.
+// runAll runs the calls with bounded parallelism and returns the first error.
 func runAll(calls []func() error, parallel int) error {
 	switch len(calls) {
 	case 0:

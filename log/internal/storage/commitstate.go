@@ -45,7 +45,7 @@ type commitState struct {
 	onDurable                 func(int64)
 }
 
-// Durable is the end of what survives a power cut, by the disk's policy.
+// Durable returns the offset below which data is durable under the disk's sync policy.
 func (l *Log) Durable() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +107,7 @@ func (cs *commitState) takeFiles() []vfs.File {
 	return files
 }
 
-// wait waits for durable, or for synced.
+// wait blocks until the durable end (or, if synced is set, the synced end) reaches offset.
 func (cs *commitState) wait(ctx context.Context, offset int64, synced bool) error {
 	cs.log.mu.Lock()
 	reached, list := cs.durable, &cs.durableWaits
@@ -136,17 +136,16 @@ func (cs *commitState) wait(ctx context.Context, offset int64, synced bool) erro
 	}
 }
 
-// OnDurable has f called after every rise of Durable, from the disk's commit loop:
-// one call at a time, in order, several rises perhaps as one. f must not block nor
-// call Close. There is one f; nil removes it. It is not called for what was
-// durable before.
+// OnDurable sets the one callback for future advances of Durable; nil removes it. The
+// commit loop calls f serially and in order, and may coalesce advances. f must not block
+// or call Close.
 func (l *Log) OnDurable(f func(durable int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.commit.onDurable = f
 }
 
-// announce tells who waits that durable has risen. Only the commit loop calls it.
+// announce reports a higher durable end to waiters and onDurable. Commit loop only.
 func (cs *commitState) announce() {
 	cs.log.mu.Lock()
 	if cs.durable <= cs.announced || cs.log.broken != nil {
@@ -162,7 +161,7 @@ func (cs *commitState) announce() {
 	}
 }
 
-// takeDirty is the log's part of a commit round. Needs syncing.
+// takeDirty returns the log's sync job and clears the dirty flags. Requires syncing.
 func (cs *commitState) takeDirty() syncJob {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
@@ -181,7 +180,7 @@ func (cs *commitState) takeDirty() syncJob {
 	return j
 }
 
-// markSynced takes the result of a round that went well. Needs syncing.
+// markSynced applies a successful sync job. Requires syncing.
 func (cs *commitState) markSynced(j *syncJob) {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
@@ -193,14 +192,14 @@ func (cs *commitState) markSynced(j *syncJob) {
 	if cs.synced >= cs.journaled {
 		cs.journalRound = 0
 	} else if cs.journalRound > 0 {
-		cs.journalRound, cs.journalAt = max(cs.journalRound, j.round), j.at // the one there may be younger than j
+		cs.journalRound, cs.journalAt = max(cs.journalRound, j.round), j.at // journalRound may be newer than j
 	}
 	cs.syncedWaits.reached(cs.synced)
 }
 
-// markJournaled takes the result of a round whose record has the log's appends up
-// to end, -1 if none. It reports whether the settler is to look after the log from now
-// on, and whether somebody waits for the segments.
+// markJournaled applies a round that journaled the log's appends up to end (-1 for none).
+// It reports whether the log must join the flusher's list, and whether a segment sync was
+// requested.
 func (cs *commitState) markJournaled(end int64, round uint64, now time.Time) (lags, wanted bool) {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
@@ -216,7 +215,7 @@ func (cs *commitState) markJournaled(end int64, round uint64, now time.Time) (la
 	return lags, cs.syncWanted
 }
 
-// wantSync has the next round sync the log under every policy.
+// wantSync makes the next round sync the log regardless of the policy.
 func (cs *commitState) wantSync() {
 	cs.log.mu.Lock()
 	dirty := cs.synced < cs.log.end || cs.dirDirty || len(cs.rolled) > 0
@@ -227,25 +226,25 @@ func (cs *commitState) wantSync() {
 	}
 }
 
-// syncNow does a commit round's work here. Needs syncing. When it fails, everybody
-// knows before syncing is free again: whoever got it then would find nothing dirty, and
-// take for synced what could not be.
+// syncNow syncs the log on the calling goroutine. Requires syncing. On error it fails the
+// disk before returning, or the next lock holder would find nothing dirty and assume that
+// the data is synced.
 func (cs *commitState) syncNow() error {
 	cs.log.mu.Lock()
 	cs.syncWanted = true
 	cs.log.mu.Unlock()
 	j := cs.takeDirty()
 	if err := syncFiles(cs.log.disk.o.FS, []syncJob{j}, cs.log.disk.o.SyncParallel); err != nil {
-		return cs.log.disk.fail(fmt.Errorf("sync: %v", err)) // not %w: a full disk is no excuse for a sync
+		return cs.log.disk.fail(fmt.Errorf("sync: %v", err)) // not %w: a failed sync is fatal even with ENOSPC
 	}
-	if err := cs.log.disk.Err(); err != nil { // perhaps it was this log's sync, and so it is not dirty
+	if err := cs.log.disk.Err(); err != nil { // an earlier failed sync may have cleared the dirty flags
 		return err
 	}
 	cs.markSynced(&j)
 	return nil
 }
 
-// failWaiters tells all who wait that it is in vain.
+// failWaiters wakes all waiters with err.
 func (cs *commitState) failWaiters(err error) {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
@@ -254,30 +253,30 @@ func (cs *commitState) failWaiters(err error) {
 	cs.syncedWaits.wake(err, all)
 }
 
-// announceClosing wakes who waits for what the last sync has made durable; the
-// commit loop will not come here any more.
+// announceClosing wakes the waiters that the final sync satisfied, since the commit loop
+// ignores a closed log.
 func (cs *commitState) announceClosing() {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
 	cs.durableWaits.reached(cs.durable)
 }
 
-// flushDue reports whether the log's segments are to be synced now.
+// flushDue reports whether the flusher should sync the log's segments now.
 func (cs *commitState) flushDue(below uint64, since time.Time) bool {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
 	return cs.syncWanted || cs.journalRound > 0 && (cs.journalRound < below || cs.journalAt.Before(since))
 }
 
-// journalLag is the oldest round that has what no synced segment has, 0 for none.
+// journalLag returns the oldest round with data that is in no synced segment, or 0.
 func (cs *commitState) journalLag() uint64 {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
 	return cs.journalRound
 }
 
-// lagOrFlushed is journalLag for the settler, which forgets a log that is settled: the
-// journal has nothing of it alone, or it is closed.
+// lagOrFlushed returns journalLag and whether the flusher can drop the log, because it is
+// closed or has nothing left to sync.
 func (cs *commitState) lagOrFlushed() (round uint64, flushed bool) {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
@@ -289,14 +288,14 @@ func (cs *commitState) lagOrFlushed() (round uint64, flushed bool) {
 	return cs.journalRound, !cs.flushing
 }
 
-// flushSegments syncs the log's segments, unless somebody else is at it.
+// flushSegments syncs the log's segments unless syncing is taken.
 func (cs *commitState) flushSegments() error {
 	if !cs.log.syncing.tryLock() {
 		return nil
 	}
 	err := cs.syncNow()
 	cs.log.syncing.unlock()
-	cs.log.disk.commit.add(cs.log) // it may have passed over the log meanwhile
+	cs.log.disk.commit.add(cs.log) // the commit loop may have skipped the log
 	return err
 }
 
@@ -312,8 +311,8 @@ func (cs *commitState) holdJournal(j *journal.Journal) {
 	j.Hold(journal.Key(cs.log.id), round)
 }
 
-// syncUpTo waits until the segments are synced up to an offset: recovery takes a log
-// that ends below its start for one whose reset was interrupted. Needs keeping.
+// syncUpTo waits until the segments are synced up to a new log start; recovery would
+// mistake a log that ends below its start for an interrupted reset. Requires maintaining.
 func (cs *commitState) syncUpTo(offset int64) error {
 	if cs.log.disk.journal == nil {
 		return nil
@@ -322,8 +321,7 @@ func (cs *commitState) syncUpTo(offset int64) error {
 	return cs.wait(context.Background(), offset, true)
 }
 
-// closeActive closes the last segment's file, which is synced. Needs writing and
-// syncing.
+// closeActive closes the active file, which must be synced. Requires writing and syncing.
 func (cs *commitState) closeActive() {
 	cs.log.mu.Lock()
 	f := cs.active
@@ -338,10 +336,10 @@ func (cs *commitState) closeActive() {
 // waiter waits for an offset to be reached.
 type waiter struct {
 	offset int64
-	done   chan error // of capacity 1
+	done   chan error // capacity 1
 }
 
-// waitList is who waits for one of a log's offsets to rise.
+// waitList holds the waiters for one of a log's offsets.
 type waitList []waiter
 
 func (w *waitList) add(offset int64) chan error {
@@ -350,12 +348,12 @@ func (w *waitList) add(offset int64) chan error {
 	return done
 }
 
-// reached wakes who waits for an offset up to that.
+// reached wakes the waiters at or below offset.
 func (w *waitList) reached(offset int64) {
 	w.wake(nil, func(want int64) bool { return want <= offset })
 }
 
-// wake sends err to those whose offset matches and forgets them.
+// wake sends err to the matching waiters and removes them.
 func (w *waitList) wake(err error, match func(offset int64) bool) {
 	rest := (*w)[:0]
 	for _, one := range *w {
@@ -369,7 +367,7 @@ func (w *waitList) wake(err error, match func(offset int64) bool) {
 	*w = rest
 }
 
-// remove forgets one who waits no longer.
+// remove drops a cancelled waiter.
 func (w *waitList) remove(done chan error) {
 	for i, one := range *w {
 		if one.done == done {

@@ -29,30 +29,28 @@ func (lc *compactor) truncate(end int64) {
 	lc.highWatermark, lc.dirty = min(lc.highWatermark, end), min(lc.dirty, end)
 }
 
-// cleanRange is what compaction may touch of a log at a moment.
+// cleanRange is a snapshot of the part of a log that can be compacted.
 type cleanRange struct {
-	// segments are finished and wholly below the bound, from the log's first on;
-	// only their batches are read and replaced.
+	// segments is the cleanable prefix of the log; a pass reads and replaces no others.
 	segments    []*logSegment
-	truncations int // Log.truncations then
+	truncations int // compactor.truncations at the snapshot
 	// dirty is the first offset that no pass has seen yet.
 	dirty int64
-	// dirtyBytes of bytes are in segments that reach above dirty.
+	// dirtyBytes is the size of the segments that end above dirty, bytes the total.
 	dirtyBytes, bytes int64
-	// overdue says that a record waits longer than Config.MaxCompactionLag.
+	// overdue is set if a record has waited longer than Config.MaxCompactionLag.
 	overdue bool
 }
 
-// end is the offset up to which a pass may come.
+// end returns the end offset of the range.
 func (r *cleanRange) end() int64 { return r.segments[len(r.segments)-1].End }
 
-// ratio is the dirty part of what may be cleaned.
+// ratio returns the dirty ratio of the range.
 func (r *cleanRange) ratio() float64 { return float64(r.dirtyBytes) / float64(max(r.bytes, 1)) }
 
-// cleanable is the range that may be compacted: finished segments, none that the
-// high watermark has not passed, that is not synced, that an open transaction
-// reaches into or that is younger than Config.MinCompactionLag. It is empty if
-// nothing of it is dirty.
+// cleanable returns the rolled, synced segments that are below the high watermark and the
+// last stable offset and at least Config.MinCompactionLag old. The range is empty if none
+// of them is dirty.
 func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, error) {
 	dirty, err := lc.firstDirty()
 	if err != nil {
@@ -66,7 +64,7 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	}
 	r := cleanRange{truncations: lc.truncations, dirty: max(dirty, lc.log.start)}
 	if highWatermark < lc.recoveredEnd {
-		return r, nil // a marker above it may be lost, and after a start nobody knows which those are
+		return r, nil // markers above it can still be lost, and recovery does not track them
 	}
 	limit := min(lc.log.txns.lastStable(min(highWatermark, lc.log.end)), lc.log.commit.synced)
 	for _, s := range lc.log.segments[:len(lc.log.segments)-1] {
@@ -86,13 +84,13 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	return r, nil
 }
 
-// due says whether the configuration asks for a pass over a range.
+// due reports whether the configuration calls for compacting the range.
 func (r *cleanRange) due(cfg *Config) bool {
 	return len(r.segments) > 0 && (r.overdue || r.ratio() > cfg.DirtyRatio)
 }
 
-// firstDirty is where the last pass ended. The file is a cache: without it
-// everything is dirty, and the next pass reads more than it needs to.
+// firstDirty returns the offset where the last pass ended. Its file is a cache: without
+// it the whole log counts as dirty.
 func (lc *compactor) firstDirty() (int64, error) {
 	lc.log.mu.Lock()
 	at, known, end := lc.dirty, lc.dirtyKnown, lc.log.end
@@ -121,7 +119,7 @@ func (lc *compactor) firstDirty() (int64, error) {
 	return min(lc.dirty, lc.log.end), nil
 }
 
-// storeDirty remembers where a pass ended, unless the log was cut meanwhile.
+// storeDirty saves where a pass ended, unless the log was truncated meanwhile.
 func (lc *compactor) storeDirty(at int64, truncations int) error {
 	lc.log.mu.Lock()
 	if lc.truncations != truncations {
@@ -133,7 +131,7 @@ func (lc *compactor) storeDirty(at int64, truncations int) error {
 	return onDisk("write "+cleanerFile, lc.log.dir.write(cleanerFile, segment.KindCleaner, encodeOffset(at)))
 }
 
-// clean makes passes until nothing is dirty that may be cleaned.
+// clean runs passes until no cleanable segment is dirty.
 func (lc *compactor) clean(ctx context.Context, now time.Time, highWatermark int64, limit *throttle, stats *CleanStats) error {
 	lc.log.cleaning.lock()
 	defer lc.log.cleaning.unlock()
@@ -152,7 +150,7 @@ func (lc *compactor) clean(ctx context.Context, now time.Time, highWatermark int
 		p := &cleanPass{ctx: ctx, l: lc.log, cfg: lc.log.cfg.Load(), nowMs: now.UnixMilli(), cleanRange: r, keys: keys, limit: limit, stats: stats}
 		switch err = p.run(); {
 		case errors.Is(err, errReplaced), errors.Is(err, ErrOffsetOutOfRange):
-			continue // truncated or deleted from meanwhile: look again
+			continue // raced with truncation or deletion: retry
 		case errors.Is(err, context.Canceled):
 			return cmp.Or(lc.log.checkUsable(), err)
 		case err != nil:
@@ -169,47 +167,44 @@ func (lc *compactor) setCancel(stop context.CancelFunc) {
 	lc.cancel = stop
 }
 
-// wait waits until nobody compacts a log that is closed.
+// wait blocks until the compaction of a closed log has stopped.
 func (lc *compactor) wait() {
 	lc.log.cleaning.lock()
 	lc.log.cleaning.unlock()
 }
 
-// A compacted segment takes the place of a group of old ones in one step that a
-// crash cannot halve. Renaming does that for one file, but the group has several,
-// and their indexes beside them. So the decision is a file of its own, swap: it
-// names the new segment and what it replaces. Before it is durable nothing has
-// happened, and recovery removes the new segment; from then on the swap is true, and
-// recovery, or the process that goes on, does what is left of it:
+// A compacted segment must replace its group atomically, but a rename covers only one of
+// the group's files. The commit point is therefore the swap file, which names the new
+// segment and those it replaces. Until it is durable, recovery discards the new segment.
+// After that, the compactor or recovery completes these steps:
 //
-//  1. the first segment's index files go, they describe another file;
-//  2. the new segment takes the first one's name (its base offset is the same);
-//  3. the others go, with everything that belongs to them;
-//  4. the file swap goes.
+//  1. Remove the first segment's index files, which describe the old data.
+//  2. Rename the new segment over the first one, which has the same base offset.
+//  3. Remove all files of the other segments.
+//  4. Remove the swap file.
 //
-// Each step may be repeated. The checkpoint names segments with their sizes, so it
-// goes before the file swap comes and is written anew afterwards.
+// Every step is idempotent. The checkpoint lists segment sizes, so it is removed before
+// the swap and rewritten afterwards.
 const (
-	swapFile    = "swap"    // truth while it is there
+	swapFile    = "swap"    // authoritative while it exists
 	cleanerFile = "cleaner" // cache
 )
 
-// errReplaced says that a segment was replaced by its compacted successor: look again.
+// errReplaced means that a segment left the log during the call; the caller retries.
 var errReplaced = errors.New("segment was replaced meanwhile")
 
-// contains says whether a segment is one of the log's.
+// contains reports whether a segment is still part of the log.
 func (rd *reader) contains(s *logSegment) bool {
 	rd.log.mu.Lock()
 	defer rd.log.mu.Unlock()
 	return rd.log.segments[segmentAt(rd.log.segments, s.Base)] == s
 }
 
-// swap puts a compacted segment, whose file is synced, in the place of a group. If
-// one of the group has gone meanwhile it is errReplaced and nothing happens.
+// swap replaces a group with its synced, compacted segment. It returns errReplaced and
+// changes nothing if a member of the group has left the log.
 //
-// Readers go on: who has an old segment open finishes with it. The old files and
-// their indexes are held open until the log shows the new segment, so that a reader
-// who chose an old one before that finds it.
+// Reads continue meanwhile. The old files and indexes stay pinned until the new segment
+// is published, so a reader that has already chosen an old segment can still open it.
 func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 	lc.log.maintaining.lock()
 	defer lc.log.maintaining.unlock()
@@ -230,7 +225,7 @@ func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 		return err
 	}
 	lc.log.mu.Lock()
-	lc.log.checkpointer.lastEnd = -1 // there is none: the keeper writes one if this does not get there
+	lc.log.checkpointer.lastEnd = -1 // the housekeeper writes a checkpoint if we return early
 	lc.log.mu.Unlock()
 	lc.log.disk.housekeeper.watch(lc.log)
 	m := segment.Swap{Base: fresh.Base, End: fresh.End, Size: fresh.Size}
@@ -250,7 +245,7 @@ func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 	return lc.log.checkpointer.checkpoint()
 }
 
-// locate is where a group stands among the segments.
+// locate returns the index of a group in the log's segments.
 func (lc *compactor) locate(group []*logSegment) (at int, err error) {
 	lc.log.mu.Lock()
 	defer lc.log.mu.Unlock()
@@ -279,7 +274,7 @@ func (lc *compactor) pin(group []*logSegment) (pinned []*handle, err error) {
 	return pinned, nil
 }
 
-// publish lets readers see the new segment. Needs keeping.
+// publish makes the new segment visible to readers. Requires maintaining.
 func (lc *compactor) publish(at int, group []*logSegment, fresh *logSegment) {
 	lc.log.mu.Lock()
 	fresh.snapshot = group[0].snapshot

@@ -1,9 +1,9 @@
-// Package storage keeps partitions on one disk: segments of record batches as
-// they were received, what is needed to find a record in them, what each producer
-// has written, and a promise about which of it survives a power cut.
+// Package storage stores partition logs durably in one data directory. It appends, reads,
+// syncs, recovers, compacts and deletes segments of record batches, which it keeps as
+// received. Package segment has the file formats, package journal the write-ahead log.
 //
-// It knows offsets, leader epochs, producers and transactions; it knows no
-// replicas, no high watermark, no topics' names. Readers say how far they may see.
+// It tracks offsets, leader epochs, producers and transactions. It knows nothing of
+// replicas or topic names, and callers supply the high watermark.
 //
 //	disk, err := storage.Open(storage.Options{FS: vfs.OS(), Dir: dir, Fatal: fail})
 //	l, err := disk.OpenLog(topicID, 0, storage.Config{})
@@ -33,12 +33,12 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-// Identity is what the node file says.
+// Identity is the content of the node file.
 type Identity struct {
 	ClusterID   [16]byte
 	DirectoryID [16]byte
 	NodeID      int32
-	// New reports that this Open made the directory.
+	// New is set if this Open initialized the directory.
 	New bool
 }
 
@@ -48,33 +48,32 @@ type TopicPartition struct {
 	Partition int32
 }
 
-// String is the log's directory below topics/.
+// String returns the log's directory below topics/.
 func (tp TopicPartition) String() string { return journal.Key(tp).String() }
 
-// Disk is one data directory, held by one process. It may be used concurrently.
+// Disk is one data directory, held by one process. It is safe for concurrent use.
 //
-// Four goroutines belong to it: the commit loop, which turns appended into durable
-// (see committer); the settler, which syncs what is durable in the journal alone; the
-// keeper, which does what is not urgent: checkpoints, the index files of finished
-// segments, the count of free bytes; and the cleaner, which compacts.
+// A Disk runs four goroutines. The committer makes appends durable. The flusher syncs
+// segments whose data is durable only in the journal. The housekeeper writes checkpoints
+// and indexes and tracks free space. The cleaner compacts.
 type Disk struct {
-	o                 Options // its FS is files
+	o                 Options // o.FS is files
 	files             *reclaimingFS
 	identity          Identity
-	clean             bool // the previous shutdown was
-	volumeSynced      bool // all that this process found is durable
-	partitionsAtStart int  // partitions that it found
+	clean             bool // the previous shutdown was clean
+	volumeSynced      bool // Open synced the whole volume
+	partitionsAtStart int  // partitions that Open found
 	epoch             int64
 	lock              io.Closer
 
 	handles     *handleCache
 	writers     *writers
 	commit      *committer
-	journal     *journal.Journal // nil but under the policy Always
+	journal     *journal.Journal // nil unless the policy is Always and the journal is enabled
 	flusher     *flusher         // nil without a journal
 	housekeeper *housekeeper
 	cleaner     *cleaner
-	free        atomic.Uint64 // bytes, at the keeper's last look less what was appended since
+	free        atomic.Uint64 // free bytes at the last refresh, minus appends since
 	counters    counters
 
 	alerts spaceAlerts
@@ -88,15 +87,13 @@ type Disk struct {
 	mu     sync.Mutex
 	logs   map[TopicPartition]*Log // guarded by mu; nil while one is being opened
 	closed bool                    // guarded by mu
-	// replayed are logs that the replay of the journal has recovered, until they are
-	// opened. Guarded by mu.
+	// replayed holds the logs recovered by journal replay until they are opened. Guarded by mu.
 	replayed map[TopicPartition]*Log
 }
 
-// Open takes hold of a data directory, which it makes if it is missing. A
-// directory that is not for this process is ErrRefused with one sentence that
-// says why: held by another process, a newer format, another cluster or node, an
-// entry that nobody knows.
+// Open locks and opens a data directory, creating it if necessary. It returns ErrRefused
+// with the reason if the directory is locked by another process, has a newer format,
+// belongs to another cluster or node, or has an unknown entry.
 func Open(o Options) (*Disk, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("storage options: %w", err)
@@ -124,7 +121,7 @@ func (d *Disk) open() (err error) {
 	if d.identity, err = identify(&d.o); err != nil {
 		return err
 	}
-	// A process that was killed may have left names here that are not on the disk.
+	// A killed process may have left unsynced directory entries.
 	if err := d.o.FS.SyncDir(d.o.Dir); err != nil {
 		return err
 	}
@@ -174,9 +171,9 @@ func (d *Disk) open() (err error) {
 	return nil
 }
 
-// syncAfterCrash makes durable what a crash has left, all at once where there are many
-// partitions: each by itself takes several syncs. The volume may have much else to write,
-// so a few partitions are better synced one by one.
+// syncAfterCrash syncs the whole volume after an unclean shutdown if there are many
+// partitions, since each would need several syncs. A few partitions are synced
+// individually, because the volume may have much unrelated dirty data.
 func (d *Disk) syncAfterCrash() error {
 	found, err := d.Partitions()
 	if err != nil {
@@ -194,17 +191,17 @@ func (d *Disk) syncAfterCrash() error {
 	return err
 }
 
-// Identity is that of the directory.
+// Identity returns the directory's identity.
 func (d *Disk) Identity() Identity { return d.identity }
 
-// Dir is the data directory.
+// Dir returns the data directory.
 func (d *Disk) Dir() string { return d.o.Dir }
 
-// CleanShutdown is the broker epoch that the previous process gave to Close. ok is
-// false if it did not get there: then the unsynced end of any log may be gone.
+// CleanShutdown returns the broker epoch that the previous process passed to Close. ok is
+// false after an unclean shutdown, when any log may have lost its unsynced tail.
 func (d *Disk) CleanShutdown() (brokerEpoch int64, ok bool) { return d.epoch, d.clean }
 
-// Err is nil, or why the disk has failed.
+// Err returns the cause of a disk failure, or nil.
 func (d *Disk) Err() error {
 	if err := d.failed.Load(); err != nil {
 		return *err
@@ -212,8 +209,8 @@ func (d *Disk) Err() error {
 	return nil
 }
 
-// fail stops all acknowledgements and tells the process, once. The caller holds
-// no lock of a log.
+// fail stops all acknowledgements and calls Options.Fatal, once. The caller must not hold
+// any log's mu.
 func (d *Disk) fail(cause error) error {
 	err := fmt.Errorf("%w: %s: %w: restart the node after checking the disk", ErrFailed, d.o.Dir, cause)
 	d.failed.CompareAndSwap(nil, &err)
@@ -229,8 +226,8 @@ func (d *Disk) fail(cause error) error {
 	return d.Err()
 }
 
-// openLogs is every open log, in no order. What runs again and again has no need to ask
-// for all of them (see keeper, writers and settler).
+// openLogs returns all open logs, unordered. Frequent tasks keep shorter lists of their
+// own (see housekeeper, writers and flusher).
 func (d *Disk) openLogs() []*Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -251,7 +248,7 @@ func (d *Disk) topicDir(id [16]byte) string {
 	return d.o.Dir + "/" + topicsDir + "/" + uuid.UUID(id).String()
 }
 
-// fileName names something of a log in quarantine/.
+// fileName returns the name for one of the log's files in quarantine/.
 func (tp TopicPartition) fileName(name string) string {
 	base := uuid.UUID(tp.TopicID).String() + "-" + strconv.Itoa(int(tp.Partition))
 	if name == "" {
@@ -260,16 +257,15 @@ func (tp TopicPartition) fileName(name string) string {
 	return base + "-" + name
 }
 
-// Close closes every log and marks the directory as cleanly shut down in that
-// broker epoch (-1 for none). A disk that has failed gets no mark, and Close is
-// ErrFailed. It may be called twice, with the same result.
+// Close closes every log and writes the clean-shutdown marker with brokerEpoch (-1 for
+// none). On a failed disk it writes no marker and returns ErrFailed. Repeated calls
+// return the same result.
 func (d *Disk) Close(brokerEpoch int64) error {
 	return d.close(func() error { return writeCleanMarker(d.o.FS, d.o.Dir, brokerEpoch) })
 }
 
-// CloseUnused is Close for a caller who did not come to open what is there: the
-// directory is marked as it was found. After a crash, logs that nobody has recovered
-// are not clean because nothing was done to them.
+// CloseUnused is Close for a caller that never opened the logs. It restores the marker as
+// Open found it, so that logs left unrecovered after a crash are not declared clean.
 func (d *Disk) CloseUnused() error {
 	return d.close(func() error {
 		if !d.clean {
@@ -282,7 +278,7 @@ func (d *Disk) CloseUnused() error {
 func (d *Disk) close(mark func() error) error {
 	d.closing.lock()
 	defer d.closing.unlock()
-	// 1. Stop intake: no log opens any more.
+	// 1. Stop opening logs.
 	d.mu.Lock()
 	was := d.closed
 	d.closed = true
@@ -290,13 +286,13 @@ func (d *Disk) close(mark func() error) error {
 	if was {
 		return d.closeErr
 	}
-	// 2. Finish: nothing happens in the background.
+	// 2. Stop background work.
 	d.cleaner.close()
 	d.housekeeper.stop()
-	// 3. Flush: every log is durable and has a checkpoint.
+	// 3. Sync and checkpoint every log.
 	var errs []error
 	for _, l := range d.Logs() {
-		if err := l.Close(); !errors.Is(err, ErrFailed) { // said once, below
+		if err := l.Close(); !errors.Is(err, ErrFailed) { // ErrFailed is added once, below
 			errs = append(errs, err)
 		}
 	}
@@ -305,18 +301,17 @@ func (d *Disk) close(mark func() error) error {
 		d.flusher.stop()
 		errs = append(errs, d.journal.Close(errors.Join(append(errs, d.Err())...) == nil))
 	}
-	// 4. Mark, but only what is true.
+	// 4. Write the marker if everything succeeded.
 	err := errors.Join(append(errs, d.Err())...)
 	if err == nil {
 		err = mark()
 	}
-	// 5. Let go.
+	// 5. Unlock the directory.
 	d.closeErr = errors.Join(err, d.lock.Close())
 	return d.closeErr
 }
 
-// counters is what a disk has counted since it was opened. Adding to one is an atomic
-// addition.
+// counters are a disk's lock-free totals since Open.
 type counters struct {
 	appended                 atomic.Int64
 	segmentSyncs             metrics.Histogram
@@ -345,29 +340,28 @@ func (c *counters) cleaned(s *CleanStats, took time.Duration) {
 	c.cleanRemoved.Add(s.Removed)
 }
 
-// Stats is what a disk has done since it was opened, and what it holds now.
+// Stats reports a disk's current contents and its activity since Open.
 type Stats struct {
-	// Logs and Segments are how many are open, Bytes what the segments take.
+	// Logs, Segments and Bytes describe the open logs.
 	Logs, Segments int
 	Bytes          int64
-	// AppendedBytes is what was appended to all logs.
+	// AppendedBytes is the total over all logs.
 	AppendedBytes int64
-	// SegmentSyncs are the rounds of the commit loop that synced segments, JournalSyncs
-	// those that synced the journal; JournalBytes is what was written to that.
+	// SegmentSyncs and JournalSyncs time the commit rounds by what they synced. JournalBytes
+	// counts the bytes written to the journal.
 	SegmentSyncs, JournalSyncs metrics.Durations
 	JournalBytes               int64
-	// Cleanings are the compactions of logs, CleaningTime how long they took together;
-	// the others are what they read, wrote and removed.
+	// Cleanings counts compactions; the fields after it are their totals.
 	Cleanings           int64
 	CleaningTime        time.Duration
 	CleanReadBytes      int64
 	CleanWrittenBytes   int64
 	CleanRemovedRecords int64
-	// CleanFailing are the logs whose last compaction failed; each is tried again.
+	// CleanFailing counts the logs whose last compaction failed and will be retried.
 	CleanFailing int64
 }
 
-// Stats reads what was counted. It takes each log's lock for a moment.
+// Stats returns the current statistics. It briefly takes each log's mu.
 func (d *Disk) Stats() Stats {
 	c := &d.counters
 	s := Stats{

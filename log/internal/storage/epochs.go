@@ -11,19 +11,17 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// epochEntry says that the records from start on were appended in that leader
-// epoch.
+// epochEntry is a leader epoch and its start offset.
 type epochEntry struct {
 	epoch int32
 	start int64
 }
 
-// epochCache is a log's history of leader epochs (KIP-101), which tells a follower
-// where it parted from its leader. Epochs and starts both rise; an epoch in which
-// nothing was written leaves no entry but perhaps the last.
+// epochCache is a log's leader epoch history (KIP-101), from which a follower learns
+// where it diverged from the leader. Epochs and start offsets both increase. Only the
+// last entry can be an epoch without records.
 //
-// The slice is replaced and never changed, so that it can be encoded and written
-// while readers go on.
+// The slice is copy-on-write, so it can be saved while readers use it.
 type epochCache []epochEntry
 
 func (c epochCache) latest() int32 {
@@ -33,27 +31,25 @@ func (c epochCache) latest() int32 {
 	return c[len(c)-1].epoch
 }
 
-// begin adds an epoch that starts at an offset. One that is not above the latest
-// changes nothing.
+// begin adds an epoch at offset start. It ignores an epoch that is not above the latest.
 func (c epochCache) begin(epoch int32, start int64) epochCache {
 	if epoch <= c.latest() {
 		return c
 	}
 	n := len(c)
-	for n > 0 && c[n-1].start >= start { // nothing was written in those
+	for n > 0 && c[n-1].start >= start { // drop epochs without records
 		n--
 	}
 	return append(slices.Clip(c[:n]), epochEntry{epoch, start})
 }
 
-// cutEnd removes what starts at end or above it.
+// cutEnd removes the epochs that start at or above end.
 func (c epochCache) cutEnd(end int64) epochCache {
 	n := sort.Search(len(c), func(i int) bool { return c[i].start >= end })
 	return slices.Clip(c[:n])
 }
 
-// cutStart removes what ends at start or below it; the entry that spans start
-// begins there.
+// cutStart removes the epochs that end at or below start and moves the next one to start.
 func (c epochCache) cutStart(start int64) epochCache {
 	i := sort.Search(len(c), func(i int) bool { return c[i].start > start }) - 1
 	if i < 0 || i == 0 && c[0].start == start {
@@ -71,7 +67,7 @@ func (c epochCache) end(epoch int32, logEnd int64) (int32, int64) {
 	}
 	i := sort.Search(len(c), func(i int) bool { return c[i].epoch > epoch })
 	switch i {
-	case 0: // before all that is known: it ended where the first one starts
+	case 0: // older than all entries: it ended where the first one starts
 		return epoch, c[0].start
 	case len(c):
 		return c.latest(), logEnd
@@ -79,7 +75,7 @@ func (c epochCache) end(epoch int32, logEnd int64) (int32, int64) {
 	return c[i-1].epoch, c[i].start
 }
 
-// encode is the payload of the file leader-epochs:
+// encode returns the payload of the file leader-epochs:
 //
 //	count  uint32
 //	count times: epoch int32, start offset int64
@@ -111,9 +107,9 @@ type leaderEpochs struct {
 	unsaved bool // the file lacks the latest epoch, which has no records yet
 }
 
-// SetLeaderEpoch begins a leader epoch at the log's end. It is durable before the first
-// record of it, and where there are few partitions when it returns (see epochsave.go). An
-// epoch that is not above the latest changes nothing.
+// SetLeaderEpoch starts a leader epoch at the log end, unless it is not above the latest.
+// The epoch is durable before its first record; on a disk with few partitions, already on
+// return (see saveEpochs).
 func (l *Log) SetLeaderEpoch(epoch int32) error {
 	l.writing.lock()
 	err := l.epochs.begin(epoch)
@@ -121,7 +117,7 @@ func (l *Log) SetLeaderEpoch(epoch int32) error {
 	return l.wrapError("set leader epoch of", err)
 }
 
-// begin needs writing.
+// begin implements SetLeaderEpoch. Requires writing.
 func (le *leaderEpochs) begin(epoch int32) error {
 	le.log.mu.Lock()
 	err := le.log.usable()
@@ -141,8 +137,8 @@ func (le *leaderEpochs) begin(epoch int32) error {
 	return le.store(next)
 }
 
-// store writes and then shows epochs. Needs writing, or keeping where the
-// end cannot change.
+// store persists the history, then publishes it. Requires writing, or maintaining if the
+// log end cannot change.
 func (le *leaderEpochs) store(c epochCache) error {
 	if err := le.log.dir.write(epochsFile, segment.KindEpochs, c.encode()); err != nil {
 		return onDisk("write leader epochs", err)
@@ -153,23 +149,23 @@ func (le *leaderEpochs) store(c epochCache) error {
 	return nil
 }
 
-// LeaderEpoch is the latest epoch in the log, -1 if there is none.
+// LeaderEpoch returns the latest epoch in the log, -1 if there is none.
 func (l *Log) LeaderEpoch() int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.epochs.history.latest()
 }
 
-// EpochEnd answers OffsetForLeaderEpoch: the largest epoch in the log that is not
-// above the one asked for, and where it ends. Both are -1 if the log has no such.
+// EpochEnd returns the largest epoch in the log at or below epoch and its end offset, as
+// OffsetForLeaderEpoch needs them. Both are -1 if there is none.
 func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.epochs.history.end(epoch, l.end)
 }
 
-// truncate forgets an epoch that begins at the end: nothing of it is left, and a
-// leader may send records of an older one.
+// truncate drops an epoch that starts at the log end. It has no records, and the leader
+// may now send records of an older epoch.
 func (le *leaderEpochs) truncate() error {
 	le.log.mu.Lock()
 	was := le.history
@@ -181,28 +177,27 @@ func (le *leaderEpochs) truncate() error {
 	return le.store(cut)
 }
 
-// A node that starts begins a leader epoch in each of its partitions. To write that down
-// takes two syncs each, and with thousands of partitions a start would wait for them. So
-// there the epochs are written while the node runs, all together, with two syncs of the
-// volume. Who appends before that writes the epoch of its partition first.
+// A starting node begins a leader epoch in every partition. At two syncs each, thousands
+// of partitions would delay startup, so such a node saves all epochs in the background
+// with two syncs of the volume. An earlier append saves its own partition's epoch first.
 
-// epochsTemp ends the name of the file that is to become leader-epochs. Appends use
-// vfs.TempSuffix alone meanwhile.
+// epochsTemp is the temporary suffix for saveEpochs. It differs from vfs.TempSuffix,
+// which a concurrent append uses.
 const epochsTemp = ".next" + vfs.TempSuffix
 
-// pending is what was written of a log.
+// unsavedEpochs is the history that saveEpochs is writing for a log.
 type unsavedEpochs struct {
 	log    *Log
 	epochs epochCache
 }
 
-// saveEpochs writes the epochs that some logs have only in memory. stop ends it early.
+// saveEpochs persists the logs' unsaved epochs. Closing stop ends it early.
 func (d *Disk) saveEpochs(logs []*Log, stop <-chan struct{}) error {
 	var list []unsavedEpochs
 	for _, l := range logs {
 		select {
 		case <-stop:
-			return nil // the next start begins other epochs
+			return nil // the next start begins new epochs anyway
 		default:
 		}
 		e := unsavedEpochs{log: l}
@@ -210,7 +205,7 @@ func (d *Disk) saveEpochs(logs []*Log, stop <-chan struct{}) error {
 			continue
 		}
 		if err := e.write(d.o.FS); err != nil {
-			break // no room or no files: what is left is for the appends
+			break // out of space or descriptors: appends save the rest
 		}
 		list = append(list, e)
 	}
@@ -237,7 +232,7 @@ func (d *Disk) saveEpochs(logs []*Log, stop <-chan struct{}) error {
 	return nil
 }
 
-// syncVolume makes all that was written durable. If it cannot be, the disk has failed.
+// syncVolume syncs the whole volume, and fails the disk if the sync fails.
 func (d *Disk) syncVolume() error {
 	err := vfs.SyncAll(d.o.FS, d.o.Dir)
 	if err == nil || errors.Is(err, errors.ErrUnsupported) || vfs.OutOfFiles(err) {
@@ -246,7 +241,7 @@ func (d *Disk) syncVolume() error {
 	return d.fail(fmt.Errorf("sync volume: %v", err))
 }
 
-// pending are the log's epochs, nil if the file has them.
+// pending returns the history if it is unsaved, and nil otherwise.
 func (le *leaderEpochs) pending() epochCache {
 	le.log.mu.Lock()
 	defer le.log.mu.Unlock()
@@ -265,13 +260,13 @@ func (e *unsavedEpochs) write(fsys vfs.FS) error {
 	return errors.Join(err, f.Close())
 }
 
-// current reports whether nobody has written the epochs of the log meanwhile.
+// current reports whether e is still the log's unsaved history.
 func (e *unsavedEpochs) current() bool {
 	c := e.log.epochs.pending()
 	return c != nil && c.latest() == e.epochs.latest()
 }
 
-// replace gives the file its name, and reports whether it did.
+// replace renames the temporary file into place and reports whether it did.
 func (e *unsavedEpochs) replace(fsys vfs.FS) bool {
 	e.log.writing.lock()
 	defer e.log.writing.unlock()
@@ -279,7 +274,7 @@ func (e *unsavedEpochs) replace(fsys vfs.FS) bool {
 	if e.current() && fsys.Rename(name+epochsTemp, name) == nil {
 		return true
 	}
-	_ = fsys.Remove(name + epochsTemp) // if it stays there, it is garbage by its name
+	_ = fsys.Remove(name + epochsTemp) // recovery removes leftovers
 	return false
 }
 
@@ -294,7 +289,7 @@ func (e *unsavedEpochs) saved() {
 	}
 }
 
-// save is the way without a sync of the volume.
+// save is the fallback for file systems that cannot sync a whole volume.
 func (e *unsavedEpochs) save() error {
 	e.log.writing.lock()
 	defer e.log.writing.unlock()

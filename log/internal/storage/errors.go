@@ -9,51 +9,47 @@ import (
 
 // Kinds of failure that callers branch on; every error wraps at most one of them.
 var (
-	// ErrOutOfOrderSequence is a gap in an idempotent producer's sequence.
+	// ErrOutOfOrderSequence reports a gap in an idempotent producer's sequence.
 	ErrOutOfOrderSequence = errors.New("out of order sequence")
-	// ErrInvalidProducerEpoch is a batch of a producer that a newer epoch has fenced.
+	// ErrInvalidProducerEpoch rejects a batch from a fenced producer.
 	ErrInvalidProducerEpoch = errors.New("producer is fenced by a newer epoch")
-	// ErrInvalidTxnState is a batch outside a transaction from a producer that has
-	// one open in this partition.
+	// ErrInvalidTxnState rejects a non-transactional batch from a producer with an open
+	// transaction in this partition.
 	ErrInvalidTxnState = errors.New("producer has an open transaction")
-	// ErrCoordinatorFenced is a marker from a transaction coordinator that a newer
-	// one has replaced.
+	// ErrCoordinatorFenced rejects a marker from a fenced transaction coordinator.
 	ErrCoordinatorFenced = errors.New("transaction coordinator is fenced by a newer epoch")
-	// ErrInvalidRecord is a batch that a client must not send: a control batch,
-	// several batches where one is due, timestamps only the broker may set.
+	// ErrInvalidRecord rejects what a client must not send, such as a control batch, several
+	// batches where one is allowed, or a log append time.
 	ErrInvalidRecord = errors.New("invalid record batch")
-	// ErrOffsetOutOfRange is an offset below the log's start or above its end.
+	// ErrOffsetOutOfRange reports an offset below the log start or above the log end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrStaleEpoch is an append in a leader epoch below the log's latest: the writer
-	// is no longer the leader.
+	// ErrStaleEpoch rejects an append from a former leader, whose epoch is below the latest.
 	ErrStaleEpoch = errors.New("stale leader epoch")
-	// ErrCorrupt is damage below what is known to be durable: the replica is out of
-	// service and its files stay as they are, for a person or a peer to repair.
+	// ErrCorrupt reports damage to durable data. The replica goes out of service and its
+	// files are left untouched for an operator or a peer to repair.
 	ErrCorrupt = errors.New("partition is damaged and out of service")
-	// ErrFull is a disk without room. Nothing of the append is kept; it succeeds
-	// again once there is space.
+	// ErrFull reports a full disk. Nothing was appended; retry once there is space.
 	ErrFull = errors.New("disk is full")
-	// ErrShortage is a process or a system that lacks open files or memory for a call.
-	// Nothing has happened, and it succeeds once there are some.
+	// ErrShortage reports a lack of file descriptors or memory. The call had no effect and
+	// can be retried.
 	ErrShortage = errors.New("out of files or memory")
-	// ErrFailed is a disk on which a sync or write failed. The process has been told
-	// through Options.Fatal; only a restart helps, because nobody knows what the
-	// disk holds.
+	// ErrFailed follows a failed sync or write, which Options.Fatal has reported. The disk's
+	// contents are unknown, so only a restart helps.
 	ErrFailed = errors.New("disk has failed")
-	// ErrClosed is a log or disk after Close, or a log that was deleted.
+	// ErrClosed reports that the log or disk is closed, or the log deleted.
 	ErrClosed = errors.New("log is closed")
-	// ErrRefused is a data directory that this process must not use.
+	// ErrRefused reports a data directory that this process must not use.
 	ErrRefused = errors.New("data directory refused")
 )
 
-// CorruptError says which bytes of a partition are damaged. It is ErrCorrupt.
+// CorruptError locates the damage in a partition. It matches ErrCorrupt.
 type CorruptError struct {
 	// File is the damaged file and Position the first bad byte in it.
 	File     string
 	Position int64
 	// Durable is the offset up to which data was known to be on disk.
 	Durable int64
-	// Cause says what is wrong there.
+	// Cause describes the damage.
 	Cause error
 }
 
@@ -62,13 +58,13 @@ func (e *CorruptError) Error() string {
 		e.File, e.Position, e.Durable, e.Cause, ErrCorrupt)
 }
 
-// Is makes it ErrCorrupt.
+// Is matches ErrCorrupt.
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// inUse is the refusal of a directory that another process has: vfs.ErrLocked, too.
+// inUse is ErrRefused for a locked directory. It also matches vfs.ErrLocked.
 type inUse struct{ error }
 
 func (e inUse) Unwrap() []error { return []error{e.error, vfs.ErrLocked} }

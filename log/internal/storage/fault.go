@@ -12,16 +12,15 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// diskError is a failed call of the file system that changes something. Inner
-// functions return it; who holds no lock any more decides with ioError what it
-// means.
+// diskError marks the failure of a mutating file system call. Callers pass it to ioError
+// after releasing their locks.
 type diskError struct{ err error }
 
 func (e *diskError) Error() string { return e.err.Error() }
 
 func (e *diskError) Unwrap() error { return e.err }
 
-// onDisk marks an error of such a call.
+// onDisk wraps a non-nil error in a diskError.
 func onDisk(what string, err error) error {
 	if err == nil {
 		return nil
@@ -29,26 +28,26 @@ func onDisk(what string, err error) error {
 	return &diskError{fmt.Errorf("%s: %w", what, err)}
 }
 
-// faultClass is what an error of the file system says about the disk.
+// faultClass is the severity of a file system error.
 type faultClass uint8
 
 const (
-	failure  faultClass = iota // the disk cannot be trusted any more
-	fullDisk                   // it has no room
-	shortage                   // nothing: the process or the system lacks something else
+	failure  faultClass = iota // the disk cannot be trusted
+	fullDisk                   // the disk is out of space
+	shortage                   // the disk is fine; another resource is exhausted
 )
 
-// classifyFault decides it, here alone.
+// classifyFault is the only place that classifies file system errors.
 //
-//	ENOSPC, EDQUOT         there is no room
+//	ENOSPC, EDQUOT         the disk is full
 //	EMFILE, ENFILE         the process or the system cannot open one more file
 //	ENOMEM, EAGAIN, EINTR  the kernel had no memory or was interrupted
 //	EFBIG                  a file may not grow, by a limit of the process
 //	all others             the disk has failed: EIO, EROFS, permissions
 //
-// After the errors of the first four lines a call has done nothing, or what it did is
-// cut off again, so it can be repeated. After a sync it cannot: the kernel may have
-// dropped what it could not write. Only a sync that found no file to open never began.
+// Errors in the first four rows are retriable: the call had no effect, or its effect is
+// truncated away. A failed sync is not, since the kernel may have dropped the dirty
+// pages. The exception is a sync that never began for lack of a descriptor.
 func classifyFault(err error) faultClass {
 	var call *fs.PathError
 	synced := errors.As(err, &call) && strings.Contains(call.Op, "sync")
@@ -72,11 +71,11 @@ func isFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// isTransient reports whether what failed can succeed later, without a restart.
+// isTransient reports whether a failed call can succeed later without a restart.
 func isTransient(err error) bool { return err != nil && classifyFault(err) != failure }
 
-// ioError tells a full disk and a shortage, which the log survives, from a failed disk,
-// which nobody does. Other errors pass. The caller holds no lock.
+// ioError maps transient errors to ErrFull or ErrShortage and fails the disk on any other
+// diskError. It returns other errors unchanged. The caller must not hold any log's mu.
 func (d *Disk) ioError(err error) error {
 	if err == nil {
 		return nil
@@ -106,7 +105,7 @@ func (d *Disk) refreshFree() error {
 	return nil
 }
 
-// consumeSpace takes an append off the free space until the next look.
+// consumeSpace lowers the estimate of free space until the next refresh.
 func (d *Disk) consumeSpace(bytes int) {
 	for {
 		have := d.free.Load()
@@ -116,8 +115,8 @@ func (d *Disk) consumeSpace(bytes int) {
 	}
 }
 
-// checkClientSpace refuses appends of clients on a disk whose rest is kept for those
-// without which space never comes back: offsets, transactions, replication.
+// checkClientSpace rejects client appends that would use the reserve. The reserve is for
+// writes that freeing space depends on: offsets, transactions and replication.
 func (d *Disk) checkClientSpace(bytes int) error {
 	need := d.o.MinFreeBytes + uint64(bytes)
 	if d.free.Load() >= need {
@@ -136,23 +135,22 @@ func (d *Disk) checkClientSpace(bytes int) error {
 	return err
 }
 
-// spaceAlerts is whether the disk has refused something for lack of room. A full disk
-// refuses a thousand appends a second, each with its own error to its client; the
-// operator is told once, with what to do, and once when it is over.
+// spaceAlerts rate-limits log messages about exhausted resources. A full disk can reject
+// a thousand appends a second; the operator gets one message with advice, and one when
+// the condition ends.
 type spaceAlerts struct {
 	mu       sync.Mutex
-	full     bool      // guarded by mu, as the rest
-	logged   bool      // the operator knows
-	loggedAt time.Time // when that was
-	rejected bool      // since the keeper's last look
-	shortAt  time.Time // when a shortage was told last
+	full     bool      // mu guards all fields
+	logged   bool      // the current episode was logged
+	loggedAt time.Time // when a full disk was last logged
+	rejected bool      // a write was rejected since the housekeeper's last check
+	shortAt  time.Time // when a shortage was last logged
 }
 
-// alertInterval is between two reports of a disk that is full now and then, and of a process
-// that lacks something.
+// alertInterval is the minimum time between two alerts of one kind.
 const alertInterval = time.Minute
 
-// reportFull notes that there was no room, and for what.
+// reportFull notes a write rejected for lack of space, and logs it if due.
 func (d *Disk) reportFull(cause error) {
 	f := &d.alerts
 	f.mu.Lock()
@@ -168,8 +166,8 @@ func (d *Disk) reportFull(cause error) {
 	}
 }
 
-// fullDiskAdvice says what an operator can do about a full disk. To delete things helps only
-// where the volume has more than what is kept free.
+// fullDiskAdvice returns advice for the operator. Deleting data helps only if the volume
+// is larger than the reserve.
 func (d *Disk) fullDiskAdvice() string {
 	if s, err := d.Space(); err == nil && s.Total >= 0 && uint64(s.Total) < d.resumeThreshold() {
 		return fmt.Sprintf("the volume is too small: it has %d MiB, and the node keeps %d MiB free for itself, so clients cannot write. Use a larger volume",
@@ -178,19 +176,18 @@ func (d *Disk) fullDiskAdvice() string {
 	return "the disk is full: writes are refused until there is room. Delete topics or records, lower the retention, or enlarge the volume; the node goes on by itself"
 }
 
-// resumeThreshold is how much must be free before a full disk counts as having room again:
-// clearly more than clients must leave.
+// resumeThreshold returns the free space at which a full disk counts as recovered, well
+// above the reserve.
 func (d *Disk) resumeThreshold() uint64 { return d.o.MinFreeBytes + d.o.MinFreeBytes/2 }
 
-// checkSpaceAtStart tells the operator before the first client comes that none can write.
+// checkSpaceAtStart warns at startup if clients will be unable to write.
 func (d *Disk) checkSpaceAtStart() {
 	if have := d.free.Load(); have < d.o.MinFreeBytes {
 		d.reportFull(fmt.Errorf("%w: %d bytes are free", ErrFull, have))
 	}
 }
 
-// reportShortage tells the operator, now and then, that calls fail for lack of something that
-// has nothing to do with the disk.
+// reportShortage logs a lack of descriptors or memory, at most once per alertInterval.
 func (d *Disk) reportShortage(cause error) {
 	f := &d.alerts
 	f.mu.Lock()
@@ -205,8 +202,8 @@ func (d *Disk) reportShortage(cause error) {
 	}
 }
 
-// checkSpaceRecovered is the keeper's: the disk is no longer full once there is enough room and
-// nobody was refused since the last look.
+// checkSpaceRecovered ends the full-disk episode if there is enough space and no write
+// was rejected since the housekeeper's previous call.
 func (d *Disk) checkSpaceRecovered() {
 	f := &d.alerts
 	free := d.free.Load()
@@ -223,11 +220,10 @@ func (d *Disk) checkSpaceRecovered() {
 	}
 }
 
-// Space is how large the volume of the data directory is and how much of it is
-// free, in bytes; -1 is not known.
+// Space is the size and free space of the data volume in bytes; -1 means unknown.
 type Space struct{ Total, Free int64 }
 
-// Space asks the file system, which may take as long as the disk likes.
+// Space queries the file system and can block on a slow disk.
 func (d *Disk) Space() (Space, error) {
 	s := Space{Total: -1, Free: -1}
 	free, err := d.o.FS.Free(d.o.Dir)

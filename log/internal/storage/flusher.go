@@ -10,34 +10,33 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-// flusher syncs the segments of what is durable in the journal alone, so that the
-// journal can be overwritten and replay stays short. A log's turn comes when half of
-// the journal has been written since its oldest entry, when that is older than
-// Options.JournalAge, and when somebody wants the log synced (a checkpoint, a
-// finished segment) while rounds go to the journal. It also makes journal files.
+// flusher syncs segments whose data is durable only in the journal, so that journal files
+// can be reused and replay stays short. A log is due when half the journal has been
+// written since its oldest entry, when that entry is older than Options.JournalAge, or
+// when a checkpoint or roll requests a sync. The flusher also preallocates journal files.
 //
-// It works beside the commit loop and a few files at a time: a round never waits
-// for it, unless the round wants to sync the same segment.
+// It runs concurrently with the commit loop, a few files at a time, and delays only
+// commits that need a sync of the same segment.
 type flusher struct {
 	d    *Disk
 	j    *journal.Journal
-	wake chan struct{} // of capacity 1
+	wake chan struct{} // capacity 1
 	quit chan struct{}
 	done chan struct{}
 
-	starved atomic.Bool // the commit loop waits for a file to become void
-	idle    atomic.Bool // it looks no more by itself: the next round with the journal pokes it
-	paused  bool        // of the loop: it waited at the last turn, too, with nothing new for it
+	starved atomic.Bool // the commit loop is waiting for a reusable journal file
+	idle    atomic.Bool // no timer is set: the next journaled round must call notify
+	paused  bool        // loop only: the previous run left the commit loop starved
 
 	mu   sync.Mutex
-	logs []*Log // guarded by mu: those that are settling
+	logs []*Log // guarded by mu: logs with commitState.flushing set
 }
 
-// flushParallel bounds the segments that are synced at once: more of them are
-// faster, but hold up the journal's own sync.
+// flushParallel limits concurrent segment syncs. More would be faster but would delay the
+// journal's sync.
 const flushParallel = 4
 
-// starvedPause is between looks for a file that has become void.
+// starvedPause is the polling interval while the commit loop is starved.
 const starvedPause = 5 * time.Millisecond
 
 func startFlusher(d *Disk, j *journal.Journal) *flusher {
@@ -51,7 +50,7 @@ func (s *flusher) stop() {
 	<-s.done
 }
 
-// notify has it look soon. It never waits.
+// notify requests a run without blocking.
 func (s *flusher) notify() {
 	select {
 	case s.wake <- struct{}{}:
@@ -59,7 +58,7 @@ func (s *flusher) notify() {
 	}
 }
 
-// add has the settler look after a log until the journal has nothing of it alone.
+// add tracks a log until its segments have caught up with the journal.
 func (s *flusher) add(l *Log) {
 	s.mu.Lock()
 	s.logs = append(s.logs, l)
@@ -87,23 +86,23 @@ func (s *flusher) loop() {
 			continue
 		}
 		s.j.Preallocate()
-		s.idle.Store(true) // before the turn, which can overlook a round that ends meanwhile
+		s.idle.Store(true) // set first: runOnce can miss a round that ends meanwhile
 		if s.runOnce(time.Now()) {
 			s.idle.Store(false)
 			later = time.After(s.d.o.JournalAge / 4)
 		}
-		if s.starved.Load() { // somebody else is at a log that is needed
+		if s.starved.Load() { // a log that pins the journal is locked
 			later = time.After(starvedPause)
 		}
 	}
 }
 
-// runOnce syncs what is due and finds the oldest round that is still needed. It
-// reports whether something else will be due.
+// runOnce syncs the logs that are due and advances the journal's oldest needed round. It
+// reports whether any log still lags.
 func (s *flusher) runOnce(now time.Time) (lagging bool) {
 	below := s.j.Due()
 	if s.starved.Load() {
-		below = math.MaxUint64 // not even the active file may be needed
+		below = math.MaxUint64 // free every file, including the active one
 	}
 	var due []func() error
 	for _, l := range s.list() {
@@ -115,7 +114,7 @@ func (s *flusher) runOnce(now time.Time) (lagging bool) {
 		_ = s.d.fail(err)
 		return false
 	}
-	// A round that is on its way has logs that do not say so yet.
+	// The logs of a round in progress do not show their lag yet.
 	needed := s.j.Completed() + 1
 	s.mu.Lock()
 	s.logs = slices.DeleteFunc(s.logs, func(l *Log) bool {
@@ -127,13 +126,12 @@ func (s *flusher) runOnce(now time.Time) (lagging bool) {
 		return flushed
 	})
 	s.mu.Unlock()
-	s.wakeCommitter(s.j.Advance(needed)) // after the logs: one that is deleted is held before it is closed
+	s.wakeCommitter(s.j.Advance(needed)) // after the scan: a deleted log is held before it is closed
 	return lagging
 }
 
-// wakeCommitter has the commit loop look again if it waits for a file: at once if there is
-// something new, else after a pause, for what is new may have come just before the
-// loop said that it waits.
+// wakeCommitter wakes a starved commit loop: immediately after progress, otherwise after
+// one pause, since the progress may have come just before the loop set starved.
 func (s *flusher) wakeCommitter(news bool) {
 	waits := s.starved.Load()
 	if waits && (news || s.paused) {

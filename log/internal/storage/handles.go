@@ -8,16 +8,15 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// handleCache keeps a bounded number of segments open for reading, over all
-// partitions: ten thousand idle partitions need no descriptor. Who reads holds a
-// handle; what is least recently used and held by nobody is closed.
+// handleCache is an LRU cache of segments open for reading, shared by all partitions so
+// that idle ones need no descriptor. A handle that a reader holds is never evicted.
 type handleCache struct {
 	fsys  vfs.FS
 	limit int
 
 	mu     sync.Mutex // never held while a file is opened or closed
 	bySeg  map[*logSegment]*handle
-	recent *list.List // of *handle, the latest in front
+	recent *list.List // of *handle, most recently used first
 }
 
 // handle is an open segment. ready is closed once file, index and err are set.
@@ -28,7 +27,7 @@ type handle struct {
 	err   error
 
 	loading ioLock         // held while index is loaded
-	index   *segment.Index // guarded by loading; nil until someone asked
+	index   *segment.Index // guarded by loading; loaded on demand
 
 	refs int           // guarded by handleCache.mu
 	at   *list.Element // nil once it is out of the cache
@@ -38,7 +37,7 @@ func newHandleCache(fsys vfs.FS, limit int) *handleCache {
 	return &handleCache{fsys: fsys, limit: limit, bySeg: map[*logSegment]*handle{}, recent: list.New()}
 }
 
-// acquire opens a segment for reading; give it back with release.
+// acquire opens a segment for reading. The caller must release the handle.
 func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 	c.mu.Lock()
 	h := c.bySeg[s]
@@ -62,7 +61,7 @@ func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 	h.file, h.err = c.fsys.Open(s.path + segment.LogSuffix)
 	close(h.ready)
 	for _, old := range evicted {
-		_ = old.file.Close() // it was only read
+		_ = old.file.Close() // read-only
 	}
 	if h.err != nil {
 		c.drop(s)
@@ -72,7 +71,7 @@ func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 	return h, nil
 }
 
-// evict takes idle handles out of a cache that is too large. Needs mu.
+// evict removes idle handles beyond limit and returns them for closing. Requires mu.
 func (c *handleCache) evict(limit int) (idle []*handle) {
 	for e := c.recent.Back(); e != nil && c.recent.Len() > limit; {
 		h := e.Value.(*handle)
@@ -85,13 +84,13 @@ func (c *handleCache) evict(limit int) (idle []*handle) {
 	return idle
 }
 
-// closeIdle closes what nobody is reading, and says how many files that were.
+// closeIdle closes all idle handles and returns their number.
 func (c *handleCache) closeIdle() (closed int) {
 	c.mu.Lock()
 	idle := c.evict(0)
 	c.mu.Unlock()
 	for _, h := range idle {
-		_ = h.file.Close() // it was only read
+		_ = h.file.Close() // read-only
 	}
 	return len(idle)
 }
@@ -108,12 +107,11 @@ func (c *handleCache) release(h *handle) {
 	unused := h.refs == 0 && h.at == nil
 	c.mu.Unlock()
 	if unused && h.file != nil {
-		_ = h.file.Close() // it was only read
+		_ = h.file.Close() // read-only
 	}
 }
 
-// drop forgets a segment whose file has been cut or is going away. Who reads it
-// finishes with the old handle.
+// drop evicts a truncated or deleted segment. Current readers keep the old handle.
 func (c *handleCache) drop(s *logSegment) {
 	c.mu.Lock()
 	h := c.bySeg[s]
@@ -127,7 +125,7 @@ func (c *handleCache) drop(s *logSegment) {
 	if unused {
 		<-h.ready
 		if h.file != nil {
-			_ = h.file.Close() // it was only read
+			_ = h.file.Close() // read-only
 		}
 	}
 }

@@ -14,8 +14,7 @@ import (
 // indexLoader loads the indexes of a log's segments, and rebuilds missing or damaged ones.
 type indexLoader struct{ log *Log }
 
-// get is the index of a segment that h holds open: the one in memory, or, for
-// a finished segment, the one the handle has read from its files.
+// get returns the index of h's segment, from memory or else from its files.
 func (il *indexLoader) get(h *handle) (*segment.Index, error) {
 	il.log.mu.Lock()
 	x := h.seg.index
@@ -42,15 +41,15 @@ func (il *indexLoader) get(h *handle) (*segment.Index, error) {
 	return h.index, nil
 }
 
-// unusableIndex is why an index was rebuilt: a file is damaged or, without a cause, missing.
+// unusableIndex names an index file that is damaged or, if cause is nil, missing.
 type unusableIndex struct {
 	file  string
 	cause error
 }
 
-// tryReplace is replace for a reader. It does nothing if somebody else is at the log's
-// files, or if the segment was replaced: the successor's files have the same names. The next
-// reader rebuilds the index then.
+// tryReplace is replace for a reader. It does nothing if maintaining is taken or the
+// segment was replaced, as the successor's files have the same names. The next reader
+// then rebuilds the index again.
 func (il *indexLoader) tryReplace(s *logSegment, x *segment.Index, old *unusableIndex) error {
 	if !il.log.maintaining.tryLock() {
 		return nil
@@ -62,8 +61,8 @@ func (il *indexLoader) tryReplace(s *logSegment, x *segment.Index, old *unusable
 	return il.replace(s, x, old)
 }
 
-// replace writes an index that was rebuilt, and sets aside what was damaged. Needs
-// keeping. A full disk is no error, since the index can be rebuilt again.
+// replace writes a rebuilt index and quarantines the damaged file. It ignores a full
+// disk, since the index can be rebuilt again. Requires maintaining.
 func (il *indexLoader) replace(s *logSegment, x *segment.Index, old *unusableIndex) error {
 	if old.cause != nil {
 		if err := il.log.dir.quarantineCache(old.file, path.Base(old.file), old.cause); err != nil {
@@ -76,9 +75,9 @@ func (il *indexLoader) replace(s *logSegment, x *segment.Index, old *unusableInd
 	return nil
 }
 
-// loadOrRebuild reads a finished segment's index files. If one is missing or damaged, the
-// index is rebuilt from the segment, and old says which. Then before, if it is not nil,
-// is told the producers before the segment, as a snapshot has them, if they are exact.
+// loadOrRebuild reads a rolled segment's index files. If one is missing or damaged, it
+// rebuilds the index from the segment and names the file in old. It then passes the
+// producer snapshot at the segment's base to before (optional), if that state is exact.
 func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]byte) error) (x *segment.Index, old *unusableIndex, err error) {
 	x, name, err := il.log.dir.readIndex(s)
 	if err == nil && x != nil {
@@ -92,9 +91,9 @@ func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]by
 	if err != nil {
 		return nil, nil, err
 	}
-	snapshot := p.encode(s.Base) // rebuilding goes on with p
+	snapshot := p.encode(s.Base) // rebuild modifies p
 	if x, err = il.rebuild(s, f, p); err != nil {
-		return nil, nil, err // and nothing was written beside a segment that is damaged
+		return nil, nil, err // write nothing next to a damaged segment
 	}
 	if exact && before != nil {
 		if err := before(snapshot); err != nil {
@@ -104,9 +103,8 @@ func (il *indexLoader) loadOrRebuild(s *logSegment, f vfs.File, before func([]by
 	return x, old, nil
 }
 
-// rebuild reads a finished segment. Damage there is damage of the log. Which
-// transactions were aborted also depends on the segments before: p are the producers
-// that they left.
+// rebuild indexes a rolled segment by scanning it; a bad batch means the log is damaged.
+// p is the producer state at its base, needed to find the aborted transactions.
 func (il *indexLoader) rebuild(s *logSegment, f vfs.File, p producerTable) (*segment.Index, error) {
 	scratch := newLogState(s.Base, p)
 	shadow := il.log.dir.newSegment(s.Base)
@@ -120,7 +118,7 @@ func (il *indexLoader) rebuild(s *logSegment, f vfs.File, p producerTable) (*seg
 	return shadow.index, nil
 }
 
-// replay applies the batches of a finished segment to a log in memory.
+// replay applies a rolled segment's batches to scratch and shadow.
 func (il *indexLoader) replay(scratch *logState, shadow *logSegment, f vfs.File, s *logSegment) error {
 	sc := segment.NewScanner(f, 0, s.Size, s.Base)
 	interval, nowMs := il.log.cfg.Load().IndexInterval, time.Now().UnixMilli()
@@ -138,10 +136,10 @@ func (il *indexLoader) replay(scratch *logState, shadow *logSegment, f vfs.File,
 	}
 }
 
-// producersAt is the state of the producers before a segment: of the nearest snapshot,
-// and the segments from there on. Without one, in a log whose first records are
-// deleted, it is a guess: those are missing whose last batch was among them. If a
-// segment is replaced or deleted meanwhile it is errReplaced.
+// producersAt returns the producer state at a segment's base, replayed from the nearest
+// snapshot. Without a snapshot, and with the log's first records deleted, the state is
+// not exact: it lacks producers that only wrote those records. It returns errReplaced if
+// a segment is replaced or deleted meanwhile.
 func (il *indexLoader) producersAt(s *logSegment) (p producerTable, exact bool, err error) {
 	il.log.mu.Lock()
 	segments := il.log.segments
@@ -174,7 +172,7 @@ func (il *indexLoader) producersAt(s *logSegment) (p producerTable, exact bool, 
 	return scratch.producers, exact, nil
 }
 
-// replayInto applies the batches of a segment that others may be replacing.
+// replayInto is replay for a segment that may be replaced concurrently.
 func (il *indexLoader) replayInto(scratch *logState, s *logSegment) error {
 	h, err := il.log.reader.openFile(s)
 	if err != nil {

@@ -50,9 +50,9 @@ func (l *logLocks) unlockAll() {
 	l.maintaining.unlock()
 }
 
-// ioLock is a mutex that may be held across calls of the file system. It is a
-// channel, because under testing/synctest a goroutine that waits for a sync.Mutex
-// keeps virtual time from passing, and the disk of a simulation sleeps.
+// ioLock is a mutex that may be held across I/O. It is a channel because, under
+// testing/synctest, waiting for a sync.Mutex stops virtual time, and simulated disks
+// sleep.
 type ioLock chan struct{}
 
 func newIOLock() ioLock { return make(ioLock, 1) }

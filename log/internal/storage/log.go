@@ -60,27 +60,27 @@ func newLog(d *Disk, id TopicPartition, c Config) *Log {
 	return l
 }
 
-// ID is the partition that the log holds.
+// ID returns the partition that the log holds.
 func (l *Log) ID() TopicPartition { return l.id }
 
-// Recovery is what opening the log found.
+// Recovery returns the report from opening the log.
 func (l *Log) Recovery() Recovery { return l.recovery }
 
-// LogStart is the first offset that may be read.
+// LogStart returns the log start offset.
 func (l *Log) LogStart() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.start
 }
 
-// LogEnd is the offset that the next record gets.
+// LogEnd returns the log end offset, which the next record gets.
 func (l *Log) LogEnd() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.end
 }
 
-// Size is the number of bytes in all segments.
+// Size returns the number of bytes in all segments.
 func (l *Log) Size() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +107,7 @@ func (l *Log) checkUsable() error {
 	return l.usable()
 }
 
-// usable is why the log takes no more calls. Needs mu.
+// usable returns an error if the log is closed or damaged or the disk failed. Requires mu.
 func (l *Log) usable() error {
 	if l.broken != nil {
 		return l.broken
@@ -130,19 +130,19 @@ func (l *Log) markDamaged(cause *CorruptError) error {
 	return cause
 }
 
-// wrapError dresses an error for a caller of the log; no lock is held.
+// wrapError classifies an error and adds the operation and partition. Call it without mu.
 func (l *Log) wrapError(op string, err error) error {
 	if err == nil {
 		return nil
 	}
 	if l.dir.lostFiles(err) {
-		err = l.markDamaged(&CorruptError{File: l.dir.path, Durable: l.Durable(), Cause: errors.New(err.Error())}) // no fault of the disk
+		err = l.markDamaged(&CorruptError{File: l.dir.path, Durable: l.Durable(), Cause: errors.New(err.Error())}) // not a disk failure
 	}
 	return fmt.Errorf("%s %v: %w", op, l.id, l.disk.ioError(err))
 }
 
-// LastStable is the first offset of a transaction that is open, or whose marker is
-// not below the high watermark; the high watermark if there is none.
+// LastStable returns the last stable offset: the start of the first transaction without a
+// marker below the high watermark, or else the high watermark.
 func (l *Log) LastStable(highWatermark int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -150,7 +150,7 @@ func (l *Log) LastStable(highWatermark int64) int64 {
 	return l.txns.lastStable(highWatermark)
 }
 
-// Producers is what is known of all producers, ordered by id.
+// Producers returns the state of all producers, ordered by id.
 func (l *Log) Producers() []ProducerState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,26 +161,25 @@ func (l *Log) Producers() []ProducerState {
 	return list
 }
 
-// logSegment is one file of batches. While it is the log's last one, its fields are
-// guarded by Log.mu; after that they never change but for index.
+// logSegment is one file of batches. Log.mu guards the active segment's fields. After a
+// roll only index and snapshot change.
 type logSegment struct {
 	segment.Info
 	path string // without suffix
-	// trustedFrom is where the bytes begin that this process has appended. They were checked
-	// when they came and are most likely still in memory, so as long as the segment is
-	// the last one, who reads them does not check them again. All others do.
+	// trustedFrom is the position of the first byte that this process appended. Those bytes
+	// were checked on arrival and are probably still in the page cache, so reads skip their
+	// checksums while the segment is active.
 	trustedFrom int64
 
-	// index is in memory for the last segment and until a finished one's is written
-	// to files; then it is nil and the handle loads it. Guarded by Log.mu.
+	// index is nil once a rolled segment's index files are written; its handle then loads
+	// them. Guarded by Log.mu.
 	index *segment.Index
 	// snapshot is the payload of the .snapshot file until that is written.
 	snapshot []byte
 }
 
-// Close makes everything durable, writes a checkpoint and closes the files. On a disk
-// that has failed it only closes them, and is ErrFailed: nobody knows what is durable.
-// It may be called twice; the second time there is nothing to say.
+// Close syncs the log, writes a checkpoint and closes the files. On a failed disk it only
+// closes them and returns ErrFailed. Later calls return nil.
 func (l *Log) Close() error {
 	l.lockAll()
 	err := l.close(true)
@@ -192,8 +191,8 @@ func (l *Log) Close() error {
 	return l.wrapError("close", err)
 }
 
-// abandon closes the files of a log whose directory is going away. Who calls it has the
-// journal release the log.
+// abandon closes a log that is being deleted, without a sync. The caller must release the
+// log's journal hold.
 func (l *Log) abandon() {
 	l.lockAll()
 	if j := l.disk.journal; j != nil {
@@ -207,7 +206,7 @@ func (l *Log) abandon() {
 // errAlreadyClosed is what close returns the second time.
 var errAlreadyClosed = errors.New("closed before")
 
-// close needs keeping, writing and syncing.
+// close closes the files, after a sync and checkpoint if save is set. Requires lockAll.
 func (l *Log) close(save bool) (err error) {
 	l.mu.Lock()
 	was := l.broken
@@ -215,7 +214,7 @@ func (l *Log) close(save bool) (err error) {
 	if errors.Is(was, ErrClosed) {
 		return errAlreadyClosed
 	}
-	if save && l.disk.Err() == nil { // what the journal has is to be here, even of a damaged log
+	if save && l.disk.Err() == nil { // journaled data must reach the segments, even of a damaged log
 		err = l.commit.syncNow()
 	}
 	if save && err == nil {
@@ -237,7 +236,7 @@ func (l *Log) close(save bool) (err error) {
 	segments := slices.Clone(l.segments)
 	l.mu.Unlock()
 	for _, f := range files {
-		_ = f.Close() // synced above, or given up
+		_ = f.Close() // synced above, or abandoned
 	}
 	l.disk.writers.closed(l)
 	for _, s := range segments {

@@ -15,9 +15,9 @@ import (
 
 // Files of a partition other than its segments.
 const (
-	epochsFile     = "leader-epochs" // truth
-	startFile      = "log-start"     // truth; missing means the first segment's base
-	durableFile    = "durable-end"   // truth; of a damaged log, what its journal knew
+	epochsFile     = "leader-epochs" // authoritative
+	startFile      = "log-start"     // authoritative; missing means the first segment's base
+	durableFile    = "durable-end"   // authoritative; a damaged log's durable end, from the journal
 	checkpointFile = "checkpoint"    // cache
 )
 
@@ -66,7 +66,7 @@ func (ld *logDir) newSegment(base int64) *logSegment {
 	return &logSegment{Info: segment.Info{Base: base, End: base, MaxMs: -1}, path: ld.segmentPath(base), index: segment.NewIndex()}
 }
 
-// removeSegment removes a segment's files. What is not there is no error.
+// removeSegment removes a segment's files, ignoring missing ones.
 func (ld *logDir) removeSegment(path string) error {
 	return ld.removeFiles(path, segment.LogSuffix, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix, segment.SnapshotSuffix)
 }
@@ -80,8 +80,8 @@ func (ld *logDir) removeFiles(path string, suffixes ...string) error {
 	return nil
 }
 
-// readIndex reads the three files. A nil index without an error is a missing file;
-// with an error, name is the file.
+// readIndex reads a segment's index files. It returns a nil index if one is missing or
+// unreadable, and that file's name.
 func (ld *logDir) readIndex(s *logSegment) (x *segment.Index, name string, err error) {
 	fsys := ld.disk.o.FS
 	x = segment.NewIndex()
@@ -121,8 +121,7 @@ func (ld *logDir) readIndex(s *logSegment) (x *segment.Index, name string, err e
 	return x, "", nil
 }
 
-// readSnapshot reads the snapshot of the producers before a segment, if there is one
-// that can be read.
+// readSnapshot returns the producer state at a segment's base, if it has a valid snapshot.
 func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err error) {
 	payload, err := segment.ReadFrame(ld.disk.o.FS, s.path+segment.SnapshotSuffix, segment.KindProducers)
 	if err != nil && !segment.IsUndecodable(err) {
@@ -152,13 +151,12 @@ func (ld *logDir) quarantineEntries(entries []journal.Entry) (kept string, err e
 	return kept, vfs.WriteFile(ld.disk.o.FS, kept, all)
 }
 
-// writeDurableEnd remembers, with a log that is damaged, that everything below an
-// offset was durable. Only the journal knew.
+// writeDurableEnd saves a damaged log's durable end, which only the journal knew.
 func (ld *logDir) writeDurableEnd(offset int64) error {
 	return onDisk("write durable end", ld.write(durableFile, segment.KindDurable, encodeOffset(offset)))
 }
 
-// writeIndex writes the three index files of a finished segment.
+// writeIndex writes the three index files of a rolled segment.
 func (ld *logDir) writeIndex(s *logSegment, x *segment.Index) error {
 	fsys := ld.disk.o.FS
 	if len(x.Aborted) > 0 {
@@ -175,9 +173,8 @@ func (ld *logDir) writeIndex(s *logSegment, x *segment.Index) error {
 	return nil
 }
 
-// lostFiles reports whether a call failed because somebody has removed files of the log
-// under the running node. That is this partition's damage, as long as the data directory
-// itself is there.
+// lostFiles reports whether a call failed because the log's files were removed under the
+// running node. While the data directory exists, that damages only this partition.
 func (ld *logDir) lostFiles(err error) bool {
 	var failed *diskError
 	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &failed) {
@@ -187,8 +184,8 @@ func (ld *logDir) lostFiles(err error) bool {
 	return err == nil
 }
 
-// create makes the directory of a log that may be new. A directory that is there may
-// have been made by a process that was killed before it synced the one above.
+// create durably creates the directory of a possibly new log. An existing directory may
+// also need a sync, if its creator was killed before syncing the parent.
 func (ld *logDir) create(existed bool) error {
 	if existed && !ld.disk.isDir(ld.path) {
 		return &MissingError{ld.path}
@@ -214,7 +211,7 @@ func (ld *logDir) writeStart(start int64) error {
 	return onDisk("write log start", ld.write(startFile, segment.KindStart, encodeOffset(start)))
 }
 
-// removeCheckpoint removes the claim that the end is durable.
+// removeCheckpoint durably removes the checkpoint, and with it the recorded durable end.
 func (ld *logDir) removeCheckpoint() error {
 	if err := ld.disk.o.FS.Remove(ld.file(checkpointFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove checkpoint", err)
@@ -222,7 +219,7 @@ func (ld *logDir) removeCheckpoint() error {
 	return onDisk("sync directory", ld.disk.o.FS.SyncDir(ld.path))
 }
 
-// dropSegment removes a segment at the end, for good.
+// dropSegment durably removes the last segment.
 func (ld *logDir) dropSegment(s *logSegment) error {
 	ld.disk.handles.drop(s)
 	if err := ld.removeSegment(s.path); err != nil {
@@ -231,7 +228,7 @@ func (ld *logDir) dropSegment(s *logSegment) error {
 	return ld.disk.o.FS.SyncDir(ld.path)
 }
 
-// truncateSegment shortens a segment's file; what describes it as finished goes.
+// truncateSegment shortens a segment's file and removes its index files.
 func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
 	ld.disk.handles.drop(s)
 	if err := ld.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {

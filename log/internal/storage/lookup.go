@@ -11,15 +11,15 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// TimestampOffset is a record found by time.
+// TimestampOffset is the result of a timestamp lookup.
 type TimestampOffset struct {
 	Offset      int64
 	TimestampMs int64
 	LeaderEpoch int32
 }
 
-// OffsetForTimestamp is the first record, below upTo, whose timestamp is at least
-// that; ok is false if there is none.
+// OffsetForTimestamp returns the first record below upTo with a timestamp of at least
+// timestampMs. ok is false if there is none.
 func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, ok bool, err error) {
 	for from := l.LogStart(); ; {
 		s, found := l.reader.segmentWithTime(from, timestampMs)
@@ -41,8 +41,7 @@ func (l *Log) OffsetForTimestamp(timestampMs, upTo int64) (at TimestampOffset, o
 	}
 }
 
-// segmentWithTime is the first segment that reaches above from and holds a
-// timestamp that high, as it is now.
+// segmentWithTime returns the first segment that ends above from and reaches timestampMs.
 func (rd *reader) segmentWithTime(from, timestampMs int64) (segment.Info, bool) {
 	rd.log.mu.Lock()
 	defer rd.log.mu.Unlock()
@@ -54,8 +53,8 @@ func (rd *reader) segmentWithTime(from, timestampMs int64) (segment.Info, bool) 
 	return segment.Info{}, false
 }
 
-// searchTime looks in the segment of an offset for the first record from there on that
-// is old enough.
+// searchTime returns the first record at or after from, within that offset's segment,
+// with a timestamp of at least timestampMs.
 func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset, ok bool, err error) {
 	v, err := rd.view(from, upTo, false)
 	if v == nil {
@@ -93,8 +92,8 @@ func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset,
 	return at, false, nil
 }
 
-// MaxTimestamp is the record with the highest timestamp, the first of several; ok
-// is false if the log is empty or without timestamps.
+// MaxTimestamp returns the first record with the highest timestamp. ok is false if the
+// log is empty or has no timestamps.
 func (l *Log) MaxTimestamp() (at TimestampOffset, ok bool, err error) {
 	for {
 		start := l.LogStart()
@@ -122,7 +121,7 @@ func (rd *reader) findMaxTimestamp() (at TimestampOffset, ok bool, err error) {
 	if at, ok, err = rd.maxTimestamp(base, start); ok || err != nil {
 		return at, ok, err
 	}
-	// That record was deleted, but its segment is still there: climb what is left.
+	// That record is below the log start. Step through the remaining timestamps.
 	for ms := int64(0); ; ms = at.TimestampMs + 1 {
 		next, found, err := rd.log.OffsetForTimestamp(ms, math.MaxInt64)
 		if err != nil || !found {
@@ -160,15 +159,15 @@ func (rd *reader) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, 
 	})
 }
 
-// refresh has a view reach as far as what was taken of its segment's index since: that
-// may name a batch that was not there when the view began.
+// refresh extends the view to the segment's current end, because an index fetched after
+// the view can point to a newer batch.
 func (v *view) refresh() {
 	v.log.mu.Lock()
 	defer v.log.mu.Unlock()
 	v.size, v.end = v.handle.seg.Size, v.handle.seg.End
 }
 
-// recordWithTime reads one batch and is its first record that matches.
+// recordWithTime reads one batch and returns its first matching record.
 func (v *view) recordWithTime(h *record.Header, pos int64, match func(*record.Record) bool) (TimestampOffset, bool, error) {
 	batch := make([]byte, h.Size())
 	if n, err := v.handle.file.ReadAt(batch, pos); n < len(batch) {
@@ -185,15 +184,14 @@ func (v *view) recordWithTime(h *record.Header, pos int64, match func(*record.Re
 	return found, ok, err
 }
 
-// AbortedTxn says that the data of a producer from FirstOffset up to its next
-// marker was aborted.
+// AbortedTxn marks a producer's data from FirstOffset to its next marker as aborted.
 type AbortedTxn struct {
 	ProducerID  int64
 	FirstOffset int64
 }
 
-// AbortedTransactions is every aborted transaction with data or marker in
-// [from, to), ordered by first offset.
+// AbortedTransactions returns every aborted transaction with data or marker in [from,
+// to), ordered by first offset.
 func (l *Log) AbortedTransactions(from, to int64) ([]AbortedTxn, error) {
 	for {
 		found, err := l.reader.abortedBetween(from, to)
@@ -221,7 +219,7 @@ func (rd *reader) abortedBetween(from, to int64) (found []AbortedTxn, err error)
 			if e.Marker >= from && e.First < to {
 				found = append(found, AbortedTxn{e.ProducerID, e.First})
 			}
-			if e.Stable >= to { // all that began before is decided
+			if e.Stable >= to { // every transaction that began below to has ended
 				return sortAborted(found), nil
 			}
 		}
@@ -236,8 +234,7 @@ func sortAborted(list []AbortedTxn) []AbortedTxn {
 	return list
 }
 
-// abortedIn is a segment's entries; nearly always there is none, and no file is
-// opened.
+// abortedIn returns a segment's aborted transactions. It opens no file if there are none.
 func (v *view) abortedIn(s *logSegment) ([]segment.AbortedEntry, error) {
 	l := v.log
 	l.mu.Lock()

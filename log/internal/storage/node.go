@@ -23,15 +23,15 @@ const (
 	quarantineDir = "quarantine"
 )
 
-// knownEntries may stand in a data directory; lost+found is the file system's own.
+// knownEntries are allowed in a data directory; lost+found belongs to the file system.
 var knownEntries = []string{nodeFile, cleanFile, lockFile, topicsDir, journal.Dir, journal.ClearedDir, quarantineDir, "lost+found"}
 
-// dirError is ErrRefused in one sentence.
+// dirError returns ErrRefused with a reason.
 func dirError(dir, format string, args ...any) error {
 	return fmt.Errorf("%w: %s %s", ErrRefused, dir, fmt.Sprintf(format, args...))
 }
 
-// identify reads or makes the node file of a directory that is locked.
+// identify reads or creates the node file of a locked directory.
 func identify(o *Options) (Identity, error) {
 	names, err := o.FS.List(o.Dir)
 	if err != nil {
@@ -61,8 +61,7 @@ func identify(o *Options) (Identity, error) {
 	return id, nil
 }
 
-// checkEntries refuses names that nobody knows, and removes what an interrupted
-// replacement of one of our files has left.
+// checkEntries rejects unknown entries and removes our leftover temporary files.
 func checkEntries(o *Options, names []string) (isNew bool, err error) {
 	isNew = true
 	for _, name := range names {
@@ -84,8 +83,7 @@ func checkEntries(o *Options, names []string) (isNew bool, err error) {
 	return isNew, nil
 }
 
-// dirFileError turns a damaged or newer file of the directory into a refusal; what
-// the disk cannot read stays what it is.
+// dirFileError maps a damaged or too new file to ErrRefused and passes other errors on.
 func dirFileError(dir string, err error) error {
 	switch {
 	case errors.Is(err, segment.ErrNewer):
@@ -104,7 +102,7 @@ func createNode(o *Options) (Identity, error) {
 	return id, segment.WriteFrame(o.FS, o.Dir+"/"+nodeFile, segment.KindNode, encodeNode(id))
 }
 
-// newID is a random UUID, version 4.
+// newID returns a random UUID, version 4.
 func newID() (id [16]byte) {
 	rand.Read(id[:]) //nolint:errcheck // it never fails (Go 1.24)
 	id[6] = id[6]&0x0f | 0x40
@@ -112,7 +110,7 @@ func newID() (id [16]byte) {
 	return id
 }
 
-// encodeNode is the payload of the file node:
+// encodeNode returns the payload of the file node:
 //
 //	cluster id    16 bytes
 //	directory id  16 bytes
@@ -129,12 +127,12 @@ func decodeNode(payload []byte) (Identity, error) {
 	return id, d.Finish()
 }
 
-// takeCleanMarker reads the clean-shutdown mark and removes it durably: from here on the
-// directory is in use. Its payload is the broker epoch, int64.
+// takeCleanMarker reads the clean-shutdown marker and removes it durably, as the
+// directory is now in use. The payload is the broker epoch, int64.
 func takeCleanMarker(fsys vfs.FS, dir string) (brokerEpoch int64, ok bool, err error) {
 	payload, err := segment.ReadFrame(fsys, dir+"/"+cleanFile, segment.KindClean)
 	if errors.Is(err, segment.ErrDamaged) {
-		payload = nil // a torn mark was never finished
+		payload = nil // a torn marker means the shutdown did not finish
 	} else if err != nil {
 		return 0, false, dirFileError(dir, err)
 	}

@@ -6,22 +6,19 @@ import (
 	"math/bits"
 )
 
-// offsetMap knows the last offset of every key of a range of the log, in bounded
-// memory.
+// offsetMap maps keys to their latest offsets in bounded memory.
 //
-// A map from key to offset would be exact and as large as the keys. This one keeps
-// 16 bytes of a key's SHA-256 in their place, so an entry has 24 bytes whatever the
-// key, and two keys that agree in them count as one: the older would be lost. Among
-// a billion keys the chance of that is one in 10^21. A short hash without a secret
-// would do against accidents, but anybody who can write to a topic could look for
-// two keys that collide; in SHA-256 nobody finds them.
+// It stores 16 bytes of each key's SHA-256 instead of the key, so every entry takes 24
+// bytes. A collision would lose the older record; among a billion keys the chance is one
+// in 10^21. A cheaper unkeyed hash would prevent accidents, but any producer could search
+// for colliding keys.
 //
-// Open addressing, linear probing, at most seven eighths full. It doubles up to its
-// limit; while it does, the old table is there too, half as large.
+// The table uses linear probing and is at most 7/8 full. It doubles up to its limit, and
+// briefly holds the old table as well.
 type offsetMap struct {
 	slots    []mapSlot
 	used     int
-	maxSlots int // slots at most
+	maxSlots int // limit on len(slots)
 }
 
 type mapSlot struct {
@@ -31,10 +28,10 @@ type mapSlot struct {
 
 const (
 	mapSlotBytes = 24
-	minMapSlots  = 1 << 10 // slots of a new map, at least
+	minMapSlots  = 1 << 10 // minimum size of a new map
 )
 
-// newOffsetMap is a map that takes up to so many bytes.
+// newOffsetMap returns a map that grows to at most limitBytes.
 func newOffsetMap(limitBytes int64) *offsetMap {
 	most := max(int(limitBytes/mapSlotBytes), minMapSlots)
 	first := most
@@ -44,8 +41,7 @@ func newOffsetMap(limitBytes int64) *offsetMap {
 	return &offsetMap{slots: make([]mapSlot, first), maxSlots: most}
 }
 
-// put takes a key at an offset that is above all earlier ones. It is false if there
-// is no room.
+// put sets a key's offset; offsets must increase. It returns false if the map is full.
 func (m *offsetMap) put(key []byte, offset int64) bool {
 	if m.used >= len(m.slots)/8*7 && !m.grow() {
 		return false
@@ -60,7 +56,7 @@ func (m *offsetMap) put(key []byte, offset int64) bool {
 	return true
 }
 
-// latest is the last offset of a key, -1 if the map does not have it.
+// latest returns the last offset of a key, -1 if the map does not have it.
 func (m *offsetMap) latest(key []byte) int64 { return m.find(hashKey(key)).next - 1 }
 
 func hashKey(key []byte) [16]byte {
@@ -68,9 +64,9 @@ func hashKey(key []byte) [16]byte {
 	return [16]byte(sum[:16])
 }
 
-// find is the slot of a hash, or the empty one where it belongs.
+// find returns the slot of a hash, or the empty one where it belongs.
 func (m *offsetMap) find(hash [16]byte) *mapSlot {
-	// The hash as a fraction of one, times the number of slots: that need be no power of two.
+	// Multiply-shift range reduction, so the size need not be a power of two.
 	at, _ := bits.Mul64(binary.LittleEndian.Uint64(hash[:]), uint64(len(m.slots)))
 	for {
 		if s := &m.slots[at]; s.next == 0 || s.hash == hash {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-// SyncPolicy says when an append counts as durable.
+// SyncPolicy determines when an append counts as durable.
 type SyncPolicy uint8
 
 const (
@@ -20,14 +20,14 @@ const (
 	// Interval counts every append at once and syncs every Options.SyncInterval: a
 	// power cut loses up to that much.
 	Interval
-	// OS counts every append at once and leaves writing back to the kernel, but for
-	// checkpoints: a power cut loses up to Options.CheckpointInterval.
+	// OS counts every append at once and syncs only for checkpoints: a power cut loses up to
+	// Options.CheckpointInterval.
 	OS
 )
 
 var policyNames = [...]string{"always", "interval", "os"}
 
-// String is the policy's name in options and flags.
+// String returns the policy's name in options and flags.
 func (p SyncPolicy) String() string {
 	if int(p) < len(policyNames) {
 		return policyNames[p]
@@ -35,7 +35,7 @@ func (p SyncPolicy) String() string {
 	return fmt.Sprintf("policy(%d)", uint8(p))
 }
 
-// ParseSyncPolicy reads a name as String writes it.
+// ParseSyncPolicy is the inverse of String.
 func ParseSyncPolicy(name string) (SyncPolicy, error) {
 	for i, n := range policyNames {
 		if n == name {
@@ -45,15 +45,15 @@ func ParseSyncPolicy(name string) (SyncPolicy, error) {
 	return Always, fmt.Errorf("sync policy %q: use always, interval or os", name)
 }
 
-// JournalMode says which rounds of the policy Always go to the disk's journal.
+// JournalMode selects which commit rounds use the journal under the policy Always.
 type JournalMode uint8
 
 const (
-	// JournalAuto takes the cheaper way each time. It is the default.
+	// JournalAuto picks the cheaper way for each round. It is the default.
 	JournalAuto JournalMode = iota
 	// JournalOff always syncs the segments.
 	JournalOff
-	// JournalOn takes the journal whenever it has room.
+	// JournalOn uses the journal whenever it has space.
 	JournalOn
 )
 
@@ -69,68 +69,64 @@ func ParseJournalMode(name string) (JournalMode, error) {
 	return JournalAuto, fmt.Errorf("journal %q: use auto, off or on", name)
 }
 
-// Options opens a data directory. Only FS and Dir are required.
+// Options configures a Disk. Only FS and Dir are required.
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// ClusterID must be the directory's, if the directory is not new. Zero takes
-	// what the directory says, and draws one for a new directory.
+	// ClusterID must match an existing directory. Zero accepts any id, and generates one for
+	// a new directory.
 	ClusterID [16]byte
-	// NodeID likewise; 0 takes the directory's, and 1 for a new one.
+	// NodeID must match too. Zero accepts any id, and means 1 for a new directory.
 	NodeID int32
-	// Entries are further names in Dir that belong to the caller (the metadata log,
-	// say). Any other entry refuses the start.
+	// Entries lists the caller's own names in Dir, such as the metadata log. Open rejects any
+	// other unknown entry.
 	Entries []string
 
 	Policy SyncPolicy
-	// SyncInterval is for the policy Interval; 0 is 100 ms.
+	// SyncInterval is for the policy Interval; 0 means 100 ms.
 	SyncInterval time.Duration
-	// Journal says when the disk's journal is used.
+	// Journal selects when the journal is used.
 	Journal JournalMode
-	// JournalFileBytes is the size of a journal file, at least 64 KiB; 0 is 16 MiB.
-	// JournalFiles bounds their number, at least 2; 0 is 16. The first is made when
-	// there is a use for it, and they are removed by Close.
+	// JournalFileBytes is the size of a journal file, at least 64 KiB; 0 means 16 MiB.
+	// JournalFiles limits their number, at least 2; 0 means 16. Files are created on demand
+	// and removed by Close.
 	JournalFileBytes int64
 	JournalFiles     int
-	// JournalAge is when the segment of what is in the journal is synced at the
-	// latest, if its place there is not needed before; 0 is 5 s.
+	// JournalAge is the longest that journaled data waits for its segment's sync; 0 means 5 s.
 	JournalAge time.Duration
-	// SyncParallel bounds the fdatasync calls that run at once; 0 is 16.
+	// SyncParallel bounds the fdatasync calls that run at once; 0 means 16.
 	SyncParallel int
-	// CheckpointInterval is how often a log that was written to records what is
-	// known durable, so that recovery reads only what came after; 0 is 30 s.
+	// CheckpointInterval is how often a changed log is checkpointed, which bounds what
+	// recovery reads; 0 means 30 s.
 	CheckpointInterval time.Duration
 	// MaxOpenSegments bounds the segments that are kept open for reading, over all
-	// partitions, each with up to 384 KiB of index; 0 is 256.
+	// partitions, each with up to 384 KiB of index; 0 means 256.
 	MaxOpenSegments int
-	// MaxOpenWriters bounds the segments that are kept open for appending, over all
-	// partitions; 0 is 4096. Where more are written to, files are closed and opened in
-	// turn.
+	// MaxOpenWriters bounds the segments open for appending, over all partitions; 0 means
+	// 4096. Beyond it, files are closed and reopened as needed.
 	MaxOpenWriters int
-	// CleanerInterval is how often logs are looked at for compaction; 0 is 15 s.
+	// CleanerInterval is how often the cleaner looks for dirty logs; 0 means 15 s.
 	CleanerInterval time.Duration
-	// CleanerBytesPerSecond bounds what compaction reads and writes; 0 is 64 MiB, and
+	// CleanerBytesPerSecond bounds what compaction reads and writes; 0 means 64 MiB, and
 	// below 0 there is no bound.
 	CleanerBytesPerSecond int64
-	// CleanerMemory bounds the map from keys to offsets, 24 bytes an entry, that one
-	// log at a time is compacted with. What does not fit takes further passes. It is
-	// allocated while there is something to do, as far as the keys need it; 0 is 128 MiB,
-	// for 4.8 million keys.
+	// CleanerMemory bounds the cleaner's offset map, at 24 bytes per key; further keys take
+	// further passes. The map grows on demand and exists only during a compaction. 0 means
+	// 128 MiB, enough for 4.8 million keys.
 	CleanerMemory int64
-	// MinFreeBytes is kept for coordinators and replication: below it appends of
-	// clients fail with ErrFull. 0 is 64 MiB.
+	// MinFreeBytes is reserved for coordinators and replication: below it, client appends
+	// fail with ErrFull. 0 means 64 MiB.
 	MinFreeBytes uint64
 
-	// Fatal is called once, from any goroutine, when a sync or write failed in a way
-	// that leaves the disk's contents unknown. It should have the process end soon;
-	// no append is acknowledged any more. It must not wait for anything in this
-	// package, Close included. nil only logs.
+	// Fatal is called once, from any goroutine, when a failed sync or write leaves the disk's
+	// contents unknown. Nothing is acknowledged afterwards, so it should end the process
+	// soon. It must not wait for this package, not even Close. nil only logs.
 	Fatal func(error)
 	// Logger is where recovery and damage are reported; nil discards.
 	Logger *slog.Logger
 
-	// syncAllFrom is the number of partitions from which on a start after a crash syncs the
-	// whole volume; 0 is 256. Tests set it.
+	// syncAllFrom is the partition count from which startup syncs the whole volume rather
+	// than each partition; 0 means 256. Tests set it.
 	syncAllFrom int
 }
 
@@ -182,47 +178,43 @@ func (o *Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// Config is what a topic's configuration says about its logs. It can change while
-// a log is open. The zero value has the defaults.
+// Config holds the topic configs that apply to a log. It can change while the log is
+// open. The zero value selects the defaults.
 type Config struct {
-	// SegmentBytes is the size at which a segment is closed and the next begun
-	// (segment.bytes); 0 is 1 GiB, the most is 2 GiB.
+	// SegmentBytes is the size at which a segment rolls (segment.bytes); 0 means 1 GiB, the
+	// maximum 2 GiB.
 	SegmentBytes int64
-	// SegmentAge closes a segment whose first append is that old (segment.ms);
-	// 0 is 7 days.
+	// SegmentAge rolls a segment this long after its first append (segment.ms); 0 means 7 days.
 	SegmentAge time.Duration
-	// RetentionBytes and RetentionAge bound the log by whole segments
-	// (retention.bytes, retention.ms); 0 is no bound. With negative RetentionBytes the
-	// log keeps nothing.
+	// RetentionBytes and RetentionAge bound the log by whole segments (retention.bytes,
+	// retention.ms); 0 means no bound. With negative RetentionBytes the log keeps nothing.
 	RetentionBytes int64
 	RetentionAge   time.Duration
-	// Compact has the disk's cleaner remove records whose key has a later one
-	// (cleanup.policy=compact). It may stand beside a retention.
+	// Compact enables compaction (cleanup.policy=compact). It can be combined with retention.
 	Compact bool
-	// DirtyRatio is the part of what may be compacted that has to be new before it is
-	// (min.cleanable.dirty.ratio); 0 is 0.5.
+	// DirtyRatio is the dirty share of the cleanable range that triggers compaction
+	// (min.cleanable.dirty.ratio); 0 means 0.5.
 	DirtyRatio float64
-	// MinCompactionLag keeps records of that age and younger as they are
-	// (min.compaction.lag.ms); MaxCompactionLag has a log compacted when a record of a
-	// finished segment has waited that long, whatever DirtyRatio says
-	// (max.compaction.lag.ms). 0 is none.
+	// MinCompactionLag protects younger records from compaction (min.compaction.lag.ms).
+	// MaxCompactionLag overrides DirtyRatio once a record in a rolled segment has waited that
+	// long (max.compaction.lag.ms). 0 disables either.
 	MinCompactionLag, MaxCompactionLag time.Duration
-	// DeleteRetention is how long tombstones and the markers of transactions without
-	// data stay after the pass that first found them so (delete.retention.ms); 0 is 24 h.
+	// DeleteRetention is how long tombstones and markers of emptied transactions are kept
+	// after a pass first sees them (delete.retention.ms); 0 means 24 h.
 	DeleteRetention time.Duration
-	// MaxBatchBytes is max.message.bytes; 0 is 1 MiB + 12, as in Kafka.
+	// MaxBatchBytes is max.message.bytes; 0 means 1 MiB + 12, as in Kafka.
 	MaxBatchBytes int
 	// AppendTime stamps batches of clients with the broker's clock
 	// (message.timestamp.type=LogAppendTime).
 	AppendTime bool
-	// IndexInterval is the least number of bytes between index entries; 0 is 32 KiB,
-	// so that the index of a segment of 1 GiB takes 384 KiB of memory.
+	// IndexInterval is the least number of bytes between index entries; 0 means 32 KiB, so
+	// that the index of a segment of 1 GiB takes 384 KiB of memory.
 	IndexInterval int64
-	// ProducerExpiry forgets an idle producer's sequences
-	// (producer.id.expiration.ms); 0 is 24 h.
+	// ProducerExpiry is how long an idle producer's state is kept
+	// (producer.id.expiration.ms); 0 means 24 h.
 	ProducerExpiry time.Duration
-	// MaxProducers bounds the producers whose sequences are remembered; above it
-	// those that wrote longest ago are forgotten. 0 is 100 000.
+	// MaxProducers bounds the producers tracked; the least recently active are evicted. 0
+	// means 100 000.
 	MaxProducers int
 }
 

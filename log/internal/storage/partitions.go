@@ -13,15 +13,14 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-// OpenLog opens a partition, which it makes if it is missing, and recovers it:
-// what it keeps is synced before it returns. Damage below what is known durable is
-// ErrCorrupt (a *CorruptError) and changes nothing on disk. A log is open once.
+// OpenLog creates or recovers a partition and syncs it. Damage to durable data returns a
+// *CorruptError and changes nothing on disk. Opening an open log is an error.
 func (d *Disk) OpenLog(topicID [16]byte, partition int32, c Config) (*Log, error) {
 	return d.openLog(topicID, partition, c, false)
 }
 
-// ReopenLog is OpenLog for a partition that was opened before, in whatever life of the
-// node. Nothing is made if it is missing: that is a *MissingError, and so ErrCorrupt.
+// ReopenLog is OpenLog for a partition that this node has opened before, in any run. If
+// its files are missing, it creates nothing and returns a *MissingError.
 func (d *Disk) ReopenLog(topicID [16]byte, partition int32, c Config) (*Log, error) {
 	return d.openLog(topicID, partition, c, true)
 }
@@ -46,15 +45,14 @@ func (d *Disk) openLog(topicID [16]byte, partition int32, c Config, existed bool
 	return l, nil
 }
 
-// Logs are the logs that are open, ordered.
+// Logs returns the open logs, sorted.
 func (d *Disk) Logs() []*Log {
 	list := d.openLogs()
 	slices.SortFunc(list, func(a, b *Log) int { return compareLogs(a.id, b.id) })
 	return list
 }
 
-// reserve makes sure that one caller at a time deals with a partition that is not
-// open.
+// reserve gives the caller exclusive use of a partition that is not open.
 func (d *Disk) reserve(id TopicPartition) error {
 	if err := d.Err(); err != nil {
 		return err
@@ -78,7 +76,7 @@ func (d *Disk) unregister(id TopicPartition) {
 	delete(d.replayed, id)
 }
 
-// Partitions is what the directory holds, ordered.
+// Partitions returns the partitions on disk, sorted.
 func (d *Disk) Partitions() ([]TopicPartition, error) {
 	topics, err := d.o.FS.List(d.o.Dir + "/" + topicsDir)
 	if err != nil {
@@ -88,7 +86,7 @@ func (d *Disk) Partitions() ([]TopicPartition, error) {
 	for _, name := range topics {
 		topic, ok := parseTopicName(name)
 		if !ok {
-			continue // Open has moved what was there; a person may put more there
+			continue // a stray entry added since Open
 		}
 		names, err := d.o.FS.List(d.topicDir(topic))
 		if err != nil {
@@ -123,7 +121,7 @@ func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) e
 	d.mu.Lock()
 	l := d.logs[id]
 	d.mu.Unlock()
-	if l != nil { // so that what only the journal has is in the files that are kept
+	if l != nil { // Close syncs journaled data into the segments
 		if err := l.Close(); err != nil {
 			return fmt.Errorf("quarantine log %v: %w", id, err)
 		}
@@ -154,8 +152,8 @@ func (d *Disk) abandonLog(id TopicPartition) error {
 	return d.reserve(id)
 }
 
-// deletedSuffix ends the name of a partition's or topic's directory that is being
-// deleted. The rename decides; after a crash the next Open finishes it.
+// deletedSuffix marks a partition or topic directory as deleted. The rename is the commit
+// point; after a crash, Open finishes the removal.
 const deletedSuffix = ".deleted"
 
 func (d *Disk) finishDeletions() error {
@@ -195,12 +193,11 @@ func (d *Disk) finishDeletions() error {
 	return nil
 }
 
-// DeleteLog closes a partition's log, if it is open, and removes its files. What
-// is not there is no error.
+// DeleteLog closes a partition's log if it is open, and removes its files if it has any.
 func (d *Disk) DeleteLog(topicID [16]byte, partition int32) error {
 	id := TopicPartition{topicID, partition}
 	if d.journal != nil {
-		defer d.journal.Release(journal.Key(id)) // at the latest: what cannot be renamed must not fill the journal
+		defer d.journal.Release(journal.Key(id)) // a failed rename must not pin the journal
 	}
 	if err := d.abandonLog(id); err != nil {
 		return fmt.Errorf("delete log %v: %w", id, err)
@@ -228,8 +225,8 @@ func (d *Disk) deleteDir(id TopicPartition) error {
 	if d.journal != nil {
 		d.journal.Release(journal.Key(id))
 	}
-	// A replay that finds no directory passes over the log; one that is made again
-	// under this name must not get what was in this one.
+	// Replay skips a log without a directory, but a log recreated under this name must not
+	// receive the old entries.
 	if err := d.commit.void(id); err != nil {
 		return err
 	}
@@ -242,20 +239,19 @@ func (d *Disk) deleteDir(id TopicPartition) error {
 	return d.o.FS.Remove(topic)
 }
 
-// DeletedTopic is a topic whose files are to go.
+// DeletedTopic identifies a topic for DeleteTopics.
 type DeletedTopic struct {
 	ID [16]byte
-	// Partitions are 0 to Partitions-1. Of others nothing may be open.
+	// Partitions is the partition count. No partition beyond it may be open.
 	Partitions int32
 }
 
-// DeleteTopics is DeleteLog for all partitions of some topics. Together they cost two
-// syncs, and beside them each file what it takes to remove it.
+// DeleteTopics is DeleteLog for all partitions of the topics, with two syncs in total.
 func (d *Disk) DeleteTopics(topics []DeletedTopic) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	var ids []TopicPartition // of open logs: the journal may have something of them
+	var ids []TopicPartition // the journal may have entries for these
 	defer func() {
 		for _, id := range ids {
 			if d.journal != nil {

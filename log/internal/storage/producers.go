@@ -10,17 +10,17 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// batchesKept is how many of a producer's last batches are remembered, so that a
-// repeated one gets its first answer. Kafka's clients keep at most five in flight.
+// batchesKept is the number of recent batches kept per producer, so that a retry gets the
+// original result. Kafka clients keep at most five in flight.
 const batchesKept = 5
 
-// ProducerState is what a partition knows of one producer.
+// ProducerState describes a producer of a partition.
 type ProducerState struct {
 	ProducerID       int64
 	Epoch            int16
-	LastSequence     int32 // -1 is none in this epoch
+	LastSequence     int32 // -1 if none in this epoch
 	LastTimestampMs  int64
-	CoordinatorEpoch int32 // -1 is none
+	CoordinatorEpoch int32 // -1 if none
 	// TxnFirstOffset is where its open transaction begins, -1 if none is open.
 	TxnFirstOffset int64
 }
@@ -32,11 +32,11 @@ type seenBatch struct {
 	timestampMs         int64 // the highest
 }
 
-// producer is what a partition remembers of one producer id.
+// producer is a partition's state for one producer id.
 type producer struct {
 	epoch       int16
-	coordinator int32 // epoch of the transaction coordinator that wrote the last marker, -1 none
-	txnFirst    int64 // first offset of the open transaction, -1 none
+	coordinator int32 // epoch of the transaction coordinator that wrote the last marker, or -1
+	txnFirst    int64 // first offset of the open transaction, or -1
 	timestampMs int64 // highest of the last batch
 	touchedMs   int64 // the broker's clock at the last append
 	n           int8
@@ -69,25 +69,23 @@ func (p *producer) remember(b seenBatch) {
 // producerTable is the state of all producers of a log, a pure function of the
 // batches in it. Rules, as Kafka's (KIP-98, KIP-360):
 //
-//  1. A batch of an older epoch is refused; a newer epoch forgets the sequences
-//     and begins with sequence 0.
-//  2. In one epoch the next sequence is the last plus one, wrapping after
-//  2147483647. A batch that is among the last five is a duplicate.
-//  3. An unknown producer may begin anywhere: its earlier state may have expired.
-//     Not so in transactions of version 2 (FromZero): each begins with sequence 0, so
-//     a later batch that overtook the first is refused and comes again.
+//  1. A batch with an older epoch is rejected. A newer epoch restarts at sequence 0.
+//  2. Within an epoch, sequences are consecutive and wrap after MaxInt32. A batch that
+//     matches one of the last five is a duplicate.
+//  3. An unknown producer may start at any sequence, since its state may have expired.
+//     Version 2 transactions (FromZero) always start at 0, so a batch that overtook the
+//     first is rejected and retried.
 //  4. A transactional batch opens a transaction at its first offset; a marker
 //     closes it. Markers also raise the epoch (KIP-890).
-//  5. Only batches of clients are checked for sequences. What a leader has
-//     accepted, a follower applies.
+//  5. Only client batches have their sequences checked. A follower applies whatever the
+//     leader accepted.
 type producerTable struct {
 	byID map[int64]*producer
 }
 
 func newProducerTable() producerTable { return producerTable{byID: map[int64]*producer{}} }
 
-// check verifies a batch before it is appended. It changes nothing. A duplicate is
-// the batch as it was first appended.
+// check validates a batch without changing state. For a duplicate it returns the original.
 func (t *producerTable) check(h *record.Header, marker record.Control, o AppendOptions) (duplicate *seenBatch, err error) {
 	p := t.byID[h.ProducerID]
 	if h.ProducerID < 0 || o.Origin == Replication {
@@ -142,8 +140,8 @@ func (p *producer) sequence(h *record.Header) (*seenBatch, error) {
 	return nil, nil
 }
 
-// apply takes a batch at its final offset. ended is the transaction that a marker
-// closed, with the offset of its first record, -1 if it closed none.
+// apply updates the state with a batch at its final offset. ended is the first offset of
+// the transaction that a marker closed, or -1.
 func (t *producerTable) apply(h *record.Header, marker record.Control, nowMs int64) (opened bool, ended int64) {
 	if h.ProducerID < 0 {
 		return false, -1
@@ -172,8 +170,8 @@ func (t *producerTable) apply(h *record.Header, marker record.Control, nowMs int
 	return false, -1
 }
 
-// expire forgets producers without an open transaction that last wrote before a
-// time, and, above the bound, those that wrote longest ago.
+// expire drops producers that have been idle since beforeMs and have no open transaction,
+// then enforces limit.
 func (t *producerTable) expire(beforeMs int64, limit int) {
 	for id, p := range t.byID {
 		if p.txnFirst < 0 && p.touchedMs < beforeMs {
@@ -183,8 +181,8 @@ func (t *producerTable) expire(beforeMs int64, limit int) {
 	t.bound(limit)
 }
 
-// bound makes room below the limit: a sixteenth more than needed, so that it is
-// not called for every new producer.
+// bound evicts the least recently active producers above limit, plus a sixteenth to
+// amortize the cost.
 func (t *producerTable) bound(limit int) {
 	if len(t.byID) <= limit {
 		return
@@ -212,7 +210,7 @@ func (t *producerTable) ids() []int64 {
 	return ids
 }
 
-// state is a producer for callers.
+// state returns the exported form of p.
 func (p *producer) state(id int64) ProducerState {
 	return ProducerState{
 		ProducerID: id, Epoch: p.epoch, LastSequence: p.lastSequence(), LastTimestampMs: p.timestampMs,
@@ -225,8 +223,7 @@ const (
 	seenBytes     = 4 + 4 + 8 + 8 + 8
 )
 
-// encode is the payload of a .snapshot file: the state before the record at
-// offset.
+// encode returns the payload of a .snapshot file: the state before the record at offset.
 //
 //	offset  int64
 //	count   uint32
@@ -281,25 +278,25 @@ func decodeProducers(payload []byte) (t producerTable, offset int64, err error) 
 	return t, offset, d.Finish()
 }
 
-// unstableTxn is a transaction whose data readers of committed data must not see
-// yet: it is open, or its marker is not yet below the high watermark.
+// unstableTxn is a transaction hidden from read_committed consumers: it is open, or its
+// marker is not yet below the high watermark.
 type unstableTxn struct {
 	producerID int64
 	first      int64 // offset of its first record
 	marker     int64 // offset of its marker, -1 while open
 }
 
-// txnTable is the unstable transactions of a log, ordered by first offset, which
-// is the order in which they open. The marker counts only once the high watermark
-// has passed it: until then it may be lost, and with it the reader's permission.
+// txnTable lists a log's unstable transactions by first offset, the order in which they
+// open. A marker counts only below the high watermark, since above it it can still be
+// lost.
 type txnTable struct{ list []unstableTxn }
 
 func (t *txnTable) open(producerID, first int64) {
 	t.list = append(t.list, unstableTxn{producerID, first, -1})
 }
 
-// close ends a transaction and is the last stable offset after that: the first
-// offset of the first one that is still open, or the one after the marker.
+// close ends a transaction and returns the new last stable offset: the start of the
+// oldest open transaction, or the offset after the marker.
 func (t *txnTable) close(first, marker int64) (stable int64) {
 	stable = marker + 1
 	for i := range t.list {
@@ -313,8 +310,8 @@ func (t *txnTable) close(first, marker int64) (stable int64) {
 	return stable
 }
 
-// lastStable is the first offset that is unstable below a high watermark. What
-// that watermark has decided is forgotten.
+// lastStable returns the last stable offset for a high watermark, and drops the
+// transactions that have become stable.
 func (t *txnTable) lastStable(highWatermark int64) int64 {
 	t.list = slices.DeleteFunc(t.list, func(u unstableTxn) bool { return u.marker >= 0 && u.marker < highWatermark })
 	if len(t.list) > 0 {
@@ -348,8 +345,8 @@ func newLogState(end int64, p producerTable) logState {
 	return st
 }
 
-// apply takes one batch that is in the segment's file, at its end, into all that
-// is kept in memory. Recovery does the same. Needs mu.
+// apply updates the state and the segment's index with a batch just written to, or
+// recovered from, the segment's end. On an open log it requires mu.
 func (st *logState) apply(s *logSegment, h *record.Header, marker record.Control, indexInterval, nowMs int64) {
 	s.index.Add(h, s.Base, s.Size, indexInterval)
 	s.Add(h.LastOffset()+1, int64(h.Size()), s.index.MaxMs, nowMs)

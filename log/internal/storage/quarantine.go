@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// What does not fit is never deleted: it goes to quarantine/, under a name that
-// says where it came from, and a person decides. Nothing ever reads it back.
+// Damaged and unexpected files are never deleted. They move to quarantine/, named after
+// their origin, for an operator to inspect. The node never reads them again.
 
-// quarantinePath is a free name in quarantine/.
+// quarantinePath returns an unused path in quarantine/.
 func (d *Disk) quarantinePath(what string) (string, error) {
 	name := d.o.Dir + "/" + quarantineDir + "/" + what
 	for i := 0; ; i++ {
@@ -45,8 +45,7 @@ func (d *Disk) quarantine(name, what string) (kept string, err error) {
 	return kept, d.o.FS.SyncDir(path.Dir(name))
 }
 
-// quarantineTail copies what stands in a file from a position on to quarantine/,
-// durably.
+// quarantineTail durably copies a file's bytes from pos to size into quarantine/.
 func (d *Disk) quarantineTail(from vfs.File, pos, size int64, what string) (kept string, err error) {
 	kept, err = d.quarantinePath(what)
 	if err != nil {
@@ -69,15 +68,15 @@ func (d *Disk) quarantineTail(from vfs.File, pos, size int64, what string) (kept
 	}
 	err = finishFile(to, err)
 	if err != nil {
-		_ = d.o.FS.Remove(kept) // the original is still where it was
+		_ = d.o.FS.Remove(kept) // the original is intact
 		return "", err
 	}
 	return kept, d.o.FS.SyncDir(path.Dir(kept))
 }
 
-// moveStrays moves what stands in topics/ and is no topic, no partition and no
-// unfinished deletion to quarantine/, and says so: somebody's copy of a partition
-// must neither be taken for one, nor be deleted with its topic.
+// moveStrays quarantines and logs entries under topics/ that are not topics, partitions
+// or unfinished deletions. An operator's copy of a partition must not be opened as one or
+// deleted with its topic.
 func (d *Disk) moveStrays() error {
 	root := d.o.Dir + "/" + topicsDir
 	names, err := d.o.FS.List(root)

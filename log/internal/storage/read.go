@@ -25,45 +25,44 @@ type reader struct {
 // newView returns a view that has no segment yet. Requires mu.
 func (rd *reader) newView() *view { return &view{log: rd.log, removals: rd.removals, swaps: rd.swaps} }
 
-// view is what a reader takes of a log under mu: one segment as it was then.
+// view is a reader's snapshot of one segment, taken under mu.
 type view struct {
 	log         *Log
 	removals    int
 	swaps       int
 	handle      *handle
-	own         handle // of the end, where no other is needed: not one of the cache's
+	own         handle // borrows the active file, bypassing the handle cache
 	size        int64  // bytes of the segment that may be read
 	end         int64  // offset after them
 	verifyBelow int64  // bytes below it are checked when they are read
 	entries     []segment.OffsetEntry
 }
 
-// Read returns whole batches from the one that holds offset on, all of whose
-// offsets are below upTo, of maxBytes at most, but at least one batch. It is empty
-// if there is none below upTo. The slice is the caller's, of exactly that size,
-// and shared with nobody. It ends at a segment's end, even if maxBytes would allow
-// more. An offset outside the log is ErrOffsetOutOfRange.
+// Read returns whole batches entirely below upTo, starting with the one that contains
+// offset. It stops at maxBytes or the segment's end, but returns at least one batch if
+// any qualifies. The caller owns the slice, which has no spare capacity. An offset
+// outside the log returns ErrOffsetOutOfRange.
 func (l *Log) Read(offset int64, maxBytes int, upTo int64) ([]byte, error) {
 	data, _, err := l.ReadInto(nil, offset, maxBytes, upTo)
 	return data, err
 }
 
-// ReadInto is Read into a buffer of room. A first batch for which there is none is not
-// read but returned as large.
-func (l *Log) ReadInto(room Room, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, err error) {
-	if data, large, err = l.reader.read(room, offset, maxBytes, upTo); err != nil {
+// ReadInto is Read into a buffer from alloc. If alloc has no buffer for the first batch,
+// the batch is returned unread as large.
+func (l *Log) ReadInto(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, err error) {
+	if data, large, err = l.reader.read(alloc, offset, maxBytes, upTo); err != nil {
 		return nil, nil, l.wrapError("read", err)
 	}
 	return data, large, nil
 }
 
-func (rd *reader) read(room Room, offset int64, maxBytes int, upTo int64) ([]byte, *Stored, error) {
+func (rd *reader) read(alloc Allocator, offset int64, maxBytes int, upTo int64) ([]byte, *Stored, error) {
 	for atEnd := true; ; {
 		v, err := rd.view(offset, upTo, atEnd)
 		if v == nil {
 			return nil, nil, err
 		}
-		data, large, next, err := v.read(room, offset, maxBytes, upTo)
+		data, large, next, err := v.read(alloc, offset, maxBytes, upTo)
 		if large != nil {
 			return nil, large, nil
 		}
@@ -85,13 +84,12 @@ func (rd *reader) read(room Room, offset int64, maxBytes int, upTo int64) ([]byt
 	}
 }
 
-// view finds the segment of an offset; nil if nothing is to be read there. If that
-// segment goes away while it is opened, it looks again.
+// view returns a view of the segment that contains offset, or nil if there is nothing to
+// read. It retries if the segment disappears while being opened.
 //
-// Most readers are at the end, and a consumer of a thousand partitions that opened a
-// file for each would do hardly anything else. So with atEnd the file that the log
-// appends to is read from, if it is open. Nobody waits for who reads it to close it:
-// then the reader gets fs.ErrClosed, and has to come again without atEnd.
+// Most consumers read the tail, and opening a file for each of a thousand partitions
+// would dominate their cost. So with atEnd the view borrows the active file, if it is
+// open. The log may close that at any time; on fs.ErrClosed, retry without atEnd.
 func (rd *reader) view(offset, upTo int64, atEnd bool) (*view, error) {
 	for {
 		v, err := rd.tryView(offset, upTo, atEnd)
@@ -144,8 +142,7 @@ func (v *view) release() {
 	}
 }
 
-// open opens a segment that was one of the log's a moment ago, with its index, or is
-// errReplaced.
+// open is openFile that also returns the segment's index.
 func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
 	h, err := rd.openFile(s)
 	if err != nil {
@@ -159,9 +156,8 @@ func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
 	return h, x, nil
 }
 
-// openFile opens a segment that was one of the log's a moment ago. If it is none any
-// more it is errReplaced: the file under its name may be another's. A handle that was got
-// while the segment was there stays right, see swap.
+// openFile opens a segment. It returns errReplaced if the segment has left the log, since
+// another file may now have its name. A handle acquired earlier stays valid; see swap.
 func (rd *reader) openFile(s *logSegment) (*handle, error) {
 	h, err := rd.log.disk.handles.acquire(s)
 	if rd.contains(s) {
@@ -174,7 +170,7 @@ func (rd *reader) openFile(s *logSegment) (*handle, error) {
 	return nil, errReplaced
 }
 
-// segmentAt is the last segment that begins at or before an offset.
+// segmentAt returns the index of the last segment that starts at or before offset.
 func segmentAt(segments []*logSegment, offset int64) int {
 	lo, hi := 0, len(segments)
 	for hi-lo > 1 {
@@ -188,8 +184,8 @@ func segmentAt(segments []*logSegment, offset int64) int {
 	return lo
 }
 
-// classify turns what a reader stumbled over into what it means: a segment that was
-// deleted or cut meanwhile, or damage.
+// classify attributes a read error to concurrent deletion, truncation or compaction, or
+// else to damage.
 func (v *view) classify(err error) error {
 	var damage *CorruptError
 	if !errors.As(err, &damage) && !errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, io.EOF) &&
@@ -214,9 +210,9 @@ func (v *view) classify(err error) error {
 	return l.markDamaged(&CorruptError{File: l.dir.path, Durable: l.Durable(), Cause: err})
 }
 
-// read is Log.Read in one segment. next is where to go on if the segment has
+// read is Log.Read within one segment. next is where to continue if the segment has
 // nothing at or after offset.
-func (v *view) read(room Room, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, next int64, err error) {
+func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, next int64, err error) {
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
 	start, err := v.seek(w, offset)
@@ -235,9 +231,9 @@ func (v *view) read(room Room, offset int64, maxBytes int, upTo int64) (data []b
 	if end == start {
 		return nil, nil, offset, nil
 	}
-	if room == nil {
+	if alloc == nil {
 		data = make([]byte, end-start)
-	} else if data = room.Buffer(int(end - start)); data == nil {
+	} else if data = alloc.Buffer(int(end - start)); data == nil {
 		large, err = v.stored(w, start)
 		return nil, large, offset, err
 	}
@@ -270,8 +266,8 @@ func (v *view) seek(w *walker, offset int64) (int64, error) {
 	return v.size, nil
 }
 
-// limit finds where a read that begins at start has to end: after the last batch
-// that fits into maxBytes, or after the first, and before upTo.
+// limit returns the end position of a read from start: as many batches below upTo as fit
+// into maxBytes, or the first alone if it is larger.
 func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, error) {
 	pos := start
 	if i := v.lastEntry(min(start+int64(maxBytes), v.size), upTo); i >= 0 {
@@ -291,8 +287,7 @@ func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, e
 	return pos, nil
 }
 
-// lastEntry is the last index entry whose position and offset are not above some
-// bounds: everything before it fits.
+// lastEntry returns the last index entry at or below both pos and offset, or -1.
 func (v *view) lastEntry(pos, offset int64) int {
 	lo, hi := -1, len(v.entries)
 	for hi-lo > 1 {
@@ -307,10 +302,9 @@ func (v *view) lastEntry(pos, offset int64) int {
 	return lo
 }
 
-// verify walks the batches that were read, and looks for bits that have changed on
-// the disk: clients need not, and a coordinator that reads its log back must not be
-// told another story. It costs less than the copy out of the page cache;
-// see BenchmarkReadChecked.
+// verify checks the batches just read for corruption on disk: clients may skip checksums,
+// and coordinators must reload exactly what they wrote. It costs less than the copy from
+// the page cache; see BenchmarkReadChecked.
 func (v *view) verify(data []byte, pos int64) error {
 	next := int64(-1)
 	for at := 0; at < len(data); {
@@ -370,7 +364,7 @@ func (w *walker) copy(dst []byte, pos int64) bool {
 	return true
 }
 
-// header is that of the batch at a position.
+// header returns the header of the batch at pos.
 func (w *walker) header(pos int64) (record.Header, error) {
 	if pos < w.haveAt || pos+record.HeaderSize > w.haveAt+int64(len(w.have)) {
 		if w.buf == nil {

@@ -12,57 +12,55 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// Recovery is what OpenLog found and did.
+// Recovery reports what OpenLog found and repaired.
 type Recovery struct {
 	// Scanned is the number of bytes that were read and checked; 0 is a clean start.
 	Scanned int64
-	// Replayed is the number of bytes that were put back from the journal.
+	// Replayed is the number of bytes restored from the journal.
 	Replayed int64
-	// CutBytes were taken off the end, from offset CutAt on, and are kept in Kept,
-	// names of files in quarantine/. 0 is none.
+	// CutBytes is the size of the tail truncated at offset CutAt, or 0. Kept names the files
+	// in quarantine/ that hold it.
 	CutBytes int64
 	CutAt    int64
 	Kept     []string
-	// Rebuilt says which cache files were damaged, and how.
+	// Rebuilt describes the cache files that were damaged.
 	Rebuilt []string
 }
 
 // recovery reads a partition's directory back into a Log.
 //
-// What a crash can leave is a tail: batches that were not synced may be missing,
-// torn, or there. What it cannot leave is damage before that. So recovery first
-// learns from the checkpoint and from the segments' names up to where data is
-// known to be durable. Damage below is nobody's torn tail: the log is refused and
-// nothing is touched. Damage above ends the log: the rest is moved to quarantine/,
-// then cut off.
+// A crash can lose or tear unsynced batches at the tail, but cannot damage earlier data.
+// Recovery therefore first derives the known durable end from the checkpoint and the
+// segment names. Damage below it fails the open and changes nothing. Damage above it ends
+// the log: the tail is copied to quarantine/ and truncated.
 //
-//	truth   leader epochs, log start             damaged: refused
-//	cache   checkpoint, indexes, snapshots       damaged: set aside and rebuilt
-//	data    from the checkpoint on               checked batch by batch
+//	authoritative  leader epochs, log start             damaged: open fails
+//	cache          checkpoint, indexes, snapshots       damaged: quarantined and rebuilt
+//	data           from the checkpoint on               checked batch by batch
 //
-// Everything that is kept is synced before the log opens: after a mere kill the
-// bytes are there, but only in the kernel's memory.
+// Recovery syncs everything it keeps, because after a process kill the data may exist
+// only in the page cache.
 type recovery struct {
 	l                *Log
 	fsys             vfs.FS
 	bases            []int64 // of the .log files found, ordered
 	sizes            map[int64]int64
-	cp               *segment.Checkpoint // nil: none that can be used
-	start            int64               // as the file log-start has it
+	cp               *segment.Checkpoint // nil if missing or unusable
+	start            int64               // from the log-start file
 	durable          int64               // everything below is known to be on the disk
-	producersPartial bool                // producers began with nothing, behind deleted records
+	producersPartial bool                // the producer state lacks deleted records
 
-	changed        bool            // names of segments changed, which the directory's sync has yet to keep
+	changed        bool            // segments were renamed or removed: sync the directory
 	accepted       bool            // the operator accepts that a log without files begins empty
 	noEpochs       bool            // the file leader-epochs is missing
-	epochs         []byte          // what it holds
+	epochs         []byte          // that file's payload
 	lastEpoch      int32           // of the batch read last
-	journal        []journal.Entry // nil but while the journal is replayed
-	journalDurable int64           // everything below was durable, as the journal has or had it
+	journal        []journal.Entry // nil except during journal replay
+	journalDurable int64           // durable end according to the journal
 	report         Recovery
 }
 
-// openLog recovers a log, or makes it if it did not exist.
+// openLog recovers a log, or creates it if it is new.
 func openLog(d *Disk, id TopicPartition, c Config, existed bool) (*Log, error) {
 	if l := d.takeReplayed(id, &c); l != nil {
 		return l, nil
@@ -78,7 +76,7 @@ func openLog(d *Disk, id TopicPartition, c Config, existed bool) (*Log, error) {
 	return l, nil
 }
 
-// recover also puts back what the journal has.
+// recover loads a new, unshared Log from its directory and applies the journal entries.
 func (l *Log) recover(entries []journal.Entry) error {
 	r := &recovery{l: l, fsys: l.disk.o.FS, sizes: map[int64]int64{}, lastEpoch: -1, journal: entries}
 	l.producers = newProducerTable()
@@ -93,7 +91,7 @@ func (l *Log) recover(entries []journal.Entry) error {
 	return nil
 }
 
-// list finds the segments and removes what interrupted replacements have left.
+// list finds the segments and removes leftover temporary files.
 func (r *recovery) list() error {
 	names, err := r.fsys.List(r.l.dir.path)
 	if err != nil {
@@ -124,8 +122,7 @@ func (r *recovery) list() error {
 	return nil
 }
 
-// loadStartAndEpochs reads log start and leader epochs; what is damaged there cannot be
-// rebuilt.
+// loadStartAndEpochs reads the authoritative files, which cannot be rebuilt.
 func (r *recovery) loadStartAndEpochs() error {
 	start, err := r.l.dir.readOffset(startFile, segment.KindStart)
 	if err == nil && start < 0 {
@@ -155,7 +152,7 @@ func (r *recovery) corrupt(name string, err error) error {
 	return err
 }
 
-// loadCheckpoint reads the checkpoint, or sets aside one that cannot be read.
+// loadCheckpoint reads the checkpoint, or quarantines it if it is damaged.
 func (r *recovery) loadCheckpoint() error {
 	payload, err := r.l.dir.read(checkpointFile, segment.KindCheckpoint)
 	if err == nil && payload != nil {
@@ -167,8 +164,7 @@ func (r *recovery) loadCheckpoint() error {
 	return nil
 }
 
-// quarantineCache moves a cache that cannot be used to quarantine/. Errors of the disk
-// stay errors.
+// quarantineCache quarantines an undecodable cache file. It returns I/O errors unchanged.
 func (r *recovery) quarantineCache(name string, cause error) error {
 	if !segment.IsUndecodable(cause) {
 		return cause
@@ -180,7 +176,7 @@ func (r *recovery) quarantineCache(name string, cause error) error {
 	return nil
 }
 
-// ensureSegment finds the first segment, or makes that of a new log.
+// ensureSegment finds the first segment, or creates it for a new log.
 func (r *recovery) ensureSegment() error {
 	switch {
 	case len(r.bases) > 0:
@@ -201,7 +197,7 @@ func (r *recovery) ensureSegment() error {
 	return r.removeAcceptFile()
 }
 
-// create makes an empty segment, durably.
+// create durably creates an empty segment.
 func (r *recovery) create(base int64) error {
 	f, err := r.fsys.Create(r.l.dir.segmentPath(base) + segment.LogSuffix)
 	if err != nil {
@@ -223,7 +219,7 @@ func (r *recovery) missing(base int64, what string) error {
 	}
 }
 
-// checkCheckpoint looks whether the disk still holds what the checkpoint says it does.
+// checkCheckpoint verifies that the segments listed in the checkpoint are complete.
 func (r *recovery) checkCheckpoint() error {
 	if n := len(r.bases); n > 1 {
 		r.durable = max(r.durable, r.bases[n-2]) // invariant 3 of Log
@@ -249,7 +245,7 @@ func (r *recovery) checkCheckpoint() error {
 	return nil
 }
 
-// buildSegments makes the segments as far as they are known without reading them.
+// buildSegments builds the segment list from what is known before the scan.
 func (r *recovery) buildSegments() error {
 	known := map[int64]*segment.Info{}
 	if r.cp != nil {
@@ -266,7 +262,7 @@ func (r *recovery) buildSegments() error {
 				s.index = r.cp.Index
 			}
 		} else if i+1 < len(r.bases) && r.bases[i+1] <= r.l.start {
-			s.index = nil // it goes as soon as its producers are not needed any more
+			s.index = nil // removed once its producer state has been read
 		} else if r.cp == nil && i+1 < len(r.bases) && r.bases[i+1] <= r.durable {
 			s.End, s.Size = r.bases[i+1], r.sizes[base]
 			if err := r.summarize(s); err != nil {
@@ -278,9 +274,9 @@ func (r *recovery) buildSegments() error {
 	return nil
 }
 
-// summarize fills a finished segment that no checkpoint knows from its index
-// files, or reads it. Then it also gets a snapshot: the next one's producers are read
-// from there on, and not for each of many segments from the same place.
+// summarize describes a rolled segment without a checkpoint, from its index files or by
+// scanning it. A scan also writes a producer snapshot, so that the following segments do
+// not each replay from the same point.
 func (r *recovery) summarize(s *logSegment) error {
 	info, err := r.fsys.Stat(s.path + segment.LogSuffix)
 	if err != nil {
@@ -312,13 +308,13 @@ func (r *recovery) summarize(s *logSegment) error {
 	return nil
 }
 
-// acceptFile, in a partition's directory, says that the partition may begin empty although
-// it had records. An operator makes it, and a reset for the time that it takes.
+// acceptFile, in a partition's directory, allows a partition that had records to restart
+// empty. An operator creates it; Reset does so temporarily.
 const acceptFile = "accept-loss"
 
-// MissingError is a partition that was opened before and has no files any more. It is
-// ErrCorrupt: nothing is made in its place, so that a half restored directory is not
-// taken for an empty partition.
+// MissingError reports that a previously opened partition has no files. It matches
+// ErrCorrupt. The partition is not recreated, so that an incomplete restore is not
+// mistaken for an empty partition.
 type MissingError struct {
 	// Dir is where the partition should be.
 	Dir string
@@ -329,11 +325,11 @@ func (e *MissingError) Error() string {
 		"or, if the records are lost for good, have the partition begin empty: mkdir -p %[1]s && touch %[1]s/%s, and start the node again", e.Dir, acceptFile)
 }
 
-// Is makes it ErrCorrupt.
+// Is matches ErrCorrupt.
 func (e *MissingError) Is(target error) bool { return target == ErrCorrupt }
 
-// MakeLog makes the files of a partition that may be new, durably, so that ReopenLog
-// finds it. What is there stays as it is.
+// MakeLog durably creates a partition's files so that ReopenLog finds them. It leaves an
+// existing partition unchanged.
 func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	id := TopicPartition{topicID, partition}
 	l := newLog(d, id, Config{}.withDefaults())
@@ -344,7 +340,7 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	if err != nil {
 		return fmt.Errorf("make log %v: %w", id, err)
 	}
-	// Whatever stands there belongs to a log that was used.
+	// Any file means that the log already exists.
 	if len(names) > 0 {
 		return nil
 	}
@@ -355,8 +351,8 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	return nil
 }
 
-// acceptLoss takes the emptiness of a log that had records for right: the operator says so,
-// or a reset was interrupted. What else is known of them goes.
+// acceptLoss lets a log that had records start empty, on an operator's request or after
+// an interrupted reset. It removes the checkpoint and the saved durable end.
 func (r *recovery) acceptLoss() error {
 	r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
 	r.cp, r.journalDurable, r.durable = nil, 0, 0
@@ -366,8 +362,7 @@ func (r *recovery) acceptLoss() error {
 	return r.l.dir.removeCheckpoint()
 }
 
-// removeAcceptFile removes that file once it has had its effect: it is not meant for
-// the next loss.
+// removeAcceptFile removes acceptFile after use, so that it cannot hide a later loss.
 func (r *recovery) removeAcceptFile() error {
 	if !r.accepted {
 		return nil

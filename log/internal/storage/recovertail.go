@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// scan reads what is not known, and cuts the log where no batch is any more.
+// scan reads the batches that no cache covers and truncates the log at the first bad one.
 func (r *recovery) scan() error {
 	first, err := r.scanStart()
 	if err != nil {
@@ -43,15 +43,13 @@ func (r *recovery) scan() error {
 	return nil
 }
 
-// skip goes on behind segments below the log's start, of which an interrupted
-// deletion has left only some.
+// skip jumps over a gap that an interrupted deletion left below the log start.
 func (r *recovery) skip(to int64) {
 	r.l.logState = newLogState(to, newProducerTable())
 	r.producersPartial = true
 }
 
-// scanStart decides from which segment on batches are read, and sets the producers as
-// they were there.
+// scanStart returns the first segment to scan and loads the producer state for it.
 func (r *recovery) scanStart() (first int, err error) {
 	l := r.l
 	if r.cp != nil {
@@ -75,14 +73,14 @@ func (r *recovery) scanStart() (first int, err error) {
 	if first < 0 { // nothing is known of producers before the first segment
 		first, r.producersPartial = 0, l.segments[0].Base > 0
 	}
-	for _, s := range l.segments[first:] { // they are read anew, with all that is kept in memory
+	for _, s := range l.segments[first:] { // the scan rebuilds these
 		s.End, s.Size, s.MaxMs, s.Aborted, s.index = s.Base, 0, -1, 0, segment.NewIndex()
 	}
 	l.end = l.segments[first].Base
 	return first, nil
 }
 
-// loadSnapshot reads the producers as they were before a segment, if it has a snapshot.
+// loadSnapshot loads the producer state at a segment's base, if it has a snapshot.
 func (r *recovery) loadSnapshot(s *logSegment) (found bool, err error) {
 	payload, err := segment.ReadFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers)
 	if err == nil && payload == nil {
@@ -104,9 +102,8 @@ func (r *recovery) loadSnapshot(s *logSegment) (found bool, err error) {
 	return true, nil
 }
 
-// enterSegment is at a segment's first offset. Producers that were only read from what
-// deletion has left are better known by the segment's snapshot, if it has one; the
-// others have it written.
+// enterSegment runs at a segment boundary. It replaces partial producer state with the
+// segment's snapshot if there is one, and otherwise schedules a snapshot to be written.
 func (r *recovery) enterSegment(s *logSegment) error {
 	if r.producersPartial {
 		found, err := r.loadSnapshot(s)
@@ -119,8 +116,8 @@ func (r *recovery) enterSegment(s *logSegment) error {
 	return nil
 }
 
-// scanSegment applies the batches after what is known of a segment. cause is why
-// it does not go on to the file's end.
+// scanSegment applies a segment's batches beyond its known size. cause is set if a bad
+// batch stops it before the end of the file.
 func (r *recovery) scanSegment(s *logSegment) (cause, err error) {
 	size := r.sizes[s.Base]
 	if s.Size == size {
@@ -131,7 +128,7 @@ func (r *recovery) scanSegment(s *logSegment) (cause, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	if s.index == nil && s.Size == 0 { // begun after the checkpoint, and below the log's start by now
+	if s.index == nil && s.Size == 0 { // created after the checkpoint, now below the log start
 		s.index = segment.NewIndex()
 	}
 	sc := segment.NewScanner(f, s.Size, size, r.l.end)
@@ -154,9 +151,9 @@ func (r *recovery) scanSegment(s *logSegment) (cause, err error) {
 	}
 }
 
-// checkEpoch checks a batch's leader epoch, which the checksum does not cover: epochs
-// rise, and each is in the file leader-epochs before the first batch of it is
-// written. Only where that file is missing are they taken from the batches.
+// checkEpoch validates a batch's leader epoch, which the checksum does not cover. Epochs
+// never decrease, and each is saved in leader-epochs before its first batch. Only if that
+// file is missing is the history rebuilt from the batches.
 func (r *recovery) checkEpoch(h *record.Header) error {
 	if h.LastOffset() < r.l.start {
 		return nil // the file does not reach back to deleted records
@@ -172,8 +169,7 @@ func (r *recovery) checkEpoch(h *record.Header) error {
 	return nil
 }
 
-// cut ends the log in segment i, where there is no whole batch. Everything after
-// is moved to quarantine/ first.
+// cut truncates the log at a bad batch in segment i, quarantining the rest first.
 func (r *recovery) cut(i int, cause error) error {
 	l := r.l
 	s := l.segments[i]
@@ -187,7 +183,7 @@ func (r *recovery) cut(i int, cause error) error {
 		}
 	}
 	l.segments = l.segments[:i+1]
-	if err := l.dir.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil { // of a longer segment
+	if err := l.dir.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil { // they describe the untruncated segment
 		return err
 	}
 	if err := r.cutTail(s); err != nil {
@@ -198,7 +194,7 @@ func (r *recovery) cut(i int, cause error) error {
 	return nil
 }
 
-// quarantineSegment sets a whole segment aside; its caches go.
+// quarantineSegment quarantines a segment's log file and removes its caches.
 func (r *recovery) quarantineSegment(s *logSegment) error {
 	if r.sizes[s.Base] == 0 {
 		return r.l.dir.removeSegment(s.path)
@@ -212,7 +208,7 @@ func (r *recovery) quarantineSegment(s *logSegment) error {
 	return r.l.dir.removeSegment(s.path)
 }
 
-// cutTail sets aside what follows the last whole batch of a segment.
+// cutTail quarantines and truncates the bytes after a segment's last valid batch.
 func (r *recovery) cutTail(s *logSegment) error {
 	size := r.sizes[s.Base]
 	if s.Size == size {
@@ -236,10 +232,10 @@ func (r *recovery) cutTail(s *logSegment) error {
 	return nil
 }
 
-// finish syncs what was kept, settles the truth with it and shows the log.
+// finish syncs the recovered data and brings the epochs and caches in line with it.
 func (r *recovery) finish() error {
 	l := r.l
-	if l.end < l.start { // a Reset was interrupted, or the policy lost what was below the start
+	if l.end < l.start { // an interrupted Reset, or unsynced data below the start was lost
 		if err := l.dir.removeCheckpoint(); err != nil {
 			return err
 		}
@@ -261,7 +257,7 @@ func (r *recovery) finish() error {
 	l.compactor.recoveredEnd = l.end
 	l.lastSegment().trustedFrom = l.lastSegment().Size
 	if err := r.trimEpochs(); isTransient(err) {
-		return nil // without a checkpoint they are settled at the next start
+		return nil // no checkpoint is written, so the next start trims them
 	} else if err != nil {
 		return err
 	}
@@ -282,14 +278,14 @@ func (r *recovery) finish() error {
 	} else if err != nil {
 		return err
 	}
-	// What a raised log start has given up goes only now: producers were read from it.
+	// Segments below the log start are removed last: producer state was read from them.
 	return l.dropBelowStart()
 }
 
-// A checkpoint takes three syncs, which thousands of partitions that are read in no time
-// do not have a start wait for. The keeper writes those, one after the other.
+// A checkpoint takes three syncs, too slow for a startup with thousands of small
+// partitions. The housekeeper writes their checkpoints later, spread over time.
 const (
-	deferCheckpointBytes = 1 << 20 // bytes that were read for want of one
+	deferCheckpointBytes = 1 << 20 // defer if recovery scanned less than this
 	checkpointSpacing    = 100 * time.Millisecond
 )
 
@@ -298,7 +294,7 @@ func (r *recovery) unchanged() bool {
 	return !r.changed && r.report.CutBytes == 0 && r.report.Replayed == 0
 }
 
-// sync makes durable what was read. Files that the checkpoint covers are.
+// sync syncs the segments that the checkpoint does not cover.
 func (r *recovery) sync() error {
 	if r.unchanged() && (r.l.disk.volumeSynced || r.l.disk.clean && r.report.Scanned == 0) {
 		return nil
@@ -321,7 +317,7 @@ func (r *recovery) sync() error {
 	return nil
 }
 
-// trimEpochs removes epochs of what was cut or deleted.
+// trimEpochs removes the epochs of truncated or deleted records.
 func (r *recovery) trimEpochs() error {
 	l := r.l
 	c := l.epochs.history.cutEnd(l.end + 1).cutStart(l.start)

@@ -24,9 +24,9 @@ func readJournal(fsys vfs.FS, dir string) (*journal.Contents, error) {
 	return j, dirFileError(dir, err)
 }
 
-// replayJournal puts back into segments what they have lost of the journal, and
-// empties it. No log is open yet. It may be interrupted anywhere and begun again:
-// what a log has already is passed over.
+// replayJournal restores lost appends to their segments and clears the journal, before
+// any log opens. It is safe to interrupt and repeat, as it skips batches that a log
+// already has.
 func (d *Disk) replayJournal(j *journal.Contents) error {
 	ids := slices.SortedFunc(maps.Keys(j.Logs), func(a, b journal.Key) int { return compareLogs(TopicPartition(a), TopicPartition(b)) })
 	var calls []func() error
@@ -42,8 +42,8 @@ func (d *Disk) replayJournal(j *journal.Contents) error {
 	return journal.Clear(d.o.FS, d.o.Dir)
 }
 
-// replayLog recovers a log with what the journal has of it. A log that is damaged
-// stays as it is, for a person to look at; so does what the journal has of it.
+// replayLog recovers a log with its journal entries. A damaged log is left untouched and
+// its entries are quarantined for an operator.
 func (d *Disk) replayLog(id TopicPartition, entries []journal.Entry) error {
 	if _, err := d.o.FS.Stat(d.dirOf(id).path); errors.Is(err, fs.ErrNotExist) {
 		return nil // deleted
@@ -70,8 +70,8 @@ func (d *Disk) replayLog(id TopicPartition, entries []journal.Entry) error {
 	return d.ioError(kerr)
 }
 
-// takeReplayed is a log that the replay has recovered already, nil if there is none, or
-// only with indexes of another grain.
+// takeReplayed returns the log that replay recovered, or nil if there is none or it was
+// indexed at a different interval.
 func (d *Disk) takeReplayed(id TopicPartition, c *Config) *Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,8 +84,8 @@ func (d *Disk) takeReplayed(id TopicPartition, c *Config) *Log {
 	return l
 }
 
-// applyJournalBounds learns from the journal what the segments must have: everything below an
-// entry that does not go on where the one before ended.
+// applyJournalBounds raises the known durable end: the segments must have everything
+// below an entry that does not continue the previous one.
 func (r *recovery) applyJournalBounds() error {
 	end := int64(-1)
 	for i := range r.journal {
@@ -99,7 +99,7 @@ func (r *recovery) applyJournalBounds() error {
 	return nil
 }
 
-// knownEnd is the offset up to which a log was durable for sure.
+// knownEnd returns the offset below which the entries were certainly durable.
 func knownEnd(entries []journal.Entry) (end int64) {
 	for i := range entries {
 		if e := &entries[i]; !e.InLastRound {
@@ -111,8 +111,8 @@ func knownEnd(entries []journal.Entry) (end int64) {
 
 var errShort = errors.New("the segments end before what was durable")
 
-// replay appends what the segments have not. Positions fit in 32 bits although no
-// segment is begun here: the whole journal is far smaller than a segment may be.
+// replay appends the journaled batches that the segments lack. It never rolls; positions
+// still fit in 32 bits because the journal is far smaller than the segment size limit.
 func (r *recovery) replay() (err error) {
 	l := r.l
 	s := l.lastSegment()
@@ -128,8 +128,7 @@ func (r *recovery) replay() (err error) {
 	for i := range r.journal {
 		e := &r.journal[i]
 		if e.Base > l.end {
-			// The round's other half, a sync of this segment, did not happen: nobody was
-			// told of it.
+			// The round's segment sync never completed, so these entries were not acknowledged.
 			kept, err := l.dir.quarantineEntries(r.journal[i:])
 			l.disk.o.Logger.Warn("the unfinished end of a partition in the journal was set aside",
 				"log", l.id.String(), "offset", l.end, "kept", kept)
@@ -146,8 +145,7 @@ func (r *recovery) replay() (err error) {
 	return nil
 }
 
-// append puts those batches of an entry at the end of the last segment that are not
-// in the log.
+// append writes an entry's missing batches to the last segment.
 func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, error) {
 	l := r.l
 	interval := l.cfg.Load().IndexInterval
@@ -185,8 +183,8 @@ func (r *recovery) append(f vfs.File, s *logSegment, data []byte) (vfs.File, err
 	return f, nil
 }
 
-// readDurable reads it: the log stays out of service until its directory is
-// restored.
+// readDurable loads what writeDurableEnd saved, which keeps the log out of service until
+// its directory is restored.
 func (r *recovery) readDurable() (err error) {
 	if r.journalDurable, err = r.l.dir.readOffset(durableFile, segment.KindDurable); err != nil {
 		return r.corrupt(durableFile, err)

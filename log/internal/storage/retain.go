@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// DeleteRecords raises the log's start to before, durably, and removes the
-// segments that are wholly below it. before above the end is ErrOffsetOutOfRange;
-// the caller bounds it by the high watermark.
+// DeleteRecords durably raises the log start offset to before and removes the segments
+// entirely below it. An offset above the log end returns ErrOffsetOutOfRange. The caller
+// must not pass one above the high watermark.
 func (l *Log) DeleteRecords(before int64) (logStart int64, err error) {
 	l.maintaining.lock()
 	err = l.raiseStart(before)
@@ -18,8 +18,8 @@ func (l *Log) DeleteRecords(before int64) (logStart int64, err error) {
 	return l.LogStart(), l.wrapError("delete records of", err)
 }
 
-// raiseStart makes the new start durable before anything is removed: what a crash
-// leaves below it is removed by recovery. Needs keeping.
+// raiseStart persists the new start, then removes segments; after a crash, recovery
+// finishes the removal. Requires maintaining.
 func (l *Log) raiseStart(start int64) error {
 	l.mu.Lock()
 	err := l.usable()
@@ -34,15 +34,14 @@ func (l *Log) raiseStart(start int64) error {
 	case start <= was && !below:
 		return nil
 	}
-	// With the segments go the batches from which producers would be rebuilt, so
-	// what is known of these is saved first. On a full disk it cannot be, but there
-	// deleting must go on.
+	// Save the producer snapshots before deleting the batches that could rebuild them. On a
+	// full disk, delete anyway.
 	if err := l.checkpointer.writeSegmentCaches(); isFull(err) {
 		l.disk.o.Logger.Warn("deleting records without saving producers", "log", l.id.String(), "error", err)
 	} else if err != nil {
 		return err
 	}
-	if start <= was { // only what was the last segment then is left to remove
+	if start <= was { // only the segment that was active at the time remains
 		return l.dropBelowStart()
 	}
 	if err := l.commit.syncUpTo(start); err != nil {
@@ -58,8 +57,8 @@ func (l *Log) raiseStart(start int64) error {
 	return l.dropBelowStart()
 }
 
-// dropBelowStart removes the segments that are wholly below the start. Their
-// successors' snapshots have been written. Needs keeping.
+// dropBelowStart removes the segments entirely below the log start. Their successors'
+// snapshots must be written. Requires maintaining.
 func (l *Log) dropBelowStart() error {
 	l.mu.Lock()
 	n := 0
@@ -81,9 +80,9 @@ func (l *Log) dropBelowStart() error {
 	return nil
 }
 
-// Retain removes whole segments that the configuration no longer wants, none that
-// ends above upTo, the caller's high watermark, and begins a new segment where the
-// last one is too old. It forgets expired producers. Call it now and then.
+// Retain enforces retention; call it periodically. It rolls an old active segment,
+// expires producers, and removes segments beyond the size or age limit, except those that
+// end above upTo, the high watermark.
 func (l *Log) Retain(now time.Time, upTo int64) error {
 	l.maintaining.lock()
 	err := l.retain(now, upTo)
@@ -119,8 +118,7 @@ func (l *Log) retain(now time.Time, upTo int64) error {
 	return l.raiseStart(start)
 }
 
-// expired goes by the records' timestamps, but not beyond the clock at the last
-// append: a timestamp in the future must not keep a segment for ever.
+// expired reports whether a segment's newest record is older than age.
 func expired(s *logSegment, now time.Time, age time.Duration) bool {
 	if age <= 0 || s.Size == 0 {
 		return false

@@ -7,33 +7,32 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-// What the next round may write to the journal is copied at append time: reading a
-// thousand segments back would cost more than the journal saves. The copy lives
-// from the append to the end of the round after it, and is bounded twice; what
-// does not fit has its segment synced instead.
+// Appends are staged (copied) for the journal as they happen, because reading a thousand
+// segments back would cost more than the journal saves. A copy lives until the next round
+// ends. An append that exceeds either limit gets a segment sync instead.
 const (
 	// maxStagedAppend is the largest append that is copied. Above it writing the
 	// bytes twice costs as much as syncing one more file.
 	maxStagedAppend = 32 << 10
-	// maxStaged bounds a round. While rounds do not go to the journal, staging is
-	// only there to notice that they should: maxStagedIdle is enough for that.
+	// maxStaged limits a round. While the journal is not in use, staging only serves to
+	// detect that it would pay off, and maxStagedIdle is enough.
 	maxStaged     = 2 << 20
 	maxStagedIdle = 64 << 10
 )
 
-// Rounds go to the journal from journalFrom logs with small appends on, and stay
-// with it while there are journalStay. A record costs about as much as one segment
-// (docs/durability.md has the table), so it is ahead from two on; but what hardly
-// gains by it should not need its files. The two numbers differ because rounds are
-// shorter with the journal and so find fewer logs each.
+// Journaling starts when a round has journalFrom fully staged logs and continues while
+// rounds have journalStay. A record costs about one segment sync (see
+// docs/durability.md), so it wins from two logs, but a marginal gain is not worth the
+// files. The thresholds differ because journaled rounds are shorter and so collect fewer
+// logs.
 const (
 	journalFrom = 3
 	journalStay = 2
 )
 
-// stage queues the log for the next round and copies the planned batches, which are in
-// the segment and shown, for the journal. base is where the log ended before them.
-// Needs writing, so that entries of a log are in its order.
+// stage queues the log for the next round and copies its just published batches for the
+// journal. base is the previous log end. Requires writing, which keeps entries in log
+// order.
 func (c *committer) stage(l *Log, planned []plannedBatch, batches []byte, origin Origin, base int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,11 +59,11 @@ func (c *committer) stage(l *Log, planned []plannedBatch, batches []byte, origin
 	l.commit.stagedEnd = last.LastOffset() + 1
 }
 
-// shouldJournal decides for a round in which that many logs have all their appends staged.
+// shouldJournal reports whether to journal a round with this many fully staged logs.
 func (c *committer) shouldJournal(staged int) bool {
 	from := journalFrom
 	switch {
-	case c.journal.Disabled() || staged == 0: // a round that only tells changes no mind
+	case c.journal.Disabled() || staged == 0: // such a round does not change the mode
 		return false
 	case c.d.o.Journal == JournalOn:
 		from = 1
@@ -88,20 +87,18 @@ func newJournal(d *Disk) *journal.Journal {
 	})
 }
 
-// voidRequest is a caller who waits until no replay will find what the journal has
-// of some logs.
+// voidRequest asks the commit loop to void the journal entries of some logs.
 type voidRequest struct {
 	ids  []TopicPartition
-	done chan error // of capacity 1
+	done chan error // capacity 1
 }
 
-// maxVoided bounds the logs of one forgetting, so that their entries fit into a
-// record of the smallest journal.
+// maxVoided limits the logs per voidRequest, so that it fits a record of the smallest journal.
 const maxVoided = 256
 
-// void voids all entries of some logs, durably, also those of appends that are on
-// their way to the journal; who calls it makes sure that no further ones come. The
-// logs' segments are synced, or their directories are gone.
+// void durably voids all journal entries of the logs, including staged ones. The caller
+// must block further appends, and must have synced the segments or renamed the
+// directories.
 func (c *committer) void(ids ...TopicPartition) error {
 	if c.journal == nil {
 		return nil // replay has emptied it
@@ -128,15 +125,14 @@ func (c *committer) voidChunk(ids []TopicPartition) error {
 	}
 }
 
-// finishVoids ends the wait of who needed the round.
+// finishVoids completes the requests with err.
 func finishVoids(voids []voidRequest, err error) {
 	for _, f := range voids {
 		f.done <- err
 	}
 }
 
-// addVoids adds what is to be forgotten to a record. What replay would not find
-// anyway, nor find in this record, is left out.
+// addVoids adds void entries for the requested logs that have live or staged entries.
 func (c *committer) addVoids(rec *journal.Record, voids []voidRequest, logs []roundLog) {
 	if len(voids) == 0 {
 		return

@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Room gives a reader the buffers that it reads into.
-type Room interface {
-	// Buffer returns a buffer of size bytes. It is nil if there is no room for so many,
-	// which it may be only for more than the reader's maxBytes.
+// Allocator supplies the buffers that a read fills.
+type Allocator interface {
+	// Buffer returns a buffer of size bytes. It may return nil only if size exceeds the
+	// read's maxBytes.
 	Buffer(size int) []byte
 }
 
-// Stored is a batch that is too large for its reader's Room. It is read from its file,
-// piece by piece, and must be closed. It stays readable while the log goes on, also when
-// retention or compaction deletes its segment. One goroutine at a time may use it.
+// Stored is a batch too large for the reader's Allocator, to be streamed from its file.
+// It stays readable even if retention or compaction deletes the segment. It must be
+// closed, and is not safe for concurrent use.
 type Stored struct {
 	Header record.Header
 
@@ -27,10 +27,10 @@ type Stored struct {
 	start int64 // where it begins in the segment
 }
 
-// errNeedsHandle is that a batch stays in a file that its log may close at any time.
+// errNeedsHandle means that a Stored cannot borrow the active file, which may close.
 var errNeedsHandle = errors.New("the batch needs a file of its own")
 
-// stored leaves a batch in its file. The view is released when that is closed.
+// stored returns the batch at start unread. Closing it releases the view.
 func (v *view) stored(w *walker, start int64) (*Stored, error) {
 	if v.handle == &v.own {
 		return nil, errNeedsHandle
@@ -80,7 +80,7 @@ func (s *Stored) Check() error {
 	}))
 }
 
-// Close gives the file back. It may be called more than once.
+// Close releases the file. It may be called more than once.
 func (s *Stored) Close() {
 	if s.view != nil {
 		s.view.release()

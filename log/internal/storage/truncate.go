@@ -7,15 +7,13 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// Truncate cuts the log so that it ends at offset to, or before it if to is within
-// a batch. It is durable when it returns. A leader epoch that begins at the new end
-// is forgotten, also if to is the end. What is above the end changes nothing; to
-// below the start is Reset. Only a follower does this, by leader epoch, never below
-// the high watermark.
+// Truncate durably removes the records at and above to, rounding down to a batch
+// boundary. It also drops a leader epoch that starts at the new end, even if no record is
+// removed. Above the log end it does nothing; below the log start it acts as Reset. Only
+// a follower truncates, by leader epoch and never below the high watermark.
 //
-// The order of its steps makes every crash in between leave a log that recovery
-// accepts: first nothing claims any more that the end is durable, then segments go
-// from the last one down, each for good before the next.
+// A crash at any step leaves a recoverable log: the checkpoint is removed first, then the
+// segments from last to first, each durably.
 func (l *Log) Truncate(to int64) error {
 	return l.rewrite("truncate", func(t *truncation) error {
 		l.mu.Lock()
@@ -33,7 +31,7 @@ func (l *Log) Truncate(to int64) error {
 	})
 }
 
-// Reset empties the log and lets it begin at offset at, durably.
+// Reset durably empties the log and restarts it at offset at.
 func (l *Log) Reset(at int64) error {
 	if at < 0 {
 		return fmt.Errorf("reset %v: %w: %d", l.id, ErrOffsetOutOfRange, at)
@@ -41,7 +39,7 @@ func (l *Log) Reset(at int64) error {
 	return l.rewrite("reset", func(t *truncation) error { return t.resetTo(at) })
 }
 
-// rewrite holds everybody off while the log's end goes back.
+// rewrite runs a truncation under lockAll.
 func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 	l.lockAll()
 	err := l.checkUsable()
@@ -49,7 +47,7 @@ func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 		err = change(&truncation{l})
 	}
 	l.unlockAll()
-	l.disk.commit.add(l) // it may have passed over the log meanwhile
+	l.disk.commit.add(l) // the commit loop may have skipped the log
 	l.disk.housekeeper.watch(l)
 	return l.wrapError(op, err)
 }
@@ -58,8 +56,7 @@ func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 // methods run under lockAll.
 type truncation struct{ log *Log }
 
-// leaveJournal makes the segments all that there is of the log, before they are cut.
-// Needs writing and syncing.
+// leaveJournal syncs the segments and voids the log's journal entries.
 func (t *truncation) leaveJournal() error {
 	if err := t.log.commit.syncNow(); err != nil {
 		return err
@@ -97,7 +94,7 @@ func (t *truncation) truncateTo(to int64) error {
 	return t.log.epochs.truncate()
 }
 
-// fatalError keeps a full disk from excusing a change that was left half done.
+// fatalError makes any error in a half-finished change fail the disk, even ENOSPC.
 func fatalError(err error) error {
 	if err == nil {
 		return nil
@@ -105,7 +102,7 @@ func fatalError(err error) error {
 	return &diskError{fmt.Errorf("half done: %v", err)}
 }
 
-// findPosition finds the first batch that reaches to or above it.
+// findPosition locates the first batch that ends at or above to.
 func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, err error) {
 	v, err := t.log.reader.view(to, to+1, false)
 	if v == nil {
@@ -127,7 +124,7 @@ func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, e
 	return v.handle.seg, pos, min(h.BaseOffset, to), nil
 }
 
-// lowerEnd shows readers and waiters the new end before anything is cut.
+// lowerEnd publishes the new end to readers and waiters before any file changes.
 func (t *truncation) lowerEnd(end int64) {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
@@ -138,8 +135,8 @@ func (t *truncation) lowerEnd(end int64) {
 	t.log.commit.truncate(end)
 }
 
-// resetTo removes everything. The new start is durable first: what an interrupted
-// reset leaves lies below it, or is set aside by recovery.
+// resetTo removes all segments. It persists the new start first, so data left by a crash
+// lies below the start or is quarantined by recovery.
 func (t *truncation) resetTo(at int64) error {
 	if err := t.leaveJournal(); err != nil {
 		return err
@@ -169,8 +166,7 @@ func (t *truncation) resetTo(at int64) error {
 	return t.log.epochs.truncate()
 }
 
-// reload reads the directory again, as opening the log does, and shows what is
-// there. Needs keeping, writing and syncing.
+// reload reruns recovery on the directory and adopts the result.
 func (t *truncation) reload() error {
 	fresh := newLog(t.log.disk, t.log.id, *t.log.cfg.Load())
 	if err := fresh.recover(nil); err != nil {

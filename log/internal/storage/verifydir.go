@@ -16,21 +16,20 @@ import (
 
 // Kinds of findings. Only the first two are damage.
 const (
-	// Damaged is data, or what says how to read it, that cannot be read as it was
-	// written: below what is known to be on the disk, and so lost from this copy.
+	// Damaged means that durable data, or a file needed to read it, is lost from this copy.
 	Damaged = "damaged"
 	// CacheDamaged is a file that the next start rebuilds.
 	CacheDamaged = "cache damaged"
-	// Unfinished is what a crash leaves and the next start settles.
+	// Unfinished is a normal result of a crash that the next start resolves.
 	Unfinished = "unfinished"
-	// Unknown is a name that nobody knows.
+	// Unknown is an unrecognized file or directory.
 	Unknown = "unknown"
 )
 
-// Finding is something that VerifyDir has found.
+// Finding is one problem found by VerifyDir.
 type Finding struct {
 	Kind string `json:"kind"`
-	// Partition is topic id and partition, "" for what belongs to the whole directory.
+	// Partition is "topic id/partition", or empty for a directory-wide finding.
 	Partition string `json:"partition,omitempty"`
 	// File is the path below the data directory, Position the first byte concerned.
 	File     string `json:"file"`
@@ -39,31 +38,31 @@ type Finding struct {
 	// no record is concerned.
 	FirstOffset int64 `json:"first_offset"`
 	EndOffset   int64 `json:"end_offset"`
-	// What is wrong there, and what to do about it.
+	// What describes the problem and Do the remedy.
 	What string `json:"what"`
 	Do   string `json:"do"`
 }
 
-// VerifyReport is what VerifyDir has read and found.
+// VerifyReport is the result of VerifyDir.
 type VerifyReport struct {
 	Dir        string `json:"dir"`
 	Partitions int    `json:"partitions"`
 	Segments   int    `json:"segments"`
 	Batches    int64  `json:"batches"`
 	Bytes      int64  `json:"bytes"`
-	// Topics and MetadataEntries are for who reads the metadata.
+	// The caller's metadata check fills in Topics and MetadataEntries.
 	Topics          int       `json:"topics"`
 	MetadataEntries int       `json:"metadata_entries"`
 	Findings        []Finding `json:"findings"`
 
-	// Held are the partitions that there are directories of. Identity is zero if the
-	// file that says it is damaged. Clean says that the node was shut down in order.
+	// Held lists the partitions that have a directory. Identity is zero if the node file is
+	// damaged. Clean is set after a clean shutdown.
 	Held     []TopicPartition `json:"-"`
 	Identity Identity         `json:"-"`
 	Clean    bool             `json:"-"`
 }
 
-// Add takes a finding. One without offsets concerns no record.
+// Add appends a finding. Zero offsets mean that no record is affected.
 func (r *VerifyReport) Add(f Finding) {
 	if f.FirstOffset == 0 && f.EndOffset == 0 {
 		f.FirstOffset, f.EndOffset = -1, -1
@@ -71,7 +70,7 @@ func (r *VerifyReport) Add(f Finding) {
 	r.Findings = append(r.Findings, f)
 }
 
-// Damage is the number of findings that are damage.
+// Damage returns the number of findings that are damage.
 func (r *VerifyReport) Damage() int {
 	n := 0
 	for _, f := range r.Findings {
@@ -82,11 +81,10 @@ func (r *VerifyReport) Damage() int {
 	return n
 }
 
-// VerifyDir reads everything of a data directory that no node is using, and changes
-// nothing: every batch with its checksum, offsets and epochs, the small files, the
-// journal, and whether indexes point where batches begin. A directory that is in use
-// or is none of ours is ErrRefused. What storage does not know, also reads, one after
-// the other, before the directory is let go.
+// VerifyDir checks a stopped node's data directory without changing it: every batch's
+// checksum, offsets and epoch, the small files, the journal and the index positions. It
+// returns ErrRefused if dir is in use or is not a data directory. The also functions run
+// afterwards, in order and under the directory lock, to check the caller's own files.
 func VerifyDir(ctx context.Context, fsys vfs.FS, dir string, also ...func(*VerifyReport) error) (VerifyReport, error) {
 	v := &dirVerifier{ctx: ctx, fsys: fsys, dir: dir, report: VerifyReport{Dir: dir, Findings: []Finding{}}}
 	if _, err := fsys.Stat(dir + "/" + nodeFile); errors.Is(err, fs.ErrNotExist) {
@@ -109,7 +107,7 @@ func VerifyDir(ctx context.Context, fsys vfs.FS, dir string, also ...func(*Verif
 		}
 	}
 	if restored {
-		err = errors.Join(err, fsys.Remove(dir+"/"+lockFile)) // nothing is done under it any more
+		err = errors.Join(err, fsys.Remove(dir+"/"+lockFile)) // all checks are done
 	}
 	return v.report, errors.Join(err, lock.Close())
 }
@@ -120,7 +118,7 @@ type dirVerifier struct {
 	fsys   vfs.FS
 	dir    string
 	report VerifyReport
-	disk   *Disk // only to read through: it is not open
+	disk   *Disk // never opened; supplies paths and the file system
 }
 
 func (v *dirVerifier) run() error {
@@ -146,7 +144,7 @@ func (v *dirVerifier) run() error {
 	return nil
 }
 
-// rootFiles reads what belongs to the whole directory.
+// rootFiles checks the node file, the clean-shutdown marker and the journal.
 func (v *dirVerifier) rootFiles() error {
 	payload, err := segment.ReadFrame(v.fsys, v.dir+"/"+nodeFile, segment.KindNode)
 	if err == nil {
@@ -178,7 +176,7 @@ func (v *dirVerifier) rootFiles() error {
 	return nil
 }
 
-// partitions lists what is there, and reports what is not a partition.
+// partitions lists the partitions and reports all other entries.
 func (v *dirVerifier) partitions() (ids []TopicPartition, err error) {
 	topics, err := v.fsys.List(v.dir + "/" + topicsDir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -226,8 +224,8 @@ func (v *dirVerifier) stray(name string) {
 
 func (v *dirVerifier) add(f Finding) { v.report.Add(f) }
 
-// file reports a small file that is damaged or newer; what the disk cannot read is
-// an error, and so the end.
+// file adds a finding if err means a damaged or too new file. It returns I/O errors,
+// which end the verification.
 func (v *dirVerifier) file(partition, name, kind string, err error, do string) error {
 	switch {
 	case err == nil:

@@ -21,15 +21,15 @@ type logVerifier struct {
 	logDir logDir
 
 	bases      []int64
-	files      map[int64]string // the .log file of each, or what will be it
+	files      map[int64]string // each segment's .log file, or its pending replacement
 	sizes      map[int64]int64
 	start      int64
 	epochs     epochCache
 	haveEpochs bool
 	epoch      int32 // of the last batch
-	durable    int64 // what is known to be on the disk
+	durable    int64 // known durable end
 	next       int64 // where the last segment ends
-	intact     bool  // nothing bad was found in it
+	intact     bool  // the last segment has no bad batch
 	short      bool  // a file is shorter than the checkpoint says, which was reported
 }
 
@@ -50,7 +50,7 @@ func (p *logVerifier) run() error {
 			return err
 		}
 	}
-	if p.intact && !p.short && p.next < p.durable { // the end is missing, and what is left is in order
+	if p.intact && !p.short && p.next < p.durable { // valid but truncated
 		p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[len(p.bases)-1]) + segment.LogSuffix),
 			Position: p.sizes[p.bases[len(p.bases)-1]], FirstOffset: p.next, EndOffset: p.durable,
 			What: fmt.Sprintf("it ends at offset %d, and %d was on the disk", p.next, p.durable), Do: adviceRestore})
@@ -58,7 +58,7 @@ func (p *logVerifier) run() error {
 	return nil
 }
 
-// rel is a file's path below the data directory.
+// rel returns a file's path below the data directory.
 func (p *logVerifier) rel(name string) string {
 	return topicsDir + "/" + p.id.String() + "/" + name
 }
@@ -92,7 +92,7 @@ func (p *logVerifier) list() error {
 	return nil
 }
 
-// swap takes a compaction that was interrupted as done.
+// swap treats an interrupted segment swap as complete.
 func (p *logVerifier) swap() error {
 	payload, err := p.logDir.read(swapFile, segment.KindSwap)
 	var m segment.Swap
@@ -133,7 +133,7 @@ func (p *logVerifier) startAndEpochs() error {
 	return p.file(p.id.String(), p.rel(epochsFile), Damaged, err, adviceRestore)
 }
 
-// checkpoint learns what must be there.
+// checkpoint determines the known durable end and checks the segment sizes.
 func (p *logVerifier) checkpoint() error {
 	if n := len(p.bases); n > 1 {
 		p.durable = p.bases[n-2] // invariant 3 of Log
@@ -171,7 +171,7 @@ func (p *logVerifier) checkpoint() error {
 	return nil
 }
 
-// segment reads one segment to its end, or to where no batch is any more.
+// segment scans one segment to its end or its first bad batch.
 func (p *logVerifier) segment(i int) error {
 	base, last := p.bases[i], i == len(p.bases)-1
 	name := p.files[base]
@@ -227,7 +227,7 @@ func (p *logVerifier) checkEpoch(h *record.Header) error {
 	return nil
 }
 
-// checkEnd is at a segment's end: the next one begins there.
+// checkEnd checks that the next segment starts where this one ends, and reports a bad index.
 func (p *logVerifier) checkEnd(i int, sc *segment.Scanner, index *indexVerifier) error {
 	if i+1 < len(p.bases) && sc.NextOffset != p.bases[i+1] {
 		if p.bases[i+1] > p.start {
@@ -243,7 +243,7 @@ func (p *logVerifier) checkEnd(i int, sc *segment.Scanner, index *indexVerifier)
 	return nil
 }
 
-// reportBadBatch reports where a segment has no batch: damage, or the end that a crash leaves.
+// reportBadBatch reports a bad batch as damage or as a torn tail.
 func (p *logVerifier) reportBadBatch(i int, pos int64, sc *segment.Scanner, cause error) {
 	f := Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(p.files[p.bases[i]]), Position: pos,
 		FirstOffset: sc.NextOffset, EndOffset: p.durable, What: cause.Error(), Do: adviceRestore}
@@ -258,7 +258,7 @@ func (p *logVerifier) reportBadBatch(i int, pos int64, sc *segment.Scanner, caus
 	p.add(f)
 }
 
-// index loads a finished segment's index files, if they are there.
+// index loads a rolled segment's index files, if they exist.
 func (p *logVerifier) index(s *logSegment) (*indexVerifier, error) {
 	x, name, err := p.logDir.readIndex(s)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,12 +10,11 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// smallWrite is up to where a batch is copied behind its header and written at
-// once; above it, two writes cost less than the copy.
+// smallWrite is the largest batch that is copied after its new header and written in one
+// call. Above it, two writes cost less than the copy.
 const smallWrite = 32 << 10
 
-// write puts the planned batches at the end of the last segment's file, or
-// nothing. Needs writing.
+// write appends the planned batches to the active file, all or nothing.
 func (a *appender) write(batches []byte, origin Origin) error {
 	var err error
 	if origin == Replication {
@@ -35,7 +34,7 @@ func (a *appender) write(batches []byte, origin Origin) error {
 	return onDisk("write", err)
 }
 
-// writeStamped writes own headers and the given records. Needs writing.
+// writeStamped writes the planned headers with the caller's records.
 func (a *appender) writeStamped() error {
 	a.buf = a.buf[:0]
 	for i := range a.planned {
@@ -77,7 +76,7 @@ func (a *appender) flush() error {
 	return err
 }
 
-// openActive opens the last segment for appending, if it is not. Needs writing.
+// openActive opens the last segment for appending if necessary.
 func (a *appender) openActive() error {
 	if a.log.commit.active != nil {
 		return nil
@@ -94,21 +93,19 @@ func (a *appender) openActive() error {
 	return nil
 }
 
-// maxPending bounds the finished segments whose index is kept in memory because
-// its files could not be written. Above it the oldest is dropped: it is rebuilt
-// from the segment when somebody reads there.
+// maxPending limits the rolled segments whose unwritten indexes stay in memory. Beyond it
+// the oldest index is dropped, and rebuilt on the next read.
 const maxPending = 8
 
-// roll ends the last segment and begins the next at the log's end. The old file is
-// synced and closed by the next commit round, its indexes are written by the
-// keeper. Needs writing.
+// roll starts a new segment at the log end. The next commit round syncs and closes the
+// old file, and the housekeeper writes its indexes.
 func (a *appender) roll() error {
 	a.log.mu.Lock()
 	old := a.log.lastSegment()
 	end := a.log.end
 	a.log.mu.Unlock()
-	// Invariant 3 of Log: what is before the segment that is rolled is synced. Only
-	// a log that fills a segment faster than the disk syncs one has to wait here.
+	// Invariant 3 of Log: all segments before the one being rolled must be synced. This
+	// blocks only if the log fills segments faster than the disk syncs them.
 	a.log.commit.wantSync()
 	if err := a.log.commit.wait(context.Background(), old.Base, true); err != nil {
 		return err
@@ -116,8 +113,8 @@ func (a *appender) roll() error {
 	s := a.log.dir.newSegment(end)
 	f, err := a.log.disk.writers.file(a.log, func() (vfs.File, error) { return a.log.disk.o.FS.Create(s.path + segment.LogSuffix) })
 	if err != nil {
-		// A call that ran short of memory may have made it. The log goes on in the old
-		// segment, and recovery would take this one for where that ends.
+		// Create may have left the file behind (ENOMEM). Appends continue in the old segment, and
+		// recovery would take this file's base for that segment's end.
 		_ = a.log.disk.o.FS.Remove(s.path + segment.LogSuffix)
 		return onDisk("begin segment", err)
 	}
@@ -139,8 +136,8 @@ func (a *appender) roll() error {
 	return nil
 }
 
-// rollExpired begins a new segment if nothing of the last one is wanted, so that it can go,
-// and forgets producers that are no longer heard of.
+// rollExpired rolls an active segment that is too old or past retention, so that it can
+// be deleted, and expires idle producers. It acquires writing.
 func (a *appender) rollExpired(now time.Time, upTo int64, cfg *Config) error {
 	a.log.writing.lock()
 	defer a.log.writing.unlock()

@@ -13,23 +13,21 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// writers bounds the segments that are open for appending, over all partitions: twenty
-// thousand partitions that are written to in turn need no more files than a thousand.
-// Who opens one above the bound first closes those that were written to longest ago. A
-// file is synced before it is closed: an error that the kernel has not reported by then
-// might never be. Files that somebody is using stay open, so there can be some more for a
-// moment.
+// writers limits the segments open for appending across all partitions, so that twenty
+// thousand partitions need no more descriptors than a thousand. At the limit, an appender
+// first closes the least recently written files. It syncs them first, because the kernel
+// might never report a write error after the close. Files in use stay open, so the limit
+// can be exceeded briefly.
 //
-// Where the process has no file left although the bound is not reached, others in it have
-// them. Then the bound is lowered for good, and a little further than needed: a round of
-// the commit loop needs some to sync directories.
+// If the process runs out of descriptors below the limit, the limit is lowered
+// permanently, with headroom for the commit loop's directory syncs.
 type writers struct {
 	d        *Disk
-	evicting ioLock // held by who makes room
+	evicting ioLock // held by evict
 
 	mu    sync.Mutex
 	limit int               // guarded by mu
-	short bool              // guarded by mu; the process had no file left
+	short bool              // guarded by mu: the process has run out of descriptors
 	open  map[*Log]struct{} // guarded by mu
 }
 
@@ -37,7 +35,7 @@ func newWriters(d *Disk) *writers {
 	return &writers{d: d, limit: d.o.MaxOpenWriters, evicting: newIOLock(), open: map[*Log]struct{}{}}
 }
 
-// file opens the last segment of a log. Needs its writing lock.
+// file opens the last segment of a log. Requires its writing lock.
 func (w *writers) file(l *Log, open func() (vfs.File, error)) (vfs.File, error) {
 	f, err := w.openWithinLimit(open)
 	if err != nil {
@@ -49,13 +47,13 @@ func (w *writers) file(l *Log, open func() (vfs.File, error)) (vfs.File, error) 
 	return f, nil
 }
 
-// openTries bounds how often openWithinLimit tries. Logs that begin segments at the same time
+// openTries limits the attempts of openWithinLimit, since logs that roll at the same time
 // can wait for each other.
 const openTries = 30
 
-// openWithinLimit opens a file once there is room for it. Where the process has run out of
-// files before, that can mean to wait until the commit loop is done with some: whoever
-// takes the last one leaves none to sync a directory with, and the loop waits for ever.
+// openWithinLimit evicts as needed and opens a file. After a descriptor shortage it may
+// wait for the commit loop to close files: taking the last descriptor would leave none
+// for a directory sync and block the loop forever.
 func (w *writers) openWithinLimit(open func() (vfs.File, error)) (vfs.File, error) {
 	for try := 0; ; try++ {
 		if err := w.evict(); err != nil {
@@ -77,7 +75,7 @@ func (w *writers) exhausted() bool {
 	return w.short && len(w.open) >= w.limit
 }
 
-// closeSynced closes a file that needs no sync for it, and reports whether there was one.
+// closeSynced closes one already synced file and reports whether it found one.
 func (w *writers) closeSynced() bool {
 	before := w.count()
 	for _, l := range w.logs() {
@@ -88,24 +86,23 @@ func (w *writers) closeSynced() bool {
 	return false
 }
 
-// shrink lowers the bound below what is open, closes files, and reports whether it did.
+// shrink lowers the limit below the open count and reports whether it closed any file.
 func (w *writers) shrink() bool {
 	w.mu.Lock()
 	before := len(w.open)
 	w.limit, w.short = max(min(w.limit, before-before/4), 1), true
 	w.mu.Unlock()
-	return w.evict() == nil && w.count() < before // what failed has failed the disk
+	return w.evict() == nil && w.count() < before // an error has already failed the disk
 }
 
-// closed is told that the log's file is closed.
+// closed notes that the log's file is closed.
 func (w *writers) closed(l *Log) {
 	w.mu.Lock()
 	delete(w.open, l)
 	w.mu.Unlock()
 }
 
-// logs are those with an open file: nothing is appended to the others, and what was is
-// synced.
+// logs returns the logs with an open file. All others are fully synced.
 func (w *writers) logs() []*Log {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -118,15 +115,15 @@ func (w *writers) count() int {
 	return len(w.open)
 }
 
-// full reports whether one more file would be above the bound, and how many to close at
-// once: several, so that their syncs run side by side.
+// full reports whether the limit is reached, and how many files to close together so that
+// their syncs run in parallel.
 func (w *writers) full() (full bool, closing int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.open) >= w.limit, max(len(w.open)-w.limit+1, w.limit/8)
 }
 
-// evict closes files until one more can be open, or somebody is at all that are left.
+// evict closes files until another can be opened or all remaining ones are in use.
 func (w *writers) evict() error {
 	if full, _ := w.full(); !full {
 		return nil
@@ -147,7 +144,7 @@ func (w *writers) evict() error {
 	return nil
 }
 
-// oldest are the logs with open files, those first that were written to longest ago.
+// oldest returns the logs with open files, least recently written first.
 func (w *writers) oldest() []*Log {
 	logs := w.logs()
 	appended := make(map[*Log]int64, len(logs))
@@ -158,17 +155,17 @@ func (w *writers) oldest() []*Log {
 	return logs
 }
 
-// lastAppendMs is the clock at the last append to the last segment.
+// lastAppendMs returns the time of the last append to the active segment.
 func (a *appender) lastAppendMs() int64 {
 	a.log.mu.Lock()
 	defer a.log.mu.Unlock()
 	return a.log.lastSegment().LastMs
 }
 
-// syncAndClose syncs and closes the file that the log appends to, unless somebody is at it.
+// syncAndClose syncs and closes the active file unless it is in use.
 func (a *appender) syncAndClose() error { return a.closeFile(true) }
 
-// closeIdle closes that file if it is synced.
+// closeIdle closes the active file if it is synced and not in use.
 func (a *appender) closeIdle() { _ = a.closeFile(false) } // only a sync can fail
 
 func (a *appender) closeFile(dirtyToo bool) error {
@@ -179,7 +176,7 @@ func (a *appender) closeFile(dirtyToo bool) error {
 	if !a.log.syncing.tryLock() {
 		return nil
 	}
-	defer a.log.disk.commit.add(a.log) // it may have passed over the log meanwhile
+	defer a.log.disk.commit.add(a.log) // the commit loop may have skipped the log
 	defer a.log.syncing.unlock()
 	a.log.mu.Lock()
 	open, dirty := a.log.commit.active != nil, a.log.commit.activeDirty
@@ -197,13 +194,11 @@ func (a *appender) closeFile(dirtyToo bool) error {
 	return nil
 }
 
-// reclaimingFS is the disk's file system for a process that can run out of open files. What is
-// open for reading alone is closed then, or segments that are written to, and the call is
-// made once more.
+// reclaimingFS handles descriptor exhaustion: it closes idle read handles, or else active
+// segments, and retries the call.
 //
-// A directory is synced after names in it have changed, and that cannot be refused any
-// more. So SyncDir waits until the process has a file to spare; nothing that depends on
-// it is acknowledged before.
+// SyncDir follows a change that can no longer be rejected, so it waits until a descriptor
+// is free. Nothing that depends on it is acknowledged meanwhile.
 type reclaimingFS struct {
 	vfs.FS
 	handles atomic.Pointer[handleCache] // nil until the disk has one
@@ -212,14 +207,13 @@ type reclaimingFS struct {
 }
 
 const (
-	// reclaimPause is between attempts to open a directory that has to be synced.
+	// reclaimPause is the delay between attempts to get a descriptor.
 	reclaimPause = 10 * time.Millisecond
-	// reclaimTries bounds those to open a file: others may take what was spared.
+	// reclaimTries limits the retries of an open; others may take the freed descriptors.
 	reclaimTries = 5
 )
 
-// withReclaim makes a call of the file system, and repeats it if it only lacked a file that
-// could be spared.
+// withReclaim runs call and retries it while freeing descriptors can help.
 func withReclaim[T any](s *reclaimingFS, call func() (T, error)) (T, error) {
 	result, err := call()
 	for range reclaimTries {
@@ -231,13 +225,13 @@ func withReclaim[T any](s *reclaimingFS, call func() (T, error)) (T, error) {
 	return result, err
 }
 
-// closeReaders closes what nobody is reading, and reports whether there was something.
+// closeReaders closes the idle read handles and reports whether there were any.
 func (s *reclaimingFS) closeReaders() bool {
 	c := s.handles.Load()
 	return c != nil && c.closeIdle() > 0
 }
 
-// closeWriters closes some of the segments that are written to.
+// closeWriters closes some active segments and reports whether it did.
 func (s *reclaimingFS) closeWriters() bool {
 	w := s.writers.Load()
 	return w != nil && w.shrink()
@@ -268,15 +262,14 @@ func (s *reclaimingFS) SyncDir(dir string) error {
 		err := s.FS.SyncDir(dir)
 		switch {
 		case !vfs.OutOfFiles(err):
-			if classifyFault(err) == shortage { // no excuse for a sync
+			if classifyFault(err) == shortage { // a failed sync is never transient
 				return fmt.Errorf("sync directory %s: %v", dir, err)
 			}
 			return err
 		case s.failed() != nil:
 			return errors.Join(s.failed(), err)
 		}
-		// Of the segments that are written to only synced ones: to close another can take a
-		// SyncDir.
+		// Close only synced segments: closing a dirty one can itself need SyncDir.
 		if w := s.writers.Load(); !s.closeReaders() && (w == nil || !w.closeSynced()) {
 			time.Sleep(reclaimPause)
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// Journal files are made in the background, one before it is needed: filling one
-// takes as long as many rounds.
+// Files are preallocated in the background, one ahead, because filling one takes as long
+// as many rounds.
 
-// RetryInterval is how long a disk without room for a file is left alone.
+// RetryInterval is the delay after a file could not be created for lack of space.
 const RetryInterval = 10 * time.Second
 
 // requestFile asks for a file, unless there are enough.
@@ -25,8 +25,7 @@ func (j *Journal) requestFile() {
 	}
 }
 
-// takeSpare is a file that was never used, nil if there is none: then it is on its
-// way, if there may be more.
+// takeSpare returns the preallocated file. If there is none, it requests one and returns nil.
 func (j *Journal) takeSpare() *file {
 	if j.o.Eager {
 		j.requestFile()
@@ -45,9 +44,8 @@ func (j *Journal) takeSpare() *file {
 	return f
 }
 
-// Preallocate makes the file that is wanted. Without room on the disk there is none,
-// and rounds sync segments. If another goroutine is creating the file, provide waits
-// for it: under JournalOn the commit loop counts on having it afterwards.
+// Preallocate creates the requested file, if any and if the disk has space. It waits for
+// a concurrent call to finish, because an eager Put relies on having the file afterwards.
 func (j *Journal) Preallocate() {
 	j.creating <- struct{}{}
 	defer func() { <-j.creating }()
@@ -56,7 +54,7 @@ func (j *Journal) Preallocate() {
 	wanted := j.wanted
 	j.wanted = false
 	if wanted {
-		j.created++ // nobody else takes the name
+		j.created++ // reserves the name
 	}
 	j.mu.Unlock()
 	if !wanted {
@@ -76,8 +74,7 @@ func (j *Journal) Preallocate() {
 	}
 }
 
-// createFile fills a new file. It gets its name when it is whole, so that a file with
-// that name always has a header.
+// createFile fills a new file and then renames it, so that a journal file always has a header.
 func (j *Journal) createFile(slot int) (*file, error) {
 	size := j.o.FileBytes
 	if !j.o.HasSpace(size) {
@@ -86,7 +83,7 @@ func (j *Journal) createFile(slot int) (*file, error) {
 	fsys, dir := j.o.FS, j.o.DataDir+"/"+Dir
 	name := fmt.Sprintf("%s/%06d", dir, slot)
 	if err := fill(fsys, name+vfs.TempSuffix, encodeJournalHeader(j.salt, size), size); err != nil {
-		_ = fsys.Remove(name + vfs.TempSuffix) // its name says that it is garbage
+		_ = fsys.Remove(name + vfs.TempSuffix) // Read ignores leftovers
 		return nil, err
 	}
 	if err := fsys.Rename(name+vfs.TempSuffix, name); err != nil {
@@ -103,8 +100,8 @@ func (j *Journal) createFile(slot int) (*file, error) {
 	return &file{f: f, size: size}, nil
 }
 
-// fill writes a file of zeros behind its header. Blocks that were written once are
-// the file's: a sync of what replaces them writes no metadata, and needs no space.
+// fill writes the header and zeros up to size. With its blocks allocated, overwriting and
+// syncing the file needs no metadata update and no space.
 func fill(fsys vfs.FS, name string, header []byte, size int64) error {
 	f, err := fsys.Create(name)
 	if err != nil {

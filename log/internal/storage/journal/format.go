@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
-// A journal file is a page with a frame, then records, each from the beginning of
-// a page on and as long as it needs. A file never changes its size: what is not
-// written yet is zero, or what an earlier use of the file has left. Big endian.
+// A journal file is one page with a frame, followed by page-aligned records. Its size
+// never changes; unwritten space holds zeros or stale records. All integers are big
+// endian.
 //
 // Payload of the frame, kind JRNL:
 //
@@ -38,7 +38,7 @@ import (
 //	33  length       uint32  of the batches
 //	37  batches      as they are in the segment
 const (
-	kindJournal   = "JRNL" // truth: what is acknowledged and in no segment yet
+	kindJournal   = "JRNL" // authoritative: acknowledged data that no synced segment has
 	PageSize      = 4096
 	recordMagic   = "MJRN"
 	recordHeader  = 40
@@ -48,14 +48,14 @@ const (
 	maxRecord = 8 << 20
 )
 
-// entryKind is what a journal entry says about a log.
+// entryKind is the type of an entry.
 type entryKind uint8
 
 const (
-	// entryBatches were appended.
+	// entryBatches carries appended batches.
 	entryBatches entryKind = 1
-	// entryVoid voids all earlier entries of the log: they are in its segments, or
-	// were cut off these, or the log was deleted.
+	// entryVoid cancels all earlier entries of the log, because they are in its segments,
+	// were truncated, or the log was deleted.
 	entryVoid entryKind = 2
 )
 
@@ -85,8 +85,8 @@ type recordHead struct {
 	round, oldest uint64
 }
 
-// finalizeRecord fills in the header of a record, whose first recordHeader bytes are
-// room for it, and pads it to whole pages.
+// finalizeRecord writes the header into the first recordHeader bytes of b and pads b to
+// whole pages.
 func finalizeRecord(b []byte, h recordHead) []byte {
 	h.length = uint32(len(b) - recordHeader)
 	copy(b, recordMagic)
@@ -101,11 +101,11 @@ func finalizeRecord(b []byte, h recordHead) []byte {
 
 var zeroPage [PageSize]byte
 
-// inPages is a size, rounded up.
+// inPages rounds a size up to whole pages.
 func inPages(size int) int64 { return int64(size+PageSize-1) / PageSize * PageSize }
 
-// parseRecordHead reads a header of which nothing is believed but the length, as
-// far as it is possible. ok is false if no record of that salt can begin so.
+// parseRecordHead parses a header whose checksum is not verified yet. ok is false if the
+// magic or salt is wrong or the length is impossible.
 func parseRecordHead(b []byte, salt [8]byte, left int64) (h recordHead, ok bool) {
 	if len(b) < recordHeader || string(b[:4]) != recordMagic || string(b[16:24]) != string(salt[:]) {
 		return h, false
@@ -148,7 +148,7 @@ func walkEntries(payload []byte, count uint32, f func(e journalEntry, at int) er
 	return d.Finish()
 }
 
-// encodeJournalHeader is a file's first page.
+// encodeJournalHeader returns a file's first page.
 func encodeJournalHeader(salt [8]byte, size int64) []byte {
 	payload := binary.BigEndian.AppendUint64(append([]byte(nil), salt[:]...), uint64(size))
 	return append(segment.AppendFrame(nil, kindJournal, payload), make([]byte, PageSize-journalHeader)...)

@@ -18,7 +18,7 @@ func (j *Journal) Hold(id Key, round uint64) {
 	j.mu.Unlock()
 }
 
-// Release ends hold: the directory is gone. Without a hold it does nothing.
+// Release ends a log's Hold, if it has one.
 func (j *Journal) Release(id Key) {
 	j.mu.Lock()
 	_, held := j.held[id]
@@ -29,9 +29,9 @@ func (j *Journal) Release(id Key) {
 	}
 }
 
-// Advance is the oldest of some rounds and of those that are held. It does not go below
-// what counts as needed already: a round that a synced record has named as old may be
-// overwritten, and a log that is held now had nothing in it.
+// Advance declares that only held logs need rounds below round, and reports whether
+// Needed rose. Needed never decreases: earlier rounds may already be overwritten, and a
+// log held since then had nothing in them. Calls must not overlap.
 func (j *Journal) Advance(round uint64) bool {
 	j.mu.Lock()
 	for held := range maps.Values(j.held) {

@@ -46,69 +46,63 @@ type Options struct {
 
 // Journal makes many small appends durable with one sync.
 //
-// The simple way syncs every segment that was appended to. A sync costs a disk
-// about the same whatever it covers, so a round over a thousand partitions waits
-// for a thousand of them. The journal is a few files, filled once and then
-// overwritten for ever: a round's appends, whatever their partitions, are one
-// record in it, and one sync without any metadata makes them durable. Their
-// segments are written at append time as always, only not synced; that follows (see
-// settler). After a crash replay puts back what the segments have lost, before any
+// A sync costs about the same regardless of size, so syncing each segment makes a commit
+// round over a thousand partitions wait for a thousand syncs. The journal is a few
+// preallocated files, overwritten in rotation. All appends of a round form one record,
+// made durable by one sync with no metadata update. Segments are still written at append
+// time but synced later. After a crash, replay restores what they lost before any
 // partition opens.
 //
-//  1. What counts as durable is in a synced segment or in a record of a round that
-//     replay still reads. A record is written by the commit loop alone, and the next
-//     one not before it is synced.
-//  2. An entry says where its log ended before. Everything below that was durable
-//     when its round ended: so a log that ends before its first entry lost what was
-//     durable, unless the entry is of the last round, which may never have ended.
-//  3. A record names the oldest round that replay needs: no log has an entry below
-//     it that is not in a synced segment. Records are numbered without a gap, so
-//     that one that is missing, from there to the last, is noticed.
+//  1. Durable data is in a synced segment or in a record that replay still reads. One
+//     goroutine writes the records, and syncs each before it writes the next.
+//  2. An entry carries its log's previous end offset, which was durable when the round
+//     ended. A log that ends below its first entry has therefore lost durable data,
+//     unless the entry is in the last round, which may not have ended.
+//  3. Each record names the oldest round that replay needs; all earlier entries are in
+//     synced segments. Rounds are numbered consecutively, so a missing one is detected.
 //  4. A file is overwritten only when all rounds in it lie below the oldest one that
 //     a synced record names.
-//  5. Nothing but appends changes what an entry says. Whatever else changes a log's
-//     end (truncation, reset, deletion) first has its segments hold all that counts,
-//     and then writes, synced, an entry that voids the earlier ones; deletion, where
-//     nothing counts, after the directory has lost its name, and until then the rounds
-//     that the log needs stay (see hold).
-//  6. The journal never has to be there. A round that finds no room in it syncs
-//     segments, as without it; so a full disk takes nothing from anybody.
-//  7. Bytes of clients cannot be taken for a record: its header has a salt that
-//     nobody outside of the process knows.
-//  8. It is empty after a clean shutdown and once it is replayed, which happens as
-//     one rename of the directory.
+//  5. Before a truncation or reset, the caller syncs the log's segments and then durably
+//     voids its entries. A deletion voids them after renaming the directory, and holds
+//     the log's rounds until then (see Hold).
+//  6. The journal is optional. A round that does not fit syncs its segments instead, so a
+//     full disk costs no durability.
+//  7. Client data cannot pass for a record, because headers carry a secret per-process salt.
+//  8. The journal is empty after a clean shutdown and after replay. One directory rename
+//     empties it.
 type Journal struct {
 	o       Options
 	salt    [8]byte
 	written atomic.Int64 // bytes of all records
 
-	// Of the commit loop.
+	// Owned by the writing goroutine, the only caller of Put, Complete, MarkLive, IsLive,
+	// Round and Disabled.
 	active        *file
 	files         []*file
 	round         uint64         // of the record written last
-	writtenOldest uint64         // the oldest round, as the record put last names it
-	oldest        uint64         // as a synced record names it: rounds below it are void
-	marked        uint64         // the last round that mark wrote: it has no entries
+	writtenOldest uint64         // oldest needed round in the last record written
+	oldest        uint64         // the same in the last synced record; earlier rounds are obsolete
+	marked        uint64         // round of the last mark (see writeMark)
 	live          map[Key]uint64 // the last round that has an entry of a log
-	disabled      bool           // overwriting failed for lack of space: not to be used
-	firstRounds   []uint64       // the first rounds in the files used last, the active one at the end
+	disabled      bool           // an overwrite failed for lack of space
+	firstRounds   []uint64       // first round of each recent file, the active file last
 
-	due    atomic.Uint64 // the segments of rounds below it are to be synced now
-	done   atomic.Uint64 // the last round whose effect on its logs is complete
-	needed atomic.Uint64 // no log needs a round below it; set by the settler
+	due    atomic.Uint64 // see Due
+	done   atomic.Uint64 // see Completed
+	needed atomic.Uint64 // see Needed
 
 	creating chan struct{} // held while a file is created
 
 	mu      sync.Mutex
 	spare   *file     // guarded by mu: filled and not used yet
-	created int       // guarded by mu: files there are
-	wanted  bool      // guarded by mu: the loop will need another file
-	failed  time.Time // guarded by mu: when there was no room for one
+	created int       // guarded by mu: number of files
+	wanted  bool      // guarded by mu: another file was requested
+	failed  time.Time // guarded by mu: when creating a file last failed
 
-	held map[Key]uint64 // guarded by mu: see hold
+	held map[Key]uint64 // guarded by mu: see Hold
 }
 
-// file is a file of a fixed size.
+// file is one fixed-size journal file.
 type file struct {
 	f    vfs.File
 	size int64
@@ -136,8 +130,8 @@ func (j *Journal) WrittenBytes() int64 { return j.written.Load() }
 // MarkLive notes that the last record written has batches of a log; see IsLive.
 func (j *Journal) MarkLive(id Key) { j.live[id] = j.round }
 
-// Put writes a record, without syncing it. ok is false if there is no room: the
-// round does without the journal.
+// Put writes a record without syncing it. ok is false if the journal has no space; the
+// caller then syncs the segments instead.
 func (j *Journal) Put(rec *Record) (ok bool, err error) {
 	if j.disabled || !j.ensureSpace(inPages(len(rec.buf))) {
 		return false, nil
@@ -157,17 +151,16 @@ func (j *Journal) Put(rec *Record) (ok bool, err error) {
 	return true, nil
 }
 
-// disable ends the use of a journal that cannot be overwritten: file systems that copy on
-// write need space for it. What is there now is neither synced nor sure not to be; so
-// nothing may follow it.
+// disable stops using a journal after a failed overwrite, as on a full copy-on-write file
+// system. The record may or may not reach the disk, so no other may follow it.
 func (j *Journal) disable(err error) {
 	j.disabled = true
 	j.o.Logger.Warn("the journal cannot be overwritten, as on a full disk that copies on write; segments are synced instead until the next start",
 		"dir", j.o.DataDir, "error", err)
 }
 
-// oldestNeeded is the oldest round that replay needs. A mark is not needed once there is a
-// record after it: its file may be begun anew at once, before the settler knows of it.
+// oldestNeeded returns the oldest round that replay needs. It skips a mark, whose file
+// can be reused immediately, before the next Advance.
 func (j *Journal) oldestNeeded() uint64 {
 	needed := j.needed.Load()
 	if needed == j.marked {
@@ -176,8 +169,8 @@ func (j *Journal) oldestNeeded() uint64 {
 	return needed
 }
 
-// Sync makes the record durable that was put last. It may run beside the syncs of
-// segments; the loop calls synced after all of them.
+// Sync makes the last record durable. It may run in parallel with the round's segment
+// syncs; call Complete after all of them.
 func (j *Journal) Sync() error {
 	if err := j.active.f.SyncData(); err != nil {
 		return fmt.Errorf("sync journal: %w", err)
@@ -185,15 +178,14 @@ func (j *Journal) Sync() error {
 	return nil
 }
 
-// Complete is told that the record is durable and its logs know: what it names as old
-// is void for good.
+// Complete ends the round once its record is durable and applied to the logs. Rounds
+// below the oldest that the record names are now obsolete.
 func (j *Journal) Complete() {
 	j.oldest = j.writtenOldest
 	j.done.Store(j.round)
 }
 
-// ensureSpace makes sure that the active file has room for a record, and goes on to
-// another file if need be.
+// ensureSpace reports whether a record fits the active file, rotating first if necessary.
 func (j *Journal) ensureSpace(size int64) bool {
 	a := j.active
 	if a == nil || a.pos+size > a.size-PageSize {
@@ -207,7 +199,7 @@ func (j *Journal) ensureSpace(size int64) bool {
 	return a.pos+size <= a.size-PageSize
 }
 
-// rotate makes another file the active one: a used one that is void, or a new one.
+// rotate switches to a reusable or new file and reports whether there was one.
 func (j *Journal) rotate() bool {
 	f := j.reusableFile()
 	if f == nil {
@@ -219,8 +211,8 @@ func (j *Journal) rotate() bool {
 	}
 	f.pos = PageSize
 	j.active = f
-	// Half of the files may wait: the longer, the more rounds one sync of a segment
-	// serves. The others are due, so that there is always one to go on with.
+	// The newer half of the files can wait, so that one segment sync covers more rounds. The
+	// older half is due, so that a reusable file is always ready.
 	j.firstRounds = append(j.firstRounds, j.round+1)
 	if wait := j.o.Files / 2; len(j.firstRounds) > wait {
 		j.firstRounds = slices.Clone(j.firstRounds[len(j.firstRounds)-wait:])
@@ -235,8 +227,8 @@ func (j *Journal) rotate() bool {
 	return true
 }
 
-// reusableFile finds a file that replay does not need; the active one only if there is no
-// other: it is full, so that it can be begun anew.
+// reusableFile returns a file that replay does not need, or nil. It picks the full active
+// file only if there is no other.
 func (j *Journal) reusableFile() *file {
 	needed := j.needed.Load()
 	free := j.active
@@ -251,9 +243,9 @@ func (j *Journal) reusableFile() *file {
 	return free
 }
 
-// writeMark has a synced record name the oldest round, in the last page of the active
-// file, which it leaves full. Records of rounds do not use that page, so that a
-// journal whose files are all full can still free one.
+// writeMark syncs an empty record that names the oldest needed round, and leaves the
+// active file full. Each file's last page is reserved for this, so that a completely full
+// journal can still free a file.
 func (j *Journal) writeMark() bool {
 	a := j.active
 	if j.disabled || a.pos+PageSize > a.size {
@@ -283,8 +275,8 @@ func (j *Journal) writeMark() bool {
 // IsLive reports whether replay would find entries of a log.
 func (j *Journal) IsLive(id Key) bool { return j.live[id] >= j.oldest }
 
-// Close closes the files and, if everything in them is in segments now, leaves an
-// empty journal behind.
+// Close closes the files. If flushed is set, all entries are in synced segments, and it
+// clears the journal.
 func (j *Journal) Close(flushed bool) error {
 	j.mu.Lock()
 	files := j.files
@@ -294,7 +286,7 @@ func (j *Journal) Close(flushed bool) error {
 	j.files, j.active, j.spare = nil, nil, nil
 	j.mu.Unlock()
 	for _, f := range files {
-		_ = f.f.Close() // what counts is synced
+		_ = f.f.Close() // acknowledged records are already synced
 	}
 	if !flushed {
 		return nil
@@ -302,7 +294,7 @@ func (j *Journal) Close(flushed bool) error {
 	return Clear(j.o.FS, j.o.DataDir)
 }
 
-// Clear empties the journal: it is there as a whole or not at all.
+// Clear atomically empties the journal in a data directory.
 func Clear(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir + "/" + Dir)
 	if err != nil || len(names) == 0 {

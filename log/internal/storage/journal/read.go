@@ -14,17 +14,17 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Entry is an entry of a journal that is replayed: where its batches stand.
+// Entry locates one append in the journal, for replay.
 type Entry struct {
 	file        vfs.File
 	pos         int64
 	size        int
-	Base        int64 // where the log ended before it
-	End         int64 // where it ended after it
-	InLastRound bool  // of the last round, which may not have ended
+	Base        int64 // log end before the append
+	End         int64 // log end after it
+	InLastRound bool  // the last round may not have completed
 }
 
-// Read is the batches.
+// Read returns the entry's batches.
 func (e *Entry) Read() ([]byte, error) {
 	b := make([]byte, e.size)
 	if n, err := e.file.ReadAt(b, e.pos); n < len(b) {
@@ -33,7 +33,7 @@ func (e *Entry) Read() ([]byte, error) {
 	return b, nil
 }
 
-// Contents is what a crash has left in the journal.
+// Contents holds the entries to replay, by log. It must be closed.
 type Contents struct {
 	dir     string
 	files   []vfs.File
@@ -42,7 +42,7 @@ type Contents struct {
 	Logs    map[Key][]Entry
 }
 
-// storedRecord is a whole record in one of the files.
+// storedRecord locates an intact record.
 type storedRecord struct {
 	recordHead
 	file vfs.File
@@ -52,15 +52,16 @@ type storedRecord struct {
 // Rounds returns the number of intact records found.
 func (j *Contents) Rounds() int { return len(j.records) }
 
+// Close closes the files; the entries can no longer be read.
 func (j *Contents) Close() {
 	for _, f := range j.files {
-		_ = f.Close() // it was only read
+		_ = f.Close() // read-only
 	}
 }
 
-// Read finds what is to be replayed, log by log. What a crash may leave is
-// a last record that is torn or missing, and files that were not finished. Anything
-// else is damage to what was acknowledged, and refuses the start.
+// Read returns the entries to replay in a data directory. It tolerates what a crash can
+// leave: a torn or missing last record, and unfinished files. Anything else affects
+// acknowledged data and returns segment.ErrDamaged or segment.ErrNewer.
 func Read(fsys vfs.FS, dir string) (*Contents, error) {
 	j := &Contents{dir: dir, Logs: map[Key][]Entry{}}
 	names, err := fsys.List(dir + "/" + Dir)
@@ -89,8 +90,8 @@ func Read(fsys vfs.FS, dir string) (*Contents, error) {
 	return j, nil
 }
 
-// readFile finds the whole records of a file. It looks at every page, so that what
-// follows a damaged record is seen.
+// readFile collects a file's intact records. It tries every page, so it also finds those
+// after a damaged record.
 func (j *Contents) readFile(fsys vfs.FS, name string) error {
 	f, err := fsys.Open(j.dir + "/" + Dir + "/" + name)
 	if err != nil {
@@ -146,8 +147,7 @@ func (j *Contents) scan(f vfs.File, size int64) error {
 	return nil
 }
 
-// order puts the records that are needed in the order of their rounds, and checks
-// that none is missing.
+// order processes the needed records by round and checks that none is missing.
 func (j *Contents) order() error {
 	slices.SortFunc(j.records, func(a, b storedRecord) int { return cmp.Compare(a.round, b.round) })
 	if len(j.records) == 0 {
@@ -174,7 +174,7 @@ func (j *Contents) order() error {
 	return nil
 }
 
-// addEntries sorts a record's entries by log.
+// addEntries groups a record's entries by log.
 func (j *Contents) addEntries(r *storedRecord, last bool) error {
 	payload := make([]byte, r.length)
 	if n, err := r.file.ReadAt(payload, r.pos); n < len(payload) {
@@ -195,7 +195,7 @@ func (j *Contents) addEntries(r *storedRecord, last bool) error {
 	return nil
 }
 
-// end checks an entry's batches and is the offset after them.
+// end validates an entry's batches and returns the offset after them.
 func (e *journalEntry) end() (end int64, err error) {
 	end = e.base
 	for rest := e.batches; len(rest) > 0; {

@@ -17,7 +17,7 @@ func (k Key) String() string {
 	return uuid.UUID(k.TopicID).String() + "/" + strconv.Itoa(int(k.Partition))
 }
 
-// Record is the next round's record: room for its header, then entries.
+// Record collects the entries of one round. The zero value is empty and ready to use.
 type Record struct {
 	buf   []byte
 	count uint32
@@ -43,7 +43,7 @@ func (r *Record) SizeWith(batches []byte) int { return len(r.buf) + entryHeader 
 // Cap returns the capacity of the record's buffer.
 func (r *Record) Cap() int { return cap(r.buf) }
 
-// Reset empties it and keeps its memory.
+// Reset empties the record and keeps its buffer.
 func (r *Record) Reset() {
 	r.buf, r.count = r.buf[:0], 0
 }
@@ -57,15 +57,15 @@ func (r *Record) entry(kind entryKind, id Key, epoch int32, base int64, size int
 	r.count++
 }
 
-// Remove takes out all entries of some logs.
+// Remove deletes all entries of the given logs.
 func (r *Record) Remove(logs map[Key]bool) {
 	if r.count == 0 {
 		return
 	}
 	payload, count := r.buf[recordHeader:], r.count
 	r.buf, r.count = r.buf[:recordHeader], 0
-	// They are moved to the front of the memory they are read from.
-	_ = walkEntries(payload, count, func(e journalEntry, at int) error { // they are our own
+	// Compact the buffer in place.
+	_ = walkEntries(payload, count, func(e journalEntry, at int) error { // we encoded them, so they parse
 		if !logs[e.log] {
 			r.buf = append(r.buf, payload[at-entryHeader:at+len(e.batches)]...)
 			r.count++

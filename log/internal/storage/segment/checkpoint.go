@@ -5,19 +5,18 @@ import (
 	"fmt"
 )
 
-// Checkpoint is what is known durable, and everything in memory that describes it,
-// so that recovery reads only what was appended after it. It is a cache: without
-// it recovery reads more.
+// Checkpoint is a log's in-memory state at a durable offset, so that recovery scans only
+// later appends. It is a cache: without it recovery scans more.
 type Checkpoint struct {
 	End       int64  // everything below is on the disk
-	Segments  []Info // the last one as it was at end, the others finished
+	Segments  []Info // the last is the active segment as of End
 	Index     *Index
 	Producers []byte // payload of a snapshot
 }
 
 const manifestBytes = 8 + 8 + 4 + 8 + 8 + 8 + 4
 
-// Encode is the payload of the file checkpoint:
+// Encode returns the payload of the file checkpoint:
 //
 //	end offset  int64
 //	segments    uint32
@@ -78,4 +77,5 @@ func DecodeCheckpoint(payload []byte) (*Checkpoint, error) {
 	return c, nil
 }
 
+// Last returns the active segment.
 func (c *Checkpoint) Last() *Info { return &c.Segments[len(c.Segments)-1] }

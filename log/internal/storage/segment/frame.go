@@ -29,28 +29,30 @@ const (
 	maxFrame = 256 << 20
 )
 
-// The kinds of frames. Truth refuses the start if it is damaged or newer than
-// this program; a cache is set aside and rebuilt.
+// Frame kinds. An authoritative file that is damaged or too new prevents opening; a cache
+// is quarantined and rebuilt.
 const (
-	KindNode       = "NODE" // truth: whose directory this is
-	KindClean      = "CLEN" // truth: the previous shutdown was clean
-	KindEpochs     = "EPOC" // truth: leader epochs
-	KindStart      = "STRT" // truth: log start
+	KindNode       = "NODE" // authoritative: the directory's identity
+	KindClean      = "CLEN" // authoritative: the previous shutdown was clean
+	KindEpochs     = "EPOC" // authoritative: leader epochs
+	KindStart      = "STRT" // authoritative: log start
 	KindCheckpoint = "CKPT" // cache
 	KindIndex      = "INDX" // cache
 	KindTimes      = "TIME" // cache
 	KindAborted    = "ABRT" // cache
 	KindProducers  = "PROD" // cache
-	KindDurable    = "DURE" // truth: the durable end of a damaged log
-	KindSwap       = "SWAP" // truth while it is there: a compacted segment takes its place
+	KindDurable    = "DURE" // authoritative: the durable end of a damaged log
+	KindSwap       = "SWAP" // authoritative: a segment swap in progress
 	KindCleaner    = "CLNR" // cache
 )
 
 // formatVersion is the version of every payload so far.
 const formatVersion = 1
 
+// Castagnoli is the CRC-32C table of all formats.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// Errors for a file that cannot be decoded.
 var (
 	ErrDamaged = errors.New("damaged file")
 	ErrNewer   = errors.New("written by a newer version of millrace")
@@ -59,7 +61,7 @@ var (
 // IsUndecodable reports whether err is about a file's contents rather than about I/O.
 func IsUndecodable(err error) bool { return errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewer) }
 
-// AppendFrame wraps a payload.
+// AppendFrame appends a framed payload to dst.
 func AppendFrame(dst []byte, kind string, payload []byte) []byte {
 	at := len(dst)
 	dst = append(dst, frameMagic...)
@@ -72,8 +74,8 @@ func AppendFrame(dst []byte, kind string, payload []byte) []byte {
 	return append(dst, payload...)
 }
 
-// ParseFrame unwraps one. The version is looked at before the checksum, which a
-// newer format may compute differently.
+// ParseFrame returns a frame's payload. It checks the version before the checksum, which
+// a newer format may compute differently.
 func ParseFrame(b []byte, kind string) ([]byte, error) {
 	if len(b) < FrameHeaderSize || string(b[:8]) != frameMagic || string(b[8:12]) != kind {
 		return nil, fmt.Errorf("%w: not a file of kind %s", ErrDamaged, kind)
@@ -97,7 +99,7 @@ func WriteFrame(fsys vfs.FS, name, kind string, payload []byte) error {
 	return vfs.WriteFile(fsys, name, AppendFrame(nil, kind, payload))
 }
 
-// ReadFrame is the payload of a file, nil without an error if there is none.
+// ReadFrame returns a file's payload, or nil and no error if the file does not exist.
 func ReadFrame(fsys vfs.FS, name, kind string) ([]byte, error) {
 	b, err := vfs.ReadFile(fsys, name, maxFrame)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,13 +118,14 @@ func ReadFrame(fsys vfs.FS, name, kind string) ([]byte, error) {
 	return payload, nil
 }
 
-// Decoder reads the fields of a payload; after the first that is missing,
-// everything is zero and err says so.
+// Decoder reads big-endian fields from Rest. After the first error, kept in Err, all
+// reads return zero.
 type Decoder struct {
 	Rest []byte
 	Err  error
 }
 
+// Take reads n bytes.
 func (d *Decoder) Take(n int) []byte {
 	if d.Err != nil || n < 0 || n > len(d.Rest) {
 		if d.Err == nil {
@@ -135,22 +138,28 @@ func (d *Decoder) Take(n int) []byte {
 	return p
 }
 
+// Uint8 reads one byte.
 func (d *Decoder) Uint8() uint8 { return d.Take(1)[0] }
 
+// Int16 reads two bytes.
 func (d *Decoder) Int16() int16 { return int16(binary.BigEndian.Uint16(d.Take(2))) }
 
+// Uint32 reads four bytes.
 func (d *Decoder) Uint32() uint32 { return binary.BigEndian.Uint32(d.Take(4)) }
 
+// Int32 reads four bytes.
 func (d *Decoder) Int32() int32 { return int32(d.Uint32()) }
 
+// Int64 reads eight bytes.
 func (d *Decoder) Int64() int64 { return int64(binary.BigEndian.Uint64(d.Take(8))) }
 
+// UUID reads sixteen bytes.
 func (d *Decoder) UUID() (id [16]byte) {
 	copy(id[:], d.Take(16))
 	return id
 }
 
-// Count reads a number of entries and refuses one that the rest cannot hold.
+// Count reads an entry count and fails if the remaining bytes cannot hold that many.
 func (d *Decoder) Count(entryBytes int) int {
 	n := d.Uint32()
 	if d.Err == nil && uint64(n)*uint64(entryBytes) > uint64(len(d.Rest)) {
@@ -162,7 +171,7 @@ func (d *Decoder) Count(entryBytes int) int {
 	return int(n)
 }
 
-// Finish is the error of the whole payload, which must be used up.
+// Finish returns the first error, or an error if bytes remain.
 func (d *Decoder) Finish() error {
 	if d.Err == nil && len(d.Rest) > 0 {
 		d.Err = fmt.Errorf("%w: %d bytes too many", ErrDamaged, len(d.Rest))

@@ -8,13 +8,13 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// OffsetEntry says at which byte of a segment a batch begins.
+// OffsetEntry maps a batch's offset to its position in the segment.
 type OffsetEntry struct {
-	Rel uint32 // base offset of the batch, less the segment's
+	Rel uint32 // base offset of the batch, relative to the segment's
 	Pos uint32
 }
 
-// TimeEntry says that all records before a batch have timestamps up to max.
+// TimeEntry records the highest timestamp before the batch at relative offset Rel.
 type TimeEntry struct {
 	MaxMs int64
 	Rel   uint32
@@ -28,17 +28,15 @@ type AbortedEntry struct {
 	Stable     int64 // last stable offset right after the marker
 }
 
-// Index finds records in a segment. An entry for every batch would be exact
-// and, at 200 bytes a batch, five million of them in a segment; so there is one
-// for every IndexInterval bytes, and the headers in between are walked. Times are
-// asked for less often, and have an entry with every fourth.
+// Index is a segment's sparse index. An entry per batch would mean five million entries
+// at 200 bytes a batch, so there is one per index interval, and readers walk the headers
+// in between. Time lookups are rarer and get an entry for every fourth.
 //
 //  1. The first entry is that of the segment's first batch, and every entry points
 //     at the first byte of a batch.
-//  2. Between two entries batches begin at most interval bytes apart from the
-//     first of them.
-//  3. Slices are only appended to, and replaced where entries are removed; so who
-//     has a slice may read it while the log is written.
+//  2. Every batch starts within one interval of the preceding entry.
+//  3. The slices are appended to or replaced, never edited, so a reader can use a copy of
+//     the Index during appends.
 type Index struct {
 	Offsets []OffsetEntry
 	Times   []TimeEntry
@@ -49,9 +47,10 @@ type Index struct {
 	MaxRel uint32
 }
 
+// NewIndex returns an empty index.
 func NewIndex() *Index { return &Index{MaxMs: -1} }
 
-// Add takes the batch at pos, after all before it.
+// Add indexes the batch at pos. Batches must be added in order.
 func (x *Index) Add(h *record.Header, base, pos, interval int64) {
 	rel := uint32(h.BaseOffset - base)
 	if n := len(x.Offsets); n == 0 || pos-int64(x.Offsets[n-1].Pos) >= interval {
@@ -65,8 +64,8 @@ func (x *Index) Add(h *record.Header, base, pos, interval int64) {
 	}
 }
 
-// FloorOffset is the last entry at or before an offset, and where it is. The zero entry
-// stands for an empty index.
+// FloorOffset returns the last entry at or before a relative offset and its index, or the
+// zero entry and -1.
 func FloorOffset(entries []OffsetEntry, rel int64) (e OffsetEntry, i int) {
 	i = sort.Search(len(entries), func(i int) bool { return int64(entries[i].Rel) > rel }) - 1
 	if i < 0 {
@@ -75,8 +74,8 @@ func FloorOffset(entries []OffsetEntry, rel int64) (e OffsetEntry, i int) {
 	return entries[i], i
 }
 
-// SearchFrom is the relative offset at which a search for a timestamp has to begin:
-// everything before it is older.
+// SearchFrom returns the relative offset at which to start searching for a timestamp; all
+// earlier records are older.
 func (x *Index) SearchFrom(timestampMs int64) uint32 {
 	i := sort.Search(len(x.Times), func(i int) bool { return x.Times[i].MaxMs >= timestampMs }) - 1
 	if i < 0 {
@@ -85,7 +84,7 @@ func (x *Index) SearchFrom(timestampMs int64) uint32 {
 	return x.Times[i].Rel
 }
 
-// EncodeOffsets is the payload of an .index file, which also sums up the segment:
+// EncodeOffsets returns the payload of an .index file, which also summarizes the segment:
 //
 //	base offset     int64
 //	end offset      int64   of the next segment
@@ -106,6 +105,7 @@ func (x *Index) EncodeOffsets(s *Info) []byte {
 	return x.AppendOffsets(b)
 }
 
+// AppendOffsets appends the count and the offset entries.
 func (x *Index) AppendOffsets(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(x.Offsets)))
 	for _, e := range x.Offsets {
@@ -115,7 +115,7 @@ func (x *Index) AppendOffsets(b []byte) []byte {
 	return b
 }
 
-// AppendTimes is the payload of a .timeindex file:
+// AppendTimes appends the payload of a .timeindex file:
 //
 //	count  uint32
 //	count times: timestamp int64, offset less base uint32
@@ -128,7 +128,7 @@ func (x *Index) AppendTimes(b []byte) []byte {
 	return b
 }
 
-// AppendAborted is the payload of a .txnindex file:
+// AppendAborted appends the payload of a .txnindex file:
 //
 //	count  uint32
 //	count times: producer id, first offset, marker offset, stable offset, int64 each
@@ -142,8 +142,8 @@ func (x *Index) AppendAborted(b []byte) []byte {
 	return b
 }
 
-// DecodeOffsets reads an .index payload for a segment of known base, end and size;
-// an index of anything else is not this one's.
+// DecodeOffsets parses an .index payload and checks that it matches the base, end and
+// size of s.
 func (x *Index) DecodeOffsets(payload []byte, s *Info) (aborted int, err error) {
 	d := Decoder{Rest: payload}
 	base, end, size := d.Int64(), d.Int64(), int64(d.Uint32())
@@ -160,8 +160,8 @@ func (x *Index) DecodeOffsets(payload []byte, s *Info) (aborted int, err error) 
 	return aborted, nil
 }
 
-// ReadOffsets refuses entries that do not rise or lie outside the segment: a wrong
-// position would be found out, but as damage of the segment.
+// ReadOffsets decodes the offset entries. It rejects unordered or out-of-range ones,
+// which a read would later mistake for damage to the segment.
 func (x *Index) ReadOffsets(d *Decoder, size int64) {
 	x.Offsets = make([]OffsetEntry, d.Count(8))
 	for i := range x.Offsets {
@@ -177,6 +177,7 @@ func (x *Index) ReadOffsets(d *Decoder, size int64) {
 	}
 }
 
+// ReadTimes decodes what AppendTimes wrote.
 func (x *Index) ReadTimes(d *Decoder) {
 	x.Times = make([]TimeEntry, d.Count(12))
 	for i := range x.Times {
@@ -187,6 +188,7 @@ func (x *Index) ReadTimes(d *Decoder) {
 	}
 }
 
+// ReadAborted decodes what AppendAborted wrote.
 func (x *Index) ReadAborted(d *Decoder) {
 	x.Aborted = make([]AbortedEntry, d.Count(32))
 	for i := range x.Aborted {

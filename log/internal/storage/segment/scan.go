@@ -10,31 +10,30 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// ErrBadBatch is a place in a segment where no whole batch is, as opposed to a disk
-// that cannot be read.
+// ErrBadBatch reports bytes that are not a valid batch, as opposed to an I/O error.
 var ErrBadBatch = errors.New("no record batch")
 
-// Scanner walks the batches of a segment from front to back and checks each one.
-// Its memory does not depend on what the file says: a batch goes through the
-// checksum in pieces, because its length may be a flipped bit.
+// Scanner reads and verifies a segment's batches in order. It checksums in chunks, so a
+// corrupt length cannot make it allocate.
 type Scanner struct {
 	f          io.ReaderAt
 	Pos        int64 // of the next batch
 	size       int64 // of the file
 	NextOffset int64 // the lowest offset the next batch may have
 
-	buf   []byte // what was read of the file, ahead of pos
+	buf   []byte // read-ahead buffer
 	bufAt int64  // position of buf[0]
-	spare []byte // a batch that is not whole in buf, see bytes
+	spare []byte // holds a batch that buf has only in part; see Bytes
 }
 
 const scanBuffer = 256 << 10
 
+// NewScanner scans f from pos to size, expecting offsets of at least next.
 func NewScanner(f io.ReaderAt, pos, size, next int64) *Scanner {
 	return &Scanner{f: f, Pos: pos, size: size, NextOffset: next, buf: make([]byte, 0, max(min(scanBuffer, size-pos), 0)), bufAt: pos}
 }
 
-// at is n bytes at a position, n up to scanBuffer.
+// at returns n bytes at a position, n up to scanBuffer.
 func (s *Scanner) at(pos int64, n int) ([]byte, error) {
 	if pos < s.bufAt || pos+int64(n) > s.bufAt+int64(len(s.buf)) {
 		want := min(int64(cap(s.buf)), s.size-pos)
@@ -50,9 +49,8 @@ func (s *Scanner) at(pos int64, n int) ([]byte, error) {
 	return s.buf[pos-s.bufAt:][:n], nil
 }
 
-// Next is the next batch's header, and what it says if it is a marker. io.EOF is
-// the end of the file, ErrBadBatch bytes that are no batch, at s.pos; other errors are
-// the disk's.
+// Next returns the next batch's header and, for a control batch, its marker. The error is
+// io.EOF at the end, ErrBadBatch for invalid bytes at s.Pos, or an I/O error.
 func (s *Scanner) Next() (h record.Header, marker record.Control, err error) {
 	if s.Pos == s.size {
 		return h, marker, io.EOF
@@ -89,8 +87,7 @@ func (s *Scanner) Next() (h record.Header, marker record.Control, err error) {
 	return h, marker, nil
 }
 
-// Bytes is the batch at a position that batch has just read, in the scanner's memory:
-// it is valid until the next call.
+// Bytes returns the batch that Next just read at pos. The slice is valid until the next call.
 func (s *Scanner) Bytes(pos int64, size int) ([]byte, error) {
 	if pos >= s.bufAt && pos+int64(size) <= s.bufAt+int64(len(s.buf)) {
 		return s.buf[pos-s.bufAt:][:size:size], nil
@@ -122,7 +119,7 @@ func (s *Scanner) checksum(h *record.Header) error {
 	return nil
 }
 
-// maxMarker is far above the one small record of a control batch.
+// maxMarker generously bounds a control batch, which has one small record.
 const maxMarker = 4096
 
 func (s *Scanner) marker(h *record.Header) (record.Control, error) {

@@ -31,7 +31,7 @@ type Info struct {
 	Aborted int   // entries in the index of aborted transactions
 }
 
-// Add takes a batch that was appended.
+// Add accounts for an appended batch.
 func (s *Info) Add(end, sizeBytes, maxMs, nowMs int64) {
 	if s.Size == 0 {
 		s.FirstMs = nowMs
@@ -40,8 +40,8 @@ func (s *Info) Add(end, sizeBytes, maxMs, nowMs int64) {
 	s.MaxMs = max(s.MaxMs, maxMs)
 }
 
-// NewestMs is the highest timestamp of a segment's records, but not beyond the clock
-// at its last append: a timestamp in the future must not count for ever.
+// NewestMs returns the highest record timestamp, capped at the time of the last append so
+// that a future timestamp cannot keep a segment forever.
 func (s *Info) NewestMs() int64 {
 	if s.MaxMs >= 0 {
 		return min(s.LastMs, s.MaxMs)

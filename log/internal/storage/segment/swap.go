@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Swap is the payload of the file swap:
+// Swap describes a compacted segment and those it replaces. Its encoding:
 //
 //	base offset  int64   of the new segment and of the first one replaced
 //	end offset   int64
@@ -17,6 +17,7 @@ type Swap struct {
 	Replaced        []int64
 }
 
+// Encode returns the payload of the swap file.
 func (m *Swap) Encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(m.Base))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.End))
@@ -28,6 +29,7 @@ func (m *Swap) Encode() []byte {
 	return b
 }
 
+// DecodeSwap parses and validates what Encode wrote.
 func DecodeSwap(payload []byte) (Swap, error) {
 	d := Decoder{Rest: payload}
 	m := Swap{Base: d.Int64(), End: d.Int64(), Size: int64(d.Uint32())}
