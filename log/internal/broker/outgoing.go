@@ -23,7 +23,7 @@ type outgoing struct {
 	most  int                 // bytes of the next buffer
 }
 
-// Buffer implements storage.Room.
+// Buffer implements storage.Allocator.
 func (o *outgoing) Buffer(size int) []byte {
 	if size > o.most {
 		return nil

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/storage"
 )
 
 // Pending is an append that has its offsets and awaits acknowledgement.
@@ -146,7 +148,7 @@ func (p *Partition) Enqueue(batches []byte, o AppendOptions, done func(Result, e
 	p.mu.Lock()
 	err := p.closed
 	if q := &p.queue; err == nil && (len(q.items) >= maxQueuedAppends || q.bytes+len(batches) > maxQueuedBytes) {
-		err = refuse(kerr.ThrottlingQuotaExceeded, "%s/%d: %d appends wait already", p.name, p.index, len(q.items))
+		err = meta.Errorf(kerr.ThrottlingQuotaExceeded, "%s/%d: %d appends are already queued", p.name, p.index, len(q.items))
 	}
 	if err != nil {
 		p.mu.Unlock()

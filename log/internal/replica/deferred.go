@@ -57,6 +57,6 @@ func (m *Manager) markOpened() {
 	}
 	err := m.o.Meta.MarkOpened(context.Background(), meta.MarkOpened{NodeID: m.o.NodeID, BrokerEpoch: m.broker.Epoch, Partitions: opened})
 	if err != nil {
-		m.o.Logger.Warn("the metadata does not know yet which partitions have files", "partitions", len(opened), "error", err)
+		m.o.Logger.Warn("cannot record newly opened partitions in the metadata", "partitions", len(opened), "error", err)
 	}
 }

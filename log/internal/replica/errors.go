@@ -2,21 +2,16 @@ package replica
 
 import (
 	"errors"
-	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // errNewEpoch fails an append whose leader epoch ended. The append may still commit.
-var errNewEpoch = refuse(kerr.NotLeaderForPartition, "the leader epoch ended")
-
-// refuse is a reason why a partition does not do what was asked, with Kafka's code.
-func refuse(code *kerr.Error, format string, args ...any) error {
-	return &meta.Error{Code: code, Reason: fmt.Sprintf(format, args...)}
-}
+var errNewEpoch error = meta.Errorf(kerr.NotLeaderForPartition, "the leader epoch ended")
 
 // codes maps storage errors to Kafka error codes. The first match wins.
 var codes = []struct {

@@ -162,7 +162,7 @@ func (m *Manager) Partition(id meta.ID, index int32) (*Partition, error) {
 			return p, nil
 		}
 		if err := t.failed[index]; err != nil {
-			return nil, refuse(kerr.KafkaStorageError, "%s/%d is out of service: %v", t.image.Name, index, err)
+			return nil, meta.Errorf(kerr.KafkaStorageError, "%s/%d is out of service: %v", t.image.Name, index, err)
 		}
 	}
 	return nil, m.notOpenError(id, index)
@@ -173,20 +173,20 @@ func (m *Manager) notOpenError(id meta.ID, index int32) error {
 	t := m.o.Meta.Image().Topic(id)
 	switch {
 	case m.closed:
-		return refuse(kerr.NotLeaderForPartition, "the node is closing")
+		return meta.Errorf(kerr.NotLeaderForPartition, "the node is closing")
 	case t == nil:
-		return refuse(kerr.UnknownTopicID, "no topic has the id %s", id)
+		return meta.Errorf(kerr.UnknownTopicID, "no topic has the id %s", id)
 	case index < 0 || int(index) >= len(t.Partitions):
-		return refuse(kerr.UnknownTopicOrPartition, "topic %q has %d partitions, not number %d", t.Name, len(t.Partitions), index)
+		return meta.Errorf(kerr.UnknownTopicOrPartition, "topic %q has %d partitions, not number %d", t.Name, len(t.Partitions), index)
 	}
-	return refuse(kerr.NotLeaderForPartition, "%s/%d is led by node %d", t.Name, index, t.Partitions[index].Leader)
+	return meta.Errorf(kerr.NotLeaderForPartition, "%s/%d is led by node %d", t.Name, index, t.Partitions[index].Leader)
 }
 
 // PartitionByName is Partition with a topic name instead of an id.
 func (m *Manager) PartitionByName(name string, index int32) (*Partition, error) {
 	t := m.o.Meta.Image().TopicByName(name)
 	if t == nil {
-		return nil, refuse(kerr.UnknownTopicOrPartition, "no topic is named %q", name)
+		return nil, meta.Errorf(kerr.UnknownTopicOrPartition, "no topic is named %q", name)
 	}
 	return m.Partition(t.ID, index)
 }
@@ -201,7 +201,7 @@ func (m *Manager) Sync(ctx context.Context, index uint64) error {
 			return nil
 		}
 		if closed {
-			return refuse(kerr.NotLeaderForPartition, "the node is closing")
+			return meta.Errorf(kerr.NotLeaderForPartition, "the node is closing")
 		}
 		select {
 		case <-moved:
@@ -232,7 +232,7 @@ func (m *Manager) Close(context.Context) error {
 	var errs []error
 	for _, t := range open {
 		for _, p := range t.partitions {
-			p.resign(refuse(kerr.NotLeaderForPartition, "the node is closing"))
+			p.resign(meta.Errorf(kerr.NotLeaderForPartition, "the node is closing"))
 			if err := p.log.Close(); err != nil {
 				errs = append(errs, fmt.Errorf("%s/%d: %w", p.name, p.index, err))
 			}
@@ -246,6 +246,6 @@ func (m *Manager) Close(context.Context) error {
 // that an append or a sync is waiting for.
 func (m *Manager) Fail(cause error) {
 	for _, p := range m.all() {
-		p.resign(refuse(kerr.KafkaStorageError, "%s/%d is out of service: %v", p.name, p.index, cause))
+		p.resign(meta.Errorf(kerr.KafkaStorageError, "%s/%d is out of service: %v", p.name, p.index, cause))
 	}
 }

@@ -132,8 +132,8 @@ func TestUnknownDirectoriesGoToQuarantine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger := meta.ID{0xee}
-	for _, tp := range []storage.TopicPartition{{TopicID: gone.ID}, {TopicID: stranger}, {TopicID: kept.ID, Partition: 9}} {
+	unknown := meta.ID{0xee}
+	for _, tp := range []storage.TopicPartition{{TopicID: gone.ID}, {TopicID: unknown}, {TopicID: kept.ID, Partition: 9}} {
 		if _, err := d.OpenLog(tp.TopicID, tp.Partition, storage.Config{}); err != nil {
 			t.Fatal(err)
 		}

@@ -212,11 +212,11 @@ func (p *Partition) admit(o AppendOptions) error {
 	case p.closed != nil:
 		return p.closed
 	case !leading:
-		return refuse(kerr.NotLeaderForPartition, "%s/%d is not led here yet", p.name, p.index)
+		return meta.Errorf(kerr.NotLeaderForPartition, "%s/%d has no leader on this node yet", p.name, p.index)
 	case o.LeaderEpoch >= 0 && o.LeaderEpoch != epoch:
-		return refuse(kerr.FencedLeaderEpoch, "%s/%d is in leader epoch %d, not %d", p.name, p.index, epoch, o.LeaderEpoch)
+		return meta.Errorf(kerr.FencedLeaderEpoch, "%s/%d is in leader epoch %d, not %d", p.name, p.index, epoch, o.LeaderEpoch)
 	case o.Acks == AcksAll && p.core.TooFewInSync():
-		return refuse(kerr.NotEnoughReplicas, "%s/%d has fewer replicas in sync than min.insync.replicas", p.name, p.index)
+		return meta.Errorf(kerr.NotEnoughReplicas, "%s/%d has fewer replicas in sync than min.insync.replicas", p.name, p.index)
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func TestDeletedTopicEndsWhatWaits(t *testing.T) {
 	}
 }
 
-// TestFailedSyncAcknowledgesNothing lets a sync fail: who waits is told, or waits
+// TestFailedSyncAcknowledgesNothing lets a sync fail: a caller that waits is told, or waits
 // on, but never hears that it is durable, and readers do not see it.
 func TestFailedSyncAcknowledgesNothing(t *testing.T) {
 	disk := vfs.NewMem()

@@ -3,9 +3,11 @@ package replica
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Fetch reads about maxBytes of whole batches visible at iso, starting with the one that
@@ -27,7 +29,7 @@ func (p *Partition) FetchInto(alloc storage.Allocator, offset int64, maxBytes in
 		end = r.LastStable
 	}
 	if offset < r.LogStart || offset > r.HighWatermark && offset > p.log.LogEnd() {
-		return r, refuse(kerr.OffsetOutOfRange, "%s/%d: offset %d, the log has %d to %d", p.name, p.index, offset, r.LogStart, p.log.LogEnd())
+		return r, meta.Errorf(kerr.OffsetOutOfRange, "%s/%d: offset %d, the log has %d to %d", p.name, p.index, offset, r.LogStart, p.log.LogEnd())
 	}
 	select {
 	case <-p.resigned:
@@ -93,7 +95,7 @@ func endOf(batches []byte) int64 {
 	for len(batches) > 0 {
 		h, err := record.ParseHeader(batches)
 		if err != nil {
-			panic(fmt.Sprintf("replica: storage gave a batch that is none: %v", err))
+			panic(fmt.Sprintf("replica: storage returned an invalid batch: %v", err))
 		}
 		end = h.LastOffset() + 1
 		batches = batches[h.Size():]
@@ -145,9 +147,9 @@ func (p *Partition) DeleteRecords(before int64) (int64, error) {
 	}
 	switch {
 	case p.compactOnly.Load():
-		return 0, refuse(kerr.PolicyViolation, "%s/%d: cleanup.policy=compact keeps the last record of each key", p.name, p.index)
+		return 0, meta.Errorf(kerr.PolicyViolation, "%s/%d: cleanup.policy=compact keeps the last record of each key", p.name, p.index)
 	case before < 0 || before > high:
-		return 0, refuse(kerr.OffsetOutOfRange, "%s/%d: cannot delete below %d, the high watermark is %d", p.name, p.index, before, high)
+		return 0, meta.Errorf(kerr.OffsetOutOfRange, "%s/%d: cannot delete below %d, the high watermark is %d", p.name, p.index, before, high)
 	}
 	start, err := p.log.DeleteRecords(before)
 	if err != nil {

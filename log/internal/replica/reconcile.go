@@ -66,11 +66,11 @@ func (m *Manager) removeOrphans(im *meta.Image) error {
 		case im.Partition(id, tp.Partition) != nil:
 		case im.Removed(id):
 			if n := len(deleted); n == 0 || deleted[n-1].ID != tp.TopicID {
-				m.o.Logger.Info("remove what is left of a deleted topic", "topic", id.String())
+				m.o.Logger.Info("removing leftover files of a deleted topic", "topic", id.String())
 				deleted = append(deleted, storage.DeletedTopic{ID: tp.TopicID})
 			}
 		default:
-			err = m.o.Disk.QuarantineLog(tp.TopicID, tp.Partition, "the metadata knows no such partition, nor that it was deleted")
+			err = m.o.Disk.QuarantineLog(tp.TopicID, tp.Partition, "the metadata lists the partition neither as existing nor as deleted")
 		}
 		if err != nil {
 			return err
@@ -111,7 +111,7 @@ func (m *Manager) remove(id meta.ID) {
 		return
 	}
 	for _, p := range t.partitions {
-		p.resign(refuse(kerr.UnknownTopicID, "topic %q was deleted", t.image.Name))
+		p.resign(meta.Errorf(kerr.UnknownTopicID, "topic %q was deleted", t.image.Name))
 	}
 	m.deleter.add(storage.DeletedTopic{ID: id, Partitions: int32(len(t.image.Partitions))})
 	m.o.Logger.Info("topic deleted", "topic", t.image.Name, "id", id.String())

@@ -252,7 +252,7 @@ func checkPosition(h *record.Header, next int64, epoch int32) error {
 	case h.LeaderEpoch < epoch:
 		return fmt.Errorf("%w: leader epoch %d, the log has %d", ErrStaleEpoch, h.LeaderEpoch, epoch)
 	case h.BaseOffset > math.MaxInt64-int64(h.LastOffsetDelta)-1:
-		return fmt.Errorf("%w: no offset is left", ErrOffsetOutOfRange)
+		return fmt.Errorf("%w: offset overflow", ErrOffsetOutOfRange)
 	}
 	return nil
 }

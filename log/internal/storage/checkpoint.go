@@ -243,7 +243,7 @@ func (k *housekeeper) runOnce(now time.Time) {
 	k.d.checkSpaceRecovered()
 	logs := k.take()
 	if err := k.d.saveEpochs(logs, k.quit); err != nil {
-		k.d.o.Logger.Warn("cannot write the leader epochs of idle partitions; the first append to each does", "error", err)
+		k.d.o.Logger.Warn("cannot write the leader epochs of idle partitions; each partition's first append will write them", "error", err)
 	}
 	for _, l := range logs {
 		select {

@@ -411,7 +411,7 @@ func (r *cleanRun) outdate() {
 // TestCleanAgainstAModel appends with several producers, in and outside of
 // transactions, and compacts, truncates, deletes, restarts and crashes in between.
 // After each step a reader that starts anywhere finds the last value of every key, and
-// after a restart every producer goes on where it stopped.
+// after a restart every producer continues where it stopped.
 func TestCleanAgainstAModel(t *testing.T) {
 	rng := randomSource(t)
 	for range 8 {

@@ -152,7 +152,7 @@ func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermar
 	case errors.Is(err, ErrClosed), errors.Is(err, context.Canceled), errors.Is(err, ErrCorrupt), errors.Is(err, ErrFailed):
 		// Expected, or already logged.
 	case errors.Is(err, ErrFull), errors.Is(err, ErrShortage):
-		c.d.o.Logger.Warn("no room to compact, will try again", "log", l.id.String(), "error", err)
+		c.d.o.Logger.Warn("not enough disk space or open files to compact, will try again", "log", l.id.String(), "error", err)
 	default:
 		pause := min(max(2*c.failed[l.id].pause, firstCleanPause), maxCleanPause)
 		c.failed[l.id] = failedCleaning{now.Add(pause), pause}

@@ -113,7 +113,7 @@ func TestFilesAreSyncedSideBySide(t *testing.T) {
 }
 
 // TestSlowDiskDoesNotBlockAppends: while a sync takes a minute, appends and reads
-// go on, but for the second new segment, before which the first has to be synced.
+// continue, except for the second new segment, before which the first has to be synced.
 func TestSlowDiskDoesNotBlockAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()

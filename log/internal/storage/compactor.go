@@ -342,7 +342,7 @@ func (r *recovery) resumeSwap() error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err != nil || info.Size() != m.Size:
-		return r.corrupt(swapFile, fmt.Errorf("%w: it promises a segment at %d of %d bytes, which is not there", segment.ErrDamaged, m.Base, m.Size))
+		return r.corrupt(swapFile, fmt.Errorf("%w: its segment at offset %d (%d bytes) is missing", segment.ErrDamaged, m.Base, m.Size))
 	}
 	return onDisk("finish swap", l.dir.endSwap(&m))
 }

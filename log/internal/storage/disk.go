@@ -100,7 +100,7 @@ func Open(o Options) (*Disk, error) {
 	}
 	o.setDefaults()
 	if err := vfs.MkdirAll(o.FS, o.Dir); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	lock, err := o.FS.Lock(o.Dir + "/" + lockFile)
 	if errors.Is(err, vfs.ErrLocked) {
@@ -215,7 +215,7 @@ func (d *Disk) fail(cause error) error {
 	err := fmt.Errorf("%w: %s: %w: restart the node after checking the disk", ErrFailed, d.o.Dir, cause)
 	d.failed.CompareAndSwap(nil, &err)
 	d.fatal.Do(func() {
-		d.o.Logger.Error("the disk has failed; nothing is acknowledged any more", "dir", d.o.Dir, "error", cause)
+		d.o.Logger.Error("the disk has failed; no further writes are acknowledged", "dir", d.o.Dir, "error", cause)
 		for _, l := range d.openLogs() {
 			l.commit.failWaiters(err)
 		}

@@ -186,7 +186,7 @@ func TestCloseTwice(t *testing.T) {
 	}
 }
 
-// TestCloseUnused: who opens a directory and no log of it leaves the mark as it was.
+// TestCloseUnused: a caller that opens a directory and no log of it leaves the mark as it was.
 func TestCloseUnused(t *testing.T) {
 	m := vfs.NewMem()
 	n := openDisk(t, m)

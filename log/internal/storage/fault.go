@@ -173,7 +173,7 @@ func (d *Disk) fullDiskAdvice() string {
 		return fmt.Sprintf("the volume is too small: it has %d MiB, and the node keeps %d MiB free for itself, so clients cannot write. Use a larger volume",
 			s.Total>>20, d.o.MinFreeBytes>>20)
 	}
-	return "the disk is full: writes are refused until there is room. Delete topics or records, lower the retention, or enlarge the volume; the node goes on by itself"
+	return "the disk is full: writes are refused until there is room. Delete topics or records, lower the retention, or enlarge the volume; the node resumes automatically"
 }
 
 // resumeThreshold returns the free space at which a full disk counts as recovered, well
@@ -197,7 +197,7 @@ func (d *Disk) reportShortage(cause error) {
 	}
 	f.mu.Unlock()
 	if report {
-		d.o.Logger.Error("the process lacks open files or memory: some reads and writes are refused. Raise the limit (ulimit -n, LimitNOFILE) or lower max.connections; the node goes on by itself",
+		d.o.Logger.Error("the process lacks open files or memory: some reads and writes are refused. Raise the limit (ulimit -n, LimitNOFILE) or lower max.connections; the node resumes automatically",
 			"dir", d.o.Dir, "error", cause)
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // TestDiskFull fills the disk with appends: each either succeeds as a whole or
-// leaves nothing, and appends go on once there is room.
+// leaves nothing, and appends continue once there is room.
 func TestDiskFull(t *testing.T) {
 	for _, small := range []bool{true, false} {
 		t.Run(fmt.Sprint("small=", small), func(t *testing.T) {

@@ -91,8 +91,8 @@ func (f *beforeOpen) Open(name string) (vfs.File, error) {
 	return f.FS.Open(name)
 }
 
-// The same with a deletion of records: who read something that was not deleted was
-// told that his offset is out of range, and may have begun anew somewhere else.
+// The same with a deletion of records: a caller that read something that was not deleted was
+// told that its offset is out of range, and may have restarted somewhere else.
 func TestIndexIsRebuiltWhileSegmentsBeforeItAreDeleted(t *testing.T) {
 	fs := &beforeOpen{FS: vfs.NewMem()}
 	l := withoutCaches(t, fs, false)

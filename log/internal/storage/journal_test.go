@@ -365,7 +365,7 @@ func TestSegmentsFollowTheJournal(t *testing.T) {
 	})
 }
 
-// TestCheckpointsDoNotWaitForTheJournal: who wants a segment synced gets it, while
+// TestCheckpointsDoNotWaitForTheJournal: a caller that wants a segment synced gets it, while
 // rounds of others go to the journal.
 func TestCheckpointsDoNotWaitForTheJournal(t *testing.T) {
 	m := vfs.NewMem()
@@ -457,7 +457,7 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 			t.Errorf("after the deletion there are %v (%v)", held, err)
 		}
 	}
-	// The journal goes on: what was held back for the deletion is free again.
+	// The journal continues: what was held back for the deletion is free again.
 	for range 3 {
 		roundOver(t, logs[1:])
 	}

@@ -204,7 +204,7 @@ func (l *Log) abandon() {
 }
 
 // errAlreadyClosed is what close returns the second time.
-var errAlreadyClosed = errors.New("closed before")
+var errAlreadyClosed = errors.New("already closed")
 
 // close closes the files, after a sync and checkpoint if save is set. Requires lockAll.
 func (l *Log) close(save bool) (err error) {

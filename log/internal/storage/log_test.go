@@ -304,7 +304,7 @@ func followLog(t *testing.T, l *Log, total int64) {
 
 // TestReadersWhileEverythingMoves reads a log of tiny segments from several goroutines
 // while others append, compact, checkpoint and delete records. Nobody is told of damage
-// where there is none, and nobody that an offset is out of range that is in the log: who
+// where there is none, and nobody that an offset is out of range that is in the log: a caller that
 // asked for the highest timestamp while records were deleted was told so.
 func TestReadersWhileEverythingMoves(t *testing.T) {
 	rng := randomSource(t)

@@ -193,15 +193,15 @@ func (ld *logDir) create(existed bool) error {
 	if existed && (ld.disk.clean || ld.disk.volumeSynced) {
 		return nil
 	}
-	return onDisk("make directory", vfs.MkdirAll(ld.disk.o.FS, ld.path))
+	return onDisk("create directory", vfs.MkdirAll(ld.disk.o.FS, ld.path))
 }
 
 func (ld *logDir) quarantineCache(path, name string, cause error) error {
 	kept, err := ld.disk.quarantine(path, ld.id.fileName(name))
 	if err != nil {
-		return onDisk("set aside "+name, err)
+		return onDisk("quarantine "+name, err)
 	}
-	ld.disk.o.Logger.Warn("a cache file is damaged; it is set aside and rebuilt",
+	ld.disk.o.Logger.Warn("a cache file is damaged; quarantining and rebuilding it",
 		"log", ld.id.String(), "file", name, "kept", kept, "cause", cause)
 	return nil
 }

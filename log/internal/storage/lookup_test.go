@@ -100,7 +100,7 @@ func (o *openHook) Open(name string) (vfs.File, error) {
 	return o.FS.Open(name)
 }
 
-// TestMaxTimestampWhileRecordsCome: who asked for the latest record of a busy partition
+// TestMaxTimestampWhileRecordsCome: a caller that asked for the latest record of a busy partition
 // was cut off, with a slice out of its bounds in the node's log: the segment's size was
 // noted first and its index later, when the index named a batch behind that size.
 func TestMaxTimestampWhileRecordsCome(t *testing.T) {

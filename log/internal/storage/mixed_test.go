@@ -187,7 +187,7 @@ func (w *mixedRun) start(calls int) {
 	w.life.endAfter(0)
 }
 
-// crash goes on with what a power cut or a kill leaves of the disk.
+// crash continues with what a power cut or a kill leaves of the disk.
 func (w *mixedRun) crash() {
 	w.life.kill()
 	for i := range w.logs {

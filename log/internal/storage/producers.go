@@ -93,7 +93,7 @@ func (t *producerTable) check(h *record.Header, marker record.Control, o AppendO
 	}
 	if p == nil {
 		if o.FromZero && h.BaseSequence != 0 {
-			return nil, fmt.Errorf("%w: producer %d is new here and sent sequence %d, 0 is first", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence)
+			return nil, fmt.Errorf("%w: new producer %d sent sequence %d, expected 0", ErrOutOfOrderSequence, h.ProducerID, h.BaseSequence)
 		}
 		return nil, nil
 	}
@@ -134,7 +134,7 @@ func (p *producer) sequence(h *record.Header) (*seenBatch, error) {
 		}
 	}
 	if h.BaseSequence != want {
-		return nil, fmt.Errorf("%w: producer %d epoch %d sent sequence %d, %d is next",
+		return nil, fmt.Errorf("%w: producer %d epoch %d sent sequence %d, expected %d",
 			ErrOutOfOrderSequence, h.ProducerID, h.ProducerEpoch, h.BaseSequence, want)
 	}
 	return nil, nil

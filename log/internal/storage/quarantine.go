@@ -125,6 +125,6 @@ func (d *Disk) moveStray(name, what string) error {
 	if err != nil {
 		return onDisk("move stray entry", err)
 	}
-	d.o.Logger.Warn("an entry among the topics that is no partition was moved to quarantine", "name", name, "kept", kept)
+	d.o.Logger.Warn("a stray entry in the topics directory was moved to quarantine", "name", name, "kept", kept)
 	return nil
 }

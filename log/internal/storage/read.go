@@ -201,7 +201,7 @@ func (v *view) classify(err error) error {
 	case broken != nil:
 		return broken
 	case changed:
-		return fmt.Errorf("%w: the log was cut meanwhile", ErrOffsetOutOfRange)
+		return fmt.Errorf("%w: the log was truncated during the read", ErrOffsetOutOfRange)
 	case moved:
 		return errReplaced
 	case damage != nil:

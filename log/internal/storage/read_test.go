@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// TestReadAtTheEndOpensNothing: who reads what was appended lately does so through the
+// TestReadAtTheEndOpensNothing: a caller that reads what was appended lately does so through the
 // file that it is appended to. A node with a thousand partitions that were written to
 // and read in turn once opened and closed a file for each of them in every Fetch.
 func TestReadAtTheEndOpensNothing(t *testing.T) {

@@ -201,13 +201,13 @@ func (r *recovery) ensureSegment() error {
 func (r *recovery) create(base int64) error {
 	f, err := r.fsys.Create(r.l.dir.segmentPath(base) + segment.LogSuffix)
 	if err != nil {
-		return onDisk("begin segment", err)
+		return onDisk("create segment", err)
 	}
 	if err := f.Close(); err != nil {
-		return onDisk("begin segment", err)
+		return onDisk("create segment", err)
 	}
 	if err := r.fsys.SyncDir(r.l.dir.path); err != nil {
-		return onDisk("begin segment", err)
+		return onDisk("create segment", err)
 	}
 	r.bases, r.sizes[base] = []int64{base}, 0
 	return nil
@@ -322,7 +322,7 @@ type MissingError struct {
 
 func (e *MissingError) Error() string {
 	return fmt.Sprintf("%s: its files are missing: stop the node and restore that directory from a backup; "+
-		"or, if the records are lost for good, have the partition begin empty: mkdir -p %[1]s && touch %[1]s/%s, and start the node again", e.Dir, acceptFile)
+		"or, if the records are permanently lost, let the partition start empty: mkdir -p %[1]s && touch %[1]s/%s, and start the node again", e.Dir, acceptFile)
 }
 
 // Is matches ErrCorrupt.
@@ -334,11 +334,11 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	id := TopicPartition{topicID, partition}
 	l := newLog(d, id, Config{}.withDefaults())
 	if err := l.dir.create(false); err != nil {
-		return fmt.Errorf("make log %v: %w", id, d.ioError(err))
+		return fmt.Errorf("create log %v: %w", id, d.ioError(err))
 	}
 	names, err := d.o.FS.List(l.dir.path)
 	if err != nil {
-		return fmt.Errorf("make log %v: %w", id, err)
+		return fmt.Errorf("create log %v: %w", id, err)
 	}
 	// Any file means that the log already exists.
 	if len(names) > 0 {
@@ -346,7 +346,7 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 	}
 	r := &recovery{l: l, fsys: d.o.FS, sizes: map[int64]int64{}}
 	if err := r.create(0); err != nil {
-		return fmt.Errorf("make log %v: %w", id, d.ioError(err))
+		return fmt.Errorf("create log %v: %w", id, d.ioError(err))
 	}
 	return nil
 }

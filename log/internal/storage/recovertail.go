@@ -163,7 +163,7 @@ func (r *recovery) checkEpoch(h *record.Header) error {
 	}
 	latest := r.l.epochs.history.latest()
 	if h.LeaderEpoch < r.lastEpoch || h.LeaderEpoch > latest {
-		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, r.lastEpoch, latest)
+		return fmt.Errorf("%w: leader epoch %d at offset %d, expected %d to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, r.lastEpoch, latest)
 	}
 	r.lastEpoch = h.LeaderEpoch
 	return nil
@@ -189,7 +189,7 @@ func (r *recovery) cut(i int, cause error) error {
 	if err := r.cutTail(s); err != nil {
 		return err
 	}
-	l.disk.o.Logger.Warn("the unfinished end of a partition was cut off",
+	l.disk.o.Logger.Warn("the torn tail of a partition was cut off",
 		"log", l.id.String(), "offset", l.end, "bytes", r.report.CutBytes, "kept", r.report.Kept, "cause", cause)
 	return nil
 }
@@ -201,7 +201,7 @@ func (r *recovery) quarantineSegment(s *logSegment) error {
 	}
 	kept, err := r.l.disk.quarantine(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
 	if err != nil {
-		return onDisk("set aside segment", err)
+		return onDisk("quarantine segment", err)
 	}
 	r.report.Kept = append(r.report.Kept, kept)
 	r.report.CutBytes += r.sizes[s.Base]

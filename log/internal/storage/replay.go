@@ -66,7 +66,7 @@ func (d *Disk) replayLog(id TopicPartition, entries []journal.Entry) error {
 		return d.ioError(err)
 	}
 	kept, kerr := l.dir.quarantineEntries(entries)
-	d.o.Logger.Error("a partition is damaged; what the journal has of it is kept beside", "log", id.String(), "kept", kept, "error", err)
+	d.o.Logger.Error("a partition is damaged; its journal entries were moved to quarantine", "log", id.String(), "kept", kept, "error", err)
 	return d.ioError(kerr)
 }
 
@@ -109,7 +109,7 @@ func knownEnd(entries []journal.Entry) (end int64) {
 	return end
 }
 
-var errShort = errors.New("the segments end before what was durable")
+var errShort = errors.New("the segments end below the durable offset")
 
 // replay appends the journaled batches that the segments lack. It never rolls; positions
 // still fit in 32 bits because the journal is far smaller than the segment size limit.
@@ -130,9 +130,9 @@ func (r *recovery) replay() (err error) {
 		if e.Base > l.end {
 			// The round's segment sync never completed, so these entries were not acknowledged.
 			kept, err := l.dir.quarantineEntries(r.journal[i:])
-			l.disk.o.Logger.Warn("the unfinished end of a partition in the journal was set aside",
+			l.disk.o.Logger.Warn("unacknowledged journal entries of a partition were moved to quarantine",
 				"log", l.id.String(), "offset", l.end, "kept", kept)
-			return onDisk("set aside journal", err)
+			return onDisk("quarantine journal", err)
 		}
 		data, err := e.Read()
 		if err != nil {

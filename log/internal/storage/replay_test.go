@@ -39,7 +39,7 @@ func TestReplay(t *testing.T) {
 		"cut since":                  {[]string{"a"}, rounds(appended(1, "b"), forget), []string{"0=a"}, ""},
 		"cut and appended to since":  {[]string{"a"}, rounds(appended(1, "b"), forget, appended(1, "c")), []string{"0=a", "1=c"}, ""},
 		"a sync in between":          {[]string{"a", "b"}, rounds(appended(0, "a"), appended(2, "c")), []string{"0=a", "1=b", "2=c"}, ""},
-		"the last round did not end": {[]string{"a"}, rounds(appended(0, "a"), appended(2, "c")), []string{"0=a"}, "set aside"},
+		"the last round did not end": {[]string{"a"}, rounds(appended(0, "a"), appended(2, "c")), []string{"0=a"}, "moved to quarantine"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := emptyLog(t, c.segment...)

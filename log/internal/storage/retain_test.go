@@ -48,7 +48,7 @@ func TestRetentionBySize(t *testing.T) {
 }
 
 // TestRetentionOfNothing: a limit of 0 empties a log, as people do it to get rid of
-// records; the segment that is written to goes as well, and offsets go on.
+// records; the segment that is written to goes as well, and offsets continue.
 func TestRetentionOfNothing(t *testing.T) {
 	_, _, l := segmented(t, Config{RetentionBytes: -1}, 1, 2, 3)
 	for _, step := range []struct{ upTo, want int64 }{{5, 4}, {6, 6}, {6, 6}} { // the high watermark holds the rest back
@@ -65,8 +65,8 @@ func TestRetentionOfNothing(t *testing.T) {
 }
 
 // TestRetentionByTime: old segments go, up to the first that is not old; a
-// timestamp from the future does not keep a segment for ever; the last segment
-// goes too once it is old, and offsets go on.
+// timestamp from the future does not keep a segment forever; the last segment
+// goes too once it is old, and offsets continue.
 func TestRetentionByTime(t *testing.T) {
 	now := time.Now()
 	old, future := now.Add(-2*time.Hour).UnixMilli(), now.Add(1000*time.Hour).UnixMilli()

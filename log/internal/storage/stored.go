@@ -28,7 +28,7 @@ type Stored struct {
 }
 
 // errNeedsHandle means that a Stored cannot borrow the active file, which may close.
-var errNeedsHandle = errors.New("the batch needs a file of its own")
+var errNeedsHandle = errors.New("the batch needs its own file handle")
 
 // stored returns the batch at start unread. Closing it releases the view.
 func (v *view) stored(w *walker, start int64) (*Stored, error) {

@@ -99,7 +99,7 @@ func fatalError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &diskError{fmt.Errorf("half done: %v", err)}
+	return &diskError{fmt.Errorf("change left incomplete: %v", err)}
 }
 
 // findPosition locates the first batch that ends at or above to.

@@ -75,7 +75,7 @@ func TestTruncate(t *testing.T) {
 	}
 }
 
-// TestTruncateWakesWaiters: who waits for what is cut learns it.
+// TestTruncateWakesWaiters: a caller that waits for what is cut learns it.
 func TestTruncateWakesWaiters(t *testing.T) {
 	m := vfs.NewMem()
 	entered, hold := make(chan struct{}), make(chan struct{})

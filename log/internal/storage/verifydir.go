@@ -88,7 +88,7 @@ func (r *VerifyReport) Damage() int {
 func VerifyDir(ctx context.Context, fsys vfs.FS, dir string, also ...func(*VerifyReport) error) (VerifyReport, error) {
 	v := &dirVerifier{ctx: ctx, fsys: fsys, dir: dir, report: VerifyReport{Dir: dir, Findings: []Finding{}}}
 	if _, err := fsys.Stat(dir + "/" + nodeFile); errors.Is(err, fs.ErrNotExist) {
-		return v.report, dirError(dir, "holds no file %q: it is no data directory of a node", nodeFile)
+		return v.report, dirError(dir, "holds no file %q: it is not a node's data directory", nodeFile)
 	} else if err != nil {
 		return v.report, err
 	}
@@ -163,7 +163,7 @@ func (v *dirVerifier) rootFiles() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, ErrRefused):
-		v.add(Finding{Kind: Damaged, File: journal.Dir, What: err.Error(), Do: "see there"})
+		v.add(Finding{Kind: Damaged, File: journal.Dir, What: err.Error(), Do: "follow the advice in the error"})
 		return nil
 	case err != nil:
 		return err

@@ -136,7 +136,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 	}
 }
 
-// outsideChecksum says whether a byte of a segment is one that a batch's checksum
+// outsideChecksum reports whether a byte of a segment is one that a batch's checksum
 // does not cover: base offset, where a change may leave the offsets rising, and epoch.
 func outsideChecksum(t *testing.T, m *vfs.Mem, file string, at int) bool {
 	t.Helper()

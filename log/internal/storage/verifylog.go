@@ -53,7 +53,7 @@ func (p *logVerifier) run() error {
 	if p.intact && !p.short && p.next < p.durable { // valid but truncated
 		p.add(Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[len(p.bases)-1]) + segment.LogSuffix),
 			Position: p.sizes[p.bases[len(p.bases)-1]], FirstOffset: p.next, EndOffset: p.durable,
-			What: fmt.Sprintf("it ends at offset %d, and %d was on the disk", p.next, p.durable), Do: adviceRestore})
+			What: fmt.Sprintf("it ends at offset %d, but was durable up to %d", p.next, p.durable), Do: adviceRestore})
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (p *logVerifier) list() error {
 		case ok, slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile, swapFile, durableFile, acceptFile}, name):
 		case strings.HasSuffix(name, vfs.TempSuffix), strings.HasSuffix(name, cleanedSuffix):
 		default:
-			p.add(Finding{Kind: Unknown, Partition: p.id.String(), File: p.rel(name), What: "nobody knows such a file", Do: "move it away"})
+			p.add(Finding{Kind: Unknown, Partition: p.id.String(), File: p.rel(name), What: "unrecognized file", Do: "move it away"})
 		}
 	}
 	slices.Sort(p.bases)
@@ -221,7 +221,7 @@ func (p *logVerifier) checkEpoch(h *record.Header) error {
 		return nil
 	}
 	if h.LeaderEpoch < p.epoch || h.LeaderEpoch > p.epochs.latest() {
-		return fmt.Errorf("%w: leader epoch %d at offset %d, after %d and up to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, p.epoch, p.epochs.latest())
+		return fmt.Errorf("%w: leader epoch %d at offset %d, expected %d to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, p.epoch, p.epochs.latest())
 	}
 	p.epoch = h.LeaderEpoch
 	return nil
@@ -238,7 +238,7 @@ func (p *logVerifier) checkEnd(i int, sc *segment.Scanner, index *indexVerifier)
 	p.next, p.intact = sc.NextOffset, i+1 == len(p.bases)
 	if index.fault != "" {
 		p.add(Finding{Kind: CacheDamaged, Partition: p.id.String(), File: p.rel(segment.Name(p.bases[i]) + segment.IndexSuffix), What: index.fault,
-			Do: "remove it; it is rebuilt when somebody reads there"})
+			Do: "remove it; it is rebuilt on the next read"})
 	}
 	return nil
 }
@@ -287,7 +287,7 @@ func (v *indexVerifier) batch(h *record.Header, base, pos int64) {
 	}
 	if len(v.left) > 0 && int64(v.left[0].Pos) == pos {
 		if int64(v.left[0].Rel) != h.BaseOffset-base {
-			v.fault = fmt.Sprintf("it has offset %d at byte %d, where %d is", base+int64(v.left[0].Rel), pos, h.BaseOffset)
+			v.fault = fmt.Sprintf("it has offset %d at byte %d, but the batch there has offset %d", base+int64(v.left[0].Rel), pos, h.BaseOffset)
 		}
 		v.left = v.left[1:]
 	}

@@ -29,7 +29,7 @@ func (a *appender) write(batches []byte, origin Origin) error {
 	size := a.log.lastSegment().Size
 	a.log.mu.Unlock()
 	if cerr := a.log.commit.active.Truncate(size); cerr != nil {
-		return &diskError{fmt.Errorf("write: %v; and cutting it off again: %v", err, cerr)}
+		return &diskError{fmt.Errorf("write: %v; truncate after the failed write: %v", err, cerr)}
 	}
 	return onDisk("write", err)
 }
@@ -116,7 +116,7 @@ func (a *appender) roll() error {
 		// Create may have left the file behind (ENOMEM). Appends continue in the old segment, and
 		// recovery would take this file's base for that segment's end.
 		_ = a.log.disk.o.FS.Remove(s.path + segment.LogSuffix)
-		return onDisk("begin segment", err)
+		return onDisk("create segment", err)
 	}
 	a.log.mu.Lock()
 	s.snapshot = a.log.producers.encode(end)

@@ -70,7 +70,7 @@ func (j *Journal) Preallocate() {
 	}
 	j.mu.Unlock()
 	if err != nil && !j.o.Transient(err) {
-		j.o.Fail(fmt.Errorf("make journal file: %w", err))
+		j.o.Fail(fmt.Errorf("create journal file: %w", err))
 	}
 }
 

@@ -46,7 +46,7 @@ func TestEagerJournalWaitsForItsFile(t *testing.T) {
 }
 
 // TestJournalOfOneFileIsNeverShort: on a disk with room for one journal file, that
-// file is begun anew right behind the mark that frees it. Until the flusher had
+// file is reused right after the mark that frees it. Until the flusher had
 // looked again, all new records named the mark as the oldest round that replay
 // needs, also the one that overwrote it: after a power cut in that moment the node
 // did not start, since a round was missing. The crash tests let the flusher run all
@@ -87,7 +87,7 @@ func TestJournalOfOneFileIsNeverShort(t *testing.T) {
 	j.needed.Store(j.done.Load() + 1) // the flusher's only turn
 	put(threePages)
 	if j.active.pos >= full {
-		t.Fatal("the file was not begun anew")
+		t.Fatal("the file was not reused")
 	}
 	for j.active.pos <= full {
 		put(1)

@@ -115,7 +115,7 @@ func (j *Contents) readFile(fsys vfs.FS, name string) error {
 	case want != size:
 		return fmt.Errorf("%w: %s/%s has %d bytes of %d", segment.ErrDamaged, Dir, name, size, want)
 	case len(j.files) > 1 && salt != j.salt:
-		return fmt.Errorf("%w: %s/%s is of another journal than the files before it", segment.ErrDamaged, Dir, name)
+		return fmt.Errorf("%w: %s/%s belongs to a different journal than the preceding files", segment.ErrDamaged, Dir, name)
 	}
 	j.salt = salt
 	return j.scan(f, size)

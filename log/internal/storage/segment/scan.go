@@ -69,7 +69,7 @@ func (s *Scanner) Next() (h record.Header, marker record.Control, err error) {
 		return h, marker, fmt.Errorf("%w: %d bytes at offset %d, %d are left", ErrBadBatch, h.Size(), h.BaseOffset, s.size-s.Pos)
 	}
 	if h.BaseOffset < s.NextOffset {
-		return h, marker, fmt.Errorf("%w: offset %d where %d is next", ErrBadBatch, h.BaseOffset, s.NextOffset)
+		return h, marker, fmt.Errorf("%w: offset %d, expected at least %d", ErrBadBatch, h.BaseOffset, s.NextOffset)
 	}
 	if err := s.checksum(&h); err != nil {
 		return h, marker, err
