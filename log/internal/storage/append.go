@@ -101,7 +101,7 @@ func (a *appender) validate(dst []record.Header, batches []byte, o AppendOptions
 	limits := record.Limits{Sparse: o.Origin == Replication}
 	if o.Origin == Client {
 		limits.MaxBytes = a.log.cfg.Load().MaxBatchBytes
-		if err := a.log.disk.checkClientSpace(len(batches)); err != nil {
+		if err := a.log.disk.space.admitClient(len(batches)); err != nil {
 			return nil, err
 		}
 	}
@@ -189,7 +189,7 @@ func (a *appender) append(batches []byte, headers []record.Header, o AppendOptio
 		return t, err
 	}
 	a.log.disk.commit.stage(a.log, a.planned, batches, o.Origin, a.publish(now.UnixMilli()))
-	a.log.disk.consumeSpace(len(batches))
+	a.log.disk.space.consume(len(batches))
 	a.log.disk.counters.appended.Add(int64(len(batches)))
 	return t, nil
 }

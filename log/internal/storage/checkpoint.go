@@ -237,10 +237,10 @@ func (k *housekeeper) loop() {
 }
 
 func (k *housekeeper) runOnce(now time.Time) {
-	if err := k.d.refreshFree(); err != nil {
+	if err := k.d.space.refresh(); err != nil {
 		k.d.o.Logger.Warn("cannot look up the free space", "dir", k.d.o.Dir, "error", err)
 	}
-	k.d.checkSpaceRecovered()
+	k.d.space.checkRecovered()
 	logs := k.take()
 	if err := k.d.saveEpochs(logs, k.quit); err != nil {
 		k.d.o.Logger.Warn("cannot write the leader epochs of idle partitions; each partition's first append will write them", "error", err)

@@ -66,14 +66,14 @@ func (w *cleanWriter) source(s *logSegment) { w.from = s }
 // still keep MinFreeBytes.
 func (w *cleanWriter) begin() (err error) {
 	d := w.p.l.disk
-	if err := d.refreshFree(); err != nil {
+	if err := d.space.refresh(); err != nil {
 		return err
 	}
 	need := d.o.MinFreeBytes
 	for _, s := range w.group {
 		need += uint64(s.Size)
 	}
-	if have := d.free.Load(); have < need {
+	if have := d.space.free.Load(); have < need {
 		return fmt.Errorf("%w: %d bytes are left, compaction of %v needs %d", ErrFull, have, w.p.l.id, need)
 	}
 	w.changed = true

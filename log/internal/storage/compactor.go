@@ -193,13 +193,6 @@ const (
 // errReplaced means that a segment left the log during the call; the caller retries.
 var errReplaced = errors.New("segment was replaced meanwhile")
 
-// contains reports whether a segment is still part of the log.
-func (rd *reader) contains(s *logSegment) bool {
-	rd.log.mu.Lock()
-	defer rd.log.mu.Unlock()
-	return rd.log.segments[segmentAt(rd.log.segments, s.Base)] == s
-}
-
 // swap replaces a group with its synced, compacted segment. It returns errReplaced and
 // changes nothing if a member of the group has left the log.
 //

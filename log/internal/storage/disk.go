@@ -73,10 +73,10 @@ type Disk struct {
 	flusher     *flusher         // nil without a journal
 	housekeeper *housekeeper
 	cleaner     *cleaner
-	free        atomic.Uint64 // free bytes at the last refresh, minus appends since
 	counters    counters
 
-	alerts spaceAlerts
+	space      spaceMonitor
+	quarantine quarantine
 
 	fatal  sync.Once
 	failed atomic.Pointer[error]
@@ -111,6 +111,7 @@ func Open(o Options) (*Disk, error) {
 	d := &Disk{o: o, lock: lock, closing: newIOLock(), logs: map[TopicPartition]*Log{}, replayed: map[TopicPartition]*Log{}}
 	d.files = &reclaimingFS{FS: o.FS, failed: d.Err}
 	d.o.FS = d.files
+	d.space.d, d.quarantine.d = d, d
 	if err := d.open(); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
@@ -138,7 +139,7 @@ func (d *Disk) open() (err error) {
 		return err
 	}
 	defer contents.Close()
-	if err := d.moveStrays(); err != nil {
+	if err := d.quarantine.moveStrays(); err != nil {
 		return err
 	}
 	if err := d.finishDeletions(); err != nil {
@@ -147,10 +148,10 @@ func (d *Disk) open() (err error) {
 	if d.epoch, d.clean, err = takeCleanMarker(d.o.FS, d.o.Dir); err != nil {
 		return err
 	}
-	if err := d.refreshFree(); err != nil {
+	if err := d.space.refresh(); err != nil {
 		return err
 	}
-	d.checkSpaceAtStart()
+	d.space.checkAtStart()
 	d.handles = newHandleCache(d.o.FS, d.o.MaxOpenSegments)
 	d.files.handles.Store(d.handles)
 	d.writers = newWriters(d)

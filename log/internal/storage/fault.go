@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -82,10 +83,10 @@ func (d *Disk) ioError(err error) error {
 	}
 	switch classifyFault(err) {
 	case fullDisk:
-		d.reportFull(err)
+		d.space.reportFull(err)
 		return fmt.Errorf("%w: %w: make room on the disk of %s", ErrFull, err, d.o.Dir)
 	case shortage:
-		d.reportShortage(err)
+		d.space.reportShortage(err)
 		return fmt.Errorf("%w: %w", ErrShortage, err)
 	}
 	var failed *diskError
@@ -95,128 +96,128 @@ func (d *Disk) ioError(err error) error {
 	return err
 }
 
-// refreshFree looks up the free space.
-func (d *Disk) refreshFree() error {
-	n, err := d.o.FS.Free(d.o.Dir)
-	if err != nil {
-		return fmt.Errorf("free space: %w", err)
-	}
-	d.free.Store(n)
-	return nil
-}
+// spaceMonitor tracks free space and rate-limits log messages about exhausted resources.
+// A full disk can reject a thousand appends a second; the operator gets one message with
+// advice, and one when the condition ends.
+type spaceMonitor struct {
+	d    *Disk
+	free atomic.Uint64 // bytes at the last refresh, minus appends since
 
-// consumeSpace lowers the estimate of free space until the next refresh.
-func (d *Disk) consumeSpace(bytes int) {
-	for {
-		have := d.free.Load()
-		if d.free.CompareAndSwap(have, have-min(have, uint64(bytes))) {
-			return
-		}
-	}
-}
-
-// checkClientSpace rejects client appends that would use the reserve. The reserve is for
-// writes that freeing space depends on: offsets, transactions and replication.
-func (d *Disk) checkClientSpace(bytes int) error {
-	need := d.o.MinFreeBytes + uint64(bytes)
-	if d.free.Load() >= need {
-		return nil
-	}
-	if err := d.refreshFree(); err != nil {
-		return err
-	}
-	have := d.free.Load()
-	if have >= need {
-		return nil
-	}
-	err := fmt.Errorf("%w: %d bytes are left and %d are kept for the node itself: make room on the disk of %s",
-		ErrFull, have, d.o.MinFreeBytes, d.o.Dir)
-	d.reportFull(err)
-	return err
-}
-
-// spaceAlerts rate-limits log messages about exhausted resources. A full disk can reject
-// a thousand appends a second; the operator gets one message with advice, and one when
-// the condition ends.
-type spaceAlerts struct {
 	mu       sync.Mutex
-	full     bool      // mu guards all fields
+	full     bool      // mu guards this and the following fields
 	logged   bool      // the current episode was logged
 	loggedAt time.Time // when a full disk was last logged
 	rejected bool      // a write was rejected since the housekeeper's last check
 	shortAt  time.Time // when a shortage was last logged
 }
 
+// refresh looks up the free space.
+func (m *spaceMonitor) refresh() error {
+	n, err := m.d.o.FS.Free(m.d.o.Dir)
+	if err != nil {
+		return fmt.Errorf("free space: %w", err)
+	}
+	m.free.Store(n)
+	return nil
+}
+
+// consume lowers the estimate of free space until the next refresh.
+func (m *spaceMonitor) consume(bytes int) {
+	for {
+		have := m.free.Load()
+		if m.free.CompareAndSwap(have, have-min(have, uint64(bytes))) {
+			return
+		}
+	}
+}
+
+// admitClient rejects client appends that would use the reserve. The reserve is for
+// writes that freeing space depends on: offsets, transactions and replication.
+func (m *spaceMonitor) admitClient(bytes int) error {
+	need := m.d.o.MinFreeBytes + uint64(bytes)
+	if m.free.Load() >= need {
+		return nil
+	}
+	if err := m.refresh(); err != nil {
+		return err
+	}
+	have := m.free.Load()
+	if have >= need {
+		return nil
+	}
+	err := fmt.Errorf("%w: %d bytes are left and %d are kept for the node itself: make room on the disk of %s",
+		ErrFull, have, m.d.o.MinFreeBytes, m.d.o.Dir)
+	m.reportFull(err)
+	return err
+}
+
 // alertInterval is the minimum time between two alerts of one kind.
 const alertInterval = time.Minute
 
 // reportFull notes a write rejected for lack of space, and logs it if due.
-func (d *Disk) reportFull(cause error) {
-	f := &d.alerts
-	f.mu.Lock()
-	f.rejected = true
-	report := !f.full && (f.loggedAt.IsZero() || time.Since(f.loggedAt) >= alertInterval)
+func (m *spaceMonitor) reportFull(cause error) {
+	m.mu.Lock()
+	m.rejected = true
+	report := !m.full && (m.loggedAt.IsZero() || time.Since(m.loggedAt) >= alertInterval)
 	if report {
-		f.logged, f.loggedAt = true, time.Now()
+		m.logged, m.loggedAt = true, time.Now()
 	}
-	f.full = true
-	f.mu.Unlock()
+	m.full = true
+	m.mu.Unlock()
 	if report {
-		d.o.Logger.Error(d.fullDiskAdvice(), "dir", d.o.Dir, "free_bytes", d.free.Load(), "reserved_bytes", d.o.MinFreeBytes, "error", cause)
+		m.d.o.Logger.Error(m.fullDiskAdvice(), "dir", m.d.o.Dir, "free_bytes", m.free.Load(), "reserved_bytes", m.d.o.MinFreeBytes, "error", cause)
 	}
 }
 
 // fullDiskAdvice returns advice for the operator. Deleting data helps only if the volume
 // is larger than the reserve.
-func (d *Disk) fullDiskAdvice() string {
-	if s, err := d.Space(); err == nil && s.Total >= 0 && uint64(s.Total) < d.resumeThreshold() {
+func (m *spaceMonitor) fullDiskAdvice() string {
+	if s, err := m.d.Space(); err == nil && s.Total >= 0 && uint64(s.Total) < m.resumeThreshold() {
 		return fmt.Sprintf("the volume is too small: it has %d MiB, and the node keeps %d MiB free for itself, so clients cannot write. Use a larger volume",
-			s.Total>>20, d.o.MinFreeBytes>>20)
+			s.Total>>20, m.d.o.MinFreeBytes>>20)
 	}
 	return "the disk is full: writes are refused until there is room. Delete topics or records, lower the retention, or enlarge the volume; the node resumes automatically"
 }
 
 // resumeThreshold returns the free space at which a full disk counts as recovered, well
 // above the reserve.
-func (d *Disk) resumeThreshold() uint64 { return d.o.MinFreeBytes + d.o.MinFreeBytes/2 }
+func (m *spaceMonitor) resumeThreshold() uint64 { return m.d.o.MinFreeBytes + m.d.o.MinFreeBytes/2 }
 
-// checkSpaceAtStart warns at startup if clients will be unable to write.
-func (d *Disk) checkSpaceAtStart() {
-	if have := d.free.Load(); have < d.o.MinFreeBytes {
-		d.reportFull(fmt.Errorf("%w: %d bytes are free", ErrFull, have))
+// checkAtStart warns at startup if clients will be unable to write.
+func (m *spaceMonitor) checkAtStart() {
+	if have := m.free.Load(); have < m.d.o.MinFreeBytes {
+		m.reportFull(fmt.Errorf("%w: %d bytes are free", ErrFull, have))
 	}
 }
 
 // reportShortage logs a lack of descriptors or memory, at most once per alertInterval.
-func (d *Disk) reportShortage(cause error) {
-	f := &d.alerts
-	f.mu.Lock()
-	report := f.shortAt.IsZero() || time.Since(f.shortAt) >= alertInterval
+func (m *spaceMonitor) reportShortage(cause error) {
+	m.mu.Lock()
+	report := m.shortAt.IsZero() || time.Since(m.shortAt) >= alertInterval
 	if report {
-		f.shortAt = time.Now()
+		m.shortAt = time.Now()
 	}
-	f.mu.Unlock()
+	m.mu.Unlock()
 	if report {
-		d.o.Logger.Error("the process lacks open files or memory: some reads and writes are refused. Raise the limit (ulimit -n, LimitNOFILE) or lower max.connections; the node resumes automatically",
-			"dir", d.o.Dir, "error", cause)
+		m.d.o.Logger.Error("the process lacks open files or memory: some reads and writes are refused. Raise the limit (ulimit -n, LimitNOFILE) or lower max.connections; the node resumes automatically",
+			"dir", m.d.o.Dir, "error", cause)
 	}
 }
 
-// checkSpaceRecovered ends the full-disk episode if there is enough space and no write
+// checkRecovered ends the full-disk episode if there is enough space and no write
 // was rejected since the housekeeper's previous call.
-func (d *Disk) checkSpaceRecovered() {
-	f := &d.alerts
-	free := d.free.Load()
-	f.mu.Lock()
-	over := f.full && !f.rejected && free >= d.resumeThreshold()
-	f.rejected = false
-	report := over && f.logged
+func (m *spaceMonitor) checkRecovered() {
+	free := m.free.Load()
+	m.mu.Lock()
+	over := m.full && !m.rejected && free >= m.resumeThreshold()
+	m.rejected = false
+	report := over && m.logged
 	if over {
-		f.full, f.logged = false, false
+		m.full, m.logged = false, false
 	}
-	f.mu.Unlock()
+	m.mu.Unlock()
 	if report {
-		d.o.Logger.Info("there is room on the disk again: writes are accepted", "dir", d.o.Dir, "free_bytes", free)
+		m.d.o.Logger.Info("there is room on the disk again: writes are accepted", "dir", m.d.o.Dir, "free_bytes", free)
 	}
 }
 

@@ -80,7 +80,7 @@ func TestClientsLeaveRoomForTheNode(t *testing.T) {
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
 	m.Limit(m.Used() + 9_000)
-	if err := n.refreshFree(); err != nil {
+	if err := n.space.refresh(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := l.Append(plainBatch("x"), AppendOptions{}); !errors.Is(err, ErrFull) {
@@ -324,7 +324,7 @@ func TestAFullDiskIsToldOnce(t *testing.T) {
 		refuse := func() {
 			t.Helper()
 			m.Limit(m.Used() + 5_000)
-			if err := n.refreshFree(); err != nil {
+			if err := n.space.refresh(); err != nil {
 				t.Fatal(err)
 			}
 			for range 1000 {

@@ -21,9 +21,9 @@ import "sync"
 //  4. Code that would acquire out of order also only tries: an appender that closes
 //     another log's file (holding writers.evicting), and a reader that saves a rebuilt
 //     index (holding handle.loading).
-//  5. The disk-wide mutexes (of Disk, committer, housekeeper, writers, handleCache and
-//     the journal) are leaves. Two exceptions: flusher.mu comes before a log's mu, and
-//     Disk.mu before housekeeper.mu.
+//  5. The disk-wide mutexes (of Disk, committer, housekeeper, writers, handleCache,
+//     spaceMonitor and the journal) are leaves. Two exceptions: flusher.mu comes before a
+//     log's mu, and Disk.mu before housekeeper.mu.
 //  6. Disk.fail takes the mu of every log. Callers of it, and so of Disk.ioError and
 //     Log.wrapError, must not hold one.
 //  7. Disk.closing comes before all other locks.

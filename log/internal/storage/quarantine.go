@@ -11,18 +11,19 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// Damaged and unexpected files are never deleted. They move to quarantine/, named after
-// their origin, for an operator to inspect. The node never reads them again.
+// quarantine keeps damaged and unexpected files, which are never deleted. They move to
+// quarantine/, named after their origin, for an operator. The node never reads them again.
+type quarantine struct{ d *Disk }
 
-// quarantinePath returns an unused path in quarantine/.
-func (d *Disk) quarantinePath(what string) (string, error) {
-	name := d.o.Dir + "/" + quarantineDir + "/" + what
+// unusedPath returns an unused path in quarantine/.
+func (q *quarantine) unusedPath(what string) (string, error) {
+	name := q.d.o.Dir + "/" + quarantineDir + "/" + what
 	for i := 0; ; i++ {
 		try := name
 		if i > 0 {
 			try = fmt.Sprintf("%s.%d", name, i)
 		}
-		if _, err := d.o.FS.Stat(try); errors.Is(err, fs.ErrNotExist) {
+		if _, err := q.d.o.FS.Stat(try); errors.Is(err, fs.ErrNotExist) {
 			return try, nil
 		} else if err != nil {
 			return "", err
@@ -30,28 +31,28 @@ func (d *Disk) quarantinePath(what string) (string, error) {
 	}
 }
 
-// quarantine moves a file or directory to quarantine/, durably.
-func (d *Disk) quarantine(name, what string) (kept string, err error) {
-	kept, err = d.quarantinePath(what)
+// move moves a file or directory to quarantine/, durably.
+func (q *quarantine) move(name, what string) (kept string, err error) {
+	kept, err = q.unusedPath(what)
 	if err != nil {
 		return "", err
 	}
-	if err := d.o.FS.Rename(name, kept); err != nil {
+	if err := q.d.o.FS.Rename(name, kept); err != nil {
 		return "", err
 	}
-	if err := d.o.FS.SyncDir(path.Dir(kept)); err != nil {
+	if err := q.d.o.FS.SyncDir(path.Dir(kept)); err != nil {
 		return "", err
 	}
-	return kept, d.o.FS.SyncDir(path.Dir(name))
+	return kept, q.d.o.FS.SyncDir(path.Dir(name))
 }
 
-// quarantineTail durably copies a file's bytes from pos to size into quarantine/.
-func (d *Disk) quarantineTail(from vfs.File, pos, size int64, what string) (kept string, err error) {
-	kept, err = d.quarantinePath(what)
+// copyTail durably copies a file's bytes from pos to size into quarantine/.
+func (q *quarantine) copyTail(from vfs.File, pos, size int64, what string) (kept string, err error) {
+	kept, err = q.unusedPath(what)
 	if err != nil {
 		return "", err
 	}
-	to, err := d.o.FS.Create(kept)
+	to, err := q.d.o.FS.Create(kept)
 	if err != nil {
 		return "", err
 	}
@@ -68,18 +69,18 @@ func (d *Disk) quarantineTail(from vfs.File, pos, size int64, what string) (kept
 	}
 	err = finishFile(to, err)
 	if err != nil {
-		_ = d.o.FS.Remove(kept) // the original is intact
+		_ = q.d.o.FS.Remove(kept) // the original is intact
 		return "", err
 	}
-	return kept, d.o.FS.SyncDir(path.Dir(kept))
+	return kept, q.d.o.FS.SyncDir(path.Dir(kept))
 }
 
 // moveStrays quarantines and logs entries under topics/ that are not topics, partitions
 // or unfinished deletions. An operator's copy of a partition must not be opened as one or
 // deleted with its topic.
-func (d *Disk) moveStrays() error {
-	root := d.o.Dir + "/" + topicsDir
-	names, err := d.o.FS.List(root)
+func (q *quarantine) moveStrays() error {
+	root := q.d.o.Dir + "/" + topicsDir
+	names, err := q.d.o.FS.List(root)
 	if err != nil {
 		return err
 	}
@@ -87,19 +88,19 @@ func (d *Disk) moveStrays() error {
 		if isDeletedTopic(name) {
 			continue
 		}
-		if _, ok := parseTopicName(name); !ok || !d.isDir(root+"/"+name) {
-			if err := d.moveStray(root+"/"+name, name); err != nil {
+		if _, ok := parseTopicName(name); !ok || !q.d.isDir(root+"/"+name) {
+			if err := q.moveStray(root+"/"+name, name); err != nil {
 				return err
 			}
 			continue
 		}
-		inside, err := d.o.FS.List(root + "/" + name)
+		inside, err := q.d.o.FS.List(root + "/" + name)
 		if err != nil {
 			return err
 		}
 		for _, p := range inside {
-			if _, ok := parsePartitionName(strings.TrimSuffix(p, deletedSuffix)); !ok || !d.isDir(root+"/"+name+"/"+p) {
-				if err := d.moveStray(root+"/"+name+"/"+p, name+"-"+p); err != nil {
+			if _, ok := parsePartitionName(strings.TrimSuffix(p, deletedSuffix)); !ok || !q.d.isDir(root+"/"+name+"/"+p) {
+				if err := q.moveStray(root+"/"+name+"/"+p, name+"-"+p); err != nil {
 					return err
 				}
 			}
@@ -120,11 +121,11 @@ func (d *Disk) isDir(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-func (d *Disk) moveStray(name, what string) error {
-	kept, err := d.quarantine(name, "stray-"+what)
+func (q *quarantine) moveStray(name, what string) error {
+	kept, err := q.move(name, "stray-"+what)
 	if err != nil {
 		return onDisk("move stray entry", err)
 	}
-	d.o.Logger.Warn("a stray entry in the topics directory was moved to quarantine", "name", name, "kept", kept)
+	q.d.o.Logger.Warn("a stray entry in the topics directory was moved to quarantine", "name", name, "kept", kept)
 	return nil
 }

@@ -142,6 +142,13 @@ func (v *view) release() {
 	}
 }
 
+// contains reports whether a segment is still part of the log.
+func (rd *reader) contains(s *logSegment) bool {
+	rd.log.mu.Lock()
+	defer rd.log.mu.Unlock()
+	return rd.log.segments[segmentAt(rd.log.segments, s.Base)] == s
+}
+
 // open is openFile that also returns the segment's index.
 func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
 	h, err := rd.openFile(s)

@@ -80,8 +80,8 @@ func newJournal(d *Disk) *journal.Journal {
 		FS: d.o.FS, DataDir: d.o.Dir, FileBytes: d.o.JournalFileBytes, Files: d.o.JournalFiles,
 		Eager: d.o.Journal == JournalOn, Logger: d.o.Logger,
 		Wake:      func() { d.flusher.notify() },
-		HasSpace:  func(bytes int64) bool { return d.free.Load() >= d.o.MinFreeBytes+uint64(bytes) },
-		Allocated: d.consumeSpace,
+		HasSpace:  func(bytes int64) bool { return d.space.free.Load() >= d.o.MinFreeBytes+uint64(bytes) },
+		Allocated: d.space.consume,
 		Transient: isTransient,
 		Fail:      func(err error) { _ = d.fail(err) },
 	})
