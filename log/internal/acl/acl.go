@@ -1,15 +1,14 @@
-// Package acl decides who may do what, with the semantics of Kafka's
-// StandardAuthorizer: entries allow or deny operations to a principal, from a host, on
-// a resource, and what is not allowed is denied.
+// Package acl authorizes requests with the semantics of Kafka's StandardAuthorizer. An
+// entry allows or denies a principal an operation on a resource from a host. Anything not
+// allowed is denied.
 //
 //	index := acl.NewIndex(entries)
 //	authorizer := acl.NewAuthorizer(acl.Policy{SuperUsers: []string{"User:admin"}})
 //	alice := acl.Subject{Principal: "User:alice", Host: "10.0.0.7"}
 //	if !authorizer.Allowed(index, alice, acl.Read, acl.Topic, "clicks") { ... }
 //
-// The package is pure: it keeps no state but what it is given, and knows neither the
-// wire nor where entries are stored. It also says who a client's certificate is
-// (PrincipalRules).
+// The package is pure and independent of the wire protocol and of storage. It also maps
+// client certificates to principals (PrincipalRules).
 package acl
 
 import (
@@ -19,19 +18,17 @@ import (
 	"strings"
 )
 
-// AnyName is the name of an entry that is about every resource of its type, and the
-// host of one that is about every host.
+// AnyName is the wildcard for an entry's resource name or host.
 const AnyName = "*"
 
-// Everyone is the principal of an entry that is about every principal.
+// Everyone is the wildcard principal.
 const Everyone = "User:*"
 
-// maxTextBytes bounds a name, principal or host. Kafka has no limit; nobody's group
-// is called like this.
+// maxTextBytes limits a name, principal or host, far above real use. Kafka has no limit.
 const maxTextBytes = 4 << 10
 
-// Entry is an access control entry on its resource pattern: Kafka's AclBinding. Two
-// equal ones are one.
+// Entry is Kafka's AclBinding: an access control entry and its resource pattern. Equal
+// entries count as one.
 type Entry struct {
 	Resource   ResourceType
 	Name       string
@@ -42,15 +39,14 @@ type Entry struct {
 	Permission Permission
 }
 
-// Compare orders entries so that those of one resource pattern stand together.
+// Compare orders entries by resource pattern first.
 func (e Entry) Compare(o Entry) int {
 	return cmp.Or(cmp.Compare(e.Resource, o.Resource), cmp.Compare(e.Name, o.Name), cmp.Compare(e.Pattern, o.Pattern),
 		cmp.Compare(e.Principal, o.Principal), cmp.Compare(e.Host, o.Host),
 		cmp.Compare(e.Operation, o.Operation), cmp.Compare(e.Permission, o.Permission))
 }
 
-// Check says what keeps e from being an entry, in words for the client; nil if
-// nothing does.
+// Check validates e. The error text is meant for the client.
 func (e Entry) Check() error {
 	switch {
 	case e.Resource < Topic || e.Resource > User:
@@ -73,7 +69,7 @@ func (e Entry) Check() error {
 	return CheckPrincipal(e.Principal)
 }
 
-// CheckPrincipal says what keeps s from being a principal: a type, a colon and a name.
+// CheckPrincipal checks that s has the form type:name.
 func CheckPrincipal(s string) error {
 	kind, name, ok := strings.Cut(s, ":")
 	if !ok || kind == "" || name == "" {
@@ -82,7 +78,7 @@ func CheckPrincipal(s string) error {
 	return nil
 }
 
-// String shows an entry to a person.
+// String formats the entry for display.
 func (e Entry) String() string {
 	return fmt.Sprintf("%s %s %s from %s on %s %s %q", e.Principal, e.Permission, e.Operation, e.Host, e.Pattern, e.Resource, e.Name)
 }

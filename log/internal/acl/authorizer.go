@@ -6,34 +6,33 @@ import (
 	"strings"
 )
 
-// Subject is who asks.
+// Subject identifies the client to authorize.
 type Subject struct {
 	Principal string // such as User:alice
 	Host      string // an IP address, as netip writes it
 }
 
-// Policy is what holds beside entries.
+// Policy holds the authorization settings other than entries.
 type Policy struct {
-	// SuperUsers are principals who may do everything, whatever entries say.
+	// SuperUsers are principals that bypass all entries.
 	SuperUsers []string
-	// AllowIfNoEntry lets everybody do everything to a resource that no entry at all is
-	// about (Kafka's allow.everyone.if.no.acl.found).
+	// AllowIfNoEntry allows every operation on a resource that no entry matches (Kafka's
+	// allow.everyone.if.no.acl.found).
 	AllowIfNoEntry bool
-	// Trusted are subjects who may do everything when they come from their host, and are
-	// nobody special from another. It is for the process itself.
+	// Trusted subjects are super users only from their host. The node itself uses this.
 	Trusted []Subject
 }
 
-// Check reports every fault of p at once; nil if there is none.
+// Check validates p and reports all errors at once.
 func (p *Policy) Check() error {
 	var faults []error
 	for _, s := range p.SuperUsers {
 		if err := CheckPrincipal(s); err != nil {
 			faults = append(faults, fmt.Errorf("super user: %w", err))
 		} else if name, ok := strings.CutPrefix(s, "User:"); !ok {
-			faults = append(faults, fmt.Errorf("super user %q: nobody has this type of principal: write it as User:name", s))
+			faults = append(faults, fmt.Errorf("super user %q: unknown principal type: write it as User:name", s))
 		} else if name == "*" {
-			faults = append(faults, fmt.Errorf("super user %s: nobody is called *; to let everybody do everything leave authorization off", s))
+			faults = append(faults, fmt.Errorf("super user %s: wildcards are not supported; to allow everything, disable authorization", s))
 		}
 	}
 	return errors.Join(faults...)
@@ -47,7 +46,7 @@ type Authorizer struct {
 	allowIfNoEntry bool
 }
 
-// NewAuthorizer returns an Authorizer of a policy that has passed its Check.
+// NewAuthorizer returns an Authorizer for a valid policy.
 func NewAuthorizer(p Policy) *Authorizer {
 	a := &Authorizer{super: map[string]bool{}, trusted: map[Subject]bool{}, allowIfNoEntry: p.AllowIfNoEntry}
 	for _, s := range p.SuperUsers {
@@ -59,8 +58,7 @@ func NewAuthorizer(p Policy) *Authorizer {
 	return a
 }
 
-// Rights are all operations that a subject may do to the resource of that type and
-// name. One entry that denies outweighs all that allow.
+// Rights returns the operations that s may perform on a resource. Deny overrides allow.
 func (a *Authorizer) Rights(x *Index, s Subject, kind ResourceType, name string) Rights {
 	if a.mayEverything(s) {
 		return everything
@@ -76,14 +74,13 @@ func (a *Authorizer) Rights(x *Index, s Subject, kind ResourceType, name string)
 	return m.allow &^ m.deny
 }
 
-// Allowed tells whether a subject may do op to the resource of that type and name.
+// Allowed reports whether s may perform op on a resource.
 func (a *Authorizer) Allowed(x *Index, s Subject, op Operation, kind ResourceType, name string) bool {
 	return a.Rights(x, s, kind, name).Has(op)
 }
 
-// AllowedOnAny tells whether a subject may do op to at least one resource of a type, be
-// there such a resource or not (KIP-679). Rights that another operation implies do not
-// count.
+// AllowedOnAny reports whether s may perform op on at least one resource of a type,
+// existing or not (KIP-679). Rights implied by another operation do not count.
 func (a *Authorizer) AllowedOnAny(x *Index, s Subject, op Operation, kind ResourceType) bool {
 	if a.mayEverything(s) || a.allowIfNoEntry && !x.covers(kind, "") {
 		return true
@@ -102,8 +99,8 @@ func (a *Authorizer) AllowedOnAny(x *Index, s Subject, op Operation, kind Resour
 	return false
 }
 
-// Administrable tells whether somebody could change entries: whether one allows to
-// alter the cluster, or there is a super user.
+// Administrable reports whether any principal can change entries: a super user, or one
+// allowed to alter the cluster.
 func (a *Authorizer) Administrable(x *Index) bool {
 	if len(a.super) > 0 || a.allowIfNoEntry && !x.covers(Cluster, ClusterName) {
 		return true
@@ -118,7 +115,7 @@ func (a *Authorizer) Administrable(x *Index) bool {
 
 func (a *Authorizer) mayEverything(s Subject) bool { return a.super[s.Principal] || a.trusted[s] }
 
-// covers tells whether any entry is about a resource.
+// covers reports whether any entry matches a resource.
 func (x *Index) covers(kind ResourceType, name string) bool {
 	var m masks
 	x.resources.says(&m, "", kind, name)
@@ -132,7 +129,7 @@ func (t *byType) of(kind ResourceType) *rules {
 	return t[kind]
 }
 
-// denials are what is denied to a subject, of one operation and type of resource.
+// denials looks up a subject's deny entries for one operation and resource type.
 type denials struct {
 	host string
 	op   Operation
@@ -150,7 +147,7 @@ func (d *denials) wildcard() bool {
 	return false
 }
 
-// prefix tells whether something is denied that name begins with.
+// prefix reports whether a prefix of name is denied.
 func (d *denials) prefix(name string) bool {
 	for _, r := range d.sets {
 		if r == nil {
@@ -174,8 +171,7 @@ func (d *denials) literal(name string) bool {
 	return false
 }
 
-// allowsOne tells whether r allows a name, or a prefix of names, that is not denied as
-// a whole.
+// allowsOne reports whether r allows a name or prefix that is not entirely denied.
 func (r *rules) allowsOne(d *denials) bool {
 	for name, n := range r.literal {
 		if n.to(d.host).allow.Has(d.op) && !d.literal(name) && !d.prefix(name) {

@@ -175,7 +175,7 @@ func TestAdministrable(t *testing.T) {
 
 func TestPolicyCheck(t *testing.T) {
 	err := (&Policy{SuperUsers: []string{"User:a", "b", "User:*", ":c"}}).Check()
-	for _, want := range []string{`"b" is not a principal`, "nobody is called *", `":c" is not`} {
+	for _, want := range []string{`"b" is not a principal`, "wildcards are not supported", `":c" is not`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -341,7 +341,7 @@ func BenchmarkAllowed(b *testing.B) {
 		{"literal", "User:u7", "topic-7-3", Read},
 		{"prefix", "User:u7", "team-7-clicks", Write},
 		{"denied", "User:u7", "topic-8-3", Read},
-		{"stranger", "User:x", "topic-8-3", Read},
+		{"unknown principal", "User:x", "topic-8-3", Read},
 		{"super", "User:root", "topic-8-3", Read},
 	} {
 		b.Run(c.name, func(b *testing.B) {

@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// Filter selects entries, as in DescribeAcls and DeleteAcls. A nil string and an Any
-// value leave their field open.
+// Filter selects entries for DescribeAcls and DeleteAcls. Nil and Any fields match all.
 type Filter struct {
 	Resource ResourceType
-	// Name is compared as Pattern says.
+	// Name is compared according to Pattern.
 	Name *string
-	// Pattern is Literal or Prefixed for entries of that type and exactly that name;
-	// AnyPattern for entries of either type and exactly that name; Match for entries
-	// that are about the resource of that name: literal, prefixed and wildcard ones.
+	// Pattern Literal or Prefixed selects entries of that type with exactly that name, and
+	// AnyPattern those of either type. Match selects all entries that apply to the named
+	// resource: literal, prefixed and wildcard.
 	Pattern    PatternType
 	Principal  *string
 	Host       *string
@@ -21,8 +20,7 @@ type Filter struct {
 	Permission Permission
 }
 
-// Check says what keeps f from being a filter, in words for the client; nil if nothing
-// does.
+// Check validates f. The error text is meant for the client.
 func (f *Filter) Check() error {
 	switch {
 	case f.Resource < AnyResource || f.Resource > User:
@@ -37,7 +35,7 @@ func (f *Filter) Check() error {
 	return nil
 }
 
-// Matches tells whether f selects e. Both have passed their Check.
+// Matches reports whether f selects e. Both must be valid.
 func (f *Filter) Matches(e Entry) bool {
 	return (f.Resource == AnyResource || f.Resource == e.Resource) &&
 		(f.Operation == AnyOperation || f.Operation == e.Operation) &&

@@ -7,21 +7,19 @@ import (
 	"strings"
 )
 
-// Index answers what entries say about a subject and a resource. It is immutable and
-// may be used concurrently; a change of the entries makes a new one.
+// Index finds the entries that apply to a subject and a resource. It is immutable and safe
+// for concurrent use; changing the entries means building a new one.
 //
-// Every partition of every Produce and Fetch asks. Walking all entries costs as much
-// as there are of them, and a set of all entries sorted by resource, as Kafka has it,
-// still walks those of every other principal on the resource. Here a check looks at
-// what concerns it alone:
+// Every partition of every Produce and Fetch needs a check. A scan is linear in the
+// entries, and Kafka's set sorted by resource still visits other principals' entries. Here
+// a check visits only the entries that apply:
 //
 //	principal -> resource type -> literal name   a map
 //	                           -> *              one node
 //	                           -> prefixes       sorted, each with a link to a shorter one
 //
-// and a node holds, for each host, the operations that are allowed and denied as bits,
-// implied ones included. So one walk finds all rights at once, which is also what
-// clients ask for as "authorized operations".
+// A node holds bit masks of allowed and denied operations per host, including implied
+// ones. One lookup thus yields all rights, which clients see as "authorized operations".
 //
 // Invariants:
 //
@@ -32,14 +30,14 @@ import (
 type Index struct {
 	entries    []Entry
 	principals map[string]*byType
-	everyone   *byType // of the principal Everyone; nil if it has no entry
-	resources  *byType // what any entry at all is about
+	everyone   *byType // rules for the principal Everyone, or nil
+	resources  *byType // the resource patterns of all entries
 }
 
-// byType are rules by resource type, nil where there is none.
+// byType holds rules by resource type; elements may be nil.
 type byType [User + 1]*rules
 
-// rules are what is said to one principal about resources of one type.
+// rules holds one principal's entries for one resource type.
 type rules struct {
 	literal  map[string]*node
 	wildcard *node // nil if there is none
@@ -49,8 +47,7 @@ type rules struct {
 type prefix struct {
 	name string
 	node *node
-	// shorter is the longest prefix of the list that is a proper prefix of this one;
-	// -1 if there is none.
+	// shorter is the index of this prefix's longest proper prefix, or -1.
 	shorter int
 }
 
@@ -65,14 +62,13 @@ type hostMasks struct {
 	masks
 }
 
-// masks are operations, as bits. found tells of an entry, whatever it says.
+// masks holds allowed and denied operations. found is set if any entry matched.
 type masks struct {
 	allow, deny Rights
 	found       bool
 }
 
-// NewIndex builds the index of entries that have passed their Check. It costs about
-// a microsecond for each, and takes the slice: do not change it afterwards.
+// NewIndex indexes valid entries, at about 1 µs each. It takes ownership of the slice.
 func NewIndex(entries []Entry) *Index {
 	slices.SortFunc(entries, Entry.Compare)
 	x := &Index{entries: entries, principals: map[string]*byType{}, resources: new(byType)}
@@ -89,11 +85,10 @@ func NewIndex(entries []Entry) *Index {
 	return x
 }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (x *Index) Len() int { return len(x.entries) }
 
-// Select calls yield with the entries that f selects, in order, until it returns
-// false.
+// Select yields the entries that match f, in order.
 func (x *Index) Select(f *Filter) func(yield func(Entry) bool) {
 	return func(yield func(Entry) bool) {
 		for _, e := range x.entries {
@@ -104,7 +99,7 @@ func (x *Index) Select(f *Filter) func(yield func(Entry) bool) {
 	}
 }
 
-// node finds or makes the node of an entry's pattern. Entries come in order.
+// node finds or creates the node for e's pattern. Entries must arrive sorted.
 func (t *byType) node(e Entry) *node {
 	r := t[e.Resource]
 	if r == nil {
@@ -142,7 +137,7 @@ func (n *node) add(e Entry) {
 	}
 }
 
-// of finds or makes what n says to a host.
+// of finds or creates the masks for a host.
 func (n *node) of(host string) *masks {
 	i := slices.IndexFunc(n.hosts, func(h hostMasks) bool { return h.host == host })
 	if i < 0 {
@@ -152,7 +147,7 @@ func (n *node) of(host string) *masks {
 	return &n.hosts[i].masks
 }
 
-// canonicalHost writes an address as Go does: Java's 0:0:0:0:0:0:0:1 is ::1.
+// canonicalHost normalizes an address: Java's 0:0:0:0:0:0:0:1 becomes ::1.
 func canonicalHost(host string) string {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return a.Unmap().String()
@@ -160,7 +155,7 @@ func canonicalHost(host string) string {
 	return host
 }
 
-// to is what n says to a host.
+// to returns the masks that apply to a host, including wildcard entries.
 func (n *node) to(host string) masks {
 	m := n.anyHost
 	for i := range n.hosts {
@@ -177,7 +172,7 @@ func (m *masks) add(o masks) {
 	m.found = m.found || o.found
 }
 
-// says adds what t says to a host about a resource.
+// says adds to m the masks that apply to a host and a resource.
 func (t *byType) says(m *masks, host string, kind ResourceType, name string) {
 	if t == nil || kind < 0 || kind > User || t[kind] == nil {
 		return
@@ -194,13 +189,13 @@ func (t *byType) says(m *masks, host string, kind ResourceType, name string) {
 	}
 }
 
-// longest is the longest of the prefixes that name begins with, or -1.
+// longest returns the index of the longest prefix of name, or -1.
 func (r *rules) longest(name string) int {
 	above := sort.Search(len(r.prefixes), func(i int) bool { return r.prefixes[i].name > name })
 	return r.prefixOf(above-1, name)
 }
 
-// prefixOf is the first one on the chain from i that name begins with, or -1.
+// prefixOf follows the chain from i and returns the first prefix of name, or -1.
 func (r *rules) prefixOf(i int, name string) int {
 	for i >= 0 && !strings.HasPrefix(name, r.prefixes[i].name) {
 		i = r.prefixes[i].shorter

@@ -2,7 +2,7 @@ package acl
 
 import "fmt"
 
-// Operation is what somebody wants to do, numbered as in Kafka's protocol.
+// Operation is an action on a resource, numbered as in Kafka's protocol.
 type Operation int8
 
 // The operations. AnyOperation is for filters alone; AllOperations is for entries
@@ -31,10 +31,10 @@ var operationNames = []string{
 	"DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "CREATE_TOKENS", "DESCRIBE_TOKENS", "TWO_PHASE_COMMIT",
 }
 
-// String is Kafka's name, such as DESCRIBE_CONFIGS.
+// String returns Kafka's name, such as DESCRIBE_CONFIGS.
 func (o Operation) String() string { return nameOf(operationNames, int8(o), "operation") }
 
-// ResourceType is what something is done to, numbered as in Kafka's protocol.
+// ResourceType is a kind of resource, numbered as in Kafka's protocol.
 type ResourceType int8
 
 // The kinds of resources. AnyResource is for filters alone.
@@ -51,14 +51,13 @@ const (
 
 var resourceNames = []string{"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"}
 
-// String is Kafka's name, such as TRANSACTIONAL_ID.
+// String returns Kafka's name, such as TRANSACTIONAL_ID.
 func (t ResourceType) String() string { return nameOf(resourceNames, int8(t), "resource") }
 
 // ClusterName is the name of the only resource of type Cluster.
 const ClusterName = "kafka-cluster"
 
-// PatternType says how a resource's name is compared (KIP-290), numbered as in
-// Kafka's protocol.
+// PatternType defines how names are matched (KIP-290), numbered as in Kafka's protocol.
 type PatternType int8
 
 // The types of patterns. An entry is Literal (where the name * stands for every
@@ -73,10 +72,10 @@ const (
 
 var patternNames = []string{"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"}
 
-// String is Kafka's name, such as PREFIXED.
+// String returns Kafka's name, such as PREFIXED.
 func (p PatternType) String() string { return nameOf(patternNames, int8(p), "pattern") }
 
-// Permission is what an entry does, numbered as in Kafka's protocol.
+// Permission is an entry's effect, numbered as in Kafka's protocol.
 type Permission int8
 
 // The permissions. AnyPermission is for filters alone.
@@ -89,7 +88,7 @@ const (
 
 var permissionNames = []string{"UNKNOWN", "ANY", "DENY", "ALLOW"}
 
-// String is Kafka's name, such as DENY.
+// String returns Kafka's name, such as DENY.
 func (p Permission) String() string { return nameOf(permissionNames, int8(p), "permission") }
 
 func nameOf(names []string, n int8, kind string) string {

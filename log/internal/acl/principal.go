@@ -7,47 +7,43 @@ import (
 	"strings"
 )
 
-// ErrNoPrincipalRule means that no rule says who a certificate is. The connection
-// is to be refused.
+// ErrNoPrincipalRule means that no rule matches a certificate. Reject the connection.
 var ErrNoPrincipalRule = errors.New("no principal mapping rule applies")
 
-// PrincipalRules turn the distinguished name of a client's certificate into the name
-// of a user, in the language of Kafka's ssl.principal.mapping.rules (KIP-371): rules
-// separated by commas, of which the first that fits decides.
+// PrincipalRules maps a client certificate's distinguished name to a user name, in the
+// syntax of Kafka's ssl.principal.mapping.rules (KIP-371). Rules are separated by commas
+// and the first match wins.
 //
 //	RULE:^CN=(.*?),OU=Services.*$/$1/L, DEFAULT
 //
-// RULE:pattern/replacement/ fits where the pattern matches the whole name. What the
-// pattern finds is replaced; $1 is its first group. An L or U behind it makes the
-// result lower or upper case. A backslash keeps a slash from ending the part.
-// DEFAULT always fits and leaves the name as it is.
+// RULE:pattern/replacement/ applies if the pattern matches the whole name; $1 in the
+// replacement is the first group. A trailing L or U converts the result to lower or upper
+// case. A backslash escapes a slash. DEFAULT matches any name and keeps it.
 //
-// Patterns are RE2 and not Java's: there is no looking ahead or behind, no reference
-// back to a group and no possessive quantifier. Such patterns are refused and not
-// understood differently. Two differences remain: an empty match right behind another
-// match is not replaced once more, and upper case changes no letter into two.
+// Patterns use RE2, not Java syntax. Lookaround, backreferences and possessive quantifiers
+// are rejected rather than reinterpreted. Two differences remain: an empty match directly
+// after another match is not replaced, and upper-casing never turns one letter into two.
 //
-// PrincipalRules are immutable and may be used concurrently.
+// PrincipalRules are immutable and is safe for concurrent use.
 type PrincipalRules struct {
 	rules []principalRule
 }
 
-// principalRule is one of them; without a pattern it is DEFAULT.
+// principalRule is a single rule; without a pattern it is DEFAULT.
 type principalRule struct {
 	find        *regexp.Regexp
-	whole       *regexp.Regexp // find, over the whole name
+	whole       *regexp.Regexp // find, anchored at both ends
 	replacement []replacementPart
 	fold        func(string) string // nil leaves the case
 }
 
-// replacementPart is text, or what a group has found.
+// replacementPart is literal text or a capture group.
 type replacementPart struct {
 	text  string
 	group int // -1 is text
 }
 
-// ParsePrincipalRules reads rules; "" is DEFAULT. The error says what is wrong and
-// where the rule stands.
+// ParsePrincipalRules parses rules; "" means DEFAULT. An error quotes the bad rule.
 func ParsePrincipalRules(s string) (*PrincipalRules, error) {
 	if strings.TrimSpace(s) == "" {
 		s = "DEFAULT"
@@ -78,15 +74,15 @@ func parsePrincipalRule(s string) (principalRule, string, error) {
 	}
 	rest, ok := strings.CutPrefix(s, "RULE:")
 	if !ok {
-		return principalRule{}, "", errors.New("a rule is DEFAULT or RULE:pattern/replacement/ with L or U behind it")
+		return principalRule{}, "", errors.New("a rule is DEFAULT or RULE:pattern/replacement/ with an optional L or U suffix")
 	}
 	pattern, rest, ok := cutSlash(rest)
 	if !ok {
-		return principalRule{}, "", errors.New("the slash behind the pattern is missing")
+		return principalRule{}, "", errors.New("the slash after the pattern is missing")
 	}
 	replacement, rest, ok := cutSlash(rest)
 	if !ok {
-		return principalRule{}, "", errors.New("the slash behind the replacement is missing")
+		return principalRule{}, "", errors.New("the slash after the replacement is missing")
 	}
 	var r principalRule
 	var err error
@@ -108,8 +104,7 @@ func parsePrincipalRule(s string) (principalRule, string, error) {
 	return r, rest, nil
 }
 
-// cutSlash cuts s at its first slash that no backslash stands before. Backslashes
-// stay where they are.
+// cutSlash cuts s at its first unescaped slash and keeps the backslashes.
 func cutSlash(s string) (before, after string, found bool) {
 	for i := 0; i < len(s); i++ {
 		switch s[i] {
@@ -122,9 +117,9 @@ func cutSlash(s string) (before, after string, found bool) {
 	return s, "", false
 }
 
-// parseReplacement reads a replacement as Java does: \x is x, ${name} a named group,
-// $1 a group by number, of as many digits as there are groups for. The number of a
-// group that is not there is text, as in Kafka.
+// parseReplacement follows Java: \x is x, ${name} is a named group, and $1 is a numbered
+// group, using as many digits as form a valid group number. As in Kafka, a number without
+// a group is literal text.
 func parseReplacement(s string, find *regexp.Regexp) ([]replacementPart, error) {
 	var parts []replacementPart
 	var text strings.Builder
@@ -137,7 +132,7 @@ func parseReplacement(s string, find *regexp.Regexp) ([]replacementPart, error) 
 	}
 	for i := 0; i < len(s); i++ {
 		switch {
-		case s[i] == '\\': // cutSlash has seen that something follows
+		case s[i] == '\\': // cutSlash guarantees another byte
 			i++
 			text.WriteByte(s[i])
 		case s[i] != '$':
@@ -161,7 +156,7 @@ func parseReplacement(s string, find *regexp.Regexp) ([]replacementPart, error) 
 			}
 			group(n)
 		default:
-			return nil, errors.New("a $ in a replacement is followed by a group; write \\$ for the sign itself")
+			return nil, errors.New("a $ in a replacement must be followed by a group; write \\$ for the sign itself")
 		}
 	}
 	if text.Len() > 0 {
@@ -172,8 +167,8 @@ func parseReplacement(s string, find *regexp.Regexp) ([]replacementPart, error) 
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
-// Apply is the user's name for a distinguished name (RFC 2253, as Java writes it).
-// The principal is "User:" and this name. The error wraps ErrNoPrincipalRule.
+// Apply returns the user name, without "User:", for a distinguished name (RFC 2253, as
+// Java formats it). The error wraps ErrNoPrincipalRule.
 func (p *PrincipalRules) Apply(dn string) (string, error) {
 	for i := range p.rules {
 		if name, ok := p.rules[i].apply(dn); ok {

@@ -1,19 +1,18 @@
 package acl
 
-// Rights are operations as bits: that of an operation is 1<<operation, which is also
-// how Kafka's responses show authorized operations.
+// Rights is a set of operations, 1<<operation each, like Kafka's authorized operations.
 type Rights uint32
 
-// Has tells whether op is among the rights.
+// Has reports whether r includes op.
 func (r Rights) Has(op Operation) bool { return r&bit(op) != 0 }
 
 func bit(op Operation) Rights { return 1 << op }
 
-// everything are all operations that can be asked for.
+// everything includes every operation that a request can need.
 const everything = Rights(1<<(TwoPhaseCommit+1)) - 1<<Read
 
-// granted is what an entry that allows op allows: reading, writing, deleting and
-// altering imply describing, altering configs implies describing them.
+// granted returns the rights that allowing op grants. Read, Write, Delete and Alter imply
+// Describe; AlterConfigs implies DescribeConfigs.
 func granted(op Operation) Rights {
 	switch op {
 	case AllOperations:
@@ -26,7 +25,7 @@ func granted(op Operation) Rights {
 	return bit(op)
 }
 
-// refused is what an entry that denies op denies: nothing is implied.
+// refused returns the rights that denying op removes. A denial implies nothing.
 func refused(op Operation) Rights {
 	if op == AllOperations {
 		return everything
@@ -34,8 +33,8 @@ func refused(op Operation) Rights {
 	return bit(op)
 }
 
-// Meaningful are the operations that make sense for a type of resource: what clients
-// are shown as authorized operations is a part of these.
+// Meaningful returns the operations that apply to a resource type. The authorized
+// operations shown to clients are a subset.
 func Meaningful(kind ResourceType) Rights {
 	switch kind {
 	case Topic:

@@ -1,14 +1,12 @@
-// Package coord is what the group and the transaction coordinator have in
-// common: each keeps its state in the partitions of a compacted internal topic,
-// one pure core per partition, on the partition's leader.
+// Package coord is the runtime shared by the group and transaction coordinators. Each
+// keeps its state in a compacted internal topic and runs one pure core per partition, on
+// the partition's leader.
 //
-// Host runs those cores on a core.Driver: it replays a partition up to what is
-// committed, adds the core to the driver, appends what the core wants written,
-// and starts again from the log when an append fails. Around it stand the small
-// things both cores need: Request, Record and Batch (a core's view of its log),
-// Timers, PartitionFor.
+// Host runs those cores on a core.Driver: it replays a partition, executes the core's
+// appends, and reloads the core when an append fails. The cores also share Request,
+// Record, Batch, Timers and PartitionFor.
 //
-// What groups and transactions mean is not here; see packages group and txn.
+// The protocols themselves are in packages group and txn.
 package coord
 
 import (
@@ -18,15 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Meta says who sent a request.
+// Meta identifies the client that sent a request.
 type Meta struct {
 	// ClientID is the client.id of the request's header.
 	ClientID string
 	// ClientHost is the address the client came from, as groups show it.
 	ClientHost string
-	// Visible tells whether the sender may know of a topic, for requests that find
-	// topics by themselves; nil means that it may know of all. It is called while the
-	// request is handled, from any goroutine.
+	// Visible reports whether the client may see a topic that the coordinator found for it;
+	// nil allows all. Any goroutine may call it while the request is handled.
 	Visible func(topic string) bool
 }
 
@@ -36,43 +33,41 @@ type Request struct {
 	ID   uint64
 	Meta Meta
 	Body kmsg.Request
-	// Topics is the metadata at the time of the request; nil knows every name and no id.
+	// Topics is the metadata at request time; nil accepts every name and no ID.
 	Topics Topics
 }
 
 // Topics is an immutable view of the topics of the cluster.
 type Topics interface {
-	// Name is the name of a topic id.
+	// Name returns the name for a topic ID.
 	Name(id [16]byte) (name string, ok bool)
-	// Topic is the id and the number of partitions of a name.
+	// Topic returns a topic's ID and partition count.
 	Topic(name string) (id [16]byte, partitions int32, ok bool)
 }
 
 // Catalog is a view of the topics that can be listed and compared with another.
 type Catalog interface {
 	Topics
-	// Names are the names of all topics, in no order.
+	// Names yields all topic names, unordered.
 	Names() iter.Seq[string]
-	// Version rises with every change of the metadata; two views of one version are
-	// equal. It is never 0.
+	// Version increases with every metadata change and is never 0.
 	Version() uint64
 }
 
 // Log is one partition of an internal topic on the node that leads it. It may be
 // used concurrently.
 type Log interface {
-	// Append adds one record batch, encoded without offsets, in the order of the
-	// calls, and calls committed exactly once, now or later and from any goroutine:
-	// with the offset of its first record once the high watermark has passed it, or
-	// with why that will perhaps never be. It does not block and keeps batch.
+	// Append adds a record batch without offsets, in call order. It calls committed exactly
+	// once, possibly inline or from another goroutine: with the base offset once the high
+	// watermark passes the batch, or with an error if the outcome is unknown. It does not
+	// block, and it retains batch.
 	Append(batch []byte, committed func(baseOffset int64, err error))
-	// Start and End are the first offset and the one after the last appended.
+	// Start and End return the log start offset and the log end offset.
 	Start() int64
 	End() int64
 	// WaitCommitted returns when the high watermark has reached offset.
 	WaitCommitted(ctx context.Context, offset int64) error
-	// Read gives whole record batches from offset on, about maxBytes of them but at
-	// least one. The first may begin below offset, and offsets may have gaps. It gives
-	// nothing at the end.
+	// Read returns about maxBytes of whole batches starting at offset: at least one, except
+	// at the log end. The first may begin before offset; offsets may have gaps.
 	Read(ctx context.Context, offset int64, maxBytes int) ([]byte, error)
 }

@@ -9,12 +9,10 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// KafkaError says how a client is told of an error of Host.Call, or gives nil if the
-// caller is not there any more to be told.
+// KafkaError maps a Host.Call error to the client's error, or a context error to nil.
 //
-// After a reset it is not known whether the request happened; clients take
-// NOT_COORDINATOR for a reason to look for the coordinator and ask again, which every
-// request here bears.
+// After a reset the request's outcome is unknown. NOT_COORDINATOR makes the client
+// rediscover the coordinator and retry, which is safe for every coordinator request.
 func KafkaError(err error) *kerr.Error {
 	switch {
 	case errors.Is(err, ErrLoading), errors.Is(err, core.ErrBusy):

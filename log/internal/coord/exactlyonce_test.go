@@ -106,7 +106,7 @@ func newPipeline(s *sim.Sim) {
 	s.Goal("every input came out exactly once", func() bool { return p.complete() })
 }
 
-// failAppends lets a disk fail what is under way, now and then.
+// failAppends lets a disk fail what is in flight, now and then.
 func (p *pipeline) failAppends() {
 	p.s.After(p.s.Between(0, 4*time.Second), func() {
 		if p.s.Phase() == sim.Safety {

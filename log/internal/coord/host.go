@@ -20,22 +20,21 @@ var ErrNotLeader = errors.New("not the coordinator")
 // Replayable is a core that is rebuilt from its partition.
 type Replayable interface {
 	core.Core
-	// Replay takes over one record. It is called for every committed record in offset
-	// order, before the first Step. An error means that the partition cannot be served.
+	// Replay applies one record. It is called for every committed record in offset order,
+	// before the first Step. An error means that the partition cannot be served.
 	Replay(Record) error
 }
 
-// HostOptions say which cores a Host runs.
+// HostOptions configures a Host.
 type HostOptions struct {
 	// Topic names the internal topic in messages.
 	Topic  string
 	Driver *core.Driver
-	// New makes the core of a partition in a leader epoch, before Replay. wall is the
-	// time of day when the core's now is 0.
+	// New creates a partition's core for a leader epoch, before Replay. wall is the
+	// wall-clock time at the core's now = 0.
 	New func(partition, epoch int32, wall time.Time) Replayable
-	// Send and Install carry out the duties of that name, as core.Host has them; Reset
-	// says that what a partition's core has installed counts no more. A core that has
-	// no such duties needs none of them.
+	// Send and Install execute those duties; see core.Host. Reset invalidates what a
+	// partition's core installed. They may be nil if the core has no such duties.
 	Send    func(partition int32, s core.Send, answer func(core.Input))
 	Install func(partition int32, i core.Install)
 	Reset   func(partition int32)
@@ -46,35 +45,34 @@ type HostOptions struct {
 // Host runs the cores of the partitions that this node leads. It may be used
 // concurrently.
 //
-// A partition is led or not, and while it is led its core is loading or running:
+// Each core is either loading or running:
 //
-//  1. Loading replays everything that was in the log when it began, and begins only
-//     once all of that is committed: a record that is committed later than it was
-//     replayed past would be missed.
-//  2. A failed append ends the core, and loading begins again. What was under way is
-//     answered with an error that says nothing about its outcome.
-//  3. Nothing of a core is appended after Resigned has returned.
+//  1. Loading waits until the whole log is committed and then replays it, so it cannot
+//     miss a record that commits late.
+//  2. A failed append stops the core and restarts loading. Requests in flight fail with an
+//     unknown outcome.
+//  3. A core appends nothing after Resigned returns.
 type Host struct {
 	opts HostOptions
 
 	mu     sync.Mutex
 	led    map[int32]*led
 	closed bool
-	wg     sync.WaitGroup // of loads
+	wg     sync.WaitGroup // load goroutines
 }
 
-// led is a partition in one leader epoch.
+// led is this node's leadership of one partition in one leader epoch.
 type led struct {
 	host      *Host
 	partition int32
 	epoch     int32
 	log       Log
 	cancel    context.CancelFunc
-	ctx       context.Context // of loading; ends with leadership
+	ctx       context.Context // cancelled when leadership ends
 
 	mu      sync.Mutex
 	handle  *core.Handle  // nil while loading
-	running chan struct{} // closed once handle is there
+	running chan struct{} // closed once handle is set
 }
 
 // NewHost returns a Host that leads nothing yet.
@@ -85,8 +83,8 @@ func NewHost(o HostOptions) *Host {
 	return &Host{opts: o, led: map[int32]*led{}}
 }
 
-// Elected begins to load a partition. An earlier leadership of it ends first. One
-// goroutine at a time calls Elected and Resigned.
+// Elected ends any earlier leadership of the partition and starts loading it. Calls to
+// Elected and Resigned must not be concurrent.
 func (h *Host) Elected(partition, epoch int32, log Log) {
 	h.Resigned(partition)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -112,7 +110,7 @@ func (h *Host) Resigned(partition int32) {
 	}
 }
 
-// Close ends all leaderships. It may be called twice.
+// Close ends all leaderships. It is idempotent.
 func (h *Host) Close() {
 	h.mu.Lock()
 	h.closed = true
@@ -125,7 +123,7 @@ func (h *Host) Close() {
 	h.wg.Wait()
 }
 
-// Led are the partitions that this node leads, loading or not, in no order.
+// Led returns the partitions that this node leads, loading or not, unordered.
 func (h *Host) Led() []int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -136,10 +134,10 @@ func (h *Host) Led() []int32 {
 	return led
 }
 
-// Call gives a request to the core of a partition and waits for its reply. request
-// builds the input around the id that the reply must name. It waits a second for a
-// partition that is loading. The error is ErrNotLeader, ErrLoading, core.ErrBusy,
-// core.ErrReset, core.ErrClosed or ctx's.
+// Call sends a request to a partition's core and waits for the reply. request builds the
+// input from the ID that the reply must carry. Call waits up to loadWait for a loading
+// partition. The error is ErrNotLeader, ErrLoading, core.ErrBusy, core.ErrReset,
+// core.ErrClosed or ctx's error.
 func (h *Host) Call(ctx context.Context, partition int32, request func(id uint64) core.Input) (any, error) {
 	handle, err := h.handle(ctx, partition)
 	if err != nil {
@@ -148,8 +146,8 @@ func (h *Host) Call(ctx context.Context, partition int32, request func(id uint64
 	return handle.Call(ctx, request)
 }
 
-// loadWait is how long a request waits for a partition that is loading. Most load in
-// milliseconds, and a client that is refused sleeps for longer.
+// loadWait is how long a request waits for a loading partition. Most load in milliseconds,
+// less than a client's retry backoff.
 const loadWait = time.Second
 
 func (h *Host) handle(ctx context.Context, partition int32) (*core.Handle, error) {
@@ -207,8 +205,7 @@ func (h *Host) reset(partition int32) {
 // readBytes is how much of a log is replayed at a time.
 const readBytes = 1 << 20
 
-// load replays the partition until it works or leadership ends, with longer and
-// longer pauses.
+// load replays the partition, retrying with backoff until leadership ends.
 func (l *led) load() {
 	logger := l.host.opts.Logger.With("topic", l.host.opts.Topic, "partition", l.partition)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
@@ -218,14 +215,14 @@ func (l *led) load() {
 			l.run(c)
 			logger.Debug("coordinator loaded", "records", records, "took", time.Since(started))
 			if s, ok := c.(interface{ Skipped() int }); ok && s.Skipped() > 0 {
-				logger.Warn("coordinator has records of a newer release and does not serve what they are about", "records", s.Skipped())
+				logger.Warn("coordinator skipped records written by a newer release", "records", s.Skipped())
 			}
 			return
 		}
 		if l.ctx.Err() != nil {
 			return
 		}
-		logger.Error("coordinator cannot load its partition and tries again", "error", err, "pause", pause)
+		logger.Error("coordinator cannot load its partition; retrying", "error", err, "pause", pause)
 		select {
 		case <-l.ctx.Done():
 			return
@@ -277,7 +274,7 @@ func shardKey(topic string, partition int32) uint64 {
 	return uint64(uint32(javaHash(topic))) + uint64(partition)
 }
 
-// ledHost carries out the duties of a partition's core.
+// ledHost executes the duties of a partition's core.
 type ledHost led
 
 // Append implements core.Host.
@@ -304,7 +301,7 @@ func (l *ledHost) Do(duty any) {
 
 // Reset implements core.Host.
 func (l *ledHost) Reset(err error) {
-	l.host.opts.Logger.Warn("coordinator starts again from its log",
+	l.host.opts.Logger.Warn("coordinator is reloading its partition",
 		"topic", l.host.opts.Topic, "partition", l.partition, "error", err)
 	l.mu.Lock()
 	l.handle, l.running = nil, make(chan struct{})

@@ -177,7 +177,7 @@ func TestHostLoadsManyReads(t *testing.T) {
 	})
 }
 
-// TestHostClose: calls under way end.
+// TestHostClose: calls in flight end.
 func TestHostClose(t *testing.T) {
 	inBubble(t, func(h *hosted) {
 		log := coordtest.NewLog()

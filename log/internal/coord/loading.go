@@ -1,7 +1,6 @@
 package coord
 
-// Loading is how many of the partitions that this node leads are still being replayed,
-// and how many it leads.
+// Loading returns how many partitions are being replayed and how many this node leads.
 func (h *Host) Loading() (loading, led int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

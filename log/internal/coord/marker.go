@@ -5,12 +5,11 @@ import (
 	"errors"
 )
 
-// ErrNoPartition is the outcome of a Marker whose partition does not exist any
-// more. There is nothing left to end there, so it counts as written.
-var ErrNoPartition = errors.New("partition does not exist any more")
+// ErrNoPartition means that a Marker's partition was deleted. It counts as written.
+var ErrNoPartition = errors.New("partition no longer exists")
 
-// ErrMarkerFenced is the outcome of a Marker whose producer has already moved on to
-// a higher epoch in that partition: what it would have ended has ended.
+// ErrMarkerFenced means that the producer already has a higher epoch in the partition, so
+// the marker's transaction has ended.
 var ErrMarkerFenced = errors.New("marker of an older producer epoch")
 
 // Marker ends a transaction in one partition.
@@ -20,7 +19,7 @@ type Marker struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	// CoordinatorEpoch is the leader epoch of the coordinator's partition. A partition
-	// refuses a marker of an older coordinator.
+	// rejects a marker of an older coordinator.
 	CoordinatorEpoch int32
 	Commit           bool
 	// Version is the transaction version, 1 or 2 (KIP-890). In version 2 a marker has a
@@ -29,12 +28,11 @@ type Marker struct {
 }
 
 // MarkerWriter writes markers to the partitions that they name, on this node or on
-// others. It may be used concurrently.
+// others. It is safe for concurrent use.
 type MarkerWriter interface {
-	// WriteMarkers returns one outcome per marker, in order: nil once the marker is
-	// committed (also if an earlier attempt wrote it), ErrNoPartition, ErrMarkerFenced,
-	// or an error after which it is worth another try. Those of partitions of
-	// __consumer_offsets go through group.Coordinator.WriteMarker, which decides the
-	// offsets that the transaction committed.
+	// WriteMarkers returns one result per marker, in order: nil once the marker is committed
+	// (even by an earlier attempt), ErrNoPartition, ErrMarkerFenced or a retriable error.
+	// Markers for __consumer_offsets go through group.Coordinator.WriteMarker, which
+	// resolves the pending offsets.
 	WriteMarkers(ctx context.Context, markers []Marker) []error
 }

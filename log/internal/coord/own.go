@@ -6,12 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Own returns a copy of a request that nobody else refers to. A core keeps parts of
-// what it was asked (the metadata of members) and may still look at a request when its
-// caller has given up, while the bytes of a request are only lent.
+// Own returns a deep copy of req. The caller reuses a request's buffer, but a core retains
+// parts of it (member metadata) and may read it after the caller gives up.
 //
-// The copy is made by encoding, so it is also what a client over the network would
-// have said: fields that the version does not have are not in it.
+// The copy goes through the wire encoding, so it drops fields that its version lacks.
 func Own(req kmsg.Request) (kmsg.Request, error) {
 	own := kmsg.RequestForKey(req.Key())
 	own.SetVersion(req.GetVersion())

@@ -2,10 +2,9 @@ package coord
 
 import "unicode/utf16"
 
-// PartitionFor is the partition of an internal topic with n partitions that holds
-// key, a group id or a transactional id: the absolute value of Java's
-// String.hashCode modulo n, where the one hash without an absolute value counts as
-// 0. Kafka's brokers and its tools compute the same, so it may never change.
+// PartitionFor maps a group or transactional ID to one of an internal topic's n
+// partitions: abs(String.hashCode) mod n, where abs(MinInt32) is 0. It must never change,
+// because Kafka's brokers and tools compute the same.
 func PartitionFor(key string, n int32) int32 {
 	h := javaHash(key)
 	switch {

@@ -9,12 +9,12 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// KV is one record that a core wants appended. A nil Value is a tombstone.
+// KV is a record to append. A nil Value is a tombstone.
 type KV struct {
 	Key, Value []byte
 }
 
-// Batch is what a core appends in one go.
+// Batch holds the records of one append.
 type Batch struct {
 	TimestampMs int64
 	// ProducerID and ProducerEpoch are those of the producer on whose behalf a
@@ -26,16 +26,15 @@ type Batch struct {
 	Records       []KV
 }
 
-// batchBytes is the size at which another record batch is begun: a consumer of the
-// coordinator's topic need not read larger ones than of any other.
+// batchBytes limits a record batch, so that internal topics need no larger fetches.
 const batchBytes = 1 << 20
 
-// Encode returns new record batches v2 without offsets, as many as it takes.
+// Encode returns one or more v2 record batches without offsets.
 func (b *Batch) Encode() []byte {
 	first, size := 0, 0
 	var full []byte
 	for i, r := range b.Records {
-		const overhead = 32 // more than a record takes besides key and value
+		const overhead = 32 // upper bound per record, excluding key and value
 		more := len(r.Key) + len(r.Value) + overhead
 		if size += more; size > batchBytes-record.HeaderSize && i > first {
 			full = append(full, b.encode(b.Records[first:i])...)
@@ -71,8 +70,7 @@ func EncodeMarker(timestampMs int64, m Marker) []byte {
 	return record.ControlBatch(c, m.ProducerID, m.ProducerEpoch, timestampMs)
 }
 
-// Record is a committed record of a core's partition, for replay. Its bytes belong to
-// whoever gets it.
+// Record is a committed record to replay. The receiver owns its bytes.
 type Record struct {
 	Offset     int64
 	Key, Value []byte // Value is nil for a tombstone
@@ -115,7 +113,7 @@ func decodeBatch(r *record.Reader, h *record.Header, batch []byte, f func(Record
 		Transactional: h.Transactional(), Control: h.Control()}
 	if out.Control {
 		if h.Count == 0 {
-			return nil // compaction has taken the marker
+			return nil // compaction removed the marker
 		}
 		c, err := record.ParseControl(batch)
 		if err != nil {

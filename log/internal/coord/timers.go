@@ -6,11 +6,10 @@ import (
 	"time"
 )
 
-// Timers are the deadlines of a core, each under a key, at most one per key. A
-// sorted scan at every step would cost a core with many members more than its
-// requests; a heap costs a logarithm at each change. Equal times go off in the
-// order in which they were set, so that replaying inputs replays timers. The zero
-// value is ready. One goroutine at a time uses it.
+// Timers holds a core's deadlines, at most one per key. It uses a heap, because scanning a
+// large group at every step would cost more than the requests. Equal deadlines fire in the
+// order they were set, which keeps cores deterministic. The zero value is ready to use; it
+// is not safe for concurrent use.
 type Timers[K comparable] struct {
 	heap timerHeap[K]
 	byID map[K]*timer[K]
@@ -24,8 +23,7 @@ type timer[K comparable] struct {
 	index int
 }
 
-// Set makes key's deadline at, in the time of core.Core.Step, moving an earlier or
-// later one.
+// Set sets or replaces key's deadline, on the clock of core.Core.Step.
 func (t *Timers[K]) Set(key K, at time.Duration) {
 	t.seq++
 	if e := t.byID[key]; e != nil {
@@ -52,7 +50,7 @@ func (t *Timers[K]) Clear(key K) {
 // Has reports whether key has a deadline.
 func (t *Timers[K]) Has(key K) bool { return t.byID[key] != nil }
 
-// Due removes and gives the key whose deadline came first, if it is not after now.
+// Due removes and returns the key with the earliest deadline, if that has been reached.
 func (t *Timers[K]) Due(now time.Duration) (key K, ok bool) {
 	if len(t.heap) == 0 || t.heap[0].at > now {
 		return key, false
@@ -62,7 +60,7 @@ func (t *Timers[K]) Due(now time.Duration) (key K, ok bool) {
 	return e.key, true
 }
 
-// Next is the earliest deadline, 0 if there is none, as core.Duties.WakeAt wants it.
+// Next returns the earliest deadline, or 0 if there is none, for core.Duties.WakeAt.
 func (t *Timers[K]) Next() time.Duration {
 	if len(t.heap) == 0 {
 		return 0

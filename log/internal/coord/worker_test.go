@@ -26,7 +26,7 @@ type worker struct {
 
 	pid       int64
 	epoch     int16
-	ready     bool // has a producer id that counts
+	ready     bool // has a producer ID that counts
 	sequences map[int32]int32
 	inTxn     bool // something of the transaction may have reached somebody
 	added     map[txn.TopicPartition]bool
@@ -257,7 +257,7 @@ func (p *pipeline) admit(from *sim.Node, add txn.Add, twice bool, done func(ok b
 }
 
 // produce sends one record, and again if there is no answer. A producer that gives up
-// with a record under way does not know its sequence any more and begins anew.
+// with a record in flight does not know its sequence any more and starts over.
 func (w *worker) produce(to int32, r outputRecord, tries int, done func(ok bool)) {
 	o, add := w.p.out[to], w.admission(txn.TopicPartition{Topic: "out", Partition: to}, w.version < 2)
 	w.p.ask(w.node, w.p.groups.node, w.version >= 2, func(reply func(any)) {

@@ -1,22 +1,21 @@
-// Package core is the shape of every protocol state machine in the log: replica,
-// group, transaction and controller. A core is pure. It does no I/O, starts no
-// goroutine, reads no clock and draws no randomness but from a source that was
-// given to it; it turns an input into duties for its driver.
+// Package core defines and runs the log's protocol state machines ("cores"): replica,
+// group, transaction and controller. A core is pure: it does no I/O, starts no goroutine,
+// reads no clock and uses only injected randomness. It turns each input into duties, the
+// side effects that its driver executes.
 //
 //	input --> Step(now, input, *Duties) --> ordered duties --> driver --> Done inputs
 //
-// Two drivers run cores: Driver in this package, on real disks and sockets, and
-// the simulator of log/internal/sim, exactly deterministic from a seed. Both leave
-// the order of duties to Runner. A core whose duties are all done in memory at once,
-// as a replica's are, may also be stepped where its inputs arise.
+// There are two drivers: Driver, for real disks and sockets, and the deterministic
+// simulator in log/internal/sim. Both use Runner to order duties. A core whose duties all
+// complete immediately in memory, like a replica's, can also be stepped inline.
 //
-// Rules that every core keeps:
+// Every core follows these rules:
 //
 //  1. now is monotonic and the only clock.
 //  2. No output depends on map order.
 //  3. No core calls another; what concerns two cores is a duty of one and an input
 //     of the other.
-//  4. A duty with After != 0 is carried out only once that token is committed; the
+//  4. A duty with After != 0 is executed only once that token is committed; the
 //     driver reports the token with a Done.
 //  5. A failed Append or lost leadership resets the core to its last committed
 //     state and replays (the driver makes a new core and feeds it the log).
@@ -24,7 +23,7 @@ package core
 
 import "time"
 
-// Token names one Append or Propose of a core. Tokens rise; 0 is none.
+// Token identifies a core's Append or Propose. Tokens increase; 0 means none.
 type Token uint64
 
 // Core is one state machine. One goroutine at a time calls Step.
@@ -32,24 +31,23 @@ type Core interface {
 	Step(now time.Duration, in Input, out *Duties)
 }
 
-// Input is what happened. Every core declares its own concrete inputs besides
-// Tick and Done, and ignores none silently: an unknown one panics.
+// Input is an event for a core. Each core declares its own inputs besides Tick and Done,
+// and panics on an unknown one.
 type Input any
 
-// Tick says that time has passed; now tells how much. Drivers send one at least
-// every Duties.WakeAt and otherwise as they like.
+// Tick signals that time has passed. Drivers send one at Duties.WakeAt and may send more.
 type Tick struct{}
 
-// Done says what became of an earlier Append, Propose or Send.
+// Done reports the outcome of an Append, Propose or Send.
 type Done struct {
 	Token Token
-	// Err is nil if it is committed. Otherwise it may or may not have happened.
+	// Err is nil if the duty committed. Otherwise the outcome is unknown.
 	Err error
-	// BaseOffset is where an Append's first record went.
+	// BaseOffset is the offset of an Append's first record.
 	BaseOffset int64
 }
 
-// Duty is one thing to do, in order with the others.
+// Duty is a side effect for the driver to execute, in order.
 type Duty struct {
 	// After holds the duty back until this token is committed; if that fails the
 	// duty is dropped (a Reply is then answered with the failure).
@@ -87,14 +85,14 @@ type Reply struct {
 // Install hands a new immutable state to readers outside the core.
 type Install struct{ State any }
 
-// Duties collects what a Step wants done, in order. The zero value is ready.
+// Duties collects the side effects of a Step, in order. The zero value is ready to use.
 type Duties struct {
 	List []Duty
-	// WakeAt is when the core next wants a Tick, in the time of now; 0 is never.
+	// WakeAt is when the core next needs a Tick, on the clock of now; 0 means never.
 	WakeAt time.Duration
 }
 
-// Add appends a duty that may be carried out at once.
+// Add appends a duty that may be executed at once.
 func (d *Duties) Add(do any) { d.List = append(d.List, Duty{Do: do}) }
 
 // AddAfter appends a duty that waits for a token.

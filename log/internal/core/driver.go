@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// ErrClosed is what a Handle gives after it, or its Driver, was closed: whether a
-// request that was under way happened is not known.
+// ErrClosed means that the Handle or its Driver is closed. The outcome of a request in
+// flight is unknown.
 var ErrClosed = errors.New("core closed")
 
-// ErrBusy means that the core has as many duties under way, or its shard as many
-// inputs waiting, as it may. Nothing has happened; try again later.
+// ErrBusy means that the core has reached MaxInFlight or its shard's mailbox is full. The
+// input was not accepted and can be retried.
 var ErrBusy = errors.New("core busy")
 
-// Host carries out the duties of one core on a Driver. Its methods are called on
+// Host executes the duties of one core on a Driver. Its methods are called on
 // the shard's goroutine, so they must not block: they start the work and return.
 // Callbacks may be called at once or later and from any goroutine; after the
 // Handle is closed they do nothing.
@@ -30,23 +30,23 @@ type Host interface {
 	// Send delivers a message. If s.Token is not 0 it calls answer at most once,
 	// with a Done or with the peer's message.
 	Send(s Send, answer func(Input))
-	// Do carries out Install and duties of the core's own types.
+	// Do executes Install and duties of the core's own types.
 	Do(duty any)
-	// Reset is the last call: an Append failed, the Handle is closed and every
-	// waiting request was answered with err. The host builds a new core from what
-	// is committed, elsewhere, and adds it to the driver.
+	// Reset is the last call, after an Append failed. The Handle is closed and waiting
+	// requests have failed with err. The host rebuilds the core from the committed log, on
+	// another goroutine, and adds it to the driver.
 	Reset(err error)
 }
 
-// DriverOptions configure a Driver. The zero value is good.
+// DriverOptions configures a Driver. The zero value uses the defaults.
 type DriverOptions struct {
 	// Shards is the number of goroutines; 0 is 4.
 	Shards int
 	// Mailbox is how many inputs wait in a shard before Submit blocks; 0 is 256.
 	Mailbox int
-	// MaxInFlight is how many Appends and Proposes of one core are under way before
-	// new inputs for it get ErrBusy; 0 is 1024. It bounds what a core whose log
-	// stands still can pile up without holding up the others of its shard.
+	// MaxInFlight limits a core's outstanding Appends and Proposes; beyond it, new inputs
+	// get ErrBusy. 0 means 1024. It bounds the backlog of a core with a stalled log without
+	// blocking the rest of its shard.
 	MaxInFlight int
 }
 
@@ -64,19 +64,18 @@ func (o *DriverOptions) setDefaults() {
 
 // Driver runs cores on a fixed number of goroutines.
 //
-// A goroutine per core would be simplest, but a node has thousands of partitions
-// and most of them sleep. One goroutine for all would be exact, but one core of
-// fifty would have the machine. So a fixed number of shards, each core bound to one:
+// A goroutine per core would be simplest, but a node has thousands of mostly idle
+// partitions. With a single goroutine, only one core could run at a time. So each core is
+// bound to one of a fixed number of shards:
 //
-//  1. A core belongs to its shard's goroutine; nothing else touches it.
-//  2. A shard never blocks: hosts only start work. So a full mailbox empties, and
-//     Submit, which blocks on it, cannot deadlock with the disk.
-//  3. Completions (Done, answers) never wait for room in the mailbox. What bounds
-//     them is MaxInFlight: requests are refused while a core has that many under way.
-//  4. Inputs of one goroutine to one core are stepped in the order of its calls.
-//  5. Every Call ends: with the core's Reply, its failure, ctx, or ErrClosed.
+//  1. Only its shard's goroutine touches a core.
+//  2. A shard never blocks, because hosts only start work. A full mailbox therefore
+//     drains, and Submit cannot deadlock with the disk.
+//  3. Completions (Done, responses) bypass the mailbox. MaxInFlight bounds them.
+//  4. Inputs from one goroutine to one core are stepped in call order.
+//  5. Every Call returns: with the core's Reply, its failure, ctx's error or ErrClosed.
 //
-// now, as cores see it, is the time since the Driver was made.
+// A core's now is the time since the Driver was created.
 type Driver struct {
 	opts   DriverOptions
 	start  time.Time
@@ -99,12 +98,11 @@ func NewDriver(o DriverOptions) *Driver {
 	return d
 }
 
-// Now is the time that cores are given.
+// Now returns the current time on the cores' clock.
 func (d *Driver) Now() time.Duration { return time.Since(d.start) }
 
-// Add hands a core over to the shard of key (the same key is always the same
-// shard). From here on only the driver steps it. The first input is a Tick, so
-// that the core can say when it wants to wake.
+// Add binds a core to the shard that key maps to; from then on only the driver steps it.
+// The first input is a Tick, so that the core can set WakeAt.
 func (d *Driver) Add(key uint64, c Core, h Host) *Handle {
 	hd := &Handle{driver: d, shard: d.shards[key%uint64(len(d.shards))], host: h,
 		calls: map[uint64]chan<- answer{}, gone: make(chan struct{})}
@@ -114,15 +112,15 @@ func (d *Driver) Add(key uint64, c Core, h Host) *Handle {
 	return hd
 }
 
-// Close stops the shards and answers every waiting Call with ErrClosed. Cores are
-// not told: what they hold that is not committed was never promised. It may be
-// called twice, but not from a Host.
+// Close stops the shards and fails waiting Calls with ErrClosed. Cores are not notified,
+// since their uncommitted state was never acknowledged. Close is idempotent and must not
+// be called from a Host.
 func (d *Driver) Close() {
 	d.once.Do(func() { close(d.stop) })
 	d.wg.Wait()
 }
 
-// Handle is one core on a Driver. It may be used concurrently.
+// Handle is one core on a Driver. It is safe for concurrent use.
 type Handle struct {
 	driver *Driver
 	shard  *shard
@@ -136,9 +134,9 @@ type Handle struct {
 
 	mu     sync.Mutex
 	calls  map[uint64]chan<- answer // requests that wait for a Reply
-	closed error                    // why no call is taken any more
+	closed error                    // once set, Calls fail with it
 
-	gone chan struct{} // closed when the shard has let go of the core
+	gone chan struct{} // closed when the shard has removed the core
 }
 
 type answer struct {
@@ -146,8 +144,7 @@ type answer struct {
 	err      error
 }
 
-// Submit gives the core an input that nobody waits for. It blocks while the
-// shard's mailbox is full.
+// Submit queues an input that needs no reply. It blocks while the mailbox is full.
 func (h *Handle) Submit(ctx context.Context, in Input) error {
 	if err := h.admit(); err != nil {
 		return err
@@ -164,7 +161,7 @@ func (h *Handle) Submit(ctx context.Context, in Input) error {
 	}
 }
 
-// TrySubmit is Submit that gives ErrBusy instead of blocking.
+// TrySubmit is like Submit but returns ErrBusy instead of blocking.
 func (h *Handle) TrySubmit(in Input) error {
 	if err := h.admit(); err != nil {
 		return err
@@ -177,14 +174,12 @@ func (h *Handle) TrySubmit(in Input) error {
 	}
 }
 
-// Deliver gives the core an input that is never refused and never waits, in order
-// with completions: for what only the Host knows and cannot hold back, like the
-// loss of leadership. Nothing bounds these, so they must be few.
+// Deliver queues an input in order with completions and never blocks or fails. It is for
+// rare events that a Host cannot delay, like losing leadership; nothing bounds them.
 func (h *Handle) Deliver(in Input) { h.shard.complete(envelope{h, in}) }
 
-// Call gives the core a request and waits for its Reply. request builds the input
-// around the id that the core's Reply must name. If ctx ends first, the request
-// may still happen.
+// Call submits a request and waits for its Reply. request builds the input from the ID
+// that the Reply must carry. If ctx ends first, the request may still take effect.
 func (h *Handle) Call(ctx context.Context, request func(id uint64) Input) (any, error) {
 	id := h.driver.nextID.Add(1)
 	ch := make(chan answer, 1)
@@ -210,9 +205,8 @@ func (h *Handle) Call(ctx context.Context, request func(id uint64) Input) (any, 
 	}
 }
 
-// Close takes the core off the driver: waiting Calls get ErrClosed, and when Close
-// returns no method of the Host runs or will. It may be called twice, but not from
-// the Host.
+// Close removes the core from the driver and fails waiting Calls with ErrClosed. No Host
+// method runs after it returns. It is idempotent and must not be called from the Host.
 func (h *Handle) Close() {
 	h.shard.complete(envelope{h, closeInput{}})
 	select {
@@ -222,12 +216,12 @@ func (h *Handle) Close() {
 	}
 }
 
-// closeInput asks the shard to let go of a core.
+// closeInput asks the shard to remove a core.
 type closeInput struct{}
 
 func (h *Handle) admit() error {
 	if h.inFlight.Load() >= int64(h.driver.opts.MaxInFlight) {
-		return fmt.Errorf("%w: %d appends and proposals under way", ErrBusy, h.inFlight.Load())
+		return fmt.Errorf("%w: %d appends and proposals in flight", ErrBusy, h.inFlight.Load())
 	}
 	select {
 	case <-h.gone:
@@ -246,7 +240,7 @@ func (h *Handle) closedError() error {
 	return h.closed
 }
 
-// take removes and returns the waiter of a request, nil if nobody waits.
+// take removes and returns a request's waiter, or nil.
 func (h *Handle) take(id uint64) chan<- answer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -255,7 +249,7 @@ func (h *Handle) take(id uint64) chan<- answer {
 	return ch
 }
 
-// letGo ends the handle; on the shard's goroutine.
+// letGo closes the handle and fails its waiters. It runs on the shard's goroutine.
 func (h *Handle) letGo(cause error) {
 	h.mu.Lock()
 	if h.closed != nil {

@@ -6,45 +6,40 @@ import (
 	"time"
 )
 
-// ErrReset is wrapped by what the waiting requests of a core get when one of its
-// Appends failed: whether they happened is not known. The next core is built from
-// what is committed.
+// ErrReset is wrapped in the error that waiting requests get when an Append fails. Their
+// outcome is unknown. A new core is built from the committed log.
 var ErrReset = errors.New("core reset after a failed append")
 
-// Executor starts the duties that a Runner releases. The calls come in the order
-// of the duties and must neither block nor call the Runner; what became of a duty
-// comes back later as an input of Runner.Step.
+// Executor starts the duties that a Runner releases, in order. Its methods must not block
+// or call the Runner; outcomes return later as inputs to Runner.Step.
 type Executor interface {
 	// Append, Propose and Send start the duty. An Append or Propose is answered by
 	// exactly one Done with its token, a Send with a token by at most one input.
 	Append(Append)
 	Propose(Propose)
 	Send(Send)
-	// Reply answers a request: with r.Response if err is nil, and else with err,
-	// because the duty's token failed.
+	// Reply responds with r.Response, or with err if the duty's token failed.
 	Reply(r Reply, err error)
-	// Do carries out Install and the duties of the core's own types.
+	// Do executes Install and the duties of the core's own types.
 	Do(duty any)
 }
 
-// Runner steps one core and keeps its duties in order. It is the part that both
-// drivers share, so that the simulator tests the gating that production runs.
+// Runner steps one core and orders its duties. Both drivers use it, so the simulator tests
+// the gating that production runs.
 //
-// The simple way is to carry out each duty as it is listed and let cores remember
-// what waits for what. Then every core keeps its own table of held replies, and
-// every one gets failure wrong differently. Here the table exists once:
+// If drivers executed duties immediately, every core would need its own table of held
+// replies and its own failure handling. Runner implements both once:
 //
-//  1. Duties of one Step are released in order, but for those with After: they are
-//     held until that token's Done, then released in the order they were added,
-//     before the core sees the Done.
-//  2. A token that is no longer pending counts as committed: a core that was told
-//     of a failure does not name that token again.
-//  3. If a Propose fails, what was held for it is dropped (a Reply becomes the
-//     failure) and the core sees the Done with its error.
-//  4. If an Append fails, everything held is dropped in the same way and the core
-//     is dead: Failed says why, and it is never stepped again.
+//  1. A Step's duties are released in order, except those with After. These are held until
+//     that token's Done and released in order before the core sees the Done.
+//  2. A token that is no longer pending counts as committed, so a core must not refer to a
+//     token that it knows has failed.
+//  3. If a Propose fails, the duties held for it are dropped (a Reply carries the error)
+//     and the core sees the failed Done.
+//  4. If an Append fails, all held duties are dropped likewise and the core is never
+//     stepped again. Failed returns the cause.
 //
-// One goroutine at a time uses a Runner.
+// A Runner is not safe for concurrent use.
 type Runner struct {
 	core    Core
 	exec    Executor
@@ -56,8 +51,7 @@ type Runner struct {
 	failed  error
 }
 
-// NewRunner returns a Runner for a core that has been stepped by nobody else, or
-// only with replay whose duties are spent.
+// NewRunner returns a Runner for a new or replayed core with no outstanding duties.
 func NewRunner(c Core, x Executor) *Runner {
 	return &Runner{core: c, exec: x, pending: map[Token]bool{}, held: map[Token][]Duty{}}
 }
@@ -79,13 +73,13 @@ func (r *Runner) Step(now time.Duration, in Input) {
 	}
 }
 
-// WakeAt is when the core wants a Tick, as its last Step said; 0 is never.
+// WakeAt returns the Duties.WakeAt of the last Step.
 func (r *Runner) WakeAt() time.Duration { return r.wakeAt }
 
-// Pending is the number of Appends and Proposes that have no Done yet.
+// Pending returns the number of Appends and Proposes in flight.
 func (r *Runner) Pending() int { return len(r.pending) }
 
-// Failed is why the core is dead, wrapping ErrReset, or nil.
+// Failed returns the error that stopped the core, which wraps ErrReset, or nil.
 func (r *Runner) Failed() error { return r.failed }
 
 // place releases a duty or holds it back.
@@ -101,7 +95,7 @@ func (r *Runner) place(d Duty) {
 	r.held[d.After] = append(r.held[d.After], d)
 }
 
-// expect notes the token of a duty, held or not, so that others can wait for it.
+// expect registers a duty's token, held or not, so that other duties can wait for it.
 func (r *Runner) expect(do any) {
 	var token Token
 	isAppend := false
@@ -114,7 +108,7 @@ func (r *Runner) expect(do any) {
 		return
 	}
 	if _, twice := r.pending[token]; twice || token == 0 {
-		panic(fmt.Sprintf("core %T used token %d twice or none at all", r.core, token))
+		panic(fmt.Sprintf("core %T used a duplicate or zero token %d", r.core, token))
 	}
 	r.pending[token] = isAppend
 }
@@ -134,12 +128,12 @@ func (r *Runner) release(do any) {
 	}
 }
 
-// settle releases or drops what waited for a token. It reports whether the core
-// may see the Done.
+// settle releases or drops the duties held for a token. It reports whether to pass the
+// Done to the core.
 func (r *Runner) settle(done Done) bool {
 	isAppend, known := r.pending[done.Token]
 	if !known {
-		return true // of a Send
+		return true // a Send's token
 	}
 	delete(r.pending, done.Token)
 	if done.Err != nil && isAppend {
@@ -168,7 +162,7 @@ func (r *Runner) forget(t Token) {
 	}
 }
 
-// drop gives up a held duty, and with it whatever waits for its token.
+// drop discards a held duty and every duty that waits for its token.
 func (r *Runner) drop(do any, err error) {
 	switch do := do.(type) {
 	case Reply:

@@ -18,13 +18,13 @@ type shard struct {
 	inbox  chan envelope
 
 	mu        sync.Mutex
-	completed []envelope    // never waits for room; see invariant 3 of Driver
-	wake      chan struct{} // has room for one: completed is not empty
+	completed []envelope    // never blocks; see invariant 3 of Driver
+	wake      chan struct{} // capacity 1; signals that completed is not empty
 
 	// Owned by run.
 	handles map[*Handle]struct{}
 	timers  timerHeap
-	spare   []envelope // memory of the batch before, for completed
+	spare   []envelope // the previous batch, reused for completed
 }
 
 func newShard(d *Driver) *shard {
@@ -32,7 +32,7 @@ func newShard(d *Driver) *shard {
 		wake: make(chan struct{}, 1), handles: map[*Handle]struct{}{}}
 }
 
-// complete queues an input that must not be refused.
+// complete queues an input without blocking or rejecting it.
 func (s *shard) complete(e envelope) {
 	s.mu.Lock()
 	s.completed = append(s.completed, e)
@@ -65,8 +65,8 @@ func (s *shard) run() {
 	}
 }
 
-// drain steps what was completed. It comes before every input from the mailbox, so
-// that what a Host delivered before a request was made is stepped before it.
+// drain steps all completions. It runs before each mailbox input, so a request never
+// overtakes a completion delivered before it.
 func (s *shard) drain() {
 	s.mu.Lock()
 	batch := s.completed
@@ -79,7 +79,7 @@ func (s *shard) drain() {
 	s.spare = batch
 }
 
-// untilNext is how long no core needs a Tick.
+// untilNext returns the time until a core next needs a Tick.
 func (s *shard) untilNext() time.Duration {
 	if len(s.timers) == 0 {
 		return time.Hour
@@ -170,7 +170,7 @@ func (x *handleExecutor) answer(in Input) {
 	x.shard.complete(envelope{(*Handle)(x), in})
 }
 
-// timerEntry is a core's place among the wake-ups of its shard.
+// timerEntry is a core's entry in its shard's timer heap.
 type timerEntry struct {
 	at    time.Duration
 	owner *Handle

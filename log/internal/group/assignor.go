@@ -9,30 +9,28 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// defaultAssignor is the one of a group whose members have no wish.
+// defaultAssignor is used when no member requests an assignor.
 const defaultAssignor = "uniform"
 
-// assignors by the names that clients know.
+// assignors maps client-facing names to server-side assignors.
 var assignors = map[string]assignor{"uniform": uniform, "range": ranges}
 
-// assignorNames are their names, the default first.
+// assignorNames lists the assignors, default first.
 var assignorNames = []string{"uniform", "range"}
 
-// Assignors are the names of those that there are, the default first, as Kafka lists
-// them in a config.
+// Assignors returns the assignor names, default first, as a Kafka config list.
 func Assignors() string { return strings.Join(assignorNames, ",") }
 
-// assignor shares out the partitions of topics: out[i] is what subscribers[i] gets.
-// Every partition of a topic that somebody subscribes to goes to exactly one of its
-// subscribers. The result depends on nothing but the arguments.
+// assignor is a pure function that assigns each partition of a subscribed topic to exactly
+// one of its subscribers. out[i] is the assignment of subscribers[i].
 type assignor func(subscribers []subscriber, counts map[[16]byte]int32) (out []partitions)
 
-// subscriber is a member as assignors see it. They come in the order of their ids.
+// subscriber is an assignor's view of a member. Subscribers are sorted by ID.
 type subscriber struct {
 	id       string
 	instance *string
-	topics   [][16]byte // those that exist, in order
-	owned    partitions // what it was given before
+	topics   [][16]byte // existing topics only, sorted
+	owned    partitions // previous target assignment
 }
 
 func (s *subscriber) reads(topic [16]byte) bool {
@@ -40,8 +38,7 @@ func (s *subscriber) reads(topic [16]byte) bool {
 	return ok
 }
 
-// updateTarget computes who shall have what in the group's present epoch, and notes
-// what differs from before.
+// updateTarget computes the group epoch's target assignment and stages what changed.
 func (g *consumerGroup) updateTarget(topics coord.Topics) {
 	if g.epoch <= g.targetEpoch {
 		return
@@ -69,7 +66,7 @@ func (g *consumerGroup) updateTarget(topics coord.Topics) {
 	g.stage(targetEpochKey, "", targetEpochValue(g.targetEpoch))
 }
 
-// existing are the partitions of a set that exist and that the subscriber reads.
+// existing returns the partitions of s.owned that still exist and are subscribed to.
 func existing(s *subscriber, counts map[[16]byte]int32) []topicPartition {
 	var tps []topicPartition
 	for tp := range s.owned {
@@ -81,10 +78,10 @@ func existing(s *subscriber, counts map[[16]byte]int32) []topicPartition {
 	return tps
 }
 
-// ranges gives each member, topic by topic, a run of consecutive partitions: the
-// first members one more if they do not divide. Members stand in the same order for
-// every topic, static ones first, so that those who read the same topics get the same
-// partition numbers of all that have equally many, which is what joins need.
+// ranges is Kafka's range assignor. It gives each member consecutive partitions of each
+// topic; the first members get the remainder. Members keep one order across topics, static
+// members first, so topics with equal partition counts and subscribers are co-partitioned,
+// as joins require.
 func ranges(subscribers []subscriber, counts map[[16]byte]int32) []partitions {
 	out := emptyTargets(len(subscribers))
 	order := make([]int, len(subscribers))
@@ -139,10 +136,9 @@ func emptyTargets(n int) []partitions {
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// uniform gives every member equally many partitions, one more or less, and moves as
-// few as that takes. Where members subscribe to different topics, equal is what their
-// subscriptions allow: no partition can pass, directly or through others that give
-// on, from a member to one that has at least two less.
+// uniform balances partition counts to within one and moves as few partitions as possible.
+// With different subscriptions, balanced means that no chain of moves can shift a
+// partition from a member to one that has at least two fewer.
 func uniform(subscribers []subscriber, counts map[[16]byte]int32) []partitions {
 	if len(subscribers) == 0 {
 		return nil
@@ -162,9 +158,9 @@ func sameTopics(subscribers []subscriber) bool {
 	return true
 }
 
-// uniformHomogeneous serves members that all read the same topics. Each keeps what it has up
-// to its quota, and what is over goes round among those below theirs. The places for
-// one more go to those first who have more already.
+// uniformHomogeneous handles identical subscriptions. Each member keeps its partitions up
+// to its quota, and the rest are dealt round-robin. Members that already have more get the
+// larger quotas first.
 func uniformHomogeneous(subscribers []subscriber, counts map[[16]byte]int32) []partitions {
 	total := 0
 	for _, topic := range subscribers[0].topics {
@@ -210,7 +206,7 @@ func uniformHomogeneous(subscribers []subscriber, counts map[[16]byte]int32) []p
 	return out
 }
 
-// allPartitions are the partitions of topics, in order.
+// allPartitions returns the topics' partitions in order.
 func allPartitions(topics [][16]byte, counts map[[16]byte]int32) []topicPartition {
 	var all []topicPartition
 	for _, topic := range topics {

@@ -5,38 +5,37 @@ import (
 	"slices"
 )
 
-// balance shares out partitions among members that read different topics.
+// balance is the uniform assignor for members with different subscriptions.
 //
-// Giving each free partition to the reader that has least is not enough: what comes
-// later may fit nobody else, and a member that leaves makes others uneven. Moving one
-// partition at a time from who has most to who has least is not enough either, since
-// the two may have no topic in common while a third shares one with each. So from the
-// member with least, a search goes backwards over who could give something to whom,
-// until it finds one that has at least two more; everybody on the way gives one on.
-// Each such path moves no load but from its end to its start, so the loads get more
-// even with every path and the work ends.
+// Giving each free partition to its least loaded subscriber is not enough: later
+// partitions may fit no other member, and departures leave the rest uneven. Nor is moving
+// partitions from the most to the least loaded member, since the two may be linked only
+// through a third. So a breadth-first search runs from the least loaded member over
+// possible donors until it finds one with at least two more partitions, and each member on
+// that path passes one along. Only the loads at the two ends change, so every path
+// improves the balance and the process terminates.
 //
-//  1. At any time every partition is with exactly one reader of its topic.
-//  2. A path is as short as can be, so no more partitions move than its length.
+//  1. Every partition always belongs to exactly one subscriber of its topic.
+//  2. Paths are shortest paths, and each moves one partition per edge.
 //
-// The search visits each topic and each member once, so a path costs as much as there
-// are subscriptions and owners; work bounds all of them together. When it is used up,
-// what there is is handed out: it is whole, only not as even as it could be.
+// A search visits each topic and member once, so its cost is linear in subscriptions and
+// owners. work limits the total; if it runs out, the assignment is complete but may be
+// less even.
 type balance struct {
 	subscribers []subscriber
 	counts      map[[16]byte]int32
 	out         []partitions
-	readers     map[[16]byte][]int    // of a topic
-	held        map[[16]byte]*holders // of a topic
+	readers     map[[16]byte][]int    // by topic
+	held        map[[16]byte]*holders // by topic
 	topics      [][16]byte            // in order
-	withLoad    []int                 // how many members have so many partitions
+	withLoad    []int                 // partition count -> number of members
 	work        int
 }
 
 // holders are the members that have partitions of a topic.
 type holders struct {
-	members  []int                    // rising
-	byMember map[int][]topicPartition // by member, in the order in which it got them
+	members  []int                    // ascending
+	byMember map[int][]topicPartition // in assignment order
 }
 
 // balanceWork is about a fifth of a second.
@@ -68,7 +67,7 @@ func (b *balance) run() []partitions {
 			}
 		}
 	}
-	// The topics that few read first: the others fit in more places.
+	// Topics with few subscribers go first: they are the most constrained.
 	byReaders := slices.Clone(b.topics)
 	slices.SortStableFunc(byReaders, func(x, y [16]byte) int {
 		return cmp.Compare(len(b.readers[x]), len(b.readers[y]))
@@ -99,8 +98,8 @@ func (b *balance) give(to int, tp topicPartition) {
 	b.withLoad[len(b.out[to])]++
 }
 
-// take takes some partition of a topic from a member: the last that it got, which is
-// one that it did not have before, if there is one.
+// take removes the member's most recently assigned partition of a topic, so partitions
+// that it owned before move last.
 func (b *balance) take(from int, topic [16]byte) topicPartition {
 	h := b.held[topic]
 	tps := h.byMember[from]
@@ -115,7 +114,7 @@ func (b *balance) take(from int, topic [16]byte) topicPartition {
 	return tp
 }
 
-// maxLoad is what the member with most has.
+// maxLoad returns the highest partition count of any member.
 func (b *balance) maxLoad() int {
 	for b.withLoad[len(b.withLoad)-1] == 0 {
 		b.withLoad = b.withLoad[:len(b.withLoad)-1]
@@ -123,14 +122,13 @@ func (b *balance) maxLoad() int {
 	return len(b.withLoad) - 1
 }
 
-// leastLoaded is the member with the fewest partitions, of equals the first.
+// leastLoaded returns the first member with the fewest partitions.
 func (b *balance) leastLoaded(members []int) int {
 	b.work -= len(members)
 	return slices.MinFunc(members, func(x, y int) int { return cmp.Compare(len(b.out[x]), len(b.out[y])) })
 }
 
-// equalize moves partitions along paths, to the members with least first, until no path
-// is left.
+// equalize moves partitions to the least loaded members until no path is left.
 func (b *balance) equalize() {
 	order := make([]int, len(b.subscribers))
 	for i := range order {

@@ -67,7 +67,6 @@ func (g *classicGroup) stageTombstones() {
 	}
 }
 
-// transitionTo enters a state.
 func (g *classicGroup) transitionTo(s State) {
 	g.state, g.stateMs = s, g.env.wallClock()
 }
@@ -99,8 +98,8 @@ func (g *classicState) validateSync(req *kmsg.SyncGroupRequest) (*member, error)
 	case err != nil:
 		return nil, err
 	case req.Generation > g.generation:
-		// A crash took the generation away, between the join and the first sync that
-		// would have kept it. Kafka says ILLEGAL_GENERATION, which clients pass on.
+		// A crash between the join and the first sync lost this generation. Kafka returns
+		// ILLEGAL_GENERATION, which clients surface to the application.
 		return nil, kerr.RebalanceInProgress
 	case req.Generation != g.generation:
 		return nil, kerr.IllegalGeneration
@@ -113,8 +112,8 @@ func (g *classicState) validateSync(req *kmsg.SyncGroupRequest) (*member, error)
 	return m, nil
 }
 
-// assign makes the generation stable with the leader's assignment. Members that it
-// does not name get nothing.
+// assign stores the leader's assignment and makes the group stable. Members that the
+// leader omits get an empty assignment.
 func (g *classicGroup) assign(parts []kmsg.SyncGroupRequestGroupAssignment) {
 	for _, m := range g.members {
 		m.assignment = []byte{}
@@ -144,7 +143,6 @@ func (g *classicGroup) replySync(m *member, r coord.Request) {
 	g.reply(r, resp)
 }
 
-// leave removes members and says of each why it could not be.
 func (g *classicGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
 	errs := make([]error, len(leaving))
 	for i, l := range leaving {

@@ -22,8 +22,7 @@ func (g *classicGroup) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 	}
 }
 
-// hasCapacity reports whether the group may take the member. One that is in it already
-// always may come back, as long as those that came back before left it a place.
+// hasCapacity reports whether the member fits. Existing and pending members always do.
 func (g *classicState) hasCapacity(req *kmsg.JoinGroupRequest, maxSize int) bool {
 	if req.InstanceID != nil && g.static[*req.InstanceID] != nil {
 		return true
@@ -34,8 +33,7 @@ func (g *classicState) hasCapacity(req *kmsg.JoinGroupRequest, maxSize int) bool
 	return len(g.members)+len(g.pending) < maxSize
 }
 
-// isSoleMember reports whether the only member of the group is the one that joins again,
-// which may then choose other protocols.
+// isSoleMember reports whether req is from the only member, which may change protocols.
 func (g *classicState) isSoleMember(req *kmsg.JoinGroupRequest) bool {
 	if len(g.members) != 1 {
 		return false
@@ -44,7 +42,7 @@ func (g *classicState) isSoleMember(req *kmsg.JoinGroupRequest) bool {
 	return m.id == req.MemberID || m.instance != nil && req.InstanceID != nil && *m.instance == *req.InstanceID
 }
 
-// joinNew serves a join without a member id.
+// joinNew serves a join without a member ID.
 func (g *classicGroup) joinNew(r coord.Request, req *kmsg.JoinGroupRequest) {
 	if req.InstanceID != nil {
 		id := g.env.memberID(*req.InstanceID)
@@ -67,7 +65,7 @@ func (g *classicGroup) joinNew(r coord.Request, req *kmsg.JoinGroupRequest) {
 	g.addMember(id, r, req)
 }
 
-// rejoin serves a join with a member id.
+// rejoin serves a join with a member ID.
 func (g *classicGroup) rejoin(r coord.Request, req *kmsg.JoinGroupRequest) {
 	if _, ok := g.pending[req.MemberID]; ok && req.InstanceID == nil {
 		g.clearPending(req.MemberID)
@@ -83,19 +81,18 @@ func (g *classicGroup) rejoin(r coord.Request, req *kmsg.JoinGroupRequest) {
 	g.update(m, r, req)
 	switch {
 	case g.state == CompletingRebalance && same:
-		// The answer was lost. Say it again; the generation stands.
+		// The response was lost: repeat it in the same generation.
 		g.replyJoined(m, r)
 	case g.state == Stable && same && m.id != g.leader:
 		g.replyJoined(m, r)
 	default:
-		// A leader that joins again wants a new assignment, since only it sees that
-		// topics have changed.
+		// A rejoining leader triggers a rebalance, since only it sees topic changes.
 		g.park(m, r)
 		g.rebalance()
 	}
 }
 
-// addMember takes a new member in and starts a rebalance.
+// addMember adds a member and starts a rebalance.
 func (g *classicGroup) addMember(id string, r coord.Request, req *kmsg.JoinGroupRequest) {
 	m := &member{id: id, instance: req.InstanceID, isNew: true}
 	g.add(m)
@@ -108,8 +105,8 @@ func (g *classicGroup) addMember(id string, r coord.Request, req *kmsg.JoinGroup
 	}
 }
 
-// replaceStatic puts a static member that came back under a new member id in the
-// place of the one it was. If the protocol stays the same nobody else notices.
+// replaceStatic gives a returning static member a new member ID. A stable group does not
+// rebalance unless the selected protocol changes.
 func (g *classicGroup) replaceStatic(old *member, id string, r coord.Request, req *kmsg.JoinGroupRequest) {
 	g.failWaiting(old, kerr.FencedInstanceID)
 	g.clearTimer(sessionTimer, old.id)
@@ -133,15 +130,13 @@ func (g *classicGroup) replaceStatic(old *member, id string, r coord.Request, re
 	case wasLeader && req.Version >= 9:
 		resp.SkipAssignment = true
 	case wasLeader:
-		// Older members would compute an assignment that nobody asked for if they read
-		// that they lead.
+		// An older client that learns it is the leader would compute a needless assignment.
 		resp.LeaderID, resp.Members = oldID, []kmsg.JoinGroupResponseMember{}
 	}
 	g.reply(r, resp)
 }
 
-// update takes over what a join says about the member. An only member decides what
-// kind of group this is.
+// update copies a join's fields to the member. A sole member also sets the protocol type.
 func (g *classicState) update(m *member, r coord.Request, req *kmsg.JoinGroupRequest) {
 	if len(g.members) == 1 {
 		g.protocolType = req.ProtocolType
@@ -155,8 +150,8 @@ func (g *classicState) update(m *member, r coord.Request, req *kmsg.JoinGroupReq
 	m.protocols = req.Protocols
 }
 
-// park keeps a join until the rebalance is complete. An earlier one of the same
-// member was given up by its client.
+// park holds a JoinGroup until the join phase ends. It fails the member's previous one,
+// which the client has abandoned.
 func (g *classicGroup) park(m *member, r coord.Request) {
 	if m.joining != nil {
 		g.env.reply(nil, *m.joining, errorResponse(m.joining.Body, kerr.UnknownMemberID.Code))
@@ -164,7 +159,7 @@ func (g *classicGroup) park(m *member, r coord.Request) {
 	m.joining = &r
 }
 
-// replyJoined answers a join with the present generation.
+// replyJoined responds to a JoinGroup with the current generation.
 func (g *classicGroup) replyJoined(m *member, r coord.Request) {
 	g.renewSession(m)
 	g.reply(r, g.joinResult(m, r))

@@ -6,8 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// rebalance begins a rebalance, or goes on with one if the last missing member has
-// just come.
+// rebalance starts a rebalance, or completes the join phase if all members have joined.
 func (g *classicGroup) rebalance() {
 	if g.state == PreparingRebalance {
 		g.tryCompleteJoin()
@@ -28,12 +27,12 @@ func (g *classicGroup) rebalance() {
 	g.tryCompleteJoin()
 }
 
-// extendInitialDelay starts the quiet time before a first rebalance again.
+// extendInitialDelay restarts the initial rebalance delay, up to initialDeadline.
 func (g *classicGroup) extendInitialDelay() {
 	g.setTimer(initialTimer, "", min(g.env.cfg.InitialDelay, g.initialDeadline-g.env.now))
 }
 
-// dropAssignment gives up a generation whose members have not synced.
+// dropAssignment abandons a generation whose members have not synced.
 func (g *classicGroup) dropAssignment() {
 	for _, m := range g.members {
 		m.assignment = nil
@@ -50,9 +49,8 @@ func (g *classicGroup) tryCompleteJoin() {
 	}
 }
 
-// completeJoin ends the wait for members: those that came form the next generation,
-// dynamic members that did not are out. Static members stay as long as their
-// sessions do.
+// completeJoin ends the join phase and starts the next generation. It removes dynamic
+// members that did not rejoin; static members stay until their sessions expire.
 func (g *classicGroup) completeJoin() {
 	if g.state != PreparingRebalance {
 		return
@@ -69,7 +67,7 @@ func (g *classicGroup) completeJoin() {
 		return
 	}
 	if !g.electLeader() {
-		// Only static members that are away. Wait for one of them.
+		// Only absent static members remain. Wait for one of them.
 		g.setTimer(rebalanceTimer, "", g.rebalanceTimeout())
 		return
 	}
@@ -88,8 +86,7 @@ func (g *classicGroup) completeJoin() {
 	g.setTimer(syncTimer, "", g.rebalanceTimeout())
 }
 
-// electLeader makes sure that the leader is a member that waits for the generation,
-// and reports whether there is one.
+// electLeader ensures that the leader has rejoined. It returns false if no member has.
 func (g *classicState) electLeader() bool {
 	if m := g.member(g.leader); m != nil && m.joining != nil {
 		return true
@@ -103,7 +100,7 @@ func (g *classicState) electLeader() bool {
 	return false
 }
 
-// becomeEmpty ends the last generation of a group that everybody has left.
+// becomeEmpty ends the generation after the last member has left.
 func (g *classicGroup) becomeEmpty() {
 	g.generation++
 	g.protocol, g.leader, g.initialDeadline = "", "", 0
@@ -115,8 +112,8 @@ func (g *classicGroup) becomeEmpty() {
 	}
 }
 
-// renewSession is a sign of life. A new member cannot give another before its first
-// rebalance is over, so it gets longer.
+// renewSession restarts a member's session timer. A new member gets longer, because it
+// cannot heartbeat until its first join completes.
 func (g *classicGroup) renewSession(m *member) {
 	d := m.session
 	if m.isNew {
@@ -128,7 +125,7 @@ func (g *classicGroup) renewSession(m *member) {
 func (g *classicGroup) sessionExpired(id string) {
 	m := g.member(id)
 	if m == nil || m.syncing != nil || m.joining != nil && !m.isNew {
-		return // what it waits for ends with a new deadline
+		return // the pending response renews the session
 	}
 	g.removeMember(m)
 	g.afterRemoval()
@@ -139,9 +136,8 @@ func (g *classicGroup) clearPending(id string) {
 	g.clearTimer(pendingTimer, id)
 }
 
-// syncExpired removes the members that took part in a rebalance and never asked for
-// what it gave them. Without that, a leader that hangs in its assignor would stop the
-// group for as long as it sends heartbeats.
+// syncExpired removes members that joined but never sent SyncGroup. Otherwise a leader
+// stuck in its assignor could block the group for as long as it heartbeats.
 func (g *classicGroup) syncExpired() {
 	removed := false
 	for _, m := range slices.Clone(g.members) {
@@ -155,7 +151,7 @@ func (g *classicGroup) syncExpired() {
 	}
 }
 
-// removeMember takes a member out and tells whoever waits in its name why.
+// removeMember removes a member and fails its waiting requests.
 func (g *classicGroup) removeMember(m *member) {
 	g.failWaiting(m, kerr.UnknownMemberID)
 	g.clearTimer(sessionTimer, m.id)
@@ -173,7 +169,7 @@ func (g *classicGroup) failWaiting(m *member, reason error) {
 	}
 }
 
-// afterRemoval lets the rest of the group share what the member had.
+// afterRemoval rebalances the remaining members.
 func (g *classicGroup) afterRemoval() {
 	if g.state != Empty {
 		g.rebalance()

@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// State is where a group stands in the classic protocol.
+// State is the state of a classic group.
 //
 //	Empty --join--> PreparingRebalance --all joined or time is up--> CompletingRebalance
 //	  ^                 |        ^                                        |
-//	  +---nobody left---+        +--- member joins, leaves, expires ---+  | leader syncs
+//	  +---no members----+        +--- member joins, leaves, expires ---+  | leader syncs
 //	                                                                   |  v
 //	                                                                   Stable
 type State uint8
@@ -29,32 +29,31 @@ const (
 
 var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}
 
-// String is the state's name as Kafka's tools show it.
+// String returns the state's name as Kafka's tools show it.
 func (s State) String() string { return stateNames[s] }
 
 // classicState holds the generation and members of a classic group. Its methods use no
 // clock, write no records and send no responses.
 type classicState struct {
 	state   State
-	stateMs int64 // time of day when state was entered
+	stateMs int64 // Unix time of the last transition
 
 	generation   int32
 	protocolType string
 	protocol     string // chosen for this generation
-	leader       string // member id, "" if none
+	leader       string // member ID, "" if none
 
 	members []*member           // in join order
 	static  map[string]*member  // by group.instance.id
-	pending map[string]struct{} // member ids given out and not used yet (KIP-394)
+	pending map[string]struct{} // member IDs issued but not yet used (KIP-394)
 
-	// initialDeadline is when a first rebalance ends although members keep coming; 0 if
-	// this is not a first rebalance.
+	// initialDeadline caps the initial rebalance delay; it is 0 outside that delay.
 	initialDeadline time.Duration
 
 	written bool // the log has a metadata record for the group
 }
 
-// member is one member of a group.
+// member is a member of a classic group.
 type member struct {
 	id               string
 	instance         *string // group.instance.id of a static member (KIP-345)
@@ -64,8 +63,8 @@ type member struct {
 	protocols        []kmsg.JoinGroupRequestProtocol // in order of preference
 	assignment       []byte
 
-	isNew     bool           // has not ended its first rebalance
-	needsSync bool           // has not asked for its assignment in this generation
+	isNew     bool           // has not completed its first join
+	needsSync bool           // has not sent SyncGroup in this generation
 	joining   *coord.Request // the JoinGroup that waits, or nil
 	syncing   *coord.Request // the SyncGroup that waits, or nil
 }
@@ -102,12 +101,11 @@ func (g *classicState) remove(m *member) {
 	}
 }
 
-// empty reports whether the group has no members, nor any that are about to be.
 func (g *classicState) empty() bool {
 	return g.state == Empty && len(g.pending) == 0
 }
 
-// rebalanceTimeout is the longest that a member asked for.
+// rebalanceTimeout returns the longest rebalance timeout of any member.
 func (g *classicState) rebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range g.members {
@@ -116,13 +114,12 @@ func (g *classicState) rebalanceTimeout() time.Duration {
 	return d
 }
 
-// allJoined reports whether nobody is missing for the next generation.
+// allJoined reports whether every member has rejoined and none is pending.
 func (g *classicState) allJoined() bool {
 	return len(g.pending) == 0 && !slices.ContainsFunc(g.members, func(m *member) bool { return m.joining == nil })
 }
 
-// supports reports whether a member with these protocols can be in the group: it
-// must share one with everybody.
+// supports reports whether all members support at least one of the protocols.
 func (g *classicState) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if len(g.members) == 0 {
 		return protocolType != "" && len(protocols) > 0
@@ -140,7 +137,7 @@ func (m *member) supports(protocol string) bool {
 		func(p kmsg.JoinGroupRequestProtocol) bool { return p.Name == protocol })
 }
 
-// metadata is what the member said along with a protocol.
+// metadata returns the member's metadata for a protocol.
 func (m *member) metadata(protocol string) []byte {
 	for _, p := range m.protocols {
 		if p.Name == protocol {
@@ -150,8 +147,8 @@ func (m *member) metadata(protocol string) []byte {
 	return []byte{}
 }
 
-// selectProtocol holds the vote: each member is for the first of its protocols that
-// everybody knows. Equal votes go to the earliest in the leader's order.
+// selectProtocol returns the protocol with the most votes. Each member votes for its first
+// protocol that all members support; the leader's order breaks ties.
 func (g *classicState) selectProtocol() string {
 	votes := map[string]int{}
 	for _, m := range g.members {
@@ -171,15 +168,14 @@ func (g *classicState) selectProtocol() string {
 	return best
 }
 
-// sameProtocols reports whether a join says nothing new.
+// sameProtocols reports whether the member's protocols and metadata are unchanged.
 func (m *member) sameProtocols(protocols []kmsg.JoinGroupRequestProtocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b kmsg.JoinGroupRequestProtocol) bool {
 		return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
 	})
 }
 
-// validate finds a member by id, or says why it is none: unknown, or a static member
-// that another process has replaced.
+// validate returns the member, or an error if it is unknown or its instance was fenced.
 func (g *classicState) validate(id string, instance *string) (*member, error) {
 	if instance != nil {
 		m := g.static[*instance]
@@ -197,8 +193,8 @@ func (g *classicState) validate(id string, instance *string) (*member, error) {
 	return nil, kerr.UnknownMemberID
 }
 
-// checkCommit says who commits: a member, or nobody (nil) if the group is empty or, in
-// a transaction, the client's protocol is older than KIP-447.
+// checkCommit validates a commit and returns its member. The member is nil for a
+// standalone commit to an empty group and for a transactional one that predates KIP-447.
 func (g *classicState) checkCommit(memberID string, instance *string, generation int32, inTxn bool) (*member, error) {
 	if generation < 0 && g.state == Empty {
 		return nil, nil
@@ -244,7 +240,6 @@ func (g *classicState) retentionStart(topic string, commitMs int64) (int64, bool
 	return commitMs, true
 }
 
-// subscribed reports whether a member of a consumer group reads the topic.
 func (g *classicState) subscribed(topic string) bool {
 	if g.protocolType != consumerProtocol {
 		return false
@@ -260,8 +255,8 @@ func (g *classicState) subscribed(topic string) bool {
 	return false
 }
 
-// mightSubscribe reports whether a member of a classic group of consumers subscribes to the
-// topic, or says something that cannot be understood.
+// mightSubscribe reports whether any member subscribes to the topic or has a subscription
+// that cannot be parsed.
 func (g *classicState) mightSubscribe(topic string) bool {
 	for _, m := range g.members {
 		if sub, err := m.subscription(); err != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// OffsetCommit, versions 2-10. 2-4: a retention of its own. 6: leader epochs
-// (KIP-320). 7: static members. 9: members of the consumer protocol (KIP-848); an
-// unknown group is GROUP_ID_NOT_FOUND. 10: topic ids instead of names.
+// OffsetCommit, versions 2-10. 2-4: per-commit retention. 6: leader epochs (KIP-320). 7:
+// static members. 9: consumer protocol members (KIP-848); an unknown group is
+// GROUP_ID_NOT_FOUND. 10: topic IDs instead of names.
 
 func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
 	g, err := c.commitGroup(r, req)
@@ -34,7 +34,7 @@ func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
 	c.env.reply(g, r, resp)
 }
 
-// commitResponse answers every partition of a commit with what one gives for it.
+// commitResponse builds a response, calling one for each partition's error code.
 func commitResponse(req *kmsg.OffsetCommitRequest, topics coord.Topics, one func(topicInfo, kmsg.OffsetCommitRequestTopicPartition) int16) *kmsg.OffsetCommitResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	resp.Topics = []kmsg.OffsetCommitResponseTopic{}
@@ -52,10 +52,9 @@ func commitResponse(req *kmsg.OffsetCommitRequest, topics coord.Topics, one func
 	return resp
 }
 
-// commitGroup is the group that may take the commit, made if a client that manages
-// itself is the first to name it, or why there is none. Old clients that were given no
-// group commit for the one without a name: nobody can join it, and it has offsets like
-// any other.
+// commitGroup validates a commit and returns its group, which it creates for a standalone
+// consumer. Old clients without a group.id commit to the group "", which cannot be joined
+// but stores offsets like any other.
 func (c *Core) commitGroup(r coord.Request, req *kmsg.OffsetCommitRequest) (*group, error) {
 	g := c.groups[req.Group]
 	switch {
@@ -72,7 +71,7 @@ func (c *Core) commitGroup(r coord.Request, req *kmsg.OffsetCommitRequest) (*gro
 	return g, c.env.cfg.checkCommitSize(req)
 }
 
-// checkCommitSize bounds the records of a commit before any of them is made.
+// checkCommitSize rejects an oversized commit before any record is built.
 func (c *Config) checkCommitSize(req *kmsg.OffsetCommitRequest) error {
 	size := 0
 	for _, t := range req.Topics {
@@ -86,8 +85,8 @@ func (c *Config) checkCommitSize(req *kmsg.OffsetCommitRequest) error {
 	return nil
 }
 
-// checkOffset decides over one partition of a commit; what is wrong with the
-// partition goes before what is wrong with the request.
+// checkOffset validates one partition. An unknown partition takes precedence over err, the
+// error of the whole request.
 func (c *Config) checkOffset(t topicInfo, partition int32, metadata *string, err error) error {
 	switch {
 	case t.err != nil:
@@ -102,7 +101,7 @@ func (c *Config) checkOffset(t topicInfo, partition int32, metadata *string, err
 	return nil
 }
 
-// topicInfo is a topic of a request as the metadata knows it.
+// topicInfo is the result of looking up a request's topic in the metadata.
 type topicInfo struct {
 	name       string
 	id         [16]byte

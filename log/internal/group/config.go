@@ -5,41 +5,38 @@ import (
 	"time"
 )
 
-// Config is how groups behave. The zero value means the defaults, which are
-// Kafka's unless it says otherwise.
+// Config configures groups. Zero fields take Kafka's defaults, except where noted.
 type Config struct {
-	// InitialDelay is how long the first rebalance of an empty group waits for more
-	// members after the last one that came (group.initial.rebalance.delay.ms); 0 means
-	// 100 ms, negative none. Kafka waits 3 s from the first member on. That makes every
-	// first start slow to spare a few rebalances; a quiet 100 ms are enough for members
-	// that are started together, and a lone one does not notice.
+	// InitialDelay is how long the first rebalance of an empty group waits after the latest
+	// join (group.initial.rebalance.delay.ms); 0 means 100 ms, negative none. Kafka waits 3
+	// s from the first join, which slows every first start to save a few rebalances. 100 ms
+	// covers members that start together and barely delays a lone one.
 	InitialDelay time.Duration
 	// InitialDelayMax bounds that wait when members keep coming; 0 means 3 s.
 	InitialDelayMax time.Duration
 	// MinSession and MaxSession bound session.timeout.ms; 0 means 6 s and 30 min.
 	MinSession, MaxSession time.Duration
-	// NewMemberTimeout is how long a member may wait for its first rebalance to end
-	// without a sign of life; 0 means 5 min.
+	// NewMemberTimeout is the session timeout during a member's first join; 0 means 5 min.
 	NewMemberTimeout time.Duration
-	// ConsumerSession is how long a member of the consumer protocol may be silent
+	// ConsumerSession is the session timeout of the consumer protocol
 	// (group.consumer.session.timeout.ms); 0 means 45 s.
 	ConsumerSession time.Duration
-	// ConsumerHeartbeat is how often such a member is told to send heartbeats
+	// ConsumerHeartbeat is the heartbeat interval of the consumer protocol
 	// (group.consumer.heartbeat.interval.ms); 0 means 5 s.
 	ConsumerHeartbeat time.Duration
-	// ConsumerMinSession to ConsumerMaxHeartbeat bound what can be set for a single group
+	// ConsumerMinSession to ConsumerMaxHeartbeat bound per-group overrides
 	// (group.consumer.min.session.timeout.ms and so on); 0 means 45 s, 60 s, 5 s and 15 s,
-	// or what all groups have if that is outside of it.
+	// widened to include ConsumerSession and ConsumerHeartbeat.
 	ConsumerMinSession, ConsumerMaxSession     time.Duration
 	ConsumerMinHeartbeat, ConsumerMaxHeartbeat time.Duration
-	// OffsetsRetention is how long committed offsets are kept that nobody uses
-	// (offsets.retention.minutes); 0 means 7 days, negative for ever.
+	// OffsetsRetention is how long unused offsets are kept (offsets.retention.minutes); 0
+	// means 7 days, negative forever.
 	OffsetsRetention time.Duration
 	// OffsetsCheck is how often to look for such offsets
 	// (offsets.retention.check.interval.ms); 0 means 10 min.
 	OffsetsCheck time.Duration
-	// MaxSize is the number of members, joined or about to, that a group takes; 0
-	// means 10 000. Kafka has no bound by default.
+	// MaxSize limits a group's members, including pending ones; 0 means 10 000. Kafka has no
+	// limit by default.
 	MaxSize int
 	// MaxMetadataBytes bounds the metadata string of a committed offset; 0 means 4096.
 	MaxMetadataBytes int
@@ -48,7 +45,7 @@ type Config struct {
 	MaxCommitBytes int
 }
 
-// WithDefaults is c with the defaults in the place of zeros.
+// WithDefaults returns c with zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	c.setDefaults()
 	return c
@@ -100,20 +97,18 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// Times is what was set for the members of one group of the consumer protocol, zero
-// where nothing was.
+// Times holds a consumer group's overrides; zero means not set.
 type Times struct {
 	Session   time.Duration // consumer.session.timeout.ms
 	Heartbeat time.Duration // consumer.heartbeat.interval.ms
 }
 
-// Settings are the configs that were set for single groups. The coordinator's view of
-// the metadata has them if it implements this.
+// Settings provides per-group configs. The result of Options.Topics may implement it.
 type Settings interface {
 	GroupTimes(group string) Times
 }
 
-// Check says why the node's bounds do not allow what is to be set for a group.
+// Check validates a group's overrides against the node's bounds.
 func (c Config) Check(set Times) error {
 	set = c.fill(set)
 	for _, b := range []struct {
@@ -138,7 +133,7 @@ func (c Config) Check(set Times) error {
 	return nil
 }
 
-// fill puts what the node has for all groups in the place of what was not set.
+// fill replaces unset overrides with the node's defaults.
 func (c Config) fill(set Times) Times {
 	if set.Session == 0 {
 		set.Session = c.ConsumerSession
@@ -149,9 +144,9 @@ func (c Config) fill(set Times) Times {
 	return set
 }
 
-// effective is what holds for a group. A node may have been given other bounds, or
-// other times for all groups, since something was set: what is outside of the bounds is
-// brought inside, and heartbeats stay more frequent than sessions are long.
+// effective returns the times that apply to a group. The node's config may have changed
+// since the overrides were set, so it clamps them to the bounds and keeps the heartbeat
+// interval below the session timeout.
 func (c Config) effective(set Times) Times {
 	t := c.fill(set)
 	t.Session = min(max(t.Session, c.ConsumerMinSession), c.ConsumerMaxSession)

@@ -7,10 +7,10 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// Members of the classic protocol in a consumer group. Each is told by the answer to
-// its heartbeat that there is something new, joins again with what it still has, and
-// gets by its sync what it may read now; it never leads and waits for nobody. So a
-// join is one step of reconcile, and its generation is the member's epoch.
+// This file serves classic members of a consumer group. A Heartbeat response tells the
+// member to rejoin, JoinGroup reports its owned partitions, and SyncGroup returns its
+// assignment. It is never the leader and waits for no other member. Each join is one
+// reconciliation step, and the generation is the member epoch.
 
 // join converts an empty group to the classic protocol. A group with members stays a
 // consumer group and gains a classic member.
@@ -40,7 +40,7 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 		return
 	}
 	if old := g.lastConsumer(req); old != nil {
-		// The static member whose place it takes was the last of the consumer protocol.
+		// The join replaces the last consumer protocol member.
 		g.downgrade([]*consumerMember{old}).joinNew(r, req)
 		return
 	}
@@ -74,7 +74,7 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 	g.reply(r, resp)
 }
 
-// checkClassicJoin reads the member's subscription, or says why it may not join.
+// checkClassicJoin validates a JoinGroup and returns its subscription.
 func (g *consumerGroup) checkClassicJoin(req *kmsg.JoinGroupRequest) (sub kmsg.ConsumerMemberMetadata, err error) {
 	m := g.members[req.MemberID]
 	old := g.staticMember(req.InstanceID)
@@ -94,8 +94,8 @@ func (g *consumerGroup) checkClassicJoin(req *kmsg.JoinGroupRequest) (sub kmsg.C
 	return sub, nil
 }
 
-// supportsClassic reports whether the member shares a protocol with all others of the
-// classic protocol, so that the group can become a classic one.
+// supportsClassic reports whether the member shares a protocol with all other classic
+// members, which a downgrade requires.
 func (cg *consumerState) supportsClassic(req *kmsg.JoinGroupRequest) bool {
 	for _, p := range req.Protocols {
 		common := true
@@ -120,8 +120,8 @@ func (p *classicMetadata) supports(name string) bool {
 	return false
 }
 
-// lastConsumer is the static member that the join replaces, if it is the last of the
-// consumer protocol.
+// lastConsumer returns the static member that the join replaces if it is the last consumer
+// protocol member, or nil.
 func (cg *consumerState) lastConsumer(req *kmsg.JoinGroupRequest) *consumerMember {
 	if req.InstanceID == nil || req.MemberID != "" {
 		return nil
@@ -133,8 +133,8 @@ func (cg *consumerState) lastConsumer(req *kmsg.JoinGroupRequest) *consumerMembe
 	return old
 }
 
-// ensureClassicMember is the member that joins, made if it is new. A static member's process
-// that has been replaced by this one has nothing any more.
+// ensureClassicMember returns the joining member, creating it if needed. It replaces a
+// static member with the same instance ID.
 func (g *consumerGroup) ensureClassicMember(r coord.Request, req *kmsg.JoinGroupRequest) *consumerMember {
 	id := req.MemberID
 	if id == "" && req.InstanceID != nil {
@@ -145,8 +145,8 @@ func (g *consumerGroup) ensureClassicMember(r coord.Request, req *kmsg.JoinGroup
 	return g.ensureMember(id, req.InstanceID, true)
 }
 
-// ownedPartitions is what the member says that it still has. Members of the eager
-// protocols have given everything up before they join.
+// ownedPartitions returns the partitions that the member reports as owned. Eager members
+// revoke all partitions before they join.
 func ownedPartitions(sub kmsg.ConsumerMemberMetadata, topics coord.Topics) ownership {
 	owned := ownership{}
 	for _, t := range sub.OwnedPartitions {
@@ -159,7 +159,7 @@ func ownedPartitions(sub kmsg.ConsumerMemberMetadata, topics coord.Topics) owner
 	return owned
 }
 
-// classicMember finds a member of the classic protocol of a consumer group.
+// classicMember returns a classic member after validating its instance and generation.
 func (cg *consumerState) classicMember(id string, instance *string, generation int32) (*consumerMember, error) {
 	m := cg.members[id]
 	if instance != nil {
@@ -180,14 +180,13 @@ func (cg *consumerState) classicMember(id string, instance *string, generation i
 	return m, nil
 }
 
-// startRejoinTimer starts the time in which a member has to join again.
+// startRejoinTimer sets the member's deadline to rejoin, unless it has one.
 func (g *consumerGroup) startRejoinTimer(m *consumerMember) {
 	if !g.env.timers.Has(timerKey{rejoinTimer, g.id, m.id}) {
 		g.setTimer(rejoinTimer, m.id, m.rebalanceTimeout)
 	}
 }
 
-// sync serves SyncGroup in a consumer group.
 func (g *consumerGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
 	resp.MemberAssignment = []byte{}
@@ -211,9 +210,8 @@ func (g *consumerGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 	g.reply(r, resp)
 }
 
-// heartbeat is Heartbeat in a consumer group: the member must join again when the
-// group has a new epoch, when it has to give something up, or when what it waits for
-// is free.
+// heartbeat tells the member to rejoin if the group epoch has advanced, it has partitions
+// to revoke, or the partitions that it waits for have been released.
 func (g *consumerGroup) heartbeat(req *kmsg.HeartbeatRequest) error {
 	m, err := g.classicMember(req.MemberID, req.InstanceID, req.Generation)
 	if err != nil {
@@ -227,7 +225,7 @@ func (g *consumerGroup) heartbeat(req *kmsg.HeartbeatRequest) error {
 	return nil
 }
 
-// awaitsRelease reports whether something of the member's target is still with another.
+// awaitsRelease reports whether another member still owns part of m's target.
 func (cg *consumerState) awaitsRelease(m *consumerMember) bool {
 	for tp := range cg.target[m.id] {
 		if !m.assigned.has(tp) && !cg.free(tp, m) {
@@ -237,8 +235,7 @@ func (cg *consumerState) awaitsRelease(m *consumerMember) bool {
 	return false
 }
 
-// leave serves LeaveGroup in a consumer group, for members of both
-// protocols.
+// leave removes members of either protocol.
 func (g *consumerGroup) leave(leaving []kmsg.LeaveGroupRequestMember) []error {
 	errs := make([]error, len(leaving))
 	var gone []*consumerMember

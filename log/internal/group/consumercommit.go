@@ -7,13 +7,12 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// validateCommit decides whether a commit may be of a consumer group: of a member in its
-// epoch, or of anybody while there are no members.
+// validateCommit accepts a commit from a member in its current epoch, or from a standalone
+// consumer while the group is empty.
 //
-// A member learns of its new epoch only with the answer to its heartbeat, so a commit
-// that was sent before may come with the old one. It is as good as before if the
-// member has had the partitions since that epoch (KIP-1251): nobody else can have
-// committed in between.
+// A member learns its new epoch from a heartbeat response, so a commit in flight may carry
+// an older one. That is accepted if the member has owned the partitions since that epoch
+// (KIP-1251), because no other member can have committed in between.
 func (cg *consumerState) validateCommit(r coord.Request, req *kmsg.OffsetCommitRequest) error {
 	if req.Generation < 0 && len(cg.members) == 0 {
 		return nil
@@ -37,8 +36,8 @@ func (cg *consumerState) validateCommit(r coord.Request, req *kmsg.OffsetCommitR
 	})
 }
 
-// validateTxnCommit is checkCommit for a transaction, whose client knows nothing of
-// epochs: all it can do about a wrong one is to start again.
+// validateTxnCommit is like validateCommit but reports a stale epoch as
+// ILLEGAL_GENERATION: a producer does not know member epochs and can only start over.
 func (cg *consumerState) validateTxnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) error {
 	if req.Generation < 0 && (len(cg.members) == 0 || req.MemberID == "" && req.InstanceID == nil) {
 		return nil
@@ -82,8 +81,7 @@ func (m *consumerMember) checkCommit(epoch int32, each func(func(topicPartition)
 	return nil
 }
 
-// validateFetch decides whether a fetch of offsets that names a member, or nobody, may be
-// answered. Only consumer groups ask.
+// validateFetch checks the member epoch, if the OffsetFetch names a member.
 func (cg *consumerState) validateFetch(id *string, epoch int32) error {
 	if id == nil && epoch < 0 {
 		return nil

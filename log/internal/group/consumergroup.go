@@ -15,7 +15,7 @@ type consumerGroup struct {
 	*consumerState
 }
 
-// stage stages one of the group's records; see consumerKey.
+// stage adds one of the group's records to the batch; see consumerKey.
 func (g *consumerGroup) stage(kind int16, subkey string, value []byte) {
 	g.env.stage(consumerKey(kind, g.id, subkey), value)
 }
@@ -30,7 +30,7 @@ func (g *consumerGroup) startTimers() {
 	}
 }
 
-// renewSession is a sign of life.
+// renewSession restarts a member's session timer.
 func (g *consumerGroup) renewSession(m *consumerMember) {
 	session := g.times().Session
 	if m.classic != nil {
@@ -39,7 +39,7 @@ func (g *consumerGroup) renewSession(m *consumerMember) {
 	g.setTimer(sessionTimer, m.id, session)
 }
 
-// times are those of a group's members.
+// times returns the group's session timeout and heartbeat interval.
 func (g *consumerGroup) times() Times {
 	var set Times
 	if g.env.settings != nil {
@@ -48,9 +48,9 @@ func (g *consumerGroup) times() Times {
 	return g.env.cfg.effective(set)
 }
 
-// consumerLeave serves a heartbeat with an epoch below 0: the member leaves, or with
-// -2 a static one leaves for now and keeps its partitions for its session. franz-go
-// sends -2 without the instance id; who the member is says its own id.
+// consumerLeave serves a heartbeat with a negative epoch. With -2, a static member leaves
+// temporarily and keeps its partitions until its session expires. franz-go sends -2
+// without the instance ID, so the member ID must suffice.
 func (g *consumerGroup) consumerLeave(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	m, err := g.leavingMember(req)
 	if err != nil {
@@ -70,7 +70,7 @@ func (g *consumerGroup) consumerLeave(r coord.Request, req *kmsg.ConsumerGroupHe
 	return nil
 }
 
-// leavingMember is the member that wants to leave.
+// leavingMember validates a leave request and returns its member.
 func (cg *consumerState) leavingMember(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerMember, error) {
 	m := cg.members[req.MemberID]
 	if req.InstanceID != nil {
@@ -91,8 +91,8 @@ func (cg *consumerState) leavingMember(req *kmsg.ConsumerGroupHeartbeatRequest) 
 	return m, nil
 }
 
-// fence removes members, in which the rest of the group has a new epoch. Without the
-// last member of the consumer protocol the group is one of the classic protocol.
+// fence removes members and bumps the group epoch. If only classic members remain, it
+// downgrades the group.
 func (g *consumerGroup) fence(members ...*consumerMember) {
 	if len(members) == 0 {
 		return
@@ -106,14 +106,13 @@ func (g *consumerGroup) fence(members ...*consumerMember) {
 	}
 	g.dropRegexes()
 	if _, unknown := g.env.latest.(emptyCatalog); unknown {
-		g.bumpEpoch() // the next heartbeat brings the topics to compare
+		g.bumpEpoch() // the next heartbeat refreshes the metadata hash
 		return
 	}
 	g.maybeBumpEpoch(true, g.env.latest)
 }
 
-// removeMember takes a member out. Its records go in the order in which Kafka's replay
-// wants them gone.
+// removeMember removes a member. Kafka's replay requires this order of tombstones.
 func (g *consumerGroup) removeMember(m *consumerMember) {
 	g.clearMemberTimers(m)
 	g.release(m)
@@ -134,7 +133,7 @@ func (g *consumerGroup) clearMemberTimers(m *consumerMember) {
 	}
 }
 
-// dropRegexes forgets the patterns that nobody subscribes to any more.
+// dropRegexes deletes the patterns that have no subscribers.
 func (g *consumerGroup) dropRegexes() {
 	for _, pattern := range sortedKeys(g.regexes) {
 		if !slices.ContainsFunc(g.sortedIDs(), func(id string) bool { return g.members[id].regex == pattern }) {
@@ -145,8 +144,7 @@ func (g *consumerGroup) dropRegexes() {
 	}
 }
 
-// expire is a deadline of a member that has passed: it has not been heard of
-// for its session, or has not done in time what a rebalance asked of it.
+// expire fences a member that missed its session or rebalance timeout.
 func (g *consumerGroup) expire(key timerKey) {
 	m := g.members[key.member]
 	if m == nil || key.kind == revokeTimer && m.state != memberUnrevoked {
@@ -159,13 +157,11 @@ func (g *consumerGroup) expire(key timerKey) {
 
 var expiryReasons = map[timerKind]string{
 	sessionTimer:    "no heartbeat within the session timeout",
-	revokeTimer:     "partitions not given up within the rebalance timeout",
-	rejoinTimer:     "not joined again within the rebalance timeout",
-	memberSyncTimer: "not synced within the rebalance timeout",
+	revokeTimer:     "partitions not revoked within the rebalance timeout",
+	rejoinTimer:     "no JoinGroup within the rebalance timeout",
+	memberSyncTimer: "no SyncGroup within the rebalance timeout",
 }
 
-// stageTombstones takes all records of the consumer protocol away. What is left is an
-// empty classic group.
 func (g *consumerGroup) stageTombstones() {
 	ids := g.sortedIDs()
 	for _, kind := range []int16{currentAssignmentKey, memberTargetKey} {

@@ -10,11 +10,10 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// ConsumerGroupHeartbeat, versions 0-1 (KIP-848). 1: subscription by regular
-// expression; the client makes its member id.
+// ConsumerGroupHeartbeat, versions 0-1 (KIP-848). 1: regex subscriptions and
+// client-generated member IDs.
 //
-// It is the whole of the protocol: members join, say what they read, give partitions
-// up, get others and leave with it.
+// Members use this one request to join, subscribe, revoke, receive partitions and leave.
 
 func (c *Core) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	if err := checkConsumerHeartbeat(req); err != nil {
@@ -36,7 +35,7 @@ func (c *Core) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGroupHeartbe
 	}
 }
 
-// checkConsumerHeartbeat is what can be said of a request without its group.
+// checkConsumerHeartbeat runs the checks that need no group state.
 func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	e := req.MemberEpoch
 	bad := func(reason string) error { return errorf(kerr.InvalidRequest, "%s", reason) }
@@ -63,8 +62,8 @@ func checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	return nil
 }
 
-// routeHeartbeat serves the heartbeat of a member that joins or stays, creating or upgrading the
-// group if needed. g may be nil. If admit returns an error, nothing has changed.
+// routeHeartbeat serves a member that joins or stays, creating or upgrading the group if
+// needed. g may be nil. On error nothing has changed.
 func (c *Core) routeHeartbeat(g *group, r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	err := c.env.cfg.checkUpgrade(g, req.Group, req.MemberEpoch == joiningEpoch)
 	if err != nil {
@@ -87,7 +86,7 @@ func (c *Core) routeHeartbeat(g *group, r coord.Request, req *kmsg.ConsumerGroup
 	return err
 }
 
-// checkMember decides whether the request is of a member, or may make one.
+// checkMember checks that the sender is a current member or may join.
 func (g *consumerGroup) checkMember(req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) error {
 	m := g.members[req.MemberID]
 	joining := req.MemberEpoch == joiningEpoch
@@ -115,7 +114,7 @@ func (g *consumerGroup) checkMember(req *kmsg.ConsumerGroupHeartbeatRequest, own
 	}
 	switch e := req.MemberEpoch; {
 	case e == m.epoch, e == m.previous && e < m.epoch && owned.within(m.assigned):
-		return nil // the epoch before: the answer with the next one was lost
+		return nil // the previous epoch means that a response was lost
 	case e > m.epoch:
 		return errorf(kerr.FencedMemberEpoch, "The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
 			"The member must abandon all its partitions and rejoin.", e, m.epoch)
@@ -125,12 +124,12 @@ func (g *consumerGroup) checkMember(req *kmsg.ConsumerGroupHeartbeatRequest, own
 	}
 }
 
-// ensureMember is the member, made if it joins: anew, or in the place of the static
-// member whose instance it is.
+// ensureMember returns the member, creating it if needed. A joining member replaces a
+// static member with the same instance ID.
 func (g *consumerGroup) ensureMember(id string, instance *string, joining bool) *consumerMember {
 	if m := g.members[id]; m != nil {
 		if m.epoch == staticLeaveEpoch {
-			m.epoch, m.previous = joiningEpoch, joiningEpoch // the same process, after all
+			m.epoch, m.previous = joiningEpoch, joiningEpoch // the same process came back
 		}
 		return m
 	}
@@ -142,8 +141,8 @@ func (g *consumerGroup) ensureMember(id string, instance *string, joining bool) 
 	return m
 }
 
-// replaceStatic puts a member with another id in the place of a static one. It gets
-// what the old one had at once: the process that had it is gone.
+// replaceStatic replaces a static member. The new member inherits its partitions
+// immediately, since the old process is gone.
 func (g *consumerGroup) replaceStatic(old *consumerMember, id string) *consumerMember {
 	target := g.target[old.id]
 	m := newConsumerMember(id)
@@ -162,7 +161,7 @@ func (g *consumerGroup) replaceStatic(old *consumerMember, id string) *consumerM
 	return m
 }
 
-// consumerHeartbeat takes over what the heartbeat says and answers where the member stands.
+// consumerHeartbeat applies a valid heartbeat, reconciles the member and responds.
 func (g *consumerGroup) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGroupHeartbeatRequest, owned ownership) {
 	id := req.MemberID
 	if id == "" {
@@ -209,9 +208,8 @@ func (g *consumerGroup) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGro
 	g.reply(r, resp)
 }
 
-// updateMember takes over what a member says of itself, raises the group's epoch if
-// that, or the topics, ask for it, and reports whether the member's subscription has
-// changed.
+// updateMember stores a member's metadata and bumps the group epoch if subscriptions or
+// topics changed. It reports whether the member's subscription changed.
 func (g *consumerGroup) updateMember(m *consumerMember, p memberMetadata, topics coord.Catalog, meta coord.Meta) (resubscribed bool) {
 	resubscribed = !p.sameSubscription(&m.memberMetadata)
 	bump := resubscribed || g.epoch == 0
@@ -229,7 +227,7 @@ func (g *consumerGroup) updateMember(m *consumerMember, p memberMetadata, topics
 	return resubscribed
 }
 
-// ownedBy is what the member says that it has.
+// ownedBy returns the partitions that the heartbeat reports as owned.
 func ownedBy(req *kmsg.ConsumerGroupHeartbeatRequest) ownership {
 	if req.Topics == nil {
 		return nil

@@ -9,37 +9,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// memberState is how far a member is on its way to the target, by Kafka's numbers.
+// memberState is a member's reconciliation state, numbered as in Kafka.
 type memberState int8
 
 const (
-	// memberStable: it has all that the target of its epoch gives it.
+	// memberStable: the member owns the whole target assignment of its epoch.
 	memberStable memberState = 0
-	// memberUnrevoked: it has to give up partitions before it enters the next epoch.
+	// memberUnrevoked: the member must revoke partitions before its epoch advances.
 	memberUnrevoked memberState = 1
-	// memberUnreleased: it waits for partitions that others have not given up.
+	// memberUnreleased: the member waits for other members to revoke partitions.
 	memberUnreleased memberState = 2
 )
 
-// Epochs that say something else in a heartbeat.
+// Special member epochs in a heartbeat.
 const (
 	joiningEpoch     = 0  // join, or come back after being fenced
 	leavingEpoch     = -1 // leave
-	staticLeaveEpoch = -2 // leave; a process with the same instance id will be back
+	staticLeaveEpoch = -2 // leave; a process with the same instance ID will be back
 )
 
-// memberMetadata is what a member says of itself.
+// memberMetadata holds a member's identity, subscription and settings.
 type memberMetadata struct {
 	instance, rack   *string
 	clientID, host   string
-	topics           []string // subscribed by name, sorted, each once
+	topics           []string // subscribed by name; sorted, unique
 	regex            string   // subscribed by pattern; "" none
 	rebalanceTimeout time.Duration
 	assignor         *string
 	classic          *classicMetadata // nil for members of the consumer protocol
 }
 
-// classicMetadata is what a member that speaks the classic protocol says besides.
+// classicMetadata is the additional metadata of a classic member.
 type classicMetadata struct {
 	session   time.Duration
 	protocols []kmsg.JoinGroupRequestProtocol // in order of preference
@@ -67,18 +67,18 @@ func equalStrings(a, b *string) bool {
 	return *a == *b
 }
 
-// sameSubscription reports whether both subscribe to the same.
+// sameSubscription reports whether p and q have equal topics and patterns.
 func (p *memberMetadata) sameSubscription(q *memberMetadata) bool {
 	return slices.Equal(p.topics, q.topics) && p.regex == q.regex
 }
 
-// currentAssignment is where a member stands.
+// currentAssignment is a member's progress towards its target assignment.
 type currentAssignment struct {
-	epoch    int32 // the target's that it has reached, or staticLeaveEpoch
-	previous int32 // the epoch before, which it may still name if an answer was lost
+	epoch    int32 // target epoch reached, or staticLeaveEpoch
+	previous int32 // previous epoch, still valid if a response was lost
 	state    memberState
-	assigned partitions // what it may read
-	revoking partitions // what it must give up and has not
+	assigned partitions // partitions that the member may consume
+	revoking partitions // partitions pending revocation
 }
 
 func (s *currentAssignment) equal(q *currentAssignment) bool {
@@ -86,25 +86,24 @@ func (s *currentAssignment) equal(q *currentAssignment) bool {
 		maps.Equal(s.assigned, q.assigned) && maps.Equal(s.revoking, q.revoking)
 }
 
-// consumerMember is a member of a group of the consumer protocol.
+// consumerMember is a member of a consumer group.
 type consumerMember struct {
 	id string
 	memberMetadata
 	currentAssignment
-	hasMetadata, hasAssignment bool // of replay: which of its two records is there
+	hasMetadata, hasAssignment bool // which of its records replay has seen
 }
 
 func newConsumerMember(id string) *consumerMember {
 	return &consumerMember{id: id, currentAssignment: currentAssignment{assigned: partitions{}, revoking: partitions{}}}
 }
 
-// reached reports whether the member has all that the target of that epoch gives it.
+// reached reports whether the member is fully reconciled to targetEpoch.
 func (m *consumerMember) reached(targetEpoch int32) bool {
 	return m.state == memberStable && m.epoch == targetEpoch
 }
 
-// heldSince is the epoch in which the member got a partition that it has or has to
-// give up.
+// heldSince returns the assignment epoch of an assigned or revoking partition.
 func (m *consumerMember) heldSince(tp topicPartition) (epoch int32, ok bool) {
 	if epoch, ok = m.assigned[tp]; !ok {
 		epoch, ok = m.revoking[tp]
@@ -112,11 +111,11 @@ func (m *consumerMember) heldSince(tp topicPartition) (epoch int32, ok bool) {
 	return epoch, ok
 }
 
-// protocol is the one that a member of the classic protocol is told to use. The
-// assignment comes from here, so its choice matters only to its own side.
+// protocol returns the protocol that a classic member is told to use. The coordinator
+// computes the assignment, so the choice affects only that client.
 func (p *classicMetadata) protocol() string { return p.protocols[0].Name }
 
-// names are topic names as a member keeps them: sorted, each once.
+// names returns a sorted copy of topics without duplicates.
 func names(topics []string) []string {
 	topics = slices.Clone(topics)
 	slices.Sort(topics)

@@ -17,7 +17,7 @@ import (
 
 // TestRandomConsumers runs groups of members of both protocols that come, go, stop
 // without a word, change what they read and lose answers, over a coordinator that
-// crashes and whose appends fail, while topics grow, go and are made anew. At no
+// crashes and whose appends fail, while topics grow, go and are recreated. At no
 // moment two members that are alive have the same partition; once nothing happens any
 // more, every partition is with somebody who reads it; and a log that compaction has
 // been at replays to the same groups as the whole one, which are those of the coordinator

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The records of groups of the consumer protocol, in Kafka's schemas: what the key's
-// version names, the group id, and for most the member's id or the regular expression.
-// All values are of version 0, which is flexible.
+// Consumer group records, in Kafka's schemas. A key holds a version that identifies the
+// record type, the group ID and often a member ID or regex. All values use version 0,
+// which is flexible.
 const (
 	groupEpochKey        = 3  // ConsumerGroupMetadata
 	partitionMetadataKey = 4  // ConsumerGroupPartitionMetadata, of Kafka 4.0
@@ -23,8 +23,7 @@ const (
 	consumerValueVersion = 0
 )
 
-// consumerKey encodes a key; of is a member id or an expression, for the kinds that
-// have one.
+// consumerKey encodes a key. subkey is the member ID or regex, if the type has one.
 func consumerKey(version int16, group, subkey string) []byte {
 	b := kbin.AppendInt16(nil, version)
 	b = kbin.AppendString(b, group)
@@ -42,7 +41,7 @@ func hasSubkey(version int16) bool {
 	return false
 }
 
-// isConsumerKey reports whether keys of that version are of this file.
+// isConsumerKey reports whether a key version belongs to a consumer group record.
 func isConsumerKey(version int16) bool {
 	return version >= groupEpochKey && version <= currentAssignmentKey || version == regexKey
 }
@@ -60,10 +59,10 @@ func decodeConsumerKey(key []byte) (group, subkey string, err error) {
 	return group, subkey, nil
 }
 
-// valueWriter builds a value.
+// valueWriter starts a value with its version.
 func valueWriter() []byte { return kbin.AppendInt16(nil, consumerValueVersion) }
 
-// appendTag adds a tagged field; the number of them stands before the first.
+// appendTag appends a tagged field. The caller writes the field count first.
 func appendTag(dst []byte, tag uint32, field []byte) []byte {
 	dst = kbin.AppendUvarint(dst, tag)
 	dst = kbin.AppendUvarint(dst, uint32(len(field)))
@@ -73,7 +72,7 @@ func appendTag(dst []byte, tag uint32, field []byte) []byte {
 // noTags ends a structure without tagged fields.
 func noTags(dst []byte) []byte { return kbin.AppendUvarint(dst, 0) }
 
-// epochValue is the group's epoch and, in tag 0, the hash of its topics.
+// epochValue encodes the group epoch, with the metadata hash in tag 0.
 func epochValue(epoch int32, hash int64) []byte {
 	b := kbin.AppendInt32(valueWriter(), epoch)
 	if hash == 0 {
@@ -97,8 +96,8 @@ func targetValue(target partitions) []byte {
 	return noTags(b)
 }
 
-// currentAssignmentValue has the epochs in which partitions were assigned in tag 0 of each
-// topic (KIP-1251).
+// currentAssignmentValue encodes s, with assignment epochs in each topic's tag 0
+// (KIP-1251).
 func currentAssignmentValue(s *currentAssignment) []byte {
 	b := kbin.AppendInt32(valueWriter(), s.epoch)
 	b = kbin.AppendInt32(b, s.previous)
@@ -124,7 +123,7 @@ type topicPartitions struct {
 	partitions []int32
 }
 
-// byTopic sorts partitions into topics, in order.
+// byTopic groups partitions by topic, in order.
 func byTopic(p partitions) []topicPartitions {
 	var topics []topicPartitions
 	for _, tp := range p.sorted() {
@@ -146,7 +145,7 @@ func appendTopic(b []byte, t topicPartitions) []byte {
 	return b
 }
 
-// memberMetadataValue has what a member of the classic protocol says besides in tag 0.
+// memberMetadataValue encodes p, with the classic metadata in tag 0.
 func memberMetadataValue(p *memberMetadata) []byte {
 	b := kbin.AppendCompactNullableString(valueWriter(), p.instance)
 	b = kbin.AppendCompactNullableString(b, p.rack)
@@ -159,7 +158,7 @@ func memberMetadataValue(p *memberMetadata) []byte {
 	if p.classic == nil {
 		return noTags(b)
 	}
-	c := kbin.AppendInt8(nil, 1) // the structure is there
+	c := kbin.AppendInt8(nil, 1) // not null
 	c = kbin.AppendInt32(c, int32(p.classic.session.Milliseconds()))
 	c = kbin.AppendCompactArrayLen(c, len(p.classic.protocols))
 	for _, proto := range p.classic.protocols {
@@ -183,8 +182,7 @@ func appendStrings(b []byte, s []string) []byte {
 	return b
 }
 
-// valueReader reads a value. Its methods give zero values after the first fault,
-// which complete reports.
+// valueReader decodes a value. After an error, which Complete reports, it returns zeros.
 type valueReader struct{ kbin.Reader }
 
 func readValue(value []byte) (*valueReader, error) {
@@ -215,7 +213,7 @@ func (b *valueReader) strings() []string {
 	return s
 }
 
-// partitions reads topics with their partitions and, if there are, epochs.
+// partitions reads topic partitions and their optional assignment epochs.
 func (b *valueReader) partitions() partitions {
 	p := partitions{}
 	for range max(b.CompactArrayLen(), 0) {
@@ -333,7 +331,7 @@ func decodeClassicMetadata(b *valueReader) (*classicMetadata, error) {
 		return nil, err
 	}
 	if len(c.protocols) == 0 {
-		return nil, fmt.Errorf("member of the classic protocol without a protocol")
+		return nil, fmt.Errorf("classic member without protocols")
 	}
 	return c, nil
 }

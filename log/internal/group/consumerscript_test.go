@@ -97,7 +97,7 @@ func (m *machine) showBeat(resp *kmsg.ConsumerGroupHeartbeatResponse) string {
 	return s + " assigned=" + m.showPartitions(p)
 }
 
-// showPartitions are partitions by the names of topics; "#" and the id if it has none.
+// showPartitions are partitions by the names of topics; "#" and the ID if it has none.
 func (m *machine) showPartitions(p partitions) string {
 	var s []string
 	for _, t := range byTopic(p) {

@@ -6,46 +6,43 @@ import (
 	"time"
 )
 
-// consumerState is what a group of the consumer protocol (KIP-848) has besides its
-// committed offsets.
+// consumerState holds the members and assignments of a consumer group (KIP-848). Its
+// methods use no clock, write no records and send no responses.
 //
-// In the classic protocol the members stop, agree, and start again: nobody reads
-// while somebody is late. The obvious way out, to compute an assignment here and hand
-// each member its part at once, has two readers of a partition whenever a member
-// hears of its loss later than another of its gain. So there are three things that
-// follow each other at their own pace: what the group is (its epoch counts the
-// changes of members, subscriptions and topics), who shall have what (the target, of
-// one epoch), and who has what now. Each member walks from the third to the second
-// with its own heartbeats: first it gives up what it shall not keep and says so, then
-// it enters the new epoch, then it gets what others have given up.
+// A classic rebalance stops every member until the slowest has rejoined. Simply handing
+// out a new assignment would instead give a partition two consumers whenever the new owner
+// hears first. So three things advance independently: the group epoch, which counts
+// changes to members, subscriptions and topics; the target assignment for one epoch; and
+// each member's current assignment. A member reconciles through its own heartbeats: it
+// revokes partitions and acknowledges that, enters the target epoch, and then receives
+// partitions as others release them.
 //
-//  1. A partition has one owner at most: owner says who, from the moment it is handed
-//     out until the owner has said that it gave it up, left, or lost its session.
-//  2. A member's epoch is the target's that it has reached. It rises only when the
-//     member has nothing left to revoke.
-//  3. Everything but the fields under "soft" is in the log, each under its own key,
-//     and Replay of any order in which each key's last record wins gives it back:
-//     a compacted log has other records than the one that was written.
+//  1. A partition has at most one owner, from its assignment until the member acknowledges
+//     the revocation, leaves or times out.
+//  2. A member epoch is the target epoch that the member has reached. It advances only
+//     when nothing is left to revoke.
+//  3. All state except the indexes and soft state is in the log, one key per item. Any
+//     replay in which each key's last record wins restores it, so compaction is safe.
 type consumerState struct {
-	epoch       int32 // of the group, from 1
-	hash        int64 // of the subscribed topics, when epoch was raised
-	targetEpoch int32 // of target
+	epoch       int32 // group epoch, from 1
+	hash        int64 // metadataHash at the last epoch bump
+	targetEpoch int32 // group epoch that target was computed for
 
 	members map[string]*consumerMember
-	target  map[string]partitions // by member id
+	target  map[string]partitions // by member ID
 	regexes map[string]*regex
-	// legacy: the log has a partition metadata record (key version 4), which Kafka 4.0
-	// wrote. It goes with the next change of the epoch.
+	// legacy is set if the log has a Kafka 4.0 partition metadata record (key version 4).
+	// The next epoch bump deletes it.
 	legacy bool
 
-	// Derived.
+	// Indexes, rebuilt after replay.
 	static map[string]*consumerMember // by group.instance.id
-	owner  map[topicPartition]string  // member id
-	names  map[string]int             // subscribed by name -> by how many members
+	owner  map[topicPartition]string  // member ID
+	names  map[string]int             // topic -> number of members subscribed by name
 
-	// Soft.
-	seen        uint64 // version of the metadata that hash was compared with last; 0 none
-	recheck     bool   // the subscribed topics have changed since
+	// Soft state, lost on reload.
+	seen        uint64 // metadata version that hash was last checked against, or 0
+	recheck     bool   // subscriptions changed since that check
 	matchedAt   time.Duration
 	everMatched bool // matchedAt is set
 }
@@ -63,8 +60,7 @@ func compareTopicPartitions(a, b topicPartition) int {
 	return int(a.index) - int(b.index)
 }
 
-// partitions are partitions, each with the epoch in which its owner got it, or
-// without meaning in a target.
+// partitions maps partitions to their assignment epochs, which a target ignores.
 type partitions map[topicPartition]int32
 
 func (p partitions) sorted() []topicPartition {
@@ -91,15 +87,15 @@ func newConsumerState() *consumerState {
 		static: map[string]*consumerMember{}, owner: map[topicPartition]string{}, names: map[string]int{}}
 }
 
-// isZero reports whether replay has left nothing of the group but emptied records.
+// isZero reports whether tombstones have deleted all of the group's records.
 func (cg *consumerState) isZero() bool {
 	return cg.epoch == 0 && len(cg.members) == 0 && len(cg.target) == 0 && len(cg.regexes) == 0 && cg.targetEpoch == 0 && !cg.legacy
 }
 
-// sortedIDs are the ids of the members, in order.
+// sortedIDs returns the member IDs in order.
 func (cg *consumerState) sortedIDs() []string { return slices.Sorted(maps.Keys(cg.members)) }
 
-// state is the state by the name that Kafka's tools show.
+// state returns the group's state as Kafka's tools show it.
 func (cg *consumerState) state() string {
 	switch {
 	case len(cg.members) == 0:
@@ -115,7 +111,7 @@ func (cg *consumerState) state() string {
 	return "Stable"
 }
 
-// classicMembers is how many members speak the classic protocol.
+// classicMembers returns the number of classic members.
 func (cg *consumerState) classicMembers() int {
 	n := 0
 	for _, m := range cg.members {
@@ -126,8 +122,8 @@ func (cg *consumerState) classicMembers() int {
 	return n
 }
 
-// assignorName is the assignor that most members with a wish want; of equals the
-// default goes first, then the earlier name.
+// assignorName returns the assignor that most members request. Ties go to the default,
+// then to the first name alphabetically.
 func (cg *consumerState) assignorName() string {
 	votes := map[string]int{}
 	for _, m := range cg.members {
@@ -144,13 +140,13 @@ func (cg *consumerState) assignorName() string {
 	return best
 }
 
-// free reports whether nobody but the member has the partition.
+// free reports whether no member other than m owns the partition.
 func (cg *consumerState) free(tp topicPartition, m *consumerMember) bool {
 	id, owned := cg.owner[tp]
 	return !owned || id == m.id
 }
 
-// release takes all partitions from a member.
+// release removes the member's partitions from the owner index.
 func (cg *consumerState) release(m *consumerMember) {
 	for _, p := range []partitions{m.assigned, m.revoking} {
 		for tp := range p {
@@ -161,8 +157,8 @@ func (cg *consumerState) release(m *consumerMember) {
 	}
 }
 
-// claim gives the member what it has. It drops from it what another member has, which
-// only a log that somebody else wrote can say.
+// claim adds the member's partitions to the owner index. It drops any that another member
+// owns, which happens only with a log from another implementation.
 func (cg *consumerState) claim(m *consumerMember) {
 	for _, p := range []partitions{m.assigned, m.revoking} {
 		for _, tp := range p.sorted() {
@@ -175,7 +171,7 @@ func (cg *consumerState) claim(m *consumerMember) {
 	}
 }
 
-// buildIndexes computes what is not in the log, after replay.
+// buildIndexes derives the indexes from the members.
 func (cg *consumerState) buildIndexes() {
 	for _, id := range cg.sortedIDs() {
 		m := cg.members[id]
@@ -188,7 +184,7 @@ func (cg *consumerState) buildIndexes() {
 	cg.recheck = true
 }
 
-// subscribe counts a member's topics, or with -1 takes them back.
+// subscribe adjusts the topics' subscriber counts by 1 or -1.
 func (cg *consumerState) subscribe(topics []string, by int) {
 	for _, t := range topics {
 		if cg.names[t] += by; cg.names[t] <= 0 {
@@ -211,7 +207,7 @@ func (cg *consumerState) subscribed(topic string) bool {
 	return false
 }
 
-// topics are the names that the group subscribes to, in order.
+// topics returns the group's subscribed topics in order.
 func (cg *consumerState) topics() []string {
 	all := slices.Collect(maps.Keys(cg.names))
 	for _, r := range cg.regexes {

@@ -1,15 +1,14 @@
-// Package group is the group coordinator: groups of the classic and of the consumer
-// protocol (KIP-848), their committed offsets and how long those are kept, and the
-// offsets that transactions commit.
+// Package group implements the group coordinator: classic and consumer (KIP-848) groups,
+// their committed offsets, transactional commits and offset expiry.
 //
-// Core holds the groups of one partition of __consumer_offsets; Coordinator is the
-// host around the cores that the broker calls:
+// Core is the state machine of one __consumer_offsets partition. The broker calls
+// Coordinator, which hosts the cores of the partitions that this node leads:
 //
 //	resp, err := c.Handle(ctx, meta, req)  // JoinGroup, OffsetCommit, ...
 //	err := c.WriteMarker(ctx, marker)      // a transaction that committed offsets ends
 //	all, err := c.Snapshot(ctx)            // every group with its offsets, for metrics
 //
-// What a topic holds, and so how far behind a group is, is not known here.
+// The package does not know log end offsets, so it cannot compute consumer lag.
 package group
 
 import (
@@ -27,22 +26,21 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Options say what a Coordinator stands on.
+// Options configures a Coordinator.
 type Options struct {
-	// Partitions is the number of partitions of __consumer_offsets, for ever.
+	// Partitions is the fixed partition count of __consumer_offsets.
 	Partitions int32
 	// Driver runs the cores.
 	Driver *core.Driver
-	// Topics gives the present metadata; nil takes every topic for known and none for
-	// having an id.
+	// Topics returns the current metadata; nil accepts every topic name and no ID.
 	Topics func() coord.Topics
-	// Config is how groups behave; its zero value is good.
+	// Config holds timeouts and limits; the zero value uses the defaults.
 	Config Config
 	Logger *slog.Logger
 }
 
 // Coordinator serves the groups whose partitions of __consumer_offsets this node
-// leads. It may be used concurrently.
+// leads. It is safe for concurrent use.
 type Coordinator struct {
 	opts   Options
 	host   *coord.Host
@@ -61,7 +59,7 @@ func NewCoordinator(o Options) *Coordinator {
 		New: func(_, _ int32, wall time.Time) coord.Replayable {
 			groups := NewCore(o.Config, wall, newRand())
 			if o.Topics != nil {
-				groups.env.updateSettings(o.Topics()) // for the clocks of members that are replayed
+				groups.env.updateSettings(o.Topics()) // for the timers of replayed members
 			}
 			return groups
 		},
@@ -70,34 +68,32 @@ func NewCoordinator(o Options) *Coordinator {
 	return c
 }
 
-// Config is how groups behave, with the defaults filled in.
+// Config returns the configuration with defaults applied.
 func (c *Coordinator) Config() Config { return c.opts.Config }
 
-// newRand is a source of member ids that nobody can guess.
+// newRand returns an unpredictable source for member IDs.
 func newRand() *rand.Rand {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails
 	return rand.New(rand.NewChaCha8(seed))
 }
 
-// Elected says that this node leads a partition now, in leader epoch epoch. The
-// partition is replayed in the background; requests wait a second for that and are
-// then answered COORDINATOR_LOAD_IN_PROGRESS.
+// Elected makes this node the partition's coordinator in the given leader epoch and
+// replays the partition in the background. Meanwhile requests wait up to a second, then
+// fail with COORDINATOR_LOAD_IN_PROGRESS.
 func (c *Coordinator) Elected(partition int32, epoch int32, log coord.Log) {
 	c.host.Elected(partition, epoch, log)
 }
 
-// Resigned says that this node leads a partition no more. It returns when nothing is
-// appended to its log any more.
+// Resigned unloads a partition. Nothing is appended to its log after Resigned returns.
 func (c *Coordinator) Resigned(partition int32) { c.host.Resigned(partition) }
 
-// Partition is the partition of __consumer_offsets that a group belongs to; its
-// leader is the group's coordinator.
+// Partition returns the __consumer_offsets partition whose leader coordinates the group.
 func (c *Coordinator) Partition(group string) int32 {
 	return coord.PartitionFor(group, c.opts.Partitions)
 }
 
-// Close stops every core. It may be called twice.
+// Close stops every core. It is idempotent.
 func (c *Coordinator) Close() { c.host.Close() }
 
 // WriteMarker ends a transaction in a partition of __consumer_offsets: offsets that
@@ -114,10 +110,9 @@ func (c *Coordinator) WriteMarker(ctx context.Context, m coord.Marker) error {
 	return err
 }
 
-// TopicsDeleted drops the committed offsets of topics that do not exist any more, in
-// all groups of this node. Partitions that are loading or lost just now are joined in
-// the error; offsets left behind are never shown for a topic of the same name, since
-// they carry the id of the old one.
+// TopicsDeleted drops the offsets of deleted topics from all groups on this node. It joins
+// the errors of partitions that are loading or were just lost. Offsets left behind carry
+// the old topic ID, so they never apply to a recreated topic.
 func (c *Coordinator) TopicsDeleted(ctx context.Context, names []string) error {
 	var errs []error
 	for _, p := range c.host.Led() {
@@ -129,7 +124,7 @@ func (c *Coordinator) TopicsDeleted(ctx context.Context, names []string) error {
 	return errors.Join(errs...)
 }
 
-// call gives a request to the core of a partition.
+// call sends a request to a partition's core and waits for the response.
 func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
 	req, err := coord.Own(req)
 	if err != nil {
@@ -148,6 +143,5 @@ func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta
 	return r.(kmsg.Response), nil
 }
 
-// Loading is how many of the partitions of __consumer_offsets that this node leads are
-// still being replayed, and how many it leads.
+// Loading returns how many partitions are being replayed and how many this node leads.
 func (c *Coordinator) Loading() (loading, led int) { return c.host.Loading() }

@@ -11,26 +11,24 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Core is the groups of one partition of __consumer_offsets.
+// Core is the state machine of one __consumer_offsets partition. It routes requests to
+// each group's membership and to the offsetStore. One goroutine steps it, so none of these
+// types has a lock.
 //
-// The obvious coordinator keeps groups in a map under a lock, writes a record when
-// something worth keeping happens, and takes care that what it has told nobody can
-// be undone: two states per group, the written one and the intended one. Every
-// coordinator that was built so has had bugs where the two met. Here there is one
-// state. A change is made at once and appended in the same step; whoever could see
-// it is answered once the append is committed; and if an append fails, the driver
-// throws the whole core away and replays the log. So nothing is ever undone.
+// A coordinator that keeps a written and a pending state per group tends to have bugs
+// where the two meet. Core keeps one state. A step applies a change and appends it,
+// responses that could reveal the change wait for the commit, and if the append fails the
+// driver discards the core and replays the log. Nothing is ever rolled back.
 //
-//  1. Every change that must outlive the process is in the batch that the same step
-//     appends, and Replay of that batch makes the same change.
-//  2. A reply that depends on a group's state waits for the group's newest append
-//     (group.token). Only heartbeats do not: all they show is whether to rejoin.
-//  3. An assignment is handed out only after the generation it belongs to is
-//     committed, so a generation that a reset loses had no effect.
-//  4. Commits of a partition order by their place in the log, whether their
-//     transaction was decided early or late.
-//  5. Every write to the partition comes from here, markers included, so the core
-//     knows the order of everything in it.
+//  1. Every durable change is appended by the step that makes it, and replaying that batch
+//     makes the same change.
+//  2. A response that depends on a group's state waits for the group's latest append
+//     (group.token). Heartbeat is exempt: it reveals only whether to rejoin.
+//  3. An assignment is sent only after its generation is committed, so a generation lost
+//     in a reset had no effect.
+//  4. Offset commits are ordered by log position, whenever their transactions end.
+//  5. The core makes every write to the partition, including markers, so it knows their
+//     order.
 type Core struct {
 	env     *env
 	groups  map[string]*group
@@ -44,8 +42,8 @@ type Core struct {
 	skipped  int // replayed records of unknown kinds
 }
 
-// NewCore returns a core without groups. wall is the time of day when now is 0; it
-// dates records. Member ids are drawn from rng. Replay may follow, then Step.
+// NewCore returns an empty core, ready for Replay and then Step. wall is the wall-clock
+// time at now = 0, for record timestamps. rng generates member IDs.
 func NewCore(cfg Config, wallClock time.Time, rng *rand.Rand) *Core {
 	cfg.setDefaults()
 	e := &env{cfg: cfg, rng: rng, wallMs: wallClock.UnixMilli(), latest: emptyCatalog{}}
@@ -59,8 +57,8 @@ type TopicsDeleted struct {
 	Names []string
 }
 
-// WriteMarker is the input that ends a transaction. The core replies with an error
-// as coord.MarkerWriter has them, or nil.
+// WriteMarker is the input that ends a transaction. The core replies with nil or one of
+// coord.MarkerWriter's errors.
 type WriteMarker struct {
 	ID     uint64
 	Marker coord.Marker
@@ -92,7 +90,7 @@ func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 		c.expire(key)
 	}
 	if len(c.env.batch) > 0 {
-		panic("group core: records were noted and not appended")
+		panic("group core: records were staged but not flushed")
 	}
 	c.env.flushNotices()
 	out.WakeAt = c.env.timers.Next()
@@ -145,7 +143,7 @@ func (c *Core) expire(key timerKey) {
 	}
 }
 
-// group returns a group, made if it does not exist.
+// group returns a group, creating it if needed.
 func (c *Core) group(id string) *group {
 	g := c.groups[id]
 	if g == nil {
@@ -156,7 +154,7 @@ func (c *Core) group(id string) *group {
 	return g
 }
 
-// removeIfUnused forgets a group of which nothing is left, neither here nor in the log.
+// removeIfUnused drops a group that has no members, offsets or records. g may be nil.
 func (c *Core) removeIfUnused(g *group) {
 	if cl := g.classic(); cl != nil && cl.empty() && !cl.written && !c.offsets.has(g.id) {
 		delete(c.groups, g.id)

@@ -36,8 +36,7 @@ func (c *Core) deleteGroup(id string) error {
 	return nil
 }
 
-// removeGroup drops a group without members, offsets excepted, and notes the
-// tombstones.
+// removeGroup deletes an empty group and its records, except offsets.
 func (c *Core) removeGroup(g *group) {
 	g.membership.stageTombstones()
 	delete(c.groups, g.id)
@@ -80,8 +79,7 @@ func (c *Core) deleteOffsets(r coord.Request, req *kmsg.OffsetDeleteRequest) {
 	c.env.reply(g, r, resp)
 }
 
-// topicsDeleted drops what is committed for topics that are gone, so that a topic of
-// the same name starts without a past.
+// topicsDeleted drops the offsets of deleted topics, so a recreated topic starts fresh.
 func (c *Core) topicsDeleted(in TopicsDeleted) {
 	var changed []*group
 	for _, id := range sortedKeys(c.groups) {

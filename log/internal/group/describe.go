@@ -11,7 +11,7 @@ import (
 )
 
 // DescribeGroups, versions 0-6. 3: authorized operations, which the broker fills in.
-// 4: instance ids. 6: an unknown group is an error, not a dead group.
+// 4: instance IDs. 6: an unknown group is an error, not a dead group.
 
 func (c *Core) describe(r coord.Request, req *kmsg.DescribeGroupsRequest) {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
@@ -73,7 +73,7 @@ func (c *Core) list(r coord.Request, req *kmsg.ListGroupsRequest) {
 	c.env.replyAfterAll(r.ID, resp)
 }
 
-// wanted reports whether a filter lets a name through; an empty filter does.
+// wanted reports whether name passes the filter. An empty filter matches all.
 func wanted(filter []string, name string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), name) })
 }
@@ -123,7 +123,7 @@ func describeConsumers(g *group, id string, topics coord.Topics) kmsg.ConsumerGr
 	return d
 }
 
-// describeAssignment leaves out topics that are gone: there is no name for them.
+// describeAssignment omits deleted topics, whose names are unknown.
 func describeAssignment(p partitions, topics coord.Topics) kmsg.Assignment {
 	a := kmsg.NewAssignment()
 	a.TopicPartitions = []kmsg.AssignmentTopicPartition{}
@@ -137,7 +137,7 @@ func describeAssignment(p partitions, topics coord.Topics) kmsg.Assignment {
 	return a
 }
 
-// consumerDescribeError says why a group is not described.
+// consumerDescribeError returns a group description that holds only an error.
 func consumerDescribeError(id string, code int16, reason string) kmsg.ConsumerGroupDescribeResponseGroup {
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
 	d.Group, d.ErrorCode, d.ErrorMessage = id, code, &reason

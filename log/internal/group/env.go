@@ -32,7 +32,7 @@ type env struct {
 	notices []any
 }
 
-// timerKey names a deadline: of a member's session, or of a whole group.
+// timerKey identifies a timer of a member, a group or the whole core.
 type timerKey struct {
 	kind   timerKind
 	group  string
@@ -42,25 +42,24 @@ type timerKey struct {
 type timerKind uint8
 
 const (
-	sessionTimer   timerKind = iota // no sign of life from a member
-	pendingTimer                    // a member id was given out and not used
-	rebalanceTimer                  // members have not come back to join
-	initialTimer                    // the quiet time before a first rebalance is over
-	syncTimer                       // members have not asked for their assignment
-	producerTimer                   // time to forget idle producers
-	expiryTimer                     // time to look for expired offsets
+	sessionTimer   timerKind = iota // session timeout
+	pendingTimer                    // an issued member ID was not used
+	rebalanceTimer                  // members did not rejoin in time
+	initialTimer                    // initial rebalance delay
+	syncTimer                       // members did not send SyncGroup in time
+	producerTimer                   // expire idle producers
+	expiryTimer                     // expire offsets
 
-	// Of members of consumer groups.
-	revokeTimer     // partitions have not been given up
-	rejoinTimer     // a member of the classic protocol has not joined again
-	memberSyncTimer // nor asked for what it may read
+	// Consumer groups only.
+	revokeTimer     // a member did not revoke partitions in time
+	rejoinTimer     // a classic member did not rejoin in time
+	memberSyncTimer // a classic member did not send SyncGroup in time
 )
 
-// wallClock is the present time of day in milliseconds, for records.
+// wallClock returns the current Unix time in milliseconds, for records.
 func (e *env) wallClock() int64 { return e.wallMs + e.now.Milliseconds() }
 
-// reply answers a request once everything that was appended for g is committed.
-// Without a group it answers at once.
+// reply responds once g's appends are committed, or immediately if g is nil.
 func (e *env) reply(g *group, r coord.Request, resp any) {
 	var after core.Token
 	if g != nil {
@@ -80,7 +79,7 @@ func (e *env) stage(key, value []byte) {
 	e.position++
 }
 
-// flush writes what was noted, if anything, on behalf of the groups given.
+// flush appends the staged records, if any. Later replies for the groups wait for them.
 func (e *env) flush(groups ...*group) {
 	if len(e.batch) == 0 {
 		return
@@ -97,7 +96,7 @@ func (e *env) emit(b coord.Batch, groups ...*group) {
 	}
 }
 
-// memberID makes an id that nobody has: the client's own name and a random UUID.
+// memberID returns a unique member ID: the prefix and a random UUID.
 func (e *env) memberID(prefix string) string { return prefix + "-" + e.uuid() }
 
 func (e *env) uuid() string {
@@ -109,14 +108,14 @@ func (e *env) uuid() string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// updateSettings takes over what was set for groups, if the metadata has it.
+// updateSettings adopts the metadata's per-group configs, if it has any.
 func (e *env) updateSettings(topics coord.Topics) {
 	if s, ok := topics.(Settings); ok {
 		e.settings = s
 	}
 }
 
-// catalog is the metadata as the sender of a request saw it, or as it was seen last.
+// catalog returns the request's metadata, or else the latest seen.
 func (e *env) catalog(r coord.Request) coord.Catalog {
 	if t, ok := r.Topics.(coord.Catalog); ok {
 		e.latest = t
@@ -124,7 +123,7 @@ func (e *env) catalog(r coord.Request) coord.Catalog {
 	return e.latest
 }
 
-// emptyCatalog is the metadata before the first request has brought any.
+// emptyCatalog stands in until a request carries metadata.
 type emptyCatalog struct{}
 
 func (emptyCatalog) Name([16]byte) (string, bool)         { return "", false }

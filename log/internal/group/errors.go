@@ -8,8 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// requestError is why a request of the consumer protocol is not served, in words too: its
-// responses have a place for them.
+// requestError is a Kafka error with a message, for consumer protocol responses.
 type requestError struct {
 	kind   *kerr.Error
 	reason string
@@ -19,13 +18,13 @@ func errorf(kind *kerr.Error, format string, args ...any) error {
 	return &requestError{kind, fmt.Sprintf(format, args...)}
 }
 
-// Error is the sentence for the client.
+// Error returns the message for the client.
 func (r *requestError) Error() string { return r.reason }
 
-// Unwrap is the error of the protocol.
+// Unwrap returns the Kafka error.
 func (r *requestError) Unwrap() error { return r.kind }
 
-// errorCode is the error code of an error that wraps a Kafka error, 0 for nil.
+// errorCode returns the code of the Kafka error that err wraps, or 0 for nil.
 func errorCode(err error) int16 {
 	if err == nil {
 		return 0
@@ -37,13 +36,12 @@ func errorCode(err error) int16 {
 	return k.Code
 }
 
-// Refuse is the answer to a request that the coordinator is not asked: err at every
-// place where clients of its version look for one. A request for several groups has
-// one here, or none.
+// Refuse returns the error response for a request that the broker rejects without calling
+// the coordinator. See errorResponse.
 func Refuse(req kmsg.Request, err *kerr.Error) kmsg.Response { return errorResponse(req, err.Code) }
 
-// errorResponse is a response that says nothing but the error code, at every place where
-// clients of its version look for one. A request for several groups has one here.
+// errorResponse returns a response with code in every field where clients of that version
+// look for it. A batched request must name exactly one group.
 func errorResponse(req kmsg.Request, code int16) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -92,7 +90,7 @@ func errorResponse(req kmsg.Request, code int16) kmsg.Response {
 	return offsetErrorResponse(req, code)
 }
 
-// offsetErrorResponse is refusal for commits and fetches.
+// offsetErrorResponse is errorResponse for commits and fetches.
 func offsetErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
@@ -102,7 +100,7 @@ func offsetErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.OffsetFetchRequest:
 		return fetchErrorResponse(req, kerr.ErrorForCode(code).(*kerr.Error))
 	}
-	panic(fmt.Sprintf("group coordinator: no refusal for %T", req))
+	panic(fmt.Sprintf("group coordinator: no error response for %T", req))
 }
 
 func consumerErrorResponse(req *kmsg.ConsumerGroupHeartbeatRequest, code int16, reason string) *kmsg.ConsumerGroupHeartbeatResponse {
@@ -111,7 +109,7 @@ func consumerErrorResponse(req *kmsg.ConsumerGroupHeartbeatRequest, code int16, 
 	return resp
 }
 
-// fetchErrorResponse answers a fetch for one group with an error and nothing else.
+// fetchErrorResponse is errorResponse for an OffsetFetch.
 func fetchErrorResponse(req *kmsg.OffsetFetchRequest, err *kerr.Error) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	resp.Topics, resp.ErrorCode = []kmsg.OffsetFetchResponseTopic{}, err.Code

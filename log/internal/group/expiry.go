@@ -2,15 +2,14 @@ package group
 
 import "time"
 
-// sweepGroups is how many groups one step looks through for expired offsets, and
-// sweepPause the time between two such steps, so that members need not wait.
+// An expiry sweep visits sweepGroups groups per step and pauses for sweepPause between
+// steps, so that it does not delay requests.
 const (
 	sweepGroups = 64
 	sweepPause  = 10 * time.Millisecond
 )
 
-// expireOffsets looks for committed offsets that nobody needs any more, some groups
-// at a time, and for groups of which nothing is left.
+// expireOffsets runs one step of the sweep for expired offsets and unused groups.
 func (c *Core) expireOffsets() {
 	if len(c.sweep) == 0 {
 		c.sweep = sortedKeys(c.groups)
@@ -28,8 +27,7 @@ func (c *Core) expireOffsets() {
 	c.env.timers.Set(timerKey{kind: expiryTimer}, c.env.now+next)
 }
 
-// expireGroup drops the expired offsets of a group, and the group if it has no
-// members and nothing else is left of it.
+// expireGroup deletes a group's expired offsets, and the group if nothing is left.
 func (c *Core) expireGroup(g *group) {
 	expired := c.offsets.deleteFunc(g.id, func(k offsetKey) bool { return c.offsets.expired(k, g.membership) })
 	gone := g.membership.empty() && !c.offsets.has(g.id)
@@ -42,8 +40,8 @@ func (c *Core) expireGroup(g *group) {
 	g.flush()
 }
 
-// expired reports whether an offset has outlived its retention, which an old client may
-// have chosen itself. It never has while an open transaction could replace it.
+// expired reports whether an offset has outlived the configured or per-commit retention.
+// An offset does not expire while an open transaction could replace it.
 func (s *offsetStore) expired(k offsetKey, m membership) bool {
 	o, ok := s.get(k)
 	if !ok || s.pending[k] > 0 {

@@ -8,11 +8,12 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// OffsetFetch, versions 1-10. 2: all topics if none is named. 5: leader epochs. 7:
-// require stable (KIP-447). 8: several groups. 9: member and epoch (KIP-848). 10: topic ids instead of names.
+// OffsetFetch, versions 1-10. 2: all topics if none is named. 5: leader epochs. 7: require
+// stable (KIP-447). 8: several groups. 9: member and epoch (KIP-848). 10: topic IDs
+// instead of names.
 //
-// A group that nobody has heard of has committed nothing: offset -1, no error, empty
-// metadata. Clients take GROUP_ID_NOT_FOUND or null metadata here for a broken broker.
+// An unknown group returns offset -1, empty metadata and no error. Clients treat
+// GROUP_ID_NOT_FOUND or null metadata here as a broker bug.
 
 func (c *Core) fetch(r coord.Request, req *kmsg.OffsetFetchRequest) {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
@@ -91,8 +92,7 @@ func (s *offsetStore) fetchTopic(group string, t kmsg.OffsetFetchRequestGroupTop
 	return rt
 }
 
-// allTopics asks for all that the group has committed. By id, topics that have none
-// any more are left out.
+// allTopics builds a request for all of a group's offsets. byID omits deleted topics.
 func (s *offsetStore) allTopics(group string, byID bool, topics coord.Topics) []kmsg.OffsetFetchRequestGroupTopic {
 	var all []kmsg.OffsetFetchRequestGroupTopic
 	for _, topic := range s.topics(group) {
@@ -110,7 +110,7 @@ func (s *offsetStore) allTopics(group string, byID bool, topics coord.Topics) []
 	return all
 }
 
-// fetched is what is said of one partition.
+// fetched is the OffsetFetch result for one partition.
 type fetched struct {
 	offset      int64
 	leaderEpoch int32

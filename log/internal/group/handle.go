@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// Handle serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups,
-// ListGroups, DeleteGroups, OffsetCommit, OffsetFetch, OffsetDelete, TxnOffsetCommit,
-// ConsumerGroupHeartbeat and ConsumerGroupDescribe. It may block as long as the protocol says (JoinGroup, SyncGroup).
-// An error means that ctx has ended; everything else is an error code in the response.
+// Handle serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups, ListGroups,
+// DeleteGroups, OffsetCommit, OffsetFetch, OffsetDelete, TxnOffsetCommit,
+// ConsumerGroupHeartbeat and ConsumerGroupDescribe. JoinGroup and SyncGroup block during a
+// rebalance. An error means that ctx is done; other failures are error codes.
 func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -50,7 +50,7 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 	return nil, fmt.Errorf("group coordinator does not serve %T", req)
 }
 
-// route serves a request about one group.
+// route sends a single-group request to the group's core.
 func (c *Coordinator) route(ctx context.Context, meta coord.Meta, req kmsg.Request, group string) (kmsg.Response, error) {
 	resp, err := c.call(ctx, c.Partition(group), meta, req)
 	if err == nil {
@@ -63,8 +63,8 @@ func (c *Coordinator) route(ctx context.Context, meta coord.Meta, req kmsg.Reque
 	return errorResponse(req, k.Code), nil
 }
 
-// eachGroup asks the core of each group of a request and keeps the request's order. one
-// makes the request for a group alone.
+// eachGroup routes a batched request group by group, in request order. one builds the
+// request for a single group.
 func eachGroup[E, G any](ctx context.Context, c *Coordinator, meta coord.Meta, groups []E,
 	one func(E) (kmsg.Request, string), results func(kmsg.Response) []G) ([]G, error) {
 	all := []G{}
@@ -123,8 +123,8 @@ func (c *Coordinator) deleteGroups(ctx context.Context, meta coord.Meta, req *km
 	return resp, err
 }
 
-// listGroups asks every core. One that is still loading makes the whole answer an
-// error, since a list with a hole looks complete.
+// listGroups queries every core. It fails if any is loading, because a partial list would
+// look complete.
 func (c *Coordinator) listGroups(ctx context.Context, meta coord.Meta, req *kmsg.ListGroupsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	resp.Groups = []kmsg.ListGroupsResponseGroup{}

@@ -10,10 +10,9 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// JoinGroup, versions 0-9. 1: a rebalance timeout of its own. 4: a first join gets a
-// member id and an error (KIP-394). 5: static members (KIP-345). 7: the protocol
-// type in the answer. 8: a reason. 9: a static leader that comes back may be told to
-// skip the assignment (KIP-814).
+// JoinGroup, versions 0-9. 1: rebalance timeout. 4: a first join gets a member ID and an
+// error (KIP-394). 5: static members (KIP-345). 7: protocol type in the response. 8: a
+// reason. 9: a returning static leader can skip the assignment (KIP-814).
 
 func (c *Core) join(r coord.Request, req *kmsg.JoinGroupRequest) {
 	err := c.env.cfg.checkJoin(req)
@@ -42,7 +41,7 @@ func (c *Config) checkJoin(req *kmsg.JoinGroupRequest) error {
 	return nil
 }
 
-// joinResponse is an answer without anything that a client could trip over.
+// joinResponse returns an empty response with the defaults that clients expect.
 func joinResponse(req kmsg.Request) *kmsg.JoinGroupResponse {
 	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
 	resp.Generation = -1
@@ -53,8 +52,7 @@ func joinResponse(req kmsg.Request) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-// SyncGroup, versions 0-5. 3: static members. 5: the client says which protocol it
-// believes in, and is told.
+// SyncGroup, versions 0-5. 3: static members. 5: protocol type and name, both ways.
 
 func (c *Core) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 	g, err := c.memberGroup(req.Group)
@@ -67,9 +65,8 @@ func (c *Core) sync(r coord.Request, req *kmsg.SyncGroupRequest) {
 
 // Heartbeat, versions 0-4. 3: static members.
 
-// heartbeat answers at once, before what the group has appended is committed: the
-// answer shows nothing but whether to rejoin, and a log that stands still for a
-// moment should not end sessions.
+// heartbeat responds without waiting for the group's appends. The response reveals only
+// whether to rejoin, and a brief log stall should not expire sessions.
 func (c *Core) heartbeat(r coord.Request, req *kmsg.HeartbeatRequest) {
 	g, err := c.memberGroup(req.Group)
 	if err == nil {

@@ -10,17 +10,14 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// A group moves between the two protocols while its members work on, as with Kafka's
-// group.consumer.migration.policy=bidirectional: the first member of the consumer
-// protocol that joins makes it a consumer group, in which the others go on with the
-// classic protocol; when only such are left it is a classic group again. An empty
-// group becomes what the next member that joins speaks. Committed offsets stay.
+// Groups migrate online, as with Kafka's group.consumer.migration.policy=bidirectional.
+// The first consumer protocol member upgrades a classic group, whose members keep using
+// the classic protocol. When only classic members remain, the group is downgraded. An
+// empty group adopts the protocol of its next member. Offsets are kept.
 //
-// The tombstones of the old protocol's records and the records of the new one are in
-// one batch.
+// The old protocol's tombstones and the new protocol's records share one batch.
 
-// checkUpgrade decides whether a heartbeat of the consumer protocol may be of
-// this group, which may be nil.
+// checkUpgrade checks that g is or can become a consumer group. g may be nil.
 func (c *Config) checkUpgrade(g *group, id string, joining bool) error {
 	switch cl := g.classic(); {
 	case g == nil && !joining:
@@ -37,8 +34,7 @@ func (c *Config) checkUpgrade(g *group, id string, joining bool) error {
 	return nil
 }
 
-// upgrade makes a classic group, with members or without, one of the consumer
-// protocol. Nothing has changed if there is an error.
+// upgrade converts the group to a consumer group. On error nothing has changed.
 func (g *classicGroup) upgrade(topics coord.Topics) (*consumerGroup, error) {
 	cg := &consumerGroup{g.group, newConsumerState()}
 	for _, m := range g.members {
@@ -71,7 +67,7 @@ func (g *classicGroup) upgrade(topics coord.Topics) (*consumerGroup, error) {
 	return cg, nil
 }
 
-// convertMember is a member of the classic protocol as a consumer group keeps it.
+// convertMember returns a classic member as a member of a consumer group.
 func convertMember(g *classicGroup, m *member, topics coord.Topics) (*consumerMember, error) {
 	sub, err := m.subscription()
 	if err != nil {
@@ -95,8 +91,8 @@ func convertMember(g *classicGroup, m *member, topics coord.Topics) (*consumerMe
 	return cm, nil
 }
 
-// stageAll notes all records of a group that has just become one of consumers.
-// What each member has is also what it shall have.
+// stageAll stages all records of a newly upgraded group. Each member's target is its
+// current assignment.
 func (g *consumerGroup) stageAll() {
 	ids := g.sortedIDs()
 	for _, id := range ids {
@@ -115,8 +111,7 @@ func (g *consumerGroup) stageAll() {
 	}
 }
 
-// shouldDowngrade decides whether the members that leave are the last of the
-// consumer protocol, and others stay.
+// shouldDowngrade reports whether members would remain, all of them classic.
 func (cg *consumerState) shouldDowngrade(leaving []*consumerMember) bool {
 	gone := 0
 	for _, m := range leaving {
@@ -128,8 +123,8 @@ func (cg *consumerState) shouldDowngrade(leaving []*consumerMember) bool {
 	return stay > 0 && cg.classicMembers()-gone == stay
 }
 
-// downgrade makes the group one of the classic protocol, without the members that
-// leave. Who stays keeps what it has until the next rebalance.
+// downgrade removes the leaving members and converts the group to a classic group. The
+// others keep their partitions until the next rebalance.
 func (g *consumerGroup) downgrade(leaving []*consumerMember) *classicGroup {
 	for _, m := range leaving {
 		g.removeMember(m)
@@ -155,8 +150,7 @@ func (g *consumerGroup) downgrade(leaving []*consumerMember) *classicGroup {
 	return cl
 }
 
-// subscription is what a member says that it reads. It says the same along with each
-// of its protocols.
+// subscription decodes the member's subscription, which is the same in all its protocols.
 func (m *member) subscription() (kmsg.ConsumerMemberMetadata, error) {
 	var sub kmsg.ConsumerMemberMetadata
 	if len(m.protocols) == 0 || sub.ReadFrom(m.protocols[0].Metadata) != nil {
@@ -165,13 +159,12 @@ func (m *member) subscription() (kmsg.ConsumerMemberMetadata, error) {
 	return sub, nil
 }
 
-// standardAssignors are those that clients bring along. What they add to assignments
-// (librdkafka's do) is for their own next rebalance; that of a custom one may be what
-// the application lives on.
+// standardAssignors are the clients' built-in assignors. Their user data (librdkafka adds
+// some) only serves the next rebalance; applications may depend on a custom assignor's.
 var standardAssignors = map[string]bool{"range": true, "roundrobin": true, "sticky": true, "cooperative-sticky": true}
 
-// parseAssignment reads an assignment of the classic protocol. Topics that are gone
-// are left out. userData is whether the assignor has added something of its own.
+// parseAssignment decodes a classic assignment, omitting deleted topics. userData reports
+// whether it carries user data.
 func parseAssignment(b []byte, topics coord.Topics) (assigned partitions, userData bool, err error) {
 	assigned = partitions{}
 	if len(b) == 0 {
@@ -195,8 +188,7 @@ func parseAssignment(b []byte, topics coord.Topics) (assigned partitions, userDa
 	return assigned, len(a.UserData) > 0, nil
 }
 
-// assignmentBytes is an assignment for a member of the classic protocol, in the
-// version of the metadata that it sent.
+// assignmentBytes encodes a classic assignment in the version of the member's metadata.
 func assignmentBytes(p partitions, metadata []byte, topics coord.Topics) []byte {
 	a := kmsg.NewConsumerMemberAssignment()
 	if len(metadata) >= 2 {

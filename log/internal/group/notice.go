@@ -2,20 +2,20 @@ package group
 
 import "github.com/millrace/millrace/log/internal/core"
 
-// What a core has to tell the operator, as the State of a core.Install: a core has no
-// logger. Each is told once what it is about is committed.
+// Notices are events for the operator. A core has no logger, so it emits them as the State
+// of a core.Install once the change is committed.
 type (
-	// OffsetsExpired: committed offsets of a group were older than their retention.
+	// OffsetsExpired reports that a group's offsets outlived their retention.
 	OffsetsExpired struct {
 		Group string
-		// Offsets is how many.
+		// Offsets is the number of expired offsets.
 		Offsets int
-		// Deleted: nothing was left of the group.
+		// Deleted is set if the group was deleted too.
 		Deleted bool
 	}
-	// MemberExpired: a member of a consumer group was removed because it was late.
+	// MemberExpired reports that a consumer group member timed out.
 	MemberExpired struct{ Group, Member, Reason string }
-	// GroupMigrated: a group with members changed its protocol.
+	// GroupMigrated reports that a group with members changed its protocol.
 	GroupMigrated struct {
 		Group string
 		// To is "classic" or "consumer".
@@ -24,10 +24,10 @@ type (
 	}
 )
 
-// notify queues a notice until the present step's changes are appended.
+// notify queues a notice until the end of the step.
 func (e *env) notify(notice any) { e.notices = append(e.notices, notice) }
 
-// flushNotices gives out the notices of the step.
+// flushNotices emits the step's notices, to be logged once its appends are committed.
 func (e *env) flushNotices() {
 	for _, n := range e.notices {
 		e.out.AddAfter(e.token, core.Install{State: n})
@@ -35,7 +35,7 @@ func (e *env) flushNotices() {
 	e.notices = e.notices[:0]
 }
 
-// logNotice carries a notice to the log.
+// logNotice logs a core's notice.
 func (c *Coordinator) logNotice(_ int32, i core.Install) {
 	switch n := i.State.(type) {
 	case OffsetsExpired:

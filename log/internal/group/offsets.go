@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// consumerProtocol is the protocol type of consumers. Only for it the coordinator
-// knows what the metadata of a member means.
+// consumerProtocol is the only protocol type whose member metadata we can parse.
 const consumerProtocol = "consumer"
 
 // offsetKey names a committed offset.
@@ -19,17 +18,15 @@ func compareKeys(a, b offsetKey) int {
 	return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 }
 
-// committed is an offset that was committed, by a member, by a client that manages
-// itself, or by a transaction.
+// committed is an offset committed by a member, a standalone consumer or a transaction.
 type committed struct {
 	offset      int64
-	leaderEpoch int32 // of the record before the offset, -1 if the client did not say
+	leaderEpoch int32 // of the last consumed record, or -1
 	metadata    string
 	commitMs    int64
-	expireMs    int64 // -1 unless the commit asked for a retention of its own
+	expireMs    int64 // -1 unless the commit set its own retention
 	topicID     [16]byte
-	// position is the place of the commit in the log. The later one counts, also when
-	// a transaction is decided long after it committed.
+	// position orders commits in the log. The later wins, whenever its transaction ends.
 	position int64
 }
 
@@ -93,16 +90,15 @@ func (s *offsetStore) drop(k offsetKey) bool {
 	return s.dropPending(k) || ok
 }
 
-// topics are the topics with committed offsets, in order.
+// topics returns the topics of a group's visible offsets, in order.
 func (s *offsetStore) topics(group string) []string { return sortedKeys(s.visible[group]) }
 
-// partitions are the partitions of a topic with committed offsets, in order.
+// partitions returns the partitions of a group's visible offsets in a topic, in order.
 func (s *offsetStore) partitions(group, topic string) []int32 {
 	return sortedKeys(s.visible[group][topic])
 }
 
-// delete drops an offset, visible or waiting for its transaction, and notes the
-// tombstone.
+// delete drops an offset and, if it existed, stages its tombstone.
 func (s *offsetStore) delete(k offsetKey) {
 	if s.drop(k) {
 		s.env.stage(offsetRecordKey(k), nil)

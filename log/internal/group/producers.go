@@ -11,17 +11,16 @@ import (
 // every partition (producer.id.expiration.ms).
 const producerRetention = 24 * time.Hour
 
-// producer is what the partition knows of a transactional producer: its epoch, so
-// that an older one cannot commit, and what its open transaction has committed.
+// producer holds a transactional producer's epoch, for fencing, and its pending offsets.
 type producer struct {
 	epoch            int16
 	coordinatorEpoch int32 // of the last marker, -1 before the first
-	open             bool  // a transaction has written here and is not decided
+	open             bool  // a transaction has written here and has no marker yet
 	offsets          map[offsetKey]committed
 	lastUsed         time.Duration
 }
 
-// addPending keeps an offset until its transaction is decided.
+// addPending holds an offset until its transaction ends.
 func (s *offsetStore) addPending(id int64, epoch int16, k offsetKey, o committed) {
 	p := s.producer(id)
 	p.epoch, p.open = max(p.epoch, epoch), true
@@ -32,8 +31,7 @@ func (s *offsetStore) addPending(id int64, epoch int16, k offsetKey, o committed
 	p.offsets[k] = o
 }
 
-// dropPending takes an offset out of every open transaction and reports whether there
-// was one.
+// dropPending removes an offset from all open transactions and reports whether any had it.
 func (s *offsetStore) dropPending(k offsetKey) bool {
 	if s.pending[k] == 0 {
 		return false
@@ -68,7 +66,7 @@ func (s *offsetStore) producer(id int64) *producer {
 	return p
 }
 
-// expireProducers drops the epochs of producers that have been idle for long.
+// expireProducers drops producers that have been idle for producerRetention.
 func (s *offsetStore) expireProducers() {
 	for id, p := range s.producers {
 		if !p.open && s.env.now-p.lastUsed >= producerRetention {
@@ -78,11 +76,10 @@ func (s *offsetStore) expireProducers() {
 	s.env.timers.Set(timerKey{kind: producerTimer}, s.env.now+producerRetention/24)
 }
 
-// writeMarker appends the end of a transaction and decides its offsets. A marker that
-// was written before (the coordinator did not hear of it, or has been replaced) is a
-// success without a record: KAFKA-19999 left transactions hanging for ever over that.
-// One of version 2 whose epoch the open transaction has already belongs to the
-// transaction before and comes twice (KIP-1228).
+// writeMarker appends a transaction marker and resolves the pending offsets. A retried
+// marker (after a lost response or a failover) succeeds without a record; rejecting it
+// left transactions hanging in KAFKA-19999. A version 2 marker with the open transaction's
+// epoch is a duplicate from the previous transaction (KIP-1228).
 func (c *Core) writeMarker(in WriteMarker) {
 	m := in.Marker
 	p := c.offsets.producers[m.ProducerID]
@@ -106,8 +103,7 @@ func (c *Core) writeMarker(in WriteMarker) {
 	c.env.replyAfterAll(in.ID, nil)
 }
 
-// completeTxn ends a producer's transaction: its offsets become visible or are dropped. It
-// returns the groups concerned, in no order.
+// completeTxn commits or drops a producer's pending offsets and returns their group IDs.
 func (s *offsetStore) completeTxn(id int64, epoch int16, coordinatorEpoch int32, commit bool) map[string]bool {
 	p := s.producer(id)
 	p.epoch, p.coordinatorEpoch, p.open = max(p.epoch, epoch), max(p.coordinatorEpoch, coordinatorEpoch), false

@@ -7,11 +7,10 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// ownership is what a heartbeat says that the member has: nil if it does not say.
+// ownership is the set of partitions that a member reports as owned; nil if unreported.
 type ownership map[topicPartition]struct{}
 
-// hasAnyOf reports whether the member still has one of the partitions, or has not
-// said.
+// hasAnyOf reports whether o overlaps p or is unreported.
 func (o ownership) hasAnyOf(p partitions) bool {
 	if o == nil {
 		return true
@@ -24,7 +23,7 @@ func (o ownership) hasAnyOf(p partitions) bool {
 	return false
 }
 
-// within reports whether the member has nothing but these partitions, and has said so.
+// within reports whether o was reported and is a subset of p.
 func (o ownership) within(p partitions) bool {
 	if o == nil {
 		return false
@@ -37,9 +36,8 @@ func (o ownership) within(p partitions) bool {
 	return true
 }
 
-// reconcile brings a member as near to the target as it can come now, and notes where
-// it stands. resubscribed says that what the member subscribes to has changed, which
-// takes from it what it does not read any more even where the target is as it was.
+// reconcile moves a member as far towards its target as possible and stages the result. If
+// resubscribed, it also revokes unsubscribed topics when the target is unchanged.
 func (g *consumerGroup) reconcile(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) {
 	if !resubscribed && m.reached(g.targetEpoch) {
 		return
@@ -49,7 +47,7 @@ func (g *consumerGroup) reconcile(m *consumerMember, owned ownership, resubscrib
 	}
 }
 
-// next is where the member can stand, given what it has given up.
+// next returns the member's next assignment, given the partitions that it still owns.
 func (cg *consumerState) next(m *consumerMember, owned ownership, resubscribed bool, topics coord.Topics) currentAssignment {
 	switch {
 	case m.state == memberStable && m.epoch == cg.targetEpoch,
@@ -62,8 +60,7 @@ func (cg *consumerState) next(m *consumerMember, owned ownership, resubscribed b
 	return cg.advance(m, owned, topics)
 }
 
-// advance goes towards the target: give up first, then enter its epoch and take what
-// is free.
+// advance revokes first, then enters the target epoch and assigns the free partitions.
 func (cg *consumerState) advance(m *consumerMember, owned ownership, topics coord.Topics) currentAssignment {
 	wanted := cg.wanted(m, topics)
 	keep, revoke := partitions{}, partitions{}
@@ -90,7 +87,7 @@ func (cg *consumerState) advance(m *consumerMember, owned ownership, topics coor
 	return next
 }
 
-// wanted is the part of the target that the member still subscribes to.
+// wanted returns the part of the target that the member still subscribes to.
 func (cg *consumerState) wanted(m *consumerMember, topics coord.Topics) partitions {
 	ids := cg.subscribedIDs(m, topics)
 	wanted := partitions{}
@@ -102,7 +99,7 @@ func (cg *consumerState) wanted(m *consumerMember, topics coord.Topics) partitio
 	return wanted
 }
 
-// shrink takes from the member the topics that it does not subscribe to any more.
+// shrink revokes the partitions of topics that the member no longer subscribes to.
 func (cg *consumerState) shrink(m *consumerMember, owned ownership, topics coord.Topics) currentAssignment {
 	ids := cg.subscribedIDs(m, topics)
 	keep, revoke := partitions{}, partitions{}
@@ -125,15 +122,14 @@ func (cg *consumerState) shrink(m *consumerMember, owned ownership, topics coord
 	return next
 }
 
-// setAssignment puts a member where it can stand, and sets the time that it has to give up
-// what it must.
+// setAssignment applies and stages a member's assignment and updates its revoke timer.
 func (g *consumerGroup) setAssignment(m *consumerMember, next currentAssignment) {
 	g.release(m)
 	m.currentAssignment = next
 	g.claim(m)
 	g.stage(currentAssignmentKey, m.id, currentAssignmentValue(&m.currentAssignment))
 	switch {
-	case m.classic != nil: // it has a time to join and a time to sync instead
+	case m.classic != nil: // the rejoin and sync timers apply instead
 	case m.state == memberUnrevoked:
 		g.setTimer(revokeTimer, m.id, m.rebalanceTimeout)
 	default:

@@ -6,21 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The records of __consumer_offsets, in Kafka's schemas, so that its tools and
-// MirrorMaker read them. A key begins with its own version, which also says what it
-// is a key of.
+// __consumer_offsets records use Kafka's schemas, so that its tools and MirrorMaker can
+// read them. A key starts with a version that also identifies the record type.
 const (
 	offsetKeyVersion   = 1 // 0 and 1 are offsets; 0 is read as well
 	metadataKeyVersion = 2
 
 	// Kafka 4 writes values of versions 1 and 3. Version 4 is 3 with tagged fields, of
-	// which we need the topic id; every Kafka since 3.5 reads it.
+	// which we need the topic ID; every Kafka since 3.5 reads it.
 	offsetValueVersion        = 4
-	offsetValueExpiresVersion = 1 // for commits with a retention of their own
+	offsetValueExpiresVersion = 1 // for per-commit retention
 	metadataValueVersion      = 3
 
-	// offsetRecordOverhead is more than an offset's key and value take besides the
-	// names and the metadata string.
+	// offsetRecordOverhead bounds an offset record's size, excluding names and metadata.
 	offsetRecordOverhead = 80
 )
 
@@ -41,7 +39,7 @@ func offsetRecordValue(o *committed) []byte {
 	return v.AppendTo(nil)
 }
 
-// stageOffset notes an offset's record and gives the offset its place.
+// stageOffset stages an offset's record and sets its position.
 func (s *offsetStore) stageOffset(k offsetKey, o *committed) {
 	s.env.stage(offsetRecordKey(k), offsetRecordValue(o))
 	o.position = s.env.position
@@ -53,7 +51,7 @@ func metadataKey(group string) []byte {
 	return key.AppendTo(nil)
 }
 
-// stageMetadata notes the group's present generation and members.
+// stageMetadata stages the group's current generation and members.
 func (g *classicGroup) stageMetadata() {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = metadataValueVersion
@@ -79,8 +77,8 @@ func (g *classicGroup) stageMetadata() {
 	g.written = true
 }
 
-// decodeKey reads the key of a record: an offset's, or a group's with isGroup.
-// unknown is the version of a key that is neither.
+// decodeKey decodes an offset key or, with isGroup, a classic group key. For any other key
+// it returns the version in unknown.
 func decodeKey(key []byte) (k offsetKey, isGroup bool, unknown int16, err error) {
 	if len(key) < 2 {
 		return k, false, 0, fmt.Errorf("key of %d bytes has no version", len(key))

@@ -9,10 +9,9 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// Replay takes over a committed record of the partition; records come in offset
-// order, before the first Step. It makes the change that the step made which appended
-// the record. Records of kinds that it does not know are skipped and counted: a newer
-// release may have written them, and the other groups need not suffer.
+// Replay applies a committed record, repeating the change that produced it. Records arrive
+// in offset order, before the first Step. Unknown record types are skipped and counted, so
+// that a newer release's records do not block the other groups.
 func (c *Core) Replay(r coord.Record) error {
 	c.env.position = r.Offset
 	if r.Control {
@@ -45,7 +44,7 @@ func (c *Core) Replay(r coord.Record) error {
 	return nil
 }
 
-// Skipped is the number of replayed records of unknown kinds.
+// Skipped returns the number of replayed records of unknown types.
 func (c *Core) Skipped() int { return c.skipped }
 
 func (c *Core) replayOffset(k offsetKey, r coord.Record) error {
@@ -86,8 +85,8 @@ func (c *Core) replayMetadata(id string, value []byte) error {
 	return nil
 }
 
-// restore takes over a generation as it was written. A group with members is stable:
-// only assigned generations are written.
+// restore loads a metadata record into an empty state. A group with members is stable,
+// because only assigned generations are written.
 func (g *classicState) restore(v kmsg.GroupMetadataValue) {
 	g.generation, g.protocolType = v.Generation, v.ProtocolType
 	g.protocol, g.stateMs = text(v.Protocol), v.CurrentStateTimestamp
@@ -106,8 +105,8 @@ func (g *classicState) restore(v kmsg.GroupMetadataValue) {
 	}
 }
 
-// begin starts the clocks of what was replayed. Everybody gets a whole session: how
-// much of it had passed is not known.
+// begin finishes replay and starts the timers. Every member gets a full session, because
+// the elapsed time is unknown.
 func (c *Core) begin(now time.Duration) {
 	for id, state := range c.replayed {
 		if state.epoch != 0 { // otherwise the group was deleted or downgraded
@@ -129,9 +128,8 @@ func (c *Core) begin(now time.Duration) {
 	}
 }
 
-// replayConsumer takes over a record of a group of the consumer protocol. Each key
-// stands for itself: compaction takes a record away when a later one of the same key
-// exists, so between two records that are left anything may be missing.
+// replayConsumer applies a consumer group record. It treats each key independently, since
+// compaction may have removed any superseded record.
 func (c *Core) replayConsumer(version int16, key, value []byte) (group string, err error) {
 	group, subkey, err := decodeConsumerKey(key)
 	if err != nil {
@@ -180,7 +178,7 @@ func (cg *consumerState) replay(version int16, subkey string, value []byte) (err
 	return err
 }
 
-// replayMember keeps a member for as long as one of its two records is there.
+// replayMember keeps a member as long as either of its two records exists.
 func (cg *consumerState) replayMember(version int16, id string, value []byte) (err error) {
 	m := cg.members[id]
 	if m == nil {

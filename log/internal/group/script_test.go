@@ -19,7 +19,7 @@ import (
 )
 
 // TestScripts runs the behaviour tests of testdata. Requests are numbered as they are
-// made; member ids are shown as the client's name and a number.
+// made; member IDs are shown as the client's name and a number.
 func TestScripts(t *testing.T) {
 	coordtest.Script(t, func(*testing.T) func(coordtest.Command) string {
 		m := newMachine(Config{InitialDelay: -1})
@@ -34,7 +34,7 @@ var start = time.UnixMilli(1_000_000)
 type machine struct {
 	bench  *coordtest.Bench
 	out    strings.Builder
-	names  map[string]string // member ids as they are shown
+	names  map[string]string // member IDs as they are shown
 	ids    map[string]string // and back
 	n      uint64
 	topics coord.Topics
@@ -93,7 +93,7 @@ func (m *machine) reset(cfg Config) {
 
 func (m *machine) printf(format string, args ...any) { fmt.Fprintf(&m.out, format, args...) }
 
-// run carries out one line and returns what came of it.
+// run executes one line and returns what came of it.
 func (m *machine) run(c coordtest.Command) string {
 	m.out.Reset()
 	switch c.Verb {
@@ -373,7 +373,7 @@ func (m *machine) realID(name string) string {
 
 var generated = regexp.MustCompile(`^(?:(.*)-)?[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$`)
 
-// name shows a member id: the client's name and a number instead of the random part.
+// name shows a member ID: the client's name and a number instead of the random part.
 func (m *machine) name(id string) string {
 	if name, ok := m.names[id]; ok {
 		return name

@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Summary is one group as Snapshot shows it. It belongs to whoever gets it.
+// Summary describes a group in a Snapshot. The caller owns it.
 type Summary struct {
 	ID string
-	// Type is "classic" or "consumer", as ListGroups has it.
+	// Type is "classic" or "consumer", as in ListGroups.
 	Type string
 	// State is the name that Kafka's tools show: Empty, Stable, ...
 	State string
@@ -25,18 +25,18 @@ type Summary struct {
 	Protocol string
 	// Epoch is the generation of a classic group, the group epoch of a consumer group.
 	Epoch int32
-	// Members is how many the group has.
+	// Members is the member count.
 	Members int
 	// Offsets are the committed offsets, ordered by topic and partition.
 	Offsets []Offset
 }
 
-// Offset is a committed offset. What an open transaction has committed is not shown.
+// Offset is a committed offset, excluding those pending in open transactions.
 type Offset struct {
 	Topic     string
 	Partition int32
 	Offset    int64
-	// LeaderEpoch is -1 if the client did not say.
+	// LeaderEpoch is -1 if the client sent none.
 	LeaderEpoch int32
 	Metadata    string
 	// CommitMs is when it was committed, in Unix milliseconds.
@@ -47,11 +47,10 @@ type Offset struct {
 // many groups does not keep their members waiting.
 const snapshotGroups = 64
 
-// Snapshot returns all groups whose coordinator this node is, ordered by id, with
-// what is committed of them. It is meant for metrics and listings: each core copies a
-// few groups at a time between its other work, so two groups may be shown at
-// different moments, one group never. Partitions that are loading or lost just now
-// are left out and joined in the error; what is returned besides it is good.
+// Snapshot returns the committed state of all groups on this node, sorted by ID, for
+// metrics and listings. Cores copy a few groups at a time, so each group is consistent but
+// two groups may be from different moments. Partitions that are loading or were just lost
+// are omitted and their errors joined; the rest of the result is valid.
 func (c *Coordinator) Snapshot(ctx context.Context) ([]Summary, error) {
 	var (
 		mu   sync.Mutex
@@ -91,11 +90,10 @@ func (c *Coordinator) snapshotPartition(ctx context.Context, partition int32) ([
 	return all, nil
 }
 
-// listIDs is the input that asks for the ids of all groups; the reply is []string.
+// listIDs is the input that asks for the IDs of all groups; the reply is []string.
 type listIDs struct{ id uint64 }
 
-// summarize is the input that asks for groups; the reply is []Summary of those that
-// are still there.
+// summarize is the input that asks for a []Summary of those groups that still exist.
 type summarize struct {
 	id     uint64
 	groups []string

@@ -15,7 +15,7 @@ import (
 
 // TestRebalanceStorm starts 200 members within a second, each of which stops for half a
 // second now and then, as with a slow garbage collector. Groups have been seen to chase
-// their own rebalances for ever: each one makes somebody late for the next. Here all
+// their own rebalances forever: each one makes somebody late for the next. Here all
 // must be in one generation after a minute, and the group must not have needed many.
 func TestRebalanceStorm(t *testing.T) {
 	const size, limit = 200, 5

@@ -13,38 +13,36 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// maxRegexBytes bounds a subscribed pattern. A compiled one takes about a hundred
-// times its text, and nobody writes patterns of this size by hand.
+// maxRegexBytes limits a pattern, far above real use. Compiling takes about 100 times the
+// pattern's size.
 const maxRegexBytes = 4 << 10
 
-// maxRegexWork bounds what one search for the topics of a pattern may cost: the size of
-// its compiled form times the letters of all topic names, which is the most that
-// matching in RE2's way takes. This many are about half a second, for which the groups
-// of the same shard wait; ordinary patterns stay a hundredfold below.
+// maxRegexWork limits the cost of resolving a pattern, measured as RE2's worst case:
+// program size times the total length of all topic names. The limit blocks the shard for
+// about half a second; ordinary patterns cost a hundredth of it.
 const maxRegexWork = 100_000_000
 
-// regexRefresh is the time between two searches for new topics that match the
-// patterns of a group, as in Kafka: a burst of new topics is one rebalance.
+// regexRefresh is the minimum time between resolutions of a group's patterns, as in Kafka,
+// so that a burst of new topics causes one rebalance.
 const regexRefresh = 10 * time.Second
 
 // regex is a pattern that members of a group subscribe to, in RE2's syntax, and the
 // topics that matched when it was last resolved.
 type regex struct {
 	topics     []string // sorted
-	version    uint64   // of the metadata
-	resolvedMs int64    // time of day
+	version    uint64   // metadata version
+	resolvedMs int64    // Unix time
 
 	compiled *regexp.Regexp // nil until needed
-	size     int            // of what is compiled
+	size     int            // instructions in compiled
 }
 
-// compileRegex compiles a pattern that must match whole names, and says how large the
-// compiled form is.
+// compileRegex compiles a pattern to match whole names and returns its program size.
 func compileRegex(pattern string) (re *regexp.Regexp, size int, err error) {
 	if len(pattern) > maxRegexBytes {
-		return nil, 0, errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex has %d bytes; %d are the most", len(pattern), maxRegexBytes)
+		return nil, 0, errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex has %d bytes; the limit is %d", len(pattern), maxRegexBytes)
 	}
-	// Alone first: a pattern that only the group around it makes whole is none.
+	// Parse it alone first: the enclosing group could make an invalid pattern valid.
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err == nil {
 		re, err = regexp.Compile(`^(?:` + pattern + `)$`)
@@ -59,16 +57,16 @@ func compileRegex(pattern string) (re *regexp.Regexp, size int, err error) {
 	return re, len(prog.Inst), nil
 }
 
-// checkRegex refuses a pattern that is none, or that takes too long to look for.
+// checkRegex rejects a pattern that is invalid or too expensive to resolve.
 func checkRegex(pattern string, topics coord.Catalog) error {
 	_, size, err := compileRegex(pattern)
 	if err == nil && size*totalNameBytes(topics) > maxRegexWork {
-		err = errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is too large to be matched with the names of all topics: take a simpler one", pattern)
+		err = errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is too large to match against all topic names; use a simpler one", pattern)
 	}
 	return err
 }
 
-// totalNameBytes is the length of all topic names together.
+// totalNameBytes returns the total length of all topic names.
 func totalNameBytes(topics coord.Catalog) int {
 	n := 0
 	for name := range topics.Names() {
@@ -77,8 +75,7 @@ func totalNameBytes(topics coord.Catalog) int {
 	return n
 }
 
-// resolve finds the topics that match now and that whoever asked may see. It reports
-// whether they are others than before.
+// resolve finds the matching topics visible to the client and reports any change.
 func (r *regex) resolve(pattern string, topics coord.Catalog, meta coord.Meta) (changed bool, err error) {
 	if r.compiled == nil {
 		if r.compiled, r.size, err = compileRegex(pattern); err != nil {
@@ -86,7 +83,7 @@ func (r *regex) resolve(pattern string, topics coord.Catalog, meta coord.Meta) (
 		}
 	}
 	if r.size*totalNameBytes(topics) > maxRegexWork {
-		return false, nil // there are more topics than when it was admitted: it keeps those that it has
+		return false, nil // topics have grown since checkRegex; keep the old matches
 	}
 	var found []string
 	for name := range topics.Names() {
@@ -100,8 +97,8 @@ func (r *regex) resolve(pattern string, topics coord.Catalog, meta coord.Meta) (
 	return changed, nil
 }
 
-// updateRegexes resolves the patterns of a group that are new, and all of them when
-// topics may have come or gone. It reports whether the group reads other topics now.
+// updateRegexes resolves new patterns, and refreshes the others if the metadata changed.
+// It reports whether the group's topics changed.
 func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (changed bool) {
 	wanted := map[string]bool{}
 	for _, m := range g.members {
@@ -128,7 +125,7 @@ func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (ch
 		}
 		different, err := r.resolve(pattern, topics, meta)
 		if err != nil {
-			continue // of a log that somebody else wrote: it matches nothing
+			continue // invalid pattern in another implementation's log: matches nothing
 		}
 		if isNew || different {
 			r.resolvedMs = g.env.wallClock()
@@ -144,7 +141,7 @@ func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (ch
 	return changed
 }
 
-// subscribedIDs are the topics that a member subscribes to and that exist, in order.
+// subscribedIDs returns the sorted IDs of the member's subscribed topics that exist.
 func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [][16]byte {
 	var ids [][16]byte
 	add := func(names []string) {
@@ -162,8 +159,8 @@ func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [
 	return slices.Compact(ids)
 }
 
-// metadataHash is a number that changes when a subscribed topic comes, goes, is made
-// anew or gets partitions; 0 if there is none. Only this program compares it.
+// metadataHash returns a hash that changes when a subscribed topic is created, deleted,
+// recreated or expanded, or 0 if none exists. It need not match Kafka's hash.
 func (cg *consumerState) metadataHash(topics coord.Topics) int64 {
 	h := fnv.New64a()
 	found := false
@@ -182,8 +179,7 @@ func (cg *consumerState) metadataHash(topics coord.Topics) int64 {
 	return int64(h.Sum64())
 }
 
-// maybeBumpEpoch raises the group's epoch if it must be, or if the subscribed
-// topics are others than when it was raised last.
+// maybeBumpEpoch bumps the group epoch if forced or if the metadata hash changed.
 func (g *consumerGroup) maybeBumpEpoch(force bool, topics coord.Catalog) {
 	if !force && !g.recheck && g.seen == topics.Version() {
 		return
@@ -196,7 +192,7 @@ func (g *consumerGroup) maybeBumpEpoch(force bool, topics coord.Catalog) {
 	}
 }
 
-// bumpEpoch begins a new epoch of the group: the target must be computed anew.
+// bumpEpoch starts a new group epoch, which invalidates the target assignment.
 func (g *consumerGroup) bumpEpoch() {
 	g.epoch++
 	g.stage(groupEpochKey, "", epochValue(g.epoch, g.hash))

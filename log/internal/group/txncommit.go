@@ -7,11 +7,9 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// TxnOffsetCommit, versions 0-6. 2: leader epochs. 3: member, generation and instance,
-// so that a consumer that lost its partitions cannot commit for them (KIP-447). 5:
-// the partition of __consumer_offsets joins the transaction implicitly (KIP-890),
-// which the broker has seen to before the request gets here. 6: topic ids instead of
-// names.
+// TxnOffsetCommit, versions 0-6. 2: leader epochs. 3: member, generation and instance, to
+// fence a consumer that lost its partitions (KIP-447). 5: the broker first adds the
+// offsets partition to the transaction (KIP-890). 6: topic IDs instead of names.
 
 func (c *Core) txnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) {
 	g, err := c.txnCommitGroup(r, req)
@@ -34,7 +32,7 @@ func (c *Core) txnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) {
 	c.env.reply(g, r, resp)
 }
 
-// txnCommitResponse answers every partition of a commit with what one gives for it.
+// txnCommitResponse builds a response, calling one for each partition's error code.
 func txnCommitResponse(req *kmsg.TxnOffsetCommitRequest, topics coord.Topics, one func(topicInfo, kmsg.TxnOffsetCommitRequestTopicPartition) int16) *kmsg.TxnOffsetCommitResponse {
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	resp.Topics = []kmsg.TxnOffsetCommitResponseTopic{}

@@ -12,12 +12,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Kind is how a metric behaves.
+// Kind is a Prometheus metric type.
 type Kind string
 
 // The kinds of metrics.
 const (
-	Counter       Kind = "counter"   // only rises, until the process starts again
+	Counter       Kind = "counter"   // monotonic until restart
 	Gauge         Kind = "gauge"     // rises and falls
 	HistogramKind Kind = "histogram" // durations
 )
@@ -40,18 +40,18 @@ func (f *Families) New(kind Kind, name, help string, labels ...string) *Family {
 	return family
 }
 
-// Describe says what there is, as a prometheus.Collector does.
+// Describe sends all descriptors, like prometheus.Collector.Describe.
 func (f Families) Describe(ch chan<- *prometheus.Desc) {
 	for _, family := range f {
 		ch <- family.desc
 	}
 }
 
-// Labels are the labels of a sample. Metrics of one thing share them, so that the
-// many of a partition cost one set. nil is none.
+// Labels is a sample's label set; nil is empty. Samples can share one, so all metrics of a
+// partition need only a single set.
 type Labels []*dto.LabelPair
 
-// Label makes Labels of names and values in turn.
+// Label builds Labels from alternating names and values.
 func Label(pairs ...string) Labels {
 	labels := make(Labels, 0, len(pairs)/2)
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -62,10 +62,9 @@ func Label(pairs ...string) Labels {
 	return labels
 }
 
-// printable is a label's value without what is no text. Names of groups may be any bytes:
-// a value that is no UTF-8 would be missing, and its escape codes would reach a terminal.
-// It is written as Go quotes it, and so is what looks like that, so that no two names
-// become the same.
+// printable escapes a label value in Go syntax. Group IDs can be arbitrary bytes: invalid
+// UTF-8 would drop the sample, and control codes would reach a terminal. A value that
+// already looks escaped is escaped again, so distinct names stay distinct.
 func printable(v string) string {
 	plain := utf8.ValidString(v) && strings.IndexFunc(v, func(r rune) bool { return !unicode.IsPrint(r) }) < 0
 	if plain && strings.Contains(v, `\`) {
@@ -79,13 +78,13 @@ func printable(v string) string {
 	return quoted[1 : len(quoted)-1]
 }
 
-// Emitter passes samples to whoever scrapes.
+// Emitter sends samples to a scrape.
 type Emitter chan<- prometheus.Metric
 
-// Value is a counter's or gauge's value. labels must be those of the family.
+// Value emits a counter or gauge sample. labels must match the family.
 func (e Emitter) Value(f *Family, v float64, labels Labels) { e <- &sample{f, v, labels} }
 
-// Bool is 1 or 0.
+// Bool emits 1 or 0.
 func (e Emitter) Bool(f *Family, v bool, labels Labels) {
 	if v {
 		e.Value(f, 1, labels)
@@ -94,7 +93,7 @@ func (e Emitter) Bool(f *Family, v bool, labels Labels) {
 	e.Value(f, 0, labels)
 }
 
-// Durations is a histogram's content.
+// Durations emits a histogram.
 func (e Emitter) Durations(f *Family, d Durations, labels Labels) { e <- &durations{f, d, labels} }
 
 // sample is one value. The client's own constant metrics check and copy their labels

@@ -1,10 +1,10 @@
-// Package metrics is how the log counts: what stands in the way of a request is an
-// atomic addition, and everything else happens when somebody looks.
+// Package metrics provides cheap Prometheus instrumentation for the log. The request path
+// only does atomic additions; all other work happens at scrape time.
 //
 //	var took metrics.Histogram
 //	took.Observe(time.Since(began))
 //
-// It knows no metric by name; package log names them.
+// Package log defines the actual metrics.
 package metrics
 
 import (
@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// Bounds are the upper bounds of a Histogram's buckets: from a request that is
-// answered out of memory to one that a client has given up.
+// Bounds are a Histogram's bucket upper bounds, from a cache hit to a client timeout.
 var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
@@ -21,10 +20,10 @@ var Bounds = [...]time.Duration{
 	100 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second,
 }
 
-// Histogram counts durations. The zero value is ready. Observe costs two atomic
-// additions, so it can stand in the way of every request; it may be used concurrently.
+// Histogram counts durations. Observe costs two atomic additions, cheap enough for every
+// request. The zero value is ready and safe for concurrent use.
 type Histogram struct {
-	buckets [len(Bounds) + 1]atomic.Uint64 // each counts what is in no lower one
+	buckets [len(Bounds) + 1]atomic.Uint64 // not cumulative
 	nanos   atomic.Int64
 }
 
@@ -38,17 +37,17 @@ func (h *Histogram) Observe(d time.Duration) {
 	h.nanos.Add(int64(d))
 }
 
-// Durations is what a Histogram has counted.
+// Durations is a snapshot of a Histogram.
 type Durations struct {
-	// Count is how many durations there were, Sum how long they were together.
+	// Count and Sum are the number and total of the observations.
 	Count uint64
 	Sum   time.Duration
-	// Within are how many were at most as long as each of Bounds.
+	// Within holds the cumulative count for each of Bounds.
 	Within [len(Bounds)]uint64
 }
 
-// Read is what was counted so far. Durations that are observed meanwhile may be in it
-// in part: they are in Count and Within, and not yet in Sum.
+// Read returns a snapshot. A concurrent observation may be in Count and Within but not yet
+// in Sum.
 func (h *Histogram) Read() Durations {
 	var d Durations
 	d.Sum = time.Duration(h.nanos.Load())

@@ -6,37 +6,33 @@ import (
 	"time"
 )
 
-// MaxThrottle is the longest that anybody is made to wait, and the deepest that
-// anybody gets into debt: the time after which most clients give a request up. A
-// client that ignores it is no faster for that, since the debt stays.
+// MaxThrottle caps throttle time and debt at the request timeout of most clients. A client
+// gains nothing by ignoring a throttle, because its debt remains.
 const MaxThrottle = 30 * time.Second
 
-// maxRequestThrottle is how long request_percentage alone makes wait, as in Kafka: it
-// is a measurement, and a window of a second is what it can vouch for.
+// maxRequestThrottle caps throttling by request_percentage at the one-second measurement
+// window, as in Kafka.
 const maxRequestThrottle = time.Second
 
-// burst is how many seconds' worth of its rate a client that was silent may use at
-// once: the ten whole windows of a second that Kafka averages over.
+// burst is how many seconds of quota an idle client can use at once: the ten full
+// one-second windows that Kafka averages over.
 const burst = 10
 
-// maxBuckets bounds what a Limiter remembers of clients. Beyond it those that it does
-// not know yet share one bucket per key, so that inventing client ids buys nothing.
+// maxBuckets limits the clients that a Limiter tracks. Further clients share one bucket
+// per key, so inventing client IDs gains nothing.
 const maxBuckets = 10_000
 
-// Limiter measures what clients use. The zero value is ready; it may be used
-// concurrently.
+// Limiter tracks client usage. The zero value is ready and safe for concurrent use.
 //
-// Kafka averages over eleven samples of a second, and lets a client wait until the
-// average is at its limit again: X = (O-T)/T*W, for an observed rate O, a limit T and
-// a window W. With O*W used in the window that is used/T - W: what was used beyond W
-// seconds' worth, divided by the rate. A bucket of W seconds' worth of tokens that
-// refills at the rate gives the same wait, with two numbers instead of eleven samples,
-// and without the jump when a sample leaves the window. KIP-599 chose it for
-// controller mutations for that reason; here it serves all keys.
+// Kafka averages eleven one-second samples and throttles a client for X = (O-T)/T*W, given
+// observed rate O, limit T and window W. That equals used/T - W: the usage beyond W
+// seconds of quota, divided by the rate. A token bucket of W seconds gives the same delay
+// with two numbers instead of eleven samples, and without a jump when a sample expires.
+// KIP-599 chose it for controller mutations; we use it for all keys.
 //
-//  1. A bucket holds at most burst seconds of its rate, and owes at most MaxThrottle.
-//  2. A bucket that is full says what no bucket says, so it may be forgotten.
-//  3. What is over the limit is charged too: the wait makes up for it.
+//  1. A bucket holds at most burst seconds of its rate and owes at most MaxThrottle.
+//  2. A full bucket is equivalent to none, so it can be evicted.
+//  3. Usage over the limit is charged too; the throttle time repays it.
 type Limiter struct {
 	mu      sync.Mutex
 	buckets map[bucketKey]*bucket // guarded by mu
@@ -48,14 +44,14 @@ type bucketKey struct {
 	client Client
 }
 
-// bucket is what a client may still use, as it was at a moment.
+// bucket is a client's token balance at a point in time.
 type bucket struct {
 	tokens float64
 	rate   float64
 	at     time.Time
 }
 
-// refill brings the bucket to now, at the rate that the client has now.
+// refill advances the bucket to now and applies the client's current rate.
 func (b *bucket) refill(now time.Time, rate float64) {
 	if passed := now.Sub(b.at).Seconds(); passed > 0 {
 		b.tokens += passed * b.rate
@@ -65,7 +61,7 @@ func (b *bucket) refill(now time.Time, rate float64) {
 	b.tokens = max(min(b.tokens, burst*rate), -MaxThrottle.Seconds()*rate)
 }
 
-// wait is how long until the bucket owes nothing.
+// wait returns the time until the bucket is out of debt.
 func (b *bucket) wait(key Key) time.Duration {
 	if b.tokens >= 0 && b.rate > 0 {
 		return 0
@@ -81,8 +77,8 @@ func (b *bucket) wait(key Key) time.Duration {
 	return time.Duration(math.Ceil(seconds*1000)) * time.Millisecond
 }
 
-// Charge notes that a client has used amount, and returns how long it has to wait
-// before it may go on, in whole milliseconds; 0 if it is within its limit or has none.
+// Charge records usage and returns the client's throttle time in whole milliseconds, or 0
+// if the client is within its quota or has none.
 func (l *Limiter) Charge(t *Table, key Key, c Client, amount float64) time.Duration {
 	rate, shared, ok := t.Find(key, c)
 	if !ok {
@@ -95,8 +91,8 @@ func (l *Limiter) Charge(t *Table, key Key, c Client, amount float64) time.Durat
 	return b.wait(key)
 }
 
-// Admit is Charge for what can be refused: it charges only a client that owes nothing,
-// and else returns how long it has to wait until it may try again.
+// Admit is Charge for operations that can be rejected. If the client is in debt, it
+// charges nothing and returns the time until a retry.
 func (l *Limiter) Admit(t *Table, key Key, c Client, amount float64) (wait time.Duration) {
 	rate, shared, ok := t.Find(key, c)
 	if !ok {
@@ -111,7 +107,7 @@ func (l *Limiter) Admit(t *Table, key Key, c Client, amount float64) (wait time.
 	return wait
 }
 
-// Refund takes back a charge for something that did not happen.
+// Refund reverses the charge for an operation that did not happen.
 func (l *Limiter) Refund(t *Table, key Key, c Client, amount float64) {
 	if rate, shared, ok := t.Find(key, c); ok {
 		l.mu.Lock()
@@ -121,14 +117,13 @@ func (l *Limiter) Refund(t *Table, key Key, c Client, amount float64) {
 	}
 }
 
-// Most is the largest amount that a client can use at once without having to wait
-// longer than its burst is worth; false if it has no limit.
+// Most returns the client's burst size, or false if it has no quota.
 func (t *Table) Most(key Key, c Client) (float64, bool) {
 	rate, _, ok := t.Find(key, c)
 	return rate * burst, ok
 }
 
-// bucket is a client's bucket as of now; with mu held.
+// bucket returns a client's refilled bucket. The caller holds mu.
 func (l *Limiter) bucket(k bucketKey, rate float64) *bucket {
 	now := time.Now()
 	b := l.buckets[k]
@@ -149,8 +144,8 @@ func (l *Limiter) bucket(k bucketKey, rate float64) *bucket {
 	return b
 }
 
-// sweep forgets full buckets, at most once a second, and reports whether there is
-// room; with mu held.
+// sweep evicts full buckets, at most once a second, and reports whether another fits. The
+// caller holds mu.
 func (l *Limiter) sweep(now time.Time) bool {
 	if now.Sub(l.swept) >= time.Second {
 		l.swept = now

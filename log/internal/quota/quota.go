@@ -1,12 +1,11 @@
-// Package quota says how much of the node a client may use: which limit applies to
-// whom (Table), and how long who has used too much must wait (Limiter).
+// Package quota implements client quotas. Table resolves the limit for a client, and
+// Limiter computes how long to throttle a client that exceeds it.
 //
 //	table := table.With(quota.Change{Entity: quota.Entity{User: quota.Named("ada")}, Key: quota.ProducerByteRate, Value: 1 << 20})
 //	wait := limiter.Charge(table, quota.ProducerByteRate, quota.Client{User: "ada"}, bytes)
 //
 // Entities, keys, precedence and values are Kafka's (KIP-13, KIP-124, KIP-257, KIP-546,
-// KIP-599, KIP-612). The package keeps nothing that must survive, and it makes nobody
-// wait: it says for how long.
+// KIP-599, KIP-612). The caller persists quotas and enforces throttle times.
 package quota
 
 import (
@@ -23,18 +22,17 @@ type Key string
 
 // The keys. All are rates; the unit is in the comment.
 const (
-	ProducerByteRate       Key = "producer_byte_rate"       // bytes of record batches a second
-	ConsumerByteRate       Key = "consumer_byte_rate"       // bytes of record batches a second
+	ProducerByteRate       Key = "producer_byte_rate"       // record batch bytes per second
+	ConsumerByteRate       Key = "consumer_byte_rate"       // record batch bytes per second
 	RequestPercentage      Key = "request_percentage"       // percent of one core's time
-	ControllerMutationRate Key = "controller_mutation_rate" // partitions made or deleted a second
-	ConnectionCreationRate Key = "connection_creation_rate" // connections a second, of an address
+	ControllerMutationRate Key = "controller_mutation_rate" // partitions created or deleted per second
+	ConnectionCreationRate Key = "connection_creation_rate" // connections per second from one address
 )
 
-// Keys are all keys, the one of addresses last.
+// Keys lists all keys, with the per-address key last.
 var Keys = []Key{ProducerByteRate, ConsumerByteRate, RequestPercentage, ControllerMutationRate, ConnectionCreationRate}
 
-// Name is one part of an Entity: absent (the zero value), the default of all that
-// have no quota of their own, or a name.
+// Name is one component of an Entity: absent (the zero value), Default or a name.
 type Name struct {
 	kind nameKind
 	name string
@@ -48,16 +46,16 @@ const (
 	named
 )
 
-// Default is the part that stands for everybody who has no quota of their own.
+// Default matches every name that has no quota of its own.
 var Default = Name{kind: standard}
 
-// Named is the part that stands for one name.
+// Named returns the component that matches one name.
 func Named(name string) Name { return Name{named, name} }
 
-// IsSet reports whether the part is there.
+// IsSet reports whether the component is present.
 func (n Name) IsSet() bool { return n.kind != absent }
 
-// Get is the name, and whether it is one: Default has none.
+// Get returns the name, or false if n is absent or Default.
 func (n Name) Get() (string, bool) { return n.name, n.kind == named }
 
 func (n Name) compare(o Name) int {
@@ -71,7 +69,7 @@ func (n Name) String() string {
 	return n.name
 }
 
-// Entity is who a quota is for: a user, a client id, both together, or an address.
+// Entity is the subject of a quota: a user, a client ID, both, or an address.
 type Entity struct{ User, ClientID, IP Name }
 
 // The types of an entity's parts in Kafka's protocol.
@@ -81,7 +79,7 @@ const (
 	TypeIP       = "ip"
 )
 
-// Part is the part of a type; nil if there is no such type.
+// Part returns the component of the given type, or nil for an unknown type.
 func (e *Entity) Part(kind string) *Name {
 	switch kind {
 	case TypeUser:
@@ -94,7 +92,7 @@ func (e *Entity) Part(kind string) *Name {
 	return nil
 }
 
-// Types are those of the parts that are there, in a fixed order.
+// Types returns the types of the components that are set, in a fixed order.
 func (e Entity) Types() []string {
 	var types []string
 	for _, t := range []string{TypeUser, TypeClientID, TypeIP} {
@@ -110,7 +108,7 @@ func (e Entity) Compare(o Entity) int {
 	return cmp.Or(e.User.compare(o.User), e.ClientID.compare(o.ClientID), e.IP.compare(o.IP))
 }
 
-// String is the entity for people to read.
+// String formats the entity for display.
 func (e Entity) String() string {
 	var parts []string
 	for _, t := range e.Types() {
@@ -122,7 +120,7 @@ func (e Entity) String() string {
 // maxName bounds the bytes of a user's, client's or host's name.
 const maxName = 1 << 10
 
-// Check refuses an entity that quotas cannot be for.
+// Check validates the entity.
 func (e Entity) Check() error {
 	if (e == Entity{}) {
 		return errors.New("the entity is empty: name a user, a client-id or an ip")
@@ -141,36 +139,35 @@ func (e Entity) Check() error {
 	}
 	if name, ok := e.IP.Get(); ok {
 		if _, err := netip.ParseAddr(name); err != nil {
-			return fmt.Errorf("%q is no IP address", name)
+			return fmt.Errorf("%q is not an IP address", name)
 		}
 	}
 	return nil
 }
 
-// CheckValue refuses a key that the entity cannot have, and a value that the key
-// cannot have.
+// CheckValue checks that key is valid for the entity and value is valid for key.
 func (e Entity) CheckValue(key Key, value float64) error {
 	if err := e.CheckKey(key); err != nil {
 		return err
 	}
 	if math.IsNaN(value) || math.IsInf(value, 0) || value < 0 {
-		return fmt.Errorf("%s=%v: a quota is a number, 0 or above", key, value)
+		return fmt.Errorf("%s=%v: a quota must be a number, 0 or above", key, value)
 	}
 	whole := key != RequestPercentage && key != ControllerMutationRate
 	if whole && (math.Abs(value-math.Round(value)) > 1e-6 || value > math.MaxInt64) {
 		return fmt.Errorf("%s=%v: it must be a whole number", key, value)
 	}
 	if key == ConnectionCreationRate && value > math.MaxInt32 {
-		return fmt.Errorf("%s=%v: the highest is %d", key, value, math.MaxInt32)
+		return fmt.Errorf("%s=%v: the maximum is %d", key, value, math.MaxInt32)
 	}
 	return nil
 }
 
-// CheckKey refuses a key that the entity cannot have.
+// CheckKey checks that key is valid for the entity.
 func (e Entity) CheckKey(key Key) error {
 	ofUsers := key == ProducerByteRate || key == ConsumerByteRate || key == RequestPercentage || key == ControllerMutationRate
 	if e.IP.IsSet() && key != ConnectionCreationRate || !e.IP.IsSet() && !ofUsers {
-		return fmt.Errorf("%s is no quota of %s", key, strings.Join(e.Types(), " and "))
+		return fmt.Errorf("%s is not a valid quota for %s", key, strings.Join(e.Types(), " and "))
 	}
 	return nil
 }

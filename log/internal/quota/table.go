@@ -7,18 +7,17 @@ import (
 	"strings"
 )
 
-// Client is who asks.
+// Client identifies the sender of a request.
 type Client struct {
 	// User is the name in the principal, without "User:".
 	User string
-	// ID is what the client calls itself, "" if nothing.
+	// ID is the client.id, possibly empty.
 	ID string
 	// IP is the address it comes from, as netip.Addr prints it.
 	IP string
 }
 
-// NewClient is a Client whose names are cut where they are longer than any that a
-// quota can be for, so that remembering one takes a bounded memory.
+// NewClient returns a Client. To bound memory, it truncates names too long for any quota.
 func NewClient(user, id, ip string) Client {
 	cut := func(s string) string {
 		if len(s) > maxName+1 {
@@ -29,18 +28,16 @@ func NewClient(user, id, ip string) Client {
 	return Client{User: cut(user), ID: cut(id), IP: cut(ip)}
 }
 
-// Table is all quotas that are set: immutable. nil is the table without any. Any
-// number of goroutines may read it.
+// Table is an immutable set of quotas, safe for concurrent use. A nil Table is empty.
 type Table struct {
 	entities map[Entity]map[Key]float64
-	// levels are, per key, the levels of precedence at which some quota is set. They
-	// spare most look-ups: nearly everybody sets quotas at one level only.
+	// levels has, per key, a bit for each precedence level in use. It saves most lookups,
+	// since clusters usually set quotas at a single level.
 	levels map[Key]uint16
 }
 
-// The levels of precedence: of those at which a key is set for a client, the first
-// counts. Each key is looked up for itself, so a user's own producer_byte_rate does
-// not hide the default's consumer_byte_rate.
+// The precedence levels, highest first. Each key is resolved separately, so a user's
+// producer_byte_rate does not hide the default consumer_byte_rate.
 const (
 	levelUserClient = iota
 	levelUserDefaultClient
@@ -55,7 +52,7 @@ const (
 	levels
 )
 
-// level is the one of an entity.
+// level returns the entity's precedence level.
 func (e Entity) level() int {
 	switch {
 	case e.IP.IsSet():
@@ -75,7 +72,7 @@ func defaulted(n Name) int {
 	return 0
 }
 
-// at is the entity that a client is at a level.
+// at returns the entity that matches the client at a level.
 func (c Client) at(level int) Entity {
 	user, id := Named(c.User), Named(c.ID)
 	switch level {
@@ -101,9 +98,8 @@ func (c Client) at(level int) Entity {
 	return Entity{IP: Default}
 }
 
-// shares is who a client shares a limit of a level with: all connections of the
-// client, of the user, or of the user's client. A default is a limit for each one who
-// has it, not for all together.
+// shares returns the identity whose connections share a quota at a level: an address, a
+// client ID, a user, or a user and client ID. A default applies to each separately.
 func (c Client) shares(level int) Client {
 	switch {
 	case level >= levelIP:
@@ -116,8 +112,7 @@ func (c Client) shares(level int) Client {
 	return Client{User: c.User, ID: c.ID}
 }
 
-// Find is the limit that a client has for a key, and who shares it; false if there
-// is none.
+// Find returns the client's limit for key, if any, and the identity that shares it.
 func (t *Table) Find(key Key, c Client) (limit float64, shared Client, ok bool) {
 	if t == nil {
 		return 0, Client{}, false
@@ -142,13 +137,13 @@ type Change struct {
 	Remove bool
 }
 
-// With is the table after changes; t stays as it is.
+// With returns a copy of t with the changes applied.
 func (t *Table) With(changes ...Change) *Table {
 	next := &Table{entities: map[Entity]map[Key]float64{}, levels: map[Key]uint16{}}
 	if t != nil {
 		maps.Copy(next.entities, t.entities)
 	}
-	own := map[Entity]bool{} // whose values t does not share
+	own := map[Entity]bool{} // entities whose values are already copied
 	for _, c := range changes {
 		values := next.entities[c.Entity]
 		if !own[c.Entity] {
@@ -178,7 +173,7 @@ func (t *Table) With(changes ...Change) *Table {
 	return next
 }
 
-// Len is the number of entities that have quotas.
+// Len returns the number of entities with quotas.
 func (t *Table) Len() int {
 	if t == nil {
 		return 0
@@ -186,7 +181,7 @@ func (t *Table) Len() int {
 	return len(t.entities)
 }
 
-// Get is what a quota is set to, and whether it is.
+// Get returns a quota's value and whether it is set.
 func (t *Table) Get(e Entity, key Key) (float64, bool) {
 	if t == nil {
 		return 0, false
@@ -195,7 +190,7 @@ func (t *Table) Get(e Entity, key Key) (float64, bool) {
 	return v, ok
 }
 
-// All are the entities that have quotas, in order.
+// All yields the entities with quotas, in order.
 func (t *Table) All() iter.Seq[Entity] {
 	return func(yield func(Entity) bool) {
 		if t == nil {
@@ -209,7 +204,7 @@ func (t *Table) All() iter.Seq[Entity] {
 	}
 }
 
-// Values are the quotas of an entity, in order of their keys.
+// Values yields an entity's quotas in key order.
 func (t *Table) Values(e Entity) iter.Seq2[Key, float64] {
 	return func(yield func(Key, float64) bool) {
 		if t == nil {

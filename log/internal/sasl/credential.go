@@ -17,17 +17,16 @@ import (
 const (
 	MinIterations = 4096
 	MaxIterations = 16384
-	// DefaultIterations makes guessing passwords from a stolen credential as
-	// expensive as may be.
+	// DefaultIterations maximizes the cost of brute-forcing a stolen credential.
 	DefaultIterations = MaxIterations
 
 	saltBytes    = 24
 	maxUserBytes = 1 << 10
 )
 
-// Credential is what SCRAM keeps of a password (RFC 5802, section 3). It lets a
-// server check a client, and no reader of it pass for the user; a password can only
-// be guessed from it, with Iterations hashes per guess.
+// Credential is a stored SCRAM credential (RFC 5802, section 3). It lets the server verify
+// a client but is not enough to impersonate the user. Guessing the password from it costs
+// Iterations hashes per guess.
 type Credential struct {
 	Salt       []byte
 	StoredKey  []byte
@@ -35,8 +34,7 @@ type Credential struct {
 	Iterations int
 }
 
-// NewCredential makes a credential with a new salt. iterations of 0 are
-// DefaultIterations.
+// NewCredential derives a credential with a new salt; 0 means DefaultIterations.
 func NewCredential(m Mechanism, password string, iterations int) (Credential, error) {
 	if iterations == 0 {
 		iterations = DefaultIterations
@@ -56,34 +54,32 @@ func NewCredential(m Mechanism, password string, iterations int) (Credential, er
 	return FromSalted(m, salted, salt, iterations)
 }
 
-// FromSalted makes a credential of a password that a client has salted and hashed
-// itself, as AlterUserScramCredentials carries it.
+// FromSalted builds a credential from the salted password in AlterUserScramCredentials.
 func FromSalted(m Mechanism, salted, salt []byte, iterations int) (Credential, error) {
 	switch {
 	case !m.Scram():
-		return Credential{}, fmt.Errorf("%v has no credentials of its own", m)
+		return Credential{}, fmt.Errorf("%v is not a SCRAM mechanism", m)
 	case iterations < MinIterations:
 		return Credential{}, fmt.Errorf("too few iterations: %d, at least %d are needed", iterations, MinIterations)
 	case iterations > MaxIterations:
-		return Credential{}, fmt.Errorf("too many iterations: %d, at most %d are taken", iterations, MaxIterations)
+		return Credential{}, fmt.Errorf("too many iterations: %d, the maximum is %d", iterations, MaxIterations)
 	case len(salted) != m.hash()().Size():
 		return Credential{}, fmt.Errorf("a salted password of %v has %d bytes, not %d", m, m.hash()().Size(), len(salted))
 	case len(salt) == 0 || len(salt) > maxUserBytes:
-		return Credential{}, fmt.Errorf("a salt of %d bytes: it has 1 to %d", len(salt), maxUserBytes)
+		return Credential{}, fmt.Errorf("the salt has %d bytes, want 1 to %d", len(salt), maxUserBytes)
 	}
 	h := m.hash()()
 	h.Write(m.hmac(salted, "Client Key"))
 	return Credential{Salt: salt, StoredKey: h.Sum(nil), ServerKey: m.hmac(salted, "Server Key"), Iterations: iterations}, nil
 }
 
-// CheckUser refuses names that no user should have: clients and logs would show
-// them as something else.
+// CheckUser rejects user names that clients and logs could not display faithfully.
 func CheckUser(name string) error {
 	switch {
 	case name == "":
 		return errors.New("the user name is empty")
 	case len(name) > maxUserBytes:
-		return fmt.Errorf("the user name has %d bytes, at most %d are taken", len(name), maxUserBytes)
+		return fmt.Errorf("the user name has %d bytes, the maximum is %d", len(name), maxUserBytes)
 	case !utf8.ValidString(name):
 		return errors.New("the user name is not UTF-8")
 	}
@@ -119,8 +115,8 @@ func (m Mechanism) hmac(key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// find is a user's credential or, for a user who has none, one that looks the same
-// every time and that nobody can match. Finding either takes the same steps.
+// find returns the user's credential or, for an unknown user, a decoy with a stable salt
+// that no password matches. Both cases do the same work.
 func (s *Server) find(user string, m Mechanism) Credential {
 	found, ok := s.lookup(user, m)
 	mac := hmac.New(sha256.New, s.secret)

@@ -12,8 +12,7 @@ import (
 //
 //	[authorization id] NUL user NUL password
 //
-// The password is checked against the user's SCRAM credentials: there is one place
-// for passwords, and it has none.
+// It verifies the password against the user's SCRAM credential, so none is stored.
 func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	parts := bytes.Split(token, []byte{0})
 	if len(parts) != 3 || !utf8.Valid(token) {
@@ -25,7 +24,7 @@ func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	case user == "" || password == "":
 		return nil, fmt.Errorf("%w: the user or the password is empty", ErrRefused)
 	case as != "" && as != user:
-		return nil, fmt.Errorf("%w: nobody may act for another user", ErrRefused)
+		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrRefused)
 	}
 	if err := e.server.deriving.take(ctx, e.address); err != nil {
 		return nil, err
@@ -40,7 +39,7 @@ func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// strongest is the mechanism of the best credential that the user has.
+// strongest returns the mechanism of the user's strongest credential.
 func (s *Server) strongest(user string) Mechanism {
 	if _, ok := s.lookup(user, ScramSHA512); !ok {
 		if _, ok := s.lookup(user, ScramSHA256); ok {

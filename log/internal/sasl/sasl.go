@@ -1,6 +1,5 @@
-// Package sasl is the server's side of SASL: it finds out who a client is, by PLAIN
-// (RFC 4616) or SCRAM (RFC 5802, 7677), against credentials from which a password
-// cannot be read back.
+// Package sasl authenticates clients with PLAIN (RFC 4616) or SCRAM (RFC 5802, 7677)
+// against salted, hashed credentials.
 //
 //	server := sasl.NewServer(lookup, secret)
 //	exchange := server.Begin(sasl.ScramSHA512)
@@ -9,8 +8,7 @@
 //	}
 //	user := exchange.User()
 //
-// It does not know connections, requests or where credentials are kept, nor what a
-// user may do.
+// Connections, requests, credential storage and authorization are the caller's concern.
 package sasl
 
 import (
@@ -26,10 +24,10 @@ import (
 )
 
 var (
-	// ErrRefused means that the user, the password or the proof is wrong. It says
-	// the same whichever it is, so that nobody learns which users there are.
+	// ErrRefused means that the user, password or proof is wrong. One error covers all three
+	// to prevent user enumeration.
 	ErrRefused = errors.New("invalid credentials")
-	// ErrMalformed means that a token is not what the mechanism prescribes.
+	// ErrMalformed means that a token violates the mechanism's syntax.
 	ErrMalformed = errors.New("malformed SASL token")
 )
 
@@ -41,13 +39,13 @@ type Mechanism int8
 const (
 	ScramSHA256 Mechanism = 1
 	ScramSHA512 Mechanism = 2
-	// Plain sends the password, so it needs encryption around it.
+	// Plain sends the password in clear text, so it needs TLS.
 	Plain Mechanism = 100
 )
 
 var names = map[Mechanism]string{Plain: "PLAIN", ScramSHA256: "SCRAM-SHA-256", ScramSHA512: "SCRAM-SHA-512"}
 
-// Mechanisms are all there are, the best first.
+// Mechanisms returns the supported mechanisms, strongest first.
 func Mechanisms() []Mechanism { return []Mechanism{ScramSHA512, ScramSHA256, Plain} }
 
 // ParseMechanism finds a mechanism by its registered name.
@@ -55,12 +53,12 @@ func ParseMechanism(name string) (Mechanism, error) {
 	all := Mechanisms()
 	i := slices.IndexFunc(all, func(m Mechanism) bool { return m.String() == name })
 	if i < 0 {
-		return 0, fmt.Errorf("no SASL mechanism %q: there are %v", name, all)
+		return 0, fmt.Errorf("unknown SASL mechanism %q; supported: %v", name, all)
 	}
 	return all[i], nil
 }
 
-// String is the registered name.
+// String returns the registered name.
 func (m Mechanism) String() string {
 	if name, ok := names[m]; ok {
 		return name
@@ -68,10 +66,10 @@ func (m Mechanism) String() string {
 	return fmt.Sprintf("mechanism %d", int8(m))
 }
 
-// Scram reports whether m has credentials of its own.
+// Scram reports whether m is a SCRAM mechanism; only those store credentials.
 func (m Mechanism) Scram() bool { return m == ScramSHA256 || m == ScramSHA512 }
 
-// hash is that of a SCRAM mechanism.
+// hash returns a SCRAM mechanism's hash function.
 func (m Mechanism) hash() func() hash.Hash {
 	if m == ScramSHA256 {
 		return sha256.New
@@ -87,14 +85,13 @@ type Lookup func(user string, m Mechanism) (Credential, bool)
 type Server struct {
 	lookup Lookup
 	secret []byte
-	// deriving is for who makes a password into a key, which is slow by intent:
-	// strangers with PLAIN get half of the processors at most.
+	// deriving limits PLAIN's deliberately slow key derivation to half of the CPUs.
 	deriving *turns
 	nonce    func() string
 }
 
-// NewServer makes a Server. secret is random and stays the same as long as the
-// credentials do: from it come the salts that are shown for users that do not exist.
+// NewServer returns a Server. secret seeds the decoy salts of unknown users; it must be
+// random and last as long as the credentials.
 func NewServer(lookup Lookup, secret []byte) *Server {
 	return &Server{
 		lookup: lookup, secret: secret, nonce: newNonce,
@@ -105,8 +102,7 @@ func NewServer(lookup Lookup, secret []byte) *Server {
 // Begin starts the exchange of one client. m is one of Mechanisms.
 func (s *Server) Begin(m Mechanism) *Exchange { return s.BeginFrom("", m) }
 
-// BeginFrom is Begin for a client at an address. Where clients have to wait for each
-// other, addresses take turns.
+// BeginFrom is like Begin, with the client's address for fair queueing.
 func (s *Server) BeginFrom(address string, m Mechanism) *Exchange {
 	e := &Exchange{server: s, mechanism: m, address: address, looked: time.Now()}
 	if m == Plain {
@@ -117,7 +113,7 @@ func (s *Server) BeginFrom(address string, m Mechanism) *Exchange {
 	return e
 }
 
-// Exchange is the authentication of one client. It is for one goroutine.
+// Exchange is one client's authentication. It is not safe for concurrent use.
 type Exchange struct {
 	server    *Server
 	mechanism Mechanism
@@ -128,9 +124,9 @@ type Exchange struct {
 	scram     scramState
 }
 
-// Step takes the client's next token and returns what to answer, which may be
-// empty. An error is the end of the exchange; errors.Is finds ErrRefused or
-// ErrMalformed of it, or if the token was not looked at ErrBusy or the cause of ctx.
+// Step consumes the client's next token and returns the response, which may be empty. An
+// error ends the exchange. It wraps ErrRefused or ErrMalformed or, if the token was not
+// checked, ErrBusy or ctx's cause.
 func (e *Exchange) Step(ctx context.Context, token []byte) (challenge []byte, err error) {
 	step := e.next
 	e.next, e.looked = nil, time.Now()
@@ -144,17 +140,16 @@ func (e *Exchange) Step(ctx context.Context, token []byte) (challenge []byte, er
 	return challenge, err
 }
 
-// Done reports whether the client has proved to be User, if no Step has failed.
+// Done reports whether the exchange is over. If no Step failed, User is authenticated.
 func (e *Exchange) Done() bool { return e.next == nil }
 
-// Looked is when the last token was looked at, after any wait for others. How long that
-// takes depends on the user's credentials, so who answers a failure waits for a time that
-// counts from here.
+// Looked returns when the check of the last token began, after any queueing. Its duration
+// depends on the credential, so callers time the delay of a failure from here.
 func (e *Exchange) Looked() time.Time { return e.looked }
 
-// User is who the client says to be, "" before that is known. It is proved only
-// when the exchange is done without an error.
+// User returns the name that the client claims, or "" if not yet known. It is
+// authenticated only once the exchange is done without error.
 func (e *Exchange) User() string { return e.user }
 
-// Mechanism is what Begin was given.
+// Mechanism returns the mechanism passed to Begin.
 func (e *Exchange) Mechanism() Mechanism { return e.mechanism }

@@ -23,11 +23,10 @@ type scramState struct {
 	credential Credential
 }
 
-// newNonce is 26 letters and digits, 130 bits.
+// newNonce returns 26 random letters and digits (130 bits).
 func newNonce() string { return rand.Text() }
 
-// scramFirst answers the client's first message. It answers for users that do not
-// exist as for those that do.
+// scramFirst responds to the client-first message, alike for known and unknown users.
 func (e *Exchange) scramFirst(_ context.Context, token []byte) ([]byte, error) {
 	first, err := parseClientFirst(token)
 	if err != nil {
@@ -35,7 +34,7 @@ func (e *Exchange) scramFirst(_ context.Context, token []byte) ([]byte, error) {
 	}
 	e.user = first.user
 	if first.authzid != "" && first.authzid != first.user {
-		return nil, fmt.Errorf("%w: nobody may act for another user", ErrRefused)
+		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrRefused)
 	}
 	c := e.server.find(first.user, e.mechanism)
 	st := &e.scram
@@ -45,11 +44,10 @@ func (e *Exchange) scramFirst(_ context.Context, token []byte) ([]byte, error) {
 	return []byte(st.challenge), nil
 }
 
-// scramFinal checks the proof in the client's last message and answers with ours.
+// scramFinal verifies the client's proof and returns the server signature.
 //
-// librdkafka before 2.6.1 sends its own nonce twice, so the nonce need only end as
-// it should. That gives nothing away: our part of it is fresh, and the proof covers
-// the message as it was sent.
+// librdkafka before 2.6.1 sends its own nonce twice, so only the suffix is compared. That
+// is safe: the server nonce is fresh, and the proof covers the message as sent.
 func (e *Exchange) scramFinal(_ context.Context, token []byte) ([]byte, error) {
 	final, err := parseClientFinal(token)
 	if err != nil {
@@ -57,10 +55,10 @@ func (e *Exchange) scramFinal(_ context.Context, token []byte) ([]byte, error) {
 	}
 	st := &e.scram
 	if final.binding != st.first.gs2 && final.binding != "n,," {
-		return nil, fmt.Errorf("%w: the channel binding is not that of the first message", ErrMalformed)
+		return nil, fmt.Errorf("%w: the channel binding does not match the first message", ErrMalformed)
 	}
 	if !strings.HasSuffix(final.nonce, st.nonce) {
-		return nil, fmt.Errorf("%w: the nonce is not that of this exchange", ErrRefused)
+		return nil, fmt.Errorf("%w: the nonce does not match this exchange", ErrRefused)
 	}
 	m := e.mechanism
 	message := st.first.bare + "," + st.challenge + "," + final.withoutProof

@@ -34,7 +34,7 @@ func parseClientFirst(token []byte) (clientFirst, error) {
 		return clientFirst{}, malformed("the first message has no header")
 	}
 	if flag != "n" && flag != "y" {
-		return clientFirst{}, malformed("the first message begins with neither n nor y: channel binding is not offered")
+		return clientFirst{}, malformed("the first message begins with neither n nor y: channel binding is not supported")
 	}
 	f := clientFirst{gs2: s[:len(s)-len(bare)], bare: bare}
 	var err error
@@ -52,13 +52,12 @@ func parseClientFirst(token []byte) (clientFirst, error) {
 		return f, malformed("the first message has no nonce")
 	}
 	if strings.Contains(","+extensions+",", ",tokenauth=true,") {
-		return f, malformed("delegation tokens are not offered")
+		return f, malformed("delegation tokens are not supported")
 	}
 	return f, nil
 }
 
-// saslName reads a name behind its attribute, in which =2C is a comma and =3D an
-// equals sign.
+// saslName decodes the name after attribute; =2C is a comma and =3D an equals sign.
 func saslName(s, attribute string) (string, error) {
 	name, ok := strings.CutPrefix(s, attribute)
 	if !ok || name == "" {

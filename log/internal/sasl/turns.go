@@ -6,36 +6,33 @@ import (
 	"sync"
 )
 
-// turns lets so many derive keys at once and has the others wait.
+// turns limits concurrent key derivations and is fair across client addresses.
 //
-// One queue for all would do, but for strangers: a key takes ten milliseconds of a
-// processor, and a machine that opens connections faster than that, each with some
-// password, would keep everybody else out. So each address has a queue, and the
-// addresses take turns: who floods the node waits behind himself.
+// A derivation takes 10 ms of CPU, so with a single queue one unauthenticated host could
+// starve all others. Each address therefore has its own queue, and the queues are served
+// round-robin: a flooding host delays only itself.
 //
-//  1. A turn is free only while nobody waits.
-//  2. An address is in order once if somebody of it waits, and has a queue then.
-//  3. At most maxWaiting of one address wait. A client that has left cannot be told
-//     from one that waits, so a flood of such would hold connections until its turn.
+//  1. A slot is free only while no client waits.
+//  2. An address with waiters has a queue and appears once in order.
+//  3. At most maxWaiting clients wait per address. Disconnected clients look like waiting
+//     ones and would otherwise hold connections until their turn.
 type turns struct {
 	mu     sync.Mutex
 	free   int
-	queues map[string][]chan struct{} // by address; a turn closes the channel
-	order  []string                   // addresses that wait; the first has the next turn
+	queues map[string][]chan struct{} // by address; closing a channel grants a slot
+	order  []string                   // addresses with waiters, next first
 }
 
-// maxWaiting is what one processor gets through in a few seconds: more than a fleet
-// of one address that comes back at once, less than clients are ready to wait for.
+// maxWaiting is a few seconds of work for one CPU: enough for a fleet that reconnects from
+// one address, and within client timeouts.
 const maxWaiting = 256
 
-// ErrBusy means that too many clients of the address wait already; another try later
-// may succeed.
-var ErrBusy = errors.New("too many clients of this address authenticate with PLAIN at once; SCRAM leaves the work to them")
+// ErrBusy means that the address has too many waiting clients. It is retriable.
+var ErrBusy = errors.New("too many concurrent PLAIN authentications from this address; retry or use SCRAM")
 
 func newTurns(n int) *turns { return &turns{free: n, queues: map[string][]chan struct{}{}} }
 
-// take waits for a turn of somebody at an address, or for the end of ctx. Who has got
-// one gives it back.
+// take waits for a slot or until ctx is done. On success the caller must release it.
 func (t *turns) take(ctx context.Context, address string) error {
 	t.mu.Lock()
 	if t.free > 0 {
@@ -62,14 +59,14 @@ func (t *turns) take(ctx context.Context, address string) error {
 	}
 }
 
-// give hands a turn on to the next address.
+// give passes a slot to the next address.
 func (t *turns) give() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pass()
 }
 
-// pass is give with mu held.
+// releaseLocked is release with mu held.
 func (t *turns) pass() {
 	if len(t.order) == 0 {
 		t.free++
@@ -87,7 +84,7 @@ func (t *turns) pass() {
 	close(queue[0])
 }
 
-// leave gives up waiting, and the turn that has come meanwhile.
+// leave stops waiting, and releases the slot if it was granted meanwhile.
 func (t *turns) leave(address string, turn chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +97,7 @@ func (t *turns) leave(address string, turn chan struct{}) {
 	t.pass()
 }
 
-// remove takes somebody out of an address's queue; with mu held.
+// remove deletes a waiter from an address's queue. The caller holds mu.
 func (t *turns) remove(address string, i int) {
 	queue := append(t.queues[address][:i], t.queues[address][i+1:]...)
 	if len(queue) > 0 {

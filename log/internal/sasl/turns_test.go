@@ -43,7 +43,7 @@ func TestAFloodWaitsBehindItself(t *testing.T) {
 
 // TestWhoLeavesTakesNoTurn: those who give up, in front, in the middle and at the end
 // of a queue, cost the others nothing, and no turn is lost with one who gives up just
-// when his comes.
+// when its turn comes.
 func TestWhoLeavesTakesNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns(1)

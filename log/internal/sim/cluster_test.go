@@ -109,7 +109,7 @@ func (m *machine) crash() {
 	}
 }
 
-// advance carries out what the member wants.
+// advance executes what the member wants.
 func (m *machine) advance() {
 	effects, err := m.member.Advance()
 	if errors.Is(err, errDisk) {

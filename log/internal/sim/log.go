@@ -6,11 +6,10 @@ import (
 )
 
 // ErrLost is the outcome of an append whose node crashed, or whose disk failed it.
-var ErrLost = errors.New("append lost, or perhaps not")
+var ErrLost = errors.New("append outcome unknown")
 
-// Log is a partition's log on a simulated disk, across the lives of its node. What
-// is appended becomes durable some milliseconds later, in order; a crash loses a
-// random tail of what was not. It is the log of a core that has no replicas.
+// Log is an unreplicated partition log on a simulated disk; it outlives restarts. Appends
+// become durable in order, after a few milliseconds. A crash loses a random unsynced tail.
 type Log struct {
 	sim     *Sim
 	batches []Batch
@@ -35,8 +34,7 @@ type logWaiter struct {
 // NewLog returns an empty log.
 func (s *Sim) NewLog() *Log { return &Log{sim: s} }
 
-// Append adds a batch of so many records on a node, and calls done once it is
-// durable, if the node lives that long.
+// Append adds a batch and calls done once it is durable, unless n crashes first.
 func (l *Log) Append(n *Node, data []byte, records int, done func(baseOffset int64, err error)) {
 	base := l.end
 	l.batches = append(l.batches, Batch{base, records, data})
@@ -71,8 +69,7 @@ func (l *Log) Crash() {
 	}
 }
 
-// FailAppends fails what is under way, as a disk that goes bad does: it may be in
-// the log or not.
+// FailAppends fails the appends in flight, like a bad disk: their outcome is unknown.
 func (l *Log) FailAppends() {
 	waiting := l.waiting
 	l.waiting = nil
@@ -81,11 +78,11 @@ func (l *Log) FailAppends() {
 	}
 }
 
-// Batches are all batches, durable or not, to be read only.
+// Batches returns all batches, durable or not. The caller must not modify them.
 func (l *Log) Batches() []Batch { return l.batches }
 
-// Durable are the batches that no crash can take.
+// Durable returns the batches that survive any crash.
 func (l *Log) Durable() []Batch { return l.batches[:l.durable] }
 
-// End is the offset after the last record.
+// End returns the log end offset.
 func (l *Log) End() int64 { return l.end }

@@ -29,7 +29,7 @@ type world struct {
 	read    map[position]string // what a reader was shown, or a producer acknowledged
 	high    map[partition]int64 // the highest high watermark shown
 	cas     map[leadership]int  // successful changes by partition epoch
-	blocks  map[int64]bool      // producer id blocks by first id
+	blocks  map[int64]bool      // producer ID blocks by first id
 	removed map[meta.ID]bool    // topics whose deletion was acknowledged
 	names   map[string]meta.ID  // topics whose creation was acknowledged
 	done    map[string]int      // what clients achieved in the liveness phase

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// Node is a machine: it is up or down, and everything it has in memory lives for
-// one life. What its disk keeps is the world's, in variables outside start; OnCrash
-// is where it loses what was not synced.
+// Node is a simulated machine. Its memory lasts one life, from start to crash. The
+// scenario keeps disk state in variables outside start and drops unsynced data in OnCrash.
 type Node struct {
 	ID  int32
 	Sim *Sim
@@ -19,8 +18,8 @@ type Node struct {
 	procs   []*Proc
 }
 
-// Node adds a machine. start is called at every start of it, the first when the run
-// begins, and sets up what the node does: procs, timers, handlers.
+// Node adds a machine. start runs at every boot, first when the run begins, and sets up
+// the node's procs, timers and handlers.
 func (s *Sim) Node(id int32, start func(*Node)) *Node {
 	n := &Node{ID: id, Sim: s, start: start}
 	s.nodes = append(s.nodes, n)
@@ -33,7 +32,7 @@ func (n *Node) Up() bool { return n.up }
 // Life counts the node's starts, from 1.
 func (n *Node) Life() int { return n.life }
 
-// After calls f when d has passed, unless this life has ended by then.
+// After calls f after d, unless the node crashes first.
 func (n *Node) After(d time.Duration, f func()) {
 	life := n.life
 	n.Sim.After(d, func() {
@@ -43,7 +42,7 @@ func (n *Node) After(d time.Duration, f func()) {
 	})
 }
 
-// Every calls f about every d of this life; no two nodes' clocks are quite alike.
+// Every calls f about every d, with clock drift, until the node crashes.
 func (n *Node) Every(d time.Duration, f func()) {
 	d = n.Sim.Between(d*9/10, d*11/10)
 	var again func()
@@ -54,10 +53,10 @@ func (n *Node) Every(d time.Duration, f func()) {
 	n.After(n.Sim.Between(0, d), again)
 }
 
-// OnCrash calls f when this life ends, before anything of the next.
+// OnCrash registers f to run at the next crash, before the restart.
 func (n *Node) OnCrash(f func()) { n.onCrash = append(n.onCrash, f) }
 
-// Crash ends the node's life: timers, procs and messages to it are gone.
+// Crash stops the node and discards its timers, procs and incoming messages.
 func (n *Node) Crash() {
 	if !n.up {
 		return
@@ -90,9 +89,8 @@ func (n *Node) boot() {
 // link is a direction between two nodes.
 type link struct{ from, to int32 }
 
-// Send delivers a message from one node to another, by calling deliver there: late,
-// never, or twice, and out of order with others. A node reaches itself soon and
-// surely.
+// Send calls deliver on the destination node. The message may be delayed, dropped,
+// duplicated or reordered, except that a node reaches itself promptly and reliably.
 func (s *Sim) Send(from, to *Node, deliver func()) {
 	if from == to {
 		from.After(s.Between(0, time.Millisecond), deliver)
@@ -114,7 +112,7 @@ func (s *Sim) Send(from, to *Node, deliver func()) {
 	}
 }
 
-// scheduleFault makes the next crash, restart, split or heal of the safety phase.
+// scheduleFault schedules the safety phase's next crash, restart, partition or heal.
 func (s *Sim) scheduleFault() {
 	s.After(s.Between(0, 2*s.opts.FaultEvery), func() {
 		if s.phase != Safety {

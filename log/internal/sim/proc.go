@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Proc is a core that runs on a node, for one life of it. Its duties are gated by
-// the same core.Runner as in production; its Host is called as a core.Driver would.
+// Proc is a core running on a node until the node crashes. As in production, a core.Runner
+// gates its duties and a core.Host executes them.
 type Proc struct {
 	node   *Node
 	runner *core.Runner
@@ -15,7 +15,7 @@ type Proc struct {
 	calls  map[uint64]func(any, error)
 	nextID uint64
 	ended  bool
-	wakeAt time.Duration // of the Tick that is scheduled, 0 if none is
+	wakeAt time.Duration // time of the scheduled Tick, or 0
 }
 
 // Run starts a core on the node. It gets a Tick first.
@@ -27,20 +27,19 @@ func (n *Node) Run(c core.Core, h core.Host) *Proc {
 	return p
 }
 
-// Input gives the core an input, soon and in order with others.
+// Input queues an input for the core, in order.
 func (p *Proc) Input(in core.Input) {
 	p.node.After(0, func() { p.step(in) })
 }
 
-// Call gives the core a request. done is called with its Reply or its failure, or
-// never, if the node crashes first.
+// Call submits a request. done gets the Reply or error, unless the node crashes first.
 func (p *Proc) Call(request func(id uint64) core.Input, done func(response any, err error)) {
 	p.nextID++
 	p.calls[p.nextID] = done
 	p.Input(request(p.nextID))
 }
 
-// Close ends the core: its Host is not called any more.
+// Close stops the core and all calls to its Host.
 func (p *Proc) Close() { p.ended = true }
 
 func (p *Proc) step(in core.Input) {
@@ -61,7 +60,7 @@ func (p *Proc) step(in core.Input) {
 	p.schedule(p.runner.WakeAt())
 }
 
-// schedule makes sure of a Tick at the time that the core wants.
+// schedule ensures a Tick no later than at.
 func (p *Proc) schedule(at time.Duration) {
 	if at == 0 || p.wakeAt != 0 && p.wakeAt <= at {
 		return

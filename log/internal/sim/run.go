@@ -9,8 +9,8 @@ import (
 
 var oneSeed = flag.Uint64("seed", 0, "run the simulation of this seed only")
 
-// Run plays a world once for each seed from 1 to seeds, or for the one that the
-// flag -seed names. A failure names the seed, and what happened last.
+// Run plays a scenario for each seed from 1 to seeds, or only for the -seed flag. A
+// failure prints the seed and the end of the trace.
 func Run(t *testing.T, seeds int, o Options, world func(*Sim)) {
 	t.Helper()
 	first, last := uint64(1), uint64(seeds)
@@ -34,7 +34,7 @@ func Repeatable(t *testing.T, seed uint64, o Options, world func(*Sim)) {
 		t.Fatal(errA, errB)
 	}
 	if a.Trace() != b.Trace() {
-		t.Fatalf("seed %d gave two histories: something draws chance or time from elsewhere, or walks a map", seed)
+		t.Fatalf("seed %d gave two histories: something uses outside randomness, real time or map order", seed)
 	}
 }
 

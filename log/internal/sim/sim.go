@@ -1,6 +1,6 @@
-// Package sim is the simulator: the other driver of the log's pure cores. One seed
-// is one exact history of nodes that crash and start again, disks that lose what
-// was not synced, and a network that drops, repeats, delays and splits.
+// Package sim runs the log's pure cores in a deterministic simulation. A seed fixes one
+// history of nodes that crash and restart, disks that lose unsynced writes, and a network
+// that drops, duplicates, delays and partitions.
 //
 //	sim.Run(t, 200, func(s *sim.Sim) {
 //		node := s.Node(1, func(n *sim.Node) { // called at every start of the node
@@ -11,12 +11,11 @@
 //		s.Goal("everything is read", func() bool { ... })             // once faults end
 //	})
 //
-// Every run has two phases. In the safety phase everything that can fail does, and
-// only the checks must hold. Then all is healed, and in the liveness phase every
-// goal must come true: a system that stands still is safe too.
+// A run has two phases. The safety phase injects faults, and only the checks must hold.
+// The liveness phase heals all faults and requires every goal to be met, since a stalled
+// system is also safe.
 //
-// Nothing here runs in parallel and nothing waits: time is a number, and an event
-// that takes an hour costs what its code costs.
+// The simulation is single-threaded and its time is virtual, so waiting costs nothing.
 package sim
 
 import (
@@ -27,7 +26,7 @@ import (
 	"time"
 )
 
-// Phase is what the run is about.
+// Phase is a stage of a run.
 type Phase int
 
 // The phases of a run.
@@ -36,12 +35,11 @@ const (
 	Liveness
 )
 
-// Options are the shape of a run. Zero fields have the defaults given.
+// Options configures a run. Zero fields take the defaults shown.
 type Options struct {
-	// Safety and Liveness are how long the phases last; 20 s and 20 s.
+	// Safety and Liveness are the phase durations; 15 s and 10 s.
 	Safety, Liveness time.Duration
-	// Drop and Duplicate are the chances of a message; 0.05 and 0.05. Negative is
-	// never.
+	// Drop and Duplicate are per-message probabilities; 0.05 each. Negative means never.
 	Drop, Duplicate float64
 	// MaxDelay is the longest that a message takes; 50 ms.
 	MaxDelay time.Duration
@@ -65,10 +63,9 @@ func setDefault[T comparable](v *T, value T) {
 	}
 }
 
-// Sim is one run. It is used by one goroutine, from the world's functions that it
-// calls.
+// Sim is one simulation run. It is not safe for concurrent use.
 type Sim struct {
-	// Rand is the only source of chance. Worlds may draw from it.
+	// Rand is the only source of randomness. Scenarios may use it.
 	Rand *rand.Rand
 
 	opts   Options
@@ -101,18 +98,17 @@ func New(seed uint64, o Options) *Sim {
 	return &Sim{Rand: rand.New(rand.NewPCG(seed, 0x6d696c6c72616365)), opts: o, cut: map[link]bool{}}
 }
 
-// Now is the time of the simulation.
+// Now returns the simulated time.
 func (s *Sim) Now() time.Duration { return s.now }
 
-// Left is how long the run still lasts. Clients that stop some time before the end
-// let the goals look at a world that has come to rest.
+// Left returns the time until the run ends. Clients can stop early so that the goals see a
+// quiescent system.
 func (s *Sim) Left() time.Duration { return s.opts.Safety + s.opts.Liveness - s.now }
 
-// Phase is what the run is about now.
+// Phase returns the current phase.
 func (s *Sim) Phase() Phase { return s.phase }
 
-// After calls f when d has passed. Events of equal time happen in the order in
-// which they were made.
+// After calls f after d. Simultaneous events run in the order they were scheduled.
 func (s *Sim) After(d time.Duration, f func()) {
 	s.seq++
 	heap.Push(&s.queue, event{s.now + d, s.seq, f})
@@ -126,14 +122,13 @@ func (s *Sim) Between(lo, hi time.Duration) time.Duration {
 // Chance draws true with probability p.
 func (s *Sim) Chance(p float64) bool { return s.Rand.Float64() < p }
 
-// Check names an invariant: ok is called after every event and gives nil as long as
-// it holds. It should cost little.
+// Check registers an invariant. ok runs after every event, so it should be cheap.
 func (s *Sim) Check(name string, ok func() error) { s.checks = append(s.checks, check{name, ok}) }
 
-// Goal names something that must have become true at the end of the liveness phase.
+// Goal registers a condition that must hold at the end of the liveness phase.
 func (s *Sim) Goal(name string, met func() bool) { s.goals = append(s.goals, goal{name, met}) }
 
-// Fail ends the run: an invariant that the world itself watches is broken.
+// Fail ends the run with an error, for invariants that the scenario checks itself.
 func (s *Sim) Fail(format string, args ...any) {
 	if s.failed == nil {
 		s.failed = fmt.Errorf(format, args...)
@@ -143,8 +138,8 @@ func (s *Sim) Fail(format string, args ...any) {
 // keptLines is how much of a trace a failure shows.
 const keptLines = 60
 
-// Logf adds a line to the trace. The traces of two runs of one seed are equal; that
-// of a failed run ends with what happened last.
+// Logf adds a line to the trace. Runs of the same seed have equal traces, and a failed run
+// prints its last lines.
 func (s *Sim) Logf(format string, args ...any) {
 	line := fmt.Sprintf("%12s  ", s.now) + fmt.Sprintf(format, args...)
 	h := fnv.New64a()
@@ -156,10 +151,10 @@ func (s *Sim) Logf(format string, args ...any) {
 	s.lines = append(s.lines, line)
 }
 
-// Trace is a fingerprint of all lines so far.
+// Trace returns a hash of all lines so far.
 func (s *Sim) Trace() uint64 { return s.trace }
 
-// Play runs both phases and returns what went wrong.
+// Play runs both phases and returns the first failure.
 func (s *Sim) Play() error {
 	for _, n := range s.nodes {
 		n.boot()
@@ -198,7 +193,7 @@ func (s *Sim) playUntil(end time.Duration) error {
 	return nil
 }
 
-// event is something that happens at a time.
+// event is a scheduled callback.
 type event struct {
 	at  time.Duration
 	seq uint64

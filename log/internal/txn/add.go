@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Add is the input that puts partitions into a transaction, or asks whether they are
-// in it. AddPartitionsToTxn, AddOffsetsToTxn, Produce from version 12 and
-// TxnOffsetCommit from version 5 come as Adds. The core replies with an AddResult.
+// Add is the input that adds partitions to a transaction or verifies them. It serves
+// AddPartitionsToTxn, AddOffsetsToTxn, Produce v12+ and TxnOffsetCommit v5+. The core
+// replies with an AddResult.
 type Add struct {
 	ID              uint64
 	TransactionalID string
@@ -27,9 +27,9 @@ type Add struct {
 // AddResult is one error code per partition of an Add, in order.
 type AddResult []int16
 
-// Began is installed when partitions have joined a transaction and that is
-// committed. Ended is installed when the transaction is being decided; it may come
-// before the Began of a late add, and comes again when the decision is committed.
+// Began is installed once an add is committed. Ended is installed when the transaction is
+// prepared, and again when that is committed, because the first Ended can overtake the
+// Began of a late add.
 type (
 	Began struct {
 		TransactionalID string
@@ -61,10 +61,9 @@ func (c *Core) add(in Add) {
 	}
 }
 
-// mayAdd says why a producer may not touch the transactional id. While a transaction
-// is being decided, the producer of the next one is expected, who may have another id
-// already: to take it for a stranger is how a producer fenced itself when its epochs
-// ran out (KAFKA-18660).
+// mayAdd checks the producer's ID and epoch. While a transaction is prepared, it expects
+// those of the next transaction. The ID may already have rotated; rejecting it would fence
+// a producer whose epochs ran out (KAFKA-18660).
 func mayAdd(t *transaction, in Add) error {
 	if in.TransactionalID == "" {
 		return kerr.InvalidRequest

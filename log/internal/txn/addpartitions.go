@@ -7,9 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AddPartitionsToTxn, versions 0-5. 2: PRODUCER_FENCED is an error of its own. 4:
-// several transactions in one request, with the option to verify only; brokers send
-// it on behalf of producers (KIP-890). 5: TRANSACTION_ABORTABLE.
+// AddPartitionsToTxn, versions 0-5. 2: PRODUCER_FENCED. 4: batched transactions and
+// verify-only, sent by brokers for producers (KIP-890). 5: TRANSACTION_ABORTABLE.
 
 func (c *Coordinator) addPartitions(ctx context.Context, req *kmsg.AddPartitionsToTxnRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
@@ -63,7 +62,7 @@ func (c *Coordinator) addTransaction(ctx context.Context, txn kmsg.AddPartitions
 	return out, nil
 }
 
-// addKnown adds partitions that all exist, or none.
+// addKnown adds the partitions only if all of them exist.
 func (c *Coordinator) addKnown(ctx context.Context, add Add) (AddResult, error) {
 	if codes := c.unknown(add.Partitions); codes != nil {
 		return codes, nil
@@ -79,7 +78,7 @@ func (c *Coordinator) addKnown(ctx context.Context, add Add) (AddResult, error) 
 	return codes, err
 }
 
-// unknown gives the codes of an add with partitions that do not exist, else nil.
+// unknown returns the error codes for an add with unknown partitions, or nil.
 func (c *Coordinator) unknown(partitions []TopicPartition) AddResult {
 	if c.opts.Topics == nil {
 		return nil

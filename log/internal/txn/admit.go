@@ -21,12 +21,11 @@ type Write struct {
 	Version int16
 }
 
-// Admit must be asked before each transactional append. In version 2 it adds the
-// partition to the transaction and returns when that is durable, at once if the
-// partition is already in it. In version 1 it refuses a partition that the client
-// has not added (TRANSACTION_ABORTABLE). The caller appends, then calls release,
-// without waiting for the append to be durable; until then no marker of version 1 is
-// written to the partition. The error is a *kerr.Error, or ctx's.
+// Admit must be called before each transactional append. In version 2 it adds the
+// partition to the transaction, if needed, and waits until that is durable. In version 1
+// it rejects a partition that the client has not added (TRANSACTION_ABORTABLE). The caller
+// appends and then calls release, without waiting for durability; version 1 markers for
+// the partition wait until then. The error is a *kerr.Error or ctx's error.
 func (c *Coordinator) Admit(ctx context.Context, w Write) (release func(), err error) {
 	release = func() {}
 	p := TopicPartition{w.Topic, w.Partition}
@@ -50,7 +49,7 @@ func (c *Coordinator) Admit(ctx context.Context, w Write) (release func(), err e
 	return release, nil
 }
 
-// add gives partitions to the transaction's core.
+// add sends an Add to the transaction's core.
 func (c *Coordinator) add(ctx context.Context, in Add) (AddResult, error) {
 	r, err := c.host.Call(ctx, c.Partition(in.TransactionalID), func(id uint64) core.Input {
 		in.ID = id

@@ -2,12 +2,11 @@ package txn
 
 import "context"
 
-// allocator hands out the producer ids of this node. The metadata gives them in
-// blocks, since each costs a round of the quorum; what is left of a block when the
-// process ends is never used.
+// allocator hands out this node's producer IDs. It reserves them in blocks, because each
+// reservation costs a quorum round trip. A restart discards the rest of the block.
 type allocator struct {
 	fetch func(ctx context.Context) (first int64, n int64, err error)
-	// turn holds one value: who has taken it owns the fields below.
+	// turn is a cancellable lock on the fields below.
 	turn      chan struct{}
 	next, end int64
 }
@@ -18,7 +17,7 @@ func newAllocator(fetch func(context.Context) (int64, int64, error)) *allocator 
 	return a
 }
 
-// take gives up to n consecutive ids, at least one.
+// take returns between one and n consecutive IDs.
 func (a *allocator) take(ctx context.Context, n int64) (first, got int64, err error) {
 	select {
 	case <-a.turn:

@@ -2,30 +2,27 @@ package txn
 
 import "time"
 
-// Config is how transactions behave. The zero value means the defaults, which are
-// Kafka's unless it says otherwise.
+// Config configures transactions. Zero fields take Kafka's defaults, except where noted.
 type Config struct {
 	// MaxTimeout bounds the transaction timeout a producer may ask for
 	// (transaction.max.timeout.ms); 0 means 15 min.
 	MaxTimeout time.Duration
-	// Expiry is how long an idle transactional id is remembered
+	// Expiry is how long an idle transactional ID is remembered
 	// (transactional.id.expiration.ms); 0 means 7 days.
 	Expiry time.Duration
-	// Park is how long a request waits for a transaction of the same id to end before
-	// it is answered CONCURRENT_TRANSACTIONS; 0 means 2 s, negative not at all. Kafka
-	// does not wait. But a producer's next transaction usually begins while the markers
-	// of its last one are being written, and a client that is refused sleeps for longer
-	// than they take.
+	// Park is how long a request waits for the previous transaction to complete before it
+	// fails with CONCURRENT_TRANSACTIONS; 0 means 2 s, negative disables waiting. Kafka does
+	// not wait, but the next transaction usually starts while markers are being written, and
+	// a client's backoff takes longer than they do.
 	Park time.Duration
-	// RetryMin and RetryMax bound the pause before a marker that could not be written
-	// is tried again; 0 means 20 ms and 1 s.
+	// RetryMin and RetryMax bound the backoff between marker retries; 0 means 20 ms and 1 s.
 	RetryMin, RetryMax time.Duration
 }
 
 // maxParked bounds the requests that wait for one transaction.
 const maxParked = 64
 
-// WithDefaults is c with the defaults in the place of zeros.
+// WithDefaults returns c with zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	c.setDefaults()
 	return c

@@ -1,9 +1,9 @@
-// Package txn is the transaction coordinator (KIP-98, KIP-360, KIP-890): which
-// transactional id has which producer id and epoch, which partitions are in its
-// transaction, and how it ended.
+// Package txn implements the transaction coordinator (KIP-98, KIP-360, KIP-890). For each
+// transactional ID it tracks the producer ID and epoch, the transaction's partitions and
+// its outcome.
 //
-// Core decides, on the partitions of __transaction_state that this node leads;
-// Coordinator is the host around the cores that the broker calls:
+// Core is the state machine of one __transaction_state partition. The broker calls
+// Coordinator, which hosts the cores of the partitions that this node leads:
 //
 //	resp, err := c.Handle(ctx, meta, req)  // InitProducerId, EndTxn, ...
 //	release, err := c.Admit(ctx, write)    // before each transactional append
@@ -24,29 +24,27 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Options say what a Coordinator stands on.
+// Options configures a Coordinator.
 type Options struct {
-	// Partitions is the number of partitions of __transaction_state, for ever.
+	// Partitions is the fixed partition count of __transaction_state.
 	Partitions int32
-	// OffsetsPartitions is the number of partitions of __consumer_offsets, for ever.
+	// OffsetsPartitions is the fixed partition count of __consumer_offsets.
 	OffsetsPartitions int32
 	// Driver runs the cores.
 	Driver *core.Driver
-	// ProducerIDs allocates a block of producer ids: those from first on, n of them,
-	// belong to this node alone.
+	// ProducerIDs reserves n producer IDs, starting at first, for this node.
 	ProducerIDs func(ctx context.Context) (first int64, n int64, err error)
-	// Markers writes the ends of transactions.
+	// Markers writes transaction markers.
 	Markers coord.MarkerWriter
-	// Topics gives the present metadata, to refuse partitions that do not exist; nil
-	// takes every partition.
+	// Topics returns current metadata to check partitions against; nil accepts all.
 	Topics func() coord.Topics
-	// Config is how transactions behave; its zero value is good.
+	// Config holds timeouts and limits; the zero value uses the defaults.
 	Config Config
 	Logger *slog.Logger
 }
 
-// Coordinator serves the transactional ids whose partitions of __transaction_state
-// this node leads. It may be used concurrently.
+// Coordinator serves the transactional IDs whose partitions of __transaction_state
+// this node leads. It is safe for concurrent use.
 type Coordinator struct {
 	opts    Options
 	host    *coord.Host
@@ -55,7 +53,7 @@ type Coordinator struct {
 	guards  *guards
 	writer  *writer
 
-	ctx    context.Context // ends at Close
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
@@ -79,39 +77,35 @@ func NewCoordinator(o Options) *Coordinator {
 	return c
 }
 
-// Config is how transactions behave, with the defaults filled in.
+// Config returns the configuration with defaults applied.
 func (c *Coordinator) Config() Config { return c.opts.Config }
 
-// Elected says that this node leads a partition now, in leader epoch epoch. The
-// partition is replayed in the background; requests wait a second for that and are
-// then answered COORDINATOR_LOAD_IN_PROGRESS. Prepared transactions are then
-// completed.
+// Elected makes this node the partition's coordinator in the given leader epoch. It
+// replays the partition in the background, then completes prepared transactions. Meanwhile
+// requests wait up to a second, then fail with COORDINATOR_LOAD_IN_PROGRESS.
 func (c *Coordinator) Elected(partition int32, epoch int32, log coord.Log) {
 	c.host.Elected(partition, epoch, log)
 }
 
-// Resigned says that this node leads a partition no more. It returns when nothing is
-// appended to its log any more.
+// Resigned unloads a partition. Nothing is appended to its log after Resigned returns.
 func (c *Coordinator) Resigned(partition int32) { c.host.Resigned(partition) }
 
-// Partition is the partition of __transaction_state that a transactional id belongs
-// to; its leader is the id's coordinator.
+// Partition returns the __transaction_state partition whose leader coordinates the ID.
 func (c *Coordinator) Partition(transactionalID string) int32 {
 	return coord.PartitionFor(transactionalID, c.opts.Partitions)
 }
 
-// Close stops every core and returns when no marker is being written any more. It may
-// be called twice.
+// Close stops every core and waits for marker writes to end. It is idempotent.
 func (c *Coordinator) Close() {
 	c.host.Close() // 1. no new sends
-	c.cancel()     // 2. end those under way
+	c.cancel()     // 2. cancel those in flight
 	c.wg.Wait()
 }
 
-// idsPerCore is how many producer ids a core gets at a time.
+// idsPerCore is how many producer IDs a core gets at a time.
 const idsPerCore = 10
 
-// send carries out a core's Send; on the driver's goroutine.
+// send executes a core's Send. It runs on the driver's goroutine.
 func (c *Coordinator) send(_ int32, s core.Send, answer func(core.Input)) {
 	switch m := s.Message.(type) {
 	case Markers:
@@ -120,7 +114,7 @@ func (c *Coordinator) send(_ int32, s core.Send, answer func(core.Input)) {
 		c.wg.Go(func() {
 			first, n, err := c.ids.take(c.ctx, idsPerCore)
 			if err != nil {
-				c.opts.Logger.Warn("no producer ids", "error", err)
+				c.opts.Logger.Warn("cannot allocate producer IDs", "error", err)
 			}
 			answer(ProducerIDs{First: first, N: n, Err: err})
 		})
@@ -136,7 +130,7 @@ func (c *Coordinator) install(partition int32, i core.Install) {
 	}
 }
 
-// Abort aborts the ongoing transaction of a transactional id whose producer is gone or
+// Abort aborts the ongoing transaction of a transactional ID whose producer is gone or
 // stuck, and fences that producer. It returns when the abort is decided; the error is
 // a *kerr.Error, or ctx's.
 func (c *Coordinator) Abort(ctx context.Context, transactionalID string) error {
@@ -153,7 +147,7 @@ func (c *Coordinator) Abort(ctx context.Context, transactionalID string) error {
 	return err
 }
 
-// call gives a request to the core of a transactional id.
+// call sends a request to a partition's core and waits for the response.
 func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
 	req, err := coord.Own(req)
 	if err != nil {

@@ -12,28 +12,25 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Core is the transactional ids of one partition of __transaction_state.
+// Core is the state machine of one __transaction_state partition.
 //
-// The tempting coordinator ends a transaction by writing its markers and then noting
-// that it did. A crash between two markers then leaves half a transaction, and the
-// next coordinator cannot know which half. So the decision is a record of its own,
-// written before the first marker, and whoever reads it goes on from there:
+// If a coordinator wrote the markers first and recorded the outcome afterwards, a crash
+// between two markers would leave half a transaction with an unknown outcome. So the
+// decision is its own record, written first, and replay resumes from it:
 //
-//  1. A transaction is decided by exactly one record, PrepareCommit or PrepareAbort.
-//     No marker is sent before that record is committed, and the client is answered
-//     then and not earlier.
-//  2. A decided transaction is never undecided. Its markers are sent until every
-//     partition has its one (or is gone), by this core or the one that replays it.
-//  3. CompleteCommit and CompleteAbort are written when no marker is missing. Until
-//     then nothing of the next transaction is accepted.
-//  4. A partition belongs to a transaction before the first of its data is appended:
-//     an add is answered when its record is committed.
-//  5. Whenever the coordinator itself ends a transaction (a timeout, a new producer
-//     with the same id), the epoch rises in that same record, so the old producer can
-//     neither write nor commit. At the last epoch the producer id changes instead.
-//  6. As in package group, a change is made at once and appended in the same step, and
-//     replies wait for it; a failed append throws the core away. There is no state that
-//     is intended and not written, and no pending transition to lose.
+//  1. Exactly one record, PrepareCommit or PrepareAbort, decides a transaction. The
+//     markers and the client's response wait until it is committed.
+//  2. A decision is final. This core or its successor resends markers until every
+//     partition has one or is deleted.
+//  3. CompleteCommit or CompleteAbort follows the last marker. The next transaction cannot
+//     start before that.
+//  4. A partition joins a transaction before its data is appended: the response to an add
+//     waits until the add is committed.
+//  5. When the coordinator itself aborts (a timeout, a new producer with the same ID), the
+//     same record bumps the epoch, so the old producer can neither write nor commit. At
+//     the last epoch the producer ID rotates instead.
+//  6. As in package group, a step applies a change and appends it, replies wait for the
+//     commit, and a failed append discards the core. No transition is ever pending.
 type Core struct {
 	cfg    Config
 	epoch  int32 // leader epoch of the partition, which markers carry
@@ -41,18 +38,18 @@ type Core struct {
 
 	txns   map[string]*transaction
 	timers coord.Timers[timerKey]
-	token  core.Token // newest of an append or a send
-	// appended is the newest append's. Only these are waited for: a send has no outcome.
+	token  core.Token // latest append or send
+	// appended is the latest append. Duties never wait for a send, which has no Done.
 	appended core.Token
 	ids      stock
 	begun    bool
 
-	// Of the running Step.
+	// Valid during a Step.
 	now time.Duration
 	out *core.Duties
 }
 
-// timerKey names a deadline of a transactional id, or of all of them.
+// timerKey identifies a timer of one transactional ID or of the whole core.
 type timerKey struct {
 	kind timerKind
 	id   string
@@ -61,17 +58,17 @@ type timerKey struct {
 type timerKind uint8
 
 const (
-	abortTimer  timerKind = iota // an ongoing transaction has taken too long
-	markerTimer                  // time to try missing markers again
-	parkTimer                    // the oldest parked request has waited long enough
-	expiryTimer                  // time to look for idle ids
+	abortTimer  timerKind = iota // transaction timeout
+	markerTimer                  // retry missing markers
+	parkTimer                    // the oldest parked request times out
+	expiryTimer                  // expire idle IDs
 )
 
-// expiryInterval is how often idle ids are looked for.
+// expiryInterval is the time between scans for idle IDs.
 const expiryInterval = time.Hour
 
-// NewCore returns a core without transactional ids. epoch is the leader epoch of its
-// partition, wall the time of day when now is 0. Replay may follow, then Step.
+// NewCore returns an empty core, ready for Replay and then Step. epoch is the partition's
+// leader epoch; wall is the wall-clock time at now = 0.
 func NewCore(cfg Config, epoch int32, wall time.Time) *Core {
 	cfg.setDefaults()
 	return &Core{cfg: cfg, epoch: epoch, wallMs: wall.UnixMilli(), txns: map[string]*transaction{}}
@@ -142,10 +139,10 @@ func (c *Core) expire(key timerKey) {
 	}
 }
 
-// wall is the present time of day in milliseconds, for records.
+// wall returns the current Unix time in milliseconds, for records.
 func (c *Core) wall() int64 { return c.wallMs + c.now.Milliseconds() }
 
-// write appends the transaction as it is now.
+// write appends the transaction's current state.
 func (c *Core) write(t *transaction) {
 	t.updateMs = c.wall()
 	c.appendRecords(coord.KV{Key: recordKey(t.id), Value: recordValue(t)})
@@ -159,8 +156,7 @@ func (c *Core) appendRecords(records ...coord.KV) {
 	c.out.Add(core.Append{Token: c.token, Batch: b.Encode()})
 }
 
-// reply answers once everything that was appended for t is committed, or at once
-// without a transaction.
+// reply responds once t's appends are committed, or immediately if t is nil.
 func (c *Core) reply(t *transaction, id uint64, resp any) {
 	var after core.Token
 	if t != nil {
@@ -169,7 +165,7 @@ func (c *Core) reply(t *transaction, id uint64, resp any) {
 	c.out.AddAfter(after, core.Reply{ID: id, Response: resp})
 }
 
-// sortedIDs are all transactional ids, in order.
+// sortedIDs returns all transactional IDs in order.
 func (c *Core) sortedIDs() []string {
 	ids := make([]string, 0, len(c.txns))
 	for id := range c.txns {
@@ -179,7 +175,7 @@ func (c *Core) sortedIDs() []string {
 	return ids
 }
 
-// code is the error code of a Kafka error, 0 for nil.
+// code returns the code of a Kafka error, or 0 for nil.
 func code(err error) int16 {
 	if err == nil {
 		return 0

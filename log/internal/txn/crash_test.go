@@ -112,7 +112,7 @@ func (c *crashing) duty() error {
 	return nil
 }
 
-// work carries out what the core wants, one duty at a time, until the request has its
+// work executes what the core wants, one duty at a time, until the request has its
 // answer or nothing is left to do.
 func (c *crashing) work(id uint64) (any, error) {
 	for {
@@ -187,7 +187,7 @@ func (c *crashing) ask(t *testing.T, send func(id uint64), code func(any) int16)
 			continue
 		case err != nil:
 			t.Fatalf("crash before duty %d, again %d later: %v", c.first, c.after, err)
-		case resp == nil: // parked behind what is under way
+		case resp == nil: // parked behind what is in flight
 			c.bench.Advance(3 * time.Second)
 			continue
 		}
@@ -202,7 +202,7 @@ func (c *crashing) ask(t *testing.T, send func(id uint64), code func(any) int16)
 			}
 		}
 	}
-	t.Fatalf("crash before duty %d, again %d later: no answer for ever", c.first, c.after)
+	t.Fatalf("crash before duty %d, again %d later: no answer forever", c.first, c.after)
 	return nil
 }
 

@@ -50,12 +50,11 @@ func (c *Core) describeOne(id string) kmsg.DescribeTransactionsResponseTransacti
 	return d
 }
 
-// maxPattern bounds the pattern of a ListTransactions in bytes. Each may become a
-// thousand instructions of forty bytes.
+// maxPattern limits a ListTransactions pattern, in bytes. One byte can compile to a
+// thousand 40-byte instructions.
 const maxPattern = 512
 
-// ListTransactions, versions 0-2. 1: filter by how long a transaction runs. 2: by a
-// pattern of transactional ids.
+// ListTransactions, versions 0-2. 1: filter by duration. 2: by transactional ID pattern.
 
 func (c *Core) list(r coord.Request, req *kmsg.ListTransactionsRequest) {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
@@ -84,7 +83,7 @@ func (c *Core) list(r coord.Request, req *kmsg.ListTransactionsRequest) {
 	c.out.AddAfter(c.appended, core.Reply{ID: r.ID, Response: resp})
 }
 
-// compilePattern is what must match a whole transactional id; nil if there is none.
+// compilePattern compiles p to match whole IDs. It returns nil for an empty pattern.
 func compilePattern(p string) (*regexp.Regexp, error) {
 	switch {
 	case p == "":

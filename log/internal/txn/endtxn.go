@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// EndTxn, versions 0-5. 2: PRODUCER_FENCED is an error of its own. 5: transaction
-// version 2 (KIP-890): every end raises the epoch, and the answer says the producer
-// id and epoch to go on with.
+// EndTxn, versions 0-5. 2: PRODUCER_FENCED. 5: transaction version 2 (KIP-890), where
+// every EndTxn bumps the epoch and returns the next producer ID and epoch.
 
 func (c *Core) endTxn(r coord.Request, req *kmsg.EndTxnRequest) {
 	t := c.txns[req.TransactionalID]
@@ -55,8 +54,8 @@ func endVersion(req *kmsg.EndTxnRequest) int16 {
 	return 1
 }
 
-// verdict is what an EndTxn comes to: an error, a decision, the end of a transaction
-// that has nothing in it, or, if all are zero, success without a change.
+// verdict is the result of validating an EndTxn: fail, prepare, or end an empty
+// transaction. The zero value succeeds without a change.
 type verdict struct {
 	err    error
 	decide bool
@@ -65,9 +64,8 @@ type verdict struct {
 
 func refuse(err error) verdict { return verdict{err: err} }
 
-// judge1 judges a client of version 1, whose epoch stays the same from one
-// transaction to the next, so that a repetition cannot be told from the end of an
-// empty transaction. Both succeed.
+// judge1 validates a version 1 EndTxn. The epoch stays the same across transactions, so a
+// retry looks like the end of an empty transaction. Both succeed.
 func (t *transaction) judge1(req *kmsg.EndTxnRequest) verdict {
 	if req.ProducerID != t.pid {
 		return refuse(kerr.InvalidProducerIDMapping)
@@ -92,8 +90,8 @@ func (t *transaction) judge1(req *kmsg.EndTxnRequest) verdict {
 	return refuse(kerr.InvalidTxnState)
 }
 
-// judge2 judges a client of version 2. The epoch says which transaction it means: the
-// current epoch the present one, the epoch before it the last, asked about again.
+// judge2 validates a version 2 EndTxn. The current epoch refers to the current
+// transaction; the previous epoch marks a retry.
 func (t *transaction) judge2(req *kmsg.EndTxnRequest) verdict {
 	pid, epoch := t.pid, t.epoch
 	if t.state.deciding() {
@@ -103,7 +101,7 @@ func (t *transaction) judge2(req *kmsg.EndTxnRequest) verdict {
 	again := t.repeats(req)
 	switch {
 	case current && t.state.deciding():
-		// The next transaction ends before the last is complete: it is empty. Later.
+		// An empty transaction ends before the previous one is complete.
 		return refuse(kerr.ConcurrentTransactions)
 	case current && t.state == Ongoing:
 		return verdict{decide: true}
@@ -119,8 +117,8 @@ func (t *transaction) judge2(req *kmsg.EndTxnRequest) verdict {
 	return refuse(kerr.InvalidProducerIDMapping)
 }
 
-// repeats reports whether the request is about the transaction that was decided last,
-// by the client or by the coordinator.
+// repeats reports whether req refers to the last transaction that the client or the
+// coordinator ended.
 func (t *transaction) repeats(req *kmsg.EndTxnRequest) bool {
 	if t.state == Ongoing || t.state == Empty {
 		return false
@@ -129,10 +127,9 @@ func (t *transaction) repeats(req *kmsg.EndTxnRequest) bool {
 	return rotated || req.ProducerID == t.pid && int32(req.ProducerEpoch)+1 == int32(t.epoch)
 }
 
-// judgeAgain answers a repetition: with same if the outcome is the one asked for. A
-// commit that finds an abort was overtaken by the coordinator (a timeout, a new
-// producer): that is what PRODUCER_FENCED says, and what a client can recover from
-// (KAFKA-20785).
+// judgeAgain returns same if the retry asks for the recorded outcome. A commit that finds
+// an abort lost to the coordinator (a timeout, a new producer) and gets PRODUCER_FENCED,
+// from which a client can recover (KAFKA-20785).
 func (t *transaction) judgeAgain(req *kmsg.EndTxnRequest, same verdict) verdict {
 	committed := t.state == PrepareCommit || t.state == CompleteCommit
 	switch {
@@ -144,9 +141,9 @@ func (t *transaction) judgeAgain(req *kmsg.EndTxnRequest, same verdict) verdict 
 	return refuse(kerr.InvalidTxnState)
 }
 
-// decide fixes the outcome of the ongoing transaction and has the markers written. In
-// version 2 the epoch rises; it reports false if that takes a producer id that is not
-// there yet, and has then changed nothing.
+// decide records the outcome of the ongoing transaction and sends the markers. Version 2
+// also bumps the epoch. If that needs a producer ID and none is available, prepare changes
+// nothing and returns false.
 func (c *Core) decide(t *transaction, commit bool, version int16) bool {
 	if !c.raise(t, version) {
 		return false
@@ -165,10 +162,9 @@ func (c *Core) decide(t *transaction, commit bool, version int16) bool {
 	return true
 }
 
-// raise goes to the next epoch in version 2. At the last one a new producer id is
-// taken for the time after the transaction, also when it is the coordinator that ends
-// it (KAFKA-20090), and only once (KAFKA-19367). Should the very last epoch be in use
-// nevertheless, it stays, so that the transaction can end.
+// raise increments the epoch in version 2. When the epochs are exhausted it reserves the
+// next producer ID, exactly once (KAFKA-19367) and for coordinator aborts too
+// (KAFKA-20090). An epoch already at the maximum stays, so the transaction can end.
 func (c *Core) raise(t *transaction, version int16) bool {
 	if version < 2 {
 		return true
@@ -187,8 +183,8 @@ func (c *Core) raise(t *transaction, version int16) bool {
 	return true
 }
 
-// endEmpty ends a transaction that no partition has joined: the epoch rises, there is
-// nothing to mark (KAFKA-18401). It reports false as decide does.
+// endEmpty ends a transaction without partitions: it bumps the epoch and writes no markers
+// (KAFKA-18401). Its result is that of prepare.
 func (c *Core) endEmpty(t *transaction, commit bool) bool {
 	if !c.raise(t, 2) {
 		return false
@@ -203,7 +199,7 @@ func (c *Core) endEmpty(t *transaction, commit bool) bool {
 	return true
 }
 
-// rotate goes over to the next producer id, if one was taken.
+// rotate switches to the next producer ID, if one is reserved.
 func (c *Core) rotate(t *transaction) {
 	if t.nextPid == none {
 		return
@@ -213,15 +209,15 @@ func (c *Core) rotate(t *transaction) {
 	t.epoch = 0
 }
 
-// timedOut aborts a transaction that has taken longer than its producer allowed.
+// timedOut aborts a transaction that exceeded its timeout.
 func (c *Core) timedOut(t *transaction) {
 	if t.state == Ongoing && !c.decide(t, false, 2) {
-		c.timers.Set(timerKey{abortTimer, t.id}, c.now+time.Second) // no producer id yet
+		c.timers.Set(timerKey{abortTimer, t.id}, c.now+time.Second) // no producer ID yet
 	}
 }
 
-// Abort is the input that aborts an ongoing transaction in an operator's name. The
-// core replies with an error: nil once the abort is decided.
+// Abort is the input by which an operator aborts an ongoing transaction. The core replies
+// with an error, or with nil once PrepareAbort is committed.
 type Abort struct {
 	ID              uint64
 	TransactionalID string

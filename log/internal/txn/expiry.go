@@ -2,7 +2,7 @@ package txn
 
 import "github.com/millrace/millrace/log/internal/coord"
 
-// expireIdle forgets the transactional ids that nobody has used for Config.Expiry.
+// expireIdle deletes transactional IDs that have been idle for Config.Expiry.
 func (c *Core) expireIdle() {
 	c.timers.Set(timerKey{kind: expiryTimer}, c.now+expiryInterval)
 	var tombstones []coord.KV
@@ -24,6 +24,5 @@ func (c *Core) expireIdle() {
 	}
 }
 
-// maxTombstones bounds one append, so that many ids expiring at once do not make one
-// huge batch.
+// maxTombstones limits the size of a batch when many IDs expire at once.
 const maxTombstones = 1000

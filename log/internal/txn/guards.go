@@ -5,13 +5,12 @@ import (
 	"sync"
 )
 
-// guards keep the markers of version 1 behind the data that they end.
+// guards orders version 1 markers after the data of their transaction.
 //
-// In version 1 a transaction and its successor have the same epoch, so a batch that
-// was found to be in the transaction and is appended after the marker would open a
-// transaction that nobody ends. An append therefore enters before it asks, and a
-// marker waits until those that entered have left. Whoever enters later is told that
-// the transaction is over. Version 2 needs none of this: its markers raise the epoch.
+// In version 1, consecutive transactions share an epoch, so a batch verified before the
+// marker but appended after it would open a hanging transaction. An append therefore
+// enters the guard before verification, and a marker waits until the guard is free. Later
+// appends fail verification. Version 2 needs no guard: its markers bump the epoch.
 type guards struct {
 	mu   sync.Mutex
 	held map[guardKey]*guard
@@ -51,7 +50,7 @@ func (g *guards) leave(k guardKey) {
 	}
 }
 
-// wait returns when nobody who has entered is inside any more.
+// wait blocks until every append has left the guard.
 func (g *guards) wait(ctx context.Context, k guardKey) error {
 	g.mu.Lock()
 	h := g.held[k]

@@ -55,15 +55,14 @@ func (c *Coordinator) initProducerID(ctx context.Context, meta coord.Meta, req *
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	default:
-		c.opts.Logger.Warn("no producer ids", "error", err)
+		c.opts.Logger.Warn("cannot allocate producer IDs", "error", err)
 		resp.ProducerID, resp.ProducerEpoch = none, none
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 	}
 	return resp, nil
 }
 
-// failed puts an error of Host.Call into a response, or gives it back if nobody is
-// there to be told.
+// failed stores the Kafka code for a Host.Call error. It returns context errors.
 func failed(err error, code *int16) error {
 	k := coord.KafkaError(err)
 	if k == nil {
@@ -83,8 +82,7 @@ func (c *Coordinator) endTxn(ctx context.Context, meta coord.Meta, req *kmsg.End
 	return resp, failed(err, &resp.ErrorCode)
 }
 
-// AddOffsetsToTxn, versions 0-4: adds the partition of __consumer_offsets that holds a
-// group. 2: PRODUCER_FENCED is an error of its own.
+// AddOffsetsToTxn, versions 0-4: adds a group's offsets partition. 2: PRODUCER_FENCED.
 func (c *Coordinator) addOffsets(ctx context.Context, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	p := TopicPartition{topicname.ConsumerOffsets, coord.PartitionFor(req.Group, c.opts.OffsetsPartitions)}
@@ -101,7 +99,7 @@ func (c *Coordinator) addOffsets(ctx context.Context, req *kmsg.AddOffsetsToTxnR
 	return resp, nil
 }
 
-// describe asks every core for its own and keeps the order of the request.
+// describe queries each ID's core, in request order.
 func (c *Coordinator) describe(ctx context.Context, meta coord.Meta, req *kmsg.DescribeTransactionsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{}
@@ -123,8 +121,7 @@ func (c *Coordinator) describe(ctx context.Context, meta coord.Meta, req *kmsg.D
 	return resp, nil
 }
 
-// list asks every core. One that is still loading makes the whole answer an error,
-// since a list with a hole looks complete.
+// list queries every core. It fails if any is loading: a partial list would look complete.
 func (c *Coordinator) list(ctx context.Context, meta coord.Meta, req *kmsg.ListTransactionsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}

@@ -135,7 +135,7 @@ func (b *broker) expectWritten(want ...string) {
 	b.written = nil
 }
 
-// TestIdempotentProducers: without a transactional id, a producer gets an id from the
+// TestIdempotentProducers: without a transactional ID, a producer gets an id from the
 // node's block, whatever this node leads.
 func TestIdempotentProducers(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {

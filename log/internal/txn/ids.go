@@ -7,26 +7,25 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// WantProducerIDs is the message of a core.Send: get a few producer ids and bring a
-// ProducerIDs. There is never more than one of a core under way.
+// WantProducerIDs is a core.Send message: the host allocates IDs and returns ProducerIDs.
+// A core has at most one in flight.
 type WantProducerIDs struct{}
 
-// ProducerIDs is the input with N fresh producer ids from First on, or why there are
-// none.
+// ProducerIDs is the input that delivers N unused IDs starting at First, or an error.
 type ProducerIDs struct {
 	First, N int64
 	Err      error
 }
 
-// stock is the producer ids that a core has not given out yet, and who waits for one.
+// stock holds a core's unused producer IDs and the requests waiting for one.
 type stock struct {
 	next, end int64
 	asked     bool
 	waiting   []coord.Request
 }
 
-// takeID gives a fresh producer id. If there is none it asks for some; the caller
-// comes back then.
+// takeID returns an unused producer ID. If none is left, it requests more and returns
+// false; the caller retries later.
 func (c *Core) takeID() (int64, bool) {
 	if c.ids.next < c.ids.end {
 		c.ids.next++
@@ -40,7 +39,7 @@ func (c *Core) takeID() (int64, bool) {
 	return none, false
 }
 
-// awaitID keeps a request until there are producer ids.
+// awaitID queues a request until producer IDs arrive.
 func (c *Core) awaitID(r coord.Request) { c.ids.waiting = append(c.ids.waiting, r) }
 
 func (c *Core) producerIDs(in ProducerIDs) {

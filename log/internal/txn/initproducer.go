@@ -7,10 +7,10 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// InitProducerId, versions 0-5. 3: the producer says who it was, to go on after an
-// error without fencing itself (KIP-360). 4: PRODUCER_FENCED is an error of its own.
+// InitProducerId, versions 0-5. 3: the producer sends its ID and epoch, to recover from an
+// error without fencing itself (KIP-360). 4: PRODUCER_FENCED.
 //
-// Requests without a transactional id need no coordinator; Coordinator serves them.
+// Requests without a transactional ID need no core; Coordinator serves them directly.
 
 func (c *Core) initProducerID(r coord.Request, req *kmsg.InitProducerIDRequest) {
 	t, err := c.initTransaction(req)
@@ -26,7 +26,7 @@ func (c *Core) initProducerID(r coord.Request, req *kmsg.InitProducerIDRequest) 
 	case t.state.deciding():
 		c.park(t, parkedRequest{init: &r})
 	case t.state == Ongoing:
-		// A new incarnation. Abort what the old one left, then go on.
+		// A new producer instance: abort the old one's transaction, then retry.
 		if !c.decide(t, false, 2) {
 			c.awaitID(r)
 			return
@@ -37,8 +37,8 @@ func (c *Core) initProducerID(r coord.Request, req *kmsg.InitProducerIDRequest) 
 	}
 }
 
-// initTransaction checks the request and finds or makes its transactional id. It
-// gives neither if a producer id is needed first.
+// initTransaction validates the request and finds or creates its transaction. It returns
+// nil, nil if it must wait for a producer ID.
 func (c *Core) initTransaction(req *kmsg.InitProducerIDRequest) (*transaction, error) {
 	id := text(req.TransactionalID)
 	switch {
@@ -61,9 +61,8 @@ func (c *Core) initTransaction(req *kmsg.InitProducerIDRequest) (*transaction, e
 	return t, t.mayInit(req)
 }
 
-// mayInit fences a producer that says who it was and is not the current one. Kafka
-// lets any epoch of the producer id abort an ongoing transaction; only the current
-// one may here.
+// mayInit fences a producer that sends a stale ID or epoch. Kafka lets any epoch of the
+// producer ID abort an ongoing transaction; we allow only the current one.
 func (t *transaction) mayInit(req *kmsg.InitProducerIDRequest) error {
 	switch {
 	case req.ProducerID == none:
@@ -74,20 +73,20 @@ func (t *transaction) mayInit(req *kmsg.InitProducerIDRequest) error {
 		}
 		return nil
 	case req.ProducerID == t.prevPid && req.ProducerEpoch >= exhausted:
-		return nil // its id was rotated and it has not heard of it
+		return nil // the producer missed the rotation of its ID
 	}
 	return kerr.ProducerFenced
 }
 
-// renew gives the producer its id and a new epoch, or both new if epochs have run
-// out. A request that was answered before gets the same answer.
+// renew bumps the producer's epoch, or rotates its ID if the epochs are exhausted. A retry
+// gets the same response as the original request.
 func (c *Core) renew(t *transaction, r coord.Request, req *kmsg.InitProducerIDRequest) {
 	named := req.ProducerID != none
 	current := req.ProducerID == t.pid && req.ProducerEpoch == t.epoch
-	fresh := t.epoch == none // the id was made just now
+	fresh := t.epoch == none // the transactional ID was just created
 	switch {
 	case named && !fresh && !current && req.ProducerEpoch == t.lastEpoch:
-		// A repetition. Nobody came between: a producer without a name resets lastEpoch.
+		// A retry. A new producer in between would have reset lastEpoch.
 	case named && !fresh && !current:
 		c.replyError(t, r, kerr.ProducerFenced)
 		return

@@ -1,5 +1,4 @@
 package txn
 
-// Loading is how many of the partitions of __transaction_state that this node leads are
-// still being replayed, and how many it leads.
+// Loading returns how many partitions are being replayed and how many this node leads.
 func (c *Coordinator) Loading() (loading, led int) { return c.host.Loading() }

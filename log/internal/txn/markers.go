@@ -8,8 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Markers is the message of a core.Send: write these markers, then bring a
-// MarkersWritten.
+// Markers is a core.Send message: the host writes them and returns MarkersWritten.
 type Markers struct {
 	TransactionalID string
 	ProducerID      int64
@@ -22,8 +21,8 @@ type Markers struct {
 	Partitions []TopicPartition
 }
 
-// MarkersWritten is the input that says which of the markers of a Markers could not be
-// written. All others are committed, or their partition does not exist any more.
+// MarkersWritten is the input that lists the markers that could not be written. The rest
+// are committed, or their partition was deleted.
 type MarkersWritten struct {
 	TransactionalID string
 	ProducerID      int64
@@ -31,14 +30,14 @@ type MarkersWritten struct {
 	Missing         []TopicPartition
 }
 
-// sendMarkers has the missing markers written, once the decision is committed.
+// sendMarkers sends the outstanding markers once the prepare record is committed.
 func (c *Core) sendMarkers(t *transaction) {
 	if !t.state.deciding() {
 		return
 	}
 	version := t.version
 	if t.lastEpoch == math.MaxInt16 {
-		version = 1 // the epoch could not rise
+		version = 1 // the epoch could not be bumped
 	}
 	m := Markers{TransactionalID: t.id, ProducerID: t.pid, ProducerEpoch: t.epoch,
 		CoordinatorEpoch: c.epoch, Commit: t.state == PrepareCommit, Version: version,
@@ -50,7 +49,7 @@ func (c *Core) sendMarkers(t *transaction) {
 func (c *Core) markersWritten(in MarkersWritten) {
 	t := c.txns[in.TransactionalID]
 	if t == nil || !t.state.deciding() || t.pid != in.ProducerID || t.epoch != in.ProducerEpoch {
-		return // of a transaction that is over
+		return // the transaction is already complete
 	}
 	if len(in.Missing) == 0 {
 		c.complete(t)
@@ -62,7 +61,7 @@ func (c *Core) markersWritten(in MarkersWritten) {
 	c.timers.Set(timerKey{markerTimer, t.id}, c.now+min(pause, c.cfg.RetryMax))
 }
 
-// complete ends a decided transaction whose markers are all written.
+// complete finishes a prepared transaction whose markers are all written.
 func (c *Core) complete(t *transaction) {
 	if t.state == PrepareCommit {
 		t.state = CompleteCommit
@@ -75,7 +74,7 @@ func (c *Core) complete(t *transaction) {
 	c.unpark(t)
 }
 
-// begin starts the clocks of what was replayed and goes on with what was decided.
+// begin starts the timers after replay and resumes prepared transactions.
 func (c *Core) begin() {
 	c.begun = true
 	for _, id := range c.sortedIDs() {
@@ -85,7 +84,7 @@ func (c *Core) begin() {
 			t.unmarked = slices.Clone(t.partitions)
 			c.sendMarkers(t)
 		case t.state == Ongoing:
-			// Clocks may have been set: never wait longer than the whole timeout.
+			// The clock may have jumped: never wait longer than the full timeout.
 			left := min(max(t.startMs+int64(t.timeoutMs)-c.wall(), 0), int64(t.timeoutMs))
 			c.timers.Set(timerKey{abortTimer, id}, c.now+time.Duration(left)*time.Millisecond)
 			c.out.Add(core.Install{State: Began{t.id, t.pid, t.epoch, slices.Clone(t.partitions)}})

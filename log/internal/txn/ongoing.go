@@ -2,9 +2,8 @@ package txn
 
 import "sync"
 
-// ongoing is what the cores have installed: the partitions of running transactions.
-// Appends ask here first, once per batch, so that only the first of a partition in a
-// transaction goes to a core.
+// ongoing caches the partitions of ongoing transactions, as installed by the cores, so
+// that only a transaction's first batch for each partition has to call a core.
 type ongoing struct {
 	mu         sync.RWMutex
 	byProducer map[int64]*running
@@ -19,8 +18,7 @@ type running struct {
 
 func newOngoing() *ongoing { return &ongoing{byProducer: map[int64]*running{}} }
 
-// has reports whether the append is within a running transaction. False may also mean
-// not yet known.
+// has reports whether the write is known to belong to an ongoing transaction.
 func (o *ongoing) has(w *Write) bool {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
@@ -52,7 +50,7 @@ func (o *ongoing) ended(e Ended) {
 	delete(o.byProducer, e.ProducerID)
 }
 
-// reset forgets what a core has installed that is no more.
+// reset drops the entries of a core that has stopped.
 func (o *ongoing) reset(coordinator int32) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

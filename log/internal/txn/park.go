@@ -8,15 +8,14 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 )
 
-// parkedRequest waits for a transaction of its id to end: one of the two.
+// parkedRequest waits for a prepared transaction to complete. Either init or add is set.
 type parkedRequest struct {
 	init  *coord.Request
 	add   *Add
 	until time.Duration
 }
 
-// park keeps a request until the transaction that is being decided is complete, or
-// for Config.Park.
+// park holds a request until the transaction completes, for at most Config.Park.
 func (c *Core) park(t *transaction, p parkedRequest) {
 	if c.cfg.Park < 0 || len(t.parked) >= maxParked {
 		c.refuseParked(t, p)
@@ -29,7 +28,7 @@ func (c *Core) park(t *transaction, p parkedRequest) {
 	}
 }
 
-// unpark serves the parked requests again, in the order in which they came.
+// unpark retries the parked requests in arrival order.
 func (c *Core) unpark(t *transaction) {
 	parked := t.parked
 	t.parked = nil
@@ -43,7 +42,7 @@ func (c *Core) unpark(t *transaction) {
 	}
 }
 
-// unparkLate refuses what has waited too long.
+// unparkLate rejects the parked requests that have timed out.
 func (c *Core) unparkLate(t *transaction) {
 	for len(t.parked) > 0 && t.parked[0].until <= c.now {
 		p := t.parked[0]

@@ -42,7 +42,7 @@ func TestRandomOperations(t *testing.T) {
 	}
 }
 
-// random is a run of random operations on one transactional id among two.
+// random is a run of random operations on one transactional ID among two.
 type random struct {
 	rng     *rand.Rand
 	bench   *coordtest.Bench
@@ -53,7 +53,7 @@ type random struct {
 	asked   map[uint64]*kmsg.EndTxnRequest
 	known   map[string][]producerName // pids and epochs that clients were told
 
-	decisions map[string]map[producerName]State // by transactional id: what the log says
+	decisions map[string]map[producerName]State // by transactional ID: what the log says
 	marked    map[producerName]bool             // commit or not, of markers that were sent
 	written   map[producerName]map[TopicPartition]bool
 	failure   string
@@ -78,7 +78,7 @@ func newRandom(seed uint64) *random {
 		},
 		OnReply: r.reply, OnSend: r.send,
 	}
-	// One of the ids begins near the end of its epochs.
+	// One of the IDs begins near the end of its epochs.
 	near := &transaction{id: "y", pid: 900, prevPid: none, nextPid: none, epoch: 32760, lastEpoch: none, timeoutMs: 5000, startMs: -1, version: 2}
 	r.bench.Start()
 	r.bench.Plant(coord.KV{Key: recordKey("y"), Value: recordValue(near)})
@@ -136,7 +136,7 @@ func (r *random) settle() {
 	r.readLog()
 	for id, state := range r.lastStates() {
 		if state == Ongoing || state.deciding() {
-			r.fail("%s is %s for ever", id, state)
+			r.fail("%s is %s forever", id, state)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func (r *random) request(req kmsg.Request) {
 
 func (r *random) id() string { return r.ids[r.rng.IntN(len(r.ids))] }
 
-// producer is one of the newest that a client of the id was told, or invented.
+// producer is one of the newest that a client of the ID was told, or invented.
 func (r *random) producer(id string) producerName {
 	known := r.known[id]
 	if len(known) == 0 || r.rng.IntN(20) == 0 {
@@ -300,7 +300,7 @@ func (r *random) decode(rec coord.Record) *transaction {
 	return t
 }
 
-// legal are the ways from one record of a transactional id to the next.
+// legal are the ways from one record of a transactional ID to the next.
 var legal = map[State][]State{
 	Empty:          {Empty, Ongoing, CompleteCommit, CompleteAbort},
 	Ongoing:        {Ongoing, PrepareCommit, PrepareAbort},

@@ -12,9 +12,9 @@ import (
 // The records of __transaction_state, in Kafka's schemas.
 const (
 	recordKeyVersion = 0
-	// Version 1 has tagged fields: among them the producer ids before and after a
-	// rotation, without which a client that asks again after a failover is fenced
-	// (KAFKA-20310). Version 0 is read as well.
+	// Version 1 has tagged fields, including the producer IDs before and after a rotation.
+	// Without them a client that retries after a failover is fenced (KAFKA-20310). Version 0
+	// is also read.
 	recordValueVersion = 1
 
 	// lastEpochTag is the tagged field of the last producer epoch, an int16 that is
@@ -54,11 +54,10 @@ func recordValue(t *transaction) []byte {
 	return v.AppendTo(nil)
 }
 
-// Replay takes over a committed record of the partition; records come in offset
-// order, before the first Step.
+// Replay applies a committed record. Records arrive in offset order, before any Step.
 func (c *Core) Replay(r coord.Record) error {
 	if r.Control {
-		return nil // nobody writes them here
+		return nil // not expected in this topic
 	}
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(r.Key); err != nil || k.Version != recordKeyVersion {

@@ -19,7 +19,7 @@ var golden = []struct {
 		name: "version 1, all fields",
 		key:  "0000" + "0001" + "78",
 		value: "0001" + // version
-			"00000000000003e9" + // producer id
+			"00000000000003e9" + // producer ID
 			"0005" + // epoch
 			"0000ea60" + // timeout
 			"01" + // Ongoing
@@ -29,8 +29,8 @@ var golden = []struct {
 			"000000000000000a" + // last update
 			"0000000000000009" + // start
 			"04" + // four tagged fields
-			"00" + "08" + "0000000000000007" + // previous producer id
-			"01" + "08" + "0000000000000008" + // next producer id
+			"00" + "08" + "0000000000000007" + // previous producer ID
+			"01" + "08" + "0000000000000008" + // next producer ID
 			"02" + "02" + "0002" + // client's transaction version
 			"04" + "02" + "0004", // last producer epoch
 		want: transaction{id: "x", state: Ongoing, pid: 1001, prevPid: 7, nextPid: 8, epoch: 5, lastEpoch: 4,

@@ -16,7 +16,7 @@ import (
 )
 
 // TestScripts runs the behaviour tests of testdata. Requests are numbered as they are
-// made. Markers wait for the command "markers", producer ids come at once from 1000 on
+// made. Markers wait for the command "markers", producer IDs come at once from 1000 on
 // unless "ids off" was said.
 func TestScripts(t *testing.T) {
 	coordtest.Script(t, func(*testing.T) func(coordtest.Command) string {
@@ -157,7 +157,7 @@ func (m *machine) answerMarkers(c coordtest.Command) {
 	m.bench.Input(w)
 }
 
-// plant puts a transactional id into the core, as if it had been replayed: to begin at
+// plant puts a transactional ID into the core, as if it had been replayed: to begin at
 // the end of the epochs without 32 766 transactions.
 func (m *machine) plant(c coordtest.Command) {
 	t := &transaction{id: c.Word(0), pid: c.Int("pid", 1), prevPid: none, nextPid: none,

@@ -8,15 +8,15 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// State is where a transactional id stands, numbered as in the log.
+// State is the state of a transactional ID, numbered as in the log.
 //
 //	Empty --add--> Ongoing --end--> PrepareCommit --markers--> CompleteCommit --add--> Ongoing
 //	                  |                                             ^
 //	                  +--end, timeout, fence--> PrepareAbort --markers--> CompleteAbort
 type State int8
 
-// The states. Dead and PrepareEpochFence are of Kafka's log; here an expired id is
-// gone, and a producer is fenced by going to PrepareAbort at once.
+// The states. Only Kafka uses Dead and PrepareEpochFence: we delete an expired ID, and
+// fence a producer by moving straight to PrepareAbort.
 const (
 	Empty State = iota
 	Ongoing
@@ -31,17 +31,17 @@ const (
 var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort",
 	"CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
 
-// String is the state's name as Kafka's tools show it.
+// String returns the state's name as Kafka's tools show it.
 func (s State) String() string { return stateNames[s] }
 
 // deciding reports whether the outcome is fixed and markers are being written.
 func (s State) deciding() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// exhausted is the first epoch after which a producer needs a new id. The highest,
-// 32 767, is kept for the marker that fences the last one.
+// exhausted is the last epoch before a producer needs a new ID. The highest epoch, 32767,
+// is reserved for the marker that fences it.
 const exhausted = math.MaxInt16 - 1
 
-// none is the producer id and the epoch of nobody.
+// none marks an absent producer ID or epoch.
 const none = -1
 
 // TopicPartition is one partition in a transaction.
@@ -54,31 +54,30 @@ func compare(a, b TopicPartition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// transaction is a transactional id and its present or last transaction.
+// transaction holds a transactional ID and its current or last transaction.
 //
-// The producer id and epoch are the ones that count now: data and adds must carry
-// exactly them. In version 2 deciding raises the epoch, so that whatever was under
-// way in the old one comes too late (KIP-890); the epoch that the client knew is kept
-// in lastEpoch, to recognize it when it asks again.
+// Writes and adds must carry exactly its producer ID and epoch. In version 2, ending a
+// transaction bumps the epoch, which fences requests still in flight (KIP-890). lastEpoch
+// keeps the epoch that the client knew, to recognize its retries.
 type transaction struct {
 	id    string
 	state State
 
-	pid, prevPid int64 // prevPid is the id before the last rotation
-	nextPid      int64 // the id from the end of this transaction on, none if it stays
+	pid, prevPid int64 // prevPid is the ID before the last rotation
+	nextPid      int64 // replaces pid when this transaction ends; none if pid stays
 	epoch        int16
 	lastEpoch    int16
 
 	timeoutMs  int32
 	partitions []TopicPartition // sorted, without duplicates
-	startMs    int64            // time of day, -1 outside a transaction
+	startMs    int64            // Unix time, -1 outside a transaction
 	updateMs   int64
 	version    int16 // transaction version of the last transition, 1 or 2
 
-	unmarked []TopicPartition // while deciding: still without a marker
-	attempt  int              // of writing the markers
+	unmarked []TopicPartition // while prepared: partitions that still need a marker
+	attempt  int              // failed attempts to write the markers
 	parked   []parkedRequest
-	token    core.Token // newest append that changed it
+	token    core.Token // latest append that changed the transaction
 }
 
 // has reports whether the transaction contains all the partitions.
@@ -106,8 +105,7 @@ func (t *transaction) add(partitions []TopicPartition) []TopicPartition {
 	return added
 }
 
-// after is the producer id and epoch that the client uses once the transaction that
-// is being decided is over.
+// after returns the producer ID and epoch to use after the prepared transaction.
 func (t *transaction) after() (pid int64, epoch int16) {
 	if t.nextPid != none {
 		return t.nextPid, 0

@@ -10,27 +10,26 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// maxRounds bounds the calls of MarkerWriter.WriteMarkers under way.
+// maxRounds limits concurrent calls to MarkerWriter.WriteMarkers.
 const maxRounds = 4
 
-// writer has markers written.
+// writer batches marker writes.
 //
-//  1. A round takes all that are waiting, of all transactions, so that under load one
-//     append per partition and one request per broker carry many of them.
-//  2. Of one transactional id, one job is under way at a time. When a core starts again
-//     from its log it sends markers anew, while a round of the old core may still be
-//     running. A marker of that round that came after the new ones could end the next
-//     transaction of the same producer.
+//  1. A round takes the queued markers of all transactions, so under load they share one
+//     append per partition and one request per broker.
+//  2. Each transactional ID has at most one job in flight. A reloaded core resends its
+//     markers while a round of the old core may still be running, and a late marker from
+//     that round could end the producer's next transaction.
 type writer struct {
 	markers coord.MarkerWriter
 	guards  *guards
 	logger  *slog.Logger
-	ctx     context.Context // ends at Close
+	ctx     context.Context // cancelled by Close
 	wg      *sync.WaitGroup
 
 	mu     sync.Mutex
 	jobs   []writeJob
-	busy   map[string][]writeJob // by transactional id under way: what waits behind
+	busy   map[string][]writeJob // transactional ID in flight -> its queued jobs
 	rounds int
 }
 
@@ -43,7 +42,7 @@ type writeJob struct {
 	answer func(core.Input)
 }
 
-// put has the markers of one transaction written, soon; it does not block.
+// put queues one transaction's markers. It does not block.
 func (w *writer) put(m Markers, answer func(core.Input)) {
 	job := writeJob{m, answer}
 	if m.Version >= 2 {
@@ -75,7 +74,7 @@ func (w *writer) enqueue(job writeJob) {
 	}
 }
 
-// round writes until nothing waits.
+// round writes markers until the queue is empty.
 func (w *writer) round() {
 	for {
 		w.mu.Lock()
@@ -92,7 +91,7 @@ func (w *writer) round() {
 	}
 }
 
-// finished lets go on what waited behind jobs.
+// finished queues the next job of each transactional ID in jobs.
 func (w *writer) finished(jobs []writeJob) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -125,7 +124,7 @@ func (w *writer) write(jobs []writeJob) {
 	}
 }
 
-// missing are the partitions that must be tried again.
+// missing returns the partitions to retry.
 func (w *writer) missing(j writeJob, outcomes []error) []TopicPartition {
 	var missing []TopicPartition
 	for i, err := range outcomes {
@@ -133,13 +132,13 @@ func (w *writer) missing(j writeJob, outcomes []error) []TopicPartition {
 		switch {
 		case err == nil, errors.Is(err, coord.ErrNoPartition):
 		case w.ctx.Err() != nil:
-			missing = append(missing, p) // the node closes; the next start finds the decision in the log
+			missing = append(missing, p) // shutting down; replay resumes the transaction
 		case errors.Is(err, coord.ErrMarkerFenced):
-			w.logger.Warn("transaction marker came after its producer had moved on",
+			w.logger.Warn("transaction marker fenced by a newer epoch",
 				"transactional_id", j.TransactionalID, "topic", p.Topic, "partition", p.Partition)
 		default:
 			missing = append(missing, p)
-			w.logger.Warn("transaction marker is not written yet and will be tried again", "error", err,
+			w.logger.Warn("cannot write transaction marker; retrying", "error", err,
 				"transactional_id", j.TransactionalID, "topic", p.Topic, "partition", p.Partition)
 		}
 	}

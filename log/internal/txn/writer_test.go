@@ -55,7 +55,7 @@ func TestMarkersOfResetCore(t *testing.T) {
 	})
 }
 
-// resetBy makes the core of a transactional id append, which fails.
+// resetBy makes the core of a transactional ID append, which fails.
 func (b *broker) resetBy(id string) {
 	b.t.Helper()
 	if errorCode(b.must(initRequest(id))) == 0 {

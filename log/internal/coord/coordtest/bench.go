@@ -1,6 +1,5 @@
-// Package coordtest runs coordinator cores by hand, for tests: Bench is a driver
-// whose clock, log and answers the test holds, and Script reads behaviour tests that
-// are written as text.
+// Package coordtest drives coordinator cores in tests. Bench gives the test control of the
+// clock, log and replies; Script runs behaviour tests written as text.
 package coordtest
 
 import (
@@ -14,18 +13,18 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// ErrAppend is what a failed append of a Bench fails with.
+// ErrAppend is the error that Bench.Fail injects.
 var ErrAppend = errors.New("append failed")
 
-// Bench runs one core on a log in memory. Appends are committed at once unless Hold
-// is set. It is exactly deterministic. One goroutine uses it.
+// Bench runs one core deterministically on an in-memory log. Appends commit immediately
+// unless Hold is set. It is not safe for concurrent use.
 type Bench struct {
 	// New makes an empty core; the log is replayed into it.
 	New func() coord.Replayable
 	// Hold keeps appends in the log uncommitted until Commit or Fail.
 	Hold bool
-	// OnAppend, OnReply, OnSend and OnInstall are told of duties when they are carried
-	// out; nil ignores them. err is why a reply's append failed.
+	// OnAppend, OnReply, OnSend and OnInstall, if set, observe duties as they execute. err
+	// is set if the append that a reply waited for failed.
 	OnAppend  func([]coord.Record)
 	OnReply   func(id uint64, resp any, err error)
 	OnSend    func(core.Send)
@@ -37,7 +36,7 @@ type Bench struct {
 
 	log       []logged
 	end       int64 // offset after the last appended record
-	committed int   // batches of log that are
+	committed int   // number of committed batches
 }
 
 // logged is a batch in the log.
@@ -47,8 +46,7 @@ type logged struct {
 	records []coord.Record
 }
 
-// Start makes a core from what is committed and ticks it. What is not committed is
-// cut off, as after a crash.
+// Start drops uncommitted batches, like a crash, then replays and ticks a new core.
 func (b *Bench) Start() {
 	b.log = b.log[:b.committed]
 	b.end = 0
@@ -66,7 +64,7 @@ func (b *Bench) Start() {
 	b.Input(core.Tick{})
 }
 
-// Input steps the core, and again with what came of it, until nothing is left to do.
+// Input steps the core with in and with every input that results from it.
 func (b *Bench) Input(in core.Input) {
 	b.queue = append(b.queue, in)
 	for len(b.queue) > 0 && b.runner.Failed() == nil {
@@ -96,21 +94,21 @@ func (b *Bench) Commit(n int) {
 	}
 }
 
-// Held is the number of appends that are not committed.
+// Held returns the number of uncommitted appends.
 func (b *Bench) Held() int { return len(b.log) - b.committed }
 
-// Fail fails the oldest held append, which ends the core. The first kept of the held
-// batches stay in the log: an append that fails may have happened. Start goes on.
+// Fail fails the oldest held append, which stops the core until the next Start. The first
+// kept held batches stay in the log, since a failed append may have been written.
 func (b *Bench) Fail(kept int) {
 	token := b.log[b.committed].token
 	b.runner.Step(b.Now, core.Done{Token: token, Err: ErrAppend})
 	b.committed += min(kept, b.Held())
 	if b.runner.Failed() == nil {
-		panic("core lives on after a failed append")
+		panic("core still runs after a failed append")
 	}
 }
 
-// Records are the committed records, in order.
+// Records returns the committed records in order.
 func (b *Bench) Records() []coord.Record {
 	var all []coord.Record
 	for _, l := range b.log[:b.committed] {
@@ -119,7 +117,7 @@ func (b *Bench) Records() []coord.Record {
 	return all
 }
 
-// benchExecutor carries out duties for the runner.
+// benchExecutor executes duties for the runner.
 type benchExecutor Bench
 
 // Append implements core.Executor.
@@ -172,11 +170,10 @@ func (x *benchExecutor) Do(duty any) {
 	}
 }
 
-// Queue adds an input for after the present step; for callbacks.
+// Queue schedules an input after the current step. Callbacks use it.
 func (b *Bench) Queue(in core.Input) { b.queue = append(b.queue, in) }
 
-// Plant puts a committed record into the log that no core has appended. The next
-// Start replays it.
+// Plant adds a committed record directly to the log, for the next Start to replay.
 func (b *Bench) Plant(kv coord.KV) {
 	r := coord.Record{Offset: b.end, Key: kv.Key, Value: kv.Value, ProducerID: -1, ProducerEpoch: -1}
 	b.log = append(b.log[:b.committed], logged{base: b.end, records: []coord.Record{r}})
@@ -184,7 +181,7 @@ func (b *Bench) Plant(kv coord.KV) {
 	b.end++
 }
 
-// Logged are all records of the log, committed or not, in order.
+// Logged returns all records in order, committed or not.
 func (b *Bench) Logged() []coord.Record {
 	var all []coord.Record
 	for _, l := range b.log {

@@ -10,14 +10,14 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Log is a coord.Log in memory, for hosts. It may be used concurrently.
+// Log is a coord.Log in memory, for hosts. It is safe for concurrent use.
 type Log struct {
 	mu        sync.Mutex
 	batches   [][]byte
 	bases     []int64
 	end       int64
 	committed int64
-	held      []func() // of appends that wait for Release
+	held      []func() // callbacks of appends waiting for Release
 	hold      bool
 	failing   error
 	changed   chan struct{} // closed and replaced when committed rises
@@ -28,7 +28,7 @@ var _ coord.Log = (*Log)(nil)
 // NewLog returns an empty log that commits at once.
 func NewLog() *Log { return &Log{changed: make(chan struct{})} }
 
-// Hold keeps what is appended from now on uncommitted, until Release.
+// Hold keeps later appends uncommitted until Release.
 func (l *Log) Hold() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,14 +48,14 @@ func (l *Log) Release() {
 	}
 }
 
-// Fail makes appends fail with err from now on, without happening; nil ends that.
+// Fail makes later appends fail with err and write nothing; nil restores them.
 func (l *Log) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failing = err
 }
 
-// commit makes everything committed; with mu held.
+// commit commits all appends. The caller holds mu.
 func (l *Log) commit() {
 	l.committed = l.end
 	close(l.changed)

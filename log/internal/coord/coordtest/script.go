@@ -87,7 +87,7 @@ func parseCommand(t *testing.T, line string) Command {
 	return c
 }
 
-// Word is the i-th word; the test fails if there is none.
+// Word returns the i-th word or fails the test.
 func (c Command) Word(i int) string {
 	if i >= len(c.Words) {
 		c.Fail("too few words")
@@ -95,7 +95,7 @@ func (c Command) Word(i int) string {
 	return c.Words[i]
 }
 
-// Has reports whether a word or an option is there.
+// Has reports whether a word or option is present.
 func (c Command) Has(name string) bool {
 	_, ok := c.options[name]
 	for _, w := range c.Words {
@@ -104,7 +104,7 @@ func (c Command) Has(name string) bool {
 	return ok
 }
 
-// String is an option's value, or def.
+// String returns an option's value, or def.
 func (c Command) String(name, def string) string {
 	if v, ok := c.options[name]; ok {
 		return v
@@ -112,7 +112,7 @@ func (c Command) String(name, def string) string {
 	return def
 }
 
-// Int is an option's value as a number, or def.
+// Int returns an option's value as a number, or def.
 func (c Command) Int(name string, def int64) int64 {
 	v, ok := c.options[name]
 	if !ok {
@@ -125,7 +125,7 @@ func (c Command) Int(name string, def int64) int64 {
 	return n
 }
 
-// Duration is an option's value as a duration, or def.
+// Duration returns an option's value as a duration, or def.
 func (c Command) Duration(name string, def time.Duration) time.Duration {
 	v, ok := c.options[name]
 	if !ok {
