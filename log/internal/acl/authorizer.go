@@ -25,17 +25,17 @@ type Policy struct {
 
 // Check validates p and reports all errors at once.
 func (p *Policy) Check() error {
-	var faults []error
+	var errs []error
 	for _, s := range p.SuperUsers {
 		if err := CheckPrincipal(s); err != nil {
-			faults = append(faults, fmt.Errorf("super user: %w", err))
+			errs = append(errs, fmt.Errorf("super user: %w", err))
 		} else if name, ok := strings.CutPrefix(s, "User:"); !ok {
-			faults = append(faults, fmt.Errorf("super user %q: unknown principal type: write it as User:name", s))
+			errs = append(errs, fmt.Errorf("super user %q: unknown principal type: write it as User:name", s))
 		} else if name == "*" {
-			faults = append(faults, fmt.Errorf("super user %s: wildcards are not supported; to allow everything, disable authorization", s))
+			errs = append(errs, fmt.Errorf("super user %s: wildcards are not supported; to allow everything, disable authorization", s))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Authorizer applies a Policy and the entries of an Index. It is immutable and may be
@@ -60,16 +60,16 @@ func NewAuthorizer(p Policy) *Authorizer {
 
 // Rights returns the operations that s may perform on a resource. Deny overrides allow.
 func (a *Authorizer) Rights(x *Index, s Subject, kind ResourceType, name string) Rights {
-	if a.mayEverything(s) {
-		return everything
+	if a.isSuperUser(s) {
+		return allRights
 	}
 	var m masks
-	x.principals[s.Principal].says(&m, s.Host, kind, name)
+	x.principals[s.Principal].collect(&m, s.Host, kind, name)
 	if x.everyone != nil {
-		x.everyone.says(&m, s.Host, kind, name)
+		x.everyone.collect(&m, s.Host, kind, name)
 	}
 	if a.allowIfNoEntry && !x.covers(kind, name) {
-		return everything
+		return allRights
 	}
 	return m.allow &^ m.deny
 }
@@ -82,17 +82,17 @@ func (a *Authorizer) Allowed(x *Index, s Subject, op Operation, kind ResourceTyp
 // AllowedOnAny reports whether s may perform op on at least one resource of a type,
 // existing or not (KIP-679). Rights implied by another operation do not count.
 func (a *Authorizer) AllowedOnAny(x *Index, s Subject, op Operation, kind ResourceType) bool {
-	if a.mayEverything(s) || a.allowIfNoEntry && !x.covers(kind, "") {
+	if a.isSuperUser(s) || a.allowIfNoEntry && !x.covers(kind, "") {
 		return true
 	}
-	own, everyone := x.principals[s.Principal].of(kind), x.everyone.of(kind)
+	own, everyone := x.principals[s.Principal].forType(kind), x.everyone.forType(kind)
 	sets := []*rules{own, everyone}
 	d := denials{host: s.Host, op: op, sets: sets}
 	if d.wildcard() {
 		return false
 	}
 	for _, r := range sets {
-		if r != nil && (r.wildcard != nil && r.wildcard.to(s.Host).allow.Has(op) || r.allowsOne(&d)) {
+		if r != nil && (r.wildcard != nil && r.wildcard.forHost(s.Host).allow.Has(op) || r.allowsOne(&d)) {
 			return true
 		}
 	}
@@ -113,16 +113,16 @@ func (a *Authorizer) Administrable(x *Index) bool {
 	return false
 }
 
-func (a *Authorizer) mayEverything(s Subject) bool { return a.super[s.Principal] || a.trusted[s] }
+func (a *Authorizer) isSuperUser(s Subject) bool { return a.super[s.Principal] || a.trusted[s] }
 
 // covers reports whether any entry matches a resource.
 func (x *Index) covers(kind ResourceType, name string) bool {
 	var m masks
-	x.resources.says(&m, "", kind, name)
+	x.resources.collect(&m, "", kind, name)
 	return m.found
 }
 
-func (t *byType) of(kind ResourceType) *rules {
+func (t *byType) forType(kind ResourceType) *rules {
 	if t == nil || kind < 0 || kind > User {
 		return nil
 	}
@@ -136,7 +136,7 @@ type denials struct {
 	sets []*rules
 }
 
-func (d *denials) denies(n *node) bool { return n != nil && n.to(d.host).deny.Has(d.op) }
+func (d *denials) denies(n *node) bool { return n != nil && n.forHost(d.host).deny.Has(d.op) }
 
 func (d *denials) wildcard() bool {
 	for _, r := range d.sets {
@@ -174,13 +174,13 @@ func (d *denials) literal(name string) bool {
 // allowsOne reports whether r allows a name or prefix that is not entirely denied.
 func (r *rules) allowsOne(d *denials) bool {
 	for name, n := range r.literal {
-		if n.to(d.host).allow.Has(d.op) && !d.literal(name) && !d.prefix(name) {
+		if n.forHost(d.host).allow.Has(d.op) && !d.literal(name) && !d.prefix(name) {
 			return true
 		}
 	}
 	for i := range r.prefixes {
 		p := &r.prefixes[i]
-		if p.node.to(d.host).allow.Has(d.op) && !d.prefix(p.name) {
+		if p.node.forHost(d.host).allow.Has(d.op) && !d.prefix(p.name) {
 			return true
 		}
 	}

@@ -127,18 +127,18 @@ func (t *byType) node(e Entry) *node {
 func (n *node) add(e Entry) {
 	m := &n.anyHost
 	if e.Host != AnyName {
-		m = n.of(canonicalHost(e.Host))
+		m = n.ensureHost(canonicalHost(e.Host))
 	}
 	m.found = true
 	if e.Permission == Allow {
 		m.allow |= granted(e.Operation)
 	} else {
-		m.deny |= refused(e.Operation)
+		m.deny |= denied(e.Operation)
 	}
 }
 
-// of finds or creates the masks for a host.
-func (n *node) of(host string) *masks {
+// ensureHost finds or creates the masks for a host.
+func (n *node) ensureHost(host string) *masks {
 	i := slices.IndexFunc(n.hosts, func(h hostMasks) bool { return h.host == host })
 	if i < 0 {
 		i = len(n.hosts)
@@ -155,8 +155,8 @@ func canonicalHost(host string) string {
 	return host
 }
 
-// to returns the masks that apply to a host, including wildcard entries.
-func (n *node) to(host string) masks {
+// forHost returns the masks that apply to a host, including wildcard entries.
+func (n *node) forHost(host string) masks {
 	m := n.anyHost
 	for i := range n.hosts {
 		if n.hosts[i].host == host {
@@ -172,20 +172,20 @@ func (m *masks) add(o masks) {
 	m.found = m.found || o.found
 }
 
-// says adds to m the masks that apply to a host and a resource.
-func (t *byType) says(m *masks, host string, kind ResourceType, name string) {
+// collect adds to m the masks that apply to a host and a resource.
+func (t *byType) collect(m *masks, host string, kind ResourceType, name string) {
 	if t == nil || kind < 0 || kind > User || t[kind] == nil {
 		return
 	}
 	r := t[kind]
 	if n := r.literal[name]; n != nil {
-		m.add(n.to(host))
+		m.add(n.forHost(host))
 	}
 	if r.wildcard != nil {
-		m.add(r.wildcard.to(host))
+		m.add(r.wildcard.forHost(host))
 	}
 	for i := r.longest(name); i >= 0; i = r.prefixes[i].shorter {
-		m.add(r.prefixes[i].node.to(host))
+		m.add(r.prefixes[i].node.forHost(host))
 	}
 }
 

@@ -8,15 +8,15 @@ func (r Rights) Has(op Operation) bool { return r&bit(op) != 0 }
 
 func bit(op Operation) Rights { return 1 << op }
 
-// everything includes every operation that a request can need.
-const everything = Rights(1<<(TwoPhaseCommit+1)) - 1<<Read
+// allRights includes every operation that a request can need.
+const allRights = Rights(1<<(TwoPhaseCommit+1)) - 1<<Read
 
 // granted returns the rights that allowing op grants. Read, Write, Delete and Alter imply
 // Describe; AlterConfigs implies DescribeConfigs.
 func granted(op Operation) Rights {
 	switch op {
 	case AllOperations:
-		return everything
+		return allRights
 	case Read, Write, Delete, Alter:
 		return bit(op) | bit(Describe)
 	case AlterConfigs:
@@ -25,10 +25,10 @@ func granted(op Operation) Rights {
 	return bit(op)
 }
 
-// refused returns the rights that denying op removes. A denial implies nothing.
-func refused(op Operation) Rights {
+// denied returns the rights that denying op removes. A denial implies nothing.
+func denied(op Operation) Rights {
 	if op == AllOperations {
-		return everything
+		return allRights
 	}
 	return bit(op)
 }

@@ -55,14 +55,14 @@ type HostOptions struct {
 type Host struct {
 	opts HostOptions
 
-	mu     sync.Mutex
-	led    map[int32]*led
-	closed bool
-	wg     sync.WaitGroup // load goroutines
+	mu      sync.Mutex
+	leaders map[int32]*leader
+	closed  bool
+	wg      sync.WaitGroup // load goroutines
 }
 
-// led is this node's leadership of one partition in one leader epoch.
-type led struct {
+// leader is this node's leadership of one partition in one leader epoch.
+type leader struct {
 	host      *Host
 	partition int32
 	epoch     int32
@@ -80,7 +80,7 @@ func NewHost(o HostOptions) *Host {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Host{opts: o, led: map[int32]*led{}}
+	return &Host{opts: o, leaders: map[int32]*leader{}}
 }
 
 // Elected ends any earlier leadership of the partition and starts loading it. Calls to
@@ -88,22 +88,22 @@ func NewHost(o HostOptions) *Host {
 func (h *Host) Elected(partition, epoch int32, log Log) {
 	h.Resigned(partition)
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &led{host: h, partition: partition, epoch: epoch, log: log, cancel: cancel, ctx: ctx, running: make(chan struct{})}
+	l := &leader{host: h, partition: partition, epoch: epoch, log: log, cancel: cancel, ctx: ctx, running: make(chan struct{})}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		cancel()
 		return
 	}
-	h.led[partition] = l
+	h.leaders[partition] = l
 	h.wg.Go(l.load)
 }
 
 // Resigned ends the leadership of a partition, if there is one.
 func (h *Host) Resigned(partition int32) {
 	h.mu.Lock()
-	l := h.led[partition]
-	delete(h.led, partition)
+	l := h.leaders[partition]
+	delete(h.leaders, partition)
 	h.mu.Unlock()
 	if l != nil {
 		l.end()
@@ -114,8 +114,8 @@ func (h *Host) Resigned(partition int32) {
 func (h *Host) Close() {
 	h.mu.Lock()
 	h.closed = true
-	ending := h.led
-	h.led = map[int32]*led{}
+	ending := h.leaders
+	h.leaders = map[int32]*leader{}
 	h.mu.Unlock()
 	for _, l := range ending {
 		l.end()
@@ -123,12 +123,12 @@ func (h *Host) Close() {
 	h.wg.Wait()
 }
 
-// Led returns the partitions that this node leads, loading or not, unordered.
-func (h *Host) Led() []int32 {
+// Partitions returns the partitions that this node leads, loading or not, unordered.
+func (h *Host) Partitions() []int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	led := make([]int32, 0, len(h.led))
-	for p := range h.led {
+	led := make([]int32, 0, len(h.leaders))
+	for p := range h.leaders {
 		led = append(led, p)
 	}
 	return led
@@ -152,7 +152,7 @@ const loadWait = time.Second
 
 func (h *Host) handle(ctx context.Context, partition int32) (*core.Handle, error) {
 	h.mu.Lock()
-	l := h.led[partition]
+	l := h.leaders[partition]
 	h.mu.Unlock()
 	if l == nil {
 		return nil, ErrNotLeader
@@ -178,13 +178,13 @@ func (h *Host) handle(ctx context.Context, partition int32) (*core.Handle, error
 	return handle, nil
 }
 
-func (l *led) current() (*core.Handle, chan struct{}) {
+func (l *leader) current() (*core.Handle, chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.handle, l.running
 }
 
-func (l *led) end() {
+func (l *leader) end() {
 	l.cancel()
 	l.mu.Lock()
 	handle := l.handle
@@ -206,7 +206,7 @@ func (h *Host) reset(partition int32) {
 const readBytes = 1 << 20
 
 // load replays the partition, retrying with backoff until leadership ends.
-func (l *led) load() {
+func (l *leader) load() {
 	logger := l.host.opts.Logger.With("topic", l.host.opts.Topic, "partition", l.partition)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
 		started := time.Now()
@@ -231,7 +231,7 @@ func (l *led) load() {
 	}
 }
 
-func (l *led) replay() (Replayable, int, error) {
+func (l *leader) replay() (Replayable, int, error) {
 	end := l.log.End()
 	if err := l.log.WaitCommitted(l.ctx, end); err != nil {
 		return nil, 0, fmt.Errorf("wait until offset %d is committed: %w", end, err)
@@ -260,11 +260,11 @@ func (l *led) replay() (Replayable, int, error) {
 }
 
 // run adds the core to the driver, unless leadership has ended meanwhile.
-func (l *led) run(c Replayable) {
+func (l *leader) run(c Replayable) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() == nil {
-		l.handle = l.host.opts.Driver.Add(shardKey(l.host.opts.Topic, l.partition), c, (*ledHost)(l))
+		l.handle = l.host.opts.Driver.Add(shardKey(l.host.opts.Topic, l.partition), c, (*leaderHost)(l))
 		close(l.running)
 	}
 }
@@ -274,33 +274,33 @@ func shardKey(topic string, partition int32) uint64 {
 	return uint64(uint32(javaHash(topic))) + uint64(partition)
 }
 
-// ledHost executes the duties of a partition's core.
-type ledHost led
+// leaderHost executes the duties of a partition's core.
+type leaderHost leader
 
 // Append implements core.Host.
-func (l *ledHost) Append(a core.Append, done func(core.Done)) {
+func (l *leaderHost) Append(a core.Append, done func(core.Done)) {
 	l.log.Append(a.Batch, func(base int64, err error) {
 		done(core.Done{Token: a.Token, Err: err, BaseOffset: base})
 	})
 }
 
 // Propose implements core.Host. Coordinators propose nothing.
-func (l *ledHost) Propose(p core.Propose, done func(core.Done)) {
+func (l *leaderHost) Propose(p core.Propose, done func(core.Done)) {
 	done(core.Done{Token: p.Token, Err: errors.ErrUnsupported})
 }
 
 // Send implements core.Host.
-func (l *ledHost) Send(s core.Send, answer func(core.Input)) {
+func (l *leaderHost) Send(s core.Send, answer func(core.Input)) {
 	l.host.opts.Send(l.partition, s, answer)
 }
 
 // Do implements core.Host.
-func (l *ledHost) Do(duty any) {
+func (l *leaderHost) Do(duty any) {
 	l.host.opts.Install(l.partition, duty.(core.Install))
 }
 
 // Reset implements core.Host.
-func (l *ledHost) Reset(err error) {
+func (l *leaderHost) Reset(err error) {
 	l.host.opts.Logger.Warn("coordinator is reloading its partition",
 		"topic", l.host.opts.Topic, "partition", l.partition, "error", err)
 	l.mu.Lock()
@@ -309,14 +309,26 @@ func (l *ledHost) Reset(err error) {
 	l.mu.Unlock()
 	l.host.reset(l.partition)
 	if !ended {
-		l.host.again((*led)(l))
+		l.host.reload((*leader)(l))
 	}
 }
 
-func (h *Host) again(l *led) {
+func (h *Host) reload(l *leader) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.closed {
 		h.wg.Go(l.load)
 	}
+}
+
+// Loading returns how many partitions are being replayed and how many this node leads.
+func (h *Host) Loading() (loading, led int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, l := range h.leaders {
+		if handle, _ := l.current(); handle == nil {
+			loading++
+		}
+	}
+	return loading, len(h.leaders)
 }

@@ -249,8 +249,8 @@ func (h *Handle) take(id uint64) chan<- answer {
 	return ch
 }
 
-// letGo closes the handle and fails its waiters. It runs on the shard's goroutine.
-func (h *Handle) letGo(cause error) {
+// detach closes the handle and fails its waiters. It runs on the shard's goroutine.
+func (h *Handle) detach(cause error) {
 	h.mu.Lock()
 	if h.closed != nil {
 		h.mu.Unlock()

@@ -62,14 +62,14 @@ func (r *Runner) Step(now time.Duration, in Input) {
 	if r.failed != nil {
 		return
 	}
-	if done, ok := in.(Done); ok && !r.settle(done) {
+	if done, ok := in.(Done); ok && !r.resolve(done) {
 		return
 	}
 	r.duties.Reset()
 	r.core.Step(now, in, &r.duties)
 	r.wakeAt = r.duties.WakeAt
 	for _, d := range r.duties.List {
-		r.place(d)
+		r.releaseOrHold(d)
 	}
 }
 
@@ -82,8 +82,8 @@ func (r *Runner) Pending() int { return len(r.pending) }
 // Failed returns the error that stopped the core, which wraps ErrReset, or nil.
 func (r *Runner) Failed() error { return r.failed }
 
-// place releases a duty or holds it back.
-func (r *Runner) place(d Duty) {
+// releaseOrHold releases a duty or holds it back.
+func (r *Runner) releaseOrHold(d Duty) {
 	r.expect(d.Do)
 	if _, waits := r.pending[d.After]; d.After == 0 || !waits {
 		r.release(d.Do)
@@ -128,9 +128,9 @@ func (r *Runner) release(do any) {
 	}
 }
 
-// settle releases or drops the duties held for a token. It reports whether to pass the
+// resolve releases or drops the duties held for a token. It reports whether to pass the
 // Done to the core.
-func (r *Runner) settle(done Done) bool {
+func (r *Runner) resolve(done Done) bool {
 	isAppend, known := r.pending[done.Token]
 	if !known {
 		return true // a Send's token

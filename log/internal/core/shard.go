@@ -58,7 +58,7 @@ func (s *shard) run() {
 			s.tick()
 		case <-s.driver.stop:
 			for h := range s.handles {
-				h.letGo(ErrClosed)
+				h.detach(ErrClosed)
 			}
 			return
 		}
@@ -118,7 +118,7 @@ func (s *shard) step(e envelope) {
 func (s *shard) remove(h *Handle, cause error) {
 	s.schedule(h, 0)
 	delete(s.handles, h)
-	h.letGo(cause)
+	h.detach(cause)
 }
 
 // schedule sets, moves or clears (at 0) the wake-up of a core.

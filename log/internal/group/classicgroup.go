@@ -68,7 +68,7 @@ func (g *classicGroup) stageTombstones() {
 }
 
 func (g *classicGroup) transitionTo(s State) {
-	g.state, g.stateMs = s, g.env.wallClock()
+	g.state, g.stateMs = s, g.env.wall()
 }
 
 func (g *classicGroup) sync(r coord.Request, req *kmsg.SyncGroupRequest) {

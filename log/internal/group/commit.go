@@ -18,7 +18,7 @@ func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
 			return errorCode(err)
 		}
 		o := committed{offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text(p.Metadata),
-			commitMs: c.env.wallClock(), expireMs: -1, topicID: t.id}
+			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
 		if req.Version <= 4 && req.RetentionTimeMillis >= 0 {
 			o.expireMs = o.commitMs + req.RetentionTimeMillis
 		}

@@ -115,7 +115,7 @@ func (c *Coordinator) WriteMarker(ctx context.Context, m coord.Marker) error {
 // the old topic ID, so they never apply to a recreated topic.
 func (c *Coordinator) TopicsDeleted(ctx context.Context, names []string) error {
 	var errs []error
-	for _, p := range c.host.Led() {
+	for _, p := range c.host.Partitions() {
 		_, err := c.host.Call(ctx, p, func(id uint64) core.Input {
 			return TopicsDeleted{ID: id, Names: names}
 		})
@@ -126,7 +126,7 @@ func (c *Coordinator) TopicsDeleted(ctx context.Context, names []string) error {
 
 // call sends a request to a partition's core and waits for the response.
 func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
-	req, err := coord.Own(req)
+	req, err := coord.CloneRequest(req)
 	if err != nil {
 		return nil, err
 	}

@@ -56,8 +56,8 @@ const (
 	memberSyncTimer // a classic member did not send SyncGroup in time
 )
 
-// wallClock returns the current Unix time in milliseconds, for records.
-func (e *env) wallClock() int64 { return e.wallMs + e.now.Milliseconds() }
+// wall returns the current Unix time in milliseconds, for records.
+func (e *env) wall() int64 { return e.wallMs + e.now.Milliseconds() }
 
 // reply responds once g's appends are committed, or immediately if g is nil.
 func (e *env) reply(g *group, r coord.Request, resp any) {
@@ -84,7 +84,7 @@ func (e *env) flush(groups ...*group) {
 	if len(e.batch) == 0 {
 		return
 	}
-	e.emit(coord.Batch{TimestampMs: e.wallClock(), ProducerID: -1, ProducerEpoch: -1, Records: e.batch}, groups...)
+	e.emit(coord.Batch{TimestampMs: e.wall(), ProducerID: -1, ProducerEpoch: -1, Records: e.batch}, groups...)
 }
 
 func (e *env) emit(b coord.Batch, groups ...*group) {

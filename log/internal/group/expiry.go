@@ -52,7 +52,7 @@ func (s *offsetStore) expired(k offsetKey, m membership) bool {
 		return false
 	}
 	if o.expireMs >= 0 {
-		return s.env.wallClock() >= o.expireMs
+		return s.env.wall() >= o.expireMs
 	}
-	return s.env.wallClock()-base >= s.env.cfg.OffsetsRetention.Milliseconds()
+	return s.env.wall()-base >= s.env.cfg.OffsetsRetention.Milliseconds()
 }

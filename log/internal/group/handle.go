@@ -128,7 +128,7 @@ func (c *Coordinator) deleteGroups(ctx context.Context, meta coord.Meta, req *km
 func (c *Coordinator) listGroups(ctx context.Context, meta coord.Meta, req *kmsg.ListGroupsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	resp.Groups = []kmsg.ListGroupsResponseGroup{}
-	for _, p := range c.host.Led() {
+	for _, p := range c.host.Partitions() {
 		r, err := c.call(ctx, p, meta, req)
 		if err != nil {
 			k := coord.KafkaError(err)

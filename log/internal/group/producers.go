@@ -94,7 +94,7 @@ func (c *Core) writeMarker(in WriteMarker) {
 	}
 	c.env.token++
 	c.env.position++
-	c.env.out.Add(core.Append{Token: c.env.token, Batch: coord.EncodeMarker(c.env.wallClock(), m)})
+	c.env.out.Add(core.Append{Token: c.env.token, Batch: coord.EncodeMarker(c.env.wall(), m)})
 	for id := range c.offsets.completeTxn(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Commit) {
 		g := c.group(id)
 		g.token = c.env.token

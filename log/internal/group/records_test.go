@@ -78,9 +78,9 @@ func TestGoldenGroup(t *testing.T) {
 	}
 }
 
-// TestStrangeRecords: of kinds of a newer release, the rest of the partition is still
+// TestUnknownRecords: of kinds of a newer release, the rest of the partition is still
 // served; broken ones are not passed over.
-func TestStrangeRecords(t *testing.T) {
+func TestUnknownRecords(t *testing.T) {
 	c := newCore()
 	if err := c.Replay(coord.Record{Key: unhex(t, "000b"+"0001"+"67")}); err != nil || c.Skipped() != 1 {
 		t.Errorf("key of version 11, of a share group: %v, %d skipped", err, c.Skipped())

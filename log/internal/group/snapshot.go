@@ -58,7 +58,7 @@ func (c *Coordinator) Snapshot(ctx context.Context) ([]Summary, error) {
 		errs []error
 		wg   sync.WaitGroup
 	)
-	for _, p := range c.host.Led() {
+	for _, p := range c.host.Partitions() {
 		wg.Go(func() {
 			part, err := c.snapshotPartition(ctx, p)
 			mu.Lock()

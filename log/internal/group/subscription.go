@@ -128,7 +128,7 @@ func (g *consumerGroup) updateRegexes(topics coord.Catalog, meta coord.Meta) (ch
 			continue // invalid pattern in another implementation's log: matches nothing
 		}
 		if isNew || different {
-			r.resolvedMs = g.env.wallClock()
+			r.resolvedMs = g.env.wall()
 			g.regexes[pattern] = r
 			g.stage(regexKey, pattern, regexValue(r))
 			changed = true

@@ -18,14 +18,14 @@ func (c *Core) txnCommit(r coord.Request, req *kmsg.TxnOffsetCommitRequest) {
 			return errorCode(err)
 		}
 		o := committed{offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text(p.Metadata),
-			commitMs: c.env.wallClock(), expireMs: -1, topicID: t.id}
+			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
 		k := offsetKey{req.Group, t.name, p.Partition}
 		c.offsets.stageOffset(k, &o)
 		c.offsets.addPending(req.ProducerID, req.ProducerEpoch, k, o)
 		return 0
 	})
 	if len(c.env.batch) > 0 {
-		c.env.emit(coord.Batch{TimestampMs: c.env.wallClock(), ProducerID: req.ProducerID,
+		c.env.emit(coord.Batch{TimestampMs: c.env.wall(), ProducerID: req.ProducerID,
 			ProducerEpoch: req.ProducerEpoch, Transactional: true, Records: c.env.batch}, g)
 	}
 	c.removeIfUnused(g)

@@ -42,12 +42,12 @@ type nameKind uint8
 
 const (
 	absent nameKind = iota
-	standard
+	defaultName
 	named
 )
 
 // Default matches every name that has no quota of its own.
-var Default = Name{kind: standard}
+var Default = Name{kind: defaultName}
 
 // Named returns the component that matches one name.
 func Named(name string) Name { return Name{named, name} }
@@ -63,7 +63,7 @@ func (n Name) compare(o Name) int {
 }
 
 func (n Name) String() string {
-	if n.kind == standard {
+	if n.kind == defaultName {
 		return "<default>"
 	}
 	return n.name
@@ -165,8 +165,8 @@ func (e Entity) CheckValue(key Key, value float64) error {
 
 // CheckKey checks that key is valid for the entity.
 func (e Entity) CheckKey(key Key) error {
-	ofUsers := key == ProducerByteRate || key == ConsumerByteRate || key == RequestPercentage || key == ControllerMutationRate
-	if e.IP.IsSet() && key != ConnectionCreationRate || !e.IP.IsSet() && !ofUsers {
+	clientKey := key == ProducerByteRate || key == ConsumerByteRate || key == RequestPercentage || key == ControllerMutationRate
+	if e.IP.IsSet() && key != ConnectionCreationRate || !e.IP.IsSet() && !clientKey {
 		return fmt.Errorf("%s is not a valid quota for %s", key, strings.Join(e.Types(), " and "))
 	}
 	return nil

@@ -98,9 +98,9 @@ func (c Client) at(level int) Entity {
 	return Entity{IP: Default}
 }
 
-// shares returns the identity whose connections share a quota at a level: an address, a
+// sharedBy returns the identity whose connections share a quota at a level: an address, a
 // client ID, a user, or a user and client ID. A default applies to each separately.
-func (c Client) shares(level int) Client {
+func (c Client) sharedBy(level int) Client {
 	switch {
 	case level >= levelIP:
 		return Client{IP: c.IP}
@@ -123,7 +123,7 @@ func (t *Table) Find(key Key, c Client) (limit float64, shared Client, ok bool) 
 			continue
 		}
 		if limit, ok = t.entities[c.at(level)][key]; ok {
-			return limit, c.shares(level), true
+			return limit, c.sharedBy(level), true
 		}
 	}
 	return 0, Client{}, false

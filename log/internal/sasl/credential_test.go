@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestCredentialRefusals(t *testing.T) {
+func TestCredentialErrors(t *testing.T) {
 	salted, salt := make([]byte, 32), []byte("salt")
 	for name, err := range map[string]error{
 		"few":      second(FromSalted(ScramSHA256, salted, salt, MinIterations-1)),

@@ -26,10 +26,10 @@ func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	case as != "" && as != user:
 		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrRefused)
 	}
-	if err := e.server.deriving.take(ctx, e.address); err != nil {
+	if err := e.server.deriving.acquire(ctx, e.address); err != nil {
 		return nil, err
 	}
-	defer e.server.deriving.give()
+	defer e.server.deriving.release()
 	e.looked = time.Now()
 	m := e.server.strongest(user)
 	c := e.server.find(user, m)

@@ -86,7 +86,7 @@ type Server struct {
 	lookup Lookup
 	secret []byte
 	// deriving limits PLAIN's deliberately slow key derivation to half of the CPUs.
-	deriving *turns
+	deriving *fairSemaphore
 	nonce    func() string
 }
 
@@ -95,7 +95,7 @@ type Server struct {
 func NewServer(lookup Lookup, secret []byte) *Server {
 	return &Server{
 		lookup: lookup, secret: secret, nonce: newNonce,
-		deriving: newTurns(max(1, runtime.GOMAXPROCS(0)/2)),
+		deriving: newFairSemaphore(max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 }
 

@@ -220,7 +220,7 @@ func FuzzExchange(f *testing.F) {
 	f.Add(int8(2), []byte("y,a=bob,n=a=2Cb,r=abc,x=y"), []byte("c=biws,r=abc,x=y,p="))
 	f.Add(int8(100), []byte("\x00alice\x00secret"), []byte{})
 	s := NewServer(func(string, Mechanism) (Credential, bool) { return Credential{}, false }, []byte("x"))
-	s.deriving = newTurns(0) // PLAIN waits forever here: deriving keys would be all that is fuzzed
+	s.deriving = newFairSemaphore(0) // PLAIN waits forever here: deriving keys would be all that is fuzzed
 	f.Fuzz(func(t *testing.T, m int8, first, second []byte) {
 		ctx, cancel := canceled(t)
 		defer cancel()

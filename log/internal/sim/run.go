@@ -11,14 +11,14 @@ var oneSeed = flag.Uint64("seed", 0, "run the simulation of this seed only")
 
 // Run plays a scenario for each seed from 1 to seeds, or only for the -seed flag. A
 // failure prints the seed and the end of the trace.
-func Run(t *testing.T, seeds int, o Options, world func(*Sim)) {
+func Run(t *testing.T, seeds int, o Options, scenario func(*Sim)) {
 	t.Helper()
 	first, last := uint64(1), uint64(seeds)
 	if *oneSeed != 0 {
 		first, last = *oneSeed, *oneSeed
 	}
 	for seed := first; seed <= last; seed++ {
-		if s, err := play(t, seed, o, world); err != nil {
+		if s, err := play(t, seed, o, scenario); err != nil {
 			t.Fatalf("seed %d: %v\nagain with: go test -run '^%s$' -seed %d\n%s", seed, err, t.Name(), seed, strings.Join(s.lines, "\n"))
 		}
 	}
@@ -26,10 +26,10 @@ func Run(t *testing.T, seeds int, o Options, world func(*Sim)) {
 }
 
 // Repeatable plays one seed twice and fails unless both traces are the same.
-func Repeatable(t *testing.T, seed uint64, o Options, world func(*Sim)) {
+func Repeatable(t *testing.T, seed uint64, o Options, scenario func(*Sim)) {
 	t.Helper()
-	a, errA := play(t, seed, o, world)
-	b, errB := play(t, seed, o, world)
+	a, errA := play(t, seed, o, scenario)
+	b, errB := play(t, seed, o, scenario)
 	if errA != nil || errB != nil {
 		t.Fatal(errA, errB)
 	}
@@ -40,9 +40,9 @@ func Repeatable(t *testing.T, seed uint64, o Options, world func(*Sim)) {
 
 // play runs one seed. Raft draws its election timeouts from crypto/rand, so that is
 // seeded as well.
-func play(t *testing.T, seed uint64, o Options, world func(*Sim)) (*Sim, error) {
+func play(t *testing.T, seed uint64, o Options, scenario func(*Sim)) (*Sim, error) {
 	cryptotest.SetGlobalRandom(t, seed)
 	s := New(seed, o)
-	world(s)
+	scenario(s)
 	return s, s.Play()
 }

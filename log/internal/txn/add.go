@@ -45,14 +45,14 @@ type (
 
 func (c *Core) add(in Add) {
 	t := c.txns[in.TransactionalID]
-	if err := mayAdd(t, in); err != nil {
+	if err := checkAdd(t, in); err != nil {
 		c.replyAdd(t, in, err)
 		return
 	}
 	switch {
 	case in.VerifyOnly:
 		c.verify(t, in)
-	case t.state.deciding():
+	case t.state.prepared():
 		c.park(t, parkedRequest{add: &in})
 	case len(in.Partitions) == 0, t.state == Ongoing && t.has(in.Partitions):
 		c.replyAdd(t, in, nil)
@@ -61,10 +61,10 @@ func (c *Core) add(in Add) {
 	}
 }
 
-// mayAdd checks the producer's ID and epoch. While a transaction is prepared, it expects
+// checkAdd checks the producer's ID and epoch. While a transaction is prepared, it expects
 // those of the next transaction. The ID may already have rotated; rejecting it would fence
 // a producer whose epochs ran out (KAFKA-18660).
-func mayAdd(t *transaction, in Add) error {
+func checkAdd(t *transaction, in Add) error {
 	if in.TransactionalID == "" {
 		return kerr.InvalidRequest
 	}
@@ -72,12 +72,12 @@ func mayAdd(t *transaction, in Add) error {
 		return kerr.InvalidProducerIDMapping
 	}
 	pid, epoch := t.pid, t.epoch
-	if t.state.deciding() {
-		pid, epoch = t.after()
+	if t.state.prepared() {
+		pid, epoch = t.nextProducer()
 	}
 	switch {
 	case in.ProducerID == pid && in.ProducerEpoch == epoch:
-		if in.VerifyOnly && t.state.deciding() {
+		if in.VerifyOnly && t.state.prepared() {
 			return kerr.ConcurrentTransactions
 		}
 		return nil
@@ -113,7 +113,7 @@ func (c *Core) verify(t *transaction, in Add) {
 func (c *Core) replyAdd(t *transaction, in Add, err error) {
 	result := make(AddResult, len(in.Partitions))
 	for i := range result {
-		result[i] = code(err)
+		result[i] = errorCode(err)
 	}
 	c.reply(t, in.ID, result)
 }

@@ -6,25 +6,25 @@ import "context"
 // reservation costs a quorum round trip. A restart discards the rest of the block.
 type allocator struct {
 	fetch func(ctx context.Context) (first int64, n int64, err error)
-	// turn is a cancellable lock on the fields below.
-	turn      chan struct{}
+	// lock is a cancellable lock on the fields below.
+	lock      chan struct{}
 	next, end int64
 }
 
 func newAllocator(fetch func(context.Context) (int64, int64, error)) *allocator {
-	a := &allocator{fetch: fetch, turn: make(chan struct{}, 1)}
-	a.turn <- struct{}{}
+	a := &allocator{fetch: fetch, lock: make(chan struct{}, 1)}
+	a.lock <- struct{}{}
 	return a
 }
 
 // take returns between one and n consecutive IDs.
 func (a *allocator) take(ctx context.Context, n int64) (first, got int64, err error) {
 	select {
-	case <-a.turn:
+	case <-a.lock:
 	case <-ctx.Done():
 		return 0, 0, ctx.Err()
 	}
-	defer func() { a.turn <- struct{}{} }()
+	defer func() { a.lock <- struct{}{} }()
 	if a.next == a.end {
 		first, n, err := a.fetch(ctx)
 		if err != nil {

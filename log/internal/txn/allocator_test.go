@@ -33,7 +33,7 @@ func TestAllocator(t *testing.T) {
 	take(2, 300, 2)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	<-a.turn // somebody else is fetching
+	<-a.lock // somebody else is fetching
 	if _, _, err := a.take(ctx, 1); !errors.Is(err, context.Canceled) {
 		t.Fatalf("take after its context: %v", err)
 	}

@@ -149,7 +149,7 @@ func (c *Coordinator) Abort(ctx context.Context, transactionalID string) error {
 
 // call sends a request to a partition's core and waits for the response.
 func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
-	req, err := coord.Own(req)
+	req, err := coord.CloneRequest(req)
 	if err != nil {
 		return nil, err
 	}
@@ -161,3 +161,6 @@ func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta
 	}
 	return r.(kmsg.Response), nil
 }
+
+// Loading returns how many partitions are being replayed and how many this node leads.
+func (c *Coordinator) Loading() (loading, led int) { return c.host.Loading() }

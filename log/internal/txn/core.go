@@ -41,7 +41,7 @@ type Core struct {
 	token  core.Token // latest append or send
 	// appended is the latest append. Duties never wait for a send, which has no Done.
 	appended core.Token
-	ids      stock
+	ids      idPool
 	begun    bool
 
 	// Valid during a Step.
@@ -135,7 +135,7 @@ func (c *Core) expire(key timerKey) {
 	case markerTimer:
 		c.sendMarkers(t)
 	case parkTimer:
-		c.unparkLate(t)
+		c.expireParked(t)
 	}
 }
 
@@ -175,8 +175,8 @@ func (c *Core) sortedIDs() []string {
 	return ids
 }
 
-// code returns the code of a Kafka error, or 0 for nil.
-func code(err error) int16 {
+// errorCode returns the code of a Kafka error, or 0 for nil.
+func errorCode(err error) int16 {
 	if err == nil {
 		return 0
 	}

@@ -92,9 +92,9 @@ func newCrashing(first, after int, eager bool) *crashing {
 			}
 		},
 	}
-	near := &transaction{id: "x", pid: 7, prevPid: none, nextPid: none, epoch: exhausted - 3, lastEpoch: none, timeoutMs: 60_000, startMs: -1, version: 2}
+	near := &transaction{id: "x", pid: 7, prevPid: none, nextPid: none, epoch: exhaustedEpoch - 3, lastEpoch: none, timeoutMs: 60_000, startMs: -1, version: 2}
 	c.bench.Start()
-	last := &transaction{id: "y", pid: 8, prevPid: none, nextPid: none, epoch: exhausted, lastEpoch: none, timeoutMs: 60_000, startMs: -1, version: 2}
+	last := &transaction{id: "y", pid: 8, prevPid: none, nextPid: none, epoch: exhaustedEpoch, lastEpoch: none, timeoutMs: 60_000, startMs: -1, version: 2}
 	c.bench.Plant(coord.KV{Key: recordKey("y"), Value: recordValue(last)})
 	c.bench.Plant(coord.KV{Key: recordKey("x"), Value: recordValue(near)})
 	c.bench.Start()
@@ -169,7 +169,7 @@ func (c *crashing) decided(m Markers) error {
 	switch {
 	case err != nil:
 		return err
-	case !t.state.deciding() || (t.state == PrepareCommit) != m.Commit || t.pid != m.ProducerID || t.epoch != m.ProducerEpoch:
+	case !t.state.prepared() || (t.state == PrepareCommit) != m.Commit || t.pid != m.ProducerID || t.epoch != m.ProducerEpoch:
 		return fmt.Errorf("marker %+v while the log says %s of %d:%d", m, t.state, t.pid, t.epoch)
 	}
 	return nil
@@ -211,7 +211,7 @@ func (c *crashing) run(t *testing.T) {
 	t.Helper()
 	// A producer that names itself at its last epoch gets a new id, and gets it again if
 	// the answer was lost (KAFKA-20357).
-	if y := c.init(t, "y", producerName{8, exhausted}); y.id == 8 || y.epoch != 0 {
+	if y := c.init(t, "y", producerName{8, exhaustedEpoch}); y.id == 8 || y.epoch != 0 {
 		t.Fatalf("crash before duty %d, again %d later: at the last epoch %+v", c.first, c.after, y)
 	}
 	c.producer = c.init(t, "x", producerName{none, none})

@@ -95,7 +95,7 @@ func compilePattern(p string) (*regexp.Regexp, error) {
 }
 
 func (c *Core) listed(t *transaction, req *kmsg.ListTransactionsRequest) bool {
-	running := t.state == Ongoing || t.state.deciding()
+	running := t.state == Ongoing || t.state.prepared()
 	switch {
 	case len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, t.state.String()),
 		len(req.ProducerIDFilters) > 0 && !slices.Contains(req.ProducerIDFilters, t.pid),

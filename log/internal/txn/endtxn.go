@@ -23,16 +23,16 @@ func (c *Core) endTxn(r coord.Request, req *kmsg.EndTxnRequest) {
 		verdict.err = kerr.InvalidRequest
 	case t == nil:
 	case req.Version >= 5:
-		verdict = t.judge2(req)
+		verdict = t.checkEndV2(req)
 	default:
-		verdict = t.judge1(req)
+		verdict = t.checkEndV1(req)
 	}
 	switch {
 	case verdict.err != nil:
 		c.replyError(t, r, verdict.err)
 		return
-	case verdict.decide:
-		if !c.decide(t, req.Commit, endVersion(req)) {
+	case verdict.prepare:
+		if !c.prepare(t, req.Commit, endVersion(req)) {
 			c.awaitID(r)
 			return
 		}
@@ -43,7 +43,7 @@ func (c *Core) endTxn(r coord.Request, req *kmsg.EndTxnRequest) {
 		}
 	}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
-	resp.ProducerID, resp.ProducerEpoch = t.after()
+	resp.ProducerID, resp.ProducerEpoch = t.nextProducer()
 	c.reply(t, r.ID, resp)
 }
 
@@ -57,25 +57,25 @@ func endVersion(req *kmsg.EndTxnRequest) int16 {
 // verdict is the result of validating an EndTxn: fail, prepare, or end an empty
 // transaction. The zero value succeeds without a change.
 type verdict struct {
-	err    error
-	decide bool
-	empty  bool
+	err     error
+	prepare bool
+	empty   bool
 }
 
-func refuse(err error) verdict { return verdict{err: err} }
+func reject(err error) verdict { return verdict{err: err} }
 
-// judge1 validates a version 1 EndTxn. The epoch stays the same across transactions, so a
+// checkEndV1 validates a version 1 EndTxn. The epoch stays the same across transactions, so a
 // retry looks like the end of an empty transaction. Both succeed.
-func (t *transaction) judge1(req *kmsg.EndTxnRequest) verdict {
+func (t *transaction) checkEndV1(req *kmsg.EndTxnRequest) verdict {
 	if req.ProducerID != t.pid {
-		return refuse(kerr.InvalidProducerIDMapping)
+		return reject(kerr.InvalidProducerIDMapping)
 	}
 	if req.ProducerEpoch != t.epoch {
-		return refuse(kerr.ProducerFenced)
+		return reject(kerr.ProducerFenced)
 	}
 	switch t.state {
 	case Ongoing:
-		return verdict{decide: true}
+		return verdict{prepare: true}
 	case Empty:
 		return verdict{}
 	case CompleteCommit, CompleteAbort:
@@ -84,68 +84,68 @@ func (t *transaction) judge1(req *kmsg.EndTxnRequest) verdict {
 		}
 	case PrepareCommit, PrepareAbort:
 		if req.Commit == (t.state == PrepareCommit) {
-			return refuse(kerr.ConcurrentTransactions)
+			return reject(kerr.ConcurrentTransactions)
 		}
 	}
-	return refuse(kerr.InvalidTxnState)
+	return reject(kerr.InvalidTxnState)
 }
 
-// judge2 validates a version 2 EndTxn. The current epoch refers to the current
+// checkEndV2 validates a version 2 EndTxn. The current epoch refers to the current
 // transaction; the previous epoch marks a retry.
-func (t *transaction) judge2(req *kmsg.EndTxnRequest) verdict {
+func (t *transaction) checkEndV2(req *kmsg.EndTxnRequest) verdict {
 	pid, epoch := t.pid, t.epoch
-	if t.state.deciding() {
-		pid, epoch = t.after()
+	if t.state.prepared() {
+		pid, epoch = t.nextProducer()
 	}
 	current := req.ProducerID == pid && req.ProducerEpoch == epoch
-	again := t.repeats(req)
+	retry := t.isRetry(req)
 	switch {
-	case current && t.state.deciding():
+	case current && t.state.prepared():
 		// An empty transaction ends before the previous one is complete.
-		return refuse(kerr.ConcurrentTransactions)
+		return reject(kerr.ConcurrentTransactions)
 	case current && t.state == Ongoing:
-		return verdict{decide: true}
+		return verdict{prepare: true}
 	case current:
 		return verdict{empty: true}
-	case again && t.state.deciding():
-		return t.judgeAgain(req, refuse(kerr.ConcurrentTransactions))
-	case again:
-		return t.judgeAgain(req, verdict{})
-	case req.ProducerID == t.pid || req.ProducerID == t.prevPid && req.ProducerEpoch >= exhausted:
-		return refuse(kerr.ProducerFenced)
+	case retry && t.state.prepared():
+		return t.checkRetry(req, reject(kerr.ConcurrentTransactions))
+	case retry:
+		return t.checkRetry(req, verdict{})
+	case req.ProducerID == t.pid || req.ProducerID == t.prevPid && req.ProducerEpoch >= exhaustedEpoch:
+		return reject(kerr.ProducerFenced)
 	}
-	return refuse(kerr.InvalidProducerIDMapping)
+	return reject(kerr.InvalidProducerIDMapping)
 }
 
-// repeats reports whether req refers to the last transaction that the client or the
+// isRetry reports whether req refers to the last transaction that the client or the
 // coordinator ended.
-func (t *transaction) repeats(req *kmsg.EndTxnRequest) bool {
+func (t *transaction) isRetry(req *kmsg.EndTxnRequest) bool {
 	if t.state == Ongoing || t.state == Empty {
 		return false
 	}
-	rotated := req.ProducerID == t.prevPid && req.ProducerEpoch == exhausted && t.epoch == 0
+	rotated := req.ProducerID == t.prevPid && req.ProducerEpoch == exhaustedEpoch && t.epoch == 0
 	return rotated || req.ProducerID == t.pid && int32(req.ProducerEpoch)+1 == int32(t.epoch)
 }
 
-// judgeAgain returns same if the retry asks for the recorded outcome. A commit that finds
+// checkRetry returns same if the retry asks for the recorded outcome. A commit that finds
 // an abort lost to the coordinator (a timeout, a new producer) and gets PRODUCER_FENCED,
 // from which a client can recover (KAFKA-20785).
-func (t *transaction) judgeAgain(req *kmsg.EndTxnRequest, same verdict) verdict {
+func (t *transaction) checkRetry(req *kmsg.EndTxnRequest, same verdict) verdict {
 	committed := t.state == PrepareCommit || t.state == CompleteCommit
 	switch {
 	case req.Commit == committed:
 		return same
 	case req.Commit:
-		return refuse(kerr.ProducerFenced)
+		return reject(kerr.ProducerFenced)
 	}
-	return refuse(kerr.InvalidTxnState)
+	return reject(kerr.InvalidTxnState)
 }
 
-// decide records the outcome of the ongoing transaction and sends the markers. Version 2
+// prepare records the outcome of the ongoing transaction and sends the markers. Version 2
 // also bumps the epoch. If that needs a producer ID and none is available, prepare changes
 // nothing and returns false.
-func (c *Core) decide(t *transaction, commit bool, version int16) bool {
-	if !c.raise(t, version) {
+func (c *Core) prepare(t *transaction, commit bool, version int16) bool {
+	if !c.bumpEpoch(t, version) {
 		return false
 	}
 	t.state = PrepareAbort
@@ -162,14 +162,14 @@ func (c *Core) decide(t *transaction, commit bool, version int16) bool {
 	return true
 }
 
-// raise increments the epoch in version 2. When the epochs are exhausted it reserves the
+// bumpEpoch increments the epoch in version 2. When the epochs are exhausted it reserves the
 // next producer ID, exactly once (KAFKA-19367) and for coordinator aborts too
 // (KAFKA-20090). An epoch already at the maximum stays, so the transaction can end.
-func (c *Core) raise(t *transaction, version int16) bool {
+func (c *Core) bumpEpoch(t *transaction, version int16) bool {
 	if version < 2 {
 		return true
 	}
-	if t.epoch >= exhausted {
+	if t.epoch >= exhaustedEpoch {
 		pid, ok := c.takeID()
 		if !ok {
 			return false
@@ -186,7 +186,7 @@ func (c *Core) raise(t *transaction, version int16) bool {
 // endEmpty ends a transaction without partitions: it bumps the epoch and writes no markers
 // (KAFKA-18401). Its result is that of prepare.
 func (c *Core) endEmpty(t *transaction, commit bool) bool {
-	if !c.raise(t, 2) {
+	if !c.bumpEpoch(t, 2) {
 		return false
 	}
 	t.state = CompleteAbort
@@ -211,7 +211,7 @@ func (c *Core) rotate(t *transaction) {
 
 // timedOut aborts a transaction that exceeded its timeout.
 func (c *Core) timedOut(t *transaction) {
-	if t.state == Ongoing && !c.decide(t, false, 2) {
+	if t.state == Ongoing && !c.prepare(t, false, 2) {
 		c.timers.Set(timerKey{abortTimer, t.id}, c.now+time.Second) // no producer ID yet
 	}
 }
@@ -231,7 +231,7 @@ func (c *Core) forceAbort(in Abort) {
 		err = kerr.TransactionalIDNotFound
 	case t.state != Ongoing:
 		err = kerr.InvalidTxnState
-	case !c.decide(t, false, 2):
+	case !c.prepare(t, false, 2):
 		err = kerr.CoordinatorLoadInProgress
 	}
 	c.reply(t, in.ID, err)

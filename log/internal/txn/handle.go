@@ -42,7 +42,7 @@ func (c *Coordinator) initProducerID(ctx context.Context, meta coord.Meta, req *
 			return r, nil
 		}
 		resp.ProducerID, resp.ProducerEpoch = none, none
-		return resp, failed(err, &resp.ErrorCode)
+		return resp, setErrorCode(err, &resp.ErrorCode)
 	}
 	if (req.ProducerID == none) != (req.ProducerEpoch == none) {
 		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = none, none, kerr.InvalidRequest.Code
@@ -62,8 +62,8 @@ func (c *Coordinator) initProducerID(ctx context.Context, meta coord.Meta, req *
 	return resp, nil
 }
 
-// failed stores the Kafka code for a Host.Call error. It returns context errors.
-func failed(err error, code *int16) error {
+// setErrorCode stores the Kafka code for a Host.Call error. It returns context errors.
+func setErrorCode(err error, code *int16) error {
 	k := coord.KafkaError(err)
 	if k == nil {
 		return err
@@ -79,7 +79,7 @@ func (c *Coordinator) endTxn(ctx context.Context, meta coord.Meta, req *kmsg.End
 	}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = none, none
-	return resp, failed(err, &resp.ErrorCode)
+	return resp, setErrorCode(err, &resp.ErrorCode)
 }
 
 // AddOffsetsToTxn, versions 0-4: adds a group's offsets partition. 2: PRODUCER_FENCED.
@@ -113,7 +113,7 @@ func (c *Coordinator) describe(ctx context.Context, meta coord.Meta, req *kmsg.D
 		}
 		d := kmsg.NewDescribeTransactionsResponseTransactionState()
 		d.TransactionalID, d.Topics = id, []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
-		if err := failed(err, &d.ErrorCode); err != nil {
+		if err := setErrorCode(err, &d.ErrorCode); err != nil {
 			return nil, err
 		}
 		resp.TransactionStates = append(resp.TransactionStates, d)
@@ -126,11 +126,11 @@ func (c *Coordinator) list(ctx context.Context, meta coord.Meta, req *kmsg.ListT
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}
 	resp.UnknownStateFilters = []string{}
-	for _, p := range c.host.Led() {
+	for _, p := range c.host.Partitions() {
 		r, err := c.call(ctx, p, meta, req)
 		if err != nil {
 			resp.TransactionStates = resp.TransactionStates[:0]
-			return resp, failed(err, &resp.ErrorCode)
+			return resp, setErrorCode(err, &resp.ErrorCode)
 		}
 		part := r.(*kmsg.ListTransactionsResponse)
 		if part.ErrorCode != 0 {

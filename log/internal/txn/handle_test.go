@@ -371,7 +371,7 @@ func TestErrorsOfHost(t *testing.T) {
 			for _, req := range []kmsg.Request{init, end, offsets} {
 				for v := int16(0); v <= req.MaxVersion(); v++ {
 					req.SetVersion(v)
-					if got := errorCode(b.must(req)); got != want {
+					if got := responseCode(b.must(req)); got != want {
 						t.Errorf("%T v%d: %d, want %d", req, v, got, want)
 					}
 				}
@@ -454,7 +454,7 @@ func TestFailedAppendForgetsWhatWasInstalled(t *testing.T) {
 	})
 }
 
-func errorCode(resp kmsg.Response) int16 {
+func responseCode(resp kmsg.Response) int16 {
 	switch resp := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
 		return resp.ErrorCode

@@ -17,10 +17,10 @@ type ProducerIDs struct {
 	Err      error
 }
 
-// stock holds a core's unused producer IDs and the requests waiting for one.
-type stock struct {
+// idPool holds a core's unused producer IDs and the requests waiting for one.
+type idPool struct {
 	next, end int64
-	asked     bool
+	requested bool
 	waiting   []coord.Request
 }
 
@@ -31,8 +31,8 @@ func (c *Core) takeID() (int64, bool) {
 		c.ids.next++
 		return c.ids.next - 1, true
 	}
-	if !c.ids.asked {
-		c.ids.asked = true
+	if !c.ids.requested {
+		c.ids.requested = true
 		c.token++
 		c.out.Add(core.Send{Token: c.token, Message: WantProducerIDs{}})
 	}
@@ -43,7 +43,7 @@ func (c *Core) takeID() (int64, bool) {
 func (c *Core) awaitID(r coord.Request) { c.ids.waiting = append(c.ids.waiting, r) }
 
 func (c *Core) producerIDs(in ProducerIDs) {
-	c.ids.asked = false
+	c.ids.requested = false
 	if in.Err == nil {
 		c.ids.next, c.ids.end = in.First, in.First+in.N
 	}

@@ -23,11 +23,11 @@ func (c *Core) initProducerID(r coord.Request, req *kmsg.InitProducerIDRequest) 
 		return
 	}
 	switch {
-	case t.state.deciding():
+	case t.state.prepared():
 		c.park(t, parkedRequest{init: &r})
 	case t.state == Ongoing:
 		// A new producer instance: abort the old one's transaction, then retry.
-		if !c.decide(t, false, 2) {
+		if !c.prepare(t, false, 2) {
 			c.awaitID(r)
 			return
 		}
@@ -58,12 +58,12 @@ func (c *Core) initTransaction(req *kmsg.InitProducerIDRequest) (*transaction, e
 		c.txns[id] = t
 		return t, nil
 	}
-	return t, t.mayInit(req)
+	return t, t.checkInit(req)
 }
 
-// mayInit fences a producer that sends a stale ID or epoch. Kafka lets any epoch of the
+// checkInit fences a producer that sends a stale ID or epoch. Kafka lets any epoch of the
 // producer ID abort an ongoing transaction; we allow only the current one.
-func (t *transaction) mayInit(req *kmsg.InitProducerIDRequest) error {
+func (t *transaction) checkInit(req *kmsg.InitProducerIDRequest) error {
 	switch {
 	case req.ProducerID == none:
 		return nil
@@ -72,7 +72,7 @@ func (t *transaction) mayInit(req *kmsg.InitProducerIDRequest) error {
 			return kerr.ProducerFenced
 		}
 		return nil
-	case req.ProducerID == t.prevPid && req.ProducerEpoch >= exhausted:
+	case req.ProducerID == t.prevPid && req.ProducerEpoch >= exhaustedEpoch:
 		return nil // the producer missed the rotation of its ID
 	}
 	return kerr.ProducerFenced
@@ -81,25 +81,25 @@ func (t *transaction) mayInit(req *kmsg.InitProducerIDRequest) error {
 // renew bumps the producer's epoch, or rotates its ID if the epochs are exhausted. A retry
 // gets the same response as the original request.
 func (c *Core) renew(t *transaction, r coord.Request, req *kmsg.InitProducerIDRequest) {
-	named := req.ProducerID != none
+	hasID := req.ProducerID != none
 	current := req.ProducerID == t.pid && req.ProducerEpoch == t.epoch
 	fresh := t.epoch == none // the transactional ID was just created
 	switch {
-	case named && !fresh && !current && req.ProducerEpoch == t.lastEpoch:
+	case hasID && !fresh && !current && req.ProducerEpoch == t.lastEpoch:
 		// A retry. A new producer in between would have reset lastEpoch.
-	case named && !fresh && !current:
+	case hasID && !fresh && !current:
 		c.replyError(t, r, kerr.ProducerFenced)
 		return
-	case t.epoch >= exhausted:
+	case t.epoch >= exhaustedEpoch:
 		pid, ok := c.takeID()
 		if !ok {
 			c.awaitID(r)
 			return
 		}
 		t.prevPid, t.pid = t.pid, pid
-		t.lastEpoch, t.epoch = lastIf(named, t.epoch), 0
+		t.lastEpoch, t.epoch = lastIf(hasID, t.epoch), 0
 	default:
-		t.lastEpoch, t.epoch = lastIf(named, t.epoch), t.epoch+1
+		t.lastEpoch, t.epoch = lastIf(hasID, t.epoch), t.epoch+1
 	}
 	t.state, t.timeoutMs = Empty, req.TransactionTimeoutMillis
 	t.partitions, t.startMs = nil, -1
@@ -109,8 +109,8 @@ func (c *Core) renew(t *transaction, r coord.Request, req *kmsg.InitProducerIDRe
 	c.reply(t, r.ID, resp)
 }
 
-func lastIf(named bool, epoch int16) int16 {
-	if named {
+func lastIf(hasID bool, epoch int16) int16 {
+	if hasID {
 		return epoch
 	}
 	return none
@@ -122,12 +122,12 @@ func (c *Core) replyError(t *transaction, r coord.Request, err error) {
 	case *kmsg.InitProducerIDRequest:
 		resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 		resp.ProducerID, resp.ProducerEpoch = none, none
-		resp.ErrorCode = code(err)
+		resp.ErrorCode = errorCode(err)
 		c.reply(t, r.ID, resp)
 	case *kmsg.EndTxnRequest:
 		resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 		resp.ProducerID, resp.ProducerEpoch = none, none
-		resp.ErrorCode = code(err)
+		resp.ErrorCode = errorCode(err)
 		c.reply(t, r.ID, resp)
 	}
 }

@@ -32,7 +32,7 @@ type MarkersWritten struct {
 
 // sendMarkers sends the outstanding markers once the prepare record is committed.
 func (c *Core) sendMarkers(t *transaction) {
-	if !t.state.deciding() {
+	if !t.state.prepared() {
 		return
 	}
 	version := t.version
@@ -48,7 +48,7 @@ func (c *Core) sendMarkers(t *transaction) {
 
 func (c *Core) markersWritten(in MarkersWritten) {
 	t := c.txns[in.TransactionalID]
-	if t == nil || !t.state.deciding() || t.pid != in.ProducerID || t.epoch != in.ProducerEpoch {
+	if t == nil || !t.state.prepared() || t.pid != in.ProducerID || t.epoch != in.ProducerEpoch {
 		return // the transaction is already complete
 	}
 	if len(in.Missing) == 0 {
@@ -57,8 +57,8 @@ func (c *Core) markersWritten(in MarkersWritten) {
 	}
 	t.unmarked = in.Missing
 	t.attempt++
-	pause := c.cfg.RetryMin << min(t.attempt-1, 16)
-	c.timers.Set(timerKey{markerTimer, t.id}, c.now+min(pause, c.cfg.RetryMax))
+	backoff := c.cfg.RetryMin << min(t.attempt-1, 16)
+	c.timers.Set(timerKey{markerTimer, t.id}, c.now+min(backoff, c.cfg.RetryMax))
 }
 
 // complete finishes a prepared transaction whose markers are all written.
@@ -80,7 +80,7 @@ func (c *Core) begin() {
 	for _, id := range c.sortedIDs() {
 		t := c.txns[id]
 		switch {
-		case t.state.deciding():
+		case t.state.prepared():
 			t.unmarked = slices.Clone(t.partitions)
 			c.sendMarkers(t)
 		case t.state == Ongoing:

@@ -18,7 +18,7 @@ type parkedRequest struct {
 // park holds a request until the transaction completes, for at most Config.Park.
 func (c *Core) park(t *transaction, p parkedRequest) {
 	if c.cfg.Park < 0 || len(t.parked) >= maxParked {
-		c.refuseParked(t, p)
+		c.rejectParked(t, p)
 		return
 	}
 	p.until = c.now + c.cfg.Park
@@ -42,19 +42,19 @@ func (c *Core) unpark(t *transaction) {
 	}
 }
 
-// unparkLate rejects the parked requests that have timed out.
-func (c *Core) unparkLate(t *transaction) {
+// expireParked rejects the parked requests that have timed out.
+func (c *Core) expireParked(t *transaction) {
 	for len(t.parked) > 0 && t.parked[0].until <= c.now {
 		p := t.parked[0]
 		t.parked = t.parked[1:]
-		c.refuseParked(t, p)
+		c.rejectParked(t, p)
 	}
 	if len(t.parked) > 0 {
 		c.timers.Set(timerKey{parkTimer, t.id}, t.parked[0].until)
 	}
 }
 
-func (c *Core) refuseParked(t *transaction, p parkedRequest) {
+func (c *Core) rejectParked(t *transaction, p parkedRequest) {
 	if p.init != nil {
 		c.replyError(t, *p.init, kerr.ConcurrentTransactions)
 		return

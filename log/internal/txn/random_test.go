@@ -36,7 +36,7 @@ func TestRandomOperations(t *testing.T) {
 				t.Fatalf("seed %d, step %d: %s\nagain with -txn.seed %d", seed, i, r.failure, seed)
 			}
 		}
-		if r.settle(); r.failure != "" {
+		if r.drain(); r.failure != "" {
 			t.Fatalf("seed %d, at the end: %s\nagain with -txn.seed %d", seed, r.failure, seed)
 		}
 	}
@@ -123,8 +123,8 @@ func (r *random) interrupt() {
 	r.bench.Start()
 }
 
-// settle lets everything end that was begun.
-func (r *random) settle() {
+// drain lets everything end that was begun.
+func (r *random) drain() {
 	r.bench.Hold = false
 	r.bench.Commit(-1)
 	for range 20 {
@@ -135,7 +135,7 @@ func (r *random) settle() {
 	}
 	r.readLog()
 	for id, state := range r.lastStates() {
-		if state == Ongoing || state.deciding() {
+		if state == Ongoing || state.prepared() {
 			r.fail("%s is %s forever", id, state)
 		}
 	}
@@ -223,7 +223,7 @@ func (r *random) endReply(req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse) {
 }
 
 func (r *random) learn(_ uint64, pid int64, epoch int16) {
-	if epoch < 0 || epoch > exhausted {
+	if epoch < 0 || epoch > exhaustedEpoch {
 		r.fail("a client was given epoch %d", epoch)
 	}
 	id := "x"
@@ -259,7 +259,7 @@ func (r *random) checkMarkers(m Markers) {
 			last = t
 		}
 	}
-	if last == nil || !last.state.deciding() || (last.state == PrepareCommit) != m.Commit || last.pid != m.ProducerID || last.epoch != m.ProducerEpoch {
+	if last == nil || !last.state.prepared() || (last.state == PrepareCommit) != m.Commit || last.pid != m.ProducerID || last.epoch != m.ProducerEpoch {
 		r.fail("markers %+v were sent when the log said %+v", m, last)
 	}
 	name := producerName{m.ProducerID, m.ProducerEpoch}
@@ -338,14 +338,14 @@ func (r *random) checkTransition(before, t *transaction) {
 	if t.state == before.state && t.state == Ongoing && !t.has(before.partitions) {
 		r.fail("%s lost partitions", t.id)
 	}
-	if before.state.deciding() {
+	if before.state.prepared() {
 		for _, p := range before.partitions {
 			if !r.written[producerName{before.pid, before.epoch}][p] {
 				r.fail("%s is complete without the marker of %v", t.id, p)
 			}
 		}
 	}
-	decided := t.state.deciding() || (t.state == CompleteCommit || t.state == CompleteAbort) && !before.state.deciding()
+	decided := t.state.prepared() || (t.state == CompleteCommit || t.state == CompleteAbort) && !before.state.prepared()
 	if !decided {
 		return
 	}

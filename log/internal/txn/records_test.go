@@ -83,8 +83,8 @@ func TestReadsVersion0(t *testing.T) {
 	}
 }
 
-// TestRefusesStrangeRecords: a coordinator that skipped one would decide without it.
-func TestRefusesStrangeRecords(t *testing.T) {
+// TestRejectsUnknownRecords: a coordinator that skipped one would decide without it.
+func TestRejectsUnknownRecords(t *testing.T) {
 	good := unhex(t, golden[1].key)
 	for name, r := range map[string]coord.Record{
 		"no key":         {},

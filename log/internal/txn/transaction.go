@@ -34,12 +34,12 @@ var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort"
 // String returns the state's name as Kafka's tools show it.
 func (s State) String() string { return stateNames[s] }
 
-// deciding reports whether the outcome is fixed and markers are being written.
-func (s State) deciding() bool { return s == PrepareCommit || s == PrepareAbort }
+// prepared reports whether the outcome is fixed and markers are being written.
+func (s State) prepared() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// exhausted is the last epoch before a producer needs a new ID. The highest epoch, 32767,
+// exhaustedEpoch is the last epoch before a producer needs a new ID. The highest epoch, 32767,
 // is reserved for the marker that fences it.
-const exhausted = math.MaxInt16 - 1
+const exhaustedEpoch = math.MaxInt16 - 1
 
 // none marks an absent producer ID or epoch.
 const none = -1
@@ -105,8 +105,8 @@ func (t *transaction) add(partitions []TopicPartition) []TopicPartition {
 	return added
 }
 
-// after returns the producer ID and epoch to use after the prepared transaction.
-func (t *transaction) after() (pid int64, epoch int16) {
+// nextProducer returns the producer ID and epoch to use after the prepared transaction.
+func (t *transaction) nextProducer() (pid int64, epoch int16) {
 	if t.nextPid != none {
 		return t.nextPid, 0
 	}

@@ -62,8 +62,8 @@ func (w *writer) put(m Markers, answer func(core.Input)) {
 func (w *writer) enqueue(job writeJob) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if behind, ok := w.busy[job.TransactionalID]; ok {
-		w.busy[job.TransactionalID] = append(behind, job)
+	if queued, ok := w.busy[job.TransactionalID]; ok {
+		w.busy[job.TransactionalID] = append(queued, job)
 		return
 	}
 	w.busy[job.TransactionalID] = nil
@@ -96,13 +96,13 @@ func (w *writer) finished(jobs []writeJob) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, j := range jobs {
-		behind := w.busy[j.TransactionalID]
-		if len(behind) == 0 {
+		queued := w.busy[j.TransactionalID]
+		if len(queued) == 0 {
 			delete(w.busy, j.TransactionalID)
 			continue
 		}
-		w.jobs = append(w.jobs, behind[0])
-		w.busy[j.TransactionalID] = behind[1:]
+		w.jobs = append(w.jobs, queued[0])
+		w.busy[j.TransactionalID] = queued[1:]
 	}
 }
 

@@ -58,7 +58,7 @@ func TestMarkersOfResetCore(t *testing.T) {
 // resetBy makes the core of a transactional ID append, which fails.
 func (b *broker) resetBy(id string) {
 	b.t.Helper()
-	if errorCode(b.must(initRequest(id))) == 0 {
+	if responseCode(b.must(initRequest(id))) == 0 {
 		b.t.Fatal("the append did not fail")
 	}
 }

@@ -12,22 +12,22 @@ import (
 // their turn in one queue, behind it.
 func TestAFloodWaitsBehindItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(1)
-		if err := turns.take(t.Context(), "busy"); err != nil {
+		fairSemaphore := newFairSemaphore(1)
+		if err := fairSemaphore.acquire(t.Context(), "busy"); err != nil {
 			t.Fatal(err)
 		}
 		var order []string
 		for _, address := range []string{"flood", "flood", "flood", "flood", "anna", "bob"} {
 			go func() {
-				if err := turns.take(t.Context(), address); err != nil {
+				if err := fairSemaphore.acquire(t.Context(), address); err != nil {
 					t.Error(err)
 				}
 				order = append(order, address) // whoever has the turn is alone
-				turns.give()
+				fairSemaphore.release()
 			}()
 			synctest.Wait()
 		}
-		turns.give()
+		fairSemaphore.release()
 		synctest.Wait()
 		want := []string{"flood", "anna", "bob", "flood", "flood", "flood"}
 		for i := range want {
@@ -35,8 +35,8 @@ func TestAFloodWaitsBehindItself(t *testing.T) {
 				t.Fatalf("turns come to %v, not %v", order, want)
 			}
 		}
-		if turns.free != 1 || len(turns.queues) != 0 || len(turns.order) != 0 {
-			t.Errorf("afterwards: %+v", turns)
+		if fairSemaphore.free != 1 || len(fairSemaphore.queues) != 0 || len(fairSemaphore.order) != 0 {
+			t.Errorf("afterwards: %+v", fairSemaphore)
 		}
 	})
 }
@@ -46,8 +46,8 @@ func TestAFloodWaitsBehindItself(t *testing.T) {
 // when its turn comes.
 func TestWhoLeavesTakesNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(1)
-		_ = turns.take(t.Context(), "busy")
+		fairSemaphore := newFairSemaphore(1)
+		_ = fairSemaphore.acquire(t.Context(), "busy")
 		gone := errors.New("gone")
 		left := 0
 		var leave []context.CancelCauseFunc
@@ -55,7 +55,7 @@ func TestWhoLeavesTakesNoTurn(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			leave = append(leave, cancel)
 			go func() {
-				if err := turns.take(ctx, address); errors.Is(err, gone) {
+				if err := fairSemaphore.acquire(ctx, address); errors.Is(err, gone) {
 					left++
 				} else if err != nil {
 					t.Error(err)
@@ -67,15 +67,15 @@ func TestWhoLeavesTakesNoTurn(t *testing.T) {
 			leave[i](gone)
 			synctest.Wait()
 		}
-		if left != 3 || len(turns.order) != 1 || len(turns.queues["a"]) != 1 {
-			t.Fatalf("%d have left: %+v", left, turns)
+		if left != 3 || len(fairSemaphore.order) != 1 || len(fairSemaphore.queues["a"]) != 1 {
+			t.Fatalf("%d have left: %+v", left, fairSemaphore)
 		}
-		late := turns.queues["a"][0]
-		turns.give()
-		turns.leave("a", late) // as if it had not seen that its turn has come
+		late := fairSemaphore.queues["a"][0]
+		fairSemaphore.release()
+		fairSemaphore.leave("a", late) // as if it had not seen that its turn has come
 		synctest.Wait()
-		if turns.free != 1 {
-			t.Errorf("a turn is lost: %+v", turns)
+		if fairSemaphore.free != 1 {
+			t.Errorf("a turn is lost: %+v", fairSemaphore)
 		}
 		leave[2](gone)
 	})
@@ -85,25 +85,25 @@ func TestWhoLeavesTakesNoTurn(t *testing.T) {
 // turn came, and took the places of all others.
 func TestAFloodFindsTheDoorShut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(0)
+		fairSemaphore := newFairSemaphore(0)
 		ctx, cancel := context.WithCancel(t.Context())
 		for range maxWaiting {
-			go func() { _ = turns.take(ctx, "flood") }()
+			go func() { _ = fairSemaphore.acquire(ctx, "flood") }()
 		}
 		synctest.Wait()
-		if err := turns.take(ctx, "flood"); !errors.Is(err, ErrBusy) {
+		if err := fairSemaphore.acquire(ctx, "flood"); !errors.Is(err, ErrBusy) {
 			t.Errorf("one more: %v", err)
 		}
 		go func() {
-			if err := turns.take(ctx, "anna"); !errors.Is(err, context.Canceled) {
+			if err := fairSemaphore.acquire(ctx, "anna"); !errors.Is(err, context.Canceled) {
 				t.Errorf("another address: %v", err)
 			}
 		}()
 		synctest.Wait()
 		cancel()
 		synctest.Wait()
-		if len(turns.queues) != 0 || len(turns.order) != 0 {
-			t.Errorf("afterwards %d addresses wait, %d are in order", len(turns.queues), len(turns.order))
+		if len(fairSemaphore.queues) != 0 || len(fairSemaphore.order) != 0 {
+			t.Errorf("afterwards %d addresses wait, %d are in order", len(fairSemaphore.queues), len(fairSemaphore.order))
 		}
 	})
 }
