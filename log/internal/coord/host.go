@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/core"
 )
@@ -127,11 +131,19 @@ func (h *Host) Close() {
 func (h *Host) Partitions() []int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	led := make([]int32, 0, len(h.leaders))
-	for p := range h.leaders {
-		led = append(led, p)
+	return slices.Collect(maps.Keys(h.leaders))
+}
+
+// Loading returns how many partitions are being replayed and how many this node leads.
+func (h *Host) Loading() (loading, led int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, l := range h.leaders {
+		if handle, _ := l.current(); handle == nil {
+			loading++
+		}
 	}
-	return led
+	return loading, len(h.leaders)
 }
 
 // Call sends a request to a partition's core and waits for the reply. request builds the
@@ -144,6 +156,26 @@ func (h *Host) Call(ctx context.Context, partition int32, request func(id uint64
 		return nil, err
 	}
 	return handle.Call(ctx, request)
+}
+
+// Request sends a copy of a client's request to a partition's core and waits for the
+// response. topics provides Request.Topics and may be nil. See Call for the errors.
+func (h *Host) Request(ctx context.Context, partition int32, meta Meta, req kmsg.Request, topics func() Topics) (kmsg.Response, error) {
+	req, err := CloneRequest(req)
+	if err != nil {
+		return nil, err
+	}
+	r, err := h.Call(ctx, partition, func(id uint64) core.Input {
+		in := Request{ID: id, Meta: meta, Body: req}
+		if topics != nil {
+			in.Topics = topics()
+		}
+		return in
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r.(kmsg.Response), nil
 }
 
 // loadWait is how long a request waits for a loading partition. Most load in milliseconds,
@@ -319,16 +351,4 @@ func (h *Host) reload(l *leader) {
 	if !h.closed {
 		h.wg.Go(l.load)
 	}
-}
-
-// Loading returns how many partitions are being replayed and how many this node leads.
-func (h *Host) Loading() (loading, led int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, l := range h.leaders {
-		if handle, _ := l.current(); handle == nil {
-			loading++
-		}
-	}
-	return loading, len(h.leaders)
 }

@@ -13,8 +13,7 @@ import (
 // flight is unknown.
 var ErrClosed = errors.New("core closed")
 
-// ErrBusy means that the core has reached MaxInFlight or its shard's mailbox is full. The
-// input was not accepted and can be retried.
+// ErrBusy means that the core has reached MaxInFlight. The input can be retried.
 var ErrBusy = errors.New("core busy")
 
 // Host executes the duties of one core on a Driver. Its methods are called on
@@ -158,19 +157,6 @@ func (h *Handle) Submit(ctx context.Context, in Input) error {
 		return ErrClosed
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// TrySubmit is like Submit but returns ErrBusy instead of blocking.
-func (h *Handle) TrySubmit(in Input) error {
-	if err := h.admit(); err != nil {
-		return err
-	}
-	select {
-	case h.shard.inbox <- envelope{h, in}:
-		return nil
-	default:
-		return ErrBusy
 	}
 }
 

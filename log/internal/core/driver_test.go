@@ -157,12 +157,9 @@ func TestDriverMailboxIsBounded(t *testing.T) {
 		go h.Submit(context.Background(), "stop here")
 		<-g.inside
 		for range 2 {
-			if err := h.TrySubmit("wait"); err != nil {
+			if err := h.Submit(t.Context(), "wait"); err != nil {
 				t.Fatal(err)
 			}
-		}
-		if err := h.TrySubmit("too many"); !errors.Is(err, ErrBusy) {
-			t.Errorf("a full mailbox: %v", err)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()

@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -154,11 +155,8 @@ func (r *Runner) resolve(done Done) bool {
 
 func (r *Runner) forget(t Token) {
 	delete(r.held, t)
-	for i, o := range r.order {
-		if o == t {
-			r.order = append(r.order[:i], r.order[i+1:]...)
-			return
-		}
+	if i := slices.Index(r.order, t); i >= 0 {
+		r.order = slices.Delete(r.order, i, i+1)
 	}
 }
 

@@ -34,7 +34,7 @@ type subscriber struct {
 }
 
 func (s *subscriber) reads(topic [16]byte) bool {
-	_, ok := slices.BinarySearchFunc(s.topics, topic, func(a, b [16]byte) int { return slices.Compare(a[:], b[:]) })
+	_, ok := slices.BinarySearchFunc(s.topics, topic, compareIDs)
 	return ok
 }
 

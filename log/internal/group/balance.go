@@ -53,7 +53,7 @@ func newBalance(subscribers []subscriber, counts map[[16]byte]int32) *balance {
 			b.readers[topic] = append(b.readers[topic], i)
 		}
 	}
-	slices.SortFunc(b.topics, func(x, y [16]byte) int { return slices.Compare(x[:], y[:]) })
+	slices.SortFunc(b.topics, compareIDs)
 	return b
 }
 

@@ -77,7 +77,7 @@ func (g *classicGroup) rejoin(r coord.Request, req *kmsg.JoinGroupRequest) {
 		g.reject(r, err)
 		return
 	}
-	same := m.sameProtocols(req.Protocols)
+	same := sameProtocols(m.protocols, req.Protocols)
 	g.update(m, r, req)
 	switch {
 	case g.state == CompletingRebalance && same:

@@ -129,12 +129,11 @@ func (g *classicState) supports(protocolType string, protocols []kmsg.JoinGroupR
 }
 
 func (g *classicState) allSupport(protocol string) bool {
-	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.supports(protocol) })
+	return !slices.ContainsFunc(g.members, func(m *member) bool { return !hasProtocol(m.protocols, protocol) })
 }
 
-func (m *member) supports(protocol string) bool {
-	return slices.ContainsFunc(m.protocols,
-		func(p kmsg.JoinGroupRequestProtocol) bool { return p.Name == protocol })
+func hasProtocol(protocols []kmsg.JoinGroupRequestProtocol, name string) bool {
+	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return p.Name == name })
 }
 
 // metadata returns the member's metadata for a protocol.
@@ -168,9 +167,9 @@ func (g *classicState) selectProtocol() string {
 	return best
 }
 
-// sameProtocols reports whether the member's protocols and metadata are unchanged.
-func (m *member) sameProtocols(protocols []kmsg.JoinGroupRequestProtocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a, b kmsg.JoinGroupRequestProtocol) bool {
+// sameProtocols reports whether x and y have equal names and metadata.
+func sameProtocols(x, y []kmsg.JoinGroupRequestProtocol) bool {
+	return slices.EqualFunc(x, y, func(a, b kmsg.JoinGroupRequestProtocol) bool {
 		return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
 	})
 }

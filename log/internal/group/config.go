@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -52,49 +53,22 @@ func (c Config) WithDefaults() Config {
 }
 
 func (c *Config) setDefaults() {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&c.InitialDelay, 100 * time.Millisecond},
-		{&c.InitialDelayMax, 3 * time.Second},
-		{&c.MinSession, 6 * time.Second},
-		{&c.MaxSession, 30 * time.Minute},
-		{&c.NewMemberTimeout, 5 * time.Minute},
-		{&c.ConsumerSession, 45 * time.Second},
-		{&c.ConsumerHeartbeat, 5 * time.Second},
-		{&c.OffsetsRetention, 7 * 24 * time.Hour},
-		{&c.OffsetsCheck, 10 * time.Minute},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	for _, b := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&c.ConsumerMinSession, min(45*time.Second, c.ConsumerSession)},
-		{&c.ConsumerMaxSession, max(60*time.Second, c.ConsumerSession)},
-		{&c.ConsumerMinHeartbeat, min(5*time.Second, c.ConsumerHeartbeat)},
-		{&c.ConsumerMaxHeartbeat, max(15*time.Second, c.ConsumerHeartbeat)},
-	} {
-		if *b.field == 0 {
-			*b.field = b.value
-		}
-	}
-	for _, d := range []struct {
-		field *int
-		value int
-	}{
-		{&c.MaxSize, 10_000},
-		{&c.MaxMetadataBytes, 4096},
-		{&c.MaxCommitBytes, 8 << 20},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	c.InitialDelay = cmp.Or(c.InitialDelay, 100*time.Millisecond)
+	c.InitialDelayMax = cmp.Or(c.InitialDelayMax, 3*time.Second)
+	c.MinSession = cmp.Or(c.MinSession, 6*time.Second)
+	c.MaxSession = cmp.Or(c.MaxSession, 30*time.Minute)
+	c.NewMemberTimeout = cmp.Or(c.NewMemberTimeout, 5*time.Minute)
+	c.ConsumerSession = cmp.Or(c.ConsumerSession, 45*time.Second)
+	c.ConsumerHeartbeat = cmp.Or(c.ConsumerHeartbeat, 5*time.Second)
+	c.OffsetsRetention = cmp.Or(c.OffsetsRetention, 7*24*time.Hour)
+	c.OffsetsCheck = cmp.Or(c.OffsetsCheck, 10*time.Minute)
+	c.ConsumerMinSession = cmp.Or(c.ConsumerMinSession, min(45*time.Second, c.ConsumerSession))
+	c.ConsumerMaxSession = cmp.Or(c.ConsumerMaxSession, max(60*time.Second, c.ConsumerSession))
+	c.ConsumerMinHeartbeat = cmp.Or(c.ConsumerMinHeartbeat, min(5*time.Second, c.ConsumerHeartbeat))
+	c.ConsumerMaxHeartbeat = cmp.Or(c.ConsumerMaxHeartbeat, max(15*time.Second, c.ConsumerHeartbeat))
+	c.MaxSize = cmp.Or(c.MaxSize, 10_000)
+	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 4096)
+	c.MaxCommitBytes = cmp.Or(c.MaxCommitBytes, 8<<20)
 }
 
 // Times holds a consumer group's overrides; zero means not set.

@@ -100,20 +100,11 @@ func (cg *consumerState) supportsClassic(req *kmsg.JoinGroupRequest) bool {
 	for _, p := range req.Protocols {
 		common := true
 		for _, m := range cg.members {
-			if m.classic != nil && m.id != req.MemberID && !m.classic.supports(p.Name) {
+			if m.classic != nil && m.id != req.MemberID && !hasProtocol(m.classic.protocols, p.Name) {
 				common = false
 			}
 		}
 		if common {
-			return true
-		}
-	}
-	return false
-}
-
-func (p *classicMetadata) supports(name string) bool {
-	for _, q := range p.protocols {
-		if q.Name == name {
 			return true
 		}
 	}

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"time"
@@ -55,9 +54,7 @@ func (p *classicMetadata) equal(q *classicMetadata) bool {
 	if p == nil || q == nil {
 		return p == q
 	}
-	return p.session == q.session && slices.EqualFunc(p.protocols, q.protocols, func(a, b kmsg.JoinGroupRequestProtocol) bool {
-		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
-	})
+	return p.session == q.session && sameProtocols(p.protocols, q.protocols)
 }
 
 func equalStrings(a, b *string) bool {

@@ -53,8 +53,10 @@ type topicPartition struct {
 	index int32
 }
 
+func compareIDs(a, b [16]byte) int { return slices.Compare(a[:], b[:]) }
+
 func compareTopicPartitions(a, b topicPartition) int {
-	if c := slices.Compare(a.topic[:], b.topic[:]); c != 0 {
+	if c := compareIDs(a.topic, b.topic); c != 0 {
 		return c
 	}
 	return int(a.index) - int(b.index)

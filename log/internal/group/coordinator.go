@@ -19,8 +19,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
@@ -122,25 +120,6 @@ func (c *Coordinator) TopicsDeleted(ctx context.Context, names []string) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// call sends a request to a partition's core and waits for the response.
-func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
-	req, err := coord.CloneRequest(req)
-	if err != nil {
-		return nil, err
-	}
-	r, err := c.host.Call(ctx, partition, func(id uint64) core.Input {
-		in := coord.Request{ID: id, Meta: meta, Body: req}
-		if c.opts.Topics != nil {
-			in.Topics = c.opts.Topics()
-		}
-		return in
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r.(kmsg.Response), nil
 }
 
 // Loading returns how many partitions are being replayed and how many this node leads.

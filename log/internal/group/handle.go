@@ -52,7 +52,7 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 
 // route sends a single-group request to the group's core.
 func (c *Coordinator) route(ctx context.Context, meta coord.Meta, req kmsg.Request, group string) (kmsg.Response, error) {
-	resp, err := c.call(ctx, c.Partition(group), meta, req)
+	resp, err := c.host.Request(ctx, c.Partition(group), meta, req, c.opts.Topics)
 	if err == nil {
 		return resp, nil
 	}
@@ -129,7 +129,7 @@ func (c *Coordinator) listGroups(ctx context.Context, meta coord.Meta, req *kmsg
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	resp.Groups = []kmsg.ListGroupsResponseGroup{}
 	for _, p := range c.host.Partitions() {
-		r, err := c.call(ctx, p, meta, req)
+		r, err := c.host.Request(ctx, p, meta, req, c.opts.Topics)
 		if err != nil {
 			k := coord.KafkaError(err)
 			if k == nil {

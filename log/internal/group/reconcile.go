@@ -92,7 +92,7 @@ func (cg *consumerState) wanted(m *consumerMember, topics coord.Topics) partitio
 	ids := cg.subscribedIDs(m, topics)
 	wanted := partitions{}
 	for tp := range cg.target[m.id] {
-		if _, ok := slices.BinarySearchFunc(ids, tp.topic, func(a, b [16]byte) int { return slices.Compare(a[:], b[:]) }); ok {
+		if _, ok := slices.BinarySearchFunc(ids, tp.topic, compareIDs); ok {
 			wanted[tp] = 0
 		}
 	}
@@ -105,7 +105,7 @@ func (cg *consumerState) shrink(m *consumerMember, owned ownership, topics coord
 	keep, revoke := partitions{}, partitions{}
 	maps.Copy(revoke, m.revoking)
 	for tp, since := range m.assigned {
-		if _, ok := slices.BinarySearchFunc(ids, tp.topic, func(a, b [16]byte) int { return slices.Compare(a[:], b[:]) }); ok {
+		if _, ok := slices.BinarySearchFunc(ids, tp.topic, compareIDs); ok {
 			keep[tp] = since
 		} else {
 			revoke[tp] = since

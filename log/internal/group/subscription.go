@@ -155,7 +155,7 @@ func (cg *consumerState) subscribedIDs(m *consumerMember, topics coord.Topics) [
 	if r := cg.regexes[m.regex]; m.regex != "" && r != nil {
 		add(r.topics)
 	}
-	slices.SortFunc(ids, func(a, b [16]byte) int { return slices.Compare(a[:], b[:]) })
+	slices.SortFunc(ids, compareIDs)
 	return slices.Compact(ids)
 }
 

@@ -1,6 +1,9 @@
 package txn
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Config configures transactions. Zero fields take Kafka's defaults, except where noted.
 type Config struct {
@@ -29,18 +32,9 @@ func (c Config) WithDefaults() Config {
 }
 
 func (c *Config) setDefaults() {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&c.MaxTimeout, 15 * time.Minute},
-		{&c.Expiry, 7 * 24 * time.Hour},
-		{&c.Park, 2 * time.Second},
-		{&c.RetryMin, 20 * time.Millisecond},
-		{&c.RetryMax, time.Second},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	c.MaxTimeout = cmp.Or(c.MaxTimeout, 15*time.Minute)
+	c.Expiry = cmp.Or(c.Expiry, 7*24*time.Hour)
+	c.Park = cmp.Or(c.Park, 2*time.Second)
+	c.RetryMin = cmp.Or(c.RetryMin, 20*time.Millisecond)
+	c.RetryMax = cmp.Or(c.RetryMax, time.Second)
 }

@@ -17,8 +17,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
@@ -145,21 +143,6 @@ func (c *Coordinator) Abort(ctx context.Context, transactionalID string) error {
 	}
 	err, _ = r.(error)
 	return err
-}
-
-// call sends a request to a partition's core and waits for the response.
-func (c *Coordinator) call(ctx context.Context, partition int32, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
-	req, err := coord.CloneRequest(req)
-	if err != nil {
-		return nil, err
-	}
-	r, err := c.host.Call(ctx, partition, func(id uint64) core.Input {
-		return coord.Request{ID: id, Meta: meta, Body: req}
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r.(kmsg.Response), nil
 }
 
 // Loading returns how many partitions are being replayed and how many this node leads.

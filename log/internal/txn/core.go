@@ -2,6 +2,7 @@ package txn
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -167,12 +168,7 @@ func (c *Core) reply(t *transaction, id uint64, resp any) {
 
 // sortedIDs returns all transactional IDs in order.
 func (c *Core) sortedIDs() []string {
-	ids := make([]string, 0, len(c.txns))
-	for id := range c.txns {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
+	return slices.Sorted(maps.Keys(c.txns))
 }
 
 // errorCode returns the code of a Kafka error, or 0 for nil.

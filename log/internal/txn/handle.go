@@ -37,7 +37,7 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 func (c *Coordinator) initProducerID(ctx context.Context, meta coord.Meta, req *kmsg.InitProducerIDRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	if req.TransactionalID != nil {
-		r, err := c.call(ctx, c.Partition(*req.TransactionalID), meta, req)
+		r, err := c.host.Request(ctx, c.Partition(*req.TransactionalID), meta, req, nil)
 		if err == nil {
 			return r, nil
 		}
@@ -73,7 +73,7 @@ func setErrorCode(err error, code *int16) error {
 }
 
 func (c *Coordinator) endTxn(ctx context.Context, meta coord.Meta, req *kmsg.EndTxnRequest) (kmsg.Response, error) {
-	r, err := c.call(ctx, c.Partition(req.TransactionalID), meta, req)
+	r, err := c.host.Request(ctx, c.Partition(req.TransactionalID), meta, req, nil)
 	if err == nil {
 		return r, nil
 	}
@@ -106,7 +106,7 @@ func (c *Coordinator) describe(ctx context.Context, meta coord.Meta, req *kmsg.D
 	for _, id := range req.TransactionalIDs {
 		one := kmsg.NewPtrDescribeTransactionsRequest()
 		one.Version, one.TransactionalIDs = req.Version, []string{id}
-		r, err := c.call(ctx, c.Partition(id), meta, one)
+		r, err := c.host.Request(ctx, c.Partition(id), meta, one, nil)
 		if err == nil {
 			resp.TransactionStates = append(resp.TransactionStates, r.(*kmsg.DescribeTransactionsResponse).TransactionStates...)
 			continue
@@ -127,7 +127,7 @@ func (c *Coordinator) list(ctx context.Context, meta coord.Meta, req *kmsg.ListT
 	resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}
 	resp.UnknownStateFilters = []string{}
 	for _, p := range c.host.Partitions() {
-		r, err := c.call(ctx, p, meta, req)
+		r, err := c.host.Request(ctx, p, meta, req, nil)
 		if err != nil {
 			resp.TransactionStates = resp.TransactionStates[:0]
 			return resp, setErrorCode(err, &resp.ErrorCode)
