@@ -16,9 +16,9 @@ import (
 // partitions of inputs and outputs.
 const partitions = 2
 
-// bed is what a scenario runs on: a node of its own, and the inputs in it. The
+// fixture is what a scenario runs on: a node of its own, and the inputs in it. The
 // node's data is removed with it, so that scenarios do not slow each other down.
-type bed struct {
+type fixture struct {
 	config
 	scenario string
 	report   *report
@@ -32,12 +32,12 @@ type bed struct {
 	serving  chan error
 }
 
-func newBed(ctx context.Context, c config, scenario string, rep *report) (*bed, error) {
+func newFixture(ctx context.Context, c config, scenario string, rep *report) (*fixture, error) {
 	data, err := os.MkdirTemp(c.dir, "millrace-bench-")
 	if err != nil {
 		return nil, err
 	}
-	b := &bed{config: c, scenario: scenario, report: rep, data: data, inputs: map[int]string{}, serving: make(chan error, 1)}
+	b := &fixture{config: c, scenario: scenario, report: rep, data: data, inputs: map[int]string{}, serving: make(chan error, 1)}
 	if b.node, err = millog.Open(ctx, millog.Options{DataDir: data + "/log", Sync: millog.Sync(c.sync)}); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(data))
 	}
@@ -53,21 +53,21 @@ func newBed(ctx context.Context, c config, scenario string, rep *report) (*bed, 
 	return b, nil
 }
 
-func (b *bed) close() error {
+func (b *fixture) close() error {
 	err := b.node.Close(context.Background())
 	<-b.serving // ended by Close; what it says then is of no interest
 	return errors.Join(err, os.RemoveAll(b.data))
 }
 
 // unique makes a name that no earlier run has used.
-func (b *bed) unique(prefix string) string {
+func (b *fixture) unique(prefix string) string {
 	b.serial++
 	return prefix + "-" + strconv.Itoa(b.serial)
 }
 
 // input is a topic with the first n events, written once.
-func (b *bed) input(ctx context.Context, n int) (string, error) {
-	if topic, there := b.inputs[n]; there {
+func (b *fixture) input(ctx context.Context, n int) (string, error) {
+	if topic, ok := b.inputs[n]; ok {
 		return topic, nil
 	}
 	topic := fmt.Sprintf("in-%d", n)
@@ -80,7 +80,7 @@ func (b *bed) input(ctx context.Context, n int) (string, error) {
 
 // writeEvents writes the first n events to a topic, one partition after the other
 // in turn.
-func (b *bed) writeEvents(ctx context.Context, c *client.Client, topic string, n int) error {
+func (b *fixture) writeEvents(ctx context.Context, c *client.Client, topic string, n int) error {
 	p := c.NewProducer(client.ProducerOptions{})
 	defer p.Close()
 	var buf []byte
@@ -94,19 +94,19 @@ func (b *bed) writeEvents(ctx context.Context, c *client.Client, topic string, n
 }
 
 // output creates an output topic.
-func (b *bed) output(ctx context.Context) (string, error) {
+func (b *fixture) output(ctx context.Context) (string, error) {
 	topic := b.unique("out")
 	return topic, b.topic(ctx, topic)
 }
 
 // topic creates a topic that keeps everything: records carry event times, which
 // the usual retention of a week would find old.
-func (b *bed) topic(ctx context.Context, name string) error {
+func (b *fixture) topic(ctx context.Context, name string) error {
 	forever := map[string]string{"retention.ms": "-1"}
 	return b.client.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: partitions, Configs: forever})
 }
 
 // kgoClient is a franz-go client of the node, over TCP.
-func (b *bed) kgoClient(opts ...kgo.Opt) (*kgo.Client, error) {
+func (b *fixture) kgoClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.addr)}, opts...)...)
 }

@@ -26,9 +26,9 @@ import (
 // and whose memory is nobody else's: a data directory.
 const childEnv = "MILLRACE_BENCH_NODE"
 
-// childSays is what the process prints: where it listens, and then an answer to every
+// childReply is what the process prints: where it listens, and then an answer to every
 // line on its standard input (see child).
-type childSays struct {
+type childReply struct {
 	Addr       string        `json:"addr,omitempty"`
 	HeapBytes  uint64        `json:"heap_bytes,omitempty"` // in use, stacks included, after a collection
 	Goroutines int           `json:"goroutines,omitempty"`
@@ -57,45 +57,45 @@ func child(dir string) error {
 	}
 	go func() { _ = l.Serve(ctx) }() // ended by Close; what it says then is of no interest
 	out := json.NewEncoder(os.Stdout)
-	err = out.Encode(childSays{Addr: l.Addr()})
+	err = out.Encode(childReply{Addr: l.Addr()})
 	for in := bufio.NewScanner(os.Stdin); err == nil && in.Scan(); {
 		err = out.Encode(childAnswer(in.Text()))
 	}
 	return errors.Join(err, node.Close(ctx))
 }
 
-func childAnswer(line string) childSays {
+func childAnswer(line string) childReply {
 	what, file, _ := strings.Cut(line, " ")
 	switch what {
 	case "needs":
-		return needs()
+		return memoryUse()
 	case "cost":
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
-		return childSays{CPU: cpuTime(), Allocs: m.Mallocs}
+		return childReply{CPU: cpuTime(), Allocs: m.Mallocs}
 	case "profiled":
 		pprof.StopCPUProfile()
-		return childSays{}
+		return childReply{}
 	case "profile":
 		f, err := os.Create(file)
 		if err == nil {
 			err = pprof.StartCPUProfile(f)
 		}
 		if err != nil {
-			return childSays{Error: err.Error()}
+			return childReply{Error: err.Error()}
 		}
-		return childSays{}
+		return childReply{}
 	}
-	return childSays{Error: "nobody knows what " + what + " is"}
+	return childReply{Error: "nobody knows what " + what + " is"}
 }
 
-// needs is the memory of this process once garbage is gone and given back.
-func needs() childSays {
+// memoryUse is the memory of this process once garbage is gone and given back.
+func memoryUse() childReply {
 	runtime.GC()
 	debug.FreeOSMemory()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return childSays{HeapBytes: m.HeapAlloc + m.StackInuse - ballastBytes(), Goroutines: runtime.NumGoroutine(), RSSBytes: residentBytes()}
+	return childReply{HeapBytes: m.HeapAlloc + m.StackInuse - ballastBytes(), Goroutines: runtime.NumGoroutine(), RSSBytes: residentBytes()}
 }
 
 // ballastBytes is the part of the heap that has no memory behind it.
@@ -153,16 +153,16 @@ func startProcessOf(exe, dir string) (_ *process, err error) {
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
-	says, err := p.says()
+	reply, err := p.reply()
 	if err != nil {
 		return nil, errors.Join(err, p.kill())
 	}
-	p.addr = says.Addr
+	p.addr = reply.Addr
 	return p, nil
 }
 
-func (p *process) says() (childSays, error) {
-	var s childSays
+func (p *process) reply() (childReply, error) {
+	var s childReply
 	if !p.out.Scan() {
 		return s, fmt.Errorf("the node's process said nothing: %w", errors.Join(p.out.Err(), io.ErrUnexpectedEOF))
 	}
@@ -170,11 +170,11 @@ func (p *process) says() (childSays, error) {
 }
 
 // ask has the process answer a line.
-func (p *process) ask(line string) (childSays, error) {
+func (p *process) ask(line string) (childReply, error) {
 	if _, err := io.WriteString(p.in, line+"\n"); err != nil {
-		return childSays{}, err
+		return childReply{}, err
 	}
-	s, err := p.says()
+	s, err := p.reply()
 	if err == nil && s.Error != "" {
 		err = fmt.Errorf("%s: %s", line, s.Error)
 	}

@@ -14,7 +14,7 @@ import (
 // record interface over TCP.
 
 // produce writes events with acks=all.
-func produce(ctx context.Context, b *bed) error {
+func produce(ctx context.Context, b *fixture) error {
 	n := b.rows / 2
 	values := make([][]byte, 1<<16)
 	for i := range values {
@@ -33,7 +33,7 @@ func produce(ctx context.Context, b *bed) error {
 }
 
 // producing is a side that writes n records to a new topic.
-func (b *bed) producing(name string, n int, write func(topic string) error) side {
+func (b *fixture) producing(name string, n int, write func(topic string) error) side {
 	ctx := context.Background()
 	var out string
 	return side{
@@ -45,11 +45,11 @@ func (b *bed) producing(name string, n int, write func(topic string) error) side
 			return write(out)
 		},
 		check: func() error {
-			ends, err := b.client.ListOffsets(ctx, client.HighWatermark, bothOf(out)...)
+			ends, err := b.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(out)...)
 			if err != nil {
 				return err
 			}
-			if got := ends[bothOf(out)[0]] + ends[bothOf(out)[1]]; got != int64(n) {
+			if got := ends[partitionsOf(out)[0]] + ends[partitionsOf(out)[1]]; got != int64(n) {
 				return fmt.Errorf("%d of %d records are in the log", got, n)
 			}
 			return b.client.DeleteTopics(ctx, out)
@@ -57,8 +57,8 @@ func (b *bed) producing(name string, n int, write func(topic string) error) side
 	}
 }
 
-// bothOf are a topic's partitions.
-func bothOf(topic string) []client.TopicPartition {
+// partitionsOf are a topic's partitions.
+func partitionsOf(topic string) []client.TopicPartition {
 	var all []client.TopicPartition
 	for p := range int32(partitions) {
 		all = append(all, client.TopicPartition{Topic: topic, Partition: p})
@@ -67,7 +67,7 @@ func bothOf(topic string) []client.TopicPartition {
 }
 
 // overTCP is the pipeline's own client, through a connection.
-func (b *bed) overTCP() (*client.Client, func(), error) {
+func (b *fixture) overTCP() (*client.Client, func(), error) {
 	cl, err := b.kgoClient()
 	if err != nil {
 		return nil, nil, err
@@ -86,7 +86,7 @@ func appendValues(ctx context.Context, c *client.Client, topic string, n int, va
 	return p.Flush(ctx)
 }
 
-func (b *bed) kgoProduce(ctx context.Context, topic string, n int, values [][]byte) error {
+func (b *fixture) kgoProduce(ctx context.Context, topic string, n int, values [][]byte) error {
 	cl, err := b.kgoClient(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (b *bed) kgoProduce(ctx context.Context, topic string, n int, values [][]by
 }
 
 // fetch reads the input from its beginning.
-func fetch(ctx context.Context, b *bed) error {
+func fetch(ctx context.Context, b *fixture) error {
 	input, err := b.input(ctx, b.rows)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func fetch(ctx context.Context, b *bed) error {
 func readValues(ctx context.Context, c *client.Client, topic string, n int) error {
 	f := c.NewFetcher(client.FetcherOptions{})
 	defer f.Close()
-	for _, tp := range bothOf(topic) {
+	for _, tp := range partitionsOf(topic) {
 		f.Open(tp, 0)
 	}
 	size := 0
@@ -146,7 +146,7 @@ func readValues(ctx context.Context, c *client.Client, topic string, n int) erro
 	return atLeast(size, n)
 }
 
-func (b *bed) kgoFetch(ctx context.Context, topic string) error {
+func (b *fixture) kgoFetch(ctx context.Context, topic string) error {
 	cl, err := b.kgoClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err

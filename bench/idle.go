@@ -14,12 +14,12 @@ import (
 type footprint struct {
 	Partitions int    `json:"partitions"` // besides the node's own
 	State      string `json:"state"`
-	childSays
+	childReply
 }
 
 // idle measures a node with more and more partitions, each with a record in it,
 // right after that was written and once more after a restart.
-func idle(ctx context.Context, b *bed) (err error) {
+func idle(ctx context.Context, b *fixture) (err error) {
 	sizes := []int{0, 1000}
 	if b.quick {
 		sizes = []int{0, 20}
@@ -42,11 +42,11 @@ func idle(ctx context.Context, b *bed) (err error) {
 					return err
 				}
 			}
-			says, err := p.ask("needs")
+			reply, err := p.ask("needs")
 			if err != nil {
 				return errors.Join(err, p.kill())
 			}
-			b.report.Footprints = append(b.report.Footprints, footprint{n, state, says})
+			b.report.Footprints = append(b.report.Footprints, footprint{n, state, reply})
 		}
 		if err := p.stop(); err != nil {
 			return err
@@ -84,7 +84,7 @@ func printFootprints(w io.Writer, list []footprint) {
 			fmt.Sprintf("%d partitions, %s", f.Partitions, f.State), float64(f.HeapBytes)/mb, float64(f.RSSBytes)/mb, f.Goroutines)
 		if f.Partitions == 0 {
 			empty[f.State] = f
-		} else if e, there := empty[f.State]; there {
+		} else if e, ok := empty[f.State]; ok {
 			fmt.Fprintf(w, "; per partition: heap %.1f kB, resident %.1f kB", (float64(f.HeapBytes)-float64(e.HeapBytes))/float64(f.Partitions)/1e3,
 				float64(f.RSSBytes-e.RSSBytes)/float64(f.Partitions)/1e3)
 		}

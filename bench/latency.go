@@ -44,7 +44,7 @@ sinks:
 
 // latencies measures the log alone and a pipeline between two topics, exactly
 // once.
-func latencies(ctx context.Context, b *bed) error {
+func latencies(ctx context.Context, b *fixture) error {
 	n := 10 * latencyRate
 	if b.quick {
 		n = latencyRate / 2
@@ -82,7 +82,7 @@ func latencies(ctx context.Context, b *bed) error {
 
 // latency sends n numbers at latencyRate, to each partition in turn, and waits for them at the other end. The
 // first tenth warms up.
-func (b *bed) latency(ctx context.Context, addr, side, in, out string, n int) error {
+func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n int) error {
 	cl, err := kgo.NewClient(
 		kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic(in), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ConsumeTopics(out), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),

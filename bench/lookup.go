@@ -23,7 +23,7 @@ sinks:
 `
 
 // lookup measures a join with a table beside tumbling windows of the same key.
-func lookup(ctx context.Context, b *bed) error {
+func lookup(ctx context.Context, b *fixture) error {
 	input, err := b.input(ctx, b.rows)
 	if err != nil {
 		return err
@@ -34,15 +34,15 @@ func lookup(ctx context.Context, b *bed) error {
 	}
 	// Rows wait until the table has been quiet for a second.
 	verb := comparison{yaml: strings.Replace(lookupYAML, "AUCTIONS", table, 1), drain: 2 * time.Second}
-	join := verb.millrace(ctx, b, "join", input, b.rows+auctions, exactlyOnce, &sameness{b: b})
+	join := verb.millrace(ctx, b, "join", input, b.rows+auctions, exactlyOnce, &outputChecker{b: b})
 	join.events = b.rows
-	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &sameness{b: b})
+	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &outputChecker{b: b})
 	base.profile = false
 	return b.compare(join, base)
 }
 
 // writeAuctions writes a topic with a record for each auction.
-func (b *bed) writeAuctions(ctx context.Context, topic string) error {
+func (b *fixture) writeAuctions(ctx context.Context, topic string) error {
 	if err := b.topic(ctx, topic); err != nil {
 		return err
 	}

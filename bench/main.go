@@ -82,7 +82,7 @@ func main() {
 // scenario is a comparison; its lines are in the order in which they are printed.
 type scenario struct {
 	name string
-	run  func(context.Context, *bed) error
+	run  func(context.Context, *fixture) error
 }
 
 // run runs the scenarios, each on a node of its own, and prints what came out.
@@ -112,7 +112,7 @@ func run(ctx context.Context, c config) error {
 }
 
 func runScenario(ctx context.Context, c config, s scenario, rep *report) (err error) {
-	b, err := newBed(ctx, c, s.name, rep)
+	b, err := newFixture(ctx, c, s.name, rep)
 	if err != nil {
 		return err
 	}

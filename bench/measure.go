@@ -27,7 +27,7 @@ type side struct {
 
 // compare runs the sides in turn, pairs times, after one round that is not
 // counted. The last side is the base of the ratios; with one side there are none.
-func (b *bed) compare(sides ...side) error {
+func (b *fixture) compare(sides ...side) error {
 	lines := make([]*result, len(sides))
 	for i, s := range sides {
 		lines[i] = &result{Scenario: b.scenario, Side: s.name, Events: s.events}
@@ -62,7 +62,7 @@ func (r *result) add(s sample) {
 }
 
 // sample runs a side once.
-func (b *bed) sample(s side, try int) (got sample, err error) {
+func (b *fixture) sample(s side, try int) (got sample, err error) {
 	run := s.run
 	if b.cpuProfile != "" && s.profile && s.cost == nil && try > 0 {
 		run = func() error { return profiled(fmt.Sprintf("%s.%s.%d", b.cpuProfile, b.scenario, try), s.run) }

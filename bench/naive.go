@@ -22,7 +22,7 @@ type onEvent func(event map[string]any, partition int32, emit func(any) error) e
 
 // runNaive reads n events with franz-go, hands each to the program and writes
 // what it emits with franz-go.
-func runNaive(ctx context.Context, b *bed, input, output string, n int, program naiveProgram) error {
+func runNaive(ctx context.Context, b *fixture, input, output string, n int, program naiveProgram) error {
 	cl, err := b.kgoClient(kgo.ConsumeTopics(input), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DefaultProduceTopic(output), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {

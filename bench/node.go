@@ -67,7 +67,7 @@ func nodeLoadsOf(quick bool) []load {
 }
 
 // nodeLoads measures each load.
-func nodeLoads(ctx context.Context, b *bed) (err error) {
+func nodeLoads(ctx context.Context, b *fixture) (err error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func nodeLoads(ctx context.Context, b *bed) (err error) {
 	return nil
 }
 
-func (b *bed) nodeLoad(ctx context.Context, l load, names []string, nodes []*target) error {
+func (b *fixture) nodeLoad(ctx context.Context, l load, names []string, nodes []*target) error {
 	var sides []side
 	for i, n := range nodes {
 		n.topic = b.unique("load")
@@ -117,20 +117,20 @@ func (b *bed) nodeLoad(ctx context.Context, l load, names []string, nodes []*tar
 		}
 		defer end()
 		s := side{name: names[i], events: l.events, run: run, cost: func() (time.Duration, uint64, error) {
-			says, err := n.ask("cost")
-			return says.CPU, says.Allocs, err
+			reply, err := n.ask("cost")
+			return reply.CPU, reply.Allocs, err
 		}}
 		if b.cpuProfile != "" && i == 0 {
 			file := fmt.Sprintf("%s.%s", b.cpuProfile, strings.ReplaceAll(strings.ReplaceAll(l.name, ",", ""), " ", "_"))
-			s.prepare = func() error { return n.tell("profile " + file) }
-			s.check = func() error { return n.tell("profiled") }
+			s.prepare = func() error { return n.command("profile " + file) }
+			s.check = func() error { return n.command("profiled") }
 		}
 		sides = append(sides, s)
 	}
 	return b.compare(sides...)
 }
 
-func (t *target) tell(line string) error {
+func (t *target) command(line string) error {
 	_, err := t.ask(line)
 	return err
 }

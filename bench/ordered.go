@@ -29,13 +29,13 @@ const (
   out_rows: {from: {left: bid, right: other}, join: {on: auction, within: 1s, lateness: 0s}}`
 )
 
-func (o ordered) run(ctx context.Context, b *bed) error {
+func (o ordered) run(ctx context.Context, b *fixture) error {
 	input, err := b.input(ctx, b.rows)
 	if err != nil {
 		return err
 	}
 	verb := comparison{yaml: strings.Replace(verbYAML, "OPERATORS", o.operators, 1)}
-	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &sameness{b: b})
+	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &outputChecker{b: b})
 	base.profile = false
-	return b.compare(verb.millrace(ctx, b, o.name, input, b.rows, exactlyOnce, &sameness{b: b}), base)
+	return b.compare(verb.millrace(ctx, b, o.name, input, b.rows, exactlyOnce, &outputChecker{b: b}), base)
 }

@@ -13,7 +13,7 @@ import (
 
 // sameOutput runs both sides once over the same input and compares what they
 // wrote, as JSON values in any order.
-func (c comparison) sameOutput(ctx context.Context, b *bed, input string, n int) error {
+func (c comparison) sameOutput(ctx context.Context, b *fixture, input string, n int) error {
 	ours, err := b.output(ctx)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (c comparison) sameOutput(ctx context.Context, b *bed, input string, n int)
 }
 
 // rowsOf counts the rows of a topic, each as canonical JSON.
-func (b *bed) rowsOf(ctx context.Context, topic string) (map[string]int, error) {
+func (b *fixture) rowsOf(ctx context.Context, topic string) (map[string]int, error) {
 	rows := map[string]int{}
 	return rows, b.eachValue(ctx, topic, func(value []byte) error {
 		var v any
@@ -59,9 +59,9 @@ func (b *bed) rowsOf(ctx context.Context, topic string) (map[string]int, error) 
 	})
 }
 
-// sameness finds out whether all timed runs have written the same rows.
-type sameness struct {
-	b     *bed
+// outputChecker finds out whether all timed runs have written the same rows.
+type outputChecker struct {
+	b     *fixture
 	first fingerprint
 	known bool
 }
@@ -73,7 +73,7 @@ type fingerprint struct {
 }
 
 // check compares a topic with the first one and deletes it.
-func (s *sameness) check(ctx context.Context, topic string) error {
+func (s *outputChecker) check(ctx context.Context, topic string) error {
 	var f fingerprint
 	err := s.b.eachValue(ctx, topic, func(value []byte) error {
 		f.rows++
@@ -95,8 +95,8 @@ func (s *sameness) check(ctx context.Context, topic string) error {
 // eachValue reads the committed values of a topic. It goes on to the high
 // watermark: a transaction's outcome is decided when its producer is told, but the
 // last stable offset passes it only once the markers are written.
-func (b *bed) eachValue(ctx context.Context, topic string, do func(value []byte) error) error {
-	ends, err := b.client.ListOffsets(ctx, client.HighWatermark, bothOf(topic)...)
+func (b *fixture) eachValue(ctx context.Context, topic string, do func(value []byte) error) error {
+	ends, err := b.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(topic)...)
 	if err != nil {
 		return err
 	}

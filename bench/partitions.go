@@ -22,7 +22,7 @@ type step struct {
 // manyPartitions measures a node with many partitions, each with a record in it: its start
 // after kill -9 and after a shutdown, what it needs while nobody asks anything, and how long
 // topics take to be created and deleted beside the others.
-func manyPartitions(ctx context.Context, b *bed) error {
+func manyPartitions(ctx context.Context, b *fixture) error {
 	n, rest := 10_000, 20*time.Second
 	if b.quick {
 		n, rest = 100, time.Second
@@ -40,7 +40,7 @@ func manyPartitions(ctx context.Context, b *bed) error {
 
 // many is a run of manyPartitions.
 type many struct {
-	b          *bed
+	b          *fixture
 	partitions int
 	dir        string
 	process    *process // nil while none runs
@@ -105,8 +105,8 @@ func (m *many) start(what string) error {
 	}
 	took := time.Since(began)
 	m.process = p
-	says, err := p.ask("cost")
-	m.note(what, took, says.CPU)
+	reply, err := p.ask("cost")
+	m.note(what, took, reply.CPU)
 	return err
 }
 

@@ -29,7 +29,7 @@ var peerPartitions = []int32{1, 100, 1000}
 
 // peers starts kfake beside the bed's node. With the policy interval there is
 // nothing to compare.
-func (b *bed) peers() (both [2]peer, closer func() error, err error) {
+func (b *fixture) peers() (both [2]peer, closer func() error, err error) {
 	dir, err := os.MkdirTemp(b.dir, "millrace-bench-kfake-")
 	if err != nil {
 		return both, nil, err
@@ -73,7 +73,7 @@ func (p peer) create(ctx context.Context, topic, old string, partitions int32) e
 }
 
 // peerLog writes events and reads them, with each number of partitions.
-func peerLog(ctx context.Context, b *bed) error {
+func peerLog(ctx context.Context, b *fixture) error {
 	n := b.rows / 8
 	values := make([][]byte, 1<<14)
 	for i := range values {
@@ -87,7 +87,7 @@ func peerLog(ctx context.Context, b *bed) error {
 	return nil
 }
 
-func (b *bed) peerLogOf(ctx context.Context, n int, partitions int32, values [][]byte) (err error) {
+func (b *fixture) peerLogOf(ctx context.Context, n int, partitions int32, values [][]byte) (err error) {
 	both, closer, err := b.peers()
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (p peer) fetch(ctx context.Context, topic string, n int) error {
 }
 
 // peerLatency sends records to both at the same rate, one broker after the other.
-func peerLatency(ctx context.Context, b *bed) (err error) {
+func peerLatency(ctx context.Context, b *fixture) (err error) {
 	both, closer, err := b.peers()
 	if err != nil {
 		return err

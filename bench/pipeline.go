@@ -24,7 +24,7 @@ const (
 )
 
 // millrace runs the pipeline of c in this process until it has read and committed n events.
-func (b *bed) millrace(ctx context.Context, c comparison, input, output string, n int, g guarantee) error {
+func (b *fixture) millrace(ctx context.Context, c comparison, input, output string, n int, g guarantee) error {
 	p, closer, err := b.open(fmt.Sprintf(c.yaml, b.unique("bench"), input, output), g)
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (b *bed) millrace(ctx context.Context, c comparison, input, output string, 
 }
 
 // open opens a pipeline over the bed's node; closer also removes its state.
-func (b *bed) open(yaml string, g guarantee) (p *engine.Pipeline, closer func() error, err error) {
+func (b *fixture) open(yaml string, g guarantee) (p *engine.Pipeline, closer func() error, err error) {
 	graph, err := dsl.Parse("bench.yaml", []byte(yaml), dsl.Catalog{})
 	if err != nil {
 		return nil, nil, err

@@ -31,7 +31,7 @@ const (
 // restarts writes a log and starts nodes on it: after one was killed while it was
 // written to, and after one was shut down. What the killed node wrote is in the
 // kernel's memory, as far as that goes; so is what recovery reads.
-func restarts(ctx context.Context, b *bed) error {
+func restarts(ctx context.Context, b *fixture) error {
 	sizes := []int64{1 << 30, b.restartBytes}
 	if b.quick {
 		sizes = []int64{32 << 20}
@@ -58,7 +58,7 @@ func restarts(ctx context.Context, b *bed) error {
 			if p, err = startProcess(dir); err != nil {
 				return err
 			}
-			if err := answered(ctx, p); err != nil {
+			if err := awaitPartitions(ctx, p); err != nil {
 				return errors.Join(err, p.kill())
 			}
 			b.report.Restarts = append(b.report.Restarts, restart{have, restartPartitions, after, time.Since(began)})
@@ -96,8 +96,8 @@ func fill(ctx context.Context, p *process, size int64) error {
 	return errors.Join(cl.Flush(ctx), failed, ctx.Err())
 }
 
-// answered waits until the node says where each partition ends.
-func answered(ctx context.Context, p *process) error {
+// awaitPartitions waits until the node says where each partition ends.
+func awaitPartitions(ctx context.Context, p *process) error {
 	cl, err := p.client()
 	if err != nil {
 		return err

@@ -108,7 +108,7 @@ type kinds struct {
 	windows [][2]string
 }
 
-func (k kinds) run(ctx context.Context, b *bed) error {
+func (k kinds) run(ctx context.Context, b *fixture) error {
 	input, err := b.input(ctx, b.rows)
 	if err != nil {
 		return err
@@ -116,14 +116,14 @@ func (k kinds) run(ctx context.Context, b *bed) error {
 	var sides []side
 	for i, w := range k.windows {
 		c := comparison{yaml: fmt.Sprintf(windowYAML, source, k.key, w[1])}
-		sides = append(sides, c.millrace(ctx, b, w[0], input, b.rows, exactlyOnce, &sameness{b: b}))
+		sides = append(sides, c.millrace(ctx, b, w[0], input, b.rows, exactlyOnce, &outputChecker{b: b}))
 		sides[i].profile = i == 0 // there is a file for one side
 	}
 	return b.compare(sides...)
 }
 
 // run compares, with exactly once and without.
-func (c comparison) run(ctx context.Context, b *bed) error {
+func (c comparison) run(ctx context.Context, b *fixture) error {
 	n := b.naiveRows * max(c.scale, 1)
 	rows := max(b.rows, n)
 	small, err := b.input(ctx, n)
@@ -137,7 +137,7 @@ func (c comparison) run(ctx context.Context, b *bed) error {
 	if err != nil {
 		return err
 	}
-	same := &sameness{b: b}
+	same := &outputChecker{b: b}
 	return b.compare(
 		c.millrace(ctx, b, "millrace", large, rows, exactlyOnce, same),
 		c.millrace(ctx, b, "millrace, at least once", large, rows, atLeastOnce, same),
@@ -146,7 +146,7 @@ func (c comparison) run(ctx context.Context, b *bed) error {
 }
 
 // millrace is a side that runs the pipeline from input to a new topic.
-func (c comparison) millrace(ctx context.Context, b *bed, name, input string, n int, g guarantee, same *sameness) side {
+func (c comparison) millrace(ctx context.Context, b *fixture, name, input string, n int, g guarantee, same *outputChecker) side {
 	var out string
 	return side{
 		name: name, events: n, profile: g == exactlyOnce,
@@ -161,7 +161,7 @@ func (c comparison) millrace(ctx context.Context, b *bed, name, input string, n 
 }
 
 // plain is the side that runs the naive program from input to a new topic.
-func (c comparison) plain(ctx context.Context, b *bed, input string, n int) side {
+func (c comparison) plain(ctx context.Context, b *fixture, input string, n int) side {
 	var out string
 	return side{
 		name: "naive", events: n,

@@ -39,7 +39,7 @@ const floorSide = "floor"
 
 // syncRounds measures acknowledged rounds by the number of partitions written to.
 // The sides take turns, so that each has the same disk.
-func syncRounds(ctx context.Context, b *bed) (err error) {
+func syncRounds(ctx context.Context, b *fixture) (err error) {
 	var nodes []*roundNode
 	defer func() {
 		for _, n := range nodes {
@@ -72,7 +72,7 @@ func syncRounds(ctx context.Context, b *bed) (err error) {
 	return nil
 }
 
-func (b *bed) measureRounds(ctx context.Context, nodes []*roundNode, partitions, rounds int) error {
+func (b *fixture) measureRounds(ctx context.Context, nodes []*roundNode, partitions, rounds int) error {
 	floor, err := newFloorFile(b.data, partitions)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ type roundNode struct {
 	client  *client.Client
 }
 
-func (b *bed) openRoundNode(ctx context.Context, mode millog.Journal) (*roundNode, error) {
+func (b *fixture) openRoundNode(ctx context.Context, mode millog.Journal) (*roundNode, error) {
 	node, err := millog.Open(ctx, millog.Options{DataDir: b.data + "/" + string(mode), Sync: millog.Sync(b.sync), Journal: mode})
 	if err != nil {
 		return nil, err

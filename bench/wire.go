@@ -69,7 +69,7 @@ func (w *wire) answer(req kmsg.Request) (kmsg.Response, error) {
 	if err := resp.ReadFrom(b[skip:]); err != nil {
 		return nil, err
 	}
-	return resp, refusalOf(resp)
+	return resp, firstError(resp)
 }
 
 // size reads the length of a response.
@@ -84,7 +84,7 @@ func (w *wire) size() (int, error) {
 
 // repeat sends a request so many times, with some of them under way at any time, and
 // looks at the first answer; the others must be as long.
-func (w *wire) repeat(req kmsg.Request, times, underway int) error {
+func (w *wire) repeat(req kmsg.Request, times, inFlight int) error {
 	resp, err := w.ask(req)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (w *wire) repeat(req kmsg.Request, times, underway int) error {
 	length := len(resp.AppendTo(nil))
 	f := frame(req)
 	for sent, got := 1, 1; got < times; got++ {
-		for ; sent < min(times, got+underway); sent++ {
+		for ; sent < min(times, got+inFlight); sent++ {
 			if _, err := w.nc.Write(f); err != nil {
 				return err
 			}
@@ -111,8 +111,8 @@ func (w *wire) repeat(req kmsg.Request, times, underway int) error {
 	return nil
 }
 
-// refusalOf is the first error in a response of those that the loads ask for.
-func refusalOf(resp kmsg.Response) error {
+// firstError is the first error in a response of those that the loads ask for.
+func firstError(resp kmsg.Response) error {
 	var codes []int16
 	switch r := resp.(type) {
 	case *kmsg.ProduceResponse:

@@ -9,10 +9,10 @@ import (
 // columns is what every decoder appends to: a buffer per wanted column. A row
 // counts once it is whole; until then rollback takes it back.
 type columns struct {
-	schema *columnar.Schema
-	cols   []*columnar.Buffer // by schema column; nil: not wanted
-	rows   int
-	lent   bool // the buffers' memory is in the hands of who called Flush
+	schema  *columnar.Schema
+	cols    []*columnar.Buffer // by schema column; nil: not wanted
+	rows    int
+	flushed bool // the buffers' memory is in the hands of who called Flush
 
 	batch columnar.Batch
 	nulls []*columnar.Constant // of columns not wanted
@@ -39,10 +39,10 @@ func newColumns(schema *columnar.Schema, want []string) *columns {
 
 // begin makes the buffers ours again.
 func (c *columns) begin() {
-	if !c.lent {
+	if !c.flushed {
 		return
 	}
-	c.lent, c.rows = false, 0
+	c.flushed, c.rows = false, 0
 	for _, b := range c.cols {
 		if b != nil {
 			b.Reset(b.Type)
@@ -72,7 +72,7 @@ func (c *columns) DecodeNull() {
 
 // Rows implements Decoder.
 func (c *columns) Rows() int {
-	if c.lent {
+	if c.flushed {
 		return 0
 	}
 	return c.rows
@@ -81,7 +81,7 @@ func (c *columns) Rows() int {
 // Flush implements Decoder.
 func (c *columns) Flush() *columnar.Batch {
 	c.begin()
-	c.lent = true
+	c.flushed = true
 	arrays := make([]arrow.Array, len(c.cols))
 	for i, b := range c.cols {
 		if b != nil {

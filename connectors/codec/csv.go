@@ -41,7 +41,7 @@ func init() {
 			return newCSVDecoder(schema, want, o), nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
-			if err := onlyRead(cfg, "missing_columns", "quotes", "decimal", "nulls", timeFormatField.Name, zoneField.Name); err != nil {
+			if err := rejectReadOptions(cfg, "missing_columns", "quotes", "decimal", "nulls", timeFormatField.Name, zoneField.Name); err != nil {
 				return nil, err
 			}
 			o, err := newCSVOptions(cfg)
@@ -119,8 +119,8 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 	return o, err
 }
 
-// onlyRead refuses options of a sink that only a source has a use for.
-func onlyRead(cfg spec.Config, names ...string) error {
+// rejectReadOptions refuses options of a sink that only a source has a use for.
+func rejectReadOptions(cfg spec.Config, names ...string) error {
 	for _, name := range names {
 		if v := cfg.Values[name]; v.Set {
 			return spec.Errorf(v.Pos, "unknown-key", "%s is an option for reading; a sink has no use for it", name)

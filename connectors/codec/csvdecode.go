@@ -53,7 +53,7 @@ func (d *csvDecoder) Decode(value []byte) error {
 }
 
 // Warning implements Warner.
-func (d *csvDecoder) Warning() string { return d.values.times.odd }
+func (d *csvDecoder) Warning() string { return d.values.times.warning }
 
 func (d *csvDecoder) row(line []byte) error {
 	n := 0

@@ -69,9 +69,9 @@ func (d *csvDecoder) Next(text []byte, maxRow int, whole bool) (row []byte, n in
 	return line, n
 }
 
-// repeatsNames says whether a line is that of the column names once more: files that were
+// repeatsHeader says whether a line is that of the column names once more: files that were
 // joined by cat have one each, maybe behind a byte order mark.
-func (d *csvDecoder) repeatsNames(line []byte) bool {
+func (d *csvDecoder) repeatsHeader(line []byte) bool {
 	const mark = "\ufeff"
 	extra := len(line) - len(d.names)
 	return (extra == 0 || extra == len(mark)) && len(d.names) > 0 &&
@@ -82,7 +82,7 @@ func (d *csvDecoder) repeatsNames(line []byte) bool {
 // That is a blank line, except in a file of one column that can be null, or a
 // spreadsheet's empty row, ",,,", except where all its fields can be empty.
 func (d *csvDecoder) noRow(line []byte) bool {
-	if d.repeatsNames(line) {
+	if d.repeatsHeader(line) {
 		return true
 	}
 	delimiters := 0

@@ -52,7 +52,7 @@ func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 		case len(found.lacks) == 0 && best.below == 0:
 			best.below = found.line
 		}
-		if len(best.lacks) == 0 || best.isNames() {
+		if len(best.lacks) == 0 || best.isHeader() {
 			break
 		}
 		widest = max(widest, found.filled)
@@ -94,9 +94,9 @@ type csvHeader struct {
 	twice     string
 }
 
-// isNames says whether most fields of a line are columns of the schema, so that it holds
+// isHeader says whether most fields of a line are columns of the schema, so that it holds
 // the column names even if it lacks others.
-func (h *csvHeader) isNames() bool {
+func (h *csvHeader) isHeader() bool {
 	found := 0
 	for _, column := range h.order {
 		if column != skipped {

@@ -55,5 +55,5 @@ func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Co
 		return nil, e
 	}
 	like := &jsonDecoder{connect: true, times: timeReader{days: true}, base64Decimals: cfg.Values[connectDecimalsField.Name].Text != "number"}
-	return newChanges(schema, want, key, like)
+	return buildDebeziumDecoder(schema, want, key, like)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// changes reads the changes of a table: events as Debezium writes them, or rows alone, as its
+// debeziumDecoder reads the changes of a table: events as Debezium writes them, or rows alone, as its
 // transformation ExtractNewRecordState leaves them.
 //
 //	{"before": {…}, "after": {"id": 7, …}, "source": {…}, "op": "u", "ts_ms": 1767225600000}
@@ -27,32 +27,32 @@ import (
 //  2. A deleted row has its key, and what the event says of the change. What else the database
 //     tells of it depends on how that is set up.
 //  3. Where a delete does not name the row, the record's key does.
-type changes struct {
-	Framer                  // of files that hold a feed
-	schema *columnar.Schema // as declared
-	into   columns          // those of the schema, then deletedMark
-	back   []bool           // by row: it is deleted
-	key    []int            // columns of the table's key
-	texts  []int            // columns whose values can be unavailable
+type debeziumDecoder struct {
+	Framer                     // of files that hold a feed
+	schema    *columnar.Schema // as declared
+	into      columns          // those of the schema, then deletedMark
+	retracted []bool           // by row: it is deleted
+	key       []int            // columns of the table's key
+	texts     []int            // columns whose values can be unavailable
 
-	row      *jsonDecoder // of an event
-	event    *jsonDecoder // what the event says beside the row; nil if nobody reads that
-	gone     *jsonDecoder // the key of an event's deleted row
-	flat     *jsonDecoder // a row alone
-	flatGone *jsonDecoder // the key of a deleted one, and what it says of the event
-	recorded *jsonDecoder // the key of a record
+	row            *jsonDecoder // of an event
+	event          *jsonDecoder // what the event says beside the row; nil if nobody reads that
+	deletedKey     *jsonDecoder // the key of an event's deleted row
+	flat           *jsonDecoder // a row alone
+	flatDeletedKey *jsonDecoder // the key of a deleted one, and what it says of the event
+	recordKey      *jsonDecoder // the key of a record
 
-	head    []byte   // what stood before the last payload that had a schema in front
-	learned bool     // the decoders read values as a schema said
-	declare []string // the table's key, until a record's key was the same
-	warning string
+	head         []byte   // what stood before the last payload that had a schema in front
+	learned      bool     // the decoders read values as a schema said
+	uncheckedKey []string // the table's key, until a record's key was the same
+	warning      string
 }
 
 // deletedMark is the field by which a row alone says that it is deleted.
 const deletedMark = "__deleted"
 
-// newChanges makes a decoder that reads values as like does.
-func newChanges(schema *columnar.Schema, want, key []string, like *jsonDecoder) (*changes, error) {
+// buildDebeziumDecoder makes a decoder that reads values as like does.
+func buildDebeziumDecoder(schema *columnar.Schema, want, key []string, like *jsonDecoder) (*debeziumDecoder, error) {
 	mark := columnar.Column{Name: deletedMark, Type: columnar.Type{Kind: columnar.Bool, Nullable: true}}
 	whole, err := columnar.NewSchema(append(slices.Clone(schema.Columns), mark)...)
 	if err != nil {
@@ -61,7 +61,7 @@ func newChanges(schema *columnar.Schema, want, key []string, like *jsonDecoder) 
 	if want != nil {
 		want = append(slices.Clone(want), deletedMark)
 	}
-	d := &changes{Framer: nullLines{like}, schema: schema, into: *newColumns(whole, want), declare: key}
+	d := &debeziumDecoder{Framer: nullLines{like}, schema: schema, into: *newColumns(whole, want), uncheckedKey: key}
 	isKey, isEvent := make([]bool, len(whole.Columns)), make([]bool, len(whole.Columns))
 	for i, c := range schema.Columns {
 		isKey[i] = slices.Contains(key, c.Name)
@@ -74,7 +74,7 @@ func newChanges(schema *columnar.Schema, want, key []string, like *jsonDecoder) 
 		}
 	}
 	if len(d.key) < len(key) {
-		d.declare = nil // the others are made of what a record has beside its value
+		d.uncheckedKey = nil // the others are made of what a record has beside its value
 	}
 	last := len(schema.Columns)
 	for _, part := range []struct {
@@ -84,10 +84,10 @@ func newChanges(schema *columnar.Schema, want, key []string, like *jsonDecoder) 
 	}{
 		{&d.row, func(i int) bool { return i != last && !isEvent[i] }, nil},
 		{&d.event, func(i int) bool { return isEvent[i] }, func(c *columnar.Column) { *c = columnar.Member(c.Type, eventPath(c.Name)...) }},
-		{&d.gone, func(i int) bool { return isKey[i] }, nullable},
+		{&d.deletedKey, func(i int) bool { return isKey[i] }, nullable},
 		{&d.flat, func(int) bool { return true }, nil},
-		{&d.flatGone, func(i int) bool { return isKey[i] || isEvent[i] }, nullable},
-		{&d.recorded, func(i int) bool { return isKey[i] }, nullable},
+		{&d.flatDeletedKey, func(i int) bool { return isKey[i] || isEvent[i] }, nullable},
+		{&d.recordKey, func(i int) bool { return isKey[i] }, nullable},
 	} {
 		c := columns{}
 		var taken []columnar.Column
@@ -133,10 +133,10 @@ func eventPath(name string) []string {
 }
 
 // Decode implements Decoder.
-func (d *changes) Decode(value []byte) error { return d.DecodeRecord(nil, value) }
+func (d *debeziumDecoder) Decode(value []byte) error { return d.DecodeRecord(nil, value) }
 
 // DecodeRecord implements ChangeDecoder.
-func (d *changes) DecodeRecord(key, value []byte) error {
+func (d *debeziumDecoder) DecodeRecord(key, value []byte) error {
 	d.begin()
 	if value == nil {
 		return d.tombstone(key)
@@ -156,21 +156,21 @@ func (d *changes) DecodeRecord(key, value []byte) error {
 	return err
 }
 
-func (d *changes) begin() {
-	if d.into.lent {
-		d.back = d.back[:0]
+func (d *debeziumDecoder) begin() {
+	if d.into.flushed {
+		d.retracted = d.retracted[:0]
 	}
 	d.into.begin()
 }
 
 // read has one of the decoders read the object at p, and returns the index after it.
-func (d *changes) read(part *jsonDecoder, v []byte, p int) (int, error) {
+func (d *debeziumDecoder) read(part *jsonDecoder, v []byte, p int) (int, error) {
 	part.rows = d.into.rows
 	return part.element(v, p)
 }
 
 // change reads a value.
-func (d *changes) change(key, value []byte) error {
+func (d *debeziumDecoder) change(key, value []byte) error {
 	v, p, err := d.payload(value)
 	switch {
 	case err != nil:
@@ -195,7 +195,7 @@ var (
 )
 
 // readEvent reads an event; known is false if the object is none.
-func (d *changes) readEvent(key, v []byte, p int) (known bool, err error) {
+func (d *debeziumDecoder) readEvent(key, v []byte, p int) (known bool, err error) {
 	isEvent, before, after, op := false, -1, false, ""
 	m := members{v: v, p: p}
 	for first := true; m.next(); first = false {
@@ -242,7 +242,7 @@ func (d *changes) readEvent(key, v []byte, p int) (known bool, err error) {
 		return true, errTruncated
 	case op == "d":
 		d.into.rollback()
-		err = d.remove(d.gone, key, v, before)
+		err = d.remove(d.deletedKey, key, v, before)
 	case op == "?":
 		return true, errors.New("op is none of c, u, d, r: the event is no change of a row")
 	case !after:
@@ -268,7 +268,7 @@ func opOfEvent(value []byte) string {
 }
 
 // readRow reads a row alone.
-func (d *changes) readRow(key, v []byte, p int) error {
+func (d *debeziumDecoder) readRow(key, v []byte, p int) error {
 	end, err := d.read(d.flat, v, p)
 	if err == nil {
 		err = onlySpace(v, end)
@@ -276,19 +276,19 @@ func (d *changes) readRow(key, v []byte, p int) error {
 	if err == nil && !bitutil.BitIsSet(d.into.cols[len(d.into.cols)-1].Bits, d.into.rows) {
 		return d.finish(false)
 	}
-	if err != nil && !saysDeleted(v, p) {
+	if err != nil && !hasDeletedMark(v, p) {
 		return err
 	}
 	d.into.rollback()
-	if err := d.remove(d.flatGone, key, v, p); err != nil {
+	if err := d.remove(d.flatDeletedKey, key, v, p); err != nil {
 		return err
 	}
 	return d.finish(true)
 }
 
-// saysDeleted looks for the mark in a row that cannot be read, since a deleted one may lack
+// hasDeletedMark looks for the mark in a row that cannot be read, since a deleted one may lack
 // everything but its key.
-func saysDeleted(v []byte, p int) bool {
+func hasDeletedMark(v []byte, p int) bool {
 	m := members{v: v, p: p}
 	for m.next() {
 		end, err := skipValue(v, m.p)
@@ -296,7 +296,7 @@ func saysDeleted(v []byte, p int) bool {
 			return false
 		}
 		if string(m.key) == deletedMark {
-			deleted, _ := truth(bytes.Trim(v[m.p:end], `"`))
+			deleted, _ := parseBool(bytes.Trim(v[m.p:end], `"`))
 			return deleted
 		}
 		m.p = end
@@ -306,9 +306,9 @@ func saysDeleted(v []byte, p int) bool {
 
 // remove appends the key of a deleted row, which stands in the object at p, -1 for none, or is
 // the record's.
-func (d *changes) remove(gone *jsonDecoder, key, v []byte, p int) error {
+func (d *debeziumDecoder) remove(deletedKey *jsonDecoder, key, v []byte, p int) error {
 	if p >= 0 {
-		if _, err := d.read(gone, v, p); err != nil {
+		if _, err := d.read(deletedKey, v, p); err != nil {
 			return err
 		}
 		if d.hasKey() {
@@ -322,7 +322,7 @@ func (d *changes) remove(gone *jsonDecoder, key, v []byte, p int) error {
 	return nil
 }
 
-func (d *changes) names() []string {
+func (d *debeziumDecoder) names() []string {
 	var names []string
 	for _, i := range d.key {
 		names = append(names, d.schema.Columns[i].Name)
@@ -331,7 +331,7 @@ func (d *changes) names() []string {
 }
 
 // hasKey says whether the row being read has a value in each column of the key.
-func (d *changes) hasKey() bool {
+func (d *debeziumDecoder) hasKey() bool {
 	for _, i := range d.key {
 		if c := d.into.cols[i]; c != nil && (c.Len() == d.into.rows || c.IsNull(d.into.rows)) {
 			return false
@@ -341,7 +341,7 @@ func (d *changes) hasKey() bool {
 }
 
 // finish ends a row.
-func (d *changes) finish(deleted bool) error {
+func (d *debeziumDecoder) finish(deleted bool) error {
 	for _, c := range d.into.cols {
 		if c != nil && c.Len() == d.into.rows {
 			c.AppendNull()
@@ -352,24 +352,24 @@ func (d *changes) finish(deleted bool) error {
 			return fmt.Errorf("field %s: %w", d.schema.Columns[i].Name, errUnavailable)
 		}
 	}
-	d.back = append(d.back, deleted)
+	d.retracted = append(d.retracted, deleted)
 	d.into.rows++
 	return nil
 }
 
 // Rows implements Decoder.
-func (d *changes) Rows() int { return d.into.Rows() }
+func (d *debeziumDecoder) Rows() int { return d.into.Rows() }
 
 // Flush implements Decoder.
-func (d *changes) Flush() *columnar.Batch {
+func (d *debeziumDecoder) Flush() *columnar.Batch {
 	d.begin()
 	b := d.into.Flush()
-	b.Schema, b.Cols, b.Back = d.schema, b.Cols[:len(d.schema.Columns)], d.back
+	b.Schema, b.Cols, b.Back = d.schema, b.Cols[:len(d.schema.Columns)], d.retracted
 	return b
 }
 
 // Warning implements Warner.
-func (d *changes) Warning() string {
+func (d *debeziumDecoder) Warning() string {
 	for _, part := range []*jsonDecoder{d.row, d.flat} {
 		if d.warning == "" {
 			return part.Warning()

@@ -15,7 +15,7 @@ import (
 
 // tombstone reads a record without a value. It follows a delete, and is all that is left of that
 // after compaction, or if the connector is told so. One that names no row is none.
-func (d *changes) tombstone(key []byte) error {
+func (d *debeziumDecoder) tombstone(key []byte) error {
 	if d.readKey(key) {
 		return d.finish(true)
 	}
@@ -25,7 +25,7 @@ func (d *changes) tombstone(key []byte) error {
 }
 
 // readKey appends the values of a record's key, and says whether it has one for each column.
-func (d *changes) readKey(key []byte) bool {
+func (d *debeziumDecoder) readKey(key []byte) bool {
 	if len(key) == 0 {
 		return false
 	}
@@ -34,18 +34,18 @@ func (d *changes) readKey(key []byte) bool {
 		v, p = key[:w.end], w.payload
 	}
 	if p < len(v) && v[p] == '{' {
-		end, err := d.read(d.recorded, v, p)
+		end, err := d.read(d.recordKey, v, p)
 		return err == nil && onlySpace(v, end) == nil && d.hasKey()
 	}
-	if len(d.key) != 1 || len(d.recorded.fields) != 1 {
+	if len(d.key) != 1 || len(d.recordKey.fields) != 1 {
 		return false
 	}
-	d.recorded.rows = d.into.rows
-	if end, err := d.recorded.value(0, v, p); err == nil && end == len(v) {
+	d.recordKey.rows = d.into.rows
+	if end, err := d.recordKey.value(0, v, p); err == nil && end == len(v) {
 		return d.hasKey()
 	}
 	d.into.rollback()
-	f := &d.recorded.fields[0]
+	f := &d.recordKey.fields[0]
 	if f.typ.Kind != columnar.String || !utf8.Valid(key) {
 		return false
 	}
@@ -55,8 +55,8 @@ func (d *changes) readKey(key []byte) bool {
 
 // checkKey compares the first key that is an object with the table's: by fewer columns, rows of
 // the database would replace each other, and by others a changed one would leave its old row.
-func (d *changes) checkKey(key []byte) error {
-	if d.declare == nil || len(key) == 0 {
+func (d *debeziumDecoder) checkKey(key []byte) error {
+	if d.uncheckedKey == nil || len(key) == 0 {
 		return nil
 	}
 	p := skipSpace(key, 0)
@@ -72,11 +72,11 @@ func (d *changes) checkKey(key []byte) error {
 		}
 		m.p, err = skipValue(key, m.p)
 	}
-	declared := slices.Sorted(slices.Values(d.declare))
+	declared := slices.Sorted(slices.Values(d.uncheckedKey))
 	if slices.Sort(names); err == nil && m.err == nil && len(names) > 0 && !slices.Equal(names, declared) {
 		return fmt.Errorf("the database knows the table's rows by %s, not by %s; say table: {key: [%[1]s]}, and make a table by another key of that one",
-			strings.Join(names, ", "), strings.Join(d.declare, ", "))
+			strings.Join(names, ", "), strings.Join(d.uncheckedKey, ", "))
 	}
-	d.declare = nil
+	d.uncheckedKey = nil
 	return nil
 }

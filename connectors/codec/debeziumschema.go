@@ -51,7 +51,7 @@ func unwrap(v []byte) (wrapped, error) {
 }
 
 // payload finds what is in a value beside its schema: it begins at p and ends with v.
-func (d *changes) payload(value []byte) (v []byte, p int, err error) {
+func (d *debeziumDecoder) payload(value []byte) (v []byte, p int, err error) {
 	value = bytes.TrimRight(value, " \t\r\n")
 	if last := len(value) - 1; len(d.head) > 0 && last > len(d.head) && value[last] == '}' && bytes.HasPrefix(value, d.head) {
 		return bytes.TrimRight(value[:last], " \t\r\n"), len(d.head), nil
@@ -88,11 +88,11 @@ type connectSchema struct {
 
 // learn takes from the schema that text begins with how values are written; without one they are
 // as the pipeline says.
-func (d *changes) learn(text []byte) {
+func (d *debeziumDecoder) learn(text []byte) {
 	d.learned = text != nil
 	var s connectSchema
 	_ = stdjson.NewDecoder(bytes.NewReader(text)).Decode(&s) // a null or a fault says nothing of any value
-	for _, part := range []*jsonDecoder{d.flat, d.flatGone} {
+	for _, part := range []*jsonDecoder{d.flat, d.flatDeletedKey} {
 		part.learn(s.Fields)
 	}
 	var row []connectSchema
@@ -101,7 +101,7 @@ func (d *changes) learn(text []byte) {
 			row = f.Fields
 		}
 	}
-	for _, part := range []*jsonDecoder{d.row, d.gone} {
+	for _, part := range []*jsonDecoder{d.row, d.deletedKey} {
 		part.learn(row)
 	}
 }
@@ -116,7 +116,7 @@ func (d *jsonDecoder) learn(fields []connectSchema) {
 				f.learn(s)
 			}
 		}
-		f.unit = usual[f.typ.Unit]
+		f.unit = plausible[f.typ.Unit]
 	}
 }
 

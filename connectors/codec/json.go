@@ -47,7 +47,7 @@ func jsonFormat(name, summary, doc string) *Format {
 			return d, nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
-			if err := onlyRead(cfg, timeFormatField.Name, zoneField.Name, decimalsField.Name); err != nil {
+			if err := rejectReadOptions(cfg, timeFormatField.Name, zoneField.Name, decimalsField.Name); err != nil {
 				return nil, err
 			}
 			return newJSONEncoder(schema), nil

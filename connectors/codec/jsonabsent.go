@@ -12,22 +12,22 @@ import (
 
 // Warning implements Warner.
 func (d *jsonDecoder) Warning() string {
-	if d.times.odd != "" {
-		return d.times.odd
+	if d.times.warning != "" {
+		return d.times.warning
 	}
 	known := 0
 	for _, o := range d.objects {
 		known += len(o.order)
 	}
 	if known != d.compared { // new keys
-		d.compared, d.astray = known, d.findAstray()
+		d.compared, d.mismatch = known, d.findMismatch()
 	}
-	return d.astray
+	return d.mismatch
 }
 
-// findAstray says which column no row so far has, if the rows seem to have it under
+// findMismatch says which column no row so far has, if the rows seem to have it under
 // another name, or if they have none at all.
-func (d *jsonDecoder) findAstray() string {
+func (d *jsonDecoder) findMismatch() string {
 	none := len(d.fields) > 1
 	for i := range d.fields {
 		if d.fields[i].extra {

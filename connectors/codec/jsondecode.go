@@ -37,7 +37,7 @@ type jsonDecoder struct {
 	connect        bool // values are as Debezium writes them; see debeziumvalue.go
 
 	compared int    // how many keys astray is about
-	astray   string // a warning about a column that no row has
+	mismatch string // a warning about a column that no row has
 }
 
 // jsonField is a wanted column.
@@ -47,10 +47,10 @@ type jsonField struct {
 	object int
 	typ    columnar.Type
 	col    *columnar.Buffer
-	unit   usualTimes   // of a timestamp
-	elems  *jsonDecoder // of a list; nil before the first one
-	wire   *wireDecimal // of a decimal whose feed says how it is written
-	extra  bool         // not of the user's schema, so nobody misses it
+	unit   plausibleRange // of a timestamp
+	elems  *jsonDecoder   // of a list; nil before the first one
+	wire   *wireDecimal   // of a decimal whose feed says how it is written
+	extra  bool           // not of the user's schema, so nobody misses it
 }
 
 // jsonObject is an object whose members are columns.
@@ -98,7 +98,7 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 		default:
 			byName[e.Name] = len(d.fields)
 			c := d.schema.Columns[e.Column]
-			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.cols[e.Column], unit: usual[c.Type.Unit]})
+			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.cols[e.Column], unit: plausible[c.Type.Unit]})
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (d *jsonDecoder) wants(e columnar.Entry) bool {
 // Decode implements Decoder.
 func (d *jsonDecoder) Decode(value []byte) error {
 	d.begin()
-	if d.layout.known && d.quick(value, 0) == len(value) {
+	if d.layout.known && d.fastPath(value, 0) == len(value) {
 		d.rows++
 		d.layout.misses = 0
 		return nil
@@ -177,7 +177,7 @@ func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from i
 		} else {
 			d.layout.add(v[between:p], field, d.opOf(field, v[p]))
 			if p, err = d.value(field, v, p); err != nil {
-				return 0, 0, d.blame(field, p, err)
+				return 0, 0, d.fieldError(field, p, err)
 			}
 			between = p
 		}
@@ -294,8 +294,8 @@ func (d *jsonDecoder) absent() error {
 	return nil
 }
 
-// blame names the field of an error.
-func (d *jsonDecoder) blame(field, p int, err error) error {
+// fieldError names the field of an error.
+func (d *jsonDecoder) fieldError(field, p int, err error) error {
 	if field == skipped {
 		return at(p, err)
 	}

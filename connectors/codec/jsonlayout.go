@@ -14,10 +14,10 @@ const (
 )
 
 // Where rows keep changing their layout, learning each is wasted: after
-// patientMisses in a row only every retryEvery-th row is learned.
+// maxMisses in a row only every retryEvery-th row is learned.
 const (
-	patientMisses = 8
-	retryEvery    = 16
+	maxMisses  = 8
+	retryEvery = 16
 )
 
 // layout is what stood between the values of the last row.
@@ -101,7 +101,7 @@ func (l *layout) forget() {
 	l.parts, l.missing, l.text = l.parts[:0], l.missing[:0], l.text[:0]
 	l.known = false
 	l.misses++
-	l.over = l.misses > patientMisses && l.misses%retryEvery != 0
+	l.over = l.misses > maxMisses && l.misses%retryEvery != 0
 }
 
 func (l *layout) add(between []byte, field int, op layoutOp) {
@@ -153,9 +153,9 @@ func (d *jsonDecoder) opOf(field int, c byte) layoutOp {
 	return opValue
 }
 
-// quick reads the row at p by the layout of the one before and returns the index after it;
+// fastPath reads the row at p by the layout of the one before and returns the index after it;
 // -1 if it cannot, and then the columns hold a part of the row.
-func (d *jsonDecoder) quick(v []byte, p int) int {
+func (d *jsonDecoder) fastPath(v []byte, p int) int {
 	for i := range d.layout.parts {
 		part := &d.layout.parts[i]
 		if !part.at(v, p) {

@@ -65,7 +65,7 @@ func (d *jsonDecoder) element(v []byte, p int) (int, error) {
 		return p, errEnd
 	}
 	if d.layout.known {
-		if end := d.quick(v, p); end > 0 {
+		if end := d.fastPath(v, p); end > 0 {
 			d.layout.misses = 0
 			return end, nil
 		}

@@ -181,7 +181,7 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 		f.col.AppendInt64(t)
 		return end, nil
 	case columnar.Bool:
-		if value, ok := truth(text); ok {
+		if value, ok := parseBool(text); ok {
 			f.col.AppendBool(value)
 			return end, nil
 		}

@@ -33,7 +33,7 @@ var missing = []string{"null", "na", "n/a", "#n/a", "<na>", "nan", "nat", "none"
 
 // append appends a value. In quotes an empty text is no null for a column of text.
 func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) error {
-	if len(text) > 0 && r.nulls == nil && r.quick(col, text) {
+	if len(text) > 0 && r.nulls == nil && r.fastPath(col, text) {
 		return nil
 	}
 	switch kind := col.Type.Kind; kind {
@@ -58,9 +58,9 @@ func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) er
 	}
 }
 
-// quick appends what values nearly always are, as the general way would; it returns
+// fastPath appends what values nearly always are, as the general way would; it returns
 // false for all others.
-func (r *textValues) quick(col *columnar.Buffer, text []byte) bool {
+func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 	switch col.Type.Kind {
 	case columnar.Int64:
 		if n, end := shortDigits(text, 0); end == len(text) {
@@ -87,7 +87,7 @@ func (r *textValues) quick(col *columnar.Buffer, text []byte) bool {
 			return appendDecimal(col, d, text) == nil
 		}
 	case columnar.Timestamp:
-		unit := &usual[col.Type.Unit]
+		unit := &plausible[col.Type.Unit]
 		if n, end := shortDigits(text, 0); end == len(text) && n >= unit.from && n < unit.end && r.times.layout == "" {
 			col.AppendInt64(n * unit.scale)
 			return true
@@ -144,7 +144,7 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 			return err
 		}
 		if r.decimal == 0 && likeThousands(text) {
-			return fmt.Errorf("%s is %w", quoted(text), errTwoSigns)
+			return fmt.Errorf("%s is %w", quoted(text), errAmbiguousSeparator)
 		}
 		v, err := d.scaled(0, false)
 		if err != nil {
@@ -167,7 +167,7 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 			return err
 		}
 		if r.decimal == 0 && col.Type.Scale < 3 && likeThousands(text) {
-			return fmt.Errorf("%s is %w", quoted(text), errTwoSigns)
+			return fmt.Errorf("%s is %w", quoted(text), errAmbiguousSeparator)
 		}
 		return appendDecimal(col, d, text)
 	case columnar.Timestamp:
@@ -177,7 +177,7 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 		}
 		col.AppendInt64(v)
 	case columnar.Bool:
-		v, ok := truth(text)
+		v, ok := parseBool(text)
 		if !ok {
 			return fmt.Errorf("%s is neither true nor false", quoted(text))
 		}
@@ -193,8 +193,8 @@ func likeThousands(text []byte) bool {
 	return point >= 0 && point == len(text)-4 && text[point+1]-'0' <= 9 && text[point+3]-'0' <= 9
 }
 
-// truth reads a truth value as databases and spreadsheets write it.
-func truth(text []byte) (value, ok bool) {
+// parseBool reads a truth value as databases and spreadsheets write it.
+func parseBool(text []byte) (value, ok bool) {
 	if len(text) > len("false") {
 		return false, false
 	}
@@ -215,9 +215,9 @@ func trimSpaces(text []byte) []byte {
 }
 
 var (
-	errTwoSigns = errors.New(`not clear: thousands or decimals? Set decimal: "." or decimal: "," to the mark before decimals`)
-	errComma    = errors.New(`not a number with a decimal point; if a comma stands before its decimals, set decimal: ","`)
-	errUnit     = errors.New(`not a number alone; declare the column as string and cut the rest off, such as float(replace(price, "$", ""))`)
+	errAmbiguousSeparator = errors.New(`not clear: thousands or decimals? Set decimal: "." or decimal: "," to the mark before decimals`)
+	errComma              = errors.New(`not a number with a decimal point; if a comma stands before its decimals, set decimal: ","`)
+	errUnit               = errors.New(`not a number alone; declare the column as string and cut the rest off, such as float(replace(price, "$", ""))`)
 )
 
 // number reads a number by JSON's grammar, or with what people add to it: a plus
@@ -257,7 +257,7 @@ func plainNumber(dst, text []byte, sign byte) ([]byte, error) {
 		return dst, notNumber(number, sign)
 	}
 	if groups == 2 && sign == 0 && !hasPoint && bytes.IndexByte(whole, ',') >= 0 {
-		return dst, errTwoSigns
+		return dst, errAmbiguousSeparator
 	}
 	zeros := len(dst) - from - len(bytes.TrimLeft(dst[from:], "0"))
 	dst = append(dst[:from], dst[from+zeros:]...)

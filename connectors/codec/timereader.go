@@ -26,12 +26,12 @@ const epochs = "epoch"
 // timeReader reads times from text and numbers, for every format. The zero value
 // reads what needs no option.
 type timeReader struct {
-	layout string         // tried first, unless it is empty
-	local  bool           // the layout has no offset
-	epochs bool           // every number is one since 1970, whatever it looks like
-	days   bool           // numbers that can be days since 1970 are, and none is written as a date
-	clock  calendar.Clock // what times without a zone are read off
-	odd    string         // a warning about numbers so far
+	layout  string         // tried first, unless it is empty
+	local   bool           // the layout has no offset
+	epochs  bool           // every number is one since 1970, whatever it looks like
+	days    bool           // numbers that can be days since 1970 are, and none is written as a date
+	clock   calendar.Clock // what times without a zone are read off
+	warning string         // a warning about numbers so far
 }
 
 func newTimeReader(cfg spec.Config) (timeReader, error) {
@@ -81,62 +81,62 @@ func (r *timeReader) instant(t int64, local bool) int64 {
 
 // The years 1971 to 2099, in which a number is taken as it is.
 var (
-	usualFrom = calendar.DayNumber(1971, 1, 1) * microsPerDay
-	usualEnd  = calendar.DayNumber(2100, 1, 1) * microsPerDay
+	plausibleFrom = calendar.DayNumber(1971, 1, 1) * microsPerDay
+	plausibleEnd  = calendar.DayNumber(2100, 1, 1) * microsPerDay
 )
 
-// usualTimes are the numbers of a unit that are times of those years.
-type usualTimes struct{ scale, from, end int64 }
+// plausibleRange are the numbers of a unit that are times of those years.
+type plausibleRange struct{ scale, from, end int64 }
 
-// usual is by unit. Nanoseconds have none: they are less than a microsecond. Milliseconds
+// plausible is by unit. Nanoseconds have none: they are less than a microsecond. Milliseconds
 // begin behind those that can be dates with the minute.
-var usual = [...]usualTimes{
-	columnar.Second:      {1_000_000, usualFrom / 1_000_000, usualEnd / 1_000_000},
-	columnar.Millisecond: {1000, minuteEnd, usualEnd / 1000},
-	columnar.Microsecond: {1, usualFrom, usualEnd},
+var plausible = [...]plausibleRange{
+	columnar.Second:      {1_000_000, plausibleFrom / 1_000_000, plausibleEnd / 1_000_000},
+	columnar.Millisecond: {1000, minuteEnd, plausibleEnd / 1000},
+	columnar.Microsecond: {1, plausibleFrom, plausibleEnd},
 	columnar.Nanosecond:  {},
 }
 
 // number reads a time that is a number.
 func (r *timeReader) number(d decimal, unit columnar.Unit) (int64, error) {
-	if r.days && d.plain && d.mantissa < mostDays {
+	if r.days && d.plain && d.mantissa < maxDays {
 		day, err := d.scaled(0, false)
 		return day * microsPerDay, err
 	}
 	micros, err := d.scaled(unitShift(unit), true)
-	if r.odd == "" && !r.epochs && !r.days && err == nil {
+	if r.warning == "" && !r.epochs && !r.days && err == nil {
 		if date, ok := likeMinute(d); ok {
-			r.odd = fmt.Sprintf(`numbers in a column of %s are times of %d, but of %d as dates with the minute: then set time_format: "200601021504"`,
+			r.warning = fmt.Sprintf(`numbers in a column of %s are times of %d, but of %d as dates with the minute: then set time_format: "200601021504"`,
 				unitType(unit), yearOf(micros), yearOf(date))
 		}
 	}
-	if r.epochs || err == nil && micros >= usualFrom && micros < usualEnd {
+	if r.epochs || err == nil && micros >= plausibleFrom && micros < plausibleEnd {
 		return micros, err
 	}
 	if d.plain && !d.negative && !r.days && likeDate(int64(d.mantissa)) {
 		t, err := dateNumber(int64(d.mantissa))
 		return r.instant(t, true), err
 	}
-	if r.odd == "" && likeSheetDay(d) {
-		r.odd = fmt.Sprintf("numbers in a column of %s are times of 1970; if a spreadsheet wrote its dates as numbers of days, give those cells a date format", unitType(unit))
+	if r.warning == "" && likeSheetDay(d) {
+		r.warning = fmt.Sprintf("numbers in a column of %s are times of 1970; if a spreadsheet wrote its dates as numbers of days, give those cells a date format", unitType(unit))
 	}
 	right, year := likelyUnit(d)
 	switch declared, likely := unitType(unit), unitType(right); {
 	case year == 0 || right == unit:
 		return micros, err
 	case err == nil && micros < microsPerHour: // also what a test counts up from 0
-		r.odd = fmt.Sprintf("numbers in a column of %s are times of 1970, but of %d as %s", declared, year, likely)
+		r.warning = fmt.Sprintf("numbers in a column of %s are times of 1970, but of %d as %s", declared, year, likely)
 		return micros, nil
-	case err == nil && micros < usualFrom:
+	case err == nil && micros < plausibleFrom:
 		return 0, fmt.Errorf("a time of January 1970 as %s, but of %d as %s: declare the column %[3]s, or set time_format: epoch if 1970 is right", declared, year, likely)
 	default:
 		return 0, fmt.Errorf("beyond all times as %s, but of %d as %s: declare the column %[3]s", declared, year, likely)
 	}
 }
 
-// mostDays is above the days from 1970 to the end of the year 9999, and back to the year 1. As
+// maxDays is above the days from 1970 to the end of the year 9999, and back to the year 1. As
 // milliseconds they are times of the first hour of 1970.
-const mostDays = 2_932_897
+const maxDays = 2_932_897
 
 // likeSheetDay says whether a number is likely a spreadsheet's for a day of the years 2000
 // to 2049: the days since 1899-12-30. Round ones are rather what a test counts in.

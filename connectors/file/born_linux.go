@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// born is when a file was created, in microseconds; 0 if the file system does not say.
-func born(f *os.File) int64 {
+// birthTime is when a file was created, in microseconds; 0 if the file system does not say.
+func birthTime(f *os.File) int64 {
 	var st unix.Statx_t
 	if err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st); err != nil || st.Mask&unix.STATX_BTIME == 0 {
 		return 0

@@ -4,4 +4,4 @@ package file
 
 import "os"
 
-func born(*os.File) int64 { return 0 }
+func birthTime(*os.File) int64 { return 0 }

@@ -22,20 +22,20 @@ type content interface {
 // input is a file that is open for reading.
 type input struct {
 	content
-	path string
-	file *os.File    // nil if it cannot be read twice
-	info os.FileInfo // of the file, when it was opened
-	born int64       // when the file was created, microseconds; 0 if that is not known
-	form form
-	head []byte // the first bytes of the content, up to headBytes
-	told bool   // form is known
+	path      string
+	file      *os.File    // nil if it cannot be read twice
+	info      os.FileInfo // of the file, when it was opened
+	birthTime int64       // when the file was created, microseconds; 0 if that is not known
+	form      form
+	head      []byte // the first bytes of the content, up to headBytes
+	formKnown bool   // form is known
 
 	limit int64 // where a replay ends in the content; 0: no limit
 }
 
 var (
 	errNotRegular = errors.New("is not a regular file")
-	errCutShort   = errors.New("the file is not whole")
+	errTruncated  = errors.New("the file is not whole")
 	// errReplaced says that an open file no longer has what was read of it.
 	errReplaced = errors.New("the file was cut, or written again")
 )
@@ -53,8 +53,8 @@ func openInput(path string) (*input, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	in := &input{content: f, path: path, file: f, info: info, born: born(f)}
-	in.unpack()
+	in := &input{content: f, path: path, file: f, info: info, birthTime: birthTime(f)}
+	in.decompress()
 	return in, nil
 }
 
@@ -69,22 +69,22 @@ func (in *input) ReadAt(p []byte, off int64) (int, error) {
 	return in.content.ReadAt(p, off)
 }
 
-// unpack has the content unpacked if the file's first bytes say that it is compressed.
-func (in *input) unpack() {
+// decompress has the content unpacked if the file's first bytes say that it is compressed.
+func (in *input) decompress() {
 	var head [16]byte
 	n, _ := in.file.ReadAt(head[:], 0)
-	if p := packingOf(head[:n]); p != nil {
-		in.content = &packed{file: in.file, packing: p}
+	if p := compressionOf(head[:n]); p != nil {
+		in.content = &decompressor{file: in.file, compression: p}
 	}
 }
 
-// tell finds out how the content is text. It returns false while there is too little.
-func (in *input) tell(follow bool, declared encoding.Encoding) (bool, error) {
-	if in.told {
+// detectForm finds out how the content is text. It returns false while there is too little.
+func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, error) {
+	if in.formKnown {
 		return true, nil
 	}
 	if _, plain := in.content.(*os.File); plain {
-		in.unpack() // an empty file may have been filled meanwhile
+		in.decompress() // an empty file may have been filled meanwhile
 	}
 	head := make([]byte, lineSearch)
 	n, err := in.begin(head)
@@ -99,9 +99,9 @@ func (in *input) tell(follow bool, declared encoding.Encoding) (bool, error) {
 	if err := checkText(head); err != nil {
 		return false, err
 	}
-	in.form, in.told = formOf(head, whole, declared)
+	in.form, in.formKnown = formOf(head, whole, declared)
 	in.head = append([]byte(nil), head[:min(n, headBytes)]...)
-	return in.told, nil
+	return in.formKnown, nil
 }
 
 // begin reads the first bytes: few if they tell enough.
@@ -125,10 +125,10 @@ func (in *input) learn(p []byte, off int64) {
 	}
 }
 
-// packed unpacks a file from its beginning on. To go back it begins again.
-type packed struct {
+// decompressor unpacks a file from its beginning on. To go back it begins again.
+type decompressor struct {
 	file *os.File
-	*packing
+	*compression
 	from    io.ReadCloser // nil: not begun
 	at      int64         // how much was unpacked
 	size    int64         // of the file when that began
@@ -138,7 +138,7 @@ type packed struct {
 }
 
 // ReadAt implements content.
-func (p *packed) ReadAt(b []byte, off int64) (n int, err error) {
+func (p *decompressor) ReadAt(b []byte, off int64) (n int, err error) {
 	if p.from == nil || off < p.at || p.grown() {
 		if err := p.begin(); err != nil {
 			return 0, err
@@ -166,14 +166,14 @@ func (p *packed) ReadAt(b []byte, off int64) (n int, err error) {
 	return n, io.EOF
 }
 
-func (p *packed) begin() error {
+func (p *decompressor) begin() error {
 	p.close()
 	info, err := p.file.Stat()
 	if err != nil {
 		return err
 	}
 	p.size, p.at, p.err, p.took = info.Size(), 0, nil, 0
-	from, err := p.unpack(io.NewSectionReader(p.file, 0, 1<<62))
+	from, err := p.decompress(io.NewSectionReader(p.file, 0, 1<<62))
 	if err != nil {
 		p.end(err)
 		from = io.NopCloser(eof{})
@@ -182,7 +182,7 @@ func (p *packed) begin() error {
 	return nil
 }
 
-func (p *packed) end(err error) {
+func (p *decompressor) end(err error) {
 	if err != nil {
 		p.err, p.endedAt = err, time.Now()
 	}
@@ -190,7 +190,7 @@ func (p *packed) end(err error) {
 
 // grown says that the file has more since its end was reached, and that it is time to
 // unpack it again: that begins at its beginning, and may take a tenth of the time.
-func (p *packed) grown() bool {
+func (p *decompressor) grown() bool {
 	if p.err == nil || time.Since(p.endedAt) < 10*p.took {
 		return false
 	}
@@ -199,17 +199,17 @@ func (p *packed) grown() bool {
 }
 
 // damage is why the content ended before its end; nil if it did not.
-func (p *packed) damage() error {
+func (p *decompressor) damage() error {
 	if p.err == nil || errors.Is(p.err, io.EOF) {
 		return nil
 	}
 	if errors.Is(p.err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the %s data stops before its end; replace the file and run again", errCutShort, p.name)
+		return fmt.Errorf("%w: the %s data stops before its end; replace the file and run again", errTruncated, p.name)
 	}
 	return fmt.Errorf("the %s file is damaged behind byte %d of its text: %w", p.name, p.at, p.err)
 }
 
-func (p *packed) close() {
+func (p *decompressor) close() {
 	if p.from != nil {
 		_ = p.from.Close() // it only reads
 		p.from = nil
@@ -217,7 +217,7 @@ func (p *packed) close() {
 }
 
 // Close implements content.
-func (p *packed) Close() error {
+func (p *decompressor) Close() error {
 	p.close()
 	return p.file.Close()
 }

@@ -85,8 +85,8 @@ is never cut; new rows go behind what it holds, and a warning says so.`,
 	Plan:    planSink,
 }
 
-// lookEvery is how often a pattern is asked for new files.
-const lookEvery = 2 * time.Second
+// discoverInterval is how often a pattern is asked for new files.
+const discoverInterval = 2 * time.Second
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	f, err := lookup(in.Format, in.Config)
@@ -112,12 +112,12 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	}
 	whole := in.Table && !in.History && !o.follow && !changes
 	return &connectors.SourcePlan{
-		Schema: schema, Bounded: !o.follow, SplitsEvery: lookEvery, Rereads: !whole, Whole: whole, Changes: changes,
+		Schema: schema, Bounded: !o.follow, SplitsEvery: discoverInterval, Rereads: !whole, Whole: whole, Changes: changes,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			o := o
 			o.decoder = func() (codec.Decoder, error) { return f.Decoder(schema, want, in.Key, in.Format.Config) }
 			if whole {
-				return newWhole(o, env)
+				return newTableSource(o, env)
 			}
 			return newSource(o, env)
 		},

@@ -12,16 +12,16 @@ import (
 
 // folder is the files beside one that is read, as they are when it is first asked.
 type folder struct {
-	dir      string
-	unpacked *unpacked
-	listed   bool
-	entries  []fs.DirEntry // by name; none if the folder cannot be read
-	inodes   map[uint64]string
+	dir        string
+	probeCache *probeCache
+	listed     bool
+	entries    []fs.DirEntry // by name; none if the folder cannot be read
+	inodes     map[uint64]string
 }
 
 // folderOf is the folder in which path stands.
 func (s *source) folderOf(path string) *folder {
-	return &folder{dir: filepath.Dir(path), unpacked: &s.unpacked}
+	return &folder{dir: filepath.Dir(path), probeCache: &s.probeCache}
 }
 
 func (f *folder) list() []fs.DirEntry {
@@ -65,7 +65,7 @@ func (f *folder) rotations(path string, is func(base, name string) (string, bool
 // and what it has added: 2 for app.log.2.gz, 20260304 for app-20260304.log. It is
 // empty if base was compressed in its place.
 func rotationOf(base, name string) (added string, ok bool) {
-	plain := trimPacked(name)
+	plain := trimCompressedExt(name)
 	if plain == base {
 		return "", name != base
 	}
@@ -173,7 +173,7 @@ func (f *folder) moved(path string, id identity, alike bool) (string, bool) {
 // file, a few equal bytes say nothing. If another file is as likely, later has to be later.
 func (id identity) canBe(s sibling, alike bool) bool {
 	written := s.info.ModTime().UnixMicro()
-	return !id.short() || written > id.mtime || written == id.mtime && (!alike || trimPacked(s.path) != s.path)
+	return !id.short() || written > id.mtime || written == id.mtime && (!alike || trimCompressedExt(s.path) != s.path)
 }
 
 // untouched says that the file at path is as it was when it was last read.
@@ -198,7 +198,7 @@ func (f *folder) holds(path string, id identity) bool {
 		return false
 	}
 	defer in.Close()
-	return f.unpacked.ask(in, unpackedKey{id: id}, func() bool { return id.matches(in) })
+	return f.probeCache.ask(in, probeKey{id: id}, func() bool { return id.matches(in) })
 }
 
 // hasMore says whether a file has more behind a position in it.
@@ -212,17 +212,17 @@ func (f *folder) hasMore(path string, at position) bool {
 		return false
 	}
 	defer in.Close()
-	return f.unpacked.ask(in, unpackedKey{id: at.file, behind: read + 1}, func() bool { return readFull(in, make([]byte, 1), read) })
+	return f.probeCache.ask(in, probeKey{id: at.file, behind: read + 1}, func() bool { return readFull(in, make([]byte, 1), read) })
 }
 
-// unpacked remembers what compressed files were found to hold, since telling takes
+// probeCache remembers what compressed files were found to hold, since telling takes
 // unpacking them.
-type unpacked struct {
+type probeCache struct {
 	mu    sync.Mutex
-	known map[unpackedKey]bool // guarded by mu
+	known map[probeKey]bool // guarded by mu
 }
 
-type unpackedKey struct {
+type probeKey struct {
 	id     identity
 	behind int64 // what hasMore asks for, plus 1
 
@@ -232,12 +232,12 @@ type unpackedKey struct {
 	mtime int64
 }
 
-// maxUnpacked bounds what is remembered.
-const maxUnpacked = 10_000
+// maxProbes bounds what is remembered.
+const maxProbes = 10_000
 
 // ask answers from what is known, if the file is compressed.
-func (u *unpacked) ask(in *input, key unpackedKey, answer func() bool) bool {
-	if _, ok := in.content.(*packed); !ok {
+func (u *probeCache) ask(in *input, key probeKey, answer func() bool) bool {
+	if _, ok := in.content.(*decompressor); !ok {
 		return answer()
 	}
 	key.inode, key.size, key.mtime = inodeOf(in.info), in.info.Size(), in.info.ModTime().UnixMicro()
@@ -249,8 +249,8 @@ func (u *unpacked) ask(in *input, key unpackedKey, answer func() bool) bool {
 	is, ok := u.known[key]
 	if !ok {
 		is = answer()
-		if u.known == nil || len(u.known) >= maxUnpacked {
-			u.known = map[unpackedKey]bool{}
+		if u.known == nil || len(u.known) >= maxProbes {
+			u.known = map[probeKey]bool{}
 		}
 		u.known[key] = is
 	}

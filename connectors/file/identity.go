@@ -14,12 +14,12 @@ import (
 // new one, and the inode of a deleted file is soon that of the next. So the text decides,
 // and the inode only between files that begin alike.
 type identity struct {
-	read  int64  // how many bytes of the content the rest is about
-	inode uint64 // 0 if the system has none
-	born  int64  // when the file was created, microseconds; 0 if the system does not say
-	mtime int64  // when the file had last been written to, microseconds
-	head  uint64 // hash of the first headBytes of those read
-	tail  uint64 // hash of the last tailBytes of those read
+	read      int64  // how many bytes of the content the rest is about
+	inode     uint64 // 0 if the system has none
+	birthTime int64  // when the file was created, microseconds; 0 if the system does not say
+	mtime     int64  // when the file had last been written to, microseconds
+	head      uint64 // hash of the first headBytes of those read
+	tail      uint64 // hash of the last tailBytes of those read
 }
 
 // Two files of which this much is equal are the same one, whatever their inodes say.
@@ -61,7 +61,7 @@ func (id identity) short() bool { return id.read < headBytes }
 // isReused says that a file is another one, although it has the inode of the one that was
 // read and may begin with the same few bytes.
 func (id identity) isReused(in *input) bool {
-	return id.short() && id.born != 0 && in.born != 0 && id.born != in.born
+	return id.short() && id.birthTime != 0 && in.birthTime != 0 && id.birthTime != in.birthTime
 }
 
 // isReused is identity.isReused of the file at path.

@@ -11,14 +11,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// packing is a way to compress one file, told by its first bytes.
-type packing struct {
-	name   string
-	magic  string
-	unpack func(io.Reader) (io.ReadCloser, error)
+// compression is a way to compress one file, told by its first bytes.
+type compression struct {
+	name       string
+	magic      string
+	decompress func(io.Reader) (io.ReadCloser, error)
 }
 
-var packings = []packing{
+var compressions = []compression{
 	{"gzip", "\x1f\x8b\x08", func(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }},
 	{"zstd", "\x28\xb5\x2f\xfd", func(r io.Reader) (io.ReadCloser, error) {
 		d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
@@ -38,21 +38,21 @@ const maxWindow = 128 << 20
 // text may begin with BZh.
 const bzipBlock = "1AY&SY"
 
-// packingOf is how a file is compressed that begins with head; nil: not at all.
-func packingOf(head []byte) *packing {
-	for i, p := range packings {
+// compressionOf is how a file is compressed that begins with head; nil: not at all.
+func compressionOf(head []byte) *compression {
+	for i, p := range compressions {
 		if bytes.HasPrefix(head, []byte(p.magic)) && (p.name != "bzip2" || len(head) >= 10 && string(head[4:10]) == bzipBlock) {
-			return &packings[i]
+			return &compressions[i]
 		}
 	}
 	return nil
 }
 
-// packedNames are the endings that compression gives to the names of files.
-var packedNames = []string{".gz", ".zst", ".bz2"}
+// compressedExts are the endings that compression gives to the names of files.
+var compressedExts = []string{".gz", ".zst", ".bz2"}
 
-func trimPacked(name string) string {
-	for _, end := range packedNames {
+func trimCompressedExt(name string) string {
+	for _, end := range compressedExts {
 		if rest, ok := strings.CutSuffix(name, end); ok {
 			return rest
 		}
@@ -60,8 +60,8 @@ func trimPacked(name string) string {
 	return name
 }
 
-// foreign are kinds of files that hold rows, or hold files that do, and are no text.
-var foreign = []struct{ magic, name, advice string }{
+// binaryFormats are kinds of files that hold rows, or hold files that do, and are no text.
+var binaryFormats = []struct{ magic, name, advice string }{
 	{"PK\x03\x04", "a zip archive, or a workbook such as .xlsx", "unpack the archive (unzip -p FILE > rows.csv), or save the workbook as CSV"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "a workbook or document of older Office programs", "save it as CSV"},
 	{"PAR1", "a Parquet file", "export it as CSV or JSON lines, with DuckDB for instance: COPY 'FILE' TO 'rows.csv'"},
@@ -86,7 +86,7 @@ const (
 
 // checkText refuses content that is no text, if its first bytes say what it is.
 func checkText(head []byte) error {
-	for _, k := range foreign {
+	for _, k := range binaryFormats {
 		if bytes.HasPrefix(head, []byte(k.magic)) {
 			return fmt.Errorf("is %s, not text: %s", k.name, k.advice)
 		}
@@ -107,12 +107,12 @@ func undecided(head []byte) bool {
 		return true
 	}
 	begins := func(magic string) bool { return len(head) < len(magic) && strings.HasPrefix(magic, string(head)) }
-	for _, p := range packings {
+	for _, p := range compressions {
 		if begins(p.magic) {
 			return true
 		}
 	}
-	for _, k := range foreign {
+	for _, k := range binaryFormats {
 		if begins(k.magic) {
 			return true
 		}

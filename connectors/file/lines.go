@@ -32,8 +32,8 @@ func (r *reader) line() (text []byte, number int64, ok bool, err error) {
 	if r.in == nil || r.over {
 		return nil, 0, false, nil
 	}
-	if !r.headed {
-		if err := r.readHead(); err != nil || !r.headed {
+	if !r.headRead {
+		if err := r.readHead(); err != nil || !r.headRead {
 			return nil, 0, false, err
 		}
 	}
@@ -112,20 +112,20 @@ func (r *reader) skip() ([]byte, error) {
 // as the column names, and goes to the position. In a new file that is followed these may
 // still have to come; then headed stays false.
 func (r *reader) readHead() error {
-	told, err := r.in.tell(r.source.follow, r.source.encoding)
-	if err != nil || !told {
+	formKnown, err := r.in.detectForm(r.source.follow, r.source.encoding)
+	if err != nil || !formKnown {
 		r.end = r.source.follow // there is nothing to read now
 		return err
 	}
 	to := r.at
-	if err := r.readHeadAndGo(to); err != nil {
+	if err := r.readHeadAndSeek(to); err != nil {
 		r.at = to
 		return err
 	}
 	return nil
 }
 
-func (r *reader) readHeadAndGo(to position) error {
+func (r *reader) readHeadAndSeek(to position) error {
 	if err := r.seek(position{offset: int64(r.in.form.mark), past: to.past}); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (r *reader) readHeadAndGo(to position) error {
 					return err
 				}
 			}
-			r.headed = true
+			r.headRead = true
 			return nil
 		}
 		if r.end {
@@ -185,7 +185,7 @@ func countLines(text []byte) int64 { return int64(bytes.Count(text, []byte{'\n'}
 // reportBroken makes an error row where compressed content ends before its end. The
 // position stays in front of it, for the day on which the file is whole.
 func (r *reader) reportBroken() {
-	growing := r.source.follow && !r.last && errors.Is(r.broken, errCutShort)
+	growing := r.source.follow && !r.last && errors.Is(r.broken, errTruncated)
 	if r.in == nil || r.broken == nil || r.over || growing {
 		return
 	}

@@ -54,13 +54,13 @@ func (p *pipe) run() error {
 	}
 	buffered := bufio.NewReaderSize(f, chunkBytes)
 	from := io.Reader(buffered)
-	if packing := peekPacking(buffered); packing != nil {
-		unpacked, err := packing.unpack(buffered)
+	if compression := peekCompression(buffered); compression != nil {
+		plain, err := compression.decompress(buffered)
 		if err != nil {
 			return err
 		}
-		defer unpacked.Close()
-		from = unpacked
+		defer plain.Close()
+		from = plain
 	}
 	for chunk := make([]byte, chunkBytes); ; {
 		n, err := from.Read(chunk)
@@ -73,11 +73,11 @@ func (p *pipe) run() error {
 	}
 }
 
-// peekPacking waits for no more bytes than it takes to tell how they are compressed.
-func peekPacking(r *bufio.Reader) *packing {
+// peekCompression waits for no more bytes than it takes to tell how they are compressed.
+func peekCompression(r *bufio.Reader) *compression {
 	for n := 1; ; n++ {
 		head, err := r.Peek(n)
-		if p := packingOf(head); p != nil || err != nil || !undecided(head) {
+		if p := compressionOf(head); p != nil || err != nil || !undecided(head) {
 			return p
 		}
 	}

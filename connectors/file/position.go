@@ -32,7 +32,7 @@ type position struct {
 
 const (
 	positionVersion = 2
-	wholeVersion    = 3
+	tableVersion    = 3
 	positionFixed   = 1 + 4*8
 	identityBytes   = 6 * 8
 )
@@ -65,7 +65,7 @@ func (p position) append(b []byte) []byte {
 }
 
 func (id identity) append(b []byte) []byte {
-	for _, v := range []uint64{uint64(id.read), id.inode, uint64(id.born), uint64(id.mtime), id.head, id.tail} {
+	for _, v := range []uint64{uint64(id.read), id.inode, uint64(id.birthTime), uint64(id.mtime), id.head, id.tail} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return b
@@ -77,7 +77,7 @@ func parsePosition(b []byte) (position, error) {
 		size -= 8
 	}
 	switch rest := len(b) - positionFixed; {
-	case len(b) == 0 || b[0] == wholeVersion && len(b) == wholeBytes:
+	case len(b) == 0 || b[0] == tableVersion && len(b) == tablePositionBytes:
 		return position{}, nil
 	case len(b) == 16:
 		offset := int64(next(&b))
@@ -97,7 +97,7 @@ func parsePosition(b []byte) (position, error) {
 func parseIdentity(b *[]byte, size int) identity {
 	id := identity{read: int64(next(b)), inode: next(b)}
 	if size == identityBytes {
-		id.born = int64(next(b))
+		id.birthTime = int64(next(b))
 	}
 	id.mtime, id.head, id.tail = int64(next(b)), next(b), next(b)
 	return id

@@ -24,12 +24,12 @@ type reader struct {
 	parts      parts
 	history    history
 
-	lined  bool      // the last row was one line, so the next one may be too
-	headed bool      // what stands before the first row was read
-	over   bool      // the last line of the file was read, and had no end
-	final  []byte    // the position in front of that line
-	last   bool      // the file has been left by its writer: its last line needs no end
-	moved  time.Time // when another file was found at the path
+	singleLine bool      // the last row was one line, so the next one may be too
+	headRead   bool      // what stands before the first row was read
+	over       bool      // the last line of the file was read, and had no end
+	final      []byte    // the position in front of that line
+	last       bool      // the file has been left by its writer: its last line needs no end
+	moved      time.Time // when another file was found at the path
 
 	pos      columnar.Positions
 	errs     []connectors.DecodeError
@@ -132,7 +132,7 @@ func (r *reader) begin(in *input, at position) error {
 		_ = r.in.Close() // it was only read
 	}
 	r.textReader.begin(in, at)
-	r.lined, r.headed, r.over, r.final, r.last, r.moved = false, false, false, nil, false, time.Time{}
+	r.singleLine, r.headRead, r.over, r.final, r.last, r.moved = false, false, false, nil, false, time.Time{}
 	err := r.readHead()
 	r.claim()
 	if errors.Is(err, errReplaced) {
@@ -156,7 +156,7 @@ func (r *reader) claim() {
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset, r.errs = r.pos.Offset[:0], r.errs[:0]
 	for r.found() < batchRows {
-		if r.lined && r.tryLine() {
+		if r.singleLine && r.tryLine() {
 			continue
 		}
 		text, line, ok, err := r.line()
@@ -173,7 +173,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		if r.found() > 0 {
 			break // hand these out first: the rows of a result are of one file
 		}
-		if on, err := r.moveOn(err != nil); err != nil {
+		if on, err := r.advance(err != nil); err != nil {
 			return nil, explain(r.path, err)
 		} else if !on {
 			break
@@ -206,7 +206,7 @@ func (r *reader) position() []byte {
 		return r.final
 	case r.in == nil && r.at.file == identity{} && r.at.past == nil:
 		return nil
-	case r.in == nil || !r.headed && r.at.file != identity{}:
+	case r.in == nil || !r.headRead && r.at.file != identity{}:
 		return r.at.bytes()
 	}
 	return r.here().bytes()
@@ -223,7 +223,7 @@ func (r *reader) row(text []byte, line int64) {
 	} else {
 		err = r.decoder.Decode(text)
 	}
-	r.lined = err == nil && r.at.line == line
+	r.singleLine = err == nil && r.at.line == line
 	if err != nil {
 		r.fail(text, line, r.hint(text, err))
 		return

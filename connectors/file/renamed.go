@@ -69,13 +69,13 @@ func (s *source) byPath(committed map[string]position) map[string]position {
 	if len(elsewhere) == 0 {
 		return here
 	}
-	var before *clues
+	var before *splitIndex
 	for _, path := range s.paths() {
 		if _, known := here[path]; known || s.names.has(path) {
 			continue // a split never changes its ID while the pipeline runs
 		}
 		if before == nil {
-			before = cluesOf(elsewhere)
+			before = indexSplits(elsewhere)
 		}
 		id, ok := s.readAs(path, before)
 		if !ok {
@@ -102,9 +102,9 @@ func (s *source) paths() []string {
 	return paths
 }
 
-// clues finds splits by what their files had when they were read, so that a folder of
+// splitIndex finds splits by what their files had when they were read, so that a folder of
 // thousands of files is not compared with every split.
-type clues struct {
+type splitIndex struct {
 	splits map[string]position
 	paths  map[string][]string // absolute
 	heads  map[uint64][]string
@@ -112,8 +112,8 @@ type clues struct {
 	mtimes map[int64][]string  // of these too
 }
 
-func cluesOf(splits map[string]position) *clues {
-	c := &clues{splits, map[string][]string{}, map[uint64][]string{}, map[uint64][]string{}, map[int64][]string{}}
+func indexSplits(splits map[string]position) *splitIndex {
+	c := &splitIndex{splits, map[string][]string{}, map[uint64][]string{}, map[uint64][]string{}, map[int64][]string{}}
 	for id, at := range splits {
 		if path, err := filepath.Abs(id); err == nil {
 			c.paths[path] = append(c.paths[path], id)
@@ -132,7 +132,7 @@ func cluesOf(splits map[string]position) *clues {
 
 // longest returns the split that has read most, of those that are still to be found and
 // pass the test.
-func (c *clues) longest(ids []string, test func(id string, file identity) bool) (best string, ok bool) {
+func (c *splitIndex) longest(ids []string, test func(id string, file identity) bool) (best string, ok bool) {
 	for _, id := range ids {
 		at, left := c.splits[id]
 		if !left || ok && at.file.read <= c.splits[best].file.read || !test(id, at.file) {
@@ -144,7 +144,7 @@ func (c *clues) longest(ids []string, test func(id string, file identity) bool) 
 }
 
 // readAs finds the split that read the file at path under another path.
-func (s *source) readAs(path string, before *clues) (string, bool) {
+func (s *source) readAs(path string, before *splitIndex) (string, bool) {
 	if full, err := filepath.Abs(path); err == nil {
 		if id, ok := before.longest(before.paths[full], func(string, identity) bool { return true }); ok {
 			return id, true

@@ -154,7 +154,7 @@ func (r *replayReader) enter(end position) error {
 	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.old && head != end.file.head {
 		return errRotated
 	}
-	if _, err := in.tell(false, alone.encoding); err != nil {
+	if _, err := in.detectForm(false, alone.encoding); err != nil {
 		return err
 	}
 	if err := errors.Join(in.endAt(end), r.file.newDecoder()); err != nil {
@@ -195,14 +195,14 @@ func (r *replayReader) Close() error {
 
 // Replay implements connectors.Replayer. Earlier versions of the files are gone, so it reads
 // them once as they are now.
-func (w *whole) Replay(ctx context.Context, split connectors.Split, from, _ []byte) (connectors.Reader, error) {
+func (w *tableSource) Replay(ctx context.Context, split connectors.Split, from, _ []byte) (connectors.Reader, error) {
 	once := *w
 	once.env.Endless = false
 	return once.Open(ctx, split, from)
 }
 
 // Extent implements connectors.Replayer. It reads the table to count its rows.
-func (w *whole) Extent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
+func (w *tableSource) Extent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
 	e := connectors.Extent{Ended: true}
 	now, err := w.look()
 	if err != nil {
@@ -211,7 +211,7 @@ func (w *whole) Extent(ctx context.Context, split connectors.Split, until []byte
 	if len(now.paths) == 0 {
 		return e, fmt.Errorf("%w: %s is missing", connectors.ErrNoReplay, w.files.target)
 	}
-	e.Changed = len(until) > 0 && string(until) != string(wholePosition(now.mark))
+	e.Changed = len(until) > 0 && string(until) != string(tablePosition(now.fingerprint))
 	r, err := w.Replay(ctx, split, nil, until)
 	if err != nil {
 		return e, err
@@ -233,5 +233,5 @@ func (w *whole) Extent(ctx context.Context, split connectors.Split, until []byte
 
 var (
 	_ connectors.Replayer = (*source)(nil)
-	_ connectors.Replayer = (*whole)(nil)
+	_ connectors.Replayer = (*tableSource)(nil)
 )

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// moveOn goes on behind the end of the file, if there is something: in the file that has
+// advance goes on behind the end of the file, if there is something: in the file that has
 // taken its place at the path, or in one between the two. cut says that the file no
 // longer has what was read of it.
-func (r *reader) moveOn(cut bool) (bool, error) {
+func (r *reader) advance(cut bool) (bool, error) {
 	if _, ok := r.pipe(); ok {
 		return false, nil
 	}
@@ -30,7 +30,7 @@ func (r *reader) moveOn(cut bool) (bool, error) {
 	if r.in == nil {
 		return r.enterNext(r.source.folderOf(r.path), "", r.at.file)
 	}
-	if !cut && (os.SameFile(info, r.in.info) || r.source.follow && !r.settled(info)) {
+	if !cut && (os.SameFile(info, r.in.info) || r.source.follow && !r.graceElapsed(info)) {
 		return false, nil
 	}
 	at, err := parsePosition(r.position())
@@ -53,13 +53,13 @@ func (r *reader) moveOn(cut bool) (bool, error) {
 	}
 	on, err := r.enterNext(files, found, at.file)
 	if cut && !ok && !on && err == nil {
-		return true, r.leaveFor(files, r.path, at.past) // emptied, by hand perhaps
+		return true, r.switchTo(files, r.path, at.past) // emptied, by hand perhaps
 	}
 	return on, err
 }
 
-// leaveFor begins the file at path, and adds the one that was read so far to the history.
-func (r *reader) leaveFor(files *folder, path string, past []identity) error {
+// switchTo begins the file at path, and adds the one that was read so far to the history.
+func (r *reader) switchTo(files *folder, path string, past []identity) error {
 	end, err := parsePosition(r.position())
 	if err != nil {
 		return err
@@ -78,19 +78,19 @@ func (r *reader) reads(path string) bool {
 	return err == nil && os.SameFile(info, r.in.info)
 }
 
-// settle is how long the old file is read on after the new one has its first bytes: its
+// rotationGrace is how long the old file is read on after the new one has its first bytes: its
 // writers may not all have changed over.
-const settle = time.Second
+const rotationGrace = time.Second
 
-// settled says that nothing more is written to the old file, now that info is at the path.
-func (r *reader) settled(info fs.FileInfo) bool {
+// graceElapsed says that nothing more is written to the old file, now that info is at the path.
+func (r *reader) graceElapsed(info fs.FileInfo) bool {
 	if info.Size() == 0 {
 		return false // the writer still has the old one
 	}
 	if r.moved.IsZero() {
 		r.moved = time.Now()
 	}
-	return time.Since(r.moved) >= settle
+	return time.Since(r.moved) >= rotationGrace
 }
 
 // enterNext begins the file that came after the one at from, or, if that is not known,
@@ -120,7 +120,7 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		if holder, ok := holders[path]; ok && holder != r.path {
 			continue
 		}
-		if err := r.leaveFor(files, path, past); !isMissing(err) {
+		if err := r.switchTo(files, path, past); !isMissing(err) {
 			return err == nil, err
 		}
 	}

@@ -135,11 +135,11 @@ func (r *runs) compress(name string) {
 	r.must(err)
 	info, err := os.Stat(r.file(name))
 	r.must(err)
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
 	_, err = w.Write(text)
 	r.must(errors.Join(err, w.Close()))
-	r.must(os.WriteFile(r.file(name+".gz"), packed.Bytes(), 0o644))
+	r.must(os.WriteFile(r.file(name+".gz"), compressed.Bytes(), 0o644))
 	r.must(os.Chtimes(r.file(name+".gz"), info.ModTime(), info.ModTime()))
 	r.must(os.Remove(r.file(name)))
 }
@@ -465,7 +465,7 @@ func TestPositionBytes(t *testing.T) {
 	first := slices.Delete(at.bytes(), positionFixed+2*8, positionFixed+3*8) // as version 1 wrote it
 	first = slices.Delete(first, len(first)-4*8, len(first)-3*8)
 	first[0] = 1
-	at.file.born, at.past[0].born = 0, 0
+	at.file.birthTime, at.past[0].birthTime = 0, 0
 	if got, err := parsePosition(first); err != nil || fmt.Sprint(got) != fmt.Sprint(at) {
 		t.Errorf("%v came back from version 1 as %v, %v", at, got, err)
 	}

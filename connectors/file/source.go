@@ -52,8 +52,8 @@ type source struct {
 	claims    map[string]claim    // guarded by mu; of splits that are read now
 	pipes     map[string]*pipe    // guarded by mu; by path
 
-	names    names
-	unpacked unpacked
+	names      names
+	probeCache probeCache
 }
 
 // claim is what an open reader has of its split.

@@ -147,7 +147,7 @@ func (t *textReader) read(p []byte) (int, error) {
 		if err := t.compare(c); err != nil {
 			return 0, err
 		}
-	case *packed:
+	case *decompressor:
 		if t.end {
 			t.broken = c.damage()
 		}
@@ -185,7 +185,7 @@ func (t *textReader) here() position {
 }
 
 func (t *textReader) identity() identity {
-	id := identity{read: t.ahead, inode: inodeOf(t.in.info), born: t.in.born, mtime: t.mtime}
+	id := identity{read: t.ahead, inode: inodeOf(t.in.info), birthTime: t.in.birthTime, mtime: t.mtime}
 	if pipe, ok := t.in.content.(*pipe); ok {
 		id.inode = pipe.id
 	}

@@ -15,31 +15,31 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// whole is a table that a file holds, or all files of a pattern. Reading on behind what was
+// tableSource is a table that a file holds, or all files of a pattern. Reading on behind what was
 // read, as source does, would miss rows that were changed or are gone. So all files are read
 // again whenever one of them changes, as one split. What is different in that reading, the
 // operator behind finds out (see operators.Completer).
 //
 //  1. While a file is written in place, it lacks rows for a moment. So a change is read once
-//     nothing has changed for stillFor, and a reading during which something changes has no
+//     nothing has changed for quietPeriod, and a reading during which something changes has no
 //     effect.
 //  2. The first reading has nothing to lose, and a bounded pipeline looks at the files once.
 //     Neither waits.
 //  3. Files that are missing or cannot be read leave the table as it is.
-type whole struct {
+type tableSource struct {
 	sourceOptions
 	env   connectors.Env
 	files *source // finds them
 	known bool    // the pipeline has read the table before
 }
 
-// stillFor is how long files must not have changed before they are read again.
-const stillFor = time.Second
+// quietPeriod is how long files must not have changed before they are read again.
+const quietPeriod = time.Second
 
-// lookPause is how long files are not looked at.
-const lookPause = 200 * time.Millisecond
+// pollInterval is how long files are not looked at.
+const pollInterval = 200 * time.Millisecond
 
-func newWhole(o sourceOptions, env connectors.Env) (connectors.Source, error) {
+func newTableSource(o sourceOptions, env connectors.Env) (connectors.Source, error) {
 	files, err := newSource(o, env)
 	if err != nil {
 		return nil, err
@@ -47,59 +47,59 @@ func newWhole(o sourceOptions, env connectors.Env) (connectors.Source, error) {
 	if info, err := os.Stat(files.target); err == nil && !info.Mode().IsRegular() {
 		return files, nil // a pipe cannot be read again
 	}
-	return &whole{sourceOptions: o, env: env, files: files}, nil
+	return &tableSource{sourceOptions: o, env: env, files: files}, nil
 }
 
 // Resume implements connectors.Resumer.
-func (w *whole) Resume(committed map[string][]byte) { w.known = w.known || len(committed) > 0 }
+func (w *tableSource) Resume(committed map[string][]byte) { w.known = w.known || len(committed) > 0 }
 
 // Splits implements connectors.Source.
-func (w *whole) Splits(context.Context) ([]connectors.Split, error) {
-	found, err := w.look()
-	if err == nil && len(found.paths) == 0 && !w.known {
+func (w *tableSource) Splits(context.Context) ([]connectors.Split, error) {
+	listing, err := w.look()
+	if err == nil && len(listing.paths) == 0 && !w.known {
 		err = w.files.mayWait()
 	}
 	return []connectors.Split{{ID: w.path}}, err
 }
 
 // Open implements connectors.Source.
-func (w *whole) Open(_ context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
-	r := &wholeReader{whole: w, next: pos, logger: w.files.logger}
-	if len(pos) == wholeBytes && pos[0] == wholeVersion {
+func (w *tableSource) Open(_ context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
+	r := &tableReader{tableSource: w, next: pos, logger: w.files.logger}
+	if len(pos) == tablePositionBytes && pos[0] == tableVersion {
 		r.read = binary.BigEndian.Uint64(pos[1:])
 	}
 	return r, nil
 }
 
 // Close implements connectors.Source.
-func (w *whole) Close() error { return w.files.Close() }
+func (w *tableSource) Close() error { return w.files.Close() }
 
-// wholeBytes is the length of a position: the version, and the mark of the files that were read.
-const wholeBytes = 1 + 8
+// tablePositionBytes is the length of a position: the version, and the mark of the files that were read.
+const tablePositionBytes = 1 + 8
 
-func wholePosition(mark uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{wholeVersion}, mark)
+func tablePosition(fingerprint uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{tableVersion}, fingerprint)
 }
 
-// found is the files that there are.
-type found struct {
-	paths []string
-	mark  uint64 // changes with any of them; 0: there is none
+// listing is the files that there are.
+type listing struct {
+	paths       []string
+	fingerprint uint64 // changes with any of them; 0: there is none
 }
 
-func (w *whole) look() (found, error) {
+func (w *tableSource) look() (listing, error) {
 	var all []sibling
 	if w.files.pattern {
 		var err error
 		if all, err = w.files.matches(); err != nil {
-			return found{}, err
+			return listing{}, err
 		}
 	} else if info, err := os.Stat(w.files.target); err == nil {
 		all = []sibling{{w.files.target, info}}
 	} else if !isMissing(err) {
-		return found{}, err
+		return listing{}, err
 	}
-	var f found
+	var f listing
 	var text []byte
 	for _, file := range all {
 		f.paths = append(f.paths, file.path)
@@ -109,14 +109,14 @@ func (w *whole) look() (found, error) {
 		}
 	}
 	if len(all) > 0 {
-		f.mark = max(1, xxh3.Hash(text))
+		f.fingerprint = max(1, xxh3.Hash(text))
 	}
 	return f, nil
 }
 
-// wholeReader reads the files again and again.
-type wholeReader struct {
-	*whole
+// tableReader reads the files again and again.
+type tableReader struct {
+	*tableSource
 	logger *slog.Logger
 	next   []byte // the position: nil until a reading is complete
 	read   uint64 // the mark of the files of the last complete reading; 0: none
@@ -128,7 +128,7 @@ type wholeReader struct {
 	reading int64     // the number of this reading
 
 	// Of the reading that is under way:
-	now   found
+	now   listing
 	left  []string          // files that are still to be read
 	in    connectors.Reader // of the file that is read; nil: no reading is under way
 	inner *source           // that it is of
@@ -136,7 +136,7 @@ type wholeReader struct {
 }
 
 // Read implements connectors.Reader.
-func (r *wholeReader) Read(ctx context.Context) (*connectors.Read, error) {
+func (r *tableReader) Read(ctx context.Context) (*connectors.Read, error) {
 	if r.in == nil {
 		if begun, err := r.begin(); err != nil {
 			return nil, err
@@ -162,7 +162,7 @@ func (r *wholeReader) Read(ctx context.Context) (*connectors.Read, error) {
 			err = r.enter()
 		}
 		if err != nil {
-			if err := r.keep(err); err != nil {
+			if err := r.abandon(err); err != nil {
 				return nil, err
 			}
 			return r.wait(ctx)
@@ -171,39 +171,39 @@ func (r *wholeReader) Read(ctx context.Context) (*connectors.Read, error) {
 }
 
 // begin begins a reading if there is something new that can be read now.
-func (r *wholeReader) begin() (bool, error) {
-	if r.reading > 0 && (!r.env.Endless || time.Since(r.looked) < lookPause) {
+func (r *tableReader) begin() (bool, error) {
+	if r.reading > 0 && (!r.env.Endless || time.Since(r.looked) < pollInterval) {
 		return false, nil
 	}
 	r.looked = time.Now()
 	now, err := r.look()
-	if err == nil && now.mark == 0 {
+	if err == nil && now.fingerprint == 0 {
 		err = fs.ErrNotExist
 	}
 	switch {
-	case err != nil && r.patient():
-		return false, r.keep(err)
+	case err != nil && r.canWait():
+		return false, r.abandon(err)
 	case err != nil:
 		return false, explain(r.files.target, err)
 	}
-	if now.mark != r.seen {
-		r.seen, r.since = now.mark, time.Now()
+	if now.fingerprint != r.seen {
+		r.seen, r.since = now.fingerprint, time.Now()
 	}
-	if now.mark == r.read || r.patient() && time.Since(r.since) < stillFor {
+	if now.fingerprint == r.read || r.canWait() && time.Since(r.since) < quietPeriod {
 		return false, nil
 	}
 	r.now, r.left = now, now.paths
 	r.reading++
 	if err := r.enter(); err != nil {
-		return false, r.keep(err)
+		return false, r.abandon(err)
 	}
 	return true, nil
 }
 
-// keep gives up reading files that cannot be read, and leaves the table as it is. It says so
+// abandon gives up reading files that cannot be read, and leaves the table as it is. It says so
 // once. Without a table that is the end.
-func (r *wholeReader) keep(cause error) error {
-	if err := r.leave(); err != nil || !r.patient() {
+func (r *tableReader) abandon(cause error) error {
+	if err := r.leave(); err != nil || !r.canWait() {
 		return errors.Join(cause, err)
 	}
 	r.seen = r.read
@@ -214,12 +214,12 @@ func (r *wholeReader) keep(cause error) error {
 	return nil
 }
 
-// patient says that the table has rows that a reading could take away, and that there is time
+// canWait says that the table has rows that a reading could take away, and that there is time
 // to wait.
-func (r *wholeReader) patient() bool { return r.env.Endless && r.next != nil }
+func (r *tableReader) canWait() bool { return r.env.Endless && r.next != nil }
 
 // enter begins the next file.
-func (r *wholeReader) enter() error {
+func (r *tableReader) enter() error {
 	if err := r.leave(); err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (r *wholeReader) enter() error {
 }
 
 // leave closes the file that is read.
-func (r *wholeReader) leave() error {
+func (r *tableReader) leave() error {
 	if r.in == nil {
 		return nil
 	}
@@ -250,20 +250,20 @@ func (r *wholeReader) leave() error {
 }
 
 // finish ends a reading, which counts if nothing has changed meanwhile.
-func (r *wholeReader) finish(ctx context.Context) (*connectors.Read, error) {
+func (r *tableReader) finish(ctx context.Context) (*connectors.Read, error) {
 	if err := r.leave(); err != nil {
 		return nil, err
 	}
-	if now, err := r.look(); r.patient() && (err != nil || now.mark != r.now.mark) {
+	if now, err := r.look(); r.canWait() && (err != nil || now.fingerprint != r.now.fingerprint) {
 		return r.wait(ctx)
 	}
-	r.read, r.next, r.warned = r.now.mark, wholePosition(r.now.mark), ""
+	r.read, r.next, r.warned = r.now.fingerprint, tablePosition(r.now.fingerprint), ""
 	r.out = connectors.Read{Next: r.next, Complete: r.reading, AtEnd: true}
 	return &r.out, nil
 }
 
 // wait is what Read returns while there is nothing to read.
-func (r *wholeReader) wait(ctx context.Context) (*connectors.Read, error) {
+func (r *tableReader) wait(ctx context.Context) (*connectors.Read, error) {
 	if !r.env.Endless {
 		return nil, io.EOF
 	}
@@ -275,7 +275,7 @@ func (r *wholeReader) wait(ctx context.Context) (*connectors.Read, error) {
 }
 
 // Committed implements connectors.Reader.
-func (r *wholeReader) Committed(context.Context, []byte) error { return nil }
+func (r *tableReader) Committed(context.Context, []byte) error { return nil }
 
 // Close implements connectors.Reader.
-func (r *wholeReader) Close() error { return r.leave() }
+func (r *tableReader) Close() error { return r.leave() }
