@@ -13,18 +13,18 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// partitions of inputs and outputs.
+// partitions is the partition count of input and output topics.
 const partitions = 2
 
-// fixture is what a scenario runs on: a node of its own, and the inputs in it. The
-// node's data is removed with it, so that scenarios do not slow each other down.
+// fixture is a scenario's private node and its input topics. Closing it removes the data, so that
+// scenarios do not slow each other down.
 type fixture struct {
 	config
 	scenario string
 	report   *report
 	data     string
 	node     *millog.Node
-	session  client.Cluster // to the node, within the process
+	session  client.Cluster // in-process connection to the node
 	client   *client.Client
 	addr     string
 	inputs   map[int]string // events -> topic
@@ -55,17 +55,17 @@ func newFixture(ctx context.Context, c config, scenario string, rep *report) (*f
 
 func (b *fixture) close() error {
 	err := b.node.Close(context.Background())
-	<-b.serving // ended by Close; what it says then is of no interest
+	<-b.serving // Close ends Serve; its error is irrelevant
 	return errors.Join(err, os.RemoveAll(b.data))
 }
 
-// unique makes a name that no earlier run has used.
+// unique returns a name that no earlier run has used.
 func (b *fixture) unique(prefix string) string {
 	b.serial++
 	return prefix + "-" + strconv.Itoa(b.serial)
 }
 
-// input is a topic with the first n events, written once.
+// input returns a topic with the first n events, written once.
 func (b *fixture) input(ctx context.Context, n int) (string, error) {
 	if topic, ok := b.inputs[n]; ok {
 		return topic, nil
@@ -78,8 +78,7 @@ func (b *fixture) input(ctx context.Context, n int) (string, error) {
 	return topic, b.writeEvents(ctx, b.client, topic, n)
 }
 
-// writeEvents writes the first n events to a topic, one partition after the other
-// in turn.
+// writeEvents writes the first n events to a topic, round-robin over its partitions.
 func (b *fixture) writeEvents(ctx context.Context, c *client.Client, topic string, n int) error {
 	p := c.NewProducer(client.ProducerOptions{})
 	defer p.Close()
@@ -99,14 +98,13 @@ func (b *fixture) output(ctx context.Context) (string, error) {
 	return topic, b.topic(ctx, topic)
 }
 
-// topic creates a topic that keeps everything: records carry event times, which
-// the usual retention of a week would find old.
+// topic creates a topic with unlimited retention, because the records carry old event times.
 func (b *fixture) topic(ctx context.Context, name string) error {
 	forever := map[string]string{"retention.ms": "-1"}
 	return b.client.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: partitions, Configs: forever})
 }
 
-// kgoClient is a franz-go client of the node, over TCP.
+// kgoClient returns a franz-go client of the node, over TCP.
 func (b *fixture) kgoClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.addr)}, opts...)...)
 }

@@ -22,28 +22,27 @@ import (
 	millog "github.com/millrace/millrace/log"
 )
 
-// childEnv has this program be a node in a process of its own, which can be killed,
-// and whose memory is nobody else's: a data directory.
+// childEnv, if set to a data directory, makes this program run as a node. A separate process can be
+// killed and measured in isolation.
 const childEnv = "MILLRACE_BENCH_NODE"
 
-// childReply is what the process prints: where it listens, and then an answer to every
-// line on its standard input (see child).
+// childReply is one line of the child's output: first its address, then one reply per command.
 type childReply struct {
 	Addr       string        `json:"addr,omitempty"`
 	HeapBytes  uint64        `json:"heap_bytes,omitempty"` // in use, stacks included, after a collection
 	Goroutines int           `json:"goroutines,omitempty"`
-	RSSBytes   int64         `json:"rss_bytes,omitempty"` // 0 where the system does not tell
+	RSSBytes   int64         `json:"rss_bytes,omitempty"` // 0 if unavailable
 	CPU        time.Duration `json:"cpu_ns,omitempty"`
 	Allocs     uint64        `json:"allocs,omitempty"`
 	Error      string        `json:"error,omitempty"`
 }
 
-// child runs until its standard input ends, or it is killed. It is asked
+// child runs a node until its standard input closes. It reads one command per line:
 //
-//	needs           for the memory in use
-//	cost            for the processor time and the allocations so far
-//	profile FILE    to begin a processor profile
-//	profiled        to end it
+//	needs           report memory use
+//	cost            report CPU time and allocations so far
+//	profile FILE    start a CPU profile
+//	profiled        stop it
 func child(dir string) error {
 	defer ballast.Load(ballast.Size)()
 	ctx := context.Background()
@@ -55,7 +54,7 @@ func child(dir string) error {
 	if err != nil {
 		return errors.Join(err, node.Close(ctx))
 	}
-	go func() { _ = l.Serve(ctx) }() // ended by Close; what it says then is of no interest
+	go func() { _ = l.Serve(ctx) }() // Close ends Serve; its error is irrelevant
 	out := json.NewEncoder(os.Stdout)
 	err = out.Encode(childReply{Addr: l.Addr()})
 	for in := bufio.NewScanner(os.Stdin); err == nil && in.Scan(); {
@@ -89,7 +88,7 @@ func childAnswer(line string) childReply {
 	return childReply{Error: "nobody knows what " + what + " is"}
 }
 
-// memoryUse is the memory of this process once garbage is gone and given back.
+// memoryUse measures this process after collecting garbage and releasing free memory.
 func memoryUse() childReply {
 	runtime.GC()
 	debug.FreeOSMemory()
@@ -98,7 +97,7 @@ func memoryUse() childReply {
 	return childReply{HeapBytes: m.HeapAlloc + m.StackInuse - ballastBytes(), Goroutines: runtime.NumGoroutine(), RSSBytes: residentBytes()}
 }
 
-// ballastBytes is the part of the heap that has no memory behind it.
+// ballastBytes returns the part of the heap that is not backed by physical memory.
 func ballastBytes() uint64 {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return 0
@@ -106,7 +105,7 @@ func ballastBytes() uint64 {
 	return ballast.Size
 }
 
-// residentBytes is what /proc says.
+// residentBytes returns the resident set size from /proc.
 func residentBytes() int64 {
 	text, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -121,7 +120,7 @@ func residentBytes() int64 {
 	return 0
 }
 
-// process is a child.
+// process is the parent's handle on a child.
 type process struct {
 	cmd  *exec.Cmd
 	in   io.WriteCloser
@@ -137,7 +136,7 @@ func startProcess(dir string) (*process, error) {
 	return startProcessOf(exe, dir)
 }
 
-// startProcessOf starts a node of this program as it was built at any time.
+// startProcessOf starts a child from exe, which can be any build of this program.
 func startProcessOf(exe, dir string) (_ *process, err error) {
 	p := &process{cmd: exec.Command(exe)}
 	p.cmd.Env = append(os.Environ(), childEnv+"="+dir)
@@ -169,7 +168,7 @@ func (p *process) reply() (childReply, error) {
 	return s, json.Unmarshal(p.out.Bytes(), &s)
 }
 
-// ask has the process answer a line.
+// ask sends a command and returns the reply.
 func (p *process) ask(line string) (childReply, error) {
 	if _, err := io.WriteString(p.in, line+"\n"); err != nil {
 		return childReply{}, err
@@ -184,16 +183,16 @@ func (p *process) ask(line string) (childReply, error) {
 // kill ends the process as a crash would.
 func (p *process) kill() error {
 	err := p.cmd.Process.Kill()
-	_ = p.cmd.Wait() // it says that it was killed
+	_ = p.cmd.Wait() // only reports the kill
 	return err
 }
 
-// stop ends it in good order.
+// stop shuts the process down cleanly.
 func (p *process) stop() error {
 	return errors.Join(p.in.Close(), p.cmd.Wait())
 }
 
-// client is a franz-go client of the process.
+// client returns a franz-go client of the process.
 func (p *process) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(p.addr), kgo.RetryTimeout(time.Minute)}, opts...)...)
 }

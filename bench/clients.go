@@ -9,9 +9,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// The scenarios of this file are the log's: client and node together, with the
-// client in the node's process, with the same client over TCP, and with franz-go's
-// record interface over TCP.
+// These scenarios measure client and node together: Millrace's client in process and over TCP, and
+// franz-go's record API over TCP.
 
 // produce writes events with acks=all.
 func produce(ctx context.Context, b *fixture) error {
@@ -32,7 +31,7 @@ func produce(ctx context.Context, b *fixture) error {
 	)
 }
 
-// producing is a side that writes n records to a new topic.
+// producing returns a side that writes n records to a new topic.
 func (b *fixture) producing(name string, n int, write func(topic string) error) side {
 	ctx := context.Background()
 	var out string
@@ -57,7 +56,7 @@ func (b *fixture) producing(name string, n int, write func(topic string) error) 
 	}
 }
 
-// partitionsOf are a topic's partitions.
+// partitionsOf returns a topic's partitions.
 func partitionsOf(topic string) []client.TopicPartition {
 	var all []client.TopicPartition
 	for p := range int32(partitions) {
@@ -66,7 +65,7 @@ func partitionsOf(topic string) []client.TopicPartition {
 	return all
 }
 
-// overTCP is the pipeline's own client, through a connection.
+// overTCP returns the engine's client, connected over TCP.
 func (b *fixture) overTCP() (*client.Client, func(), error) {
 	cl, err := b.kgoClient()
 	if err != nil {
@@ -95,7 +94,7 @@ func (b *fixture) kgoProduce(ctx context.Context, topic string, n int, values []
 	var records []kgo.Record
 	for i := range n {
 		if len(records) == 0 {
-			records = make([]kgo.Record, 1024) // one allocation, as its users are advised to
+			records = make([]kgo.Record, 1024) // allocate in bulk, as franz-go recommends
 		}
 		r := &records[0]
 		records = records[1:]
@@ -165,7 +164,7 @@ func (b *fixture) kgoFetch(ctx context.Context, topic string) error {
 	return atLeast(size, b.rows)
 }
 
-// atLeast finds values that are too short to be events.
+// atLeast returns an error if size is too small for that many events.
 func atLeast(size, events int) error {
 	if size < 150*events {
 		return fmt.Errorf("%d events have only %d bytes", events, size)

@@ -5,21 +5,20 @@ import (
 	"time"
 )
 
-// An event is a bid of about 200 bytes of JSON with nine fields, in the manner of
-// the Nexmark suite. Keys of three cardinalities stand in every event, so that all
-// scenarios read the same bytes:
+// An event is a Nexmark-style bid: about 200 bytes of JSON with nine fields. Every event has keys
+// of three cardinalities, so that all scenarios read the same bytes:
 //
 //	{"category":17,"auction":4711,"bidder":815000,"price":62000,"channel":"apple",
 //	 "url":"https://…","dateTime":1767225600000,"extra":"…","hot":true}
 
-// The numbers of different keys.
+// Key cardinalities.
 const (
 	categories = 100
 	auctions   = 10_000
 	bidders    = 1_000_000
 )
 
-// eventsPerSecond of event time.
+// eventsPerSecond is the rate in event time.
 const eventsPerSecond = 10_000
 
 var baseTimeMs = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()

@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// footprint is what a node needs that does nothing.
+// footprint is the memory use of an idle node.
 type footprint struct {
-	Partitions int    `json:"partitions"` // besides the node's own
+	Partitions int    `json:"partitions"` // excluding internal ones
 	State      string `json:"state"`
 	childReply
 }
 
-// idle measures a node with more and more partitions, each with a record in it,
-// right after that was written and once more after a restart.
+// idle measures nodes with increasing partition counts and one record per partition, after writing
+// and again after a restart.
 func idle(ctx context.Context, b *fixture) (err error) {
 	sizes := []int{0, 1000}
 	if b.quick {
@@ -55,7 +55,7 @@ func idle(ctx context.Context, b *fixture) (err error) {
 	return nil
 }
 
-// writeEach makes a topic and writes one record to each partition.
+// writeEach creates a topic and writes one record to each partition.
 func writeEach(ctx context.Context, p *process, partitions int) error {
 	if partitions == 0 {
 		return nil

@@ -12,9 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// latency is how long events took from the moment at which they were due to be
-// sent until a read_committed consumer had what became of them. Due, not sent: a
-// sender that is held up by the one before would hide the wait.
+// latency is the time from an event's scheduled send until a read_committed consumer receives its
+// result. Using the scheduled time avoids coordinated omission.
 type latency struct {
 	Scenario  string        `json:"scenario"`
 	Side      string        `json:"side"`
@@ -26,8 +25,7 @@ type latency struct {
 	Max       time.Duration `json:"max_ns"`
 }
 
-// latencyRate is far below what the node can do: what is measured is waiting for
-// disks, acknowledgements and commits, not for processors.
+// latencyRate is far below capacity, so the result reflects syncs and commits rather than CPU.
 const latencyRate = 1000
 
 // passYAML lets every event through a filter and a map.

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// lookupYAML gives each bid what is known of its auction; about as many rows leave as from
-// tumbling windows.
+// lookupYAML enriches each bid with its auction. It emits about as many rows as tumbling windows.
 const lookupYAML = `
 pipeline: %s` + source + `  auctions: {topic: AUCTIONS, format: json, schema: {id: int64, rating: int64}, table: {key: id}}
 operators:
@@ -22,7 +21,7 @@ sinks:
   out: {from: good, topic: %s, format: json}
 `
 
-// lookup measures a join with a table beside tumbling windows of the same key.
+// lookup compares a table join with tumbling windows on the same key.
 func lookup(ctx context.Context, b *fixture) error {
 	input, err := b.input(ctx, b.rows)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// cpuModel is the processor's name as the system gives it.
+// cpuModel returns the CPU's model name.
 func cpuModel() string {
 	text, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
@@ -21,7 +21,7 @@ func cpuModel() string {
 	return runtime.GOARCH
 }
 
-// loadAverage is how many threads wanted to run over the last 1, 5 and 15 minutes.
+// loadAverage returns the 1, 5 and 15 minute load averages.
 func loadAverage() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {
@@ -30,11 +30,10 @@ func loadAverage() string {
 	return strings.Join(strings.Fields(string(text))[:3], " ")
 }
 
-// stealClock is the machine's processor time, in ticks: all of it, and what the
-// host gave to others.
+// stealClock holds the machine's total and stolen CPU time, in ticks.
 type stealClock struct{ total, stolen float64 }
 
-// readSteal reads the clock; where the system has none, it stands still.
+// readSteal reads /proc/stat. It returns zero if that is unavailable.
 func readSteal() (c stealClock) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -54,7 +53,7 @@ func readSteal() (c stealClock) {
 	return c
 }
 
-// share is the stolen part since an earlier reading.
+// share returns the stolen part since an earlier reading.
 func (c stealClock) share(since stealClock) float64 {
 	if c.total <= since.total {
 		return 0

@@ -1,20 +1,17 @@
-// Command bench measures Millrace against a program that does the same work the
-// plain way, in one run on one machine.
+// Command bench benchmarks Millrace against a naive program that does the same work.
 //
 //	go run ./bench                      every scenario, a table, bench-result.json
-//	go run ./bench -quick               a small run, to see that everything works
-//	go run ./bench -only filter_map     scenarios whose names begin so
+//	go run ./bench -quick               a smoke test
+//	go run ./bench -only filter_map     scenarios with this name prefix
 //	go run ./bench -rows 8000000        a larger input
 //
-// The figure is processor time per event of the whole process, user and system,
-// log and engine (or log and naive program) together: on a shared machine it
-// moves by a tenth where wall time moves by half. Runs of the sides alternate,
-// and every ratio is the median of the ratios of neighbouring runs.
+// It reports the whole process's CPU time per event, user and system, including the log. On a
+// shared machine that varies by a tenth where wall time varies by half. The sides run alternately,
+// and each ratio is the median over adjacent pairs.
 //
-// Inputs are written to the log before anything is measured, are larger than the
-// caches, and hold no two equal rows, because a branch predictor learns a short
-// loop by heart. Outputs of both sides are compared on the naive program's input,
-// and those of every timed run of Millrace with each other.
+// Inputs are written before measuring, exceed the caches, and have no duplicate rows, because a
+// branch predictor memorizes short loops. Both sides' outputs are compared on the naive program's
+// input, and all timed Millrace runs are compared with each other.
 package main
 
 import (
@@ -29,7 +26,7 @@ import (
 	"github.com/millrace/millrace/internal/ballast"
 )
 
-// config is what the flags say.
+// config holds the flags.
 type config struct {
 	rows       int
 	naiveRows  int
@@ -40,9 +37,9 @@ type config struct {
 	out        string
 	sync       string
 	cpuProfile string
-	// restartBytes is the size of the larger log that restart begins with.
+	// restartBytes is the size of the restart scenario's larger log.
 	restartBytes int64
-	// against is another build of this program, whose node the scenario node compares.
+	// against is another build of this program for the node scenario to compare with.
 	against string
 	load    string
 }
@@ -79,13 +76,13 @@ func main() {
 	}
 }
 
-// scenario is a comparison; its lines are in the order in which they are printed.
+// scenario is a named benchmark. Its results are printed in the order it adds them.
 type scenario struct {
 	name string
 	run  func(context.Context, *fixture) error
 }
 
-// run runs the scenarios, each on a node of its own, and prints what came out.
+// run runs each selected scenario on its own node and prints the results.
 func run(ctx context.Context, c config) error {
 	if c.quick {
 		c.rows, c.naiveRows, c.pairs = min(c.rows, 500_000), min(c.naiveRows, 150_000), 1

@@ -14,19 +14,18 @@ import (
 type side struct {
 	name   string
 	events int
-	// run does it once. Outside of the measurement prepare comes before and check,
-	// which looks at what it did, after it; both may be nil.
+	// run does the measured work once. The optional prepare and check run unmeasured, before and after.
 	prepare func() error
 	run     func() error
 	check   func() error
-	// profile says that -cpuprofile is about this side.
+	// profile selects this side for -cpuprofile.
 	profile bool
-	// cost is what whose cost it is has used so far; nil if that is this process.
+	// cost returns the measured process's usage so far. nil means this process.
 	cost func() (cpu time.Duration, allocs uint64, err error)
 }
 
-// compare runs the sides in turn, pairs times, after one round that is not
-// counted. The last side is the base of the ratios; with one side there are none.
+// compare runs the sides alternately, pairs times after one warm-up round. The last side is the
+// baseline for the ratios.
 func (b *fixture) compare(sides ...side) error {
 	lines := make([]*result, len(sides))
 	for i, s := range sides {
@@ -83,7 +82,7 @@ func (b *fixture) sample(s side, try int) (got sample, err error) {
 	return got, s.check()
 }
 
-// profiled runs do with a processor profile of it in a file.
+// profiled runs do and writes its CPU profile to file.
 func profiled(file string, do func() error) error {
 	f, err := os.Create(file)
 	if err != nil {
@@ -97,15 +96,14 @@ func profiled(file string, do func() error) error {
 	return errors.Join(err, f.Close())
 }
 
-// sample is what one run took.
+// sample is the cost of one run.
 type sample struct {
 	cpu    time.Duration
 	wall   time.Duration
 	allocs uint64
 }
 
-// measure runs do and reads the process's own account of it. Garbage of earlier
-// runs is collected first; collecting its own is part of what do costs.
+// measure returns the cost of do, including its garbage collection but not that of earlier runs.
 func measure(do func() error) (sample, error) {
 	runtime.GC()
 	var before, after runtime.MemStats
@@ -118,7 +116,7 @@ func measure(do func() error) (sample, error) {
 	return s, err
 }
 
-// measureElsewhere is measure where the cost is another process's.
+// measureElsewhere is like measure for the cost of another process.
 func (s side) measureElsewhere() (sample, error) {
 	cpu, allocs, err := s.cost()
 	if err != nil {
@@ -133,11 +131,11 @@ func (s side) measureElsewhere() (sample, error) {
 	return sample{cpu: cpuAfter - cpu, wall: wall, allocs: allocsAfter - allocs}, err
 }
 
-// cpuTime is what the process has used so far, user and system.
+// cpuTime returns the process's user and system time so far.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err) // the system does not know its own processes
+		panic(err) // cannot fail for RUSAGE_SELF
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -12,12 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// naiveProgram is what a careful developer writes in an afternoon with the usual
-// libraries: a record at a time, a map per event, an expression machine per row.
-// It keeps nothing that a crash would have to bring back.
+// naiveProgram is a straightforward implementation with the usual libraries: one record at a time,
+// a map per event and an expression VM per row. It has no fault tolerance.
 type naiveProgram func() (onEvent, error)
 
-// onEvent takes one event of a partition and emits what follows from it.
+// onEvent processes one event and emits its results.
 type onEvent func(event map[string]any, partition int32, emit func(any) error) error
 
 // runNaive reads n events with franz-go, hands each to the program and writes
@@ -95,9 +94,8 @@ func naiveFilterMap() (onEvent, error) {
 	}, nil
 }
 
-// naiveWindows closes a window of so many milliseconds once the highest event
-// time is a second past its end, and, unlike a pipeline over a bounded source,
-// none at the end of the input.
+// naiveWindows aggregates windows of size milliseconds and closes each once event time is a second
+// past its end. Unlike a bounded pipeline, it does not flush at the end of the input.
 func naiveWindows(by string, size int64) naiveProgram {
 	const outOfOrder = 1000 // milliseconds
 	type key struct{ end, value int64 }

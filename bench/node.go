@@ -16,20 +16,18 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// The scenario of this file is about the node alone: it is a process of its own, whose
-// processor time and allocations are read before and after, and who loads it hardly
-// costs anything. With -against there is a second node, of another build of this program,
-// that gets every load in turn with this one:
+// This scenario measures the CPU time and allocations of a node in its own process, under a very
+// cheap client. With -against, each load alternates between this build and another:
 //
 //	git worktree add /tmp/before HEAD~1
 //	go build -C /tmp/before -o /tmp/bench-before ./bench
 //	go run ./bench -only node -against /tmp/bench-before
 
-// load is something that clients do.
+// load is a client workload.
 type load struct {
 	name   string
 	events int // of one run
-	// begin makes ready whatever run needs. What it returns ends that.
+	// begin sets up the load. end releases its resources.
 	begin func(ctx context.Context, t *target) (run func() error, end func(), err error)
 }
 
@@ -37,7 +35,7 @@ type load struct {
 type target struct {
 	*process
 	wire  *wire
-	topic string // of the load, with as many partitions as it needs
+	topic string // the current load's topic
 }
 
 // nodeLoadsOf lists the loads; quick ones have few requests.
@@ -135,7 +133,7 @@ func (t *target) command(line string) error {
 	return err
 }
 
-// create makes the load's topic.
+// create creates the load's topic.
 func (t *target) create(partitions int) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis = 5, 60_000
@@ -146,7 +144,7 @@ func (t *target) create(partitions int) error {
 	return err
 }
 
-// batch is a record batch of events.
+// batch returns a record batch of events.
 func batch(events int) []byte {
 	var b record.Builder
 	for i := range events {
@@ -155,7 +153,7 @@ func batch(events int) []byte {
 	return b.Finish(record.Plain())
 }
 
-// produce asks for a batch of so many events to each partition.
+// produce builds a request with one batch of events for each partition.
 func (t *target) produce(partitions []int32, events int) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, -1, 60_000
@@ -171,7 +169,7 @@ func (t *target) produce(partitions []int32, events int) *kmsg.ProduceRequest {
 	return req
 }
 
-// fetch asks for at most so many bytes of each partition, from its offset on.
+// fetch builds a request for up to partitionBytes from each partition's offset.
 func (t *target) fetch(offsets []int64, partitionBytes, waitMillis int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, waitMillis, 1, 64<<20
@@ -187,7 +185,7 @@ func (t *target) fetch(offsets []int64, partitionBytes, waitMillis int32) *kmsg.
 	return req
 }
 
-// upTo is 0 to n-1.
+// upTo returns 0 to n-1.
 func upTo(n int) []int32 {
 	all := make([]int32, n)
 	for i := range all {
@@ -196,7 +194,7 @@ func upTo(n int) []int32 {
 	return all
 }
 
-// producing writes the same events to all partitions in one request, again and again.
+// producing repeats one request that writes the same events to all partitions.
 func producing(name string, partitions, events, requests int) load {
 	return load{name, partitions * events * requests, func(_ context.Context, t *target) (func() error, func(), error) {
 		if err := t.create(partitions); err != nil {
@@ -222,8 +220,7 @@ func fetching(name string, partitions, events, requests int) load {
 	}}
 }
 
-// waiting has twenty consumers wait for partitions in which nothing happens; an event is
-// a partition of a wait.
+// waiting long-polls idle partitions from twenty consumers. Each partition of a fetch is one event.
 func waiting(name string, requests int) load {
 	const consumers, partitions = 20, 1000
 	return load{name, consumers * partitions * requests / consumers, func(_ context.Context, t *target) (func() error, func(), error) {
@@ -257,7 +254,7 @@ func waiting(name string, requests int) load {
 	}}
 }
 
-// tailing has a consumer wait for a thousand partitions while one of them gets an event.
+// tailing long-polls a thousand partitions while one of them receives an event.
 func tailing(name string, requests int) load {
 	const partitions = 1000
 	return load{name, requests, func(_ context.Context, t *target) (func() error, func(), error) {
@@ -295,8 +292,7 @@ func tailing(name string, requests int) load {
 	}}
 }
 
-// followingAll is tailing as most clients do it: in a fetch session, in which a request
-// names only what has changed (KIP-227), if the node grants one.
+// followingAll is like tailing, but uses a fetch session (KIP-227) if granted, as most clients do.
 func followingAll(name string, requests int) load {
 	const partitions = 1000
 	return load{name, requests, func(ctx context.Context, t *target) (func() error, func(), error) {
@@ -327,7 +323,7 @@ func followingAll(name string, requests int) load {
 	}}
 }
 
-// heartbeats has groups of one member say that they live.
+// heartbeats sends heartbeats for single-member groups.
 func heartbeats(name string, rounds int) load {
 	const groups = 200
 	return load{name, groups * rounds, func(_ context.Context, t *target) (func() error, func(), error) {
@@ -350,7 +346,7 @@ func heartbeats(name string, rounds int) load {
 	}}
 }
 
-// join makes a group of one member, and its heartbeat.
+// join creates a single-member group and returns its heartbeat request.
 func (t *target) join(group string) (*kmsg.HeartbeatRequest, error) {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.ProtocolType = 3, group, "consumer"

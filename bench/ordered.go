@@ -14,15 +14,13 @@ sinks:
   out: {from: out_rows, topic: %s, format: json}
 `
 
-// ordered measures a verb that handles rows in the order of event time beside tumbling
-// windows of the same key, which need no order.
+// ordered compares a verb that sorts rows by event time with tumbling windows on the same key.
 type ordered struct{ name, operators string }
 
 const (
 	dedupOperators = "  out_rows: {from: bids, dedup: {by: [auction], within: 10s, lateness: 0s}}"
 	topOperators   = "  out_rows: {from: bids, top: {rows: 3, by: [auction], order: price desc, window: {tumbling: 10s, lateness: 0s}}}"
-	// A fifth of the bids meet what others have bid for the same auction in the second before
-	// and after.
+	// A fifth of the bids join the bids for the same auction within one second.
 	joinOperators = `  bid: {from: bids, map: {auction: auction, price: price}}
   apple: {from: bids, filter: channel == "apple"}
   other: {from: apple, map: {auction: auction, bidder: bidder}}

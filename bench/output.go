@@ -59,14 +59,14 @@ func (b *fixture) rowsOf(ctx context.Context, topic string) (map[string]int, err
 	})
 }
 
-// outputChecker finds out whether all timed runs have written the same rows.
+// outputChecker verifies that all timed runs write the same rows.
 type outputChecker struct {
 	b     *fixture
 	first fingerprint
 	known bool
 }
 
-// fingerprint tells two bags of rows apart, in whatever order they come.
+// fingerprint is an order-independent hash of a multiset of rows.
 type fingerprint struct {
 	rows int
 	sum  uint64 // of the rows' hashes
@@ -92,9 +92,8 @@ func (s *outputChecker) check(ctx context.Context, topic string) error {
 	return s.b.client.DeleteTopics(ctx, topic)
 }
 
-// eachValue reads the committed values of a topic. It goes on to the high
-// watermark: a transaction's outcome is decided when its producer is told, but the
-// last stable offset passes it only once the markers are written.
+// eachValue reads a topic's committed values. It reads up to the high watermark, because the last
+// stable offset lags an acknowledged commit until the markers are written.
 func (b *fixture) eachValue(ctx context.Context, topic string, do func(value []byte) error) error {
 	ends, err := b.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(topic)...)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// step is something that a node did beside many partitions, and what it took.
+// step is one timed operation on a node with many partitions.
 type step struct {
 	Partitions int           `json:"partitions"`
 	What       string        `json:"what"`
@@ -19,9 +19,8 @@ type step struct {
 	CPU        time.Duration `json:"cpu_ns"` // of the node's process
 }
 
-// manyPartitions measures a node with many partitions, each with a record in it: its start
-// after kill -9 and after a shutdown, what it needs while nobody asks anything, and how long
-// topics take to be created and deleted beside the others.
+// manyPartitions measures a node with many one-record partitions: startup after kill -9 and after a
+// clean shutdown, idle cost, and topic creation and deletion.
 func manyPartitions(ctx context.Context, b *fixture) error {
 	n, rest := 10_000, 20*time.Second
 	if b.quick {
@@ -63,7 +62,7 @@ func (m *many) measure(ctx context.Context, rest time.Duration) error {
 			return err
 		}
 	}
-	for _, when := range []string{"right after that", "later"} { // the start leaves something to do
+	for _, when := range []string{"right after that", "later"} { // startup defers some work
 		if err := m.step(fmt.Sprintf("do nothing for %v, %s", rest, when), func() error { time.Sleep(rest); return nil }); err != nil {
 			return err
 		}

@@ -12,11 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The scenarios of this file compare the node with kfake, franz-go's broker in Go,
-// which keeps its log in files as well: the same client, the same records, the same
-// number of partitions, acks=all, and the same moment of acknowledgement: with
-// -sync always both sync first, with -sync os neither does. Client and broker share
-// the process, so what is compared is both together.
+// These scenarios compare the node with kfake, franz-go's file-backed broker, using the same
+// client, records and partition counts, and acks=all. With -sync always both sync before
+// acknowledging; with -sync os neither does. Client and broker are measured together.
 
 // peer is a broker to compare.
 type peer struct {
@@ -27,8 +25,7 @@ type peer struct {
 // peerPartitions are the partition counts of these scenarios.
 var peerPartitions = []int32{1, 100, 1000}
 
-// peers starts kfake beside the bed's node. With the policy interval there is
-// nothing to compare.
+// peers starts kfake next to the fixture's node. kfake has no equivalent of -sync interval.
 func (b *fixture) peers() (both [2]peer, closer func() error, err error) {
 	dir, err := os.MkdirTemp(b.dir, "millrace-bench-kfake-")
 	if err != nil {
@@ -53,8 +50,7 @@ func (b *fixture) peers() (both [2]peer, closer func() error, err error) {
 	return [2]peer{{"millrace", b.addr}, {"kfake", k.ListenAddrs()[0]}}, closer, nil
 }
 
-// create makes a topic that keeps everything, in place of an old one if there is
-// one.
+// create deletes the topic old, if given, and creates one with unlimited retention.
 func (p peer) create(ctx context.Context, topic, old string, partitions int32) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(p.addr))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 
-// guarantee is what a pipeline promises.
+// guarantee is a pipeline's delivery guarantee.
 type guarantee bool
 
 const (
@@ -52,7 +52,7 @@ func (b *fixture) millrace(ctx context.Context, c comparison, input, output stri
 	return nil
 }
 
-// open opens a pipeline over the bed's node; closer also removes its state.
+// open opens a pipeline on the fixture's node; closer also removes its state.
 func (b *fixture) open(yaml string, g guarantee) (p *engine.Pipeline, closer func() error, err error) {
 	graph, err := dsl.Parse("bench.yaml", []byte(yaml), dsl.Catalog{})
 	if err != nil {

@@ -53,7 +53,7 @@ func newReport(c config) *report {
 	}
 }
 
-// finish notes how the machine was while the run lasted.
+// finish records the run's duration and the machine's load.
 func (r *report) finish() {
 	r.Seconds = time.Since(r.Time).Seconds()
 	r.LoadAtEnd = loadAverage()
@@ -87,7 +87,7 @@ func (r *report) print(w io.Writer) {
 	fmt.Fprintln(w)
 }
 
-// write keeps the report as JSON; an empty path keeps nothing.
+// write saves the report as JSON unless path is empty.
 func (r *report) write(path string) error {
 	if path == "" {
 		return nil
@@ -112,7 +112,7 @@ func commit() string {
 	return ""
 }
 
-// median is the middle value, of an even number the mean of the middle two.
+// median returns the median of v, or 0 if it is empty.
 func median(v []float64) float64 {
 	s := slices.Sorted(slices.Values(v))
 	n := len(s)

@@ -28,9 +28,8 @@ const (
 	restartValue      = 100 << 10
 )
 
-// restarts writes a log and starts nodes on it: after one was killed while it was
-// written to, and after one was shut down. What the killed node wrote is in the
-// kernel's memory, as far as that goes; so is what recovery reads.
+// restarts writes a log and times startup after a kill during writes and after a clean shutdown.
+// Recovery reads from the page cache, as far as the data fits.
 func restarts(ctx context.Context, b *fixture) error {
 	sizes := []int64{1 << 30, b.restartBytes}
 	if b.quick {
@@ -70,7 +69,7 @@ func restarts(ctx context.Context, b *fixture) error {
 	return nil
 }
 
-// fill writes so many bytes, over all partitions.
+// fill writes size bytes, spread over all partitions.
 func fill(ctx context.Context, p *process, size int64) error {
 	cl, err := p.client(kgo.DefaultProduceTopic("restart"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(512))
@@ -96,7 +95,7 @@ func fill(ctx context.Context, p *process, size int64) error {
 	return errors.Join(cl.Flush(ctx), failed, ctx.Err())
 }
 
-// awaitPartitions waits until the node says where each partition ends.
+// awaitPartitions waits until the node returns every partition's end offset.
 func awaitPartitions(ctx context.Context, p *process) error {
 	cl, err := p.client()
 	if err != nil {

@@ -13,7 +13,7 @@ var scenarios = []scenario{
 	// A window of 100 s has a million events and 630 000 keys; the naive program
 	// needs as many events to close one.
 	{"window_1m", windows("bidder", 100, 5).run},
-	// The keys are few, so that it is not about results: of those, hopping windows have more.
+	// Few keys, so that the extra results of hopping windows do not dominate.
 	{"hopping", kinds{"category", [][2]string{
 		{"5 panes", "hopping: {size: 10s, slide: 2s}"},
 		{"50 panes", "hopping: {size: 100s, slide: 2s}"},
@@ -84,11 +84,11 @@ sinks:
 
 // comparison is a pipeline and a naive program that do the same.
 type comparison struct {
-	yaml  string // a format: pipeline, input, output
+	yaml  string // format string with arguments pipeline, input, output
 	naive naiveProgram
 	// scale multiplies the naive program's events.
 	scale int
-	// drain is how long the pipeline keeps running after the last event, for rows that wait.
+	// drain is how long the pipeline keeps running after the last event, to flush buffered rows.
 	drain time.Duration
 }
 
@@ -101,8 +101,8 @@ func windows(key string, seconds, scale int) comparison {
 	}
 }
 
-// kinds compares kinds of windows over the same rows and keys, each a name and what stands
-// behind `window`. The last one is the base.
+// kinds compares window kinds over the same rows and keys. Each entry is a name and a `window`
+// setting; the last is the baseline.
 type kinds struct {
 	key     string
 	windows [][2]string
@@ -117,12 +117,12 @@ func (k kinds) run(ctx context.Context, b *fixture) error {
 	for i, w := range k.windows {
 		c := comparison{yaml: fmt.Sprintf(windowYAML, source, k.key, w[1])}
 		sides = append(sides, c.millrace(ctx, b, w[0], input, b.rows, exactlyOnce, &outputChecker{b: b}))
-		sides[i].profile = i == 0 // there is a file for one side
+		sides[i].profile = i == 0 // only one side can be profiled
 	}
 	return b.compare(sides...)
 }
 
-// run compares, with exactly once and without.
+// run compares exactly-once, at-least-once and the naive program.
 func (c comparison) run(ctx context.Context, b *fixture) error {
 	n := b.naiveRows * max(c.scale, 1)
 	rows := max(b.rows, n)
@@ -145,7 +145,7 @@ func (c comparison) run(ctx context.Context, b *fixture) error {
 	)
 }
 
-// millrace is a side that runs the pipeline from input to a new topic.
+// millrace returns a side that runs the pipeline from input to a new topic.
 func (c comparison) millrace(ctx context.Context, b *fixture, name, input string, n int, g guarantee, same *outputChecker) side {
 	var out string
 	return side{
@@ -160,7 +160,7 @@ func (c comparison) millrace(ctx context.Context, b *fixture, name, input string
 	}
 }
 
-// plain is the side that runs the naive program from input to a new topic.
+// plain returns the side that runs the naive program from input to a new topic.
 func (c comparison) plain(ctx context.Context, b *fixture, input string, n int) side {
 	var out string
 	return side{

@@ -18,8 +18,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// round is how long it took until one small batch to each of some partitions, in one
-// Produce with acks=all, was acknowledged.
+// round is the latency of an acks=all Produce with one small batch per partition.
 type round struct {
 	Partitions int           `json:"partitions"`
 	Side       string        `json:"side"`
@@ -28,17 +27,15 @@ type round struct {
 	P99        time.Duration `json:"p99_ns"`
 }
 
-// roundBytes is a batch of one record.
+// roundBytes is the size of a one-record batch.
 const roundBytes = 200
 
-// The sides of a round: how the disk's journal is used, and, as what none of them
-// can be faster than, the same bytes written over older ones of one file and synced.
+// The sides are the journal modes and a lower bound: overwriting and syncing a single file.
 var roundModes = []millog.Journal{millog.JournalOff, millog.JournalOn, millog.JournalAuto}
 
 const floorSide = "floor"
 
-// syncRounds measures acknowledged rounds by the number of partitions written to.
-// The sides take turns, so that each has the same disk.
+// syncRounds measures rounds by partition count. The sides alternate to see the same disk conditions.
 func syncRounds(ctx context.Context, b *fixture) (err error) {
 	var nodes []*roundNode
 	defer func() {
@@ -87,7 +84,7 @@ func (b *fixture) measureRounds(ctx context.Context, nodes []*roundNode, partiti
 		requests = append(requests, req)
 	}
 	took := map[string][]time.Duration{}
-	const warm = 5 // the first rounds open files, and the journal makes its first
+	const warm = 5 // the first rounds open segments and create a journal file
 	for i := range warm + rounds {
 		for k, n := range nodes {
 			d, err := n.produce(ctx, requests[k])
@@ -105,7 +102,7 @@ func (b *fixture) measureRounds(ctx context.Context, nodes []*roundNode, partiti
 		if i >= warm {
 			took[floorSide] = append(took[floorSide], d)
 		}
-		if i < warm { // the file is made in the background
+		if i < warm { // the journal file is created in the background
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
@@ -118,7 +115,7 @@ func (b *fixture) measureRounds(ctx context.Context, nodes []*roundNode, partiti
 	return nil
 }
 
-// roundNode is a node that uses its journal in one way.
+// roundNode is a node with one journal mode.
 type roundNode struct {
 	mode    millog.Journal
 	node    *millog.Node
@@ -137,7 +134,7 @@ func (b *fixture) openRoundNode(ctx context.Context, mode millog.Journal) (*roun
 
 func (n *roundNode) close() error { return n.node.Close(context.Background()) }
 
-// request makes a topic and a Produce of one batch to each of its partitions.
+// request creates a topic and builds a Produce with one batch per partition.
 func (n *roundNode) request(ctx context.Context, partitions int) (*kmsg.ProduceRequest, error) {
 	name := fmt.Sprintf("rounds-%d", partitions)
 	if err := n.client.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: int32(partitions)}); err != nil {
@@ -182,7 +179,7 @@ func (n *roundNode) produce(ctx context.Context, req *kmsg.ProduceRequest) (time
 	return took, nil
 }
 
-// floorFile is a file that was filled once and is written over.
+// floorFile is a preallocated file that is overwritten.
 type floorFile struct {
 	*os.File
 	record []byte

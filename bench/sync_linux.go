@@ -6,5 +6,5 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncContents is fdatasync, as the log does it.
+// syncContents calls fdatasync, as the log does.
 func syncContents(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }

@@ -4,5 +4,5 @@ package main
 
 import "os"
 
-// syncContents is fsync: the system has nothing less.
+// syncContents calls fsync, since fdatasync is unavailable.
 func syncContents(f *os.File) error { return f.Sync() }

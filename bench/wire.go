@@ -12,9 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// wire is a connection to a node for requests that are encoded once and sent often: a
-// client that costs next to nothing, so that on a small machine the node is not what
-// waits.
+// wire is a minimal client that encodes a request once and sends it many times, so that the client
+// is not the bottleneck on a small machine.
 type wire struct {
 	nc  net.Conn
 	in  *bufio.Reader
@@ -31,7 +30,7 @@ func dialWire(addr string) (*wire, error) {
 
 func (w *wire) close() { _ = w.nc.Close() }
 
-// frame is a request as it is sent.
+// frame encodes a request.
 func frame(req kmsg.Request) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, 0)
 }
@@ -44,7 +43,7 @@ func (w *wire) ask(req kmsg.Request) (kmsg.Response, error) {
 	return w.answer(req)
 }
 
-// answer is the response to req, which was sent.
+// answer reads the response to req.
 func (w *wire) answer(req kmsg.Request) (kmsg.Response, error) {
 	n, err := w.size()
 	if err != nil {
@@ -82,8 +81,8 @@ func (w *wire) size() (int, error) {
 	return int(int32(binary.BigEndian.Uint32(head))), err
 }
 
-// repeat sends a request so many times, with some of them under way at any time, and
-// looks at the first answer; the others must be as long.
+// repeat sends req the given number of times, with up to inFlight outstanding. It decodes the first
+// response and checks only the length of the others.
 func (w *wire) repeat(req kmsg.Request, times, inFlight int) error {
 	resp, err := w.ask(req)
 	if err != nil {
@@ -111,7 +110,7 @@ func (w *wire) repeat(req kmsg.Request, times, inFlight int) error {
 	return nil
 }
 
-// firstError is the first error in a response of those that the loads ask for.
+// firstError returns the first error in a response. It supports only the requests that loads send.
 func firstError(resp kmsg.Response) error {
 	var codes []int16
 	switch r := resp.(type) {

@@ -1,8 +1,7 @@
-// Package codec turns the bytes of records and lines into columns and back: a
-// registry of formats, and the formats json, csv and lines. Which connector reads
-// them does not matter here.
+// Package codec decodes records and lines into columns and encodes them back. It holds the format
+// registry and the formats json, csv, debezium and lines, and knows no connector.
 //
-// A format is one file that registers a Format; adding one touches nothing else.
+// To add a format, register a Format from a new file.
 package codec
 
 import (
@@ -14,29 +13,26 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Format declares a codec. It is the single source of what the common key
-// `format` accepts and of its documentation.
+// Format declares a codec. It defines and documents what the `format` key accepts.
 type Format struct {
 	Name    string
 	Summary string
 	Doc     string
 	Fields  []spec.Field // options under `format: {json: {…}}`
 
-	// Schema is the schema of the rows, given what the pipeline declares (nil if it
-	// declares none). Faults are *spec.Error.
+	// Schema returns the row schema, given the declared one (nil if none). Errors are *spec.Error.
 	Schema func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error)
-	// NewDecoder makes a decoder of rows of schema. want lists the columns that are
-	// read (nil: all); the others come out as nulls and are not parsed.
+	// NewDecoder returns a decoder for schema. want lists the columns to read (nil for all); the others
+	// are not parsed and come out as nulls.
 	NewDecoder func(schema *columnar.Schema, want []string, cfg spec.Config) (Decoder, error)
-	// NewChanges makes the decoder of a format whose values are changes of a table, instead of
-	// NewDecoder. key names the columns by which the table's rows are known; nil if the source
-	// is no table, which is a fault.
+	// NewChanges replaces NewDecoder in changelog formats. key names the table's primary key. It is nil
+	// if the source is not a table, which is an error.
 	NewChanges func(schema *columnar.Schema, want, key []string, cfg spec.Config) (ChangeDecoder, error)
-	// NewEncoder makes an encoder of rows of schema; nil if the format is only read.
+	// NewEncoder returns an encoder for schema. It is nil for read-only formats.
 	NewEncoder func(schema *columnar.Schema, cfg spec.Config) (Encoder, error)
 }
 
-// Decoder makes a decoder for a source, which is a table if key is not nil.
+// Decoder returns a decoder for a source. key is nil unless the source is a table.
 func (f *Format) Decoder(schema *columnar.Schema, want, key []string, cfg spec.Config) (Decoder, error) {
 	if f.NewChanges != nil {
 		return f.NewChanges(schema, want, key, cfg)
@@ -44,40 +40,39 @@ func (f *Format) Decoder(schema *columnar.Schema, want, key []string, cfg spec.C
 	return f.NewDecoder(schema, want, cfg)
 }
 
-// Decoder appends values to columns. It belongs to one goroutine.
+// Decoder appends values to columns. It is not safe for concurrent use.
 type Decoder interface {
-	// Decode appends one value (a record's value, a line without its end) as a row.
-	// An error says which field and why, and leaves nothing behind.
+	// Decode appends a record value, or a line without its terminator, as one row. On failure it
+	// appends nothing, and the error names the field.
 	Decode(value []byte) error
-	// Rows is the number of rows since the last Flush.
+	// Rows returns the number of rows since the last Flush.
 	Rows() int
-	// Flush is the rows since the last Flush, without event time and positions. It
-	// is lent until the next Decode.
+	// Flush returns the rows since the last Flush, without event times and positions. The batch is
+	// valid until the next Decode.
 	Flush() *columnar.Batch
 }
 
-// ChangeDecoder reads changes of a table. Flush gives rows that are deleted Batch.Back.
+// ChangeDecoder decodes a table's changelog. Flush marks deleted rows in Batch.Back.
 type ChangeDecoder interface {
 	Decoder
-	// DecodeRecord is Decode of a record with a key; value is nil if it has none. There may be
-	// nothing to say about any row; then it appends none.
+	// DecodeRecord is like Decode for a keyed record; value is nil for a tombstone. It appends nothing
+	// if the record identifies no row.
 	DecodeRecord(key, value []byte) error
 }
 
-// Nuller is implemented by decoders that can add a row without values: one that is deleted.
+// Nuller is implemented by decoders that can append an all-null row to represent a delete.
 type Nuller interface {
 	// DecodeNull appends a row of nulls.
 	DecodeNull()
 }
 
-// Warner is implemented by decoders that notice rows which decode and are probably
-// not what their writer meant.
+// Warner is implemented by decoders that detect valid but probably unintended input.
 type Warner interface {
-	// Warning says what is odd about the rows so far, "" if nothing is.
+	// Warning describes anything suspicious in the rows so far, or returns "".
 	Warning() string
 }
 
-// Warning is what a decoder that is a Warner says, and "" for others.
+// Warning returns d's warning, or "" if d is not a Warner.
 func Warning(d Decoder) string {
 	if w, ok := d.(Warner); ok {
 		return w.Warning()
@@ -85,27 +80,24 @@ func Warning(d Decoder) string {
 	return ""
 }
 
-// Framed is the small form of Framer, for formats in which a row is one or several
-// whole lines.
+// Framed is a simpler alternative to Framer for formats whose rows consist of whole lines.
 type Framed interface {
-	// TakesHeader says whether the first line of a file names the columns.
+	// TakesHeader reports whether the first line of a file names the columns.
 	TakesHeader() bool
-	// Header takes that line. It comes before the first Decode of every file, also
-	// when reading goes on in the middle.
+	// Header receives that line before the first Decode of each file, even when reading resumes in the middle.
 	Header(line []byte) error
-	// GoesOn says whether a row goes on behind the next line of it. open is what it
-	// said of the line before, false at a row's first; line is without its end. Every
-	// line of a row is shown once, so a row of many costs no more than its bytes.
+	// GoesOn reports whether the row continues after line, which has no terminator. open is the result
+	// for the previous line, or false for a row's first. Each line is passed once, so a multi-line row
+	// costs linear time.
 	GoesOn(open bool, line []byte) bool
 }
 
-// Encoder turns rows into bytes. It belongs to one goroutine.
+// Encoder turns rows into bytes. It is not safe for concurrent use.
 type Encoder interface {
 	// Encode appends the bytes of one row (a physical index into b) to dst, without
 	// a line end. On an error dst is returned as it was.
 	Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, error)
-	// Header is the line that a file begins with, such as csv's column names; nil if
-	// there is none.
+	// Header returns a file's first line, such as the CSV column names, or nil.
 	Header() []byte
 }
 
@@ -114,8 +106,7 @@ var registry struct {
 	formats map[string]*Format
 }
 
-// Register adds a format; it panics on a fault of the program: no name, a name
-// twice.
+// Register adds a format. It panics if the name is empty or already registered.
 func Register(f *Format) {
 	registry.Lock()
 	defer registry.Unlock()
@@ -136,7 +127,7 @@ func Lookup(name string) (*Format, bool) {
 	return f, ok
 }
 
-// List is all formats by name.
+// List returns all formats, sorted by name.
 func List() []*Format {
 	registry.RLock()
 	defer registry.RUnlock()

@@ -6,19 +6,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// columns is what every decoder appends to: a buffer per wanted column. A row
-// counts once it is whole; until then rollback takes it back.
+// columns holds a decoder's output: one buffer per wanted column. A row counts only once it is
+// complete; rollback discards a partial one.
 type columns struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer // by schema column; nil: not wanted
 	rows    int
-	flushed bool // the buffers' memory is in the hands of who called Flush
+	flushed bool // the caller of Flush is using the buffers
 
 	batch columnar.Batch
-	nulls []*columnar.Constant // of columns not wanted
+	nulls []*columnar.Constant // stand in for unwanted columns
 }
 
-// newColumns makes the columns that want names, all if it is nil.
+// newColumns allocates buffers for the columns in want, or for all if want is nil.
 func newColumns(schema *columnar.Schema, want []string) *columns {
 	c := &columns{schema: schema, cols: make([]*columnar.Buffer, len(schema.Columns)), nulls: make([]*columnar.Constant, len(schema.Columns))}
 	if want == nil {
@@ -37,7 +37,7 @@ func newColumns(schema *columnar.Schema, want []string) *columns {
 	return c
 }
 
-// begin makes the buffers ours again.
+// begin reclaims the buffers after a Flush.
 func (c *columns) begin() {
 	if !c.flushed {
 		return

@@ -86,10 +86,9 @@ orders:
   schema: {id: string, amount: float64|null, day: timestamp}
 ` + "```" + ``
 
-// csvOptions are the options of the format.
 type csvOptions struct {
 	csvSyntax
-	fixed  bool // the delimiter is what the pipeline says, and no other is looked for
+	fixed  bool // the delimiter was set explicitly, so it is not detected
 	header bool
 	lacks  bool // a file can lack columns
 	values textValues
@@ -119,7 +118,7 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 	return o, err
 }
 
-// rejectReadOptions refuses options of a sink that only a source has a use for.
+// rejectReadOptions returns an error if a sink sets any of the named source-only options.
 func rejectReadOptions(cfg spec.Config, names ...string) error {
 	for _, name := range names {
 		if v := cfg.Values[name]; v.Set {

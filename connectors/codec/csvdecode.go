@@ -12,7 +12,7 @@ import (
 type csvDecoder struct {
 	columns
 	csvOptions
-	names    []byte // the line of column names, if there are several
+	names    []byte // the header line, if it has more than one name
 	order    []int  // by field: the schema column, or skipped
 	absent   []int  // columns that the file lacks: null in every row
 	emptyRow bool   // all fields of a row can be empty
@@ -29,7 +29,7 @@ func newCSVDecoder(schema *columnar.Schema, want []string, o csvOptions) *csvDec
 	return d
 }
 
-// setOrder says which columns the fields of a row are.
+// setOrder sets the mapping from fields to columns.
 func (d *csvDecoder) setOrder(order, absent []int) {
 	d.order, d.absent = order, absent
 	d.emptyRow = len(order) > 1 || order[0] != skipped
@@ -80,7 +80,7 @@ func (d *csvDecoder) row(line []byte) error {
 	return nil
 }
 
-// fieldName is the name of a field for a message: its column's, or else its number.
+// fieldName returns a field's column name, or else its number, for messages.
 func (d *csvDecoder) fieldName(n int) string {
 	if n < len(d.order) && d.order[n] != skipped {
 		return d.schema.Columns[d.order[n]].Name
@@ -88,7 +88,7 @@ func (d *csvDecoder) fieldName(n int) string {
 	return fmt.Sprint(n + 1)
 }
 
-// count is a number of things for a message.
+// count formats n with a singular or plural noun.
 func count(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing
@@ -101,8 +101,8 @@ var (
 	errAfter     = errors.New(`text after the closing quote; double the quotes within the field, or set quotes: false if quotes are text`)
 )
 
-// field reads the field at p. next is where the following one begins; beyond the end
-// of the line there is none. text is lent until the next call.
+// field reads the field at p. next is the start of the following field, or past the end of the line
+// if there is none. text is valid until the next call.
 func (d *csvDecoder) field(line []byte, p int) (text []byte, isQuoted bool, next int, err error) {
 	open := 0
 	if p < len(line) && line[p] <= '"' { // a quote or a space
@@ -130,7 +130,7 @@ func (d *csvDecoder) field(line []byte, p int) (text []byte, isQuoted bool, next
 	return d.unquote(line[open:closing]), true, next + 1, nil
 }
 
-// unquote makes one quote of every two.
+// unquote collapses doubled quotes.
 func (d *csvDecoder) unquote(text []byte) []byte {
 	n := bytes.IndexByte(text, '"')
 	if n < 0 {

@@ -84,8 +84,7 @@ func (e *csvEncoder) value(dst []byte, w *valueWriter, row int) ([]byte, error) 
 	return e.text(dst, w.bytes(row)), nil
 }
 
-// text appends a text, in quotes if it needs them. An empty one does, to be told
-// from null.
+// text appends s, quoted if necessary. An empty string is quoted to distinguish it from null.
 func (e *csvEncoder) text(dst, s []byte) []byte {
 	if len(s) > 0 && bytes.IndexByte(s, e.delimiter) < 0 && !bytes.ContainsAny(s, "\"\r\n") && s[0] != ' ' && s[len(s)-1] != ' ' {
 		return append(dst, s...)

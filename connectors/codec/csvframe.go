@@ -2,17 +2,16 @@ package codec
 
 import "bytes"
 
-// csvSyntax is how a row is told apart into fields. Finding rows and reading them
-// share it, so that they agree on every quote: one opens a field only where the
-// field begins, and any other is text like the rest.
+// csvSyntax defines how a row splits into fields. Framing and decoding share it so that they agree
+// on quotes: a quote opens a field only at its start, and is literal text elsewhere.
 type csvSyntax struct {
 	delimiter byte
-	quotes    bool // fields can stand in quotes
-	spaced    bool // spaces behind a delimiter belong to it
+	quotes    bool // fields can be quoted
+	spaced    bool // spaces after a delimiter are ignored
 }
 
-// opens returns the index of the text in quotes if the field at p is quoted, and 0
-// otherwise. Spaces may stand before the quote.
+// opens returns the index after the opening quote of the field at p, or 0 if it is unquoted. Spaces
+// can precede the quote.
 func (s csvSyntax) opens(text []byte, p int) int {
 	if !s.quotes {
 		return 0
@@ -30,8 +29,8 @@ func (s csvSyntax) skipSpaces(text []byte, p int) int {
 	return p
 }
 
-// closes returns the index of the quote that closes the field whose text begins at
-// p, -1 if it is not there. A quote within the field is doubled.
+// closes returns the index of the closing quote of the field whose text starts at p, or -1. It
+// skips doubled quotes.
 func closes(text []byte, p int) int {
 	for {
 		n := bytes.IndexByte(text[p:], '"')
@@ -69,8 +68,8 @@ func (d *csvDecoder) Next(text []byte, maxRow int, whole bool) (row []byte, n in
 	return line, n
 }
 
-// repeatsHeader says whether a line is that of the column names once more: files that were
-// joined by cat have one each, maybe behind a byte order mark.
+// repeatsHeader reports whether line repeats the header, possibly after a byte order mark, as
+// happens in concatenated files.
 func (d *csvDecoder) repeatsHeader(line []byte) bool {
 	const mark = "\ufeff"
 	extra := len(line) - len(d.names)
@@ -78,9 +77,8 @@ func (d *csvDecoder) repeatsHeader(line []byte) bool {
 		bytes.HasSuffix(line, d.names) && (extra == 0 || string(line[:extra]) == mark)
 }
 
-// noRow says whether a line is no row: it repeats the column names, or it has no value.
-// That is a blank line, except in a file of one column that can be null, or a
-// spreadsheet's empty row, ",,,", except where all its fields can be empty.
+// noRow reports whether to skip a line: a repeated header, a blank line (unless the only column is
+// nullable), or a spreadsheet's empty row ",,," (unless every field can be empty).
 func (d *csvDecoder) noRow(line []byte) bool {
 	if d.repeatsHeader(line) {
 		return true
@@ -101,18 +99,17 @@ func (d *csvDecoder) noRow(line []byte) bool {
 // Skip implements Framer.
 func (d *csvDecoder) Skip() func([]byte) (int, bool) { return skipLine }
 
-// rowFound is what stands at the beginning of a text.
+// rowFound is the outcome of searching for the end of a row.
 type rowFound uint8
 
 const (
 	rowWhole  rowFound = iota
 	rowOpen            // the text ends within a row
-	rowBroken          // no row: text behind a closing quote, or the wrong number of fields
+	rowBroken          // text after a closing quote, or the wrong number of fields
 )
 
-// rowEnd finds the line end behind the row that begins text, which may have others
-// within quotes. A row of several lines must have the given number of fields, unless
-// that is 0: otherwise it was a stray quote that joined them.
+// rowEnd finds the newline that ends the first row of text, skipping quoted newlines. Unless fields
+// is 0, a multi-line row must have that many fields, or a stray quote has joined its lines.
 func (s csvSyntax) rowEnd(text []byte, fields int, whole bool) (end int, found rowFound) {
 	lineEnd, lines := -1, 1
 	for p, n := 0, 1; ; n++ {

@@ -12,13 +12,12 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// maxTitle is how many lines at most can stand above the column names.
+// maxTitle is how many lines are searched for the header.
 const maxTitle = 20
 
-// Head implements Framer: it finds the line of column names and learns where the
-// columns of the schema are. That is the first line that has them all, if it has more
-// fields than those above it or a blank line sets it off: so a title is passed over and
-// a row never is.
+// Head implements Framer. It finds the header and maps it to the schema. The header is the first
+// line with all columns that is wider than the lines above it or follows a blank line. This skips
+// titles but never data rows.
 func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 	if !d.header {
 		return 0, true, nil
@@ -64,7 +63,7 @@ func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 	return best.end, true, d.take(best)
 }
 
-// headerRow is the next line of the head, with the others that quotes join to it.
+// headerRow returns the next header candidate, which can span lines if it has quotes.
 func (d *csvDecoder) headerRow(text []byte, whole bool) (row []byte, n int) {
 	line, n := firstLine(text, whole)
 	if n == 0 || bytes.IndexByte(line, '"') < 0 {
@@ -79,10 +78,10 @@ func (d *csvDecoder) headerRow(text []byte, whole bool) (row []byte, n int) {
 	return line, n
 }
 
-// csvHeader is a line that may hold the column names.
+// csvHeader is a candidate for the header line.
 type csvHeader struct {
 	line      int // its number
-	end       int // where the text behind it begins
+	end       int // offset of the text after it
 	text      []byte
 	below     int // the number of a later line that has all columns, 0 if there is none
 	delimiter byte
@@ -90,12 +89,12 @@ type csvHeader struct {
 	filled    int   // names that are not empty
 	spaced    bool  // a space follows every delimiter
 	order     []int // by field: the schema column, or skipped
-	lacks     []int // columns of the schema that are not there
+	lacks     []int // schema columns missing from it
 	twice     string
 }
 
-// isHeader says whether most fields of a line are columns of the schema, so that it holds
-// the column names even if it lacks others.
+// isHeader reports whether most fields name schema columns, which makes the line the header even if
+// some columns are missing.
 func (h *csvHeader) isHeader() bool {
 	found := 0
 	for _, column := range h.order {
@@ -106,8 +105,7 @@ func (h *csvHeader) isHeader() bool {
 	return found > 1 && 2*found > h.filled
 }
 
-// readNames reads a line with the delimiter, or with the one that separates its
-// names if the pipeline does not say.
+// readNames parses a candidate header with the delimiter that matches the most columns.
 func (d *csvDecoder) readNames(row []byte, line int) *csvHeader {
 	best := d.match(row, line, d.delimiter)
 	for _, other := range []byte(";\t|,") {
@@ -127,7 +125,7 @@ func (d *csvDecoder) match(row []byte, line int, delimiter byte) *csvHeader {
 	reader.delimiter = delimiter
 	for p := 0; p <= len(row); {
 		name, _, next, err := reader.field(row, p)
-		if err != nil { // not a line of names: all of it is one
+		if err != nil { // malformed: treat the line as one name
 			h.names = []string{string(row)}
 			break
 		}
@@ -152,10 +150,9 @@ func (d *csvDecoder) match(row []byte, line int, delimiter byte) *csvHeader {
 	return h
 }
 
-// find returns the field with a column's name: the first that is written like it, or
-// else the only one with the same letters and digits that is no other column. Of
-// several such ones it is the one that differs in case alone. It returns -1 if there
-// is none.
+// find returns the index of a column's field, or -1. It prefers the first exact match, then a match
+// ignoring case, then one on letters and digits only. An inexact match must be unambiguous and must
+// not be another column's name.
 func (h *csvHeader) find(column string, schema *columnar.Schema) int {
 	if at := slices.Index(h.names, column); at >= 0 {
 		return at
@@ -181,8 +178,8 @@ func (h *csvHeader) find(column string, schema *columnar.Schema) int {
 	return -1
 }
 
-// sameLetters says whether two names differ in nothing but case, spaces and marks, such
-// as order_id, orderId and Order ID.
+// sameLetters reports whether two names differ only in case, spaces and punctuation, such as
+// order_id, orderId and Order ID.
 func sameLetters(a, b string) bool {
 	a, b = letters(a), letters(b)
 	return a != "" && strings.EqualFold(a, b)
@@ -197,7 +194,7 @@ func letters(name string) string {
 	}, name)
 }
 
-// take takes a line as the column names, unless it lacks columns that must be there.
+// take adopts h as the header, unless it lacks required columns.
 func (d *csvDecoder) take(h *csvHeader) error {
 	if h.delimiter != d.delimiter && d.fixed {
 		return fmt.Errorf("the column names in line %d are separated by %q, not by %q: set delimiter: %q", h.line, h.delimiter, d.delimiter, string(h.delimiter))
@@ -218,11 +215,11 @@ func (d *csvDecoder) take(h *csvHeader) error {
 	return nil
 }
 
-// lacksColumn is the error of a file without a column.
+// lacksColumn returns the error for a column missing from the header.
 func (d *csvDecoder) lacksColumn(h *csvHeader, c columnar.Column) error {
 	text := fmt.Sprintf("no column %s in the column names (line %d), which are %s", c.Name, h.line, clipped(strings.Join(h.names, ", "), 300))
 	near := spec.Nearest(c.Name, h.names)
-	if near == "" { // total: net_total
+	if near == "" { // try substrings: total matches net_total
 		for _, name := range h.names {
 			if strings.Contains(strings.ToLower(name), strings.ToLower(c.Name)) {
 				near = name
@@ -242,7 +239,7 @@ func (d *csvDecoder) lacksColumn(h *csvHeader, c columnar.Column) error {
 	return errors.New(text)
 }
 
-// clipped is a text for a message, cut if it is longer than most.
+// clipped truncates text to most bytes for a message.
 func clipped(text string, most int) string {
 	if len(text) <= most {
 		return text

@@ -37,7 +37,7 @@ whole event is read: ` + "`__op`" + `, and ` + "`__source_ts_ms: timestamp(ms)`"
 A large value that PostgreSQL leaves out of an update, because it has not changed, is an error row: set ` + "`REPLICA IDENTITY FULL`" + ` for that table, or leave
 the column out.`
 
-// connectDecimalsField says how decimals are written where the feed does not.
+// connectDecimalsField selects the decimal encoding for feeds without a schema.
 var connectDecimalsField = spec.Field{Name: "decimals", Type: spec.Enum, Values: []string{"base64", "number"}, Default: "base64",
 	Doc: "how text in a column of decimals is read, if the feed comes without its schema: `number` belongs to the connector's `decimal.handling.mode: string`. " +
 		"Numbers without quotes, as of `double`, are read either way"}

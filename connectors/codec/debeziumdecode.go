@@ -12,46 +12,46 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// debeziumDecoder reads the changes of a table: events as Debezium writes them, or rows alone, as its
-// transformation ExtractNewRecordState leaves them.
+// debeziumDecoder reads a table's changes, either as Debezium events or as rows flattened by
+// ExtractNewRecordState.
 //
 //	{"before": {…}, "after": {"id": 7, …}, "source": {…}, "op": "u", "ts_ms": 1767225600000}
 //	{"id": 7, …, "__deleted": "false"}
 //	{"schema": {…}, "payload": …}        either of them with its schema
 //
-// A jsonDecoder for the whole value would meet another layout for each op. So the event is
-// walked over, and only the row in it, which looks the same in all of them, is read by a
-// jsonDecoder. The schema, which is most of the value, is compared with the one before.
+// One jsonDecoder for the whole value would see a different layout for each op. So the envelope is
+// only scanned, and a jsonDecoder reads the row inside, whose layout is stable. The schema, which
+// is most of the value, is just compared with the previous one.
 //
-//  1. All decoders append to the same columns, each to some of them. What none fills is null.
-//  2. A deleted row has its key, and what the event says of the change. What else the database
-//     tells of it depends on how that is set up.
-//  3. Where a delete does not name the row, the record's key does.
+//  1. Each sub-decoder appends to a subset of the same columns. Unfilled columns are null.
+//  2. A deleted row has only its key and the event's metadata, because the rest depends on
+//     the database's configuration.
+//  3. If a delete does not identify its row, the record key does.
 type debeziumDecoder struct {
 	Framer                     // of files that hold a feed
 	schema    *columnar.Schema // as declared
 	into      columns          // those of the schema, then deletedMark
 	retracted []bool           // by row: it is deleted
 	key       []int            // columns of the table's key
-	texts     []int            // columns whose values can be unavailable
+	texts     []int            // columns that can hold the unavailable placeholder
 
-	row            *jsonDecoder // of an event
-	event          *jsonDecoder // what the event says beside the row; nil if nobody reads that
+	row            *jsonDecoder // an event's row
+	event          *jsonDecoder // an event's metadata; nil if unused
 	deletedKey     *jsonDecoder // the key of an event's deleted row
-	flat           *jsonDecoder // a row alone
-	flatDeletedKey *jsonDecoder // the key of a deleted one, and what it says of the event
+	flat           *jsonDecoder // a flattened row
+	flatDeletedKey *jsonDecoder // the key and metadata of a flattened delete
 	recordKey      *jsonDecoder // the key of a record
 
-	head         []byte   // what stood before the last payload that had a schema in front
-	learned      bool     // the decoders read values as a schema said
-	uncheckedKey []string // the table's key, until a record's key was the same
+	head         []byte   // the previous value's text before its payload, including the schema
+	learned      bool     // the decoders follow an embedded schema
+	uncheckedKey []string // the declared key, until a record key has confirmed it
 	warning      string
 }
 
-// deletedMark is the field by which a row alone says that it is deleted.
+// deletedMark is the field that marks a flattened row as deleted.
 const deletedMark = "__deleted"
 
-// buildDebeziumDecoder makes a decoder that reads values as like does.
+// buildDebeziumDecoder returns a decoder whose sub-decoders have the options of like.
 func buildDebeziumDecoder(schema *columnar.Schema, want, key []string, like *jsonDecoder) (*debeziumDecoder, error) {
 	mark := columnar.Column{Name: deletedMark, Type: columnar.Type{Kind: columnar.Bool, Nullable: true}}
 	whole, err := columnar.NewSchema(append(slices.Clone(schema.Columns), mark)...)
@@ -74,7 +74,7 @@ func buildDebeziumDecoder(schema *columnar.Schema, want, key []string, like *jso
 		}
 	}
 	if len(d.key) < len(key) {
-		d.uncheckedKey = nil // the others are made of what a record has beside its value
+		d.uncheckedKey = nil // the other key columns come from record metadata
 	}
 	last := len(schema.Columns)
 	for _, part := range []struct {
@@ -113,8 +113,8 @@ func buildDebeziumDecoder(schema *columnar.Schema, want, key []string, like *jso
 
 func nullable(c *columnar.Column) { c.Type.Nullable = true }
 
-// eventPath leads to what a column is within an event, if its name is one that
-// ExtractNewRecordState gives to such a thing: __op, __source_ts_ms, __lsn. Nil for others.
+// eventPath returns the path in an event of a metadata column as ExtractNewRecordState names it
+// (__op, __source_ts_ms, __lsn), or nil for other columns.
 func eventPath(name string) []string {
 	name, ok := strings.CutPrefix(name, "__")
 	if !ok || name == "" {
@@ -145,7 +145,7 @@ func (d *debeziumDecoder) DecodeRecord(key, value []byte) error {
 	if err == nil {
 		err = d.change(key, value)
 	}
-	if err != nil && len(d.head) > 0 { // it may only look like the value before
+	if err != nil && len(d.head) > 0 { // the cached prefix may have matched by accident
 		d.into.rollback()
 		d.head = d.head[:0]
 		err = d.change(key, value)
@@ -163,13 +163,13 @@ func (d *debeziumDecoder) begin() {
 	d.into.begin()
 }
 
-// read has one of the decoders read the object at p, and returns the index after it.
+// read decodes the object at p with part and returns the index after it.
 func (d *debeziumDecoder) read(part *jsonDecoder, v []byte, p int) (int, error) {
 	part.rows = d.into.rows
 	return part.element(v, p)
 }
 
-// change reads a value.
+// change decodes a record value.
 func (d *debeziumDecoder) change(key, value []byte) error {
 	v, p, err := d.payload(value)
 	switch {
@@ -194,7 +194,7 @@ var (
 	errNoRow = errors.New("the event has no row after the change (after)")
 )
 
-// readEvent reads an event; known is false if the object is none.
+// readEvent decodes a change event. known is false if the object is not one.
 func (d *debeziumDecoder) readEvent(key, v []byte, p int) (known bool, err error) {
 	isEvent, before, after, op := false, -1, false, ""
 	m := members{v: v, p: p}
@@ -257,7 +257,7 @@ func (d *debeziumDecoder) readEvent(key, v []byte, p int) (known bool, err error
 	return true, err
 }
 
-// opOfEvent is what an event's op is, "?" if it is none.
+// opOfEvent returns an event's op, or "?" if it is invalid.
 func opOfEvent(value []byte) string {
 	for _, op := range [...]string{"c", "u", "d", "r", "t"} {
 		if len(value) == 3 && value[0] == '"' && value[1] == op[0] {
@@ -267,7 +267,7 @@ func opOfEvent(value []byte) string {
 	return "?"
 }
 
-// readRow reads a row alone.
+// readRow decodes a flattened row.
 func (d *debeziumDecoder) readRow(key, v []byte, p int) error {
 	end, err := d.read(d.flat, v, p)
 	if err == nil {
@@ -286,7 +286,7 @@ func (d *debeziumDecoder) readRow(key, v []byte, p int) error {
 	return d.finish(true)
 }
 
-// hasDeletedMark looks for the mark in a row that cannot be read, since a deleted one may lack
+// hasDeletedMark reports whether an undecodable row is marked as deleted. Such a row can lack
 // everything but its key.
 func hasDeletedMark(v []byte, p int) bool {
 	m := members{v: v, p: p}
@@ -304,8 +304,7 @@ func hasDeletedMark(v []byte, p int) bool {
 	return false
 }
 
-// remove appends the key of a deleted row, which stands in the object at p, -1 for none, or is
-// the record's.
+// remove appends a deleted row's key, from the object at p (-1 for none) or else the record key.
 func (d *debeziumDecoder) remove(deletedKey *jsonDecoder, key, v []byte, p int) error {
 	if p >= 0 {
 		if _, err := d.read(deletedKey, v, p); err != nil {
@@ -330,7 +329,7 @@ func (d *debeziumDecoder) names() []string {
 	return names
 }
 
-// hasKey says whether the row being read has a value in each column of the key.
+// hasKey reports whether the row being read has a value in each column of the key.
 func (d *debeziumDecoder) hasKey() bool {
 	for _, i := range d.key {
 		if c := d.into.cols[i]; c != nil && (c.Len() == d.into.rows || c.IsNull(d.into.rows)) {
@@ -378,7 +377,7 @@ func (d *debeziumDecoder) Warning() string {
 	return d.warning
 }
 
-// nullLines passes over lines that are null: so Kafka's console consumer writes tombstones.
+// nullLines skips "null" lines, which Kafka's console consumer prints for tombstones.
 type nullLines struct{ Framer }
 
 // Next implements Framer.

@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Debezium's records have the primary key as their key: {"id": 7}, or the same in a payload with
-// its schema. Transformations can leave the value alone.
+// A Debezium record's key is the primary key: {"id": 7}, optionally wrapped with its schema.
+// Transformations can reduce it to the bare value.
 
-// tombstone reads a record without a value. It follows a delete, and is all that is left of that
-// after compaction, or if the connector is told so. One that names no row is none.
+// tombstone decodes a record without a value. After compaction, or by connector configuration, it
+// can be all that remains of a delete. A tombstone that identifies no row is skipped.
 func (d *debeziumDecoder) tombstone(key []byte) error {
 	if d.readKey(key) {
 		return d.finish(true)
@@ -24,7 +24,7 @@ func (d *debeziumDecoder) tombstone(key []byte) error {
 	return nil
 }
 
-// readKey appends the values of a record's key, and says whether it has one for each column.
+// readKey appends a record key's values and reports whether it covers every key column.
 func (d *debeziumDecoder) readKey(key []byte) bool {
 	if len(key) == 0 {
 		return false
@@ -53,8 +53,8 @@ func (d *debeziumDecoder) readKey(key []byte) bool {
 	return true
 }
 
-// checkKey compares the first key that is an object with the table's: by fewer columns, rows of
-// the database would replace each other, and by others a changed one would leave its old row.
+// checkKey compares the first object-valued record key with the declared key. With too few columns,
+// distinct rows would overwrite each other; with others, an update would leave its old row.
 func (d *debeziumDecoder) checkKey(key []byte) error {
 	if d.uncheckedKey == nil || len(key) == 0 {
 		return nil

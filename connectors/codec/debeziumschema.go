@@ -10,11 +10,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// wrapped is where a value has its parts if it is {"schema": …, "payload": …}; payload is 0 if it
-// is something else.
+// wrapped locates the parts of {"schema": …, "payload": …}. payload is 0 for other values.
 type wrapped struct {
 	schema, payload, end int  // end of the payload
-	last                 bool // nothing but brackets comes behind the payload
+	last                 bool // the payload is the last member
 }
 
 func unwrap(v []byte) (wrapped, error) {
@@ -50,7 +49,7 @@ func unwrap(v []byte) (wrapped, error) {
 	return w, m.err
 }
 
-// payload finds what is in a value beside its schema: it begins at p and ends with v.
+// payload strips any schema envelope from value. The payload is v[p:].
 func (d *debeziumDecoder) payload(value []byte) (v []byte, p int, err error) {
 	value = bytes.TrimRight(value, " \t\r\n")
 	if last := len(value) - 1; len(d.head) > 0 && last > len(d.head) && value[last] == '}' && bytes.HasPrefix(value, d.head) {
@@ -77,21 +76,20 @@ func (d *debeziumDecoder) payload(value []byte) (v []byte, p int, err error) {
 	return value[:w.end], w.payload, nil
 }
 
-// connectSchema is a part of a schema of Kafka Connect.
+// connectSchema is a node of a Kafka Connect schema.
 type connectSchema struct {
 	Field      string
 	Type       string
-	Name       string // of what a value of Type means
+	Name       string // the logical type
 	Fields     []connectSchema
 	Parameters map[string]string
 }
 
-// learn takes from the schema that text begins with how values are written; without one they are
-// as the pipeline says.
+// learn takes value encodings from the schema at the start of text. nil restores the declared ones.
 func (d *debeziumDecoder) learn(text []byte) {
 	d.learned = text != nil
 	var s connectSchema
-	_ = stdjson.NewDecoder(bytes.NewReader(text)).Decode(&s) // a null or a fault says nothing of any value
+	_ = stdjson.NewDecoder(bytes.NewReader(text)).Decode(&s) // a null or malformed schema has no fields
 	for _, part := range []*jsonDecoder{d.flat, d.flatDeletedKey} {
 		part.learn(s.Fields)
 	}
@@ -139,12 +137,12 @@ func (f *jsonField) learn(s connectSchema) {
 	}
 }
 
-// members walks over the members of the object at p. At each, p is its value; who walks sets it
-// to what follows that. At the end it is the index after the object.
+// members iterates over the object at p. After next, p is at the member's value, and the caller
+// must advance it past the value. At the end, p is the index after the object.
 type members struct {
 	v      []byte
 	p      int
-	key    []byte // as it is written
+	key    []byte // still escaped
 	inside bool
 	err    error
 }
@@ -196,7 +194,7 @@ func (m *members) fail(err error) bool {
 	return false
 }
 
-// onlySpace is the fault of what stands behind an object.
+// onlySpace returns an error if anything but whitespace follows p.
 func onlySpace(v []byte, p int) error {
 	if p = skipSpace(v, p); p != len(v) {
 		return at(p, fmt.Errorf("after the object comes %s", quoted(v[p:])))

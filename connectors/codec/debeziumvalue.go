@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The values of databases that JSON does not have, as Debezium writes them. Times are numbers
-// (see timeReader.days) or ISO 8601.
+// This file decodes Debezium's encodings of database types that JSON lacks. Times are numbers (see
+// timeReader.days) or ISO 8601.
 
-// wireDecimal is how a feed writes the decimals of a column, if its schema says so.
+// wireDecimal is a column's decimal encoding according to the feed's schema.
 type wireDecimal struct {
 	base64 bool  // else text is a number
 	scale  uint8 // of Base64
@@ -67,7 +67,7 @@ func (d *jsonDecoder) variableDecimal(f *jsonField, v []byte, p int) (int, error
 	return p, fmt.Errorf("%s is not a decimal", quoted(valueAt(v, p)))
 }
 
-// quotedJSON reads a document that stands in a string, as the databases' own types for JSON do.
+// quotedJSON reads a document embedded in a string, which is how JSON columns arrive.
 func (d *jsonDecoder) quotedJSON(f *jsonField, v []byte, p int) (int, error) {
 	text, end, err := unescape(d.scratch[:0], v, p+1)
 	d.scratch = text
@@ -81,14 +81,13 @@ func (d *jsonDecoder) quotedJSON(f *jsonField, v []byte, p int) (int, error) {
 	return end, nil
 }
 
-// unavailable stands for a value that PostgreSQL does not send with an update: it is large and
-// has not changed.
+// unavailable is the placeholder for a large unchanged value that PostgreSQL omits from updates.
 const unavailable = "__debezium_unavailable_value"
 
 var errUnavailable = errors.New("the database did not send the value, which is large and has not changed; " +
 	"set REPLICA IDENTITY FULL for the table in PostgreSQL, or leave the column out")
 
-// isUnavailable says whether the last value of a column of text is none.
+// isUnavailable reports whether the last value of a text column is the placeholder.
 func isUnavailable(c *columnar.Buffer) bool {
 	n := len(c.Off) - 1
 	return n > 0 && int(c.Off[n]-c.Off[n-1]) == len(unavailable) && bytes.HasSuffix(c.Data, []byte(unavailable))

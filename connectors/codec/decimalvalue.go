@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// units is the number in units of a decimal(scale). Digits that the type does not have
-// are an error, never rounded away. text is how the number is written.
+// units returns the number as an unscaled decimal(scale). Excess digits are an error and are never
+// rounded. text is the original notation, for messages.
 func (d decimal) units(scale uint8, text []byte) (int64, error) {
 	units, err := d.scaled(int(scale), false)
 	switch {
@@ -35,15 +35,14 @@ func appendDecimal(col *columnar.Buffer, d decimal, text []byte) error {
 	return err
 }
 
-// decimalsField is for JSON of Kafka Connect. Its decimals are text in Base64 unless it
-// is told otherwise, and such a text can have digits only, so nothing but the pipeline
-// can say which of the two it is.
+// decimalsField supports Kafka Connect's JSON, which encodes decimals in Base64 by default. Base64
+// can consist of digits only, so the encoding cannot be detected.
 var decimalsField = spec.Field{Name: "decimals", Type: spec.Enum, Values: []string{"number", "base64"}, Default: "number",
 	Doc: "how text in a column of decimals is read: as a number, or with `base64` as Debezium and Kafka Connect write decimals, " +
 		"in units of the last digit, so the type needs as many digits behind the point as the database's. Numbers without quotes are read either way"}
 
-// appendBase64Decimal appends a decimal that is its units of 10^-scale as a big-endian number
-// of two's complement, in Base64; false if the text is not Base64.
+// appendBase64Decimal appends a decimal whose unscaled value is a big-endian two's complement
+// integer in Base64. ok is false if text is not Base64.
 func appendBase64Decimal(col *columnar.Buffer, text []byte, scale uint8) (ok bool, err error) {
 	var buf [16]byte
 	if base64.StdEncoding.DecodedLen(len(text)) > len(buf) {
@@ -67,7 +66,7 @@ func appendBase64Decimal(col *columnar.Buffer, text []byte, scale uint8) (ok boo
 		}
 		value, err := n.units(col.Type.Scale, text)
 		if err != nil {
-			_, err = n.units(col.Type.Scale, columnar.AppendDecimal(nil, units, scale)) // it says the number
+			_, err = n.units(col.Type.Scale, columnar.AppendDecimal(nil, units, scale)) // show the decoded number
 			return true, err
 		}
 		col.AppendInt64(value)

@@ -2,38 +2,34 @@ package codec
 
 import "bytes"
 
-// Framer finds the rows in the text of a file. A connector that reads files gets
-// it from FramerOf; one that reads records has no use for it.
+// Framer splits the text of a file into rows. File connectors get one from FramerOf.
 //
-// Between two rows it keeps nothing but what Head found: so reading can go on at
-// the border of any row, as long as Head has seen the beginning of the file.
+// Its only state between rows is what Head found, so reading can resume at any row boundary once
+// Head has seen the start of the file.
 type Framer interface {
-	// Head reads what stands before the first row of a file, such as the line of
-	// column names, and returns how many bytes that is. ok is false if text does not
-	// hold it. whole says that the file has nothing behind text.
+	// Head reads what precedes the first row, such as a header line, and returns its length. ok is
+	// false if it needs more text. whole means that text extends to the end of the file.
 	Head(text []byte, whole bool) (n int, ok bool, err error)
 
-	// Line returns the row in a line, given with its end, behind the last row. It is one
-	// only if it decodes; if it does not, or if row is nil, Next has to find the row.
+	// Line is the fast path: it returns the candidate row in the next line, given with its terminator.
+	// If row is nil or does not decode, the caller must use Next.
 	Line(line []byte) (row []byte)
 
-	// Next finds the first row in text. n is how far text is done with; 0 asks for
-	// more text, which never happens if whole is set and there is text. A nil row
-	// with n above 0 is text between rows, such as a blank line.
+	// Next returns the first row in text and the number of bytes consumed. n is 0 if it needs more
+	// text, which never happens if whole is set and text is not empty. A nil row with n > 0 is text
+	// between rows, such as a blank line.
 	//
-	// A row of several lines that does not end within maxRow bytes, or that turns out
-	// to be none, is given as its first line alone, so that a quote or a brace too
-	// many costs its own line and not those behind it.
+	// If a multi-line row is malformed or exceeds maxRow bytes, Next returns only its first line, so
+	// that a stray quote or brace does not swallow the following rows.
 	Next(text []byte, maxRow int, whole bool) (row []byte, n int)
 
-	// Skip returns a function that passes over a row for which Next wants more than
-	// maxRow bytes. It gets the row from its beginning on, in any pieces, and returns
-	// how much of each belongs to the row and whether the row is over.
+	// Skip returns a function that discards a row longer than maxRow. The function receives the row
+	// from its start, in arbitrary chunks, and returns the bytes consumed and whether the row has
+	// ended.
 	Skip() func(text []byte) (n int, done bool)
 }
 
-// FramerOf finds rows for a decoder: as the decoder itself does if it is a Framer,
-// by Framed if it implements that, and line by line for all others.
+// FramerOf returns d if it is a Framer, an adapter if it is Framed, and otherwise a line framer.
 func FramerOf(d Decoder) Framer {
 	switch d := d.(type) {
 	case Framer:
@@ -44,7 +40,7 @@ func FramerOf(d Decoder) Framer {
 	return lineFramer{}
 }
 
-// lineFramer takes every line as a row, also an empty one.
+// lineFramer treats every line as a row, even an empty one.
 type lineFramer struct{}
 
 // Head implements Framer.
@@ -61,8 +57,8 @@ func (lineFramer) Next(text []byte, _ int, whole bool) (row []byte, n int) {
 // Skip implements Framer.
 func (lineFramer) Skip() func([]byte) (int, bool) { return skipLine }
 
-// firstLine is the first line of text without its end, and the index behind that.
-// The last line of a file needs no end.
+// firstLine returns the first line without its terminator, and the index of the next line. A file's
+// last line needs no terminator.
 func firstLine(text []byte, whole bool) (line []byte, n int) {
 	if i := bytes.IndexByte(text, '\n'); i >= 0 {
 		return trimEnd(text[:i]), i + 1
@@ -73,7 +69,7 @@ func firstLine(text []byte, whole bool) (line []byte, n int) {
 	return nil, 0
 }
 
-// skipLine is a Skip to the next line end.
+// skipLine skips past the next newline.
 func skipLine(text []byte) (n int, done bool) {
 	if i := bytes.IndexByte(text, '\n'); i >= 0 {
 		return i + 1, true
@@ -81,10 +77,10 @@ func skipLine(text []byte) (n int, done bool) {
 	return len(text), false
 }
 
-// blank says whether a line holds nothing but spaces and tabs.
+// blank reports whether a line holds nothing but spaces and tabs.
 func blank(line []byte) bool { return len(bytes.Trim(line, " \t\r")) == 0 }
 
-// framedLines finds rows by Framed, which is asked line by line.
+// framedLines adapts a Framed to Framer.
 type framedLines struct {
 	lineFramer
 	framed Framed

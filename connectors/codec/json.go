@@ -55,7 +55,7 @@ func jsonFormat(name, summary, doc string) *Format {
 	}
 }
 
-// needSchema is the Schema of formats that have columns of their own.
+// needSchema returns the Format.Schema function of a format that requires a declared schema.
 func needSchema(format string) func(*columnar.Schema, spec.Config) (*columnar.Schema, error) {
 	return func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {
 		if declared == nil || len(declared.Columns) == 0 {

@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// JSON objects leave out fields that have no value, so a column without one is null and
-// no fault. A name in another spelling, or rows wrapped in an object of their own, look the
-// same. What follows tells them apart by the keys that the rows do have.
+// An absent JSON field is null, not an error. But a misspelt name or an extra wrapping object looks
+// the same, so this file detects those mistakes from the keys that the rows do have.
 
 // Warning implements Warner.
 func (d *jsonDecoder) Warning() string {
@@ -25,8 +24,8 @@ func (d *jsonDecoder) Warning() string {
 	return d.mismatch
 }
 
-// findMismatch says which column no row so far has, if the rows seem to have it under
-// another name, or if they have none at all.
+// findMismatch returns a warning if a column that no row has seems to exist under another name, or
+// if the rows have none of the columns.
 func (d *jsonDecoder) findMismatch() string {
 	none := len(d.fields) > 1
 	for i := range d.fields {
@@ -50,7 +49,7 @@ func (d *jsonDecoder) noColumn() string {
 	return fmt.Sprintf("an object has none of the columns, but %s; if the rows are within one of these, take them out first, such as jq -c '.NAME[]' does", clipped(strings.Join(d.objects[0].unknown(), ", "), 200))
 }
 
-// hint says where a column that the rows lack probably is, "" if nothing is like it.
+// hint suggests where a missing column might be, or returns "".
 func (d *jsonDecoder) hint(f *jsonField) string {
 	if f.object > 0 && slices.Contains(d.objects[0].unknown(), f.name) {
 		return fmt.Sprintf("is it %s, with a dot in its name? Then declare it as %q, outside of %s", f.name, f.name, d.objects[f.object].name)
@@ -69,7 +68,7 @@ func (d *jsonDecoder) hint(f *jsonField) string {
 	return ""
 }
 
-// unknown is the keys so far that the schema does not have.
+// unknown returns the keys seen so far that are not in the schema.
 func (o *jsonObject) unknown() []string {
 	var keys []string
 	for _, key := range o.order {
@@ -80,7 +79,7 @@ func (o *jsonObject) unknown() []string {
 	return keys
 }
 
-// missing is the error of a row without a field that cannot be null.
+// missing returns the error for a row that lacks a non-nullable field.
 func (d *jsonDecoder) missing(f *jsonField) error {
 	if hint := d.hint(f); hint != "" {
 		return fmt.Errorf("field %s is missing; %s", f.name, hint)

@@ -10,18 +10,14 @@ import (
 
 // jsonDecoder reads objects into columns.
 //
-// The simple way is a tree or a map per row, at 0.4 to 3 microseconds for 200
-// bytes. Two things are cheaper. Values go from the text straight into columns,
-// and fields that nobody reads are skipped. And since the rows of a topic are
-// nearly always written by the same program, all that stands between the values
-// (braces, keys, colons, commas) is remembered from the last row and compared as
-// a whole; where it differs, the row is read the general way, and its layout is
-// the new one.
+// Building a tree or map per row costs 0.4 to 3 microseconds for 200 bytes. This decoder instead
+// parses values straight into columns and skips unwanted fields. A topic's rows usually come from
+// one program, so it also remembers the previous row's layout (the text between the values) and
+// matches it in bulk. On a mismatch, the slow path parses the row and learns its layout.
 //
-//  1. Both ways read a value by the same function, so they agree on every row.
-//  2. A row that the quick way cannot finish is read again the general way, which
-//     alone makes errors.
-//  3. A field counts where it stands first; a layout has it there only.
+//  1. Both paths share the function that reads a value, so they agree on every row.
+//  2. If the fast path fails, the slow path rereads the row. Only the slow path reports errors.
+//  3. The first occurrence of a duplicate field wins, and the layout skips the others.
 type jsonDecoder struct {
 	columns
 	fields  []jsonField
@@ -36,7 +32,7 @@ type jsonDecoder struct {
 	base64Decimals bool // see decimalsField
 	connect        bool // values are as Debezium writes them; see debeziumvalue.go
 
-	compared int    // how many keys astray is about
+	compared int    // the number of known keys when mismatch was computed
 	mismatch string // a warning about a column that no row has
 }
 
@@ -49,8 +45,8 @@ type jsonField struct {
 	col    *columnar.Buffer
 	unit   plausibleRange // of a timestamp
 	elems  *jsonDecoder   // of a list; nil before the first one
-	wire   *wireDecimal   // of a decimal whose feed says how it is written
-	extra  bool           // not of the user's schema, so nobody misses it
+	wire   *wireDecimal   // a decimal's encoding, if the feed's schema gives it
+	extra  bool           // internal field; never reported as missing
 }
 
 // jsonObject is an object whose members are columns.
@@ -59,19 +55,19 @@ type jsonObject struct {
 	key    string         // within its parent
 	parent int            // the object that it is in
 	byName map[string]int // by key: a field, ^i for object i, or skipped
-	order  []orderedKey   // the keys of the rows so far, as they first came
+	order  []orderedKey   // keys in order of first appearance
 	turn   int            // which of them is expected next
 	seen   uint64         // the row in which it was last seen
 }
 
-// skipped is the field of a key that is not wanted, or not any more. Below it are objects.
+// skipped is the field index of an unwanted or duplicate key. Lower values denote objects.
 const skipped = -1
 
 func newJSONDecoder(schema *columnar.Schema, want []string, times timeReader) *jsonDecoder {
 	return (&jsonDecoder{times: times}).over(*newColumns(schema, want))
 }
 
-// over is a new decoder into these columns that reads values as d does.
+// over returns a new decoder with d's options that appends to c.
 func (d *jsonDecoder) over(c columns) *jsonDecoder {
 	d = &jsonDecoder{columns: c, times: d.times, base64Decimals: d.base64Decimals, connect: d.connect}
 	d.addObject("", 0, c.schema.Entries())
@@ -103,7 +99,7 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 	}
 }
 
-// wants says whether a part of the row has a wanted column.
+// wants reports whether a part of the row has a wanted column.
 func (d *jsonDecoder) wants(e columnar.Entry) bool {
 	return e.Column >= 0 && d.cols[e.Column] != nil || slices.ContainsFunc(e.Entries, d.wants)
 }
@@ -128,7 +124,7 @@ func (d *jsonDecoder) Decode(value []byte) error {
 	return nil
 }
 
-// walk reads an object of any layout, and learns it.
+// walk is the slow path: it reads an object of any layout and learns that layout.
 func (d *jsonDecoder) walk(v []byte) error {
 	p := skipSpace(v, 0)
 	if p == len(v) {
@@ -196,8 +192,8 @@ func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from i
 	return p + 1, between, nil
 }
 
-// member reads the value of a key that is an object with columns. A null is one without
-// members; to the layout it is text between values, since the next row may have some.
+// member reads a nested object that has columns. A null counts as an empty object. The layout
+// treats it as literal text, so a later row with members does not match.
 func (d *jsonDecoder) member(object int, v []byte, p, between int) (next, from int, err error) {
 	if v[p] == '{' {
 		return d.object(object, v, p, between)
@@ -248,9 +244,8 @@ func (d *jsonDecoder) key(o *jsonObject, v []byte, p int) (field, next int, err 
 	return field, skipSpace(v, p+1), nil
 }
 
-// lookUp finds the field of a key. Keys come in the same order in most rows, with
-// one left out now and then, so the next few of the order are tried before the
-// map.
+// lookUp returns a key's field. Most rows have their keys in the same order with few omissions, so
+// it tries the next few expected keys before the map.
 func (o *jsonObject) lookUp(name []byte) int {
 	for i := o.turn; i < min(o.turn+3, len(o.order)); i++ {
 		if o.order[i].name == string(name) {
@@ -269,7 +264,7 @@ func (o *jsonObject) lookUp(name []byte) int {
 	return field
 }
 
-// maxOrder bounds the order of keys that is remembered.
+// maxOrder limits how many keys jsonObject.order remembers.
 const maxOrder = 64
 
 // orderedKey is a key of the rows and its field, skipped if it is not wanted.
@@ -294,7 +289,7 @@ func (d *jsonDecoder) absent() error {
 	return nil
 }
 
-// fieldError names the field of an error.
+// fieldError adds the field's name to err.
 func (d *jsonDecoder) fieldError(field, p int, err error) error {
 	if field == skipped {
 		return at(p, err)
@@ -309,10 +304,10 @@ func (d *jsonDecoder) fieldError(field, p int, err error) error {
 	return fmt.Errorf("field %s: %w", f.name, err)
 }
 
-// at says where in the value something is wrong.
+// at adds a byte offset to err.
 func at(p int, err error) error { return fmt.Errorf("byte %d: %w", p, err) }
 
-// quoted is the beginning of some bytes for a message.
+// quoted quotes the start of b for a message.
 func quoted(b []byte) string {
 	const most = 30
 	if len(b) > most {

@@ -15,11 +15,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// jsonEncoder writes objects. What stands between the values is made once.
+// jsonEncoder writes objects. The text between the values is precomputed.
 type jsonEncoder struct {
 	cols  []jsonColumn
 	tail  []byte
-	plain bool // elements of a list that are no objects
+	plain bool // encodes scalar list elements
 }
 
 type jsonColumn struct {
@@ -72,17 +72,15 @@ func (e *jsonEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, 
 // Header implements Encoder.
 func (*jsonEncoder) Header() []byte { return nil }
 
-// AppendJSON appends one value as JSON. It is for single values; whoever writes
-// many rows makes an Encoder.
+// AppendJSON appends one value as JSON. To write many rows, use an Encoder.
 func AppendJSON(dst []byte, t columnar.Type, col arrow.Array, row int) ([]byte, error) {
 	w := newValueWriter(t)
 	w.bind(col)
 	return w.json(dst, row)
 }
 
-// valueWriter writes the values of one column as text. It holds the array of the
-// batch that is being written as slices: an array never changes, so the same
-// array need not be taken apart again.
+// valueWriter writes one column's values as text. Arrays are immutable, so it caches the slices of
+// the current one.
 type valueWriter struct {
 	typ  columnar.Type
 	time timeWriter
@@ -128,7 +126,7 @@ func (w *valueWriter) bind(col arrow.Array) {
 	}
 }
 
-// bytesOf is the buffer that offsets of a text column point into.
+// bytesOf returns the buffer that offsets of a text column point into.
 func bytesOf(d arrow.ArrayData) []byte {
 	if b := d.Buffers()[2]; b != nil {
 		return b.Bytes()
@@ -179,13 +177,12 @@ func appendRaw(dst, raw []byte) []byte {
 	}
 	var line bytes.Buffer
 	if stdjson.Compact(&line, raw) != nil {
-		return appendString(dst, raw) // not from a decoder: made by an operator, and not JSON
+		return appendString(dst, raw) // an operator produced invalid JSON
 	}
 	return append(dst, line.Bytes()...)
 }
 
-// appendString appends s in quotes. Only what must be is escaped, and bytes that
-// are not UTF-8 become U+FFFD.
+// appendString appends s as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD.
 func appendString(dst, s []byte) []byte {
 	dst = append(dst, '"')
 	for {
@@ -198,8 +195,7 @@ func appendString(dst, s []byte) []byte {
 	}
 }
 
-// plainPrefix is how many bytes of s need no escape; bytes above 127 count as
-// special.
+// plainPrefix returns the number of leading ASCII bytes that need no escape.
 func plainPrefix(s []byte) int {
 	p := 0
 	for ; p+8 <= len(s); p += 8 {

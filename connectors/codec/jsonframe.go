@@ -4,14 +4,13 @@ import (
 	"bytes"
 )
 
-// A file of JSON holds one object per line, or objects over several lines, one
-// after the other or as the elements of an array. All of these are rows: what
-// separates objects (spaces, commas, the array's brackets) says nothing more.
+// A JSON file holds single-line or multi-line objects, concatenated or in arrays. Each object is a
+// row, and the whitespace, commas and array brackets between them are ignored.
 
 // Head implements Framer.
 func (d *jsonDecoder) Head([]byte, bool) (n int, ok bool, err error) { return 0, true, nil }
 
-// Line implements Framer. A line that ends otherwise than an object is not worth decoding.
+// Line implements Framer. It rejects lines that do not end in a closing brace.
 func (d *jsonDecoder) Line(line []byte) (row []byte) {
 	if line = trimEnd(line); len(line) == 0 || line[len(line)-1] != '}' {
 		return nil
@@ -45,7 +44,7 @@ func (d *jsonDecoder) Next(text []byte, _ int, whole bool) (row []byte, n int) {
 		case behind == len(text) || text[behind] == '{':
 			return text[:end], behind
 		}
-		found = rowBroken // text behind the object: its line is no row
+		found = rowBroken // trailing text invalidates the line
 	}
 	if found == rowOpen && !whole {
 		return nil, 0
@@ -53,11 +52,10 @@ func (d *jsonDecoder) Next(text []byte, _ int, whole bool) (row []byte, n int) {
 	return firstLine(text, whole)
 }
 
-// endsInBracket says that text is an array's beginning; what the array holds is still to come.
+// endsInBracket reports whether text is just an opening bracket and whitespace.
 func endsInBracket(text []byte) bool { return text[0] == '[' && skipSpace(text, 1) == len(text) }
 
-// skipBetween skips what can stand between two objects from p on. An array of other
-// things than objects is no such thing: its bracket stays.
+// skipBetween skips the separators between objects. It stops at an array of non-objects.
 func skipBetween(text []byte, p int) int {
 	for ; p < len(text); p++ {
 		switch c := text[p]; {
@@ -75,18 +73,17 @@ func skipBetween(text []byte, p int) int {
 
 func isBetween(c byte) bool {
 	switch c {
-	case ' ', '\t', '\r', '\n', ',', ']', 0x1e: // the last one begins the texts of RFC 7464
+	case ' ', '\t', '\r', '\n', ',', ']', 0x1e: // 0x1e is the record separator of RFC 7464
 		return true
 	}
 	return false
 }
 
-// objectEnd finds the end of the object that begins text. A line end within a string,
-// or an object where none can stand, tells that a line was cut off and the next one
-// is another row.
+// objectEnd finds the end of the first object in text. A newline in a string, or an object where
+// none is allowed, means that the line was truncated and the next one starts a new row.
 func objectEnd(text []byte) (end int, found rowFound) {
 	var objects [maxDepth / 64]uint64 // a bit per level: an object, not an array
-	depth, last := 0, byte(0)         // last is the last byte that was no space
+	depth, last := 0, byte(0)         // last is the last non-space byte
 	for p := 0; p < len(text); p++ {
 		c := text[p]
 		switch c {
@@ -125,13 +122,12 @@ func objectEnd(text []byte) (end int, found rowFound) {
 	return 0, rowOpen
 }
 
-// Skip implements Framer. It ends where objectEnd would, but needs no text that it
-// has seen.
+// Skip implements Framer. It is a streaming version of objectEnd.
 func (d *jsonDecoder) Skip() func([]byte) (int, bool) {
 	s := jsonSkip{}
 	return func(text []byte) (n int, done bool) {
 		if s.depth == 0 && len(text) > 0 && text[0] != '{' {
-			return skipLine(text) // no object: it ends with its line
+			return skipLine(text) // not an object: skip the line
 		}
 		for n < len(text) && !done {
 			if s.newLine && text[n] == '{' && s.last != ':' && s.last != '[' && s.last != ',' {
@@ -144,15 +140,15 @@ func (d *jsonDecoder) Skip() func([]byte) (int, bool) {
 	}
 }
 
-// jsonSkip is where a Skip is in an object.
+// jsonSkip is the state of a Skip.
 type jsonSkip struct {
 	inString, escaped bool
-	newLine           bool // only spaces came since a line end
+	newLine           bool // only spaces since the last newline
 	depth             int
-	last              byte // the last one that was no space
+	last              byte // the last non-space byte
 }
 
-// step takes one byte and says whether the value ends with it.
+// step consumes one byte and reports whether it ends the value.
 func (s *jsonSkip) step(c byte) (done bool) {
 	switch {
 	case s.escaped:

@@ -7,20 +7,20 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The bounds of a layout. A row beyond them is read the general way each time.
+// Limits of a layout. Larger rows always take the slow path.
 const (
 	maxLayoutFields = 1024
 	maxLayoutBytes  = 32 << 10
 )
 
-// Where rows keep changing their layout, learning each is wasted: after
-// maxMisses in a row only every retryEvery-th row is learned.
+// Learning is wasted if the layout keeps changing. After maxMisses consecutive misses, only one row
+// in retryEvery is learned.
 const (
 	maxMisses  = 8
 	retryEvery = 16
 )
 
-// layout is what stood between the values of the last row.
+// layout is the text between the values of the previous row.
 //
 //	{"ad":  "a"  ,"price":  15  , "at":  1700000000000  }
 //	^text   ^value          ^      ^text                ^tail
@@ -31,8 +31,8 @@ type layout struct {
 	known   bool
 
 	text   []byte // the bytes of all parts and the tail
-	over   bool   // not to be learned: beyond the bounds, or in vain
-	misses int    // rows in a row that did not have the layout of the one before
+	over   bool   // do not learn this row: too large, or too many misses
+	misses int    // consecutive rows that did not match the layout
 }
 
 type layoutPart struct {
@@ -42,8 +42,8 @@ type layoutPart struct {
 	op    layoutOp
 }
 
-// layoutOp is what the value of a part was in the last row. The quick ways of
-// reading it hold for what is usual; everything else goes through value.
+// layoutOp selects a specialized parser, based on the previous row's value. Anything it cannot
+// handle falls back to jsonDecoder.value.
 type layoutOp uint8
 
 const (
@@ -86,7 +86,7 @@ func newMatcher(text []byte) matcher {
 	return m
 }
 
-// at says whether the text stands at p.
+// at reports whether the text occurs at p.
 func (m *matcher) at(v []byte, p int) bool {
 	if p+m.need > len(v) {
 		return bytes.HasPrefix(v[p:], m.text)
@@ -113,7 +113,7 @@ func (l *layout) add(between []byte, field int, op layoutOp) {
 	l.parts = append(l.parts, layoutPart{end: len(l.text), field: field, op: op})
 }
 
-// finish cuts the text into its parts, now that it does not move any more.
+// finish builds the matchers, now that l.text is no longer reallocated.
 func (l *layout) finish(tail []byte) {
 	if l.over || len(l.text)+len(tail) > maxLayoutBytes {
 		return
@@ -129,7 +129,7 @@ func (l *layout) finish(tail []byte) {
 	l.known = true
 }
 
-// opOf is the quick way for a value that begins with c.
+// opOf returns the layoutOp for a value that starts with c.
 func (d *jsonDecoder) opOf(field int, c byte) layoutOp {
 	if field == skipped {
 		switch {
@@ -153,8 +153,8 @@ func (d *jsonDecoder) opOf(field int, c byte) layoutOp {
 	return opValue
 }
 
-// fastPath reads the row at p by the layout of the one before and returns the index after it;
-// -1 if it cannot, and then the columns hold a part of the row.
+// fastPath reads the row at p using the previous row's layout and returns the index after it. On
+// failure it returns -1 and leaves a partial row in the columns.
 func (d *jsonDecoder) fastPath(v []byte, p int) int {
 	for i := range d.layout.parts {
 		part := &d.layout.parts[i]
@@ -229,12 +229,10 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 	return p + len(d.layout.tail)
 }
 
-// shortDigits reads a number of 1 to 18 digits and nothing else, as nearly all
-// are; end is 0 for any other. What follows must be the layout's, which is
-// neither a digit nor a fraction.
+// shortDigits reads an unsigned integer of 1 to 18 digits; otherwise end is 0. The caller matches
+// what follows against the layout, which rules out a fraction.
 //
-// How many digits a number has is what a branch predictor cannot know, so up to
-// eight of them are found, aligned and added up without a branch.
+// The digit count is unpredictable, so up to eight digits are converted without branching.
 func shortDigits(v []byte, p int) (n int64, end int) {
 	if p+8 > len(v) || v[p] == '0' {
 		return fewDigits(v, p, 0, p)
@@ -258,9 +256,8 @@ func shortDigits(v []byte, p int) (n int64, end int) {
 	return n*tens[count] + eightDigits(x<<(64-8*count)), p + 8 + count
 }
 
-// shortDecimal reads a number in units of its last digit if it is written with as many
-// digits behind the point as the column has; end is 0 for any other. As with shortDigits,
-// the layout says what follows.
+// shortDecimal reads an unscaled decimal with exactly scale fraction digits; otherwise end is 0. As
+// with shortDigits, the layout checks what follows.
 func shortDecimal(v []byte, p, scale int) (units int64, end int) {
 	units, end = shortDigits(v, p)
 	if scale == 0 {
@@ -281,8 +278,7 @@ func shortDecimal(v []byte, p, scale int) (units int64, end int) {
 
 var tens = [8]int64{1, 10, 100, 1000, 10_000, 100_000, 1_000_000, 10_000_000}
 
-// fewDigits is shortDigits byte by byte, for a number that began at start and
-// whose digits before p make n.
+// fewDigits continues shortDigits byte by byte. n is the value of v[start:p].
 func fewDigits(v []byte, p int, n int64, start int) (int64, int) {
 	for p < len(v) && v[p]-'0' <= 9 {
 		n = n*10 + int64(v[p]-'0') // may wrap; then there are too many digits
@@ -294,7 +290,7 @@ func fewDigits(v []byte, p int, n int64, start int) (int64, int) {
 	return n, p
 }
 
-// skipDigits is the index after digits, p if there are none.
+// skipDigits returns the index after digits, p if there are none.
 func skipDigits(v []byte, p int) int {
 	for p+8 <= len(v) {
 		count := leadingDigits(word(v, p) ^ ones*'0')
@@ -309,14 +305,13 @@ func skipDigits(v []byte, p int) int {
 	return p
 }
 
-// leadingDigits is how many of eight bytes, from the lowest on, are digits; of
-// each byte '0' has been taken away with an exclusive or. What is above 9 gets its
-// top bit by adding 0x76; a carry runs upwards, where it does not matter.
+// leadingDigits counts the digits in x from the lowest byte up; each byte was XORed with '0'.
+// Adding 0x76 sets the top bit of bytes above 9, and carries only affect later bytes.
 func leadingDigits(x uint64) int {
 	return bits.TrailingZeros64((x+ones*0x76|x)&tops) / 8
 }
 
-// eightDigits adds neighbours up: digits to pairs, pairs to fours, fours to eight.
+// eightDigits converts eight digits to a number by combining them into pairs, then fours.
 func eightDigits(x uint64) int64 {
 	x = x*10 + x>>8
 	const low = 0x000000ff000000ff

@@ -8,8 +8,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The elements of lists are rows of their own: a decoder like that of the rows reads them,
-// with a layout of theirs, into the columns of the list's buffer.
+// List elements are decoded as rows, by a nested decoder with its own layout.
 
 // list reads an array into a column of lists.
 func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (int, error) {
@@ -56,7 +55,7 @@ func (d *jsonDecoder) array(v []byte, p int) (int, error) {
 	}
 }
 
-// element reads one element. A null where objects are is one without members.
+// element reads one element. In a list of objects, null counts as an empty object.
 func (d *jsonDecoder) element(v []byte, p int) (int, error) {
 	if d.schema.Plain() {
 		return d.value(0, v, p)

@@ -108,7 +108,7 @@ func (f *jsonField) appendFloat(n decimal, text []byte) error {
 	return err
 }
 
-// literal is the index after a literal at p, 0 if it is not there.
+// literal returns the index after a literal at p, 0 if it is not there.
 func literal(v []byte, p int, text string) int {
 	if len(v)-p >= len(text) && string(v[p:p+len(text)]) == text {
 		return p + len(text)
@@ -116,7 +116,7 @@ func literal(v []byte, p int, text string) int {
 	return 0
 }
 
-// null reads a null, or says what stands there instead of the type.
+// null reads a null, or reports a type mismatch.
 func (d *jsonDecoder) null(f *jsonField, v []byte, p int) (int, error) {
 	end := literal(v, p, "null")
 	switch {
@@ -139,7 +139,7 @@ func article(k columnar.Kind) string {
 	return "a " + k.String()
 }
 
-// escaped reads a string that the quick scan could not.
+// escaped reads a string that plainString rejected.
 func (d *jsonDecoder) escaped(f *jsonField, v []byte, p int) (int, error) {
 	var err error
 	if d.scratch, p, err = unescape(d.scratch[:0], v, p); err != nil {
@@ -149,7 +149,7 @@ func (d *jsonDecoder) escaped(f *jsonField, v []byte, p int) (int, error) {
 	return p, nil
 }
 
-// valueAt is the text of the value at p alone, for a message.
+// valueAt returns the text of the value at p alone, for a message.
 func valueAt(v []byte, p int) []byte {
 	if end, err := skipValue(v, p); err == nil {
 		return v[p:end]
@@ -157,8 +157,7 @@ func valueAt(v []byte, p int) []byte {
 	return v[p:]
 }
 
-// text reads a time, or a number or truth value that stands in quotes, as many
-// programs write them. An empty text is null.
+// text reads a time, or a quoted number or boolean. An empty string is null.
 func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 	text, end, err := d.unquoted(f, v, p)
 	switch {
@@ -209,8 +208,8 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 	return d.null(f, v, p)
 }
 
-// unquoted is the text of the string at p, or of the number if that is to be read as
-// a time or stands for a truth value; nil for any other value. It is lent until the next call.
+// unquoted returns the text of the string at p, or of a number that represents a time or boolean,
+// and nil for other values. The text is valid until the next call.
 func (d *jsonDecoder) unquoted(f *jsonField, v []byte, p int) (text []byte, end int, err error) {
 	if v[p] != '"' {
 		if _, end = scanDecimal(v, p); end == 0 || f.typ.Kind != columnar.Timestamp && (f.typ.Kind != columnar.Bool || !d.connect) {
@@ -234,7 +233,7 @@ func (d *jsonDecoder) base64(f *jsonField, v []byte, p int) (int, error) {
 		return end, err
 	}
 	d.scratch = text
-	// The decoded bytes are never longer: they overwrite what is read already.
+	// Decode in place: the output is never longer than the input.
 	n, err := base64.StdEncoding.Decode(text, text)
 	if err != nil {
 		return p, errBase64

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// lineColumn is the column that lines have unless the pipeline names it.
+// lineColumn is the default column name.
 const lineColumn = "line"
 
 func init() {

@@ -19,12 +19,12 @@ type decimal struct {
 	mantissa uint64
 	exp      int
 	negative bool
-	long     bool // more than 19 digits: mantissa is not all of them
+	long     bool // more than 19 digits: mantissa is truncated
 	plain    bool // digits only, no fraction and no exponent
 }
 
-// scanDecimal reads a number by JSON's grammar from v[p:] and returns the index
-// after it; 0 if there is none. What follows is not looked at.
+// scanDecimal reads a JSON number at p. end is the index after it, or 0 if there is none. The text
+// after the number is not checked.
 func scanDecimal(v []byte, p int) (d decimal, end int) {
 	if p < len(v) && v[p] == '-' {
 		d.negative = true
@@ -94,8 +94,7 @@ func (d decimal) rest(v []byte, start, p int) (decimal, int) {
 	return d, p
 }
 
-// scaled is the number x 10^shift as an int64, with what is below one cut towards
-// minus infinity if floor, refused otherwise.
+// scaled returns the number x 10^shift. A fraction is rounded down if floor is set, else an error.
 func (d decimal) scaled(shift int, floor bool) (int64, error) {
 	m, exp := d.mantissa, d.exp+shift
 	if d.long {
@@ -136,7 +135,7 @@ func (d decimal) scaled(shift int, floor bool) (int64, error) {
 // powers are the powers of ten that a float64 holds exactly.
 var powers = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22}
 
-// float is the number as a float64, correctly rounded. text is how it is written.
+// float returns the correctly rounded float64. text is the original notation.
 func (d decimal) float(text []byte) (float64, error) {
 	if d.mantissa <= 1<<53 && !d.long && d.exp >= -22 && d.exp <= 22 {
 		f := float64(d.mantissa)
@@ -157,10 +156,10 @@ func (d decimal) float(text []byte) (float64, error) {
 	return f, nil
 }
 
-// alias is the bytes as a string, for a call that does not keep it.
+// alias returns b as a string without copying. The string must not be retained.
 func alias(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// errNaN is the row error of a float that a text format has no number for.
+// errNaN is the row error for floats that text formats cannot represent.
 var errNaN = errors.New("NaN and infinities have no notation in this format")
 
 // appendFloat appends the shortest text that reads back as f, in JSON's notation.

@@ -9,9 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// Eight bytes are looked at as one word: a byte's top bit says that the byte is
-// what is looked for. Only the lowest hit is exact (borrows run upwards), and only
-// that one is used.
+// The scanners test eight bytes at once (SWAR), and a match sets the byte's top bit. Borrows
+// propagate upwards, so only the lowest match is exact, and only that one is used.
 const (
 	ones  = 0x0101010101010101
 	tops  = 0x8080808080808080
@@ -32,9 +31,8 @@ var (
 	errEnd      = errors.New("the document ends too early")
 )
 
-// plainString finds the end of a string whose first byte is at p. ok is false if
-// it has escapes or control characters or is not closed or not UTF-8: then the
-// slow way says which.
+// plainString finds the end of the string whose contents start at p. ok is false if it has escapes,
+// control characters or invalid UTF-8, or is unterminated; unescape handles those.
 func plainString(v []byte, p int) (end int, ok bool) {
 	start, high := p, uint64(0)
 	for ; p+8 <= len(v); p += 8 {
@@ -60,9 +58,8 @@ func plainString(v []byte, p int) (end int, ok bool) {
 	return p, false
 }
 
-// skipString is the index after the string whose first byte is at p; 0 if it is
-// not closed. Its contents are not checked. Only quotes are looked for: one ends
-// the string unless the backslashes in front of it are of an odd number.
+// skipString returns the index after the string whose contents start at p, or 0 if it is
+// unterminated. It only looks for an unescaped quote and does not validate the contents.
 func skipString(v []byte, p int) int {
 	for start := p; ; p++ {
 		if p = nextQuote(v, p); p == len(v) {
@@ -74,8 +71,8 @@ func skipString(v []byte, p int) int {
 	}
 }
 
-// nextQuote is the index of the first quote from p on, len(v) if there is none.
-// Most strings are short; a long one is worth a call.
+// nextQuote returns the index of the first quote at or after p, or len(v). It scans short strings
+// inline and calls IndexByte for long ones.
 func nextQuote(v []byte, p int) int {
 	for short := min(p+32, len(v)-8); p <= short; p += 8 {
 		if hit := zeroes(word(v, p) ^ quote); hit != 0 {
@@ -88,8 +85,7 @@ func nextQuote(v []byte, p int) int {
 	return len(v)
 }
 
-// escaped says whether an odd number of backslashes stands before p, from start
-// on.
+// escaped reports whether v[start:p] ends in an odd number of backslashes.
 func escaped(v []byte, start, p int) bool {
 	n := 0
 	for p-1-n >= start && v[p-1-n] == '\\' {
@@ -194,11 +190,10 @@ func skipSpace(v []byte, p int) int {
 	return p
 }
 
-// maxDepth is how deep a value that is skipped may be nested.
+// maxDepth limits the nesting of skipped values.
 const maxDepth = 1024
 
-// skipValue is the index after the value at p. Strings are closed and brackets
-// match; what stands between is not checked.
+// skipValue returns the index after the value at p. It only checks that quotes and brackets match.
 func skipValue(v []byte, p int) (int, error) {
 	if p >= len(v) {
 		return p, errEnd

@@ -15,10 +15,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// textValues reads the values of columns from text, in the ways in which programs,
-// databases and people write them. What can mean two things is refused.
+// textValues parses column values from text in common notations. It rejects ambiguous values.
 type textValues struct {
-	decimal byte     // the decimal sign, '.' or ','; 0 if nobody said: '.', and commas only group where that is certain
+	decimal byte     // '.' or ','; 0 means '.', with commas as grouping only where unambiguous
 	nulls   []string // texts that mean null in every column
 	times   timeReader
 	scratch []byte
@@ -27,11 +26,11 @@ type textValues struct {
 	lists map[*columnar.Buffer]*jsonField
 }
 
-// missing are the texts that mean null in columns of numbers, times and truth
-// values, in any case. In a column of text they could be meant as they are.
+// missing lists the case-insensitive spellings of null in numeric, time and boolean columns. In
+// text columns they could be real values.
 var missing = []string{"null", "na", "n/a", "#n/a", "<na>", "nan", "nat", "none", `\n`}
 
-// append appends a value. In quotes an empty text is no null for a column of text.
+// append appends a value. In a text column, a quoted empty string is not null.
 func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) error {
 	if len(text) > 0 && r.nulls == nil && r.fastPath(col, text) {
 		return nil
@@ -58,8 +57,7 @@ func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) er
 	}
 }
 
-// fastPath appends what values nearly always are, as the general way would; it returns
-// false for all others.
+// fastPath appends a value in its most common notation, or returns false.
 func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 	switch col.Type.Kind {
 	case columnar.Int64:
@@ -82,7 +80,7 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 			return true
 		}
 	case columnar.Decimal:
-		// Numbers with more digits behind the point may mean thousands by it.
+		// With more fraction digits than the scale, the point could be a thousands separator.
 		if d, end := scanDecimal(text, 0); end == len(text) && (d.plain || r.decimal != ',') && -d.exp <= int(col.Type.Scale) {
 			return appendDecimal(col, d, text) == nil
 		}
@@ -109,7 +107,7 @@ func appendNull(col *columnar.Buffer, text []byte) error {
 	return nil
 }
 
-// bytes appends a value whose spaces count.
+// bytes appends a value without trimming spaces.
 func (r *textValues) bytes(col *columnar.Buffer, text []byte) (err error) {
 	switch col.Type.Kind {
 	case columnar.String:
@@ -135,7 +133,7 @@ func (r *textValues) bytes(col *columnar.Buffer, text []byte) (err error) {
 	return nil
 }
 
-// scalar appends a number, a time or a truth value.
+// scalar appends a number, time or boolean.
 func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 	switch col.Type.Kind {
 	case columnar.Int64:
@@ -186,14 +184,13 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 	return nil
 }
 
-// likeThousands says whether a whole number such as 12.000 has three decimals, so that it
-// is likely meant as twelve thousand.
+// likeThousands reports whether text has three decimals, like 12.000, and so could mean thousands.
 func likeThousands(text []byte) bool {
 	point := bytes.IndexByte(text, '.')
 	return point >= 0 && point == len(text)-4 && text[point+1]-'0' <= 9 && text[point+3]-'0' <= 9
 }
 
-// parseBool reads a truth value as databases and spreadsheets write it.
+// parseBool reads a boolean as databases and spreadsheets write it.
 func parseBool(text []byte) (value, ok bool) {
 	if len(text) > len("false") {
 		return false, false
@@ -206,7 +203,7 @@ func parseBool(text []byte) (value, ok bool) {
 	return false, false
 }
 
-// trimSpaces takes spaces off both ends, also those that do not break a line.
+// trimSpaces trims whitespace, including non-breaking spaces.
 func trimSpaces(text []byte) []byte {
 	if len(text) == 0 || text[0] > ' ' && text[0] < utf8.RuneSelf && text[len(text)-1] > ' ' && text[len(text)-1] < utf8.RuneSelf {
 		return text
@@ -220,9 +217,9 @@ var (
 	errUnit               = errors.New(`not a number alone; declare the column as string and cut the rest off, such as float(replace(price, "$", ""))`)
 )
 
-// number reads a number by JSON's grammar, or with what people add to it: a plus
-// sign, leading zeros, no digit on one side of the point, groups of three digits.
-// digits is the number in JSON's grammar; it is lent until the next call.
+// number reads a JSON number, also allowing a plus sign, leading zeros, a leading or trailing
+// point, and thousands separators. digits is the number in JSON notation, valid until the next
+// call.
 func (r *textValues) number(text []byte) (d decimal, digits []byte, err error) {
 	d, end := scanDecimal(text, 0)
 	if end == len(text) && (d.plain || r.decimal != ',') {
@@ -235,8 +232,7 @@ func (r *textValues) number(text []byte) (d decimal, digits []byte, err error) {
 	return d, r.scratch, nil
 }
 
-// plainNumber appends a number in JSON's grammar. sign stands before its decimals;
-// it is 0 if nobody said which one does.
+// plainNumber appends text in JSON notation. sign is the decimal separator, or 0 if unset.
 func plainNumber(dst, text []byte, sign byte) ([]byte, error) {
 	number, negative := cutSign(text)
 	if negative {
@@ -268,14 +264,13 @@ func plainNumber(dst, text []byte, sign byte) ([]byte, error) {
 		dst = append(append(dst, '.'), decimals...)
 	}
 	dst = append(dst, number[exponent:]...)
-	if _, end := scanDecimal(dst, 0); end != len(dst) { // for its decimals or its exponent
+	if _, end := scanDecimal(dst, 0); end != len(dst) { // bad fraction or exponent
 		return dst, notNumber(number, sign)
 	}
 	return dst, nil
 }
 
-// cutSign takes the sign off a number: a plus or minus in front, or what stands for a
-// minus in accounts: a minus behind the number, or brackets around it.
+// cutSign removes a leading sign, or an accounting-style trailing minus or parentheses.
 func cutSign(text []byte) (number []byte, negative bool) {
 	last := len(text) - 1
 	switch {
@@ -293,7 +288,7 @@ func cutSign(text []byte) (number []byte, negative bool) {
 	return text, false
 }
 
-// notNumber tells a number with a decimal comma, or with its unit, from other text.
+// notNumber picks the most helpful error: decimal comma, attached unit, or not a number at all.
 func notNumber(text []byte, sign byte) error {
 	switch {
 	case !bytes.ContainsAny(text, "0123456789") || text[0] == '#': // such as #DIV/0!
@@ -306,11 +301,11 @@ func notNumber(text []byte, sign byte) error {
 	return errNotNumber
 }
 
-// separators are what can stand between groups of three digits.
+// separators lists the accepted thousands separators.
 var separators = []string{",", ".", "'", "’", " ", "\u00a0", "\u202f"}
 
-// appendGroups appends the digits of a whole number without the separators of its
-// groups, and returns how many groups there are; 0 if it is no such number.
+// appendGroups appends an integer's digits without thousands separators. groups is 0 if the integer
+// is malformed.
 func appendGroups(dst, whole []byte, point byte) (digits []byte, groups int) {
 	separator, size := "", 0 // size is the current group's
 	groups = 1

@@ -16,22 +16,21 @@ var timeFormatField = spec.Field{Name: "time_format", Type: spec.String, Example
 	Doc: "how times are written, if in none of the [ways that are read anyway](#json): a [Go layout](https://pkg.go.dev/time#pkg-constants), " +
 		"which is 2 January 2006, 15:04:05 written like them. `epoch` reads every number as one since 1970"}
 
-// zoneField is beside it.
+// zoneField accompanies timeFormatField.
 var zoneField = spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
 	Doc: "the time zone of times that name none; without it the pipeline's"}
 
-// epochs is the time_format by which no number is a date.
+// epochs is the time_format that reads every number as Unix time.
 const epochs = "epoch"
 
-// timeReader reads times from text and numbers, for every format. The zero value
-// reads what needs no option.
+// timeReader parses times from text and numbers for all formats. The zero value uses the defaults.
 type timeReader struct {
 	layout  string         // tried first, unless it is empty
 	local   bool           // the layout has no offset
-	epochs  bool           // every number is one since 1970, whatever it looks like
-	days    bool           // numbers that can be days since 1970 are, and none is written as a date
-	clock   calendar.Clock // what times without a zone are read off
-	warning string         // a warning about numbers so far
+	epochs  bool           // every number is Unix time
+	days    bool           // small numbers are days since 1970, and no number is a yyyymmdd date
+	clock   calendar.Clock // the zone of times without an offset
+	warning string         // about the numbers read so far
 }
 
 func newTimeReader(cfg spec.Config) (timeReader, error) {
@@ -71,7 +70,7 @@ func (r *timeReader) read(text []byte, unit columnar.Unit) (int64, error) {
 	return r.instant(t, local), err
 }
 
-// instant is a time that was read as UTC; local says that it is what a clock read.
+// instant converts t from wall-clock time in the reader's zone if local is set.
 func (r *timeReader) instant(t int64, local bool) int64 {
 	if local {
 		return r.clock.Instant(t)
@@ -79,17 +78,17 @@ func (r *timeReader) instant(t int64, local bool) int64 {
 	return t
 }
 
-// The years 1971 to 2099, in which a number is taken as it is.
+// Numbers that fall in the years 1971 to 2099 are accepted without further checks.
 var (
 	plausibleFrom = calendar.DayNumber(1971, 1, 1) * microsPerDay
 	plausibleEnd  = calendar.DayNumber(2100, 1, 1) * microsPerDay
 )
 
-// plausibleRange are the numbers of a unit that are times of those years.
+// plausibleRange is that range in one unit, with the unit's factor to microseconds.
 type plausibleRange struct{ scale, from, end int64 }
 
-// plausible is by unit. Nanoseconds have none: they are less than a microsecond. Milliseconds
-// begin behind those that can be dates with the minute.
+// plausible is indexed by unit. Nanoseconds have no integer factor and so no range. Milliseconds
+// start above the numbers that could be yyyymmddhhmm dates.
 var plausible = [...]plausibleRange{
 	columnar.Second:      {1_000_000, plausibleFrom / 1_000_000, plausibleEnd / 1_000_000},
 	columnar.Millisecond: {1000, minuteEnd, plausibleEnd / 1000},
@@ -124,7 +123,7 @@ func (r *timeReader) number(d decimal, unit columnar.Unit) (int64, error) {
 	switch declared, likely := unitType(unit), unitType(right); {
 	case year == 0 || right == unit:
 		return micros, err
-	case err == nil && micros < microsPerHour: // also what a test counts up from 0
+	case err == nil && micros < microsPerHour: // could be test data counting up from 0
 		r.warning = fmt.Sprintf("numbers in a column of %s are times of 1970, but of %d as %s", declared, year, likely)
 		return micros, nil
 	case err == nil && micros < plausibleFrom:
@@ -134,19 +133,19 @@ func (r *timeReader) number(d decimal, unit columnar.Unit) (int64, error) {
 	}
 }
 
-// maxDays is above the days from 1970 to the end of the year 9999, and back to the year 1. As
-// milliseconds they are times of the first hour of 1970.
+// maxDays exceeds the days from 1970 to any date in the years 1 to 9999. As milliseconds, such
+// numbers would fall in the first hour of 1970.
 const maxDays = 2_932_897
 
-// likeSheetDay says whether a number is likely a spreadsheet's for a day of the years 2000
-// to 2049: the days since 1899-12-30. Round ones are rather what a test counts in.
+// likeSheetDay reports whether d looks like a spreadsheet date (days since 1899-12-30) in 2000 to
+// 2049. Round numbers are more likely test data.
 func likeSheetDay(d decimal) bool {
 	days, err := d.scaled(0, true)
 	return err == nil && days >= 36_526 && days < 54_789 && days%100 != 0
 }
 
-// likelyUnit is the unit in which a number is a time of the years 2001 to 2037, and
-// that year; 0 if there is none. No number has two such units.
+// likelyUnit returns the unit in which d falls in 2001 to 2037, and the year, or year 0. At most
+// one unit qualifies.
 func likelyUnit(d decimal) (columnar.Unit, int) {
 	for _, unit := range []columnar.Unit{columnar.Second, columnar.Millisecond, columnar.Microsecond, columnar.Nanosecond} {
 		if micros, err := d.scaled(unitShift(unit), true); err == nil && micros >= 1e9*microsPerSecond && micros < 1<<31*microsPerSecond {
@@ -165,21 +164,19 @@ func unitType(unit columnar.Unit) columnar.Type {
 	return columnar.Type{Kind: columnar.Timestamp, Unit: unit}
 }
 
-// likeDate says whether the digits of n begin like a date of the years 1900 to 2099
-// without signs: 20260304, or with the time behind it 20260304101500. As a number
-// since 1970 it would be a time in 1970 or after 2500 in every unit.
+// likeDate reports whether n looks like 20260304 or 20260304101500, for years 1900 to 2099. As Unix
+// time it would be in 1970 or after 2500 in every unit.
 func likeDate(n int64) bool {
 	return uint64(n-19_000_101) < 20_991_232-19_000_101 || uint64(n-19_000_101_000_000) < 20_991_232_000_000-19_000_101_000_000
 }
 
-// Numbers such as 202603041015 are dates with the minute, of the years 1900 to 2099, or
-// milliseconds of 1976.
+// Numbers such as 202603041015 are either yyyymmddhhmm (1900 to 2099) or milliseconds in 1976.
 const (
 	minuteFrom = 1900_01_01_00_00
 	minuteEnd  = 2099_12_31_23_59 + 1
 )
 
-// likeMinute reads a number as a date with the minute, if it can be one.
+// likeMinute parses d as yyyymmddhhmm if possible.
 func likeMinute(d decimal) (micros int64, ok bool) {
 	if !d.plain || d.negative || d.mantissa < minuteFrom || d.mantissa >= minuteEnd {
 		return 0, false
@@ -201,8 +198,8 @@ func dateNumber(n int64) (int64, error) {
 	return calendar.DayNumber(int64(year), int64(month), int64(day))*microsPerDay + (hour*3600+minute*60+second)*microsPerSecond, nil
 }
 
-// parseTime reads a time as programs write it, in microseconds; digits below are
-// cut. The year comes first, and without a zone it is read as UTC and local.
+// parseTime parses a year-first time, truncated to microseconds. Without a zone, it reads the time
+// as UTC and sets local.
 func parseTime(s []byte) (micros int64, local bool, err error) {
 	if t, ok := parseRFC3339(s); ok {
 		return t, false, nil
@@ -223,8 +220,7 @@ func parseTime(s []byte) (micros int64, local bool, err error) {
 	return t, !p.zoned, nil
 }
 
-// dayFirst says whether a text begins with two short numbers and a year, such as
-// 04/03/2026, of which nobody knows the first.
+// dayFirst reports whether s starts with a date such as 04/03/2026, whose order is ambiguous.
 func dayFirst(s []byte) bool {
 	p := timeParser{rest: s}
 	p.number(1, 2)
@@ -235,15 +231,14 @@ func dayFirst(s []byte) bool {
 	return !p.bad && sign != 0 && again == sign
 }
 
-// timeParser takes a time apart from left to right. bad is set by the first part that
-// is not there.
+// timeParser parses a time from left to right. The first missing part sets bad.
 type timeParser struct {
 	rest  []byte
 	bad   bool
 	zoned bool // there is a zone
 }
 
-// number takes a number of min to max digits.
+// number consumes between least and most digits.
 func (p *timeParser) number(least, most int) int {
 	n, i := 0, 0
 	for ; i < len(p.rest) && i < most && p.rest[i]-'0' <= 9; i++ {
@@ -256,7 +251,7 @@ func (p *timeParser) number(least, most int) int {
 	return n
 }
 
-// take takes one character if it is one of set.
+// take consumes and returns the next character if it is in set, and otherwise returns 0.
 func (p *timeParser) take(set string) byte {
 	if len(p.rest) == 0 || strings.IndexByte(set, p.rest[0]) < 0 {
 		return 0
@@ -266,7 +261,7 @@ func (p *timeParser) take(set string) byte {
 	return c
 }
 
-// date takes 2026-03-04, 2026/3/4 or 20260304.
+// date parses 2026-03-04, 2026/3/4 or 20260304.
 func (p *timeParser) date() int64 {
 	year := p.number(4, 4)
 	sign := p.take("-/")
@@ -286,7 +281,7 @@ func (p *timeParser) date() int64 {
 	return calendar.DayNumber(int64(year), int64(month), int64(day)) * microsPerDay
 }
 
-// clock takes the time of day, such as T10:15, 10:15:00.25 +0100 or T101500Z.
+// clock parses the time of day, such as T10:15, 10:15:00.25 +0100 or T101500Z.
 func (p *timeParser) clock() int64 {
 	if p.take("Tt ") == 0 {
 		p.bad = true
@@ -319,8 +314,8 @@ func (p *timeParser) fraction() (micros int64) {
 	return micros
 }
 
-// zone takes what is left as a zone in seconds east: nothing, Z, UTC, +01, +0100 or
-// +01:00. Java writes the zone's name in brackets behind that.
+// zone parses the rest as an offset in seconds east: nothing, Z, UTC, +01, +0100 or +01:00. It
+// ignores a Java-style zone name in brackets after the offset.
 func (p *timeParser) zone() int {
 	if p.take(" ") != 0 && len(p.rest) == 0 {
 		p.bad = true

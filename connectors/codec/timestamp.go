@@ -16,7 +16,7 @@ const (
 
 var errTimeRange = errors.New("a time outside of the years 0 to 9999")
 
-// unitShift is the power of ten from a unit to microseconds.
+// unitShift returns the power of ten from a unit to microseconds.
 func unitShift(u columnar.Unit) int {
 	switch u {
 	case columnar.Second:
@@ -29,8 +29,8 @@ func unitShift(u columnar.Unit) int {
 	return 3
 }
 
-// parseRFC3339 reads "2026-01-31T10:00:00.5+01:00" as microseconds, the quick way of
-// parseTime. A space can stand for the T. Digits below a microsecond are cut.
+// parseRFC3339 is the fast path of parseTime, for "2026-01-31T10:00:00.5+01:00". It accepts a space
+// for the T and truncates to microseconds.
 func parseRFC3339(s []byte) (micros int64, ok bool) {
 	if len(s) < len("2006-01-02T15:04:05Z") || s[4] != '-' || s[7] != '-' || s[10]|0x20 != 't' && s[10] != ' ' || s[13] != ':' || s[16] != ':' {
 		return 0, false
@@ -78,7 +78,7 @@ func zone(s []byte) (int, bool) {
 	return h*3600 + m*60, true
 }
 
-// digits is the number that s writes, -1 if there is anything else in it.
+// digits returns the value of s, or -1 if it contains a non-digit.
 func digits(s []byte) int {
 	n := 0
 	for _, c := range s {
@@ -99,7 +99,7 @@ func daysIn(year, month int) int {
 	return monthDays[month-1]
 }
 
-// The first and the first impossible time of appendTime.
+// timeWriter supports the range [minTime, endTime).
 var (
 	minTime = calendar.DayNumber(0, 1, 1) * microsPerDay
 	endTime = calendar.DayNumber(10000, 1, 1) * microsPerDay

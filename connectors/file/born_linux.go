@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// birthTime is when a file was created, in microseconds; 0 if the file system does not say.
+// birthTime returns a file's creation time in microseconds, or 0 if it is unknown.
 func birthTime(f *os.File) int64 {
 	var st unix.Statx_t
 	if err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st); err != nil || st.Mask&unix.STATX_BTIME == 0 {

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/text/encoding"
 )
 
-// content is the bytes of a file, unpacked, by their offset.
+// content gives random access to a file's decompressed bytes.
 type content interface {
-	// ReadAt is that of io.ReaderAt, with two differences: less than asked for without an
-	// error means that more may come later, and io.EOF that there is no more now.
+	// ReadAt differs from io.ReaderAt in two ways: a short read without an error means that more may
+	// arrive, and io.EOF only means that there is no more yet.
 	io.ReaderAt
 	Close() error
 }
@@ -25,10 +25,10 @@ type input struct {
 	path      string
 	file      *os.File    // nil if it cannot be read twice
 	info      os.FileInfo // of the file, when it was opened
-	birthTime int64       // when the file was created, microseconds; 0 if that is not known
+	birthTime int64       // creation time in microseconds; 0 if unknown
 	form      form
 	head      []byte // the first bytes of the content, up to headBytes
-	formKnown bool   // form is known
+	formKnown bool   // form has been detected
 
 	limit int64 // where a replay ends in the content; 0: no limit
 }
@@ -36,11 +36,11 @@ type input struct {
 var (
 	errNotRegular = errors.New("is not a regular file")
 	errTruncated  = errors.New("the file is not whole")
-	// errReplaced says that an open file no longer has what was read of it.
+	// errReplaced means that an open file no longer contains the bytes already read.
 	errReplaced = errors.New("the file was cut, or written again")
 )
 
-// openInput opens a regular file; errNotRegular says that it is something else.
+// openInput opens a regular file, or returns errNotRegular.
 func openInput(path string) (*input, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|openNow, 0)
 	if err != nil {
@@ -69,7 +69,7 @@ func (in *input) ReadAt(p []byte, off int64) (int, error) {
 	return in.content.ReadAt(p, off)
 }
 
-// decompress has the content unpacked if the file's first bytes say that it is compressed.
+// decompress installs a decompressor if the file starts with a known magic number.
 func (in *input) decompress() {
 	var head [16]byte
 	n, _ := in.file.ReadAt(head[:], 0)
@@ -78,7 +78,7 @@ func (in *input) decompress() {
 	}
 }
 
-// detectForm finds out how the content is text. It returns false while there is too little.
+// detectForm detects the encoding and line endings. It returns false if it needs more bytes.
 func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, error) {
 	if in.formKnown {
 		return true, nil
@@ -104,7 +104,7 @@ func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, erro
 	return in.formKnown, nil
 }
 
-// begin reads the first bytes: few if they tell enough.
+// begin reads into head, stopping early once it has a newline.
 func (in *input) begin(head []byte) (n int, err error) {
 	for n < len(head) && err == nil {
 		var got int
@@ -117,7 +117,7 @@ func (in *input) begin(head []byte) (n int, err error) {
 	return n, err
 }
 
-// learn adds content from off on to head, which a file that grows may lack.
+// learn extends head with the bytes p at off, since a growing file may have been too short.
 func (in *input) learn(p []byte, off int64) {
 	known := int64(len(in.head))
 	if known < headBytes && off <= known && off+int64(len(p)) > known {
@@ -125,15 +125,15 @@ func (in *input) learn(p []byte, off int64) {
 	}
 }
 
-// decompressor unpacks a file from its beginning on. To go back it begins again.
+// decompressor decompresses a file sequentially. Seeking backwards restarts it.
 type decompressor struct {
 	file *os.File
 	*compression
-	from    io.ReadCloser // nil: not begun
-	at      int64         // how much was unpacked
-	size    int64         // of the file when that began
-	err     error         // what ended it
-	took    time.Duration // how long it took
+	from    io.ReadCloser // nil before the first read
+	at      int64         // decompressed bytes so far
+	size    int64         // file size at the start of this pass
+	err     error         // why this pass ended
+	took    time.Duration // time spent on this pass
 	endedAt time.Time
 }
 
@@ -188,8 +188,8 @@ func (p *decompressor) end(err error) {
 	}
 }
 
-// grown says that the file has more since its end was reached, and that it is time to
-// unpack it again: that begins at its beginning, and may take a tenth of the time.
+// grown reports whether the file has changed size since the last pass ended and another pass is
+// due. Each pass starts over, so passes are limited to a tenth of the time.
 func (p *decompressor) grown() bool {
 	if p.err == nil || time.Since(p.endedAt) < 10*p.took {
 		return false
@@ -198,7 +198,7 @@ func (p *decompressor) grown() bool {
 	return err == nil && info.Size() != p.size
 }
 
-// damage is why the content ended before its end; nil if it did not.
+// damage returns an error if the compressed data is truncated or corrupt.
 func (p *decompressor) damage() error {
 	if p.err == nil || errors.Is(p.err, io.EOF) {
 		return nil

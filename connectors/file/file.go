@@ -1,10 +1,8 @@
-// Package file reads and writes text files a row at a time: the source `file` and
-// the sink `file`.
+// Package file implements the `file` source and sink, which read and write rows in text files.
 //
-// A position is the place in a file's content where the next row begins, with what tells
-// the file from others (see identity). The sink is staged: rows are appended to the file at once and
-// synced when the epoch is prepared; the length that the last committed epoch
-// had is what a restart cuts the file to.
+// A source position is the offset of the next row plus the file's identity. The sink is staged: it
+// appends rows immediately and syncs them when the epoch is prepared. A restart truncates the file
+// to its length at the last committed epoch.
 package file
 
 import (
@@ -21,10 +19,10 @@ func init() {
 	connectors.RegisterSink(SinkSpec)
 }
 
-// formats are those in which a row is a line, or a few.
+// formats lists the line-oriented formats.
 var formats = []string{"lines", "json", "jsonl", "csv"}
 
-// readFormats are those of the source.
+// readFormats lists the source's formats.
 var readFormats = append(slices.Clone(formats), "debezium")
 
 // SourceSpec declares the source.
@@ -85,7 +83,7 @@ is never cut; new rows go behind what it holds, and a warning says so.`,
 	Plan:    planSink,
 }
 
-// discoverInterval is how often a pattern is asked for new files.
+// discoverInterval is how often a pattern is checked for new files.
 const discoverInterval = 2 * time.Second
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// folder is the files beside one that is read, as they are when it is first asked.
+// folder is a lazily loaded listing of the directory of a file being read.
 type folder struct {
 	dir        string
 	probeCache *probeCache
@@ -19,7 +19,7 @@ type folder struct {
 	inodes     map[uint64]string
 }
 
-// folderOf is the folder in which path stands.
+// folderOf returns the folder that contains path.
 func (s *source) folderOf(path string) *folder {
 	return &folder{dir: filepath.Dir(path), probeCache: &s.probeCache}
 }
@@ -32,14 +32,13 @@ func (f *folder) list() []fs.DirEntry {
 	return f.entries
 }
 
-// sibling is a file beside another.
+// sibling is a file in a folder.
 type sibling struct {
 	path string
 	info fs.FileInfo
 }
 
-// rotations are the files that log rotation has made of the one at path, the oldest
-// first, as far as names tell.
+// rotations returns the files whose names mark them as rotated versions of path, oldest first.
 func (f *folder) rotations(path string, is func(base, name string) (string, bool)) []sibling {
 	base := filepath.Base(path)
 	stem := strings.TrimSuffix(base, filepath.Ext(base))
@@ -61,9 +60,8 @@ func (f *folder) rotations(path string, is func(base, name string) (string, bool
 	return found
 }
 
-// rotationOf says whether name is one that log rotation gives to older files of base,
-// and what it has added: 2 for app.log.2.gz, 20260304 for app-20260304.log. It is
-// empty if base was compressed in its place.
+// rotationOf reports whether name is a rotated name of base and returns the added part: 2 for
+// app.log.2.gz, 20260304 for app-20260304.log, or "" if base was only compressed.
 func rotationOf(base, name string) (added string, ok bool) {
 	plain := trimCompressedExt(name)
 	if plain == base {
@@ -81,8 +79,8 @@ func rotationOf(base, name string) (added string, ok bool) {
 	return added, ok && added != "" && added[0] >= '0' && added[0] <= '9' && strings.Trim(added, "0123456789.:-_+TZ") == ""
 }
 
-// laterNameOf is rotationOf for a file whose text is known: then app.log.1 may have become
-// app.log.2 too.
+// laterNameOf is like rotationOf, but also accepts app.log.2 for app.log.1. Use it when the file's
+// content is known.
 func laterNameOf(base, name string) (added string, ok bool) {
 	if added, ok = rotationOf(base, name); ok {
 		return added, ok
@@ -95,8 +93,7 @@ func laterNameOf(base, name string) (added string, ok bool) {
 	return added, ok && counted(added)
 }
 
-// older orders rotated files of base. Small numbers count up from the newest; dates are
-// as old as the last change.
+// older orders rotated files, oldest first: by descending counter, or else by modification time.
 func older(base string, a, b sibling) int {
 	x, _ := laterNameOf(base, filepath.Base(a.path))
 	y, _ := laterNameOf(base, filepath.Base(b.path))
@@ -112,7 +109,7 @@ func older(base string, a, b sibling) int {
 	return strings.Compare(x, y)
 }
 
-// counted says that a rotated file's name has a count, not a date.
+// counted reports whether a rotation suffix is a counter rather than a date.
 func counted(added string) bool {
 	return added != "" && len(added) <= 4 && strings.Trim(added, "0123456789") == ""
 }
@@ -134,19 +131,18 @@ func (f *folder) byInode(inode uint64) (string, bool) {
 	return path, ok
 }
 
-// find looks for the file that was read at path. It may stand there still, as it was or
-// written again by an editor or rsync; or log rotation has renamed, copied or compressed
-// it and put another file in its place.
+// find locates the file that was read at path. It may still be there, possibly rewritten by an
+// editor or rsync, or log rotation may have renamed, copied or compressed it.
 func (f *folder) find(path string, id identity) (string, bool) {
-	if id.read == 0 { // any file holds that
+	if id.read == 0 { // every file matches an empty prefix
 		return path, untouched(path, id)
 	}
 	here := f.holds(path, id)
 	if here && (!id.short() || untouched(path, id)) {
 		return path, true
 	}
-	// Few bytes may be equal by chance, such as the column names of each day's file. Then
-	// the one that has a rotated name is the old file.
+	// A short prefix, such as a daily file's header, can match by chance. In that case the file with a
+	// rotated name is the old one.
 	moved, ok := f.moved(path, id, here)
 	if here && !(ok && isRotation(path, moved)) {
 		return path, true
@@ -154,8 +150,7 @@ func (f *folder) find(path string, id identity) (string, bool) {
 	return moved, ok
 }
 
-// moved looks for the file under other names than path. alike says that the one at path
-// begins like it.
+// moved looks for the file under other names. alike means that the file at path also matches.
 func (f *folder) moved(path string, id identity, alike bool) (string, bool) {
 	if other, ok := f.byInode(id.inode); ok && other != path && f.holds(other, id) && !isReused(other, id) {
 		return other, true
@@ -168,15 +163,15 @@ func (f *folder) moved(path string, id identity, alike bool) (string, bool) {
 	return "", false
 }
 
-// canBe says that by its time a rotated file can be a copy of the one that was read: a
-// copy is written after that was last seen, and compressing keeps the time. Of an older
-// file, a few equal bytes say nothing. If another file is as likely, later has to be later.
+// canBe reports whether s's modification time allows it to be a copy of the file that was read.
+// Copying gives a later time and compressing keeps it, so a short match in an older file proves
+// nothing. If alike is set, an uncompressed copy must be strictly later.
 func (id identity) canBe(s sibling, alike bool) bool {
 	written := s.info.ModTime().UnixMicro()
 	return !id.short() || written > id.mtime || written == id.mtime && (!alike || trimCompressedExt(s.path) != s.path)
 }
 
-// untouched says that the file at path is as it was when it was last read.
+// untouched reports whether the file at path is unchanged since it was last read.
 func untouched(path string, id identity) bool {
 	info, err := os.Stat(path)
 	return err == nil && id.isUntouched(info)
@@ -191,7 +186,7 @@ func isRotation(path, other string) bool {
 	return ok
 }
 
-// holds says whether the file at path begins with what the identity was taken of.
+// holds reports whether the file at path starts with the bytes that id describes.
 func (f *folder) holds(path string, id identity) bool {
 	in, err := openInput(path)
 	if err != nil {
@@ -201,7 +196,7 @@ func (f *folder) holds(path string, id identity) bool {
 	return f.probeCache.ask(in, probeKey{id: id}, func() bool { return id.matches(in) })
 }
 
-// hasMore says whether a file has more behind a position in it.
+// hasMore reports whether a file has content after a position.
 func (f *folder) hasMore(path string, at position) bool {
 	read := at.offset
 	if at.cut > 0 {
@@ -215,8 +210,7 @@ func (f *folder) hasMore(path string, at position) bool {
 	return f.probeCache.ask(in, probeKey{id: at.file, behind: read + 1}, func() bool { return readFull(in, make([]byte, 1), read) })
 }
 
-// probeCache remembers what compressed files were found to hold, since telling takes
-// unpacking them.
+// probeCache caches checks on compressed files, because each one requires decompression.
 type probeCache struct {
 	mu    sync.Mutex
 	known map[probeKey]bool // guarded by mu
@@ -224,7 +218,7 @@ type probeCache struct {
 
 type probeKey struct {
 	id     identity
-	behind int64 // what hasMore asks for, plus 1
+	behind int64 // the offset that hasMore probes, plus 1
 
 	path  string // if the system has no inodes
 	inode uint64
@@ -232,10 +226,10 @@ type probeKey struct {
 	mtime int64
 }
 
-// maxProbes bounds what is remembered.
+// maxProbes limits the size of a probeCache.
 const maxProbes = 10_000
 
-// ask answers from what is known, if the file is compressed.
+// ask returns answer(), cached if the file is compressed.
 func (u *probeCache) ask(in *input, key probeKey, answer func() bool) bool {
 	if _, ok := in.content.(*decompressor); !ok {
 		return answer()
@@ -257,8 +251,8 @@ func (u *probeCache) ask(in *input, key probeKey, answer func() bool) bool {
 	return is
 }
 
-// between is the rotated files of path that began after the one at from, without path
-// itself. If from is "", they are those written to after mtime.
+// between returns the rotated versions of path that are newer than from, excluding path itself. If
+// from is "", it returns those modified after mtime.
 func (f *folder) between(path, from string, mtime int64) []string {
 	rotations := f.rotations(path, rotationOf)
 	after := slices.IndexFunc(rotations, func(s sibling) bool { return s.path == from }) + 1

@@ -31,7 +31,7 @@ const (
 	maxHistory   = 128
 )
 
-// add records that a file was left at end; the folder has kept rotated files.
+// add records that reading of a file stopped at end. kept is the number of rotated files on disk.
 func (h *history) add(end position, kept int) {
 	if end.isStart() {
 		return

@@ -8,27 +8,25 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// identity tells a file from all others, by what was read of it. Its name does not:
-// log rotation gives it to another file. Its inode does not either: editors and rsync
-// write a file again under its old name, a restored backup and a compressed file have a
-// new one, and the inode of a deleted file is soon that of the next. So the text decides,
-// and the inode only between files that begin alike.
+// identity recognizes a file by the bytes read from it. Names are unreliable because log rotation
+// reassigns them. So are inodes: editors, rsync, restores and compression create new ones, and
+// deleted ones are soon reused. The inode only breaks ties between files with the same prefix.
 type identity struct {
-	read      int64  // how many bytes of the content the rest is about
+	read      int64  // length of the prefix that the hashes describe
 	inode     uint64 // 0 if the system has none
-	birthTime int64  // when the file was created, microseconds; 0 if the system does not say
-	mtime     int64  // when the file had last been written to, microseconds
+	birthTime int64  // creation time in microseconds; 0 if unknown
+	mtime     int64  // modification time in microseconds
 	head      uint64 // hash of the first headBytes of those read
 	tail      uint64 // hash of the last tailBytes of those read
 }
 
-// Two files of which this much is equal are the same one, whatever their inodes say.
+// Two files that match in this many bytes count as the same, regardless of inode.
 const (
 	headBytes = 1024
 	tailBytes = 64
 )
 
-// identify takes the identity of the first read bytes of a content.
+// identify computes the identity of the first read bytes of c.
 func identify(c io.ReaderAt, read int64) (id identity, ok bool) {
 	id = identity{read: read}
 	if id.head, ok = hashOf(c, 0, min(read, headBytes)); ok {
@@ -37,10 +35,10 @@ func identify(c io.ReaderAt, read int64) (id identity, ok bool) {
 	return id, ok
 }
 
-// matches says whether the content begins with what the identity was taken of.
+// matches reports whether c starts with the bytes that id describes.
 func (id identity) matches(c io.ReaderAt) bool {
 	if head, ok := hashOf(c, 0, min(id.read, headBytes)); !ok || head != id.head {
-		return false // without unpacking all of a compressed file
+		return false // avoids decompressing up to the tail
 	}
 	tail, ok := hashOf(c, id.read-min(id.read, tailBytes), min(id.read, tailBytes))
 	return ok && tail == id.tail
@@ -54,17 +52,15 @@ func hashOf(c io.ReaderAt, off, length int64) (uint64, bool) {
 	return xxh3.Hash(buf[:length]), true
 }
 
-// short says that a new file may well begin with all that was read of this one, such as
-// a line of column names.
+// short reports whether so little was read, such as only a header, that a new file could match.
 func (id identity) short() bool { return id.read < headBytes }
 
-// isReused says that a file is another one, although it has the inode of the one that was
-// read and may begin with the same few bytes.
+// isReused reports whether in is a different file despite a matching inode and short prefix.
 func (id identity) isReused(in *input) bool {
 	return id.short() && id.birthTime != 0 && in.birthTime != 0 && id.birthTime != in.birthTime
 }
 
-// isReused is identity.isReused of the file at path.
+// isReused applies identity.isReused to the file at path.
 func isReused(path string, id identity) bool {
 	in, err := openInput(path)
 	if err != nil {
@@ -85,7 +81,7 @@ func readFull(c io.ReaderAt, p []byte, off int64) bool {
 	return true
 }
 
-// inodeOf is the inode of a file, 0 if the system has none.
+// inodeOf returns the inode of a file, 0 if the system has none.
 func inodeOf(info fs.FileInfo) uint64 {
 	if info == nil {
 		return 0

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// compression is a way to compress one file, told by its first bytes.
+// compression is a compression format, detected by its magic number.
 type compression struct {
 	name       string
 	magic      string
@@ -30,15 +30,13 @@ var compressions = []compression{
 	{"bzip2", "BZh", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(bzip2.NewReader(r)), nil }},
 }
 
-// maxWindow is the memory that a zstd file may ask for: what the zstd command allows
-// without a flag.
+// maxWindow limits a zstd file's window to the zstd command's default.
 const maxWindow = 128 << 20
 
-// bzipBlock begins the first block of every bzip2 file that is not empty, so that a
-// text may begin with BZh.
+// bzipBlock starts the first block of a non-empty bzip2 file. Checking it lets text start with BZh.
 const bzipBlock = "1AY&SY"
 
-// compressionOf is how a file is compressed that begins with head; nil: not at all.
+// compressionOf returns the compression of a file that starts with head, or nil.
 func compressionOf(head []byte) *compression {
 	for i, p := range compressions {
 		if bytes.HasPrefix(head, []byte(p.magic)) && (p.name != "bzip2" || len(head) >= 10 && string(head[4:10]) == bzipBlock) {
@@ -48,7 +46,7 @@ func compressionOf(head []byte) *compression {
 	return nil
 }
 
-// compressedExts are the endings that compression gives to the names of files.
+// compressedExts lists the extensions of compressed files.
 var compressedExts = []string{".gz", ".zst", ".bz2"}
 
 func trimCompressedExt(name string) string {
@@ -60,7 +58,7 @@ func trimCompressedExt(name string) string {
 	return name
 }
 
-// binaryFormats are kinds of files that hold rows, or hold files that do, and are no text.
+// binaryFormats lists unsupported data and archive formats, with advice on converting them.
 var binaryFormats = []struct{ magic, name, advice string }{
 	{"PK\x03\x04", "a zip archive, or a workbook such as .xlsx", "unpack the archive (unzip -p FILE > rows.csv), or save the workbook as CSV"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "a workbook or document of older Office programs", "save it as CSV"},
@@ -78,13 +76,13 @@ var binaryFormats = []struct{ magic, name, advice string }{
 	{"\x00\x00\xfe\xff", "text in UTF-32", "convert it: iconv -f UTF-32 -t UTF-8 FILE > rows.txt"},
 }
 
-// tarMagic stands at tarOffset of the archives that tar writes.
+// A tar archive has tarMagic at tarOffset.
 const (
 	tarMagic  = "ustar"
 	tarOffset = 257
 )
 
-// checkText refuses content that is no text, if its first bytes say what it is.
+// checkText returns an error if head starts a known unsupported format.
 func checkText(head []byte) error {
 	for _, k := range binaryFormats {
 		if bytes.HasPrefix(head, []byte(k.magic)) {
@@ -97,8 +95,7 @@ func checkText(head []byte) error {
 	return nil
 }
 
-// undecided says that head is too short to tell what it begins: it could still become
-// the first bytes of a kind, or of a mark.
+// undecided reports whether head is an incomplete prefix of a magic number or byte order mark.
 func undecided(head []byte) bool {
 	if len(head) == 0 {
 		return true

@@ -7,9 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// tryLine reads the next line as a row and returns whether it is one. If not, nothing was
-// read. In most files every line is a row, and decoding it tells so without a search for
-// the row's end.
+// tryLine tries to decode the next line as a row, and consumes nothing if that fails. In most files
+// every line is a row, so this saves searching for the row's end.
 func (r *reader) tryLine() bool {
 	n := bytes.IndexByte(r.buf[r.took:], '\n') + 1
 	if n == 0 || n > r.source.maxLine {
@@ -24,10 +23,8 @@ func (r *reader) tryLine() bool {
 	return true
 }
 
-// line is the next row's text, and the number of the line in which it begins; ok is
-// false if the file has no whole row now. The position moves past the row. One that is
-// longer than maxLine comes out cut to a little more than that, so that the caller can
-// tell.
+// line consumes the next row and returns its text and first line number. ok is false if no complete
+// row is available. An oversized row may be truncated, but is still longer than maxLine.
 func (r *reader) line() (text []byte, number int64, ok bool, err error) {
 	if r.in == nil || r.over {
 		return nil, 0, false, nil
@@ -66,22 +63,21 @@ func (r *reader) line() (text []byte, number int64, ok bool, err error) {
 	}
 }
 
-// whole says that nothing comes behind the text in buf, so that a last line without an
-// end is a row. In a file that grows that line is not finished.
+// whole reports whether buf holds the final text, so that an unterminated last line is a row. In a
+// growing file that line is incomplete.
 func (r *reader) whole() bool {
 	return r.end && (!r.source.follow || r.last) && r.broken == nil
 }
 
-// leaveCut notes that the last line of the file, which is read now, has no end. If the
-// file goes on by the next run, that has to tell whether the line does: so the position
-// stays in front of it.
+// leaveCut records that the line being read is the last and is unterminated. The position stays
+// before it, so that the next run can check whether the line has grown.
 func (r *reader) leaveCut(line []byte) {
 	at := r.here()
 	at.cut = int64(len(bytes.TrimRight(line, "\r\n")))
 	r.over, r.final = true, at.bytes()
 }
 
-// wasRead says that a row was read before, when its line had no end yet.
+// wasRead reports whether this row was already read while its line was unterminated.
 func (r *reader) wasRead(line []byte) bool {
 	cut := r.at.cut
 	r.at.cut = 0
@@ -92,7 +88,7 @@ func (r *reader) wasRead(line []byte) bool {
 	return false
 }
 
-// skip passes over a row that is too long for memory, and returns its beginning.
+// skip discards an oversized row and returns its beginning.
 func (r *reader) skip() ([]byte, error) {
 	head := append([]byte(nil), r.buf[r.took:r.took+r.source.maxLine+1]...)
 	over := r.framer.Skip()
@@ -108,9 +104,8 @@ func (r *reader) skip() ([]byte, error) {
 	}
 }
 
-// readHead finds out how the file is text, reads what stands before its first row, such
-// as the column names, and goes to the position. In a new file that is followed these may
-// still have to come; then headed stays false.
+// readHead detects the encoding, reads any header and seeks to the position. If a followed file has
+// no complete header yet, headRead stays false.
 func (r *reader) readHead() error {
 	formKnown, err := r.in.detectForm(r.source.follow, r.source.encoding)
 	if err != nil || !formKnown {
@@ -131,7 +126,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 	}
 	for {
 		text := r.buf[r.took:]
-		if r.source.follow { // the last line may not be whole
+		if r.source.follow { // the last line may be incomplete
 			text = text[:bytes.LastIndexByte(text, '\n')+1]
 		}
 		n, ok, err := r.framer.Head(text, r.whole())
@@ -145,7 +140,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 					return err
 				}
 			}
-			if r.took == len(r.buf) { // what is read tells the file from the next at its path
+			if r.took == len(r.buf) { // read ahead, so that the identity differs from the next file's
 				if _, err := r.fill(); err != nil {
 					return err
 				}
@@ -163,8 +158,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 	}
 }
 
-// lineStart moves a position of the old kind, if it is within a line, to its start: that
-// was the last line of the file, without an end.
+// lineStart moves a legacy position at the end of an unterminated line to the start of that line.
 func (r *reader) lineStart(at position) position {
 	if !at.old || r.in.form.decoder != nil {
 		return at
@@ -182,8 +176,8 @@ func (r *reader) lineStart(at position) position {
 
 func countLines(text []byte) int64 { return int64(bytes.Count(text, []byte{'\n'})) }
 
-// reportBroken makes an error row where compressed content ends before its end. The
-// position stays in front of it, for the day on which the file is whole.
+// reportBroken emits an error row for truncated or corrupt compressed data. The position stays
+// before it, so that reading can resume once the file is repaired.
 func (r *reader) reportBroken() {
 	growing := r.source.follow && !r.last && errors.Is(r.broken, errTruncated)
 	if r.in == nil || r.broken == nil || r.over || growing {
@@ -193,7 +187,7 @@ func (r *reader) reportBroken() {
 	r.fail(r.buf[r.took:], r.at.line+1, r.broken)
 }
 
-// hint says what to do about text that is not UTF-8.
+// hint adds advice to err if text is not UTF-8.
 func (r *reader) hint(text []byte, err error) error {
 	if utf8.Valid(text) {
 		return err

@@ -10,23 +10,21 @@ import (
 	"path/filepath"
 )
 
-// mark is the note beside a file to which a pipeline writes its first epoch.
+// mark is a sidecar file that records an output file's state before the pipeline's first epoch.
 type mark struct {
 	Owner  string `json:"owner"`
-	Length int64  `json:"length"` // of the file before
-	// Written tells the file from others; nil in a mark of versions that knew it by its
-	// name.
+	Length int64  `json:"length"` // before the first epoch
+	// Written identifies the file. It is nil in marks from versions that identified files by name.
 	Written *written `json:"file,omitempty"`
-	// Begins is the first of what the epoch writes behind that.
+	// Begins holds the first bytes that the epoch appends.
 	Begins []byte `json:"begins,omitempty"`
 }
 
-// beginBytes is how much a mark has of what its epoch writes.
+// beginBytes limits the length of mark.Begins.
 const beginBytes = 64
 
-// beganBy says that what f holds behind length, if anything, may be what was written
-// there: begins, or a part of it, or the zeros that a power cut leaves. Otherwise somebody
-// else has written it.
+// beganBy reports whether the bytes of f after length could be the sink's own: a prefix of begins,
+// or the zeros left by a power cut.
 func beganBy(f *os.File, length int64, begins []byte) bool {
 	now := make([]byte, len(begins))
 	n, err := f.ReadAt(now, length)
@@ -37,14 +35,14 @@ func beganBy(f *os.File, length int64, begins []byte) bool {
 	return bytes.HasPrefix(begins, now) || len(bytes.Trim(now, "\x00")) == 0
 }
 
-// written is an identity in JSON: of what a file held when it was noted.
+// written is the JSON form of an output file's identity.
 type written struct {
 	Inode uint64 `json:"inode"`
 	Head  uint64 `json:"head"`
 	Tail  uint64 `json:"tail"`
 }
 
-// writtenTo notes the first length bytes of a file.
+// writtenTo returns the identity of the first length bytes of f.
 func writtenTo(f *os.File, length int64) (*written, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -57,8 +55,7 @@ func writtenTo(f *os.File, length int64) (*written, error) {
 	return &written{inodeOf(info), id.head, id.tail}, nil
 }
 
-// is says that f begins with what was noted. Nothing can be told by nothing, so of a file
-// that was empty the inode decides.
+// is reports whether f starts with the recorded bytes. For an empty file it compares the inode.
 func (w *written) is(f *os.File, length int64) bool {
 	if !(identity{read: length, head: w.Head, tail: w.Tail}).matches(f) {
 		return false
@@ -67,8 +64,7 @@ func (w *written) is(f *os.File, length int64) bool {
 	return err == nil && (length > 0 || w.Inode == inodeOf(info))
 }
 
-// isOf says that f is the file that the mark was written for, and has nothing behind its
-// length but what the first epoch wrote.
+// isOf reports whether f is the marked file and only the first epoch has appended to it.
 func (m mark) isOf(f *os.File, info os.FileInfo) bool {
 	if m.Length > info.Size() {
 		return false
@@ -76,14 +72,14 @@ func (m mark) isOf(f *os.File, info os.FileInfo) bool {
 	return m.Written == nil || m.Written.is(f, m.Length) && m.Written.Inode == inodeOf(info) && beganBy(f, m.Length, m.Begins)
 }
 
-// markPath is where the mark of a file stands.
+// markPath returns the path of a file's mark.
 func markPath(path string) string { return path + ".millrace" }
 
-// maxMark bounds what is read of a mark.
+// maxMark limits how many bytes of a mark are read.
 const maxMark = 64 << 10
 
-// writeMark makes a mark durable: it is there whole or not at all. Its temporary file is
-// always a new one, so that nobody's file or link is written to.
+// writeMark writes a mark atomically and durably. It always creates a new temporary file, so it
+// never writes through an existing file or link.
 func writeMark(path string, m mark) error {
 	text, err := json.Marshal(m)
 	if err != nil {

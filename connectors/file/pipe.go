@@ -10,24 +10,24 @@ import (
 	"sync"
 )
 
-// pipe is what can be read only once: a named pipe, a terminal, the standard input. It
-// outlives its readers, since an epoch that is aborted is read again: what was read is
-// kept until it has committed.
+// pipe is an input that can be read only once: a named pipe, a terminal or standard input. An
+// aborted epoch is read again, so a pipe outlives its readers and buffers data until it is
+// committed.
 type pipe struct {
 	path   string
-	id     uint64 // drawn: no other pipe's positions are meant
+	id     uint64 // random, so that positions of other pipes never match
 	closed chan struct{}
 
 	mu    sync.Mutex
-	file  *os.File // guarded by mu; nil until somebody writes to the pipe
-	first []byte   // guarded by mu; the first of the content, which readers begin with
+	file  *os.File // guarded by mu; nil until a writer connects
+	first []byte   // guarded by mu; the start of the content, which every reader needs
 	buf   []byte   // guarded by mu; the content from base on
 	base  int64    // guarded by mu
-	err   error    // guarded by mu; what ended it
+	err   error    // guarded by mu; why reading ended
 	freed chan struct{}
 }
 
-// pipeBytes is how much of a pipe is kept at most.
+// pipeBytes limits a pipe's buffer.
 const pipeBytes = 64 << 20
 
 func openPipe(path string) *pipe {
@@ -36,8 +36,7 @@ func openPipe(path string) *pipe {
 	return p
 }
 
-// run reads the pipe to its end. It waits for a writer, as every reader of a named pipe
-// does, and for room.
+// run reads the pipe to its end. It blocks until there is a writer, and while the buffer is full.
 func (p *pipe) run() error {
 	f, err := os.Open(p.path)
 	if err != nil {
@@ -73,7 +72,7 @@ func (p *pipe) run() error {
 	}
 }
 
-// peekCompression waits for no more bytes than it takes to tell how they are compressed.
+// peekCompression detects the compression, waiting for as few bytes as possible.
 func peekCompression(r *bufio.Reader) *compression {
 	for n := 1; ; n++ {
 		head, err := r.Peek(n)
@@ -83,7 +82,7 @@ func peekCompression(r *bufio.Reader) *compression {
 	}
 }
 
-// add keeps what was read; false means that the pipe was closed.
+// add buffers chunk. It returns false if the pipe was closed.
 func (p *pipe) add(chunk []byte) bool {
 	p.mu.Lock()
 	p.buf = append(p.buf, chunk...)
@@ -129,8 +128,7 @@ func (p *pipe) ReadAt(b []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// forget lets go of the content before off, which has committed, but for what a reader
-// looks back at.
+// forget drops the committed content before off, except the tail that readers check.
 func (p *pipe) forget(off int64) {
 	off -= tailBytes
 	p.mu.Lock()

@@ -10,24 +10,22 @@ import (
 //	version  offset  line  skip  cut  file      past
 //	1 byte   8       8     8     8    48 bytes  48 bytes each
 //
-// Numbers are big endian; a file is read, inode, born, mtime, head and tail of its identity.
-// Version 1 had no born. Before that, files were known by their names, and a position had 16
-// bytes: offset and line.
+// Numbers are big endian. An identity is read, inode, birthTime, mtime, head and tail; version 1
+// had no birthTime. Legacy positions have 16 bytes, offset and line, and identify files by name.
 //
-// Version 3 is about all files of a table at once, see whole. Read as a stream, they are read
-// from their beginnings. Version 4 is a history followed by a position of version 2.
+// Version 3 covers all files of a tableSource; a stream source treats it as the start. Version 4 is
+// a history followed by a version 2 position.
 type position struct {
 	offset int64 // in the file's content
-	line   int64 // line ends before it in its file
-	skip   int64 // bytes of text behind offset, if the text had to be decoded
-	cut    int64 // length of the row that was read here before it had a line end; 0: none was
+	line   int64 // newlines before the position
+	skip   int64 // decoded bytes after offset, if the text is transcoded
+	cut    int64 // length of the unterminated row already read here, or 0
 
-	file identity // by what was read
-	// past are files of the split that were read to their ends and that the source's
-	// pattern finds under their new names.
+	file identity // identifies the file
+	// past lists the split's finished files that still match the pattern under their new names.
 	past []identity
 
-	old bool // of a version that knew files by their names: identity holds read alone
+	old bool // a legacy position: only file.read is set in the identity
 }
 
 const (
@@ -103,7 +101,7 @@ func parseIdentity(b *[]byte, size int) identity {
 	return id
 }
 
-// next takes the first number off b.
+// next consumes a uint64 from b.
 func next(b *[]byte) uint64 {
 	v := binary.BigEndian.Uint64(*b)
 	*b = (*b)[8:]

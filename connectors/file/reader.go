@@ -17,27 +17,27 @@ import (
 // reader reads a split: a file, and then those that log rotation puts in its place.
 type reader struct {
 	source     *source
-	path       string // that names the split
-	textReader        // of the file; its input is nil while there is none
+	path       string // names the split
+	textReader        // its input is nil while no file is open
 	framer     codec.Framer
 	decoder    codec.Decoder
 	parts      parts
 	history    history
 
 	singleLine bool      // the last row was one line, so the next one may be too
-	headRead   bool      // what stands before the first row was read
-	over       bool      // the last line of the file was read, and had no end
-	final      []byte    // the position in front of that line
-	last       bool      // the file has been left by its writer: its last line needs no end
+	headRead   bool      // the header has been read
+	over       bool      // an unterminated last line has been read
+	final      []byte    // the position before that line
+	last       bool      // the writer has moved on, so the last line needs no terminator
 	moved      time.Time // when another file was found at the path
 
 	pos      columnar.Positions
 	errs     []connectors.DecodeError
 	result   connectors.Read
-	reported []byte // the last position that was handed out
+	reported []byte // the last position returned
 }
 
-// The most rows of one Read.
+// batchRows limits the rows of one Read.
 const batchRows = 4096
 
 // start opens the file that the position is in.
@@ -85,16 +85,16 @@ func (r *reader) newDecoder() (err error) {
 	return err
 }
 
-// lost says that the rest of a file cannot be found.
+// lost warns that the rest of a file cannot be found.
 func (r *reader) lost(id identity) {
 	if id.read == 0 {
-		return // so nobody knows that there was more
+		return // nothing suggests that the file had content
 	}
 	r.source.logger.Warn("the file that was read before is gone or was written anew; what it had behind the bytes that were read is missing",
 		"file", r.path, "bytes_read", id.read)
 }
 
-// startPipe reads what is no regular file. What an earlier run had from a pipe is gone.
+// startPipe starts reading a non-regular file. Positions from earlier runs do not apply to it.
 func (r *reader) startPipe(info fs.FileInfo, at position) error {
 	p := r.source.openedPipe(r.path)
 	if at.file.inode != p.id {
@@ -103,8 +103,7 @@ func (r *reader) startPipe(info fs.FileInfo, at position) error {
 	return r.begin(&input{content: p, path: r.path, info: info}, at)
 }
 
-// startOld goes on from a position that names no file but the one at the path. If that is
-// too short it is another one.
+// startOld resumes from a legacy position. If the file is too short, it counts as a new one.
 func (r *reader) startOld(at position) error {
 	in, err := openInput(r.path)
 	if err != nil {
@@ -118,7 +117,7 @@ func (r *reader) startOld(at position) error {
 	return r.begin(in, at)
 }
 
-// enter goes on in the file at path, which the position is in.
+// enter opens the file at path and resumes at the position.
 func (r *reader) enter(path string, at position) error {
 	in, err := openInput(path)
 	if err != nil {
@@ -136,7 +135,7 @@ func (r *reader) begin(in *input, at position) error {
 	err := r.readHead()
 	r.claim()
 	if errors.Is(err, errReplaced) {
-		return nil // just now: Read looks where it went
+		return nil // rotated just now; Read will locate it
 	}
 	return err
 }
@@ -171,7 +170,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 			r.reportBroken()
 		}
 		if r.found() > 0 {
-			break // hand these out first: the rows of a result are of one file
+			break // return these first: a result holds rows of one file only
 		}
 		if on, err := r.advance(err != nil); err != nil {
 			return nil, explain(r.path, err)
@@ -196,10 +195,10 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	return &r.result, nil
 }
 
-// found is how many rows and errors this Read has.
+// found returns the number of rows and errors in the current Read.
 func (r *reader) found() int { return r.decoder.Rows() + len(r.errs) }
 
-// position is where the next row begins.
+// position returns the encoded position of the next row.
 func (r *reader) position() []byte {
 	switch {
 	case r.final != nil:
@@ -212,10 +211,10 @@ func (r *reader) position() []byte {
 	return r.here().bytes()
 }
 
-// ended says that nothing more can come.
+// ended reports whether the split is exhausted.
 func (r *reader) ended() bool { return !r.source.follow && (r.in == nil || r.end) }
 
-// row decodes a row that begins in a line.
+// row decodes a row that starts at the given line.
 func (r *reader) row(text []byte, line int64) {
 	err := error(nil)
 	if len(text) > r.source.maxLine {
@@ -231,7 +230,7 @@ func (r *reader) row(text []byte, line int64) {
 	r.pos.Offset = append(r.pos.Offset, line)
 }
 
-// fail makes an error row.
+// fail records an error row.
 func (r *reader) fail(text []byte, line int64, err error) {
 	if len(text) > r.source.maxLine {
 		text = text[:min(len(text), 1024)]
@@ -239,7 +238,7 @@ func (r *reader) fail(text []byte, line int64, err error) {
 	r.errs = append(r.errs, connectors.DecodeError{Offset: line, Raw: append([]byte(nil), text...), Err: err})
 }
 
-// pause waits before the next look at a file that may grow.
+// pause waits before polling the file again.
 func pause(ctx context.Context) error {
 	t := time.NewTimer(connectors.Linger)
 	defer t.Stop()

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// What a pipeline can read of a row beside its text.
+// The metadata that a pipeline can read for each row.
 const (
 	pathPart = "path"
 	linePart = "line"
@@ -21,7 +21,7 @@ var recordParts = []connectors.Part{
 	{Name: linePart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the number of the line in which the row begins, from 1"},
 }
 
-// parts makes the columns that Env.Record names, of the rows that begin in these lines.
+// parts builds the metadata columns listed in Env.Record.
 type parts struct {
 	names  []string
 	path   *columnar.Constant
@@ -29,7 +29,7 @@ type parts struct {
 }
 
 func newParts(names []string, path string) parts {
-	path = strings.ToValidUTF8(path, "\uFFFD") // a name of a file may be any bytes
+	path = strings.ToValidUTF8(path, "\uFFFD") // file names can be arbitrary bytes
 	return parts{names: names, arrays: make([]arrow.Array, len(names)),
 		path: columnar.NewConstant(columnar.Type{Kind: columnar.String}, func(b *columnar.Buffer) { b.AppendString(path) })}
 }

@@ -6,16 +6,15 @@ import (
 	"sync"
 )
 
-// names maps the paths of files to the IDs of their splits.
+// names maps file paths to split IDs.
 //
-// A split's ID is the path under which its file was first read. It never changes, because
-// the engine stores the split's position under it. When the pipeline finds the file under
-// another path, since somebody moved it or wrote the path in another way, names has both;
-// the rest of this package knows a split by the path that its file has now.
+// A split's ID is the path under which its file was first read. It never changes, because the
+// engine stores the position under it. If the file moves or its path is spelled differently, names
+// links the two. The rest of this package refers to a split by its current path.
 type names struct {
 	mu    sync.Mutex
-	ids   map[string]string // guarded by mu; by path, also of files that nobody read before
-	paths map[string]string // guarded by mu; by ID, where the path is another one
+	ids   map[string]string // guarded by mu; by path, including new files
+	paths map[string]string // guarded by mu; by ID, only if the path differs
 }
 
 func (n *names) idOf(path string) string {
@@ -55,8 +54,7 @@ func (n *names) set(path, id string) {
 	}
 }
 
-// byPath returns committed positions by the paths that their files have now. It omits files
-// that the source's path or pattern no longer means.
+// byPath re-keys committed positions by current path, omitting files the source no longer matches.
 func (s *source) byPath(committed map[string]position) map[string]position {
 	here, elsewhere := map[string]position{}, map[string]position{}
 	for id, at := range committed {
@@ -102,14 +100,13 @@ func (s *source) paths() []string {
 	return paths
 }
 
-// splitIndex finds splits by what their files had when they were read, so that a folder of
-// thousands of files is not compared with every split.
+// splitIndex indexes splits by file identity, to avoid comparing every file with every split.
 type splitIndex struct {
 	splits map[string]position
 	paths  map[string][]string // absolute
 	heads  map[uint64][]string
-	inodes map[uint64][]string // of files of which few bytes were read
-	mtimes map[int64][]string  // of these too
+	inodes map[uint64][]string // short identities only
+	mtimes map[int64][]string  // short identities only
 }
 
 func indexSplits(splits map[string]position) *splitIndex {
@@ -130,8 +127,7 @@ func indexSplits(splits map[string]position) *splitIndex {
 	return c
 }
 
-// longest returns the split that has read most, of those that are still to be found and
-// pass the test.
+// longest returns the unmatched split among ids that passes test and has read the most.
 func (c *splitIndex) longest(ids []string, test func(id string, file identity) bool) (best string, ok bool) {
 	for _, id := range ids {
 		at, left := c.splits[id]
@@ -167,8 +163,8 @@ func (s *source) readAs(path string, before *splitIndex) (string, bool) {
 			return id, true
 		}
 	}
-	// Few bytes may be equal by chance: then it has to be the same inode, or a copy that
-	// kept the time of a file that is gone.
+	// A short prefix can match by chance, so also require the same inode, or the modification time of a
+	// file that no longer exists.
 	if inode := inodeOf(in.info); inode != 0 {
 		if id, ok := before.longest(before.inodes[inode], func(_ string, file identity) bool {
 			return !file.isReused(in) && file.matches(in)

@@ -70,8 +70,8 @@ func replayed(path string, until []byte) (history, error) {
 	return h, nil
 }
 
-// locate finds a file with the text that was read at path up to end. Unlike for find, any
-// copy will do, because nothing behind end is read.
+// locate finds a file with the text that was read at path up to end. Unlike find, it accepts any
+// copy, because nothing after end is read.
 func (f *folder) locate(path string, end position) (string, bool) {
 	if end.old {
 		return path, end.offset > 0 && f.hasMore(path, position{offset: end.offset - 1})
@@ -91,12 +91,12 @@ func (f *folder) locate(path string, end position) (string, bool) {
 // position is the index of a file (8 bytes) followed by the position in that file.
 type replayReader struct {
 	source    *source
-	path      string // that names the split
+	path      string // names the split
 	partition int32
 	ends      []position
 
 	index uint64   // in ends
-	from  position // where that file is entered
+	from  position // where to start in that file
 	file  *reader  // nil until it is open
 }
 
@@ -146,7 +146,7 @@ func (r *replayReader) enter(end position) error {
 	if err != nil {
 		return err
 	}
-	// A source of its own neither follows the file nor claims it.
+	// Use a separate source, which neither follows nor claims the file.
 	alone := &source{sourceOptions: r.source.sourceOptions, logger: r.source.logger}
 	alone.follow = false
 	r.file = &reader{source: alone, path: r.path, parts: newParts(r.source.record, r.path), textReader: textReader{in: in}}
@@ -163,9 +163,9 @@ func (r *replayReader) enter(end position) error {
 	return r.file.begin(in, r.from)
 }
 
-// endAt hides the content behind the rows that were read at a position.
+// endAt limits the content to the rows that had been read at end.
 func (in *input) endAt(end position) error {
-	rest := end.skip + end.cut // bytes of text behind the offset
+	rest := end.skip + end.cut // decoded bytes after the offset
 	if d := in.form.decoder; d != nil && rest > 0 {
 		raw := make([]byte, utf8.UTFMax*(rest+1))
 		n, err := in.ReadAt(raw, end.offset)

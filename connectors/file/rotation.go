@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// advance goes on behind the end of the file, if there is something: in the file that has
-// taken its place at the path, or in one between the two. cut says that the file no
-// longer has what was read of it.
+// advance continues at the end of a file with its successor, if any: the next rotated file or the
+// one now at the path. cut means that the open file was truncated or rewritten.
 func (r *reader) advance(cut bool) (bool, error) {
 	if _, ok := r.pipe(); ok {
 		return false, nil
@@ -22,7 +21,7 @@ func (r *reader) advance(cut bool) (bool, error) {
 	info, err := os.Stat(r.path)
 	r.source.setIdle(r.path, err != nil)
 	if isMissing(err) {
-		return false, nil // by log rotation, for a moment, or for good
+		return false, nil // deleted, or in the middle of a rotation
 	}
 	if err != nil {
 		return false, err
@@ -41,11 +40,11 @@ func (r *reader) advance(cut bool) (bool, error) {
 	found, ok := files.find(r.path, at.file)
 	switch {
 	case ok && (cut || !r.reads(found)):
-		return true, r.enter(found, at) // the same text, in another file that may have more
+		return true, r.enter(found, at) // a copy, which may have more content
 	case cut:
 		r.lost(at.file)
 	case !r.last:
-		if r.over && at.cut > 0 { // behind a line without an end there may be more now
+		if r.over && at.cut > 0 { // the unterminated line may have grown
 			err = r.begin(r.in, at)
 		}
 		r.last = true
@@ -58,7 +57,7 @@ func (r *reader) advance(cut bool) (bool, error) {
 	return on, err
 }
 
-// switchTo begins the file at path, and adds the one that was read so far to the history.
+// switchTo adds the current file to the history and starts the file at path.
 func (r *reader) switchTo(files *folder, path string, past []identity) error {
 	end, err := parsePosition(r.position())
 	if err != nil {
@@ -72,17 +71,17 @@ func (r *reader) switchTo(files *folder, path string, past []identity) error {
 	return r.begin(in, position{past: past})
 }
 
-// reads says that the file at path is the one that is open.
+// reads reports whether path refers to the open file.
 func (r *reader) reads(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && os.SameFile(info, r.in.info)
 }
 
-// rotationGrace is how long the old file is read on after the new one has its first bytes: its
-// writers may not all have changed over.
+// rotationGrace is how long the old file is still read after the new one gets its first bytes,
+// because some writers may not have switched yet.
 const rotationGrace = time.Second
 
-// graceElapsed says that nothing more is written to the old file, now that info is at the path.
+// graceElapsed reports whether the old file is finished. info describes its replacement.
 func (r *reader) graceElapsed(info fs.FileInfo) bool {
 	if info.Size() == 0 {
 		return false // the writer still has the old one
@@ -93,9 +92,8 @@ func (r *reader) graceElapsed(info fs.FileInfo) bool {
 	return time.Since(r.moved) >= rotationGrace
 }
 
-// enterNext begins the file that came after the one at from, or, if that is not known,
-// after the one that id is of. False means that there is none to read here. A file that is
-// still empty is not begun: the position would not tell it from others.
+// enterNext starts the file that follows from, or id if from is unknown, and reports whether there
+// is one. It skips empty files, because a position could not identify them.
 func (r *reader) enterNext(files *folder, from string, id identity) (bool, error) {
 	r.source.choosing.Lock()
 	defer r.source.choosing.Unlock()

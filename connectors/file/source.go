@@ -23,45 +23,44 @@ import (
 
 type sourceOptions struct {
 	name     string
-	path     string // as the pipeline says it
+	path     string // as configured
 	follow   bool
 	maxLine  int
-	encoding encoding.Encoding // of text without a mark; nil: UTF-8
+	encoding encoding.Encoding // for text without a byte order mark; nil: UTF-8
 	decoder  func() (codec.Decoder, error)
 }
 
-// source reads the files that a path or a pattern names.
+// source reads the files that match a path or pattern.
 //
-// A split is named by a path, and reads what is written under it: first the rest of the
-// file that its position is in, wherever log rotation has put that; then the files that
-// came after; then the one that has the name now. A pattern may find the same file under
-// several names, such as app.log and later app.log.1, so the splits share what each has
-// read (see isRead).
+// A split is named by a path and reads everything written to it: the rest of its current file,
+// wherever log rotation has moved it, then newer rotated files, then the file now at the path. A
+// pattern can match one file under successive names, such as app.log and app.log.1, so splits share
+// what they have read (see holders).
 type source struct {
 	sourceOptions
 	target  string // path, absolute
 	pattern bool
 	logger  *slog.Logger
-	record  []string // what is read of a row beside its text
+	record  []string // the metadata columns to produce
 
-	// choosing is held by who looks whether a file is taken, and takes it.
+	// choosing makes checking that a file is unclaimed and claiming it atomic.
 	choosing sync.Mutex
 
 	mu        sync.Mutex
 	committed map[string]position // guarded by mu; by split
-	claims    map[string]claim    // guarded by mu; of splits that are read now
+	claims    map[string]claim    // guarded by mu; by open split
 	pipes     map[string]*pipe    // guarded by mu; by path
 
 	names      names
 	probeCache probeCache
 }
 
-// claim is what an open reader has of its split.
+// claim records the files that an open reader owns.
 type claim struct {
 	by   *reader
-	file identity // by all that was read of it
+	file identity // covers everything read so far
 	past []identity
-	idle time.Time // since when the path has no file and the reader nothing to read; zero: not so
+	idle time.Time // since when the path has been missing with nothing left to read, or zero
 }
 
 func newSource(o sourceOptions, env connectors.Env) (*source, error) {
@@ -94,9 +93,9 @@ func (s *source) Resume(committed map[string][]byte) {
 	s.committed = positions
 }
 
-// Splits implements connectors.Source: a split per file, named by its path (see
-// names). While a pattern finds nothing that is to be read, there is a split of no file,
-// named by the pattern.
+// Splits implements connectors.Source. It returns one split per file, named by its path (see
+// names). If a pattern matches nothing to read, it returns a placeholder split named by the
+// pattern.
 func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	paths := []string{s.target}
 	if s.pattern {
@@ -129,8 +128,8 @@ func (s *source) present() error {
 	return err
 }
 
-// mayWait checks that it is no mistake of the user's if there is no file: one was read
-// before, or whoever follows a file has begun before its writer, in a folder that exists.
+// mayWait returns an error unless a missing file is plausible: the source has read one before, or
+// it follows a path in an existing directory and may have started before the writer.
 func (s *source) mayWait() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,7 +142,7 @@ func (s *source) mayWait() error {
 	return fmt.Errorf("no file matches %s: check the path (a relative one starts from the directory in which the command runs)", s.target)
 }
 
-// matches is the regular files that the pattern finds, each under one name.
+// matches returns the regular files that match the pattern, without duplicate links.
 func (s *source) matches() ([]sibling, error) {
 	paths, err := filepath.Glob(s.target)
 	if err != nil {
@@ -172,9 +171,8 @@ func (s *source) matches() ([]sibling, error) {
 	return files, nil
 }
 
-// unread is the splits of a pattern: the files that no other split reads or has read
-// under another name, and the splits whose files the pattern no longer finds, but which
-// have more to read.
+// unread returns a pattern's splits: the matches that no other split owns under another name, and
+// the splits that no longer match but have more to read.
 func (s *source) unread(matches []sibling) []string {
 	holders := s.holdersOf(matches)
 	var paths []string
@@ -200,23 +198,23 @@ func (s *source) unread(matches []sibling) []string {
 	return paths
 }
 
-// goneAfter is how long a file that was deleted stays open, in case that another comes.
+// goneAfter is how long a deleted file's split stays open, waiting for a replacement.
 const goneAfter = 10 * time.Second
 
-// hasMore says that a split's file was renamed before its end was read.
+// hasMore reports whether a split's file was renamed before its end was read.
 func (s *source) hasMore(split string, at position, files *folder) bool {
 	path, ok := files.find(split, at.file)
 	return ok && files.hasMore(path, at)
 }
 
-// progress is what the splits have read and what they have open now.
+// progress returns copies of the committed positions and the current claims.
 func (s *source) progress() (map[string]position, map[string]claim) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.committed), maps.Clone(s.claims)
 }
 
-// folders gives each path its folder, and lists no folder twice.
+// folders returns a folderOf that lists each directory only once.
 func (s *source) folders() func(path string) *folder {
 	known := map[string]*folder{}
 	return func(path string) *folder {
@@ -228,8 +226,7 @@ func (s *source) folders() func(path string) *folder {
 	}
 }
 
-// holders says which split reads or has read each file that the pattern finds, by the
-// file's path.
+// holders maps each matching path to the split that reads or has read the file.
 func (s *source) holders() (map[string]string, error) {
 	if !s.pattern {
 		return nil, nil
@@ -285,7 +282,7 @@ func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (co
 	return r, nil
 }
 
-// explain names the file of an error and what can be done about it.
+// explain adds the file name and advice to err.
 func explain(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -332,14 +329,13 @@ func (s *source) setIdle(split string, idle bool) {
 	s.claims[split] = c
 }
 
-// hasOwnSplit says that a file beside the one of a split is found by the pattern itself.
+// hasOwnSplit reports whether path itself matches the pattern.
 func (s *source) hasOwnSplit(path string) bool {
 	ok, _ := filepath.Match(filepath.Clean(s.target), path) // Glob returns clean paths
 	return s.pattern && ok
 }
 
-// stillFound is the files of past that the pattern finds, now under other names than the
-// split's.
+// stillFound returns the files in past that match the pattern under a name other than the split's.
 func (s *source) stillFound(files *folder, split string, past []identity) []identity {
 	if !s.pattern {
 		return nil
@@ -350,7 +346,7 @@ func (s *source) stillFound(files *folder, split string, past []identity) []iden
 	})
 }
 
-// openedPipe is the pipe at path, opened by the first of its readers.
+// openedPipe returns the pipe at path, opening it on first use.
 func (s *source) openedPipe(path string) *pipe {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -372,12 +368,11 @@ func (s *source) Close() error {
 	return errors.Join(errs...)
 }
 
-// absolute is the path that a pipeline means: relative to dir, and with the home of the
-// user for the ~ that a shell would replace.
+// absolute resolves path against dir and expands a leading ~ to the home directory.
 func absolute(dir, path string) (string, error) {
 	if rest, ok := strings.CutPrefix(path, "~"); ok {
 		if _, err := os.Lstat(filepath.Join(dir, "~")); err == nil && (rest == "" || os.IsPathSeparator(rest[0])) {
-			return filepath.Join(dir, path), nil // somebody has a folder of that name
+			return filepath.Join(dir, path), nil // a directory is really named ~
 		}
 		if rest != "" && !os.IsPathSeparator(rest[0]) {
 			return filepath.Join(dir, path), nil

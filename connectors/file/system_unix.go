@@ -14,14 +14,13 @@ func inode(sys any) uint64 {
 	return 0
 }
 
-// Flags for os.OpenFile: with openNow a named pipe is opened without waiting for its
-// writer, with noLinks a link is refused.
+// Flags for os.OpenFile: openNow does not wait for a pipe's writer, and noLinks rejects symlinks.
 const (
 	openNow = syscall.O_NONBLOCK
 	noLinks = syscall.O_NOFOLLOW
 )
 
-// wake ends the wait of who opens a named pipe that nobody writes to.
+// wake unblocks a goroutine that is opening a named pipe without a writer.
 func wake(path string) {
 	if f, err := os.OpenFile(path, os.O_WRONLY|openNow, 0); err == nil {
 		_ = f.Close()

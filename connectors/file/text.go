@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// form is how a file's content is text. The zero form is UTF-8 with line ends.
+// form describes a file's encoding and line endings. The zero value is UTF-8 with LF or CR LF.
 type form struct {
-	mark    int                   // bytes of the byte order mark in front
-	decoder transform.Transformer // to UTF-8; nil if the content is that
+	mark    int                   // length of the byte order mark
+	decoder transform.Transformer // converts to UTF-8; nil if not needed
 	onlyCR  bool                  // lines end with CR alone
 }
 
@@ -35,13 +35,11 @@ var marks = []struct {
 	{"\xfe\xff", utf16BE},
 }
 
-// lineSearch is how much of a file without a line end is looked at before its lines
-// are taken to end with CR alone.
+// lineSearch is how many bytes are searched for an LF before CR line endings are assumed.
 const lineSearch = 64 << 10
 
-// formOf finds out what text is that begins with head. whole says that there is no
-// more of it. declared, if not nil, is the encoding of text without a mark. ok is false
-// while head is too short to tell.
+// formOf detects the form of text that starts with head. whole means that head is all of it.
+// declared, if not nil, applies if there is no byte order mark. ok is false if head is too short.
 func formOf(head []byte, whole bool, declared encoding.Encoding) (f form, ok bool) {
 	used := declared
 	for _, m := range marks {
@@ -70,7 +68,7 @@ func formOf(head []byte, whole bool, declared encoding.Encoding) (f form, ok boo
 		}
 		f.onlyCR = true
 		if f.decoder == nil {
-			f.decoder = transform.Nop // with one, line ends can be replaced
+			f.decoder = transform.Nop // only the decoding path replaces CR
 		}
 	}
 	return f, true
@@ -84,9 +82,8 @@ func decodeHead(d transform.Transformer, text []byte) []byte {
 	return out[:n]
 }
 
-// unmarkedUTF16 is the byte order of text in UTF-16 that has no mark, or nil. Only text
-// of mostly Latin letters is certain: half of its bytes are then zero, all of them at
-// even or all at odd places. In UTF-8 there are none.
+// unmarkedUTF16 detects UTF-16 without a byte order mark, or returns nil. It recognizes only mostly
+// Latin text, in which every other byte is zero. UTF-8 text has no zero bytes.
 func unmarkedUTF16(text []byte) encoding.Encoding {
 	text = text[:min(len(text), headBytes)&^1]
 	var zeros [2]int
@@ -106,7 +103,7 @@ func unmarkedUTF16(text []byte) encoding.Encoding {
 	return nil
 }
 
-// declaredEncoding looks up the option `encoding`; nil is UTF-8, or what a mark says.
+// declaredEncoding resolves the `encoding` option. nil means UTF-8 or a detected encoding.
 func declaredEncoding(cfg spec.Config) (encoding.Encoding, error) {
 	v := cfg.Get("encoding")
 	if v.Text == "" {

@@ -10,26 +10,24 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// textReader reads a file's content as text in UTF-8, and knows for every place in the
-// text the place in the content, from which reading can go on.
+// textReader reads a file's content as UTF-8 and tracks a position from which reading can resume.
 //
-// Content that is UTF-8 is read straight into buf. Other content is decoded in pieces,
-// and only their borders are places in the content: a position is the last border and the
-// bytes of text behind it.
+// UTF-8 content is read straight into buf. Other content is decoded in pieces, and only piece
+// boundaries have known offsets, so a position is a boundary plus a count of decoded bytes.
 type textReader struct {
 	in *input
-	at position // where buf[took] is; position adds what tells the file from others
+	at position // the position of buf[took]; here adds the identity
 
 	buf    []byte // text
-	took   int    // how much of buf is taken
+	took   int    // consumed bytes of buf
 	end    bool   // the last read reached the end of the file
-	broken error  // why that is not the end of the content; nil if it is
+	broken error  // set if the content ended prematurely
 
-	ahead  int64  // how much of the content was read
-	recent []byte // the last of that, up to tailBytes
-	mtime  int64  // of the file then, microseconds
+	ahead  int64  // content bytes read
+	recent []byte // the last tailBytes of those
+	mtime  int64  // the file's modification time at that read, in microseconds
 
-	undecoded []byte  // the last of the content that was read: a part of a character
+	undecoded []byte  // an incomplete character at the end of the last read
 	pieces    []piece // of the text from at on
 }
 
@@ -39,7 +37,7 @@ type piece struct{ content, text int64 } // lengths
 // chunkBytes is the size of one read of the file.
 const chunkBytes = 256 << 10
 
-// begin reads another file from at on; seek has to follow once it is told how it is text.
+// begin switches to another file. The caller must call seek once the form is known.
 func (t *textReader) begin(in *input, at position) {
 	*t = textReader{in: in, at: at, buf: t.buf[:0], mtime: in.info.ModTime().UnixMicro()}
 }
@@ -68,10 +66,10 @@ func (t *textReader) seek(at position) error {
 
 func lastOf(b []byte, n int) []byte { return b[len(b)-min(len(b), n):] }
 
-// take moves the position behind the next n bytes.
+// take consumes n bytes.
 func (t *textReader) take(n int) { t.takeLines(n, countLines(t.buf[t.took:t.took+n])) }
 
-// takeLines is take for bytes with so many line ends.
+// takeLines consumes n bytes that contain the given number of newlines.
 func (t *textReader) takeLines(n int, lines int64) {
 	t.at.line += lines
 	t.took += n
@@ -86,9 +84,8 @@ func (t *textReader) takeLines(n int, lines int64) {
 	}
 }
 
-// fill reads more text behind buf; false means that there is no more now. Each time it
-// reads at least as much as it holds, so that looking again for the end of a long row
-// costs no more than twice its length.
+// fill appends more text to buf and reports whether there was any. It asks for at least as much as
+// buf holds, so rescanning a long row costs at most twice its length.
 func (t *textReader) fill() (bool, error) {
 	t.buf = append(t.buf[:0], t.buf[t.took:]...)
 	t.took = 0
@@ -103,7 +100,7 @@ func (t *textReader) fill() (bool, error) {
 	return got > 0, err
 }
 
-// decode is fill for content that is not UTF-8.
+// decode implements fill for content that is not UTF-8.
 func (t *textReader) decode(size int) (bool, error) {
 	rest := len(t.undecoded)
 	raw := append(t.undecoded, make([]byte, size)...)
@@ -114,7 +111,7 @@ func (t *textReader) decode(size int) (bool, error) {
 	raw = raw[:rest+got]
 	n := len(t.buf)
 	t.buf = append(t.buf, make([]byte, utf8.UTFMax*(len(raw)+1))...)
-	text, content, _ := t.in.form.decoder.Transform(t.buf[n:], raw, got == 0) // what is no character becomes U+FFFD
+	text, content, _ := t.in.form.decoder.Transform(t.buf[n:], raw, got == 0) // invalid bytes become U+FFFD
 	t.buf = t.buf[:n+text]
 	if t.in.form.onlyCR {
 		replaceCR(t.buf[n:])
@@ -134,8 +131,7 @@ func replaceCR(text []byte) {
 	}
 }
 
-// read reads content behind what was read. errReplaced says that the file no longer has
-// that.
+// read reads the next content. It returns errReplaced if the bytes read earlier have changed.
 func (t *textReader) read(p []byte) (int, error) {
 	n, err := t.in.ReadAt(p, t.ahead)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -159,9 +155,8 @@ func (t *textReader) read(p []byte) (int, error) {
 	return n, nil
 }
 
-// compare looks whether the file still has what was read last: somebody may have cut it
-// and written to it again. It comes after a read, so what was read is of the old file or
-// is not used.
+// compare checks that the file still contains the previous read's tail, to detect truncation and
+// rewriting. It runs after each read, so bytes of a rewritten file are never used.
 func (t *textReader) compare(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -176,8 +171,7 @@ func (t *textReader) compare(f *os.File) error {
 	return nil
 }
 
-// here is the position with what tells the file from others: all that was read of it, also
-// ahead of the position.
+// here returns the current position, with an identity that includes the bytes read ahead.
 func (t *textReader) here() position {
 	p := t.at
 	p.old, p.file = false, t.identity()

@@ -15,28 +15,25 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// tableSource is a table that a file holds, or all files of a pattern. Reading on behind what was
-// read, as source does, would miss rows that were changed or are gone. So all files are read
-// again whenever one of them changes, as one split. What is different in that reading, the
-// operator behind finds out (see operators.Completer).
+// tableSource reads a file, or all files of a pattern, as a table. Tailing would miss changed and
+// deleted rows, so it rescans all files as one split whenever any of them changes. The downstream
+// operator computes the difference (see operators.Completer).
 //
-//  1. While a file is written in place, it lacks rows for a moment. So a change is read once
-//     nothing has changed for quietPeriod, and a reading during which something changes has no
-//     effect.
-//  2. The first reading has nothing to lose, and a bounded pipeline looks at the files once.
-//     Neither waits.
-//  3. Files that are missing or cannot be read leave the table as it is.
+//  1. A file being rewritten in place briefly lacks rows. So a scan starts only after
+//     quietPeriod without changes, and has no effect if a file changes during it.
+//  2. The first scan, and the only scan of a bounded pipeline, do not wait.
+//  3. Missing or unreadable files leave the table unchanged.
 type tableSource struct {
 	sourceOptions
 	env   connectors.Env
-	files *source // finds them
+	files *source // finds the files
 	known bool    // the pipeline has read the table before
 }
 
-// quietPeriod is how long files must not have changed before they are read again.
+// quietPeriod is how long files must be unchanged before a rescan.
 const quietPeriod = time.Second
 
-// pollInterval is how long files are not looked at.
+// pollInterval is the minimum time between checks for changes.
 const pollInterval = 200 * time.Millisecond
 
 func newTableSource(o sourceOptions, env connectors.Env) (connectors.Source, error) {
@@ -74,17 +71,17 @@ func (w *tableSource) Open(_ context.Context, _ connectors.Split, pos []byte) (c
 // Close implements connectors.Source.
 func (w *tableSource) Close() error { return w.files.Close() }
 
-// tablePositionBytes is the length of a position: the version, and the mark of the files that were read.
+// tablePositionBytes is the size of a position: the version and the files' fingerprint.
 const tablePositionBytes = 1 + 8
 
 func tablePosition(fingerprint uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableVersion}, fingerprint)
 }
 
-// listing is the files that there are.
+// listing is the current set of files.
 type listing struct {
 	paths       []string
-	fingerprint uint64 // changes with any of them; 0: there is none
+	fingerprint uint64 // changes when any file does; 0 if there are none
 }
 
 func (w *tableSource) look() (listing, error) {
@@ -114,24 +111,24 @@ func (w *tableSource) look() (listing, error) {
 	return f, nil
 }
 
-// tableReader reads the files again and again.
+// tableReader scans the files after each change.
 type tableReader struct {
 	*tableSource
 	logger *slog.Logger
-	next   []byte // the position: nil until a reading is complete
-	read   uint64 // the mark of the files of the last complete reading; 0: none
+	next   []byte // the position; nil until a scan completes
+	read   uint64 // fingerprint at the last complete scan, or 0
 
-	seen    uint64    // the mark that was seen last
-	since   time.Time // since when
-	looked  time.Time // when the files were looked at last
-	warned  string    // why the files could not be read, so that it is said once
-	reading int64     // the number of this reading
+	seen    uint64    // the latest fingerprint
+	since   time.Time // when it first appeared
+	looked  time.Time // time of the last poll
+	warned  string    // the last error logged, to avoid repeats
+	reading int64     // the number of this scan
 
-	// Of the reading that is under way:
+	// The scan in progress:
 	now   listing
 	left  []string          // files that are still to be read
-	in    connectors.Reader // of the file that is read; nil: no reading is under way
-	inner *source           // that it is of
+	in    connectors.Reader // reads the current file; nil between scans
+	inner *source           // the source of in
 	out   connectors.Read
 }
 
@@ -170,7 +167,7 @@ func (r *tableReader) Read(ctx context.Context) (*connectors.Read, error) {
 	}
 }
 
-// begin begins a reading if there is something new that can be read now.
+// begin starts a scan if the files have changed and are ready.
 func (r *tableReader) begin() (bool, error) {
 	if r.reading > 0 && (!r.env.Endless || time.Since(r.looked) < pollInterval) {
 		return false, nil
@@ -200,8 +197,8 @@ func (r *tableReader) begin() (bool, error) {
 	return true, nil
 }
 
-// abandon gives up reading files that cannot be read, and leaves the table as it is. It says so
-// once. Without a table that is the end.
+// abandon ends a failed scan, leaves the table unchanged and logs the cause once. It returns the
+// error if the reader cannot wait.
 func (r *tableReader) abandon(cause error) error {
 	if err := r.leave(); err != nil || !r.canWait() {
 		return errors.Join(cause, err)
@@ -214,11 +211,10 @@ func (r *tableReader) abandon(cause error) error {
 	return nil
 }
 
-// canWait says that the table has rows that a reading could take away, and that there is time
-// to wait.
+// canWait reports whether the pipeline is unbounded and already has a table to fall back on.
 func (r *tableReader) canWait() bool { return r.env.Endless && r.next != nil }
 
-// enter begins the next file.
+// enter opens the next file.
 func (r *tableReader) enter() error {
 	if err := r.leave(); err != nil {
 		return err
@@ -226,7 +222,7 @@ func (r *tableReader) enter() error {
 	o := r.sourceOptions
 	o.path, r.left = r.left[0], r.left[1:]
 	env := r.env
-	env.Dir = "" // the path has it
+	env.Dir = "" // the path is already resolved
 	inner, err := newSource(o, env)
 	if err != nil {
 		return err
@@ -239,7 +235,7 @@ func (r *tableReader) enter() error {
 	return err
 }
 
-// leave closes the file that is read.
+// leave closes the current file.
 func (r *tableReader) leave() error {
 	if r.in == nil {
 		return nil
@@ -249,7 +245,7 @@ func (r *tableReader) leave() error {
 	return errors.Join(in.Close(), r.inner.Close())
 }
 
-// finish ends a reading, which counts if nothing has changed meanwhile.
+// finish ends a scan, which takes effect only if no file changed during it.
 func (r *tableReader) finish(ctx context.Context) (*connectors.Read, error) {
 	if err := r.leave(); err != nil {
 		return nil, err
@@ -262,7 +258,7 @@ func (r *tableReader) finish(ctx context.Context) (*connectors.Read, error) {
 	return &r.out, nil
 }
 
-// wait is what Read returns while there is nothing to read.
+// wait returns Read's result when there is nothing to read.
 func (r *tableReader) wait(ctx context.Context) (*connectors.Read, error) {
 	if !r.env.Endless {
 		return nil, io.EOF

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// fieldSpec is what may stand in one entry of `fields`.
+// fieldSpec declares the keys of an entry in `fields`.
 var fieldSpec = []spec.Field{
 	{Name: "name", Type: spec.String, Required: true, Doc: "the column's name"},
 	{Name: "kind", Type: spec.Enum, Required: true, Values: []string{"sequence", "int", "float", "decimal", "bool", "choice", "name", "time"}, Doc: "how values are made"},
@@ -29,7 +29,7 @@ var fieldSpec = []spec.Field{
 	{Name: "late_by", Type: spec.Duration, Default: "1m", Doc: "time: how far"},
 }
 
-// field makes the values of one column.
+// field generates the values of one column.
 type field struct {
 	name  string
 	typ   columnar.Type
@@ -192,8 +192,7 @@ func appendInt(dst []byte, n int) []byte {
 	return append(dst, byte('0'+n%10))
 }
 
-// rng is splitmix64: a row has its own, seeded by the row's number, so that rows
-// can be made in any order and from any position.
+// rng is splitmix64, seeded per row so that rows can be generated in any order.
 type rng struct{ state uint64 }
 
 func random(seed, row uint64) rng {
@@ -210,5 +209,5 @@ func (r *rng) next() uint64 {
 	return z ^ z>>31
 }
 
-// float is in [0, 1).
+// float returns a value in [0, 1).
 func (r *rng) float() float64 { return float64(r.next()>>11) / (1 << 53) }

@@ -1,9 +1,7 @@
-// Package generate is the source `generate`: rows made from a small description,
-// the same rows for the same description, for examples, tests and benchmarks.
+// Package generate implements the `generate` source, which produces deterministic synthetic rows
+// for examples, tests and benchmarks.
 //
-// Row n of a split depends on the seed, the split and n alone, so a position is
-// just n: reading on from a position makes exactly the rows that were still to
-// come.
+// Row n of a split depends only on the seed, the split and n, so a position is just n.
 package generate
 
 import (
@@ -137,7 +135,7 @@ func rowAt(split connectors.Split, pos []byte) (int64, error) {
 	return int64(binary.BigEndian.Uint64(pos)), nil
 }
 
-// share returns how many rows a split makes.
+// share returns a split's number of rows.
 func (s *source) share(split connectors.Split) int64 {
 	if s.rows == 0 {
 		return math.MaxInt64
@@ -162,16 +160,15 @@ func (s *source) open(split connectors.Split, pos []byte, end int64) (connectors
 // Close implements connectors.Source.
 func (s *source) Close() error { return nil }
 
-// batchRows is the most rows of one read.
+// batchRows limits the rows of one Read.
 const batchRows = 2048
 
-// reader makes the rows of one split. Row i of split s is row i*splits+s of the
-// whole source.
+// reader generates one split. Row i of split s is row i*splits+s of the whole source.
 type reader struct {
 	*options
 	split int64
 	row   int64 // next
-	end   int64 // the first row that is not made
+	end   int64 // exclusive
 	cols  []*columnar.Buffer
 	pos   columnar.Positions
 	read  connectors.Read
@@ -213,8 +210,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	return &r.read, nil
 }
 
-// due is how many rows may be made now; it waits until there is one, or for the
-// linger.
+// due returns how many rows the rate allows now, waiting up to connectors.Linger for one.
 func (r *reader) due(ctx context.Context, left int64) (int64, error) {
 	if r.rate == 0 {
 		return left, ctx.Err()

@@ -1,5 +1,4 @@
-// Package stdout is the sink `stdout`: rows for a person, or for the next program
-// in a pipe, printed once their epoch has committed.
+// Package stdout implements the `stdout` sink, which prints rows once their epoch has committed.
 package stdout
 
 import (
@@ -59,13 +58,13 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	}, nil
 }
 
-// printer makes lines of rows.
+// printer formats rows as lines.
 type printer interface {
-	// row appends one row to the batch of lines that is being made.
+	// row buffers one row.
 	row(b *columnar.Batch, row int32) error
-	// take returns the lines made since the last take.
+	// take returns the buffered lines and clears the buffer.
 	take() []string
-	// drop forgets them.
+	// drop discards them.
 	drop()
 }
 

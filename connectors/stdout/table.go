@@ -16,9 +16,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// table prints aligned columns. Widths grow with what has been seen and never
-// shrink, so that most lines stay aligned from one epoch to the next; when a
-// column had to grow, or the heading is far away, the heading is printed again.
+// table prints aligned columns. Widths only grow, so most lines stay aligned across epochs. It
+// repeats the heading when a column widens, and every headEvery lines.
 type table struct {
 	schema *columnar.Schema
 	widths []int
@@ -26,10 +25,10 @@ type table struct {
 	headed int // lines since the heading; -1 before the first
 }
 
-// headEvery is how many lines may stand under one heading.
+// headEvery is the maximum number of lines under one heading.
 const headEvery = 500
 
-// maxCell bounds a cell; what is longer ends in an ellipsis.
+// maxCell limits a cell's width; longer values end in an ellipsis.
 const maxCell = 80
 
 func newTable(s *columnar.Schema) *table {
@@ -103,8 +102,7 @@ func (t *table) line(cells []string) string {
 	return b.String()
 }
 
-// cell is a value as a person reads it. Control characters are escaped, so that
-// data cannot drive the terminal.
+// cell formats a value for display. It escapes control characters to protect the terminal.
 func cell(a arrow.Array, row int) string {
 	if a.IsNull(row) {
 		return "-"
@@ -145,7 +143,7 @@ func clean(s string) string {
 		s = s[1 : len(s)-1]
 	}
 	if utf8.RuneCountInString(s) <= maxCell {
-		return strings.Clone(s) // an array's strings are lent with the batch
+		return strings.Clone(s) // s is only valid as long as the batch
 	}
 	return string([]rune(s)[:maxCell-1]) + "…"
 }
