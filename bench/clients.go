@@ -118,7 +118,7 @@ func fetch(ctx context.Context, b *fixture) error {
 	return b.compare(
 		side{name: "in process", events: b.rows, run: func() error { return readValues(ctx, b.client, input, b.rows) }},
 		side{name: "over TCP", events: b.rows, run: func() error { return readValues(ctx, raw, input, b.rows) }},
-		side{name: "kgo over TCP", events: b.rows, profile: true, run: func() error { return b.kgoFetch(ctx, input) }},
+		side{name: "kgo over TCP", events: b.rows, profile: true, run: func() error { return peer{addr: b.addr}.fetch(ctx, input, b.rows) }},
 	)
 }
 
@@ -143,25 +143,6 @@ func readValues(ctx context.Context, c *client.Client, topic string, n int) erro
 		}
 	}
 	return atLeast(size, n)
-}
-
-func (b *fixture) kgoFetch(ctx context.Context, topic string) error {
-	cl, err := b.kgoClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	size := 0
-	for read := 0; read < b.rows; {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return err
-		}
-		for it := fetches.RecordIter(); !it.Done(); read++ {
-			size += len(it.Next().Value)
-		}
-	}
-	return atLeast(size, b.rows)
 }
 
 // atLeast returns an error if size is too small for that many events.

@@ -140,8 +140,8 @@ func (d *jsonDecoder) walk(v []byte) error {
 	if err != nil {
 		return err
 	}
-	if p = skipSpace(v, p); p != len(v) {
-		return at(p, fmt.Errorf("after the object comes %s", quoted(v[p:])))
+	if err := onlySpace(v, p); err != nil {
+		return err
 	}
 	d.layout.finish(v[between:])
 	return d.absent()

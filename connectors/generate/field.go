@@ -2,6 +2,7 @@ package generate
 
 import (
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -141,7 +142,7 @@ func names(cfg spec.Config) valueFunc {
 	pick := picker(n, cfg.Get("skew").Float)
 	return func(c *columnar.Buffer, rng *rng, _ int64) {
 		c.Data = append(c.Data, prefix...)
-		c.Data = appendInt(c.Data, pick(rng))
+		c.Data = strconv.AppendInt(c.Data, int64(pick(rng)), 10)
 		c.Off = append(c.Off, int32(len(c.Data)))
 		c.SetLen(c.Len() + 1)
 	}
@@ -183,13 +184,6 @@ func times(cfg spec.Config) (valueFunc, *spec.Error) {
 		}
 		c.AppendInt64(t)
 	}, nil
-}
-
-func appendInt(dst []byte, n int) []byte {
-	if n >= 10 {
-		dst = appendInt(dst, n/10)
-	}
-	return append(dst, byte('0'+n%10))
 }
 
 // rng is splitmix64, seeded per row so that rows can be generated in any order.
