@@ -85,7 +85,7 @@ func childAnswer(line string) childReply {
 		}
 		return childReply{}
 	}
-	return childReply{Error: "nobody knows what " + what + " is"}
+	return childReply{Error: "unknown command " + what}
 }
 
 // memoryUse measures this process after collecting garbage and releasing free memory.
@@ -163,7 +163,7 @@ func startProcessOf(exe, dir string) (_ *process, err error) {
 func (p *process) reply() (childReply, error) {
 	var s childReply
 	if !p.out.Scan() {
-		return s, fmt.Errorf("the node's process said nothing: %w", errors.Join(p.out.Err(), io.ErrUnexpectedEOF))
+		return s, fmt.Errorf("no reply from the node's process: %w", errors.Join(p.out.Err(), io.ErrUnexpectedEOF))
 	}
 	return s, json.Unmarshal(p.out.Bytes(), &s)
 }

@@ -109,7 +109,7 @@ func (b *fixture) latency(ctx context.Context, addr, side, in, out string, n int
 		for it := fetches.RecordIter(); !it.Done(); {
 			var event struct{ N int }
 			if err := json.Unmarshal(it.Next().Value, &event); err != nil || event.N >= n || took[event.N] != 0 {
-				return errors.Join(fmt.Errorf("event %d was not sent, or has come before", event.N), err)
+				return errors.Join(fmt.Errorf("event %d was never sent or is a duplicate", event.N), err)
 			}
 			took[event.N] = now.Sub(due(event.N))
 			left--

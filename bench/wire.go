@@ -138,7 +138,7 @@ func firstError(resp kmsg.Response) error {
 	case *kmsg.HeartbeatResponse:
 		codes = append(codes, r.ErrorCode)
 	default:
-		return errors.New("no load asks for this")
+		return errors.New("unsupported response type")
 	}
 	for _, code := range codes {
 		if err := kerr.ErrorForCode(code); err != nil {

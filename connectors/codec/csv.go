@@ -11,20 +11,20 @@ import (
 func init() {
 	Register(&Format{
 		Name:    "csv",
-		Summary: "Comma-separated values, quoted as RFC 4180 says.",
+		Summary: "Comma-separated values, quoted according to RFC 4180.",
 		Doc:     csvDoc,
 		Fields: []spec.Field{
 			{Name: "delimiter", Type: spec.String, Default: ",", Example: `"\t"`,
-				Doc: "one ASCII character between fields. If this option is absent and a file's column names are separated by `;`, a tab or `|`, that is taken"},
+				Doc: "one ASCII character between fields. If this option is absent and a file's column names are separated by `;`, a tab or `|`, that delimiter is used"},
 			{Name: "header", Type: spec.Boolean, Default: "true", Doc: "whether a file begins with a line of column names"},
 			{Name: "missing_columns", Type: spec.Boolean, Default: "false",
 				Doc: "whether a file can lack columns of the schema that can be null. They are null in its rows; without this option the file is refused"},
 			{Name: "quotes", Type: spec.Boolean, Default: "true",
-				Doc: "whether a field can stand in double quotes. With `false` quotes are text, as in the dumps of databases with a tab between fields"},
+				Doc: "whether a field can be enclosed in double quotes. With `false` quotes are text, as in the dumps of databases with a tab between fields"},
 			{Name: "decimal", Type: spec.Enum, Values: []string{".", ","}, Example: `","`,
-				Doc: "the sign before the decimals of numbers; the other one can then separate thousands. Without it `1,249`, and `12.000` as an int64, are error rows, since they can be either"},
+				Doc: "the decimal separator; the other character can then separate thousands. Without it `1,249`, and `12.000` as an int64, are error rows, because they are ambiguous"},
 			{Name: "nulls", Type: spec.Names, Example: `[NA, "-"]`,
-				Doc: "texts that mean null, in columns of text also, unless they stand in quotes there"},
+				Doc: "values that mean null; in text columns, only when unquoted"},
 			timeFormatField, zoneField,
 		},
 		Schema: func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {
@@ -54,30 +54,30 @@ func init() {
 }
 
 const csvDoc = `A file begins with a line of column names unless ` + "`header: false`" + `. The columns of the schema are found by name in any order,
-whatever the case, spaces and marks: ` + "`order_id`" + ` is also ` + "`Order ID`" + `. Members of objects have names such as ` + "`customer.id`" + `, and a list is its JSON text. Of two columns with one name the first counts, and others are skipped.
-Titles and blank lines above that line are passed over, and so is the same line further down, in files that were joined. A file that
+ignoring case, spaces and punctuation: ` + "`order_id`" + ` is also ` + "`Order ID`" + `. Members of objects have names such as ` + "`customer.id`" + `, and a list is its JSON text. If a name repeats, the first column wins. Other columns are skipped.
+Titles and blank lines above that line are skipped, as are repeated headers in concatenated files. A file that
 lacks a column of the schema is refused. Records of a topic have no such line; there, and without a header, the fields are the schema's
 columns in order.
 
 A field in double quotes can hold delimiters, line ends and doubled quotes; a quote within a field that does not begin with one is text. A
-blank line is no row, except in a file of one column that can be null: there it is a null. Nor is a line of delimiters alone, unless every
-column can be empty. A row that does not fit is an error row, and a quote that nobody closes costs only its own line.
+blank line is not a row, except in a file of one column that can be null: there it is a null. Nor is a line of delimiters alone, unless every
+column can be empty. A row that does not fit is an error row, and an unclosed quote affects only its own line.
 
 Values are read as programs, databases and spreadsheets write them:
 
 | type | such as |
 |---|---|
-| numbers | ` + "`5`, `007`, `+5`, `.5`, `1e3`, `1,249.50`, `1 249`, and of accounts `(5)` and `5-` for -5" + ` |
+| numbers | ` + "`5`, `007`, `+5`, `.5`, `1e3`, `1,249.50`, `1 249`, and in accounting style `(5)` and `5-` for -5" + ` |
 | ` + "`bool`" + ` | ` + "`true`, `t`, `yes`, `y`, `on`, `1`" + ` and their opposites, in upper or lower case |
 | ` + "`timestamp`" + ` | as in ` + "[`json`](#json)" + ` |
 | ` + "`bytes`" + ` | Base64, or hexadecimal digits after ` + "`\\x`" + ` |
 
 An empty field is null if the column can be null, except that ` + "`\"\"`" + ` is the empty text. In columns of other types than text so are
-` + "`NULL`, `NA`, `N/A`, `None`, `NaN` and `\\N`" + `. Amounts such as ` + "`5.00 EUR`" + ` are no numbers: declare the column as ` + "`string`" + ` and take the number
+` + "`NULL`, `NA`, `N/A`, `None`, `NaN` and `\\N`" + `. Amounts such as ` + "`5.00 EUR`" + ` are not numbers: declare the column as ` + "`string`" + ` and take the number
 out, for instance with ` + "`float(replace(amount, \" EUR\", \"\"))`" + `.
 
-Text is written as it is. A spreadsheet takes a field that begins with ` + "`=`, `+`, `-` or `@`" + ` for a formula, so take care with rows of
-strangers that people open in one.
+Text is written as it is. A spreadsheet takes a field that begins with ` + "`=`, `+`, `-` or `@`" + ` for a formula, so take care with
+untrusted data that people will open in one.
 
 ` + "```yaml" + `
 orders:
@@ -97,7 +97,7 @@ type csvOptions struct {
 func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 	v := cfg.Get("delimiter")
 	if len(v.Text) != 1 || v.Text[0] >= utf8.RuneSelf || strings.ContainsAny(v.Text, "\"\r\n") {
-		e := spec.Errorf(v.Pos, "type-mismatch", "delimiter is %q; it is one ASCII character, not a quote or line end", v.Text)
+		e := spec.Errorf(v.Pos, "type-mismatch", "delimiter is %q; it must be one ASCII character, not a quote or line end", v.Text)
 		if v.Text == `\t` {
 			e.Hint = `write a tab in double quotes: "\t"`
 		}
@@ -122,7 +122,7 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 func rejectReadOptions(cfg spec.Config, names ...string) error {
 	for _, name := range names {
 		if v := cfg.Values[name]; v.Set {
-			return spec.Errorf(v.Pos, "unknown-key", "%s is an option for reading; a sink has no use for it", name)
+			return spec.Errorf(v.Pos, "unknown-key", "%s applies only to sources, not to sinks", name)
 		}
 	}
 	return nil

@@ -58,7 +58,7 @@ func TestCSVDecode(t *testing.T) {
 		{`one,x,5,true`, `!field i: "one" is not a number`},
 		{`1,x,,true`, `!field t: "" is null; declare it timestamp(s)|null`},
 		{`1,x,5,maybe`, `!field b: "maybe" is neither true nor false`},
-		{`1,"x,5,true`, "!field s: a quote opens the field and none closes it"},
+		{`1,"x,5,true`, "!field s: the field's opening quote is never closed"},
 		{`1,"x"y,5,true`, "!field s: text after the closing quote"},
 		{"1,\xff,5,true", `!field s: "\xff" is not UTF-8`},
 	}

@@ -97,7 +97,7 @@ func count(n int, thing string) string {
 }
 
 var (
-	errOpenQuote = errors.New(`a quote opens the field and none closes it; double it if it is text, or set quotes: false`)
+	errOpenQuote = errors.New(`the field's opening quote is never closed; double it if it is text, or set quotes: false`)
 	errAfter     = errors.New(`text after the closing quote; double the quotes within the field, or set quotes: false if quotes are text`)
 )
 

@@ -228,9 +228,9 @@ func (d *csvDecoder) lacksColumn(h *csvHeader, c columnar.Column) error {
 	}
 	switch {
 	case h.below > 0:
-		text += fmt.Sprintf("; if the names are those in line %d, delete what stands above it", h.below)
+		text += fmt.Sprintf("; if the names are those in line %d, delete the lines above it", h.below)
 	case near != "":
-		text += "; is it " + near + "? Then write it so in the schema"
+		text += "; is it " + near + "? If so, use that name in the schema"
 	case len(h.lacks) == len(d.schema.Columns):
 		text += "; if the file begins with a row, set header: false"
 	case c.Type.Nullable:

@@ -20,14 +20,14 @@ const debeziumDoc = `The schema is that of the database's table, as far as the p
 ` + "`table: {key: id}`" + `, with the table's primary key. To see the changes as events instead, read the topic as ` + "`json`" + `, with a schema such as
 ` + "`{op: string, after: {id: int64, status: string}}`" + `.
 
-Read are the whole change event with ` + "`before`, `after` and `op`" + `, and the rows that the transformation ExtractNewRecordState makes of it, where
-` + "`__deleted`" + ` tells deletes; both with or without their schema (` + "`schemas.enable`" + `). A record without a value (a tombstone) deletes the row that its key
-names. An emptied table (TRUNCATE) is an error row, since its place among the other changes is not known.
+The format reads full change events with ` + "`before`, `after` and `op`" + `, and the rows that the transformation ExtractNewRecordState makes of it, where
+` + "`__deleted`" + ` marks deletes; both with or without their schema (` + "`schemas.enable`" + `). A record without a value (a tombstone) deletes the row that its key
+names. An emptied table (TRUNCATE) is an error row, since its order among the other changes is not known.
 
 | in the database | column |
 |---|---|
-| date, time stamp with or without zone | ` + "`timestamp(ms)`, or `(us)` or `(ns)`" + ` if the connector sends those. With the feed's schema each is right |
-| numeric, decimal | ` + "`decimal(2)`" + ` with the digits that the database has; with the feed's schema also with others |
+| date, time stamp with or without zone | ` + "`timestamp(ms)`, or `(us)` or `(ns)`" + ` if the connector sends those. If the feed has a schema, any unit works |
+| numeric, decimal | ` + "`decimal(2)`" + ` with the database's scale, or any scale if the feed has a schema |
 | json, arrays | ` + "`json`" + ` |
 | boolean, tinyint(1) | ` + "`bool`" + ` |
 
@@ -39,18 +39,18 @@ the column out.`
 
 // connectDecimalsField selects the decimal encoding for feeds without a schema.
 var connectDecimalsField = spec.Field{Name: "decimals", Type: spec.Enum, Values: []string{"base64", "number"}, Default: "base64",
-	Doc: "how text in a column of decimals is read, if the feed comes without its schema: `number` belongs to the connector's `decimal.handling.mode: string`. " +
-		"Numbers without quotes, as of `double`, are read either way"}
+	Doc: "how text in a column of decimals is read, if the feed comes without its schema: `number` matches the connector's `decimal.handling.mode: string`. " +
+		"Numbers without quotes, as in mode `double`, are read either way"}
 
 // newDebeziumDecoder implements Format.NewChanges.
 func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Config) (ChangeDecoder, error) {
 	if key == nil {
-		e := spec.Errorf(cfg.Pos, "table-missing", "format debezium is a table's changes, and the source does not say that it is a table")
+		e := spec.Errorf(cfg.Pos, "table-missing", "format debezium reads a table's changes, but the source is not declared as a table")
 		e.Hint = "add table: {key: id}, with the primary key; to see each change as an event, use format: json with schema: {op: string, after: {...}}"
 		return nil, e
 	}
 	if schema.Index(deletedMark) >= 0 {
-		e := spec.Errorf(cfg.Pos, "schema", "%s says which rows are deleted, and a table does not have those", deletedMark)
+		e := spec.Errorf(cfg.Pos, "schema", "%s marks deleted rows, which a table does not contain", deletedMark)
 		e.Hint = "leave it out of the schema"
 		return nil, e
 	}

@@ -49,7 +49,7 @@ func TestDebeziumChanges(t *testing.T) {
 		{"a delete", `{"before":` + row + `,"after":null,` + source + `,"op":"d"}`, `- 7 null null`},
 		{"a delete with the key alone", `{"before":{"id":7},"after":null,` + source + `,"op":"d"}`, `- 7 null null`},
 		{"a delete without the row", `[{"id":7}]{"before":null,"after":null,` + source + `,"op":"d"}`, `- 7 null null`},
-		{"more digits than declared", wire + `{"before":null,"after":` + row + `,` + source + `,"op":"c"}}`, `error: field price: "3.096" has more than 2 digits behind the point`},
+		{"more digits than declared", wire + `{"before":null,"after":` + row + `,` + source + `,"op":"c"}}`, `error: field price: "3.096" has more than 2 digits after the decimal point`},
 		{"a scale of the database's own", wire + `{"before":null,"after":{"id":7,"name":"Desk lamp","price":"eOY="},` + source + `,"op":"c"}}`, `7 "Desk lamp" 30.95`},
 		{"a tombstone", `[{"id":7}]`, `- 7 null null`},
 		{"a tombstone with schemas", `[{"schema":{"type":"struct"},"payload":{"id":7}}]`, `- 7 null null`},
@@ -62,9 +62,9 @@ func TestDebeziumChanges(t *testing.T) {
 		{"a deleted row's key", `{"id":7,"name":null,"price":null,"__deleted":"true"}`, `- 7 null null`},
 		{"a row whose first column is source", `{"source":"web","id":7,"name":"x","op":"c"}`, `error: the event has no row after the change (after)`},
 		{"a truncated table", `{"before":null,"after":null,` + source + `,"op":"t"}`, `error: the table was emptied in the database (op t)`},
-		{"a message", `{` + source + `,"op":"m","message":{"prefix":"x"}}`, `error: op is none of c, u, d, r`},
-		{"another key", `[{"sku":"a"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the database knows the table's rows by sku, not by id; say table: {key: [sku]}`},
-		{"more keys", `[{"id":7,"shop":2,"__dbz__physicalTableIdentifier":"x"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the database knows the table's rows by id, shop, not by id`},
+		{"a message", `{` + source + `,"op":"m","message":{"prefix":"x"}}`, `error: op is not c, u, d or r`},
+		{"another key", `[{"sku":"a"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the table's primary key is sku, not id; set table: {key: [sku]}`},
+		{"more keys", `[{"id":7,"shop":2,"__dbz__physicalTableIdentifier":"x"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the table's primary key is id, shop, not id`},
 		{"a delete without its key", `{"before":{"id":null,"name":"x"},"after":null,"op":"d"}`, `error: the row's delete has no id; the table's key has to be the primary key`},
 		{"a wrong type", `{"before":null,"after":{"id":"x","name":"y"},"op":"c"}`, `error: field id: "\"x\"" is not an int64`},
 		{"a decimal as text", `{"before":null,"after":{"id":7,"name":"y","price":"30.96"},"op":"c"}`, `error: field price: "30.96" is not a decimal in Base64; if the connector`},
@@ -234,8 +234,8 @@ func TestDebeziumFaults(t *testing.T) {
 		key    []string
 		want   string
 	}{
-		{"id: int64", nil, "format debezium is a table's changes, and the source does not say that it is a table; add table: {key: id}, with the primary key"},
-		{"id: int64, __deleted: bool", []string{"id"}, "__deleted says which rows are deleted, and a table does not have those; leave it out of the schema"},
+		{"id: int64", nil, "format debezium reads a table's changes, but the source is not declared as a table; add table: {key: id}, with the primary key"},
+		{"id: int64, __deleted: bool", []string{"id"}, "__deleted marks deleted rows, which a table does not contain; leave it out of the schema"},
 		{"id: int64, __table: string, __source_table: string", []string{"id"}, `column "source.table" appears twice`},
 	} {
 		_, err := f.NewChanges(schemaOf(t, test.schema), nil, test.key, spec.Config{})

@@ -189,7 +189,7 @@ func (d *debeziumDecoder) change(key, value []byte) error {
 }
 
 var (
-	errTruncated = errors.New("the table was emptied in the database (op t), which says of no row when it went; " +
+	errTruncated = errors.New("the table was emptied in the database (op t), which cannot be ordered among the row changes; " +
 		"start again from a new snapshot, or leave it out in the connector with skipped.operations: t")
 	errNoRow = errors.New("the event has no row after the change (after)")
 )
@@ -244,7 +244,7 @@ func (d *debeziumDecoder) readEvent(key, v []byte, p int) (known bool, err error
 		d.into.rollback()
 		err = d.remove(d.deletedKey, key, v, before)
 	case op == "?":
-		return true, errors.New("op is none of c, u, d, r: the event is no change of a row")
+		return true, errors.New("op is not c, u, d or r: the event is not a row change")
 	case !after:
 		return true, errNoRow
 	}

@@ -20,7 +20,7 @@ func (d *debeziumDecoder) tombstone(key []byte) error {
 		return d.finish(true)
 	}
 	d.into.rollback()
-	d.warning = fmt.Sprintf("the keys of records without a value do not say which %s they delete", strings.Join(d.names(), ", "))
+	d.warning = fmt.Sprintf("tombstones are ignored because their keys lack %s", strings.Join(d.names(), ", "))
 	return nil
 }
 
@@ -74,7 +74,7 @@ func (d *debeziumDecoder) checkKey(key []byte) error {
 	}
 	declared := slices.Sorted(slices.Values(d.uncheckedKey))
 	if slices.Sort(names); err == nil && m.err == nil && len(names) > 0 && !slices.Equal(names, declared) {
-		return fmt.Errorf("the database knows the table's rows by %s, not by %s; say table: {key: [%[1]s]}, and make a table by another key of that one",
+		return fmt.Errorf("the table's primary key is %s, not %s; set table: {key: [%[1]s]} and re-key it with a table operator",
 			strings.Join(names, ", "), strings.Join(d.uncheckedKey, ", "))
 	}
 	d.uncheckedKey = nil

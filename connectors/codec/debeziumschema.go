@@ -165,7 +165,7 @@ func (m *members) next() bool {
 			m.p++
 			return false
 		case v[m.p] != ',':
-			return m.fail(fmt.Errorf("after a value comes , or } but here is %s", quoted(v[m.p:])))
+			return m.fail(fmt.Errorf("expected , or } after a value, found %s", quoted(v[m.p:])))
 		}
 		m.p = skipSpace(v, m.p+1)
 	}
@@ -173,7 +173,7 @@ func (m *members) next() bool {
 		return m.fail(errEnd)
 	}
 	if v[m.p] != '"' {
-		return m.fail(fmt.Errorf("a key in quotes is expected, but here is %s", quoted(v[m.p:])))
+		return m.fail(fmt.Errorf("expected a quoted key, found %s", quoted(v[m.p:])))
 	}
 	end := skipString(v, m.p+1)
 	if end == 0 {
@@ -181,7 +181,7 @@ func (m *members) next() bool {
 	}
 	m.key = v[m.p+1 : end-1]
 	if m.p = skipSpace(v, end); m.p == len(v) || v[m.p] != ':' {
-		return m.fail(fmt.Errorf("after the key %s comes a colon", quoted(m.key)))
+		return m.fail(fmt.Errorf("expected a colon after the key %s", quoted(m.key)))
 	}
 	if m.p = skipSpace(v, m.p+1); m.p == len(v) {
 		return m.fail(errEnd)
@@ -197,7 +197,7 @@ func (m *members) fail(err error) bool {
 // onlySpace returns an error if anything but whitespace follows p.
 func onlySpace(v []byte, p int) error {
 	if p = skipSpace(v, p); p != len(v) {
-		return at(p, fmt.Errorf("after the object comes %s", quoted(v[p:])))
+		return at(p, fmt.Errorf("unexpected text after the object: %s", quoted(v[p:])))
 	}
 	return nil
 }

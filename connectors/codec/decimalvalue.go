@@ -15,7 +15,7 @@ func (d decimal) units(scale uint8, text []byte) (int64, error) {
 	units, err := d.scaled(int(scale), false)
 	switch {
 	case errors.Is(err, errNotInt):
-		return 0, fmt.Errorf("%s has more than %s behind the point", quoted(text), count(int(scale), "digit"))
+		return 0, fmt.Errorf("%s has more than %s after the decimal point", quoted(text), count(int(scale), "digit"))
 	case err != nil || !columnar.IsDecimal(units):
 		return 0, errDigits(text)
 	}
@@ -23,7 +23,7 @@ func (d decimal) units(scale uint8, text []byte) (int64, error) {
 }
 
 func errDigits(text []byte) error {
-	return fmt.Errorf("%s has more than %d digits with those of the decimal type", quoted(text), columnar.DecimalDigits)
+	return fmt.Errorf("%s has more than %d digits, including the type's decimal places", quoted(text), columnar.DecimalDigits)
 }
 
 // appendDecimal appends a number to a column of decimals.
@@ -39,7 +39,7 @@ func appendDecimal(col *columnar.Buffer, d decimal, text []byte) error {
 // can consist of digits only, so the encoding cannot be detected.
 var decimalsField = spec.Field{Name: "decimals", Type: spec.Enum, Values: []string{"number", "base64"}, Default: "number",
 	Doc: "how text in a column of decimals is read: as a number, or with `base64` as Debezium and Kafka Connect write decimals, " +
-		"in units of the last digit, so the type needs as many digits behind the point as the database's. Numbers without quotes are read either way"}
+		"unscaled, so the type needs the same scale as in the database. Numbers without quotes are read either way"}
 
 // appendBase64Decimal appends a decimal whose unscaled value is a big-endian two's complement
 // integer in Base64. ok is false if text is not Base64.

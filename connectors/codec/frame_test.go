@@ -99,7 +99,7 @@ func TestLineFrames(t *testing.T) {
 	}, func() Framer { return FramerOf(nil) })
 }
 
-// continued is a Framed whose rows go on behind a line that ends with a backslash.
+// continued is a Framed whose rows continue after a line that ends with a backslash.
 type continued struct{ Decoder }
 
 func (continued) TakesHeader() bool                  { return true }

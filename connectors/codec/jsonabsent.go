@@ -46,7 +46,7 @@ func (d *jsonDecoder) findMismatch() string {
 
 // noColumn describes objects that have none of the columns.
 func (d *jsonDecoder) noColumn() string {
-	return fmt.Sprintf("an object has none of the columns, but %s; if the rows are within one of these, take them out first, such as jq -c '.NAME[]' does", clipped(strings.Join(d.objects[0].unknown(), ", "), 200))
+	return fmt.Sprintf("an object has none of the columns, but %s; if the rows are within one of these, extract them first, for example with jq -c '.NAME[]'", clipped(strings.Join(d.objects[0].unknown(), ", "), 200))
 }
 
 // hint suggests where a missing column might be, or returns "".
@@ -60,7 +60,7 @@ func (d *jsonDecoder) hint(f *jsonField) string {
 	}
 	keys := d.objects[object].unknown()
 	if at := slices.IndexFunc(keys, func(other string) bool { return sameLetters(other, key) }); at >= 0 {
-		return fmt.Sprintf("is it %s? Then write it so in the schema", keys[at])
+		return fmt.Sprintf("is it %s? If so, use that name in the schema", keys[at])
 	}
 	if outer, inner, nested := strings.Cut(f.key, "."); nested && slices.Contains(keys, outer) {
 		return fmt.Sprintf("is it within %s? Then declare %s: {%s: %s}", outer, outer, inner, f.typ)

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// TestJSONColumnsAstray: rows whose fields are spelt in another way, or that stand within
+// TestJSONColumnsMismatch: rows whose fields are spelt in another way, or that stand within
 // an object, were nulls without a word; and the error for columns that cannot be null
 // advised to allow nulls.
-func TestJSONColumnsAstray(t *testing.T) {
+func TestJSONColumnsMismatch(t *testing.T) {
 	for _, test := range []struct {
 		name, rows    string
 		warning, fail string // parts of them; "" for none
@@ -43,9 +43,9 @@ func TestJSONColumnsAstray(t *testing.T) {
 	}
 }
 
-// TestJSONMembersAstray: a column whose name has a dot is not the member of an object, and
+// TestJSONMembersMismatch: a column whose name has a dot is not the member of an object, and
 // the members of objects can be elsewhere, too.
-func TestJSONMembersAstray(t *testing.T) {
+func TestJSONMembersMismatch(t *testing.T) {
 	for _, test := range []struct{ schema, row, warning string }{
 		{"id: string, user.name: string|null", `{"id":"1","user":{"name":"x"}}`, "no row has a field user.name; is it within user? Then declare user: {name: string|null}"},
 		{"id: string, user: {name: string|null}", `{"id":"1","user":{"Name":"x"}}`, "no row has a field user.name; is it Name?"},

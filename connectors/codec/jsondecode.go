@@ -185,7 +185,7 @@ func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from i
 			break
 		}
 		if v[p] != ',' {
-			return 0, 0, at(p, fmt.Errorf("after a value comes , or } but here is %s", quoted(v[p:])))
+			return 0, 0, at(p, fmt.Errorf("expected , or } after a value, found %s", quoted(v[p:])))
 		}
 		p = skipSpace(v, p+1)
 	}
@@ -212,7 +212,7 @@ func (d *jsonDecoder) key(o *jsonObject, v []byte, p int) (field, next int, err 
 		return 0, p, errEnd
 	}
 	if v[p] != '"' {
-		return 0, p, fmt.Errorf("a key in quotes is expected, but here is %s", quoted(v[p:]))
+		return 0, p, fmt.Errorf("expected a quoted key, found %s", quoted(v[p:]))
 	}
 	var name []byte
 	if end, ok := plainString(v, p+1); ok {
@@ -239,7 +239,7 @@ func (d *jsonDecoder) key(o *jsonObject, v []byte, p int) (field, next int, err 
 		}
 	}
 	if p = skipSpace(v, p); p == len(v) || v[p] != ':' {
-		return 0, p, fmt.Errorf("after the key %s comes a colon", quoted(name))
+		return 0, p, fmt.Errorf("expected a colon after the key %s", quoted(name))
 	}
 	return field, skipSpace(v, p+1), nil
 }
@@ -299,7 +299,7 @@ func (d *jsonDecoder) fieldError(field, p int, err error) error {
 	case errors.Is(err, errRange):
 		err = fmt.Errorf("the number is out of range for %s", f.typ)
 	case errors.Is(err, errNotInt):
-		err = errors.New("the number has a fraction, which an int64 does not")
+		err = errors.New("the number has a fraction, but the column is an int64")
 	}
 	return fmt.Errorf("field %s: %w", f.name, err)
 }

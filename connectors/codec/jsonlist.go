@@ -49,7 +49,7 @@ func (d *jsonDecoder) array(v []byte, p int) (int, error) {
 			return p + 1, nil
 		}
 		if v[p] != ',' {
-			return p, fmt.Errorf("after an element comes , or ] but here is %s", quoted(v[p:]))
+			return p, fmt.Errorf("expected , or ] after an element, found %s", quoted(v[p:]))
 		}
 		p = skipSpace(v, p+1)
 	}
@@ -101,7 +101,7 @@ func (r *textValues) textList(col *columnar.Buffer, text []byte) error {
 	}
 	end, err := r.json.list(f, text, 0)
 	if err == nil && end != len(text) {
-		return fmt.Errorf("after the list comes %s", quoted(text[end:]))
+		return fmt.Errorf("unexpected text after the list: %s", quoted(text[end:]))
 	}
 	return err
 }

@@ -17,7 +17,7 @@ func TestJSONLists(t *testing.T) {
 		{`{}`, `{"n":null,"tags":null,"items":null}`},
 		{`{"tags":["a",null]}`, "!field tags: element 2: null; declare it string|null"},
 		{`{"tags":"a"}`, `!field tags: "\"a\"" is not a list`},
-		{`{"tags":["a" "b"]}`, `!field tags: after an element comes , or ]`},
+		{`{"tags":["a" "b"]}`, `!field tags: expected , or ] after an element`},
 		{`{"tags":["a",]}`, "!field tags: element 2: "},
 		{`{"tags":["a"`, "!field tags: the document ends too early"},
 		{`{"tags":[`, "!field tags: element 1: the document ends too early"},

@@ -22,7 +22,7 @@ func TestJSONObjects(t *testing.T) {
 		{`{"n":1,"user":{"id":2,"home":[]}}`, `!field user.home: "[]" is not an object`},
 		{`{"n":1,"user":{"id":"x"}}`, "!field user.id: "},
 		{`{"n":1,"user":{"id":2}`, "!byte 22: the document ends too early"},
-		{`{"n":1,"user":{"id":2]}`, "!byte 21: after a value comes , or }"},
+		{`{"n":1,"user":{"id":2]}`, "!byte 21: expected , or } after a value"},
 	} {
 		d := newJSONDecoder(schemaOf(t, schema), nil, timeReader{})
 		got := ""

@@ -37,7 +37,7 @@ func lineSchema(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, e
 	}
 	if len(declared.Columns) != 1 || declared.Columns[0].Type.Kind != columnar.String {
 		e := spec.Errorf(cfg.Pos, "schema-mismatch", "format lines has one column of type string, but the schema is %s", declared)
-		e.Hint = "for JSON say format: json, for a table format: csv; for text leave the schema out"
+		e.Hint = "for JSON set format: json, for a table format: csv; for text leave the schema out"
 		return nil, e
 	}
 	return declared, nil

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var updateFlag = flag.Bool("update", false, "write the rows of testdata/samples anew")
+var updateFlag = flag.Bool("update", false, "rewrite the rows of testdata/samples")
 
 // samples are files of the kinds that people bring, and their columns.
 var samples = []struct{ file, schema string }{

@@ -26,7 +26,7 @@ var (
 	errUnclosed = errors.New("a string is not closed")
 	errControl  = errors.New("a control character in a string must be escaped")
 	errUTF8     = errors.New("a string is not UTF-8")
-	errEscape   = errors.New("an escape that JSON does not have")
+	errEscape   = errors.New("invalid escape sequence")
 	errDepth    = errors.New("nested too deeply")
 	errEnd      = errors.New("the document ends too early")
 )
@@ -223,7 +223,7 @@ func skipValue(v []byte, p int) (int, error) {
 	return p, nil
 }
 
-var errNoValue = errors.New("there is no value here")
+var errNoValue = errors.New("expected a value")
 
 func skipNested(v []byte, p int) (int, error) {
 	var objects [maxDepth / 64]uint64 // a bit per level: an object, not an array

@@ -212,9 +212,9 @@ func trimSpaces(text []byte) []byte {
 }
 
 var (
-	errAmbiguousSeparator = errors.New(`not clear: thousands or decimals? Set decimal: "." or decimal: "," to the mark before decimals`)
-	errComma              = errors.New(`not a number with a decimal point; if a comma stands before its decimals, set decimal: ","`)
-	errUnit               = errors.New(`not a number alone; declare the column as string and cut the rest off, such as float(replace(price, "$", ""))`)
+	errAmbiguousSeparator = errors.New(`ambiguous: thousands or decimals? Set decimal: "." or decimal: "," to the mark before decimals`)
+	errComma              = errors.New(`not a number with a decimal point; if it has a decimal comma, set decimal: ","`)
+	errUnit               = errors.New(`not a plain number; declare the column as string and strip the rest, as in float(replace(price, "$", ""))`)
 )
 
 // number reads a JSON number, also allowing a plus sign, leading zeros, a leading or trailing

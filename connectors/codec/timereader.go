@@ -13,12 +13,12 @@ import (
 
 // timeFormatField is the option of all formats that read times from text.
 var timeFormatField = spec.Field{Name: "time_format", Type: spec.String, Example: "02/01/2006 15:04",
-	Doc: "how times are written, if in none of the [ways that are read anyway](#json): a [Go layout](https://pkg.go.dev/time#pkg-constants), " +
-		"which is 2 January 2006, 15:04:05 written like them. `epoch` reads every number as one since 1970"}
+	Doc: "the time format, if it is not one of the [defaults](#json): a [Go layout](https://pkg.go.dev/time#pkg-constants), " +
+		"which is 2 January 2006, 15:04:05 in that format. `epoch` reads every number as Unix time"}
 
 // zoneField accompanies timeFormatField.
 var zoneField = spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
-	Doc: "the time zone of times that name none; without it the pipeline's"}
+	Doc: "the time zone of times without one; defaults to the pipeline's"}
 
 // epochs is the time_format that reads every number as Unix time.
 const epochs = "epoch"
@@ -41,7 +41,7 @@ func newTimeReader(cfg spec.Config) (timeReader, error) {
 	}
 	a, b := time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC), time.Date(2007, 2, 3, 4, 5, 6, 0, time.UTC)
 	if a.Format(v.Text) == b.Format(v.Text) || strings.Contains(v.Text, "MST") {
-		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q is no layout with a year and without the name of a zone", v.Text)
+		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q must be a layout with a year and no zone name", v.Text)
 		e.Hint = `write 2 January 2006, 15:04:05 as the times are written, such as "02/01/2006 15:04"`
 		return timeReader{}, e
 	}
@@ -51,7 +51,7 @@ func newTimeReader(cfg spec.Config) (timeReader, error) {
 
 var (
 	errTimeText = errors.New("not a time; write it as 2026-01-31T10:00:00Z, or describe it by time_format")
-	errDayFirst = errors.New(`not clear: day or month first? Set time_format: "02/01/2006" or "01/02/2006", or read text and use parse_time`)
+	errDayFirst = errors.New(`ambiguous: day or month first? Set time_format: "02/01/2006" or "01/02/2006", or read text and use parse_time`)
 	errNoDate   = errors.New("neither a date nor likely a number since 1970; set time_format: epoch if it is one")
 )
 
@@ -105,7 +105,7 @@ func (r *timeReader) number(d decimal, unit columnar.Unit) (int64, error) {
 	micros, err := d.scaled(unitShift(unit), true)
 	if r.warning == "" && !r.epochs && !r.days && err == nil {
 		if date, ok := likeMinute(d); ok {
-			r.warning = fmt.Sprintf(`numbers in a column of %s are times of %d, but of %d as dates with the minute: then set time_format: "200601021504"`,
+			r.warning = fmt.Sprintf(`numbers in a column of %s are times of %d, but of %d as yyyymmddhhmm; if so, set time_format: "200601021504"`,
 				unitType(unit), yearOf(micros), yearOf(date))
 		}
 	}
@@ -129,7 +129,7 @@ func (r *timeReader) number(d decimal, unit columnar.Unit) (int64, error) {
 	case err == nil && micros < plausibleFrom:
 		return 0, fmt.Errorf("a time of January 1970 as %s, but of %d as %s: declare the column %[3]s, or set time_format: epoch if 1970 is right", declared, year, likely)
 	default:
-		return 0, fmt.Errorf("beyond all times as %s, but of %d as %s: declare the column %[3]s", declared, year, likely)
+		return 0, fmt.Errorf("out of range as %s, but in %d as %s: declare the column %[3]s", declared, year, likely)
 	}
 }
 

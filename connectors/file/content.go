@@ -35,9 +35,9 @@ type input struct {
 
 var (
 	errNotRegular = errors.New("is not a regular file")
-	errTruncated  = errors.New("the file is not whole")
+	errTruncated  = errors.New("the file is truncated")
 	// errReplaced means that an open file no longer contains the bytes already read.
-	errReplaced = errors.New("the file was cut, or written again")
+	errReplaced = errors.New("the file was truncated or rewritten")
 )
 
 // openInput opens a regular file, or returns errNotRegular.
@@ -204,9 +204,9 @@ func (p *decompressor) damage() error {
 		return nil
 	}
 	if errors.Is(p.err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the %s data stops before its end; replace the file and run again", errTruncated, p.name)
+		return fmt.Errorf("%w: the %s data ends early; replace the file and run again", errTruncated, p.name)
 	}
-	return fmt.Errorf("the %s file is damaged behind byte %d of its text: %w", p.name, p.at, p.err)
+	return fmt.Errorf("the %s file is damaged after byte %d of its text: %w", p.name, p.at, p.err)
 }
 
 func (p *decompressor) close() {

@@ -29,31 +29,31 @@ var readFormats = append(slices.Clone(formats), "debezium")
 var SourceSpec = &connectors.SourceSpec{
 	Name:    "file",
 	Summary: "Reads the lines of files.",
-	Doc: `` + "`path`" + ` is a file, or a pattern such as ` + "`logs/*.log`" + ` whose files are read side by side, each in order. A relative path is
+	Doc: `` + "`path`" + ` is a file, or a pattern such as ` + "`logs/*.log`" + ` whose files are read in parallel, each in order. A relative path is
 relative to the directory in which the command runs, and ` + "`~/`" + ` is the user's home. A pattern finds regular files, and reads a link as the
-file that it points to: who may create links in the folder chooses what is read.
+file that it points to: anyone who can create links in the directory controls what is read.
 
-A file is read to its end as it is when the end is reached; the next run goes on there. With ` + "`follow: true`" + ` reading goes on as the
+A file is read to its current end, and the next run resumes there. With ` + "`follow: true`" + ` reading continues as the
 file grows, and never ends; a pattern's new files are found within seconds. Line ends are LF, CR LF, or CR in a file that has no LF; a last
 line without an end is a row unless the file is followed.
 
-A file is known by its content, not by its name, so log rotation loses and repeats nothing, while the pipeline runs and between two runs:
-first the rest of the old file is read, where it was renamed, copied or compressed in its folder, then the new one, also if a pattern matches
-both. Reading also goes on where it was if a file was moved and the path changed with it. If the old file cannot be found, a warning names
-it. When a followed file is replaced, its last line needs no end, and what is written to it later than a second after the new one has begun
+A file is identified by its content, not by its name, so log rotation loses and repeats nothing, while the pipeline runs and between two runs:
+first the rest of the old file is read, where it was renamed, copied or compressed in its directory, then the new one, even if a pattern matches
+both. Reading also resumes if a file was moved and the path changed with it. If the old file cannot be found, a warning names
+it. When a followed file is replaced, its last line needs no end, and anything written to it more than a second after the new file starts
 is not read.
 
 With ` + "`table`" + ` the file holds a table, such as the names of countries. It is read again, whole, when it changes while the pipeline runs:
-rows that are gone are deleted, and rows that are as they were change nothing. So that a file that is being written does not delete what it
+missing rows are deleted, and unchanged rows have no effect. To keep a half-written file from deleting the rows it
 still lacks, it is read when it has been unchanged for a second; one that is missing or cannot be read leaves the table as it was. All files
 of a pattern are one table. A pipeline that ends by itself reads the files once, as they are. With ` + "`follow: true`" + `, or a format of
 changes, the file is a list of changes instead, to which new ones are added.
 
-Text is UTF-8 or UTF-16, or what ` + "`encoding`" + ` says; a byte order mark in the file goes first. Files compressed with gzip, zstd or bzip2 are
-unpacked; going on in one unpacks it from its start. A pipe is read once: ` + "`zcat a.gz | millrace run p.yaml`" + ` with ` + "`file: /dev/stdin`" + `.`,
+Text is UTF-8 or UTF-16, or what ` + "`encoding`" + ` says; a byte order mark in the file takes precedence. Files compressed with gzip, zstd or bzip2 are
+decompressed; resuming one decompresses it from the start. A pipe is read once: ` + "`zcat a.gz | millrace run p.yaml`" + ` with ` + "`file: /dev/stdin`" + `.`,
 	Fields: []spec.Field{
 		{Name: "path", Type: spec.String, Primary: true, Required: true, Doc: "the file, or a pattern with * ? [ ]"},
-		{Name: "follow", Type: spec.Boolean, Doc: "go on reading as the file grows"},
+		{Name: "follow", Type: spec.Boolean, Doc: "keep reading as the file grows"},
 		{Name: "max_line", Type: spec.Size, Default: "1MiB", Min: "1", Max: "64MiB", Doc: "a longer row is an error row"},
 		{Name: "encoding", Type: spec.String, Doc: "the encoding of text that is neither UTF-8 nor UTF-16 with a mark, by its WHATWG name, such as windows-1252"},
 	},
@@ -69,11 +69,11 @@ var SinkSpec = &connectors.SinkSpec{
 	Name:    "file",
 	Summary: "Writes rows to a file, exactly once.",
 	Doc: `Rows are appended to ` + "`path`" + `, which is created if need be. Whatever the file held when the pipeline first ran stays.
-After a crash the file is cut to what the last committed epoch had written. A program that reads the file meanwhile may
+After a crash the file is truncated to what the last committed epoch had written. A program that reads the file meanwhile may
 see rows of an epoch that is then aborted; read a topic if that matters.
 
 The file may be moved or deleted at any time, by log rotation for instance: the next rows begin a new one. Another file in its place
-is never cut; new rows go behind what it holds, and a warning says so.`,
+is never truncated; new rows are appended to it, with a warning.`,
 	Fields: []spec.Field{
 		{Name: "path", Type: spec.String, Primary: true, Required: true, Doc: "the file"},
 	},
@@ -145,7 +145,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, error) {
 	found, ok := codec.Lookup(f.Name)
 	if !ok {
-		return nil, spec.Errorf(cfg.Pos, "unknown-format", "there is no format %q", f.Name)
+		return nil, spec.Errorf(cfg.Pos, "unknown-format", "unknown format %q", f.Name)
 	}
 	return found, nil
 }

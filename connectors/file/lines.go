@@ -84,7 +84,7 @@ func (r *reader) wasRead(line []byte) bool {
 	if int64(len(bytes.TrimRight(line, "\r\n"))) == cut {
 		return true
 	}
-	r.source.logger.Warn("the last line of the file was read before it was finished; now it is read whole", "file", r.in.path, "line", r.at.line+1)
+	r.source.logger.Warn("the last line of the file was read before it was finished; reading the complete line again", "file", r.in.path, "line", r.at.line+1)
 	return false
 }
 

@@ -87,7 +87,7 @@ func writeMark(path string, m mark) error {
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(markPath(path))+".*.new")
 	if err != nil {
-		return fmt.Errorf("note the length of %s: %w", path, err)
+		return fmt.Errorf("record the length of %s: %w", path, err)
 	}
 	_, err = f.Write(text)
 	err = errors.Join(err, f.Sync(), f.Close())
@@ -95,7 +95,7 @@ func writeMark(path string, m mark) error {
 		err = os.Rename(f.Name(), markPath(path))
 	}
 	if err != nil {
-		return fmt.Errorf("note the length of %s: %w", path, errors.Join(err, os.Remove(f.Name())))
+		return fmt.Errorf("record the length of %s: %w", path, errors.Join(err, os.Remove(f.Name())))
 	}
 	return syncDir(path)
 }
@@ -114,14 +114,14 @@ func readMark(path string) (m mark, found bool, err error) {
 		}
 	}
 	if err != nil {
-		return m, false, fmt.Errorf("%s should say what %s held before the pipeline wrote to it, but cannot be read (%w): if it is not Millrace's, move it away", markPath(path), path, err)
+		return m, false, fmt.Errorf("%s should record what %s held before the pipeline wrote to it, but cannot be read (%w): if it is not Millrace's, move it away", markPath(path), path, err)
 	}
 	return m, true, nil
 }
 
 func removeMark(path string) error {
 	if err := os.Remove(markPath(path)); err != nil && !isMissing(err) {
-		return fmt.Errorf("remove the note of the length of %s: %w", path, err)
+		return fmt.Errorf("remove the length marker of %s: %w", path, err)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func parsePosition(b []byte) (position, error) {
 		offset := int64(next(&b))
 		return position{offset: offset, file: identity{read: offset}, line: int64(next(&b)), old: true}, nil
 	case rest < size || rest%size != 0 || b[0] == 0 || b[0] > positionVersion:
-		return position{}, fmt.Errorf("position %x is not one of a file; was it written by a newer version?", b)
+		return position{}, fmt.Errorf("position %x is not a file position; was it written by a newer version?", b)
 	}
 	b = b[1:]
 	p := position{offset: int64(next(&b)), line: int64(next(&b)), skip: int64(next(&b)), cut: int64(next(&b))}

@@ -56,11 +56,11 @@ func (r *reader) start(at position) error {
 	case at.old && err == nil:
 		return r.startOld(at)
 	case err != nil && r.source.pattern && r.path == r.source.target:
-		r.source.logger.Warn("no file with anything new matches", "path", r.path, "waiting", r.source.follow)
+		r.source.logger.Warn("no matching file has new data", "path", r.path, "waiting", r.source.follow)
 		return nil
 	case at.file == identity{} || at.old:
 		if err != nil && r.source.follow {
-			r.source.logger.Warn("there is no such file yet; waiting for it", "file", r.path)
+			r.source.logger.Warn("the file does not exist yet; waiting for it", "file", r.path)
 			return nil
 		}
 		return r.enter(r.path, at)
@@ -90,7 +90,7 @@ func (r *reader) lost(id identity) {
 	if id.read == 0 {
 		return // nothing suggests that the file had content
 	}
-	r.source.logger.Warn("the file that was read before is gone or was written anew; what it had behind the bytes that were read is missing",
+	r.source.logger.Warn("the file that was read before is gone or was rewritten; any unread rows in it are lost",
 		"file", r.path, "bytes_read", id.read)
 }
 

@@ -17,7 +17,7 @@ const (
 
 var recordParts = []connectors.Part{
 	{Name: pathPart, Type: columnar.Type{Kind: columnar.String},
-		Doc: "the file's path, relative if that of the source is; of a file that log rotation has renamed, the one under which it was written. `split(path, \"/\")[-1]` is its name"},
+		Doc: "the file's path, relative if the source's is; for a rotated file, its original path. `split(path, \"/\")[-1]` is its name"},
 	{Name: linePart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the number of the line in which the row begins, from 1"},
 }
 

@@ -158,7 +158,7 @@ func (s *source) readAs(path string, before *splitIndex) (string, bool) {
 	if head, long := hashOf(in, 0, headBytes); long {
 		if id, ok := before.longest(before.heads[head], same); ok {
 			if before.splits[id].file.inode != inodeOf(in.info) {
-				s.logger.Warn("the file begins with all that was read of another one; reading goes on behind that", "file", path, "read", id)
+				s.logger.Warn("the file starts with everything already read from another file; resuming after that prefix", "file", path, "read", id)
 			}
 			return id, true
 		}

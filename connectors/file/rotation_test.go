@@ -216,7 +216,7 @@ func TestBetweenRuns(t *testing.T) {
 			r.rename("app.log", "app.log~")
 			r.write("app.log", "a", "b", "c")
 		}, want: "c"},
-		{name: "written anew by rsync", change: func(r *runs) {
+		{name: "rewritten by rsync", change: func(r *runs) {
 			r.write(".app.log.x7", "a", "b", "c")
 			r.rename(".app.log.x7", "app.log")
 		}, want: "c"},
@@ -227,11 +227,11 @@ func TestBetweenRuns(t *testing.T) {
 		{name: "deleted, and another one", change: func(r *runs) {
 			r.must(os.Remove(r.file("app.log")))
 			r.write("app.log", "new")
-		}, want: "new", warns: "is missing"},
+		}, want: "new", warns: "are lost"},
 		{name: "cut and written again, to more than before", change: func(r *runs) {
 			r.must(os.Truncate(r.file("app.log"), 0))
 			r.write("app.log", "one", "two", "three")
-		}, want: "one two three", warns: "is missing"},
+		}, want: "one two three", warns: "are lost"},
 		{name: "an unfinished line, finished", change: func(r *runs) {
 			r.must(os.WriteFile(r.file("app.log"), []byte("a\nb\nc"), 0o644))
 			if got := r.run(); got != "c" {

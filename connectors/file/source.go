@@ -286,9 +286,9 @@ func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (co
 func explain(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("file %s: %w: the user who runs this may not read it; give that right (chmod, or add the user to the file's group)", path, err)
+		return fmt.Errorf("file %s: %w: the current user may not read it; grant read access (chmod, or add the user to the file's group)", path, err)
 	case isMissing(err):
-		return fmt.Errorf("file %s is not there any more: put it back, or start the pipeline under another name", path)
+		return fmt.Errorf("file %s no longer exists: restore it, or start the pipeline under another name", path)
 	}
 	return fmt.Errorf("file %s: %w", path, err)
 }

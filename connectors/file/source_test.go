@@ -175,7 +175,7 @@ func TestSourceFaults(t *testing.T) {
 		{"[", "is not a valid pattern", nil},
 		{"sub", "is a directory", nil},
 		{"other.csv", "no column n in the column names (line 1), which are a, b", nil},
-		{"other.csv", "is not one of a file", []byte("abc")},
+		{"other.csv", "is not a file position", []byte("abc")},
 	} {
 		if err := open(test.path, "csv", test.pos); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %s", test.path, err, test.want)

@@ -19,7 +19,7 @@ import (
 
 var wholeSeed = flag.Uint64("whole.seed", 0, "run only this seed of the random test of files that are tables")
 
-// tableTrial is a file that is a table, somebody who writes it, and its reader.
+// tableTrial is a file that is a table, its writer, and its reader.
 type tableTrial struct {
 	t      *testing.T
 	dir    string
@@ -70,7 +70,7 @@ func (trial *tableTrial) reopen() {
 	trial.open()
 }
 
-// read reads once and says whether there may be more.
+// read reads once and reports whether there may be more.
 func (trial *tableTrial) read() bool {
 	trial.t.Helper()
 	got, err := trial.reader.Read(trial.t.Context())

@@ -111,8 +111,8 @@ func declaredEncoding(cfg spec.Config) (encoding.Encoding, error) {
 	}
 	e, err := htmlindex.Get(v.Text)
 	if err != nil {
-		fault := spec.Errorf(v.Pos, "range", "there is no encoding %q", v.Text)
-		fault.Hint = "take a name of the WHATWG's list, such as windows-1252, iso-8859-2 or utf-16le"
+		fault := spec.Errorf(v.Pos, "range", "unknown encoding %q", v.Text)
+		fault.Hint = "use a WHATWG encoding name, such as windows-1252, iso-8859-2 or utf-16le"
 		return nil, fault
 	}
 	switch name, _ := htmlindex.Name(e); name {

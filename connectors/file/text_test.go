@@ -109,7 +109,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// TestTextResumes goes on from every position in text that is decoded.
+// TestTextResumes resumes from every position in text that is decoded.
 func TestTextResumes(t *testing.T) {
 	var text strings.Builder
 	for i := range 30_000 {
@@ -142,7 +142,7 @@ func TestCutShort(t *testing.T) {
 	put(t, r.dir, "a.gz", whole[:len(whole)/2])
 	first := strings.Fields(r.run())
 	begun := slices.Index(first, "error:the")
-	if begun < 10_000 || !strings.Contains(strings.Join(first[begun:], " "), "the file is not whole: the gzip data stops before its end") {
+	if begun < 10_000 || !strings.Contains(strings.Join(first[begun:], " "), "the file is truncated: the gzip data ends early") {
 		t.Fatalf("%d rows, then %.200q", begun, first[max(begun, 0):])
 	}
 	put(t, r.dir, "a.gz", whole)
@@ -174,7 +174,7 @@ func TestForeignFiles(t *testing.T) {
 }
 
 func TestUnknownEncoding(t *testing.T) {
-	for name, want := range map[string]string{"klingon": `there is no encoding "klingon"`, "iso-2022-jp": "is not supported"} {
+	for name, want := range map[string]string{"klingon": `unknown encoding "klingon"`, "iso-2022-jp": "is not supported"} {
 		cfg := config("f", false, 100)
 		cfg.Values["encoding"] = spec.Value{Type: spec.String, Text: name}
 		if _, err := SourceSpec.Plan(connectors.SourceInput{Config: cfg, Format: format("lines")}); err == nil || !strings.Contains(err.Error(), want) {

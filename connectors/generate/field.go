@@ -13,10 +13,10 @@ import (
 // fieldSpec declares the keys of an entry in `fields`.
 var fieldSpec = []spec.Field{
 	{Name: "name", Type: spec.String, Required: true, Doc: "the column's name"},
-	{Name: "kind", Type: spec.Enum, Required: true, Values: []string{"sequence", "int", "float", "decimal", "bool", "choice", "name", "time"}, Doc: "how values are made"},
+	{Name: "kind", Type: spec.Enum, Required: true, Values: []string{"sequence", "int", "float", "decimal", "bool", "choice", "name", "time"}, Doc: "how values are generated"},
 	{Name: "min", Type: spec.Float, Doc: "int, float, decimal: the least value"},
 	{Name: "max", Type: spec.Float, Doc: "int, float, decimal: the greatest value"},
-	{Name: "digits", Type: spec.Int, Min: "0", Max: "18", Default: "2", Doc: "decimal: how many digits stand behind the point"},
+	{Name: "digits", Type: spec.Int, Min: "0", Max: "18", Default: "2", Doc: "decimal: the number of decimal places"},
 	{Name: "values", Type: spec.Names, Doc: "choice: the values"},
 	{Name: "skew", Type: spec.Float, Min: "0", Doc: "choice, name: above 0, the first values are more frequent (the exponent of a power law)"},
 	{Name: "prefix", Type: spec.String, Doc: "name: text before the number"},
@@ -102,7 +102,7 @@ func decimals(cfg spec.Config, digits uint8) (valueFunc, *spec.Error) {
 	unit := float64(columnar.PowersOfTen[digits])
 	low, high = math.Round(low*unit), math.Round(high*unit)
 	if math.Abs(low) > 1<<53 || math.Abs(high) > 1<<53 {
-		return nil, spec.Errorf(cfg.Get("max").Pos, "bad-bounds", "min and max of a decimal have up to 15 digits with those behind the point")
+		return nil, spec.Errorf(cfg.Get("max").Pos, "bad-bounds", "min and max of a decimal can have at most 15 digits, including decimal places")
 	}
 	span := uint64(int64(high)-int64(low)) + 1
 	return func(c *columnar.Buffer, rng *rng, _ int64) { c.AppendInt64(int64(low) + int64(rng.next()%span)) }, nil

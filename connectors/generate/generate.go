@@ -22,18 +22,18 @@ func init() { connectors.RegisterSource(Spec) }
 // Spec declares the source.
 var Spec = &connectors.SourceSpec{
 	Name:    "generate",
-	Summary: "Makes rows by itself, the same for the same description.",
-	Doc: `Each field under ` + "`fields`" + ` is one column. ` + "`rows`" + ` bounds the source; without it rows come for ever.
-With several ` + "`splits`" + ` each makes its share of the rows, as partitions of a topic would hold them.
+	Summary: "Generates deterministic synthetic rows.",
+	Doc: `Each field under ` + "`fields`" + ` is one column. ` + "`rows`" + ` bounds the source; without it the source never ends.
+With several ` + "`splits`" + ` each generates its share of the rows, as partitions of a topic would hold them.
 
 A field of kind ` + "`time`" + ` starts at ` + "`start`" + ` and moves on by ` + "`step`" + ` per row of the whole source. ` + "`jitter`" + `
 sets each row back by up to that much at random, and a share ` + "`late`" + ` of the rows by ` + "`late_by`" + ` on top: rows that
 come out of order and rows that come too late.`,
 	Fields: []spec.Field{
-		{Name: "rows", Type: spec.Int, Min: "0", Doc: "how many rows to make over all splits; 0 or absent: no end"},
-		{Name: "splits", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Doc: "how many splits make them"},
+		{Name: "rows", Type: spec.Int, Min: "0", Doc: "how many rows to generate over all splits; 0 or absent: no end"},
+		{Name: "splits", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Doc: "the number of splits"},
 		{Name: "rate", Type: spec.Int, Min: "0", Doc: "rows per second over all splits; 0 or absent: as fast as they are read"},
-		{Name: "seed", Type: spec.Int, Default: "1", Doc: "another seed makes other rows"},
+		{Name: "seed", Type: spec.Int, Default: "1", Doc: "a different seed gives different rows"},
 		{Name: "fields", Type: spec.List, Required: true, Doc: "the columns", Fields: fieldSpec},
 	},
 	Example: `clicks:
@@ -82,7 +82,7 @@ func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		return nil, spec.Errorf(in.Config.Get("fields").Pos, "duplicate-column", "%v", err)
 	}
 	if in.Schema != nil && !in.Schema.Equal(schema) {
-		return nil, spec.Errorf(in.Config.Pos, "schema-mismatch", "the fields make %s, the schema says %s; leave the schema out", schema, in.Schema)
+		return nil, spec.Errorf(in.Config.Pos, "schema-mismatch", "the fields produce %s, but the schema is %s; leave the schema out", schema, in.Schema)
 	}
 	o.schema = schema
 	return &connectors.SourcePlan{

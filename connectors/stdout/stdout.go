@@ -24,7 +24,7 @@ another text format they are what a file of that format would hold.
 A crash between the commit and the print loses the last epoch's rows: a terminal takes no part in a transaction. Send rows to a topic or a file if that matters.`,
 	Formats: []string{"json", "csv", "lines"},
 	Fields: []spec.Field{
-		{Name: "prefix", Type: spec.String, Primary: true, Doc: "text in front of every line, to tell several sinks apart"},
+		{Name: "prefix", Type: spec.String, Primary: true, Doc: "text before every line, to tell several sinks apart"},
 	},
 	Example: "shown: {from: totals, stdout: {}}",
 	Plan:    plan,
@@ -36,7 +36,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if in.Format.Name != "" {
 		f, ok := codec.Lookup(in.Format.Name)
 		if !ok {
-			return nil, spec.Errorf(in.Config.Pos, "unknown-format", "there is no format %q", in.Format.Name)
+			return nil, spec.Errorf(in.Config.Pos, "unknown-format", "unknown format %q", in.Format.Name)
 		}
 		newPrinter = func() (printer, error) {
 			e, err := f.NewEncoder(in.Schema, in.Format.Config)
