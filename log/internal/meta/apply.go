@@ -14,11 +14,6 @@ import (
 // committed log it is corruption.
 var ErrInvalidRecord = errors.New("metadata record does not fit")
 
-// maxRemovals is how many deleted topics an image remembers, the newest. Only for
-// these may a node delete a directory that the image does not name; an older one
-// that turns up (a disk that was away for 16 384 deletions) goes to quarantine.
-const maxRemovals = 1 << 14
-
 // Apply returns the image after a batch of records that is the log entry at index:
 // all of them or, with an error that wraps ErrInvalidRecord, none. im stays as it is.
 func (im *Image) Apply(index uint64, records []Record) (*Image, error) {
@@ -106,119 +101,6 @@ func (b *batch) apply(r Record) error {
 		return b.applyGroupConfig(r)
 	default:
 		panic(fmt.Sprintf("meta: record %T has no place in the image", r))
-	}
-	return nil
-}
-
-func (b *batch) applyCluster(r *Cluster) error {
-	if b.cluster != nil && b.cluster.ID != r.ID {
-		return fmt.Errorf("%w: cluster %s becomes %s", ErrInvalidRecord, b.cluster.ID, r.ID)
-	}
-	b.cluster = r
-	return nil
-}
-
-func (b *batch) applyBroker(r *Broker) {
-	if r.Epoch == 0 {
-		registered := *r
-		registered.Epoch = int64(b.index)
-		r = &registered
-	}
-	b.brokers = b.brokers.set(r.NodeID, r)
-}
-
-func (b *batch) applyTopic(r *TopicRecord) error {
-	if _, taken := b.names.get(r.Name); taken {
-		return fmt.Errorf("%w: two topics named %q", ErrInvalidRecord, r.Name)
-	}
-	if b.Topic(r.ID) != nil || b.Removed(r.ID) {
-		return fmt.Errorf("%w: two topics with id %s", ErrInvalidRecord, r.ID)
-	}
-	t := &Topic{ID: r.ID, Name: r.Name, Internal: r.Internal, record: r}
-	if !r.Internal {
-		t.defaults = b.defaults
-	}
-	b.put(t)
-	b.names = b.names.set(r.Name, r.ID)
-	if key, ok := alikeKey(r.Name); ok {
-		b.alike = b.alike.set(key, r.ID)
-	}
-	return nil
-}
-
-// applyTopicRemoval also takes the removal of a topic that is not there: that is
-// how a snapshot tells of it.
-func (b *batch) applyTopicRemoval(r *TopicRemoval) error {
-	if b.Removed(r.ID) {
-		return fmt.Errorf("%w: topic %s removed twice", ErrInvalidRecord, r.ID)
-	}
-	if t := b.Topic(r.ID); t != nil {
-		b.partitions -= len(t.Partitions)
-		b.topics = b.topics.remove(r.ID)
-		b.names = b.names.remove(t.Name)
-		if key, ok := alikeKey(t.Name); ok {
-			b.alike = b.alike.remove(key)
-		}
-		delete(b.own, r.ID)
-	}
-	b.removals = b.removals.set(r.ID, b.removed)
-	b.removalAge = b.removalAge.set(b.removed, r)
-	b.removed++
-	if b.removals.len() > maxRemovals {
-		oldest := b.removed - maxRemovals - 1
-		old, _ := b.removalAge.get(oldest)
-		b.removalAge = b.removalAge.remove(oldest)
-		b.removals = b.removals.remove(old.ID)
-	}
-	return nil
-}
-
-func (b *batch) applyPartition(r *Partition) error {
-	t := b.topic(r.Topic)
-	switch {
-	case t == nil || int(r.Index) > len(t.Partitions):
-		return fmt.Errorf("%w: partition %d of topic %s has no place", ErrInvalidRecord, r.Index, r.Topic)
-	case int(r.Index) == len(t.Partitions):
-		t.Partitions = append(t.Partitions, r)
-		b.partitions++
-		return nil
-	}
-	old := t.Partitions[r.Index]
-	if r.Epoch <= old.Epoch || r.LeaderEpoch < old.LeaderEpoch {
-		return fmt.Errorf("%w: partition %s/%d goes from epoch %d, leader epoch %d back to %d, %d", ErrInvalidRecord,
-			t.Name, r.Index, old.Epoch, old.LeaderEpoch, r.Epoch, r.LeaderEpoch)
-	}
-	t.Partitions[r.Index] = r
-	return nil
-}
-
-func (b *batch) applyConfig(r *Config) error {
-	switch r.Resource {
-	case ResourceTopic:
-		t := b.topic(r.Topic)
-		if t == nil {
-			return fmt.Errorf("%w: config %s of unknown topic %s", ErrInvalidRecord, r.Key, r.Topic)
-		}
-		if r.Remove {
-			delete(t.configs, r.Key)
-			return nil
-		}
-		if t.configs == nil {
-			t.configs = map[string]*Config{}
-		}
-		t.configs[r.Key] = r
-	case ResourceBroker:
-		key := configKey{r.NodeID, r.Key}
-		if r.Remove {
-			b.configs = b.configs.remove(key)
-		} else {
-			b.configs = b.configs.set(key, r)
-		}
-		if r.NodeID == clusterNode {
-			b.applyDefault(r)
-		}
-	default:
-		return fmt.Errorf("%w: config of resource type %d", ErrInvalidRecord, r.Resource)
 	}
 	return nil
 }

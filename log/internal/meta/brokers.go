@@ -1,16 +1,95 @@
 package meta
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/topicname"
 )
 
-// producerIDBlock is how many producer ids a broker gets at a time, as in Kafka: a
-// restart wastes what is left of them, and 2^63 are plenty.
-const producerIDBlock = 1000
+// Broker is the registration of a node that serves partitions.
+type Broker struct {
+	NodeID    int32
+	Directory ID
+	// Incarnation is new in every life of the process.
+	Incarnation ID
+	// Epoch is the index of this registration in the metadata log. 0 in a proposal:
+	// whoever applies it fills it in.
+	Epoch int64
+	// PreviousEpoch is the epoch of the life before if that ended in order, so that
+	// everything it acknowledged is known to be on its disk, and else -1.
+	PreviousEpoch int64
+	Rack          string
+	Listeners     []Listener
+	Features      []FeatureRange
+	// SyncPolicy is the node's default: always, interval or os.
+	SyncPolicy string
+	Tags       []Tag
+}
+
+// Listener is an address at which a broker is reached.
+type Listener struct {
+	Name     string
+	Host     string
+	Port     int32
+	Protocol string // PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL
+}
+
+// FeatureRange is the levels of a feature that a broker can run at.
+type FeatureRange struct {
+	Name     string
+	Min, Max int16
+}
+
+// Type is TypeBroker.
+func (*Broker) Type() RecordType { return TypeBroker }
+
+func (r *Broker) encode(e *encoder) {
+	e.varint(int64(r.NodeID))
+	e.id(r.Directory)
+	e.id(r.Incarnation)
+	e.varint(r.Epoch)
+	e.varint(r.PreviousEpoch)
+	e.string(r.Rack)
+	encodeList(e, r.Listeners, func(l Listener) {
+		e.string(l.Name)
+		e.string(l.Host)
+		e.varint(int64(l.Port))
+		e.string(l.Protocol)
+	})
+	encodeList(e, r.Features, func(f FeatureRange) {
+		e.string(f.Name)
+		e.varint(int64(f.Min))
+		e.varint(int64(f.Max))
+	})
+	e.string(r.SyncPolicy)
+	e.tags(r.Tags)
+}
+
+func (r *Broker) decode(d *decoder) {
+	r.NodeID = d.int32()
+	r.Directory = d.id()
+	r.Incarnation = d.id()
+	r.Epoch = d.varint()
+	r.PreviousEpoch = d.varint()
+	r.Rack = d.string()
+	r.Listeners = decodeList(d, 4, func() Listener {
+		return Listener{Name: d.string(), Host: d.string(), Port: d.int32(), Protocol: d.string()}
+	})
+	r.Features = decodeList(d, 3, func() FeatureRange {
+		return FeatureRange{Name: d.string(), Min: d.int16(), Max: d.int16()}
+	})
+	r.SyncPolicy = d.string()
+	r.Tags = d.tags()
+}
+
+func (b *batch) applyBroker(r *Broker) {
+	if r.Epoch == 0 {
+		registered := *r
+		registered.Epoch = int64(b.index)
+		r = &registered
+	}
+	b.brokers = b.brokers.set(r.NodeID, r)
+}
 
 // registerBroker decides on a registration. In the same batch it makes the log's
 // own topics if they are not there yet, and raises the leader epoch of every
@@ -81,112 +160,6 @@ func (c *Controller) internalTopics(records []Record, b *Broker) ([]Record, erro
 	return records, nil
 }
 
-// rejoin is the state of a partition after a node that may hold a copy of it has
-// started again, or nil if it does not change.
-//
-// A node that did not stop in order and does not sync before it acknowledges may
-// have lost the end of what it acknowledged: if others are in sync, it is so no
-// longer (KIP-966). A copy that is the only one stays what it is.
-func rejoin(p *Partition, old, b *Broker) *Partition {
-	if !slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.NodeID == b.NodeID && r.Directory == b.Directory }) {
-		return nil
-	}
-	next := *p
-	clean := old != nil && (b.PreviousEpoch == old.Epoch || old.SyncPolicy == "always")
-	if !clean && len(p.ISR) > 1 {
-		next.ISR = without(p.ISR, b.NodeID)
-	}
-	if !clean {
-		next.ELR = without(p.ELR, b.NodeID)
-	}
-	electLeader(&next, b.NodeID)
-	if next.LeaderEpoch == p.LeaderEpoch && len(next.ISR) == len(p.ISR) && len(next.ELR) == len(p.ELR) {
-		return nil
-	}
-	next.Epoch++
-	return &next
-}
-
-// electLeader gives a partition that the node led, or that nobody leads, a leader
-// of the ISR, and a new leader epoch even if that is the same node: it is a new
-// writer, with a log that may be shorter than the one before.
-func electLeader(p *Partition, node int32) {
-	if p.Leader != node && p.Leader != -1 {
-		return
-	}
-	leader := int32(-1)
-	for _, r := range p.Replicas {
-		if slices.Contains(p.ISR, r.NodeID) {
-			leader = r.NodeID
-			break
-		}
-	}
-	if slices.Contains(p.ISR, node) {
-		leader = node
-	}
-	p.Leader = leader
-	p.LeaderEpoch++
-}
-
-func without(nodes []int32, node int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n int32) bool { return n == node })
-}
-
-// alterPartition decides on a change of the ISR.
-func (c *Controller) alterPartition(req AlterPartition) (any, []Record) {
-	p := c.image.Partition(req.Topic, req.Index)
-	if err := c.checkAlteration(req, p); err != nil {
-		return asError(err), nil
-	}
-	next := *p
-	next.ISR = slices.Sorted(slices.Values(req.ISR))
-	next.ELR = eligible(p, next.ISR, c.image.Topic(req.Topic).MinInSync(p))
-	next.Epoch++
-	return &next, []Record{&next}
-}
-
-func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
-	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return err
-	}
-	switch {
-	case p == nil:
-		return Errorf(kerr.UnknownTopicID, "no partition %d of topic %s", req.Index, req.Topic)
-	case p.Leader != req.NodeID || p.LeaderEpoch != req.LeaderEpoch:
-		return Errorf(kerr.FencedLeaderEpoch, "node %d leads it in epoch %d, not node %d in %d", p.Leader, p.LeaderEpoch, req.NodeID, req.LeaderEpoch)
-	case p.Epoch != req.PartitionEpoch:
-		return Errorf(kerr.InvalidUpdateVersion, "the partition is at epoch %d, not %d", p.Epoch, req.PartitionEpoch)
-	case !slices.Contains(req.ISR, req.NodeID):
-		return Errorf(kerr.InvalidRequest, "an ISR without its leader %d", req.NodeID)
-	}
-	for i, n := range req.ISR {
-		known := slices.ContainsFunc(p.Replicas, func(r Replica) bool {
-			b := c.image.Broker(n)
-			return r.NodeID == n && b != nil && b.Directory == r.Directory
-		})
-		if !known || slices.Contains(req.ISR[:i], n) {
-			return Errorf(kerr.IneligibleReplica, "node %d is no replica, or is given twice", n)
-		}
-	}
-	return nil
-}
-
-// eligible is the ELR after a change of the ISR: who leaves while too few are left
-// stays eligible, because nothing more is committed without it.
-func eligible(p *Partition, isr []int32, minInSync int) []int32 {
-	if len(isr) >= minInSync {
-		return nil
-	}
-	var elr []int32
-	for _, n := range slices.Concat(p.ELR, p.ISR) {
-		if !slices.Contains(isr, n) && !slices.Contains(elr, n) {
-			elr = append(elr, n)
-		}
-	}
-	slices.Sort(elr)
-	return elr
-}
-
 func (c *Controller) checkBrokerEpoch(node int32, epoch int64) error {
 	switch b := c.image.Broker(node); {
 	case b == nil:
@@ -195,32 +168,4 @@ func (c *Controller) checkBrokerEpoch(node int32, epoch int64) error {
 		return Errorf(kerr.StaleBrokerEpoch, "node %d has registered since, with epoch %d, not %d", node, b.Epoch, epoch)
 	}
 	return nil
-}
-
-// markOpened raises the epoch of partitions that have their first.
-func (c *Controller) markOpened(req MarkOpened) ([]Record, error) {
-	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return nil, err
-	}
-	var records []Record
-	for _, ref := range req.Partitions {
-		if p := c.image.Partition(ref.Topic, ref.Index); p != nil && !p.Opened() {
-			next := *p
-			next.Epoch++
-			records = append(records, &next)
-		}
-	}
-	return records, nil
-}
-
-func (c *Controller) allocateProducerIDs(req AllocateProducerIDs) (any, []Record) {
-	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return asError(err), nil
-	}
-	first := c.image.NextProducerID()
-	if first > 1<<63-1-producerIDBlock {
-		return Errorf(kerr.UnknownServerError, "all producer ids are given out"), nil
-	}
-	return ProducerIDs{First: first, Count: producerIDBlock},
-		[]Record{&ProducerIDBlock{Next: first + producerIDBlock, NodeID: req.NodeID, BrokerEpoch: req.BrokerEpoch}}
 }

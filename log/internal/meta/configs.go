@@ -12,6 +12,80 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// ResourceType is what a config belongs to, numbered as in Kafka's protocol.
+type ResourceType int8
+
+// The resources that have configs.
+const (
+	ResourceTopic  ResourceType = 2
+	ResourceBroker ResourceType = 4
+)
+
+// Config sets or removes one config of a topic or broker.
+type Config struct {
+	Resource ResourceType
+	Topic    ID    // of a ResourceTopic
+	NodeID   int32 // of a ResourceBroker; -1 is the default of all
+	Key      string
+	Value    string
+	Remove   bool // back to the default; Value is empty
+	Tags     []Tag
+}
+
+// Type is TypeConfig.
+func (*Config) Type() RecordType { return TypeConfig }
+
+func (r *Config) encode(e *encoder) {
+	e.varint(int64(r.Resource))
+	e.id(r.Topic)
+	e.varint(int64(r.NodeID))
+	e.string(r.Key)
+	e.string(r.Value)
+	e.bool(r.Remove)
+	e.tags(r.Tags)
+}
+
+func (r *Config) decode(d *decoder) {
+	r.Resource = ResourceType(d.ranged(0, 127))
+	r.Topic = d.id()
+	r.NodeID = d.int32()
+	r.Key = d.string()
+	r.Value = d.string()
+	r.Remove = d.bool()
+	r.Tags = d.tags()
+}
+
+func (b *batch) applyConfig(r *Config) error {
+	switch r.Resource {
+	case ResourceTopic:
+		t := b.topic(r.Topic)
+		if t == nil {
+			return fmt.Errorf("%w: config %s of unknown topic %s", ErrInvalidRecord, r.Key, r.Topic)
+		}
+		if r.Remove {
+			delete(t.configs, r.Key)
+			return nil
+		}
+		if t.configs == nil {
+			t.configs = map[string]*Config{}
+		}
+		t.configs[r.Key] = r
+	case ResourceBroker:
+		key := configKey{r.NodeID, r.Key}
+		if r.Remove {
+			b.configs = b.configs.remove(key)
+		} else {
+			b.configs = b.configs.set(key, r)
+		}
+		if r.NodeID == clusterNode {
+			b.applyDefault(r)
+		}
+	default:
+		return fmt.Errorf("%w: config of resource type %d", ErrInvalidRecord, r.Resource)
+	}
+	return nil
+}
+
 // ConfigType is the type of a config's value, numbered as in DescribeConfigs.
 type ConfigType int8
 

@@ -1,10 +1,44 @@
 package meta
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+// Cluster is the first record of a cluster's life.
+type Cluster struct {
+	ID   ID
+	Tags []Tag
+}
+
+// Type is TypeCluster.
+func (*Cluster) Type() RecordType { return TypeCluster }
+
+func (r *Cluster) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
+func (r *Cluster) decode(d *decoder) { r.ID = d.id(); r.Tags = d.tags() }
+
+func (b *batch) applyCluster(r *Cluster) error {
+	if b.cluster != nil && b.cluster.ID != r.ID {
+		return fmt.Errorf("%w: cluster %s becomes %s", ErrInvalidRecord, b.cluster.ID, r.ID)
+	}
+	b.cluster = r
+	return nil
+}
+
+// Feature is the finalized level of a feature, millrace.version above all.
+type Feature struct {
+	Name  string
+	Level int16
+	Tags  []Tag
+}
+
+// Type is TypeFeature.
+func (*Feature) Type() RecordType { return TypeFeature }
+
+func (r *Feature) encode(e *encoder) { e.string(r.Name); e.varint(int64(r.Level)); e.tags(r.Tags) }
+func (r *Feature) decode(d *decoder) { r.Name, r.Level, r.Tags = d.string(), d.int16(), d.tags() }
 
 // FeatureVersion is the feature whose level decides what this cluster writes and
 // says: record versions, internal formats, API ranges, the protocol between nodes.

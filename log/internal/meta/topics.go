@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -8,6 +9,91 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 )
+
+// TopicRecord creates a topic. Its partitions follow in the same batch.
+type TopicRecord struct {
+	ID       ID
+	Name     string
+	Internal bool // of the log itself: clients may not write to it
+	Tags     []Tag
+}
+
+// Type is TypeTopic.
+func (*TopicRecord) Type() RecordType { return TypeTopic }
+
+func (r *TopicRecord) encode(e *encoder) {
+	e.id(r.ID)
+	e.string(r.Name)
+	e.bool(r.Internal)
+	e.tags(r.Tags)
+}
+
+func (r *TopicRecord) decode(d *decoder) {
+	r.ID, r.Name, r.Internal, r.Tags = d.id(), d.string(), d.bool(), d.tags()
+}
+
+func (b *batch) applyTopic(r *TopicRecord) error {
+	if _, taken := b.names.get(r.Name); taken {
+		return fmt.Errorf("%w: two topics named %q", ErrInvalidRecord, r.Name)
+	}
+	if b.Topic(r.ID) != nil || b.Removed(r.ID) {
+		return fmt.Errorf("%w: two topics with id %s", ErrInvalidRecord, r.ID)
+	}
+	t := &Topic{ID: r.ID, Name: r.Name, Internal: r.Internal, record: r}
+	if !r.Internal {
+		t.defaults = b.defaults
+	}
+	b.put(t)
+	b.names = b.names.set(r.Name, r.ID)
+	if key, ok := alikeKey(r.Name); ok {
+		b.alike = b.alike.set(key, r.ID)
+	}
+	return nil
+}
+
+// TopicRemoval deletes a topic, its partitions and its configs.
+type TopicRemoval struct {
+	ID   ID
+	Tags []Tag
+}
+
+// Type is TypeTopicRemoval.
+func (*TopicRemoval) Type() RecordType { return TypeTopicRemoval }
+
+func (r *TopicRemoval) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
+func (r *TopicRemoval) decode(d *decoder) { r.ID = d.id(); r.Tags = d.tags() }
+
+// maxRemovals is how many deleted topics an image remembers, the newest. Only for
+// these may a node delete a directory that the image does not name; an older one
+// that turns up (a disk that was away for 16 384 deletions) goes to quarantine.
+const maxRemovals = 1 << 14
+
+// applyTopicRemoval also takes the removal of a topic that is not there: that is
+// how a snapshot tells of it.
+func (b *batch) applyTopicRemoval(r *TopicRemoval) error {
+	if b.Removed(r.ID) {
+		return fmt.Errorf("%w: topic %s removed twice", ErrInvalidRecord, r.ID)
+	}
+	if t := b.Topic(r.ID); t != nil {
+		b.partitions -= len(t.Partitions)
+		b.topics = b.topics.remove(r.ID)
+		b.names = b.names.remove(t.Name)
+		if key, ok := alikeKey(t.Name); ok {
+			b.alike = b.alike.remove(key)
+		}
+		delete(b.own, r.ID)
+	}
+	b.removals = b.removals.set(r.ID, b.removed)
+	b.removalAge = b.removalAge.set(b.removed, r)
+	b.removed++
+	if b.removals.len() > maxRemovals {
+		oldest := b.removed - maxRemovals - 1
+		old, _ := b.removalAge.get(oldest)
+		b.removalAge = b.removalAge.remove(oldest)
+		b.removals = b.removals.remove(old.ID)
+	}
+	return nil
+}
 
 // InternalPartitions is the partition count of the internal topics, which are created
 // at the first start. It never changes: a group or transactional id hashes to its

@@ -1,0 +1,44 @@
+package meta
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// producerIDBlock is how many producer ids a broker gets at a time, as in Kafka: a
+// restart wastes what is left of them, and 2^63 are plenty.
+const producerIDBlock = 1000
+
+// ProducerIDBlock gives the producer ids in [Next-count, Next) to a broker; the
+// record keeps only where the next block begins.
+type ProducerIDBlock struct {
+	Next        int64
+	NodeID      int32
+	BrokerEpoch int64
+	Tags        []Tag
+}
+
+// Type is TypeProducerIDBlock.
+func (*ProducerIDBlock) Type() RecordType { return TypeProducerIDBlock }
+
+func (r *ProducerIDBlock) encode(e *encoder) {
+	e.varint(r.Next)
+	e.varint(int64(r.NodeID))
+	e.varint(r.BrokerEpoch)
+	e.tags(r.Tags)
+}
+
+func (r *ProducerIDBlock) decode(d *decoder) {
+	r.Next, r.NodeID, r.BrokerEpoch, r.Tags = d.varint(), d.int32(), d.varint(), d.tags()
+}
+
+func (c *Controller) allocateProducerIDs(req AllocateProducerIDs) (any, []Record) {
+	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
+		return asError(err), nil
+	}
+	first := c.image.NextProducerID()
+	if first > 1<<63-1-producerIDBlock {
+		return Errorf(kerr.UnknownServerError, "all producer ids are given out"), nil
+	}
+	return ProducerIDs{First: first, Count: producerIDBlock},
+		[]Record{&ProducerIDBlock{Next: first + producerIDBlock, NodeID: req.NodeID, BrokerEpoch: req.BrokerEpoch}}
+}
