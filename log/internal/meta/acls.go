@@ -19,7 +19,12 @@ type ACL struct {
 	Tags   []Tag
 }
 
-// Type is TypeACL.
+// TypeACL identifies ACL in the log.
+const TypeACL RecordType = 11
+
+func init() { registerRecord(func() Record { return new(ACL) }) }
+
+// Type implements Record.
 func (*ACL) Type() RecordType { return TypeACL }
 
 func (r *ACL) encode(e *encoder) {
@@ -85,7 +90,7 @@ func (im *Image) ACLs() *acl.Index {
 	return s.index
 }
 
-func (b *batch) applyACL(r *ACL) error {
+func (r *ACL) apply(b *batch) error {
 	old, known := b.acls.ids.get(r.ID)
 	if r.Remove {
 		if !known {

@@ -20,7 +20,7 @@ func (im *Image) Apply(index uint64, records []Record) (*Image, error) {
 	b := batch{Image: *im, own: map[ID]*Topic{}}
 	b.index = index
 	for i, r := range records {
-		if err := b.apply(r); err != nil {
+		if err := r.apply(&b); err != nil {
 			return nil, fmt.Errorf("record %d of entry %d: %w", i, index, err)
 		}
 	}
@@ -68,39 +68,4 @@ func (b *batch) topic(id ID) *Topic {
 func (b *batch) put(t *Topic) {
 	b.own[t.ID] = t
 	b.topics = b.topics.set(t.ID, t)
-}
-
-func (b *batch) apply(r Record) error {
-	switch r := r.(type) {
-	case *Cluster:
-		return b.applyCluster(r)
-	case *Feature:
-		b.features = b.features.set(r.Name, r)
-	case *Broker:
-		b.applyBroker(r)
-	case *TopicRecord:
-		return b.applyTopic(r)
-	case *TopicRemoval:
-		return b.applyTopicRemoval(r)
-	case *Partition:
-		return b.applyPartition(r)
-	case *Config:
-		return b.applyConfig(r)
-	case *ProducerIDBlock:
-		if r.Next < b.NextProducerID() {
-			return fmt.Errorf("%w: producer ids go back from %d to %d", ErrInvalidRecord, b.NextProducerID(), r.Next)
-		}
-		b.blocks = r
-	case *ClientQuota:
-		return b.applyClientQuota(r)
-	case *ScramCredential:
-		return b.applyScramCredential(r)
-	case *ACL:
-		return b.applyACL(r)
-	case *GroupConfig:
-		return b.applyGroupConfig(r)
-	default:
-		panic(fmt.Sprintf("meta: record %T has no place in the image", r))
-	}
-	return nil
 }

@@ -40,7 +40,12 @@ type FeatureRange struct {
 	Min, Max int16
 }
 
-// Type is TypeBroker.
+// TypeBroker identifies Broker in the log.
+const TypeBroker RecordType = 3
+
+func init() { registerRecord(func() Record { return new(Broker) }) }
+
+// Type implements Record.
 func (*Broker) Type() RecordType { return TypeBroker }
 
 func (r *Broker) encode(e *encoder) {
@@ -82,13 +87,14 @@ func (r *Broker) decode(d *decoder) {
 	r.Tags = d.tags()
 }
 
-func (b *batch) applyBroker(r *Broker) {
+func (r *Broker) apply(b *batch) error {
 	if r.Epoch == 0 {
 		registered := *r
 		registered.Epoch = int64(b.index)
 		r = &registered
 	}
 	b.brokers = b.brokers.set(r.NodeID, r)
+	return nil
 }
 
 // registerBroker decides on a registration. In the same batch it makes the log's

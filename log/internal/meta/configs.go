@@ -32,7 +32,12 @@ type Config struct {
 	Tags     []Tag
 }
 
-// Type is TypeConfig.
+// TypeConfig identifies Config in the log.
+const TypeConfig RecordType = 7
+
+func init() { registerRecord(func() Record { return new(Config) }) }
+
+// Type implements Record.
 func (*Config) Type() RecordType { return TypeConfig }
 
 func (r *Config) encode(e *encoder) {
@@ -55,7 +60,7 @@ func (r *Config) decode(d *decoder) {
 	r.Tags = d.tags()
 }
 
-func (b *batch) applyConfig(r *Config) error {
+func (r *Config) apply(b *batch) error {
 	switch r.Resource {
 	case ResourceTopic:
 		t := b.topic(r.Topic)

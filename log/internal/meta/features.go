@@ -13,13 +13,18 @@ type Cluster struct {
 	Tags []Tag
 }
 
-// Type is TypeCluster.
+// TypeCluster identifies Cluster in the log.
+const TypeCluster RecordType = 1
+
+func init() { registerRecord(func() Record { return new(Cluster) }) }
+
+// Type implements Record.
 func (*Cluster) Type() RecordType { return TypeCluster }
 
 func (r *Cluster) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
 func (r *Cluster) decode(d *decoder) { r.ID = d.id(); r.Tags = d.tags() }
 
-func (b *batch) applyCluster(r *Cluster) error {
+func (r *Cluster) apply(b *batch) error {
 	if b.cluster != nil && b.cluster.ID != r.ID {
 		return fmt.Errorf("%w: cluster %s becomes %s", ErrInvalidRecord, b.cluster.ID, r.ID)
 	}
@@ -34,11 +39,21 @@ type Feature struct {
 	Tags  []Tag
 }
 
-// Type is TypeFeature.
+// TypeFeature identifies Feature in the log.
+const TypeFeature RecordType = 2
+
+func init() { registerRecord(func() Record { return new(Feature) }) }
+
+// Type implements Record.
 func (*Feature) Type() RecordType { return TypeFeature }
 
 func (r *Feature) encode(e *encoder) { e.string(r.Name); e.varint(int64(r.Level)); e.tags(r.Tags) }
 func (r *Feature) decode(d *decoder) { r.Name, r.Level, r.Tags = d.string(), d.int16(), d.tags() }
+
+func (r *Feature) apply(b *batch) error {
+	b.features = b.features.set(r.Name, r)
+	return nil
+}
 
 // FeatureVersion is the feature whose level decides what this cluster writes and
 // says: record versions, internal formats, API ranges, the protocol between nodes.

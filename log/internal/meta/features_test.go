@@ -39,8 +39,8 @@ func TestLatestLevelIsWhatIsWritten(t *testing.T) {
 		}
 	}
 	for kind := RecordType(1); kind < 100; kind++ {
-		if _, listed := l.Records[kind]; listed != (newRecord(kind) != nil) {
-			t.Errorf("record type %d is listed %t and known %t", kind, listed, newRecord(kind) != nil)
+		if _, listed := l.Records[kind]; listed != (recordTypes[kind] != nil) {
+			t.Errorf("record type %d is listed %t and known %t", kind, listed, recordTypes[kind] != nil)
 		}
 	}
 }

@@ -20,7 +20,12 @@ type GroupConfig struct {
 	Tags   []Tag
 }
 
-// Type is TypeGroupConfig.
+// TypeGroupConfig identifies GroupConfig in the log.
+const TypeGroupConfig RecordType = 12
+
+func init() { registerRecord(func() Record { return new(GroupConfig) }) }
+
+// Type implements Record.
 func (*GroupConfig) Type() RecordType { return TypeGroupConfig }
 
 func (r *GroupConfig) encode(e *encoder) {
@@ -89,7 +94,7 @@ func (im *Image) ConfiguredGroups() iter.Seq[string] {
 	}
 }
 
-func (b *batch) applyGroupConfig(r *GroupConfig) error {
+func (r *GroupConfig) apply(b *batch) error {
 	key := groupConfigKey{r.Group, r.Key}
 	if !r.Remove {
 		b.groups = b.groups.set(key, r)

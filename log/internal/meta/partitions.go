@@ -44,7 +44,12 @@ type Replica struct {
 	Directory ID
 }
 
-// Type is TypePartition.
+// TypePartition identifies Partition in the log.
+const TypePartition RecordType = 6
+
+func init() { registerRecord(func() Record { return new(Partition) }) }
+
+// Type implements Record.
 func (*Partition) Type() RecordType { return TypePartition }
 
 func (r *Partition) encode(e *encoder) {
@@ -76,7 +81,7 @@ func (r *Partition) decode(d *decoder) {
 // maxPartitionIndex bounds the partitions of one topic.
 const maxPartitionIndex = 1<<20 - 1
 
-func (b *batch) applyPartition(r *Partition) error {
+func (r *Partition) apply(b *batch) error {
 	t := b.topic(r.Topic)
 	switch {
 	case t == nil || int(r.Index) > len(t.Partitions):

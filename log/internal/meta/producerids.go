@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -17,7 +19,12 @@ type ProducerIDBlock struct {
 	Tags        []Tag
 }
 
-// Type is TypeProducerIDBlock.
+// TypeProducerIDBlock identifies ProducerIDBlock in the log.
+const TypeProducerIDBlock RecordType = 8
+
+func init() { registerRecord(func() Record { return new(ProducerIDBlock) }) }
+
+// Type implements Record.
 func (*ProducerIDBlock) Type() RecordType { return TypeProducerIDBlock }
 
 func (r *ProducerIDBlock) encode(e *encoder) {
@@ -29,6 +36,14 @@ func (r *ProducerIDBlock) encode(e *encoder) {
 
 func (r *ProducerIDBlock) decode(d *decoder) {
 	r.Next, r.NodeID, r.BrokerEpoch, r.Tags = d.varint(), d.int32(), d.varint(), d.tags()
+}
+
+func (r *ProducerIDBlock) apply(b *batch) error {
+	if r.Next < b.NextProducerID() {
+		return fmt.Errorf("%w: producer ids go back from %d to %d", ErrInvalidRecord, b.NextProducerID(), r.Next)
+	}
+	b.blocks = r
+	return nil
 }
 
 func (c *Controller) allocateProducerIDs(req AllocateProducerIDs) (any, []Record) {

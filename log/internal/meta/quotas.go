@@ -20,7 +20,12 @@ type ClientQuota struct {
 	Tags   []Tag
 }
 
-// Type is TypeClientQuota.
+// TypeClientQuota identifies ClientQuota in the log.
+const TypeClientQuota RecordType = 9
+
+func init() { registerRecord(func() Record { return new(ClientQuota) }) }
+
+// Type implements Record.
 func (*ClientQuota) Type() RecordType { return TypeClientQuota }
 
 func (r *ClientQuota) encode(e *encoder) {
@@ -69,7 +74,7 @@ func (im *Image) Quotas() *quota.Table { return im.quotas }
 // maxQuotaEntities bounds the entities that have quotas.
 const maxQuotaEntities = 10_000
 
-func (b *batch) applyClientQuota(r *ClientQuota) error {
+func (r *ClientQuota) apply(b *batch) error {
 	if err := r.Entity.Check(); err != nil {
 		return fmt.Errorf("%w: quota: %w", ErrInvalidRecord, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 )
 
 // ErrUnknownRecord means that the metadata log holds a record of a type or version
@@ -25,22 +26,6 @@ const (
 // RecordType numbers the kinds of records. Numbers are never used twice.
 type RecordType uint16
 
-// The kinds of records. See docs/metadata-log.md for their layouts.
-const (
-	TypeCluster         RecordType = 1
-	TypeFeature         RecordType = 2
-	TypeBroker          RecordType = 3
-	TypeTopic           RecordType = 4
-	TypeTopicRemoval    RecordType = 5
-	TypePartition       RecordType = 6
-	TypeConfig          RecordType = 7
-	TypeProducerIDBlock RecordType = 8
-	TypeClientQuota     RecordType = 9
-	TypeScramCredential RecordType = 10
-	TypeACL             RecordType = 11
-	TypeGroupConfig     RecordType = 12
-)
-
 // Record is one change of the metadata. Records are values that nobody changes
 // after they were proposed or decoded: the image shares them.
 //
@@ -55,40 +40,25 @@ type Record interface {
 	Type() RecordType
 	encode(*encoder)
 	decode(*decoder)
+	// apply updates the image under construction. An error wraps ErrInvalidRecord.
+	apply(*batch) error
 }
 
 // recordVersion is the version of every kind at feature level 1.
 const recordVersion = 1
 
-// newRecord is an empty record of a type, or nil if the type is unknown.
-func newRecord(t RecordType) Record {
-	switch t {
-	case TypeCluster:
-		return new(Cluster)
-	case TypeFeature:
-		return new(Feature)
-	case TypeBroker:
-		return new(Broker)
-	case TypeTopic:
-		return new(TopicRecord)
-	case TypeTopicRemoval:
-		return new(TopicRemoval)
-	case TypePartition:
-		return new(Partition)
-	case TypeConfig:
-		return new(Config)
-	case TypeProducerIDBlock:
-		return new(ProducerIDBlock)
-	case TypeClientQuota:
-		return new(ClientQuota)
-	case TypeScramCredential:
-		return new(ScramCredential)
-	case TypeACL:
-		return new(ACL)
-	case TypeGroupConfig:
-		return new(GroupConfig)
+// recordTypes holds the constructor of every record type. It is read-only after init.
+var recordTypes = map[RecordType]func() Record{}
+
+// registerRecord adds a record type, from an init function next to its definition. State
+// that the type adds to Image must also appear in Image.Records, and the feature
+// level that introduces the type must list it.
+func registerRecord(newRecord func() Record) {
+	t := newRecord().Type()
+	if recordTypes[t] != nil {
+		panic(fmt.Sprintf("meta: record type %d is registered twice", t))
 	}
-	return nil
+	recordTypes[t] = newRecord
 }
 
 // AppendRecord appends the encoding of r to dst.
@@ -112,15 +82,12 @@ func DecodeRecord(b []byte) (Record, []byte, error) {
 	if length > maxRecordBytes || length > uint64(len(d.b)) {
 		return nil, nil, fmt.Errorf("%w: type %d says %d bytes, %d are left", ErrMalformed, kind, length, len(d.b))
 	}
-	var r Record
-	if kind <= 1<<16-1 {
-		r = newRecord(RecordType(kind))
-	}
-	if r == nil || version != recordVersion {
+	newRecord := recordTypes[RecordType(kind)]
+	if kind > math.MaxUint16 || newRecord == nil || version != recordVersion {
 		return nil, nil, fmt.Errorf("%w: type %d version %d: start a newer millrace, this one is too old for the cluster's feature level",
 			ErrUnknownRecord, kind, version)
 	}
-	body := decoder{b: d.b[:length]}
+	r, body := newRecord(), decoder{b: d.b[:length]}
 	r.decode(&body)
 	if body.err == nil && len(body.b) > 0 {
 		body.fail("bytes after the last field")

@@ -23,7 +23,12 @@ type ScramCredential struct {
 	Tags   []Tag
 }
 
-// Type is TypeScramCredential.
+// TypeScramCredential identifies ScramCredential in the log.
+const TypeScramCredential RecordType = 10
+
+func init() { registerRecord(func() Record { return new(ScramCredential) }) }
+
+// Type implements Record.
 func (*ScramCredential) Type() RecordType { return TypeScramCredential }
 
 func (r *ScramCredential) encode(e *encoder) {
@@ -97,7 +102,7 @@ func (im *Image) UserSince(user string) uint64 {
 // SameUsers reports whether no credential of anybody was changed between two images.
 func (im *Image) SameUsers(other *Image) bool { return im.credentials.root == other.credentials.root }
 
-func (b *batch) applyScramCredential(r *ScramCredential) error {
+func (r *ScramCredential) apply(b *batch) error {
 	key := credentialKey{r.User, r.Mechanism}
 	if !r.Remove {
 		b.credentials = b.credentials.set(key, r)

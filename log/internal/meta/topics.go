@@ -18,7 +18,12 @@ type TopicRecord struct {
 	Tags     []Tag
 }
 
-// Type is TypeTopic.
+// TypeTopic identifies TopicRecord in the log.
+const TypeTopic RecordType = 4
+
+func init() { registerRecord(func() Record { return new(TopicRecord) }) }
+
+// Type implements Record.
 func (*TopicRecord) Type() RecordType { return TypeTopic }
 
 func (r *TopicRecord) encode(e *encoder) {
@@ -32,7 +37,7 @@ func (r *TopicRecord) decode(d *decoder) {
 	r.ID, r.Name, r.Internal, r.Tags = d.id(), d.string(), d.bool(), d.tags()
 }
 
-func (b *batch) applyTopic(r *TopicRecord) error {
+func (r *TopicRecord) apply(b *batch) error {
 	if _, taken := b.names.get(r.Name); taken {
 		return fmt.Errorf("%w: two topics named %q", ErrInvalidRecord, r.Name)
 	}
@@ -57,7 +62,12 @@ type TopicRemoval struct {
 	Tags []Tag
 }
 
-// Type is TypeTopicRemoval.
+// TypeTopicRemoval identifies TopicRemoval in the log.
+const TypeTopicRemoval RecordType = 5
+
+func init() { registerRecord(func() Record { return new(TopicRemoval) }) }
+
+// Type implements Record.
 func (*TopicRemoval) Type() RecordType { return TypeTopicRemoval }
 
 func (r *TopicRemoval) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
@@ -70,7 +80,7 @@ const maxRemovals = 1 << 14
 
 // applyTopicRemoval also takes the removal of a topic that is not there: that is
 // how a snapshot tells of it.
-func (b *batch) applyTopicRemoval(r *TopicRemoval) error {
+func (r *TopicRemoval) apply(b *batch) error {
 	if b.Removed(r.ID) {
 		return fmt.Errorf("%w: topic %s removed twice", ErrInvalidRecord, r.ID)
 	}
