@@ -140,7 +140,7 @@ func (m *Meta) DeleteACLs(ctx context.Context, req DeleteACLs) ([]ACLDeletion, e
 const defaultMaxACLs = 50_000
 
 // createACLs decides on new entries.
-func (c *Controller) createACLs(req CreateACLs) (any, []Record) {
+func (req CreateACLs) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Entries))
 	var records []Record
 	acls := c.image.acls
@@ -159,11 +159,11 @@ func (c *Controller) createACLs(req CreateACLs) (any, []Record) {
 		r := &ACL{ID: NewID(c.opts.Source), Entry: e}
 		acls, records = acls.with(r), append(records, r)
 	}
-	return results, records
+	return results, records, nil
 }
 
 // deleteACLs decides on removals. An entry that two filters select is in both answers.
-func (c *Controller) deleteACLs(req DeleteACLs) (any, []Record) {
+func (req DeleteACLs) decide(c *Controller) (any, []Record, error) {
 	results := make([]ACLDeletion, len(req.Filters))
 	var records []Record
 	removed := map[ID]bool{}
@@ -184,5 +184,5 @@ func (c *Controller) deleteACLs(req DeleteACLs) (any, []Record) {
 			}
 		}
 	}
-	return results, records
+	return results, records, nil
 }

@@ -100,11 +100,11 @@ func (r *Broker) apply(b *batch) error {
 // registerBroker decides on a registration. In the same batch it makes the log's
 // own topics if they are not there yet, and raises the leader epoch of every
 // partition that the node is to lead.
-func (c *Controller) registerBroker(req RegisterBroker) ([]Record, error) {
+func (req RegisterBroker) decide(c *Controller) (any, []Record, error) {
 	b := req.Broker
 	old := c.image.Broker(b.NodeID)
 	if err := c.checkRegistration(&b, old, req.KnownEpoch); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	b.Epoch = 0
 	records := []Record{&b}
@@ -115,7 +115,8 @@ func (c *Controller) registerBroker(req RegisterBroker) ([]Record, error) {
 			}
 		}
 	}
-	return c.internalTopics(c.withDecoySecret(records), &b)
+	records, err := c.internalTopics(c.withDecoySecret(records), &b)
+	return nil, records, err
 }
 
 func (c *Controller) checkRegistration(b, old *Broker, known int64) error {

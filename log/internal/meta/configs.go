@@ -327,7 +327,7 @@ func (t *Topic) LogAppendTime() bool { return t.value("message.timestamp.type") 
 
 // alterConfigs decides on changes of topic configs. Changes that no topic takes are
 // refused as that also where the topic is unknown, as in Kafka.
-func (c *Controller) alterConfigs(req AlterConfigs) (any, []Record) {
+func (req AlterConfigs) decide(c *Controller) (any, []Record, error) {
 	return each(c, req.ValidateOnly, req.Topics, func(change ConfigChanges) (ID, []Record, error) {
 		t, unknown := c.find(change.Topic)
 		if unknown != nil {

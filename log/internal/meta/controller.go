@@ -119,7 +119,10 @@ func (c *Controller) request(r Request, out *core.Duties) {
 		out.Add(core.Reply{ID: r.ID, Response: Errorf(kerr.NotController, "this node does not lead the metadata quorum")})
 		return
 	}
-	response, records := c.decide(r.Body)
+	response, records, err := r.Body.decide(c)
+	if err != nil {
+		response, records = asError(err), nil
+	}
 	if len(records) == 0 {
 		out.Add(core.Reply{ID: r.ID, Response: response})
 		return
@@ -135,52 +138,7 @@ func (c *Controller) request(r Request, out *core.Duties) {
 	out.AddAfter(token, core.Reply{ID: r.ID, Response: response})
 }
 
-// decide gives the answer to a request and the records that make it true.
-func (c *Controller) decide(body any) (any, []Record) {
-	switch req := body.(type) {
-	case CreateTopics:
-		return c.createTopics(req)
-	case DeleteTopics:
-		return c.deleteTopics(req)
-	case CreatePartitions:
-		return c.createPartitions(req)
-	case AlterConfigs:
-		return c.alterConfigs(req)
-	case AlterDefaults:
-		return answerOf(c.alterDefaults(req))
-	case AlterGroupConfigs:
-		return c.alterGroupConfigs(req)
-	case RegisterBroker:
-		return answerOf(c.registerBroker(req))
-	case AlterPartition:
-		return c.alterPartition(req)
-	case MarkOpened:
-		return answerOf(c.markOpened(req))
-	case AllocateProducerIDs:
-		return c.allocateProducerIDs(req)
-	case AlterClientQuotas:
-		return c.alterClientQuotas(req)
-	case AlterUserScramCredentials:
-		return c.alterScramCredentials(req)
-	case CreateACLs:
-		return c.createACLs(req)
-	case DeleteACLs:
-		return c.deleteACLs(req)
-	case FinalizeFeature:
-		return answerOf(c.finalize(req))
-	case ProposeRecords:
-		return nil, req.Records
-	}
-	panic(fmt.Sprintf("meta: the controller has no request %T", body))
-}
-
-// answerOf is nil or the refusal as the answer.
-func answerOf(records []Record, err error) (any, []Record) {
-	if err != nil {
-		return asError(err), nil
-	}
-	return nil, records
-}
+func (req ProposeRecords) decide(*Controller) (any, []Record, error) { return nil, req.Records, nil }
 
 // propose takes records into the image and has them committed. An error means that
 // they do not fit.
@@ -206,7 +164,7 @@ func (c *Controller) propose(out *core.Duties, records []Record) (core.Token, er
 
 // each decides on the parts of a request one after the other, each against what
 // the ones before it left, and returns all their records. With dry nothing stays.
-func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Record, error)) (any, []Record) {
+func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Record, error)) (any, []Record, error) {
 	committed := c.image
 	// What is kept in image here is for the parts that follow; propose applies the
 	// whole batch again, as the nodes will.
@@ -231,7 +189,7 @@ func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Recor
 	if dry {
 		all = nil
 	}
-	return results, all
+	return results, all, nil
 }
 
 func asError(err error) *Error {

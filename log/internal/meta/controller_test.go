@@ -227,7 +227,7 @@ func numbers(list string) []int32 {
 	return ns
 }
 
-func (b *bench) ask(body any) {
+func (b *bench) ask(body RequestBody) {
 	b.request++
 	b.runner.Step(0, Request{ID: b.request, Body: body})
 }

@@ -114,7 +114,7 @@ type AlterDefaults struct {
 	ValidateOnly bool
 }
 
-func (c *Controller) alterDefaults(req AlterDefaults) ([]Record, error) {
+func (req AlterDefaults) decide(c *Controller) (any, []Record, error) {
 	node := req.Node
 	if node == 0 {
 		node = clusterNode
@@ -123,12 +123,12 @@ func (c *Controller) alterDefaults(req AlterDefaults) ([]Record, error) {
 	named := map[string]bool{}
 	for _, ch := range req.Changes {
 		if named[ch.Key] {
-			return nil, Errorf(kerr.InvalidRequest, "config %s is changed twice", ch.Key)
+			return nil, nil, Errorf(kerr.InvalidRequest, "config %s is changed twice", ch.Key)
 		}
 		named[ch.Key] = true
 		r, err := c.changedDefault(node, ch)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if r != nil {
 			records = append(records, r)
@@ -142,9 +142,9 @@ func (c *Controller) alterDefaults(req AlterDefaults) ([]Record, error) {
 		}
 	}
 	if req.ValidateOnly {
-		return nil, nil
+		return nil, nil, nil
 	}
-	return records, nil
+	return nil, records, nil
 }
 
 // changedDefault is the record of a change; nil for the removal of what is not set. It

@@ -100,24 +100,24 @@ func SupportedFeatures() []FeatureRange {
 }
 
 // finalize decides on raising a feature.
-func (c *Controller) finalize(req FinalizeFeature) ([]Record, error) {
+func (req FinalizeFeature) decide(c *Controller) (any, []Record, error) {
 	current := c.image.Feature(req.Name)
 	switch {
 	case req.Name != FeatureVersion:
-		return nil, Errorf(kerr.FeatureUpdateFailed, "no feature %q: only %s can be finalized", req.Name, FeatureVersion)
+		return nil, nil, Errorf(kerr.FeatureUpdateFailed, "no feature %q: only %s can be finalized", req.Name, FeatureVersion)
 	case req.Level < current:
-		return nil, Errorf(kerr.InvalidUpdateVersion, "%s is finalized at %d and never goes back", req.Name, current)
+		return nil, nil, Errorf(kerr.InvalidUpdateVersion, "%s is finalized at %d and never goes back", req.Name, current)
 	case req.Level > LatestLevel():
-		return nil, Errorf(kerr.InvalidUpdateVersion, "%s %d is unknown here: the latest is %d", req.Name, req.Level, LatestLevel())
+		return nil, nil, Errorf(kerr.InvalidUpdateVersion, "%s %d is unknown here: the latest is %d", req.Name, req.Level, LatestLevel())
 	}
 	for b := range c.image.Brokers() {
 		i := slices.IndexFunc(b.Features, func(f FeatureRange) bool { return f.Name == req.Name })
 		if i < 0 || b.Features[i].Max < req.Level {
-			return nil, Errorf(kerr.InvalidUpdateVersion, "node %d cannot run at %s %d: upgrade it first", b.NodeID, req.Name, req.Level)
+			return nil, nil, Errorf(kerr.InvalidUpdateVersion, "node %d cannot run at %s %d: upgrade it first", b.NodeID, req.Name, req.Level)
 		}
 	}
 	if req.Level == current || req.ValidateOnly {
-		return nil, nil
+		return nil, nil, nil
 	}
-	return []Record{&Feature{Name: req.Name, Level: req.Level}}, nil
+	return nil, []Record{&Feature{Name: req.Name, Level: req.Level}}, nil
 }

@@ -131,7 +131,7 @@ func (m *Meta) AlterGroupConfigs(ctx context.Context, req AlterGroupConfigs) ([]
 }
 
 // alterGroupConfigs decides on changes of configs of groups.
-func (c *Controller) alterGroupConfigs(req AlterGroupConfigs) (any, []Record) {
+func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Groups))
 	count := c.image.groups.len()
 	var all []Record
@@ -158,7 +158,7 @@ func (c *Controller) alterGroupConfigs(req AlterGroupConfigs) (any, []Record) {
 	if req.ValidateOnly {
 		all = nil
 	}
-	return results, all
+	return results, all, nil
 }
 
 // changedGroup are the records of one group's changes: none for what is so already.

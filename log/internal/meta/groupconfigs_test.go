@@ -25,9 +25,10 @@ func TestGroupConfigsAreBounded(t *testing.T) {
 	set := func(group, key string) GroupConfigChanges {
 		return GroupConfigChanges{Group: group, Changes: []ConfigChange{{Key: key, Value: "6000"}}}
 	}
-	results, records := c.alterGroupConfigs(AlterGroupConfigs{Groups: []GroupConfigChanges{
+	results, records, _ := AlterGroupConfigs{Groups: []GroupConfigChanges{
 		set("g00000", GroupHeartbeatKey), set("g00001", GroupHeartbeatKey), set("g00002", GroupSessionKey),
-	}})
+	}}.decide(c)
+
 	var refused []bool
 	for _, err := range results.([]error) {
 		r := (*Error)(nil)

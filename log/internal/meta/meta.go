@@ -182,7 +182,7 @@ func (m *Meta) Propose(ctx context.Context, records ...Record) error {
 }
 
 // ask gives the controller a request and returns its answer.
-func ask[T any](ctx context.Context, m *Meta, body any) (T, error) {
+func ask[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
 	var none T
 	response, err := m.handle.Call(ctx, func(id uint64) core.Input { return Request{ID: id, Body: body} })
 	if errors.Is(err, core.ErrClosed) {

@@ -152,16 +152,16 @@ func without(nodes []int32, node int32) []int32 {
 }
 
 // alterPartition decides on a change of the ISR.
-func (c *Controller) alterPartition(req AlterPartition) (any, []Record) {
+func (req AlterPartition) decide(c *Controller) (any, []Record, error) {
 	p := c.image.Partition(req.Topic, req.Index)
 	if err := c.checkAlteration(req, p); err != nil {
-		return asError(err), nil
+		return nil, nil, err
 	}
 	next := *p
 	next.ISR = slices.Sorted(slices.Values(req.ISR))
 	next.ELR = eligible(p, next.ISR, c.image.Topic(req.Topic).MinInSync(p))
 	next.Epoch++
-	return &next, []Record{&next}
+	return &next, []Record{&next}, nil
 }
 
 func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
@@ -207,9 +207,9 @@ func eligible(p *Partition, isr []int32, minInSync int) []int32 {
 }
 
 // markOpened raises the epoch of partitions that have their first.
-func (c *Controller) markOpened(req MarkOpened) ([]Record, error) {
+func (req MarkOpened) decide(c *Controller) (any, []Record, error) {
 	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var records []Record
 	for _, ref := range req.Partitions {
@@ -219,5 +219,5 @@ func (c *Controller) markOpened(req MarkOpened) ([]Record, error) {
 			records = append(records, &next)
 		}
 	}
-	return records, nil
+	return nil, records, nil
 }

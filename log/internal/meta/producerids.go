@@ -46,14 +46,14 @@ func (r *ProducerIDBlock) apply(b *batch) error {
 	return nil
 }
 
-func (c *Controller) allocateProducerIDs(req AllocateProducerIDs) (any, []Record) {
+func (req AllocateProducerIDs) decide(c *Controller) (any, []Record, error) {
 	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return asError(err), nil
+		return nil, nil, err
 	}
 	first := c.image.NextProducerID()
 	if first > 1<<63-1-producerIDBlock {
-		return Errorf(kerr.UnknownServerError, "all producer ids are given out"), nil
+		return nil, nil, Errorf(kerr.UnknownServerError, "all producer ids are given out")
 	}
 	return ProducerIDs{First: first, Count: producerIDBlock},
-		[]Record{&ProducerIDBlock{Next: first + producerIDBlock, NodeID: req.NodeID, BrokerEpoch: req.BrokerEpoch}}
+		[]Record{&ProducerIDBlock{Next: first + producerIDBlock, NodeID: req.NodeID, BrokerEpoch: req.BrokerEpoch}}, nil
 }

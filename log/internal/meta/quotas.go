@@ -121,7 +121,7 @@ func (m *Meta) AlterClientQuotas(ctx context.Context, req AlterClientQuotas) ([]
 }
 
 // alterClientQuotas decides on changes of quotas.
-func (c *Controller) alterClientQuotas(req AlterClientQuotas) (any, []Record) {
+func (req AlterClientQuotas) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Entities))
 	seen := map[quota.Entity]bool{}
 	entities := c.image.quotas.Len()
@@ -144,7 +144,7 @@ func (c *Controller) alterClientQuotas(req AlterClientQuotas) (any, []Record) {
 	if req.ValidateOnly {
 		all = nil
 	}
-	return results, all
+	return results, all, nil
 }
 
 func (c *Controller) hasQuotas(e quota.Entity) bool {

@@ -18,8 +18,9 @@ func userRate(name string, rate float64) QuotaChanges {
 // refused does not hold up the others, and one that is named twice is changed once.
 func TestQuotasEntityByEntity(t *testing.T) {
 	c := NewController(ControllerOptions{})
-	results, records := c.alterClientQuotas(AlterClientQuotas{Entities: []QuotaChanges{
-		userRate("a", 1), userRate("b", -1), userRate("a", 2), userRate("c", 3)}})
+	results, records, _ := AlterClientQuotas{Entities: []QuotaChanges{
+		userRate("a", 1), userRate("b", -1), userRate("a", 2), userRate("c", 3)}}.decide(c)
+
 	if len(records) != 2 {
 		t.Errorf("%d records", len(records))
 	}
@@ -44,7 +45,7 @@ func TestQuotaEntitiesAreBounded(t *testing.T) {
 	}
 	c.image = im
 	for name, want := range map[string]error{"5": nil, "one more": kerr.InvalidRequest} {
-		results, _ := c.alterClientQuotas(AlterClientQuotas{Entities: []QuotaChanges{userRate(name, 2)}})
+		results, _, _ := AlterClientQuotas{Entities: []QuotaChanges{userRate(name, 2)}}.decide(c)
 		if got := results.([]error)[0]; !errors.Is(got, want) {
 			t.Errorf("user %s: %v", name, got)
 		}

@@ -4,7 +4,14 @@ package meta
 // id that its Reply names.
 type Request struct {
 	ID   uint64
-	Body any
+	Body RequestBody
+}
+
+// RequestBody is a metadata change that the Controller can be asked for.
+type RequestBody interface {
+	// decide validates the request against the controller's image and returns the
+	// response and the records to commit. An error rejects the whole request.
+	decide(*Controller) (response any, records []Record, err error)
 }
 
 // CreateTopics makes topics, each for itself: one that is refused does not hold up

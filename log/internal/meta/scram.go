@@ -186,7 +186,7 @@ func (u *userChanges) add(key credentialKey, r *ScramCredential, err *Error) {
 }
 
 // alterScramCredentials decides on changes of credentials.
-func (c *Controller) alterScramCredentials(req AlterUserScramCredentials) (any, []Record) {
+func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error) {
 	u := userChanges{index: map[string]int{}, records: map[string][]Record{}, named: map[credentialKey]bool{}}
 	for _, d := range req.Deletions {
 		key := credentialKey{d.User, d.Mechanism}
@@ -211,7 +211,7 @@ func (c *Controller) alterScramCredentials(req AlterUserScramCredentials) (any, 
 			records = append(records, all...)
 		}
 	}
-	return u.results, records
+	return u.results, records, nil
 }
 
 func (c *Controller) checkScramDeletion(key credentialKey) *Error {

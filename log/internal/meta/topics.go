@@ -113,7 +113,7 @@ const InternalPartitions = 16
 // maxReplicas bounds the copies of a partition.
 const maxReplicas = 1 << 10
 
-func (c *Controller) createTopics(req CreateTopics) (any, []Record) {
+func (req CreateTopics) decide(c *Controller) (any, []Record, error) {
 	return each(c, req.ValidateOnly, req.Topics, func(t NewTopic) (ID, []Record, error) {
 		return c.createTopic(t, false)
 	})
@@ -283,7 +283,7 @@ func (c *Controller) find(ref TopicRef) (*Topic, error) {
 	return nil, Errorf(kerr.UnknownTopicOrPartition, "no topic is named %q", ref.Name)
 }
 
-func (c *Controller) deleteTopics(req DeleteTopics) (any, []Record) {
+func (req DeleteTopics) decide(c *Controller) (any, []Record, error) {
 	return each(c, false, req.Topics, func(ref TopicRef) (ID, []Record, error) {
 		t, err := c.find(ref)
 		if err != nil {
@@ -296,7 +296,7 @@ func (c *Controller) deleteTopics(req DeleteTopics) (any, []Record) {
 	})
 }
 
-func (c *Controller) createPartitions(req CreatePartitions) (any, []Record) {
+func (req CreatePartitions) decide(c *Controller) (any, []Record, error) {
 	return each(c, req.ValidateOnly, req.Topics, func(more MorePartitions) (ID, []Record, error) {
 		t, err := c.find(TopicRef{Name: more.Name})
 		if err != nil {

@@ -109,7 +109,7 @@ func (w *world) client() {
 }
 
 // ask sends a request from a node to the controllers of all, one of which leads.
-func (w *world) ask(from *machine, body any, answered func(any)) {
+func (w *world) ask(from *machine, body meta.RequestBody, answered func(any)) {
 	for _, to := range w.machines {
 		w.s.Send(from.node, to.node, func() {
 			to.controller.Call(func(id uint64) core.Input { return meta.Request{ID: id, Body: body} }, func(response any, err error) {
