@@ -1,8 +1,8 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -68,7 +68,7 @@ func newAccumulator(c *Client, o ProducerOptions, txnID *string) *accumulator {
 	a := &accumulator{c: c, o: o, txnID: txnID, wake: make(chan struct{}, 1), changed: make(chan struct{}), implicitAdd: true}
 	a.producer = identity{-1, -1}
 	a.topics.Store(&[]*topicQueues{})
-	codec, err := record.ParseCodec(orDefault(o.Compression, "none"))
+	codec, err := record.ParseCodec(cmp.Or(o.Compression, "none"))
 	if err != nil {
 		a.misuse = err
 		a.fail(err)
@@ -149,7 +149,7 @@ func (a *accumulator) builder() (*record.Builder, error) {
 // identify asks for a producer id; a.mu is held and released meanwhile.
 func (a *accumulator) identify() error {
 	if a.txnID != nil {
-		return errors.New("the transactional producer is not initialised: call Init")
+		return errNotInitialised
 	}
 	a.mu.Unlock()
 	got, err := a.c.initProducerID(a.life, nil, 0)

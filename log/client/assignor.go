@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -50,11 +51,7 @@ func (roundRobin) Assign(members []GroupMember, partitions map[string]int32) (ma
 	slices.SortFunc(sorted, func(a, b GroupMember) int {
 		return cmp.Or(cmp.Compare(a.Instance, b.Instance), cmp.Compare(a.ID, b.ID))
 	})
-	topics := make([]string, 0, len(partitions))
-	for t := range partitions {
-		topics = append(topics, t)
-	}
-	slices.Sort(topics)
+	topics := slices.Sorted(maps.Keys(partitions))
 	plan := make(map[string]Assignment, len(members))
 	for _, m := range members {
 		plan[m.ID] = Assignment{}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 )
@@ -30,6 +31,23 @@ func (b *backoff) next() time.Duration {
 // wait pauses before the next attempt and fails if ctx ends first.
 func (b *backoff) wait(ctx context.Context) error {
 	return sleep(ctx, b.next())
+}
+
+// retry calls attempt with backoff until it succeeds, fails permanently or ctx ends.
+// It calls warn, if not nil, once after warnAfter failures.
+func retry(ctx context.Context, warn func(cause error), attempt func() error) error {
+	for b := (backoff{}); ; {
+		err := attempt()
+		if err == nil || !transient(ctx, err) {
+			return err
+		}
+		if werr := b.wait(ctx); werr != nil {
+			return fmt.Errorf("%w (last: %w)", werr, err)
+		}
+		if b.n == warnAfter && warn != nil {
+			warn(err)
+		}
+	}
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,11 +44,11 @@ type FetcherOptions struct {
 }
 
 func (o *FetcherOptions) defaults() {
-	o.MaxWait = orDefault(o.MaxWait, 100*time.Millisecond)
-	o.PartitionMaxBytes = orDefault(o.PartitionMaxBytes, 1<<20)
-	o.MaxBytes = orDefault(o.MaxBytes, 16<<20)
-	o.BufferBytes = orDefault(o.BufferBytes, 64<<20)
-	o.DecompressBytes = orDefault(o.DecompressBytes, record.MaxBytes)
+	o.MaxWait = cmp.Or(o.MaxWait, 100*time.Millisecond)
+	o.PartitionMaxBytes = cmp.Or(o.PartitionMaxBytes, 1<<20)
+	o.MaxBytes = cmp.Or(o.MaxBytes, 16<<20)
+	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)
+	o.DecompressBytes = cmp.Or(o.DecompressBytes, record.MaxBytes)
 }
 
 // Fetcher reads many partitions, each through a Cursor.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,9 +46,9 @@ type Group struct {
 
 // NewGroup makes a membership; Join enters the group.
 func (c *Client) NewGroup(o GroupOptions) *Group {
-	o.SessionTimeout = orDefault(o.SessionTimeout, 45*time.Second)
-	o.RebalanceTimeout = orDefault(o.RebalanceTimeout, 60*time.Second)
-	o.Heartbeat = orDefault(o.Heartbeat, 3*time.Second)
+	o.SessionTimeout = cmp.Or(o.SessionTimeout, 45*time.Second)
+	o.RebalanceTimeout = cmp.Or(o.RebalanceTimeout, 60*time.Second)
+	o.Heartbeat = cmp.Or(o.Heartbeat, 3*time.Second)
 	if len(o.Assignors) == 0 {
 		o.Assignors = []Assignor{RoundRobin()}
 	}
@@ -55,14 +56,6 @@ func (c *Client) NewGroup(o GroupOptions) *Group {
 		o.Logger = c.logger
 	}
 	return &Group{c: c, o: o}
-}
-
-func orDefault[T comparable](v, def T) T {
-	var zero T
-	if v == zero {
-		return def
-	}
-	return v
 }
 
 // errRejoin says that the round came to nothing and the next one begins at once.
@@ -76,22 +69,19 @@ func (g *Group) Join(ctx context.Context) (*Generation, error) {
 		return nil, ErrClosed
 	}
 	g.endHeartbeats()
-	for b := (backoff{}); ; {
-		gen, err := g.round(ctx)
-		if err == nil {
-			g.begin(gen)
-			return gen, nil
+	var gen *Generation
+	err := retry(ctx, nil, func() (err error) {
+		for {
+			if gen, err = g.round(ctx); err != errRejoin {
+				return err
+			}
 		}
-		if err == errRejoin {
-			continue
-		}
-		if !transient(ctx, err) {
-			return nil, fmt.Errorf("join group %s: %w", g.o.Group, err)
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return nil, fmt.Errorf("join group %s: %w (last: %w)", g.o.Group, werr, err)
-		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("join group %s: %w", g.o.Group, err)
 	}
+	g.begin(gen)
+	return gen, nil
 }
 
 // round is one JoinGroup and one SyncGroup.

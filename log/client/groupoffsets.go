@@ -31,18 +31,15 @@ type GroupMeta struct {
 // requireStable it waits while a transaction that carries offsets of the group is
 // open or still ending (KIP-447).
 func (c *Client) FetchOffsets(ctx context.Context, group string, requireStable bool, partitions ...TopicPartition) (map[TopicPartition]Committed, error) {
-	for b := (backoff{}); ; {
-		found, err := c.fetchOffsetsOnce(ctx, group, requireStable, partitions)
-		if err == nil {
-			return found, nil
-		}
-		if !transient(ctx, err) {
-			return nil, fmt.Errorf("fetch offsets of group %s: %w", group, err)
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return nil, fmt.Errorf("fetch offsets of group %s: %w (last: %w)", group, werr, err)
-		}
+	var found map[TopicPartition]Committed
+	err := retry(ctx, nil, func() (err error) {
+		found, err = c.fetchOffsetsOnce(ctx, group, requireStable, partitions)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("fetch offsets of group %s: %w", group, err)
 	}
+	return found, nil
 }
 
 func (c *Client) fetchOffsetsOnce(ctx context.Context, group string, requireStable bool, partitions []TopicPartition) (map[TopicPartition]Committed, error) {
@@ -143,18 +140,10 @@ func offsetFetchError(code int16) error {
 // CommitOffsets commits a group's offsets outside of a transaction. ErrGeneration
 // and ErrFenced say that the member no longer owns them.
 func (c *Client) CommitOffsets(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
-	for b := (backoff{}); ; {
-		err := c.commitOffsetsOnce(ctx, g, offsets)
-		if err == nil {
-			return nil
-		}
-		if !transient(ctx, err) {
-			return fmt.Errorf("commit offsets of group %s: %w", g.Group, err)
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return fmt.Errorf("commit offsets of group %s: %w (last: %w)", g.Group, werr, err)
-		}
+	if err := retry(ctx, nil, func() error { return c.commitOffsetsOnce(ctx, g, offsets) }); err != nil {
+		return fmt.Errorf("commit offsets of group %s: %w", g.Group, err)
 	}
+	return nil
 }
 
 func (c *Client) commitOffsetsOnce(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {

@@ -82,18 +82,13 @@ func (c *Client) topic(ctx context.Context, name string) (*Topic, error) {
 
 // findTopic is topic with as many attempts as it takes to get a definite answer.
 func (c *Client) findTopic(ctx context.Context, name string) (*Topic, error) {
-	for b := (backoff{}); ; {
-		t, err := c.topic(ctx, name)
-		if err == nil || !transient(ctx, err) {
-			return t, err
-		}
-		if b.n == warnAfter {
-			c.logger.Warn("cannot find a topic, still trying", "topic", name, "cause", err)
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return nil, fmt.Errorf("%w (last: %w)", werr, err)
-		}
-	}
+	var t *Topic
+	warn := func(err error) { c.logger.Warn("cannot find a topic, still trying", "topic", name, "cause", err) }
+	err := retry(ctx, warn, func() (err error) {
+		t, err = c.topic(ctx, name)
+		return err
+	})
+	return t, err
 }
 
 // findPartition finds a partition, also one that is newer than the cache. A broker may

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"log/slog"
 )
 
@@ -22,8 +23,8 @@ type ProducerOptions struct {
 }
 
 func (o *ProducerOptions) defaults(c *Client) {
-	o.BatchBytes = orDefault(o.BatchBytes, 1<<20-16<<10)
-	o.BufferBytes = orDefault(o.BufferBytes, 64<<20)
+	o.BatchBytes = cmp.Or(o.BatchBytes, 1<<20-16<<10)
+	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)
 	if o.Logger == nil {
 		o.Logger = c.logger
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ type TxnProducer struct {
 
 // NewTxnProducer makes a transactional producer. Init it before use; Close it.
 func (c *Client) NewTxnProducer(o TxnOptions) *TxnProducer {
-	o.Timeout = orDefault(o.Timeout, time.Minute)
+	o.Timeout = cmp.Or(o.Timeout, time.Minute)
 	return &TxnProducer{a: newAccumulator(c, o.ProducerOptions, &o.TransactionalID), c: c, o: o, poisoned: errNotInitialised}
 }
 
@@ -158,18 +159,9 @@ func (p *TxnProducer) commitOffsets(ctx context.Context, g GroupMeta, offsets ma
 
 // repeat calls f until its answer is definite.
 func (p *TxnProducer) repeat(ctx context.Context, f func() error) error {
-	for b := (backoff{}); ; {
-		err := f()
-		if err == nil || !transient(ctx, err) {
-			return err
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return fmt.Errorf("%w (last: %w)", werr, err)
-		}
-		if b.n == warnAfter {
-			p.a.o.Logger.Warn("the transaction waits for its coordinator", "transactional.id", p.o.TransactionalID, "cause", err)
-		}
-	}
+	return retry(ctx, func(err error) {
+		p.a.o.Logger.Warn("the transaction waits for its coordinator", "transactional.id", p.o.TransactionalID, "cause", err)
+	}, f)
 }
 
 // End commits or aborts the open transaction; without one it does nothing.

@@ -15,23 +15,18 @@ var errMustAbort = fmt.Errorf("the coordinator refuses to commit: %w", ErrAborta
 
 // transactionVersion asks which transaction protocol is in effect.
 func (c *Client) transactionVersion(ctx context.Context) (int, error) {
-	for b := (backoff{}); ; {
+	var version int
+	err := retry(ctx, nil, func() error {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "1"
 		resp, err := req.RequestWith(ctx, c.cluster)
-		if err == nil {
-			err = brokerError(resp.ErrorCode, nil, "ask for versions")
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			return transactionVersion(resp), nil
-		}
-		if !transient(ctx, err) {
-			return 0, err
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return 0, fmt.Errorf("%w (last: %w)", werr, err)
-		}
-	}
+		version = transactionVersion(resp)
+		return brokerError(resp.ErrorCode, nil, "ask for versions")
+	})
+	return version, err
 }
 
 // initProducerID asks for a producer id, of a transactional id if that is not
@@ -41,29 +36,20 @@ func (c *Client) initProducerID(ctx context.Context, txnID *string, timeout time
 	if txnID != nil {
 		what = "initialise transactional id " + *txnID
 	}
-	for b := (backoff{}); ; {
+	var id identity
+	warn := func(err error) { c.logger.Warn("no producer id yet, still trying", "what", what, "cause", err) }
+	err := retry(ctx, warn, func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = txnID, int32(timeout.Milliseconds())
 		req.ProducerID, req.ProducerEpoch = -1, -1
 		resp, err := req.RequestWith(ctx, c.cluster)
-		if err == nil {
-			err = brokerError(resp.ErrorCode, nil, "%s", what)
-		} else {
-			err = fmt.Errorf("%s: %w", what, err)
+		if err != nil {
+			return fmt.Errorf("%s: %w", what, err)
 		}
-		if err == nil {
-			return identity{resp.ProducerID, resp.ProducerEpoch}, nil
-		}
-		if !transient(ctx, err) {
-			return identity{-1, -1}, err
-		}
-		if werr := b.wait(ctx); werr != nil {
-			return identity{-1, -1}, fmt.Errorf("%w (last: %w)", werr, err)
-		}
-		if b.n == warnAfter {
-			c.logger.Warn("no producer id yet, still trying", "what", what, "cause", err)
-		}
-	}
+		id = identity{resp.ProducerID, resp.ProducerEpoch}
+		return brokerError(resp.ErrorCode, nil, "%s", what)
+	})
+	return id, err
 }
 
 // endTxn repeats one EndTxn until the answer is definite, and returns the
