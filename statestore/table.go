@@ -274,3 +274,53 @@ func (t *Table) account() error {
 	t.size = size
 	return t.family.view.task.charge(delta, t.family.view.operator)
 }
+
+// FindAll finds the rows of the keys sel and stores their slots, one per element of sel; 0
+// stands for a key that is not there. Unlike Upsert it changes nothing, so that no row counts
+// as written to.
+func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
+	slots = slots[:len(sel)]
+	if len(t.idx.entries) >= largeIndex {
+		t.warm(k.Hash, sel, slots)
+	}
+	for j, i := range sel {
+		slots[j] = 0
+		key := k.Data[k.Off[i]:k.Off[i+1]]
+		if len(key) > maxString {
+			continue
+		}
+		p := makeProbe(k.Partition[i], key, k.Hash[i])
+		if at, found := t.find(&p); found && t.rows[at+rowMeta]&flagLive != 0 {
+			slots[j] = at + rowHeader
+		}
+	}
+}
+
+// Slots appends the slots of all keys to dst, in no order.
+func (t *Table) Slots(dst []Slot) []Slot {
+	for id := range t.next {
+		if at := id * t.width; t.rows[at+rowMeta]&flagLive != 0 {
+			dst = append(dst, at+rowHeader)
+		}
+	}
+	return dst
+}
+
+// Find is the slot of a key, if the table has it. What is there may be read, not changed.
+func (t *Table) Find(partition int32, key []byte) (Slot, bool) { return t.lookup(partition, key) }
+
+// UpsertFrom is Upsert for the keys that other has in the slots theirs. Both tables are
+// of one task and are not the same.
+func (t *Table) UpsertFrom(other *Table, theirs, slots []Slot) error {
+	var buf [inlineKey]byte
+	for i, s := range theirs {
+		row := other.rows[s-rowHeader : s]
+		key := other.keyBytes(row, &buf)
+		slot, err := t.upsertKey(rowPartition(row[rowMeta]), key, xxh3.Hash(key))
+		if err != nil {
+			return err
+		}
+		slots[i] = slot
+	}
+	return nil
+}
