@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 )
 
@@ -110,10 +111,7 @@ func rowPartition(meta uint64) int32 { return int32(uint16(meta >> partitionShif
 // compareKeys orders two rows by key bytes.
 func (t *Table) compareKeys(a, b []uint64) int {
 	if a[rowKey0] != b[rowKey0] {
-		if a[rowKey0] < b[rowKey0] {
-			return -1
-		}
-		return 1
+		return cmp.Compare(a[rowKey0], b[rowKey0])
 	}
 	return t.compareTails(a, b)
 }
@@ -121,18 +119,10 @@ func (t *Table) compareKeys(a, b []uint64) int {
 func (t *Table) compareTails(a, b []uint64) int {
 	la, lb := a[rowMeta]&keyLenMask, b[rowMeta]&keyLenMask
 	if la != longKey<<keyLenShift && lb != longKey<<keyLenShift {
-		switch {
-		case a[rowKey1] != b[rowKey1]:
-			if a[rowKey1] < b[rowKey1] {
-				return -1
-			}
-			return 1
-		case la < lb:
-			return -1
-		case la > lb:
-			return 1
+		if a[rowKey1] != b[rowKey1] {
+			return cmp.Compare(a[rowKey1], b[rowKey1])
 		}
-		return 0
+		return cmp.Compare(la, lb)
 	}
 	var bufA, bufB [inlineKey]byte
 	return bytes.Compare(t.keyBytes(a, &bufA), t.keyBytes(b, &bufB))

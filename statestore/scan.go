@@ -13,10 +13,7 @@ func (t *Table) Under(partition int32, prefix []byte, dst []Slot) []Slot {
 
 // LeastUnder is Under for the first keys, at most so many.
 func (t *Table) LeastUnder(partition int32, prefix []byte, most int, dst []Slot) []Slot {
-	if t.order == nil {
-		t.order = newOrder(t, false)
-	}
-	chunk, i := t.order.seek(partition, prefix)
+	chunk, i := t.seek(partition, prefix)
 	var buf [inlineKey]byte
 	for ; chunk < len(t.order.chunks); chunk, i = chunk+1, 0 {
 		for _, id := range t.order.chunks[chunk][i:] {
@@ -34,10 +31,7 @@ func (t *Table) LeastUnder(partition int32, prefix []byte, most int, dst []Slot)
 // FirstUnder is the slot of the first of a partition's keys that begin with prefix. Like
 // Under it keeps the table sorted.
 func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, any bool) {
-	if t.order == nil {
-		t.order = newOrder(t, false)
-	}
-	chunk, i := t.order.seek(partition, prefix)
+	chunk, i := t.seek(partition, prefix)
 	if chunk == len(t.order.chunks) {
 		return 0, false
 	}
@@ -51,10 +45,7 @@ func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, any bool)
 
 // scan walks the live keys of a partition in [from, to).
 func (t *Table) scan(partition int32, from, to []byte, fn func(key, value []byte) bool) {
-	if t.order == nil {
-		t.order = newOrder(t, false)
-	}
-	chunk, i := t.order.seek(partition, from)
+	chunk, i := t.seek(partition, from)
 	var buf [inlineKey]byte
 	for ; chunk < len(t.order.chunks); chunk, i = chunk+1, 0 {
 		for _, id := range t.order.chunks[chunk][i:] {
@@ -71,4 +62,12 @@ func (t *Table) scan(partition int32, from, to []byte, fn func(key, value []byte
 			}
 		}
 	}
+}
+
+// seek finds the first key at or after (partition, key), sorting the table on first use.
+func (t *Table) seek(partition int32, key []byte) (chunk, i int) {
+	if t.order == nil {
+		t.order = newOrder(t, false)
+	}
+	return t.order.seek(partition, key)
 }

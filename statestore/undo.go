@@ -95,9 +95,8 @@ func (t *Table) commitTouched() {
 		case row[rowMeta]&(flagLive|flagDisk) == 0:
 			t.clean(row)
 			t.release(id)
-		case row[rowMeta]&flagDirty == 0:
-			row[rowMeta] |= flagDirty
-			t.dirty++
+		default:
+			t.markDirty(id)
 		}
 		return nil
 	})
