@@ -60,4 +60,4 @@ func (a *arena) abort() {
 }
 
 // wasteful says whether compaction pays: half of it is garbage, and not little.
-func (a *arena) wasteful() bool { return a.dead > 64<<10 && a.dead > len(a.data)/2 }
+func (a *arena) needsCompaction() bool { return a.dead > 64<<10 && a.dead > len(a.data)/2 }

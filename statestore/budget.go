@@ -12,8 +12,8 @@ type budget struct {
 	used  atomic.Int64
 }
 
-// adviceShare of the budget in use is when OverBudget begins to say so.
-const adviceShare = 0.8
+// softLimit of the budget in use is when OverBudget begins to say so.
+const softLimit = 0.8
 
 // charge counts bytes. While state is loaded, restored or given its layout it does not
 // refuse: what once fitted must come up again, although it is held twice for a moment.
@@ -37,7 +37,7 @@ func (t *Task) uncharge(bytes int64) {
 // removed keys. Writes fail with ErrMemory once it is used up.
 func (t *Task) OverBudget() bool {
 	b := &t.store.budget
-	return float64(b.used.Load()) > adviceShare*float64(b.limit)
+	return float64(b.used.Load()) > softLimit*float64(b.limit)
 }
 
 // dropSpares gives the memory that waits for new windows back.

@@ -95,7 +95,7 @@ func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 		written, err := t.writeSlice(min(maxBytes, sliceBytes))
 		if err != nil {
 			t.checkpoint = nil
-			return false, fmt.Errorf("checkpoint: %w", t.store.health.broken(err))
+			return false, fmt.Errorf("checkpoint: %w", t.store.health.fail(err))
 		}
 		maxBytes -= written
 	}
@@ -123,7 +123,7 @@ func (t *Task) writeSlice(maxBytes int) (written int, err error) {
 
 func (c *checkpoint) step(t *Task, batch *pebble.Batch, maxBytes int) (done bool, err error) {
 	t.eachFamily(func(ts *Tables) {
-		err = errors.Join(err, ts.deleteGone(batch))
+		err = errors.Join(err, ts.deleteDropped(batch))
 	})
 	if err != nil {
 		return false, err
@@ -196,12 +196,12 @@ func (t *Table) prune() {
 	}
 }
 
-// deleteGone deletes the namespaces that committed epochs have dropped, in ranges that
+// deleteDropped deletes the namespaces that committed epochs have dropped, in ranges that
 // contain no namespace that exists. One that was made anew since may be at the end of a
 // range: nothing of it is on disk yet.
-func (ts *Tables) deleteGone(batch *pebble.Batch) error {
-	slices.Sort(ts.gone)
-	for rest := ts.gone; len(rest) > 0; {
+func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
+	slices.Sort(ts.toDelete)
+	for rest := ts.toDelete; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && !ts.anyBetween(rest[n-1], rest[n]) {
 			n++
@@ -213,7 +213,7 @@ func (ts *Tables) deleteGone(batch *pebble.Batch) error {
 		}
 		rest = rest[n:]
 	}
-	ts.gone = ts.gone[:0]
+	ts.toDelete = ts.toDelete[:0]
 	return nil
 }
 

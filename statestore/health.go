@@ -28,8 +28,8 @@ type health struct {
 	err error
 	// watcher is guarded by mu: where the next background error goes.
 	watcher chan error
-	// lastTrouble and lastWarning are guarded by mu.
-	lastTrouble, lastWarning time.Time
+	// lastFailure and lastWarning are guarded by mu.
+	lastFailure, lastWarning time.Time
 }
 
 func newHealth(logger *slog.Logger, fatal func(error)) *health {
@@ -51,7 +51,7 @@ func (h *health) failed() error {
 }
 
 // broken records an error after which memory and disk may disagree.
-func (h *health) broken(err error) error {
+func (h *health) fail(err error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.err == nil {
@@ -60,7 +60,7 @@ func (h *health) broken(err error) error {
 	return err
 }
 
-func (h *health) tell(err error) {
+func (h *health) notify(err error) {
 	select {
 	case h.watcher <- err:
 	default: // told already, or nobody watches
@@ -70,25 +70,25 @@ func (h *health) tell(err error) {
 func (h *health) background(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastTrouble = time.Now()
-	if h.lastTrouble.Sub(h.lastWarning) > warnEvery {
-		h.lastWarning = h.lastTrouble
+	h.lastFailure = time.Now()
+	if h.lastFailure.Sub(h.lastWarning) > warnEvery {
+		h.lastWarning = h.lastFailure
 		h.logger.Warn("state: a background write failed and is tried again until it works", "err", err.Error())
 	}
-	h.tell(err)
+	h.notify(err)
 }
 
 // pausing is a file system that waits a little before it creates a file if the last
 // attempt to write one has just failed: Pebble calls Create without a lock, but
 // reports failures under one.
-type pausing struct {
+type backoffFS struct {
 	pebblevfs.FS
 	h *health
 }
 
-func (p pausing) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
+func (p backoffFS) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
 	p.h.mu.Lock()
-	since := time.Since(p.h.lastTrouble)
+	since := time.Since(p.h.lastFailure)
 	p.h.mu.Unlock()
 	if since < retryPause {
 		time.Sleep(retryPause - since)
@@ -116,7 +116,7 @@ func (h *health) Fatalf(format string, args ...any) {
 	if first {
 		h.err = err
 	}
-	h.tell(err)
+	h.notify(err)
 	h.mu.Unlock()
 	if first && h.fatal != nil {
 		h.fatal(err)

@@ -98,7 +98,7 @@ func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 // hasEntries says whether there is any state beside the record of its layout.
 func (v *View) hasEntries() bool {
 	for space, ts := range v.spaces {
-		if _, any := ts.First(); any && space != spaceLayout {
+		if _, found := ts.First(); found && space != spaceLayout {
 			return true
 		}
 	}

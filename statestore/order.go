@@ -49,7 +49,7 @@ func (o *order) compare(a, b uint32) int {
 }
 
 // place finds the chunk and the index in it where id is or belongs.
-func (o *order) place(id uint32) (chunk, i int) {
+func (o *order) locate(id uint32) (chunk, i int) {
 	return o.search(func(other uint32) int { return o.compare(other, id) })
 }
 
@@ -88,7 +88,7 @@ func (o *order) search(compare func(id uint32) int) (chunk, i int) {
 }
 
 func (o *order) insert(id uint32) {
-	chunk, i := o.place(id)
+	chunk, i := o.locate(id)
 	if chunk == len(o.chunks) {
 		if chunk == 0 || len(o.chunks[chunk-1]) == maxChunk {
 			o.chunks = append(o.chunks, append(make([]uint32, 0, maxChunk), id))
@@ -110,7 +110,7 @@ func (o *order) insert(id uint32) {
 
 // remove takes out an id that is there.
 func (o *order) remove(id uint32) {
-	chunk, i := o.place(id)
+	chunk, i := o.locate(id)
 	o.chunks[chunk] = slices.Delete(o.chunks[chunk], i, i+1)
 	if len(o.chunks[chunk]) == 0 {
 		o.chunks = slices.Delete(o.chunks, chunk, chunk+1)

@@ -19,7 +19,7 @@ func (t *Task) Load() error {
 			return fmt.Errorf("load state partition %d: %w", p, err)
 		}
 	}
-	t.settle()
+	t.eachTable((*Table).commitArena)
 	return nil
 }
 
@@ -102,7 +102,7 @@ func (t *Task) restoreValue(partition int32, rec recordKey, value []byte) error 
 		table.arena.drop(ref)
 	}
 	err = table.setRestored(id, value)
-	table.settle()
+	table.commitArena()
 	return err
 }
 
@@ -188,14 +188,12 @@ func (t *Table) markDirty(id uint32) {
 
 // settle ends a piece of loading as commit ends an epoch: the strings added are
 // from now on older than the epoch.
-func (t *Table) settle() {
+func (t *Table) commitArena() {
 	t.arena.commit()
-	if t.arena.wasteful() {
+	if t.arena.needsCompaction() {
 		t.compact()
 	}
 }
-
-func (t *Task) settle() { t.eachTable((*Table).settle) }
 
 // Wipe forgets a partition in memory and on disk, so that it can be restored from
 // the start of the changelog. It is called between epochs.
@@ -233,7 +231,7 @@ func (t *Table) forget(partition int32) {
 		t.clean(row)
 		t.release(id)
 	}
-	t.settle()
+	t.commitArena()
 }
 
 // entryPrefix is the start of all keys of an operator's namespace in a partition.

@@ -12,17 +12,17 @@ func (t *Table) Under(partition int32, prefix []byte, dst []Slot) []Slot {
 }
 
 // LeastUnder is Under for the first keys, at most so many.
-func (t *Table) LeastUnder(partition int32, prefix []byte, most int, dst []Slot) []Slot {
+func (t *Table) LeastUnder(partition int32, prefix []byte, limit int, dst []Slot) []Slot {
 	chunk, i := t.seek(partition, prefix)
 	var buf [inlineKey]byte
 	for ; chunk < len(t.order.chunks); chunk, i = chunk+1, 0 {
 		for _, id := range t.order.chunks[chunk][i:] {
 			row := t.row(id)
-			if most == 0 || rowPartition(row[rowMeta]) != partition || !bytes.HasPrefix(t.keyBytes(row, &buf), prefix) {
+			if limit == 0 || rowPartition(row[rowMeta]) != partition || !bytes.HasPrefix(t.keyBytes(row, &buf), prefix) {
 				return dst
 			}
 			dst = append(dst, id*t.width+rowHeader)
-			most--
+			limit--
 		}
 	}
 	return dst
@@ -30,7 +30,7 @@ func (t *Table) LeastUnder(partition int32, prefix []byte, most int, dst []Slot)
 
 // FirstUnder is the slot of the first of a partition's keys that begin with prefix. Like
 // Under it keeps the table sorted.
-func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, any bool) {
+func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, ok bool) {
 	chunk, i := t.seek(partition, prefix)
 	if chunk == len(t.order.chunks) {
 		return 0, false

@@ -131,7 +131,7 @@ func (s *Store) open(o Options) error {
 	defer cache.Unref() // the database keeps its own reference
 	events := pebble.EventListener{BackgroundError: s.health.background}
 	db, err := pebble.Open(path.Join(o.Dir, databaseDir), &pebble.Options{
-		FS:                          pausing{vfs.Pebble(o.FS), s.health},
+		FS:                          backoffFS{vfs.Pebble(o.FS), s.health},
 		Cache:                       cache,
 		DisableWAL:                  true,
 		MemTableSize:                o.memTable,
@@ -185,7 +185,7 @@ func (s *Store) Flush() error {
 	if err := s.health.failed(); err != nil {
 		return err
 	}
-	trouble := s.health.watch()
+	failure := s.health.watch()
 	done, err := s.db.AsyncFlush()
 	if err != nil {
 		return fmt.Errorf("state directory %s: flush: %w", s.dir, err)
@@ -193,7 +193,7 @@ func (s *Store) Flush() error {
 	select {
 	case <-done:
 		return s.health.failed()
-	case err := <-trouble:
+	case err := <-failure:
 		return fmt.Errorf("state directory %s: flush: %w", s.dir, err)
 	}
 }

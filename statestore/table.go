@@ -38,13 +38,13 @@ type Table struct {
 	arena arena
 	live  int
 
-	undo    []uint64 // records of undo.go
-	dirty   int      // rows with flagDirty
-	order   *order   // nil until a scan wants one
-	onDisk  bool     // Pebble may hold keys of this namespace
-	created bool     // made in the open epoch
-	size    int64    // bytes accounted to the budget
-	warmed  uint64   // keeps the loads of warm from being optimized away
+	undo       []uint64 // records of undo.go
+	dirty      int      // rows with flagDirty
+	order      *order   // nil until a scan wants one
+	onDisk     bool     // Pebble may hold keys of this namespace
+	created    bool     // made in the open epoch
+	size       int64    // bytes accounted to the budget
+	prefetched uint64   // keeps the loads of warm from being optimized away
 }
 
 // Slot is a row's place: the index of its first value word in Table.Words. Slots
@@ -82,7 +82,7 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 	entries, mask := t.idx.entries, t.idx.mask
 	slots = slots[:len(sel)]
 	if len(entries) >= largeIndex {
-		t.warm(hashes, sel, slots)
+		t.prefetch(hashes, sel, slots)
 	}
 	for j, i := range sel {
 		from, n := int(off[i]), int(off[i+1]-off[i])
@@ -161,7 +161,7 @@ const largeIndex = 1 << 10
 // it; here no branch hangs on a load, so the processor has a dozen of them under way at
 // a time. It costs two nanoseconds per row and saves, with a million keys, most of
 // the waiting. scratch is as long as sel and is overwritten.
-func (t *Table) warm(hashes []uint64, sel []int32, scratch []Slot) {
+func (t *Table) prefetch(hashes []uint64, sel []int32, scratch []Slot) {
 	entries, mask := t.idx.entries, t.idx.mask
 	for j, i := range sel {
 		scratch[j] = max(uint32(entries[uint32(hashes[i])&mask]), 1) - 1
@@ -171,7 +171,7 @@ func (t *Table) warm(hashes []uint64, sel []int32, scratch []Slot) {
 	for _, id := range scratch[:len(sel)] {
 		sum += rows[id*width]
 	}
-	t.warmed = sum
+	t.prefetched = sum
 }
 
 // upsertKey is Upsert for one key of any length.
@@ -248,7 +248,7 @@ func (t *Table) Remove(slot Slot) error {
 	t.kill(at / t.width)
 	if t.family.view.task.derived {
 		t.release(at / t.width)
-		if t.arena.wasteful() {
+		if t.arena.needsCompaction() {
 			t.compact()
 			t.arena.start = 0
 		}
@@ -281,7 +281,7 @@ func (t *Table) account() error {
 func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
 	slots = slots[:len(sel)]
 	if len(t.idx.entries) >= largeIndex {
-		t.warm(k.Hash, sel, slots)
+		t.prefetch(k.Hash, sel, slots)
 	}
 	for j, i := range sel {
 		slots[j] = 0

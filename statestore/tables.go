@@ -37,9 +37,9 @@ type Tables struct {
 	names  []int64 // of by, ascending
 	last   *Table  // the table that At found last
 
-	dropped []*Table // of this epoch, as committed; at most one per namespace
-	gone    []int64  // dropped by committed epochs, still in Pebble
-	spare   []*Table // memory of dropped tables
+	dropped  []*Table // of this epoch, as committed; at most one per namespace
+	toDelete []int64  // dropped by committed epochs, still in Pebble
+	spare    []*Table // memory of dropped tables
 }
 
 // maxSpare bounds the tables whose memory waits for the next window.
@@ -184,7 +184,7 @@ func (ts *Tables) recycle(t *Table) {
 func (ts *Tables) commitDrops() {
 	for _, t := range ts.dropped {
 		if t.onDisk {
-			ts.gone = append(ts.gone, t.ns)
+			ts.toDelete = append(ts.toDelete, t.ns)
 		}
 		ts.recycle(t)
 	}

@@ -81,7 +81,7 @@ func (t *Task) Operators() []string {
 	var names []string
 	for name, v := range t.views {
 		for _, ts := range v.spaces {
-			if _, any := ts.First(); any {
+			if _, found := ts.First(); found {
 				names = append(names, name)
 				break
 			}
@@ -136,7 +136,7 @@ func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value
 	buf := appendNamespace(append((*scratch)[:0], t.family.prefix...), t.ns)
 	prefix := len(buf)
 	defer func() { *scratch = buf }()
-	anew := t.family.Lookup(t.ns)
+	recreated := t.family.Lookup(t.ns)
 	for id := range t.next {
 		row := t.row(id)
 		if row[rowMeta]&flagLive == 0 {
@@ -144,8 +144,8 @@ func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value
 		}
 		buf = t.appendKey(buf[:prefix], row)
 		partition := rowPartition(row[rowMeta])
-		if anew != nil {
-			if _, ok := anew.lookup(partition, buf[prefix:]); ok {
+		if recreated != nil {
+			if _, ok := recreated.lookup(partition, buf[prefix:]); ok {
 				continue
 			}
 		}

@@ -40,7 +40,7 @@ func (v *View) SetTimer(partition int32, t int64, key []byte) error {
 		return err
 	}
 	if !v.task.owns(partition) {
-		return v.stranger(partition)
+		return v.errNotOwned(partition)
 	}
 	k := v.timerKey(t, key)
 	_, err = timers.upsertKey(partition, k, xxh3.Hash(k))
@@ -71,8 +71,8 @@ func (v *View) PopTimer(upTo int64) (partition int32, t int64, key []byte, ok bo
 	if err != nil {
 		return 0, 0, nil, false, err
 	}
-	id, any := timers.order.first()
-	if !any {
+	id, found := timers.order.first()
+	if !found {
 		return 0, 0, nil, false, nil
 	}
 	row := timers.row(id)

@@ -103,7 +103,7 @@ func (t *Table) commitTouched() {
 	t.undo = t.undo[:0]
 	t.created = false
 	t.arena.commit()
-	if t.arena.wasteful() {
+	if t.arena.needsCompaction() {
 		t.compact()
 	}
 	_ = t.account() // only growth can fail

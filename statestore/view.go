@@ -53,7 +53,7 @@ func (v *View) Put(partition int32, ns int64, key, value []byte) error {
 		return err
 	}
 	if !v.task.owns(partition) {
-		return v.stranger(partition)
+		return v.errNotOwned(partition)
 	}
 	t := ts.At(ns)
 	slot, err := t.upsertKey(partition, key, xxh3.Hash(key))
@@ -132,7 +132,7 @@ func (v *View) sortedSpaces() []uint8 {
 	return spaces
 }
 
-func (v *View) stranger(partition int32) error {
+func (v *View) errNotOwned(partition int32) error {
 	return fmt.Errorf("operator %s: state partition %d is not of this task; use the partition of the row's key", v.operator, partition)
 }
 
