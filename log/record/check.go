@@ -41,7 +41,7 @@ func (h *Header) CheckBatch(b []byte, l Limits) error {
 		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, h.Size(), l.MaxBytes)
 	}
 	if h.Size() > len(b) {
-		return cut(h.Size(), len(b))
+		return errTruncated(h.Size(), len(b))
 	}
 	if sum := Checksum(b[:h.Size()]); sum != h.CRC {
 		return fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", ErrCorrupt, sum, h.BaseOffset, h.CRC)
@@ -86,7 +86,7 @@ func Split(b []byte) (batch, rest []byte, err error) {
 		return nil, nil, io.EOF
 	}
 	if len(b) < atCRC {
-		return nil, b, cut(HeaderSize, len(b))
+		return nil, b, errTruncated(HeaderSize, len(b))
 	}
 	if int8(b[atMagic]) != Magic {
 		_, err := ParseHeader(b)
@@ -97,12 +97,12 @@ func Split(b []byte) (batch, rest []byte, err error) {
 		return nil, b, fmt.Errorf("%w: length %d", ErrCorrupt, length)
 	}
 	if length+lengthOverhead > int64(len(b)) {
-		return nil, b, cut(int(length+lengthOverhead), len(b))
+		return nil, b, errTruncated(int(length+lengthOverhead), len(b))
 	}
 	n := int(length + lengthOverhead)
 	return b[:n:n], b[n:], nil
 }
 
-func cut(want, have int) error {
+func errTruncated(want, have int) error {
 	return fmt.Errorf("record batch of %d bytes is cut after %d: %w", want, have, io.ErrUnexpectedEOF)
 }

@@ -184,9 +184,9 @@ func FuzzBatch(f *testing.F) {
 		f.Add(bytes.Clone(build(&b, randomRecords(rand.New(rand.NewPCG(1, 2)), 9), h)), true)
 	}
 	f.Add(ControlBatch(Control{Commit, 4}, 9, 1, 5), true)
-	f.Fuzz(func(t *testing.T, b []byte, seal bool) {
+	f.Fuzz(func(t *testing.T, b []byte, finalize bool) {
 		b = bytes.Clone(b)
-		if batch, _, err := Split(b); err == nil && seal {
+		if batch, _, err := Split(b); err == nil && finalize {
 			reseal(batch)
 		}
 		h, err := Check(b, Limits{Sparse: true})

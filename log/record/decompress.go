@@ -125,8 +125,8 @@ func readAll(dst []byte, r io.Reader, compressed, limit int) ([]byte, error) {
 	dst = slices.Grow(dst, min(4*compressed+512, limit+1))
 	for {
 		// One byte above the limit tells a full output from one too large.
-		room := min(cap(dst), start+limit+1) - len(dst)
-		n, err := r.Read(dst[len(dst) : len(dst)+room])
+		free := min(cap(dst), start+limit+1) - len(dst)
+		n, err := r.Read(dst[len(dst) : len(dst)+free])
 		dst = dst[:len(dst)+n]
 		switch {
 		case len(dst)-start > limit:

@@ -6,7 +6,7 @@ import (
 )
 
 // large is held while a batch is walked that decompresses to more than a Reader keeps.
-var large sync.Mutex
+var largeBatchMu sync.Mutex
 
 // Each calls f with the records of a batch, in order, until f returns false. A record is
 // lent until f returns.
@@ -18,8 +18,8 @@ func Each(batch []byte, f func(*Record) bool) error {
 	defer r.Release()
 	err := r.Reset(batch)
 	if errors.Is(err, ErrTooLarge) {
-		large.Lock()
-		defer large.Unlock()
+		largeBatchMu.Lock()
+		defer largeBatchMu.Unlock()
 		r.MaxBytes = MaxBytes
 		err = r.Reset(batch)
 	}

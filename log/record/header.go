@@ -153,14 +153,14 @@ func NextSequence(seq, n int32) int32 { return int32((int64(seq) + int64(n)) & m
 // too short is io.ErrUnexpectedEOF.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) < atCRC {
-		return Header{}, cut(HeaderSize, len(b))
+		return Header{}, errTruncated(HeaderSize, len(b))
 	}
 	if m := int8(b[atMagic]); m != Magic {
 		return Header{}, fmt.Errorf("%w: magic %d at offset %d, only %d is served",
 			ErrMagic, m, int64(binary.BigEndian.Uint64(b)), Magic)
 	}
 	if len(b) < HeaderSize {
-		return Header{}, cut(HeaderSize, len(b))
+		return Header{}, errTruncated(HeaderSize, len(b))
 	}
 	h := decodeHeader(b[:HeaderSize])
 	if h.Length < HeaderSize-lengthOverhead || h.Length > math.MaxInt32-lengthOverhead {

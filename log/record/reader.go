@@ -101,7 +101,7 @@ func (r *Reader) Reset(batch []byte) error {
 	r.rest, r.left, r.lastDelta, r.err = nil, 0, -1, nil
 	h, err := ParseHeader(batch)
 	if err == nil && h.Size() > len(batch) {
-		err = cut(h.Size(), len(batch))
+		err = errTruncated(h.Size(), len(batch))
 	}
 	if err == nil {
 		err = h.CheckCounts()
@@ -152,33 +152,33 @@ func (r *Reader) Header() *Header { return &r.header }
 // Next fills rec with the next record. It is false at the end and at bytes that
 // are no record, which Err tells apart.
 func (r *Reader) Next(rec *Record) bool {
-	return r.quick(rec) || r.careful(rec)
+	return r.nextFast(rec) || r.nextSlow(rec)
 }
 
 // quick reads a record as nearly all are: no header, lengths and deltas of at most
 // three bytes, and not the last bytes of the batch, so that no read needs a bound
 // of its own. Anything else, faults included, it leaves as it is to careful.
-func (r *Reader) quick(rec *Record) bool {
+func (r *Reader) nextFast(rec *Record) bool {
 	b := r.rest
 	if r.left == 0 || len(b) < shortBytes {
 		return false
 	}
-	length, p := short(b, 0)
+	length, p := shortVarint(b, 0)
 	end := p + int(length>>1)
 	if p == 0 || length&1 != 0 || p >= end || end+shortBytes > len(b) {
 		return false
 	}
-	timestamp, p := short(b, p+1) // after the attributes
+	timestamp, p := shortVarint(b, p+1) // after the attributes
 	if p == 0 || p > end {
 		return false
 	}
-	offset, p := short(b, p)
+	offset, p := shortVarint(b, p)
 	delta := int64(offset >> 1)
 	if p == 0 || p > end || offset&1 != 0 || delta <= r.lastDelta || delta > int64(r.header.LastOffsetDelta) {
 		return false
 	}
 	var key, value []byte
-	size, p := short(b, p)
+	size, p := shortVarint(b, p)
 	if size != 1 { // -1 is null
 		from, to := p, p+int(size>>1)
 		if p == 0 || size&1 != 0 || to > end {
@@ -186,7 +186,7 @@ func (r *Reader) quick(rec *Record) bool {
 		}
 		key, p = b[from:to:to], to
 	}
-	size, p = short(b, p)
+	size, p = shortVarint(b, p)
 	if size != 1 {
 		from, to := p, p+int(size>>1)
 		if p == 0 || size&1 != 0 || to > end {
@@ -209,7 +209,7 @@ func (r *Reader) quick(rec *Record) bool {
 }
 
 // careful reads any record, and alone finds faults.
-func (r *Reader) careful(rec *Record) bool {
+func (r *Reader) nextSlow(rec *Record) bool {
 	if r.left == 0 {
 		if len(r.rest) != 0 && r.err == nil {
 			r.fail("bytes after the last record")

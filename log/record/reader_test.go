@@ -20,10 +20,10 @@ func TestQuickAgreesWithCareful(t *testing.T) {
 		for range rng.IntN(3) {
 			batch[HeaderSize+rng.IntN(len(batch)-HeaderSize)] = byte(rng.IntN(256))
 		}
-		quick := walkBatch(batch, (*Reader).Next)
-		careful := walkBatch(batch, (*Reader).careful)
-		if quick != careful {
-			t.Fatalf("batch %x\nquick:   %s\ncareful: %s", batch, quick, careful)
+		nextFast := walkBatch(batch, (*Reader).Next)
+		nextSlow := walkBatch(batch, (*Reader).nextSlow)
+		if nextFast != nextSlow {
+			t.Fatalf("batch %x\nquick:   %s\ncareful: %s", batch, nextFast, nextSlow)
 		}
 	}
 }

@@ -123,7 +123,7 @@ func (s *Sieve) finish(h Header) ([]byte, error) {
 	if len(out) > math.MaxInt32 {
 		return nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, len(out))
 	}
-	seal(out, h)
+	finalize(out, h)
 	return out, nil
 }
 
@@ -134,12 +134,12 @@ func Envelope(h Header) []byte {
 	h.Attributes &^= attrCodec | AttrDeleteHorizon
 	h.Count, h.BaseTimestamp = 0, h.MaxTimestamp
 	b := make([]byte, HeaderSize)
-	seal(b, h)
+	finalize(b, h)
 	return b
 }
 
 // seal writes a header over the start of a batch, with its length and checksum.
-func seal(b []byte, h Header) {
+func finalize(b []byte, h Header) {
 	h.Length = int32(len(b) - lengthOverhead)
 	h.Put(b)
 	h.CRC = Checksum(b)

@@ -21,7 +21,7 @@ const shortBytes = 4
 
 // short is the varint at p, zigzag not undone, if it has at most three bytes; next
 // is 0 otherwise. There must be shortBytes at p. It is inlined: keep it small.
-func short(b []byte, p int) (u uint32, next int) {
+func shortVarint(b []byte, p int) (u uint32, next int) {
 	x := binary.LittleEndian.Uint32(b[p:])
 	switch {
 	case x&0x80 == 0:
