@@ -31,17 +31,17 @@ type accumulator struct {
 	txnID *string // nil: idempotent only
 	codec record.Codec
 
-	misuse error // of the options; stays
+	optionsErr error // of the options; stays
 
 	// topics is replaced, never changed, so that Append finds its queue without a
 	// lock. A pipeline writes to a handful of topics: a scan beats a map.
 	topics atomic.Pointer[[]*topicQueues]
 	failed atomic.Bool // err is set
 
-	life context.Context // ends at close
-	end  context.CancelFunc
-	wake chan struct{} // wakes the sender; capacity 1
-	wg   sync.WaitGroup
+	lifetime context.Context // ends at close
+	end      context.CancelFunc
+	wake     chan struct{} // wakes the sender; capacity 1
+	wg       sync.WaitGroup
 
 	mu sync.Mutex
 	// The rest is guarded by mu.
@@ -70,12 +70,12 @@ func newAccumulator(c *Client, o ProducerOptions, txnID *string) *accumulator {
 	a.topics.Store(&[]*topicQueues{})
 	codec, err := record.ParseCodec(cmp.Or(o.Compression, "none"))
 	if err != nil {
-		a.misuse = err
+		a.optionsErr = err
 		a.fail(err)
 	}
 	a.codec = codec
-	a.life, a.end = context.WithCancel(context.Background())
-	a.sending.init(a.life)
+	a.lifetime, a.end = context.WithCancel(context.Background())
+	a.sending.init(a.lifetime)
 	a.wg.Go(a.runSender)
 	return a
 }
@@ -122,7 +122,7 @@ func (a *accumulator) builder() (*record.Builder, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for a.err == nil && a.unacked >= a.o.BufferBytes {
-		if err := a.await(a.life); err != nil {
+		if err := a.await(a.lifetime); err != nil {
 			break
 		}
 	}
@@ -152,7 +152,7 @@ func (a *accumulator) identify() error {
 		return errNotInitialised
 	}
 	a.mu.Unlock()
-	got, err := a.c.initProducerID(a.life, nil, 0)
+	got, err := a.c.initProducerID(a.lifetime, nil, 0)
 	a.mu.Lock()
 	if err == nil && a.producer.id < 0 {
 		a.producer = got
@@ -196,7 +196,7 @@ func (a *accumulator) await(ctx context.Context) error {
 }
 
 // announce wakes whoever awaits; a.mu is held.
-func (a *accumulator) announce() {
+func (a *accumulator) broadcast() {
 	close(a.changed)
 	a.changed = make(chan struct{})
 }
@@ -206,7 +206,7 @@ func (a *accumulator) fail(err error) {
 	if a.err == nil {
 		a.err = err
 		a.failed.Store(true)
-		a.announce()
+		a.broadcast()
 	}
 }
 
@@ -225,7 +225,7 @@ func (a *accumulator) ack(q *queue) {
 	a.pending--
 	a.unacked -= int64(len(batch.data))
 	a.recycle(batch.builder)
-	a.announce()
+	a.broadcast()
 }
 
 // maxFree bounds the builders that are kept: enough for one per partition of a

@@ -37,19 +37,19 @@ func Connect(ctx context.Context, o ConnectOptions) (*Connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.contact(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("brokers %s: %w", strings.Join(o.Seeds, ","), err)
 	}
 	return c, nil
 }
 
-// hangUps in a row are no restart of the broker.
-const hangUps = 3
+// maxDisconnects in a row are no restart of the broker.
+const maxDisconnects = 3
 
 // contact tries the seeds until one answers. A broker that is there and refuses
 // will refuse again.
-func (c *Connection) contact(ctx context.Context) error {
+func (c *Connection) bootstrap(ctx context.Context) error {
 	var pause backoff
 	var last error
 	for hungUp := 0; ; {
@@ -57,16 +57,16 @@ func (c *Connection) contact(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		explained, refused := c.progress.explain(err, &c.security)
+		explained, permanent := c.progress.explain(err, &c.security)
 		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return last // what went wrong while there was time says more
 		}
 		last = explained
 		if errors.Is(explained, ErrHungUp) {
 			hungUp++
-			refused = hungUp == hangUps
+			permanent = hungUp == maxDisconnects
 		}
-		if refused || pause.wait(ctx) != nil {
+		if permanent || pause.wait(ctx) != nil {
 			return explained
 		}
 	}

@@ -22,20 +22,20 @@ type Cursor struct {
 	taken    int64 // Next of the last Fetched that was taken
 	queue    []*Fetched
 	queued   int64 // bytes in queue
-	life     int   // counts SeekTo, so that older fetches are told apart
+	seeks    int   // counts SeekTo, so that older fetches are told apart
 	inFlight bool
-	hungry   bool  // Next waits
+	waiting  bool  // Next waits
 	large    int32 // what to ask for while batches are larger than the cursor's share; 0: the share
 	paused   bool
 	closed   bool
-	listed   bool // stands in f.ready
+	ready    bool // stands in f.ready
 	err      error
 
 	topicID [16]byte
 	leader  int32  // -1: lost, the locator looks for it
 	epoch   int32  // of the leader
 	stale   *Topic // the metadata that named the leader
-	losses  backoff
+	retries backoff
 	retryAt time.Time // when the locator looks again
 
 	end    int64     // high watermark of the last answer
@@ -68,9 +68,9 @@ func (c *Cursor) Next(ctx context.Context) (*Fetched, error) {
 	for {
 		c.f.mu.Lock()
 		got, err, ok := c.take()
-		if !ok && !c.hungry {
-			c.hungry = true
-			c.nudge()
+		if !ok && !c.waiting {
+			c.waiting = true
+			c.wakeLoop()
 		}
 		c.f.mu.Unlock()
 		if ok {
@@ -104,9 +104,9 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 	c.f.buffered -= int64(got.Bytes)
 	c.taken = got.Next
 	if len(c.queue) > 0 || c.err != nil {
-		c.list()
+		c.markReady()
 	}
-	if loop := c.f.loops[c.leader]; loop != nil && !c.inFlight && c.wanted() {
+	if loop := c.f.loops[c.leader]; loop != nil && !c.inFlight && c.fetchable() {
 		notify(loop.wake)
 	}
 	return got, nil, true
@@ -123,15 +123,15 @@ func (c *Cursor) push(got *Fetched) {
 		c.queued += int64(got.Bytes)
 		c.f.buffered += int64(got.Bytes)
 	}
-	c.next, c.hungry = got.Next, false
-	c.list()
+	c.next, c.waiting = got.Next, false
+	c.markReady()
 }
 
 // list announces that there is something to take; f.mu is held.
-func (c *Cursor) list() {
+func (c *Cursor) markReady() {
 	notify(c.signal)
-	if !c.listed {
-		c.listed = true
+	if !c.ready {
+		c.ready = true
 		c.f.ready = append(c.f.ready, c)
 	}
 	notify(c.f.wake)
@@ -142,35 +142,35 @@ func (c *Cursor) fail(err error) {
 	if c.err == nil {
 		c.err = err
 		c.seenAt = time.Time{}
-		c.list()
+		c.markReady()
 	}
 }
 
 // lose sends the cursor back to the locator; f.mu is held.
-func (c *Cursor) lose() {
+func (c *Cursor) forgetLeader() {
 	c.leader, c.seenAt = -1, time.Time{}
-	c.pause()
+	c.backOff()
 	notify(c.f.locate)
 }
 
 // pause puts the next look for a leader off; f.mu is held. It grows until a fetch
 // succeeds.
-func (c *Cursor) pause() time.Duration {
-	d := c.losses.next()
+func (c *Cursor) backOff() time.Duration {
+	d := c.retries.next()
 	c.retryAt = time.Now().Add(d)
 	return d
 }
 
 // wanted says whether the cursor has room for a fetch; f.mu is held.
-func (c *Cursor) wanted() bool {
+func (c *Cursor) fetchable() bool {
 	if c.paused || c.err != nil || c.closed {
 		return false
 	}
-	return c.hungry || c.queued < int64(c.ask()) && c.f.buffered < c.f.o.BufferBytes
+	return c.waiting || c.queued < int64(c.fetchBytes()) && c.f.buffered < c.f.o.BufferBytes
 }
 
 // ask is how many bytes a fetch asks for; f.mu is held.
-func (c *Cursor) ask() int32 { return max(c.large, c.f.share()) }
+func (c *Cursor) fetchBytes() int32 { return max(c.large, c.f.share()) }
 
 // AtEnd says whether everything up to the high watermark has been taken, as a
 // recent fetch saw it; false when fetches fail, hang or have not begun.
@@ -193,12 +193,12 @@ func (c *Cursor) SeekTo(offset int64) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
 	c.drop()
-	c.life++
+	c.seeks++
 	c.next, c.taken, c.seenAt = offset, offset, time.Time{}
 	if _, ok := c.err.(*OffsetOutOfRangeError); ok {
 		c.err = nil
 	}
-	c.nudge()
+	c.wakeLoop()
 }
 
 // Pause stops fetching for this partition; what is buffered stays.
@@ -214,7 +214,7 @@ func (c *Cursor) Resume() {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
 	c.paused = false
-	c.nudge()
+	c.wakeLoop()
 }
 
 // Close ends the cursor and frees what is buffered. It may be called twice.
@@ -239,7 +239,7 @@ func (c *Cursor) drop() {
 }
 
 // nudge makes the loop look at the cursor again; f.mu is held.
-func (c *Cursor) nudge() {
+func (c *Cursor) wakeLoop() {
 	if loop := c.f.loops[c.leader]; loop != nil {
 		notify(loop.wake)
 	}

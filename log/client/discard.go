@@ -11,7 +11,7 @@ func (a *accumulator) discard(cause error) {
 	a.mu.Lock()
 	a.fail(cause)
 	a.sending.cancel()
-	for a.sending.flying > 0 {
+	for a.sending.inFlight > 0 {
 		_ = a.await(context.Background()) // sends end soon: their context has ended
 	}
 	a.mu.Unlock()
@@ -59,14 +59,14 @@ func (a *accumulator) next(id identity) {
 	}
 	a.producer, a.begun = id, false
 	if !a.closed {
-		a.err = a.misuse
+		a.err = a.optionsErr
 		a.failed.Store(a.err != nil)
 	}
-	a.sending.init(a.life)
+	a.sending.init(a.lifetime)
 }
 
 // shut gives up what is not acknowledged and waits for requests and goroutines.
-func (a *accumulator) shut() {
+func (a *accumulator) shutdown() {
 	a.mu.Lock()
 	a.closed = true
 	a.mu.Unlock()

@@ -154,7 +154,7 @@ func (e *BrokerError) Unwrap() []error {
 	}
 	if tooLarge(e.Code) {
 		errs = append(errs, ErrRecordTooLarge)
-	} else if refusesRecords(e.Code) {
+	} else if rejectsRecords(e.Code) {
 		errs = append(errs, ErrRecordRefused)
 	}
 	return errs
@@ -173,7 +173,7 @@ func brokerError(code int16, message *string, format string, args ...any) error 
 }
 
 // again says whether the code calls for another attempt.
-func again(code int16) bool {
+func retriable(code int16) bool {
 	k := classify(code)
 	return k == kindRetriable || k == kindRefresh
 }
@@ -186,9 +186,9 @@ func transient(ctx context.Context, err error) bool {
 	if ctx.Err() != nil || errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrClosed) || errors.Is(err, kgo.ErrClientClosed) {
 		return false
 	}
-	var refused *BrokerError
-	if errors.As(err, &refused) {
-		return refused.kind == kindRetriable || refused.kind == kindRefresh
+	var brokerErr *BrokerError
+	if errors.As(err, &brokerErr) {
+		return brokerErr.kind == kindRetriable || brokerErr.kind == kindRefresh
 	}
 	return true
 }

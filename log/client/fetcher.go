@@ -155,7 +155,7 @@ func (f *Fetcher) takeAny() (*Cursor, *Fetched, error, bool) {
 	for len(f.ready) > 0 {
 		c := f.ready[0]
 		f.ready = f.ready[1:]
-		c.listed = false
+		c.ready = false
 		if c.closed {
 			continue
 		}
@@ -207,18 +207,18 @@ const idleLocator = time.Hour
 // locateDue looks for the leaders of the cursors whose pause is over, and returns
 // how long to sleep.
 func (f *Fetcher) locateDue() time.Duration {
-	due, pause := f.lost()
+	due, pause := f.leaderless()
 	for _, c := range due {
 		t, err := f.leaderOf(c)
 		f.mu.Lock()
 		switch {
 		case c.closed || c.err != nil:
-		case errors.Is(err, ErrUnknownTopic) && c.losses.n < unknownTopicTries:
-			pause = min(pause, c.pause()) // a broker may hear of a new topic late
+		case errors.Is(err, ErrUnknownTopic) && c.retries.n < unknownTopicTries:
+			pause = min(pause, c.backOff()) // a broker may hear of a new topic late
 		case err != nil && !transient(f.ctx, err):
 			c.fail(err)
-		case err != nil || !f.settle(c, t):
-			pause = min(pause, c.pause())
+		case err != nil || !f.assignLeader(c, t):
+			pause = min(pause, c.backOff())
 		}
 		f.mu.Unlock()
 	}
@@ -227,7 +227,7 @@ func (f *Fetcher) locateDue() time.Duration {
 
 // lost is the cursors without a leader whose pause is over, and the time until
 // the next one's is.
-func (f *Fetcher) lost() (due []*Cursor, pause time.Duration) {
+func (f *Fetcher) leaderless() (due []*Cursor, pause time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	pause = idleLocator
@@ -261,7 +261,7 @@ func (f *Fetcher) leaderOf(c *Cursor) (*Topic, error) {
 }
 
 // settle gives a cursor its leader; false if there is none now. f.mu is held.
-func (f *Fetcher) settle(c *Cursor, t *Topic) bool {
+func (f *Fetcher) assignLeader(c *Cursor, t *Topic) bool {
 	p, err := t.partition(c.Partition.Partition)
 	if err != nil {
 		c.fail(err)

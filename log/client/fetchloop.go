@@ -19,10 +19,10 @@ import (
 // room: short, since it is fetched for only when the poll has returned.
 const pollWithWaiters = 5 * time.Millisecond
 
-// sharedAnswer is the most partitions that keep the memory of one answer together. With
+// maxSharedPartitions is the most partitions that keep the memory of one answer together. With
 // more, the slowest of them would hold many megabytes for its few records, so each has a
 // copy of its own.
-const sharedAnswer = 8
+const maxSharedPartitions = 8
 
 // fetchLoop keeps one Fetch in flight at one broker.
 type fetchLoop struct {
@@ -35,7 +35,7 @@ type fetchLoop struct {
 // fetching is one cursor's part in a fetch, as it was when the fetch was sent.
 type fetching struct {
 	c      *Cursor
-	life   int
+	seeks  int
 	offset int64
 }
 
@@ -58,7 +58,7 @@ func (l *fetchLoop) run() {
 			b = backoff{}
 			continue
 		}
-		l.lost(parts)
+		l.failed(parts)
 		if b.wait(l.f.ctx) != nil {
 			return
 		}
@@ -75,7 +75,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 		if c.leader != l.broker || c.paused || c.err != nil {
 			continue
 		}
-		if c.wanted() {
+		if c.fetchable() {
 			mine = append(mine, c)
 		} else {
 			waiting = true
@@ -102,7 +102,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	parts := make([]fetching, 0, len(mine))
 	for _, c := range mine {
 		c.inFlight = true
-		parts = append(parts, fetching{c, c.life, c.next})
+		parts = append(parts, fetching{c, c.seeks, c.next})
 		appendPartition(req, c)
 	}
 	return req, parts
@@ -122,18 +122,18 @@ func appendPartition(req *kmsg.FetchRequest, c *Cursor) {
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = c.Partition.Partition, c.epoch, c.next
-	p.PartitionMaxBytes = c.ask()
+	p.PartitionMaxBytes = c.fetchBytes()
 	p.LogStartOffset = -1
 	req.Topics[n-1].Partitions = append(req.Topics[n-1].Partitions, p)
 }
 
 // lost sends the cursors of a fetch that got no answer back to the locator.
-func (l *fetchLoop) lost(parts []fetching) {
+func (l *fetchLoop) failed(parts []fetching) {
 	l.f.mu.Lock()
 	defer l.f.mu.Unlock()
 	for _, p := range parts {
 		p.c.inFlight = false
-		p.c.lose()
+		p.c.forgetLeader()
 	}
 }
 
@@ -167,7 +167,7 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
 		var err error
 		a := answers[p.c.Partition]
 		if a != nil && a.ErrorCode == 0 {
-			if len(parts) > sharedAnswer {
+			if len(parts) > maxSharedPartitions {
 				a.RecordBatches = bytes.Clone(a.RecordBatches)
 			}
 			got, err = l.f.read(p, a) // outside of the lock: it checks every byte
@@ -176,7 +176,7 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
 		}
 		l.f.mu.Lock()
 		p.c.inFlight = false
-		if a != nil && p.life == p.c.life && !p.c.closed {
+		if a != nil && p.seeks == p.c.seeks && !p.c.closed {
 			p.c.accept(a, received, got, err)
 		}
 		l.f.mu.Unlock()
@@ -208,8 +208,8 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	switch {
 	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 		c.fail(&OffsetOutOfRangeError{Partition: c.Partition, Offset: c.next, LogStart: a.LogStartOffset, End: a.HighWatermark})
-	case again(a.ErrorCode):
-		c.lose()
+	case retriable(a.ErrorCode):
+		c.forgetLeader()
 	case a.ErrorCode != 0:
 		c.fail(brokerError(a.ErrorCode, nil, "fetch %s at offset %d", c.Partition, c.next))
 	case errors.Is(err, record.ErrCorrupt):
@@ -217,7 +217,7 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	case err != nil:
 		c.fail(fmt.Errorf("fetch %s at offset %d: %w", c.Partition, c.next, err))
 	default:
-		c.end, c.seenAt, c.losses = a.HighWatermark, time.Now(), backoff{}
+		c.end, c.seenAt, c.retries = a.HighWatermark, time.Now(), backoff{}
 		c.resize(got, a, received)
 		if len(got.Batches) > 0 || got.Next > c.next || len(a.RecordBatches) == 0 {
 			c.push(got)
@@ -238,9 +238,9 @@ func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, recei
 			}
 		}
 	case len(a.RecordBatches) > 0:
-		c.large = min(c.ask()*2, maxPartitionBytes)
-	case got.From < a.HighWatermark && received+int(c.ask()) <= int(c.f.o.MaxBytes):
-		c.large = max(c.large, min(c.ask()*2, c.f.o.PartitionMaxBytes))
+		c.large = min(c.fetchBytes()*2, maxPartitionBytes)
+	case got.From < a.HighWatermark && received+int(c.fetchBytes()) <= int(c.f.o.MaxBytes):
+		c.large = max(c.large, min(c.fetchBytes()*2, c.f.o.PartitionMaxBytes))
 	}
 }
 

@@ -122,8 +122,8 @@ func (g *Group) heartbeats(ctx context.Context, gen *Generation) {
 	}
 }
 
-func (g *Group) heartbeat(ctx context.Context, gen *Generation, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, max(patience, g.o.Heartbeat))
+func (g *Group) heartbeat(ctx context.Context, gen *Generation, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, max(timeout, g.o.Heartbeat))
 	defer cancel()
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.Generation, req.MemberID, req.InstanceID = gen.Group, gen.GroupMeta.Generation, gen.Member, optional(gen.Instance)

@@ -94,7 +94,7 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 		g.member = join.MemberID
 		return nil, errRejoin
 	}
-	if err := g.refused(join.ErrorCode, "join"); err != nil {
+	if err := g.joinError(join.ErrorCode, "join"); err != nil {
 		return nil, err
 	}
 	g.member = join.MemberID
@@ -121,7 +121,7 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := g.refused(resp.ErrorCode, "sync"); err != nil {
+	if err := g.joinError(resp.ErrorCode, "sync"); err != nil {
 		return nil, err
 	}
 	gen.Assignment, err = readAssignment(resp.MemberAssignment)
@@ -129,7 +129,7 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 }
 
 // refused turns a refusal of a round into the next step.
-func (g *Group) refused(code int16, what string) error {
+func (g *Group) joinError(code int16, what string) error {
 	switch kerr.TypedErrorForCode(code) {
 	case nil:
 		return nil

@@ -33,7 +33,7 @@ type kgoCluster struct {
 	cl *kgo.Client
 	// v1 says that transaction.version=2 is not in effect; learned from every
 	// ApiVersions answer that passes. 0 unknown, 1 yes, 2 no.
-	v1 atomic.Int32
+	txnVersion atomic.Int32
 }
 
 // FromKgo makes a Cluster of a franz-go client. The caller keeps cl and closes
@@ -68,9 +68,9 @@ func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 // itself and hands on what a broker answered to that as a bare code. It is judged
 // like any other refusal.
 func lookUpError(err error) error {
-	var refused *kerr.Error
-	if errors.As(err, &refused) {
-		return brokerError(refused.Code, nil, "find the coordinator")
+	var brokerErr *kerr.Error
+	if errors.As(err, &brokerErr) {
+		return brokerError(brokerErr.Code, nil, "find the coordinator")
 	}
 	return err
 }
@@ -96,14 +96,14 @@ func (k *kgoCluster) learn(resp *kmsg.ApiVersionsResponse) {
 	if transactionVersion(resp) >= 2 {
 		state = 2
 	}
-	k.v1.Store(state)
+	k.txnVersion.Store(state)
 }
 
 func (k *kgoCluster) oldTransactions(ctx context.Context) bool {
-	if k.v1.Load() == 0 {
+	if k.txnVersion.Load() == 0 {
 		_, _ = k.Request(ctx, kmsg.NewPtrApiVersionsRequest()) // on failure the request itself will fail and be repeated
 	}
-	return k.v1.Load() == 1
+	return k.txnVersion.Load() == 1
 }
 
 func (k *kgoCluster) atCoordinator(ctx context.Context, txnID string, req kmsg.Request) (kmsg.Response, error) {
@@ -162,9 +162,9 @@ func (b kgoBroker) produce(ctx context.Context, r *kmsg.ProduceRequest) (kmsg.Re
 	if r.TransactionID != nil && b.k.oldTransactions(ctx) {
 		limit = produceV2 - 1
 	}
-	lent := &lentProduce{ProduceRequest: r, max: limit}
-	defer lent.giveBack()
-	return b.broker.Request(ctx, lent)
+	borrowed := &borrowedProduce{ProduceRequest: r, max: limit}
+	defer borrowed.release()
+	return b.broker.Request(ctx, borrowed)
 }
 
 // capped is a request that is sent with at most version max.
@@ -182,22 +182,22 @@ type cappedFetch struct {
 
 func (c cappedFetch) MaxVersion() int16 { return c.max }
 
-// lentProduce is a produce request whose record bytes belong to the caller again
-// after giveBack: an encoding that begins later finds no topics.
-type lentProduce struct {
+// borrowedProduce is a produce request whose record bytes belong to the caller again
+// after release: an encoding that begins later finds no topics.
+type borrowedProduce struct {
 	*kmsg.ProduceRequest
 	max int16
 
 	mu       sync.Mutex
-	returned bool // guarded by mu
+	released bool // guarded by mu
 }
 
-func (l *lentProduce) MaxVersion() int16 { return l.max }
+func (l *borrowedProduce) MaxVersion() int16 { return l.max }
 
-func (l *lentProduce) AppendTo(dst []byte) []byte {
+func (l *borrowedProduce) AppendTo(dst []byte) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.returned {
+	if l.released {
 		empty := *l.ProduceRequest
 		empty.Topics = nil
 		return empty.AppendTo(dst)
@@ -205,10 +205,10 @@ func (l *lentProduce) AppendTo(dst []byte) []byte {
 	return l.ProduceRequest.AppendTo(dst)
 }
 
-func (l *lentProduce) giveBack() {
+func (l *borrowedProduce) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.returned = true
+	l.released = true
 }
 
 // transactionVersion reads from an ApiVersions answer which transaction protocol

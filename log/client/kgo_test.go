@@ -87,11 +87,11 @@ func TestLentBytesAreGivenBack(t *testing.T) {
 	p.Records = []byte("SECRET")
 	topic.Partitions = append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
-	lent := &lentProduce{ProduceRequest: req, max: 13}
+	lent := &borrowedProduce{ProduceRequest: req, max: 13}
 	if !strings.Contains(string(lent.AppendTo(nil)), "SECRET") {
 		t.Fatal("the records are not in the request")
 	}
-	lent.giveBack()
+	lent.release()
 	late := lent.AppendTo(nil)
 	if strings.Contains(string(late), "SECRET") {
 		t.Error("the records are read after the call")

@@ -20,7 +20,7 @@ type Topic struct {
 	Internal   bool
 	Partitions []Partition
 
-	asked time.Time // when the cluster said so
+	fetchedAt time.Time // when the cluster said so
 }
 
 // Partition is one partition of a Topic; its index is its place in Topic.Partitions.
@@ -163,7 +163,7 @@ func (c *Client) Partitions(ctx context.Context, topic string) (int32, error) {
 // DescribeTopic asks the cluster (not the cache) for a topic; ErrUnknownTopic if
 // there is none. It makes one attempt.
 func (c *Client) DescribeTopic(ctx context.Context, name string) (*Topic, error) {
-	resp, err := c.askMetadata(ctx, name)
+	resp, err := c.fetchMetadata(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("describe topic %s: %w", name, err)
 	}
@@ -177,7 +177,7 @@ func (c *Client) DescribeTopic(ctx context.Context, name string) (*Topic, error)
 
 // ListTopics asks the cluster for all topics, in order of name.
 func (c *Client) ListTopics(ctx context.Context) ([]*Topic, error) {
-	resp, err := c.askMetadata(ctx)
+	resp, err := c.fetchMetadata(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
@@ -210,8 +210,8 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	return *resp.ClusterID, nil
 }
 
-// askMetadata asks for the named topics, or for all if none is named.
-func (c *Client) askMetadata(ctx context.Context, names ...string) (*kmsg.MetadataResponse, error) {
+// fetchMetadata asks for the named topics, or for all if none is named.
+func (c *Client) fetchMetadata(ctx context.Context, names ...string) (*kmsg.MetadataResponse, error) {
 	resp, err := topicsRequest(names).RequestWith(ctx, c.cluster)
 	if err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func newTopic(t *kmsg.MetadataResponseTopic) (*Topic, error) {
 	default:
 		return nil, brokerError(t.ErrorCode, nil, "describe topic %s", name)
 	}
-	topic := &Topic{Name: name, ID: t.TopicID, Internal: t.IsInternal, Partitions: make([]Partition, len(t.Partitions)), asked: time.Now()}
+	topic := &Topic{Name: name, ID: t.TopicID, Internal: t.IsInternal, Partitions: make([]Partition, len(t.Partitions)), fetchedAt: time.Now()}
 	for i := range topic.Partitions {
 		topic.Partitions[i] = Partition{Leader: -1, LeaderEpoch: -1}
 	}

@@ -85,7 +85,7 @@ func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec,
 		for _, p := range t.Partitions {
 			tp := TopicPartition{t.Topic, p.Partition}
 			switch {
-			case again(p.ErrorCode):
+			case retriable(p.ErrorCode):
 				repeat = append(repeat, tp)
 			case p.ErrorCode != 0:
 				return nil, fatalError{brokerError(p.ErrorCode, nil, "%s", tp)}

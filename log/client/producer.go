@@ -41,6 +41,6 @@ func (p *Producer) Unacknowledged() int64 { return p.a.unacknowledged() }
 // Close gives up what is not acknowledged (Flush first) and waits for requests
 // in flight. It may be called twice.
 func (p *Producer) Close() error {
-	p.a.shut()
+	p.a.shutdown()
 	return nil
 }

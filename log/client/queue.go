@@ -27,13 +27,13 @@ type queue struct {
 	seq  int32           // of the next batch; guarded by mu
 
 	// The rest is guarded by accumulator.mu.
-	ready   []*closedBatch // in order of sequence; the head may be in flight
-	flying  bool
-	added   bool   // to the transaction, where that is explicit
-	stale   *Topic // metadata that proved wrong
-	retries backoff
-	retryAt time.Time
-	end     int64 // behind the last record that was acknowledged, -1: none was
+	ready    []*closedBatch // in order of sequence; the head may be in flight
+	inFlight bool
+	added    bool   // to the transaction, where that is explicit
+	stale    *Topic // metadata that proved wrong
+	retries  backoff
+	retryAt  time.Time
+	end      int64 // behind the last record that was acknowledged, -1: none was
 }
 
 // closedBatch is a batch on its way. data refers to builder's memory.
@@ -47,11 +47,11 @@ type closedBatch struct {
 func (a *accumulator) queue(topic string, partition int32) (*queue, error) {
 	t := a.queuesOf(topic)
 	if t == nil || partition < 0 || int(partition) >= len(t.queues) {
-		_, found, err := a.c.findPartition(a.life, TopicPartition{topic, partition})
+		_, found, err := a.c.findPartition(a.lifetime, TopicPartition{topic, partition})
 		if err != nil {
 			return nil, fmt.Errorf("write to topic %s: %w", topic, err)
 		}
-		t = a.addQueues(a.life, found)
+		t = a.addQueues(a.lifetime, found)
 	}
 	return t.queues[partition], nil
 }
@@ -71,7 +71,7 @@ func (a *accumulator) queuesOf(topic string) *topicQueues {
 func (a *accumulator) partitions(ctx context.Context, topic string) (int32, error) {
 	known := a.queuesOf(topic)
 	t := a.c.meta.get(topic)
-	if known != nil && t != nil && time.Since(t.asked) >= metadataAge {
+	if known != nil && t != nil && time.Since(t.fetchedAt) >= metadataAge {
 		a.renew(t, known.limits)
 	}
 	if known != nil && (t == nil || len(t.Partitions) <= len(known.queues)) {
@@ -118,18 +118,18 @@ func (a *accumulator) addQueues(ctx context.Context, t *Topic) *topicQueues {
 func (a *accumulator) renew(t *Topic, limits *topicLimits) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.err != nil || a.sending.looking[t.Name] {
+	if a.err != nil || a.sending.refreshing[t.Name] {
 		return
 	}
-	a.sending.looking[t.Name] = true
+	a.sending.refreshing[t.Name] = true
 	a.start(func(ctx context.Context) {
-		limits.refused.Store(0)
+		limits.rejected.Store(0)
 		limits.bytes.Store(int64(a.o.BatchBytes))
 		_, _ = a.c.refresh(ctx, t.Name, t) // what is known still holds if this fails
 		a.learnRules(ctx, t.Name, limits)
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		delete(a.sending.looking, t.Name)
+		delete(a.sending.refreshing, t.Name)
 	})
 }
 

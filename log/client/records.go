@@ -25,34 +25,34 @@ type Records struct {
 	reader  record.Reader
 	batches [][]byte
 	from    int64
-	inside  bool // reader is in a batch
+	inBatch bool // reader is in a batch
 	err     error
 }
 
 // Reset starts over with f.
 func (r *Records) Reset(f *Fetched) {
-	r.batches, r.from, r.inside, r.err = f.Batches, f.From, false, nil
+	r.batches, r.from, r.inBatch, r.err = f.Batches, f.From, false, nil
 	r.reader.MaxBytes = int(f.decompressBytes)
 }
 
 // Next moves to the next record.
 func (r *Records) Next() bool {
 	for {
-		for r.inside && r.reader.Next(&r.Record) {
+		for r.inBatch && r.reader.Next(&r.Record) {
 			if r.Offset >= r.from {
 				return true
 			}
 		}
-		if r.inside && r.reader.Err() != nil {
+		if r.inBatch && r.reader.Err() != nil {
 			r.err = r.reader.Err()
 		}
-		r.inside = false
+		r.inBatch = false
 		if r.err != nil || len(r.batches) == 0 {
 			return false
 		}
 		r.err = r.reader.Reset(r.batches[0])
 		r.batches = r.batches[1:]
-		r.inside = r.err == nil
+		r.inBatch = r.err == nil
 	}
 }
 
@@ -60,7 +60,7 @@ func (r *Records) Next() bool {
 // the next Reset. The current record is not valid any more.
 func (r *Records) Release() {
 	r.reader.Release()
-	r.Record, r.batches, r.inside = record.Record{}, nil, false
+	r.Record, r.batches, r.inBatch = record.Record{}, nil, false
 }
 
 // Err is why Next returned false: nil at the end, or what is wrong with a batch.

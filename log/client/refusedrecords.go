@@ -40,9 +40,9 @@ func (e *RefusedRecords) Error() string {
 // Unwrap gives ErrRecordRefused and the broker's refusal.
 func (e *RefusedRecords) Unwrap() []error { return []error{ErrRecordRefused, e.Cause} }
 
-// refusesRecords says that an answer to Produce is about the records themselves, so
+// rejectsRecords says that an answer to Produce is about the records themselves, so
 // that the same bytes will be refused again.
-func refusesRecords(code int16) bool {
+func rejectsRecords(code int16) bool {
 	switch kerr.TypedErrorForCode(code) {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp:
 		return true
@@ -58,17 +58,17 @@ func tooLarge(code int16) bool {
 // broker may name them (KIP-467). If it does not, or finds the batch too large, the
 // batch is sent in two halves. The producer fails only with records that cannot be
 // written in any batch.
-func (a *accumulator) narrow(o outgoing, p *kmsg.ProduceResponseTopicPartition, refusal error) {
+func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition, cause error) {
 	if o.batch.count > 1 && (tooLarge(p.ErrorCode) || len(p.ErrorRecords) == 0) {
-		if err := a.divide(o.q, tooLarge(p.ErrorCode)); err != nil {
-			a.fail(errors.Join(refusal, err))
+		if err := a.splitHead(o.q, tooLarge(p.ErrorCode)); err != nil {
+			a.fail(errors.Join(cause, err))
 		}
 		return
 	}
 	if tooLarge(p.ErrorCode) {
-		o.q.limits.refuse(len(o.batch.data))
+		o.q.limits.noteTooLarge(len(o.batch.data))
 	}
-	refused := &RefusedRecords{Partition: o.q.tp, Cause: refusal}
+	refused := &RefusedRecords{Partition: o.q.tp, Cause: cause}
 	reasons := map[int32]string{}
 	for _, r := range p.ErrorRecords {
 		reasons[r.RelativeOffset] = ""
@@ -84,7 +84,7 @@ func (a *accumulator) narrow(o outgoing, p *kmsg.ProduceResponseTopicPartition, 
 		}
 	}
 	if len(refused.Records) == 0 {
-		a.fail(refusal)
+		a.fail(cause)
 		return
 	}
 	a.fail(refused)
@@ -92,7 +92,7 @@ func (a *accumulator) narrow(o outgoing, p *kmsg.ProduceResponseTopicPartition, 
 
 // divide puts two halves in the place of the batch at the head of a queue; a.mu is
 // held. The numbers of the batches behind it stay right.
-func (a *accumulator) divide(q *queue, tooLarge bool) error {
+func (a *accumulator) splitHead(q *queue, tooLarge bool) error {
 	whole := q.ready[0]
 	halves, err := whole.halve()
 	if err != nil {

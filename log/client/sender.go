@@ -20,26 +20,26 @@ const (
 	// with the pauses between, about four seconds.
 	unknownTopicTries = 12
 	// patience is how long retries go on before the log says so.
-	patience = 10 * time.Second
+	warnInterval = 10 * time.Second
 )
 
 // sending is the sender's state, guarded by accumulator.mu.
 type sending struct {
-	ctx        context.Context // of requests; ends when everything is discarded
-	cancel     context.CancelFunc
-	flying     int            // requests and lookups under way
-	busy       map[int32]bool // brokers with a Produce in flight
-	looking    map[string]bool
-	addingTxn  bool
-	complained time.Time
+	ctx         context.Context // of requests; ends when everything is discarded
+	cancel      context.CancelFunc
+	inFlight    int            // requests and lookups under way
+	busy        map[int32]bool // brokers with a Produce in flight
+	refreshing  map[string]bool
+	addingTxn   bool
+	lastWarning time.Time
 }
 
-func (s *sending) init(life context.Context) {
+func (s *sending) init(lifetime context.Context) {
 	if s.cancel != nil {
 		s.cancel()
 	}
-	s.ctx, s.cancel = context.WithCancel(life)
-	s.busy, s.looking = map[int32]bool{}, map[string]bool{}
+	s.ctx, s.cancel = context.WithCancel(lifetime)
+	s.busy, s.refreshing = map[int32]bool{}, map[string]bool{}
 	s.addingTxn = false
 }
 
@@ -60,7 +60,7 @@ func (a *accumulator) runSender() {
 		select {
 		case <-a.wake:
 		case <-timer.C:
-		case <-a.life.Done():
+		case <-a.lifetime.Done():
 			return
 		}
 	}
@@ -81,7 +81,7 @@ func (a *accumulator) dispatch() time.Duration {
 	var add []*queue
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
-			if len(q.ready) == 0 || q.flying {
+			if len(q.ready) == 0 || q.inFlight {
 				continue
 			}
 			if left := q.retryAt.Sub(now); left > 0 {
@@ -111,7 +111,7 @@ func (a *accumulator) dispatch() time.Duration {
 	for leader, out := range requests {
 		a.sending.busy[leader] = true
 		for _, o := range out {
-			o.q.flying = true
+			o.q.inFlight = true
 		}
 		id := a.producer
 		a.start(func(ctx context.Context) { a.send(ctx, leader, out, id) })
@@ -121,13 +121,13 @@ func (a *accumulator) dispatch() time.Duration {
 
 // start runs f beside the sender; a.mu is held.
 func (a *accumulator) start(f func(context.Context)) {
-	a.sending.flying++
+	a.sending.inFlight++
 	ctx := a.sending.ctx
 	a.wg.Go(func() {
 		f(ctx)
 		a.mu.Lock()
-		a.sending.flying--
-		a.announce()
+		a.sending.inFlight--
+		a.broadcast()
 		a.mu.Unlock()
 		notify(a.wake)
 	})
@@ -142,8 +142,8 @@ func (a *accumulator) leader(q *queue) (int32, *Topic, bool) {
 			return p.Leader, t, true
 		}
 	}
-	if !a.sending.looking[q.tp.Topic] {
-		a.sending.looking[q.tp.Topic] = true
+	if !a.sending.refreshing[q.tp.Topic] {
+		a.sending.refreshing[q.tp.Topic] = true
 		a.start(func(ctx context.Context) { a.lookUp(ctx, q, t) })
 	}
 	return -1, nil, false
@@ -154,7 +154,7 @@ func (a *accumulator) lookUp(ctx context.Context, q *queue, stale *Topic) {
 	t, err := a.c.refresh(ctx, q.tp.Topic, stale)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.sending.looking, q.tp.Topic)
+	delete(a.sending.refreshing, q.tp.Topic)
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -169,15 +169,15 @@ func (a *accumulator) lookUp(ctx context.Context, q *queue, stale *Topic) {
 			return
 		}
 	}
-	a.pause(q, err)
+	a.backOff(q, err)
 }
 
 // pause puts a queue's next attempt off; a.mu is held.
-func (a *accumulator) pause(q *queue, cause error) {
+func (a *accumulator) backOff(q *queue, cause error) {
 	now := time.Now()
 	q.retryAt = now.Add(q.retries.next())
-	if q.retries.n >= warnAfter && cause != nil && now.Sub(a.sending.complained) > patience {
-		a.sending.complained = now
+	if q.retries.n >= warnAfter && cause != nil && now.Sub(a.sending.lastWarning) > warnInterval {
+		a.sending.lastWarning = now
 		a.o.Logger.Warn("cannot write, still trying", "partition", q.tp.String(), "attempts", q.retries.n, "cause", cause)
 	}
 }
@@ -189,7 +189,7 @@ func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing, id
 	defer a.mu.Unlock()
 	delete(a.sending.busy, leader)
 	for _, o := range out {
-		o.q.flying = false
+		o.q.inFlight = false
 	}
 	if ctx.Err() != nil {
 		return // discarded, whatever the answer
@@ -197,13 +197,13 @@ func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing, id
 	if err != nil {
 		for _, o := range out {
 			o.q.stale = o.topic
-			a.pause(o.q, err)
+			a.backOff(o.q, err)
 		}
 		return
 	}
-	answers := produceAnswers(resp.(*kmsg.ProduceResponse), out)
+	answers := partitionResponses(resp.(*kmsg.ProduceResponse), out)
 	for _, o := range out {
-		a.settle(o, answers[o.q.tp])
+		a.completeBatch(o, answers[o.q.tp])
 	}
 }
 
@@ -225,7 +225,7 @@ func (a *accumulator) request(out []outgoing) *kmsg.ProduceRequest {
 	return req
 }
 
-func produceAnswers(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPartition]*kmsg.ProduceResponseTopicPartition {
+func partitionResponses(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPartition]*kmsg.ProduceResponseTopicPartition {
 	names := map[[16]byte]string{}
 	for _, o := range out {
 		names[o.topic.ID] = o.q.tp.Topic
@@ -245,12 +245,12 @@ func produceAnswers(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPartiti
 }
 
 // settle acts on one partition's answer; a.mu is held.
-func (a *accumulator) settle(o outgoing, p *kmsg.ProduceResponseTopicPartition) {
+func (a *accumulator) completeBatch(o outgoing, p *kmsg.ProduceResponseTopicPartition) {
 	if p == nil {
-		a.pause(o.q, fmt.Errorf("the answer leaves out %s", o.q.tp))
+		a.backOff(o.q, fmt.Errorf("the answer leaves out %s", o.q.tp))
 		return
 	}
-	refused := brokerError(p.ErrorCode, p.ErrorMessage, "write %d records (%d bytes) to %s", o.batch.count, len(o.batch.data), o.q.tp)
+	brokerErr := brokerError(p.ErrorCode, p.ErrorMessage, "write %d records (%d bytes) to %s", o.batch.count, len(o.batch.data), o.q.tp)
 	switch k := classify(p.ErrorCode); {
 	case k == kindOK, p.ErrorCode == kerr.DuplicateSequenceNumber.Code:
 		if p.BaseOffset >= 0 {
@@ -259,13 +259,13 @@ func (a *accumulator) settle(o outgoing, p *kmsg.ProduceResponseTopicPartition) 
 		a.ack(o.q)
 	case k == kindRefresh:
 		o.q.stale = o.topic
-		a.pause(o.q, refused)
+		a.backOff(o.q, brokerErr)
 	case k == kindRetriable:
-		a.pause(o.q, refused)
-	case refusesRecords(p.ErrorCode):
-		a.narrow(o, p, refused)
+		a.backOff(o.q, brokerErr)
+	case rejectsRecords(p.ErrorCode):
+		a.isolate(o, p, brokerErr)
 	default:
-		a.fail(refused)
+		a.fail(brokerErr)
 	}
 }
 
@@ -286,7 +286,7 @@ func (a *accumulator) addPartitions(ctx context.Context, add []*queue) {
 		}
 	case transient(ctx, err):
 		for _, q := range add {
-			a.pause(q, err)
+			a.backOff(q, err)
 		}
 	default:
 		a.fail(err)

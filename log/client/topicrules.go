@@ -21,7 +21,7 @@ type topicRules struct {
 	// before and after are how far a timestamp may lie on either side of the broker's
 	// clock, in milliseconds; MaxInt64 is no limit.
 	before, after int64
-	asked         time.Time
+	fetchedAt     time.Time
 }
 
 // topicLimits is what a producer knows of one topic. Without the right to read the
@@ -31,12 +31,12 @@ type topicLimits struct {
 	bytes atomic.Int64               // at which a batch is full
 	// refused is the size of the smallest batch of one record that was too large, 0 if
 	// none was; renew forgets it.
-	refused atomic.Int64
+	rejected atomic.Int64
 }
 
-func (l *topicLimits) refuse(batchBytes int) {
-	if n := l.refused.Load(); n == 0 || int64(batchBytes) < n {
-		l.refused.Store(int64(batchBytes))
+func (l *topicLimits) noteTooLarge(batchBytes int) {
+	if n := l.rejected.Load(); n == 0 || int64(batchBytes) < n {
+		l.rejected.Store(int64(batchBytes))
 	}
 	l.bytes.Store(min(l.bytes.Load(), int64(batchBytes)-1))
 }
@@ -53,22 +53,22 @@ func (c *Client) topicRules(ctx context.Context, topic string) (*topicRules, err
 	}
 	r := &topicRules{
 		compacted: strings.Contains(configs["cleanup.policy"], "compact"),
-		before:    number(configs, "message.timestamp.before.max.ms"),
-		after:     number(configs, "message.timestamp.after.max.ms"),
-		asked:     time.Now(),
+		before:    configLimit(configs, "message.timestamp.before.max.ms"),
+		after:     configLimit(configs, "message.timestamp.after.max.ms"),
+		fetchedAt: time.Now(),
 	}
 	if configs["message.timestamp.type"] == "LogAppendTime" {
 		r.before, r.after = math.MaxInt64, math.MaxInt64
 	}
 	// A segment holds at least a batch.
-	if most := min(number(configs, "max.message.bytes"), number(configs, "segment.bytes")); most < math.MaxInt32 {
-		r.maxBytes = int(most)
+	if limit := min(configLimit(configs, "max.message.bytes"), configLimit(configs, "segment.bytes")); limit < math.MaxInt32 {
+		r.maxBytes = int(limit)
 	}
 	return r, nil
 }
 
 // number reads a limit; one that is absent is none.
-func number(configs map[string]string, name string) int64 {
+func configLimit(configs map[string]string, name string) int64 {
 	if n, err := strconv.ParseInt(configs[name], 10, 64); err == nil && n >= 0 {
 		return n
 	}
@@ -81,8 +81,8 @@ func (r *topicRules) check(timestampMs int64, key []byte) error {
 	if key == nil && r.compacted {
 		return fmt.Errorf("%w: it has no key, and the topic is compacted (cleanup.policy)", ErrRecordRefused)
 	}
-	asked := r.asked.UnixMilli()
-	if r.before == math.MaxInt64 && (r.after >= math.MaxInt64-asked || timestampMs <= asked+r.after) {
+	fetchedAt := r.fetchedAt.UnixMilli()
+	if r.before == math.MaxInt64 && (r.after >= math.MaxInt64-fetchedAt || timestampMs <= fetchedAt+r.after) {
 		return nil
 	}
 	now := time.Now().UnixMilli()
@@ -106,7 +106,7 @@ func (a *accumulator) learnRules(ctx context.Context, topic string, l *topicLimi
 		return // no right to ask, or no broker; the answers to what is written will tell
 	}
 	l.rules.Store(r)
-	l.refused.Store(0)
+	l.rejected.Store(0)
 	l.bytes.Store(int64(a.o.BatchBytes))
 	if r.maxBytes > 0 {
 		l.bytes.Store(int64(min(a.o.BatchBytes, r.maxBytes)))
@@ -116,10 +116,10 @@ func (a *accumulator) learnRules(ctx context.Context, topic string, l *topicLimi
 // freshRules are the topic's rules, asked for again if they are old; nil if they are
 // not known.
 func (a *accumulator) freshRules(q *queue) *topicRules {
-	if r := q.limits.rules.Load(); r == nil || time.Since(r.asked) < rulesAge {
+	if r := q.limits.rules.Load(); r == nil || time.Since(r.fetchedAt) < rulesAge {
 		return r
 	}
-	a.learnRules(a.life, q.tp.Topic, q.limits)
+	a.learnRules(a.lifetime, q.tp.Topic, q.limits)
 	return q.limits.rules.Load()
 }
 
@@ -139,29 +139,29 @@ func (a *accumulator) admit(q *queue, timestampMs int64, key []byte) error {
 // own; q.mu is held and q.open is empty. The broker judges the size of what is
 // compressed.
 func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte, headers []Header) error {
-	most := a.mostAlone(q.limits)
-	if q.open.AppendWithin(most, timestampMs, key, value, headers) {
+	limit := a.singleRecordLimit(q.limits)
+	if q.open.AppendWithin(limit, timestampMs, key, value, headers) {
 		return a.close(q)
 	}
 	a.freshRules(q)
-	most = a.mostAlone(q.limits)
-	if q.open.AppendWithin(most, timestampMs, key, value, headers) {
+	limit = a.singleRecordLimit(q.limits)
+	if q.open.AppendWithin(limit, timestampMs, key, value, headers) {
 		return a.close(q)
 	}
-	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d (max.message.bytes)", q.tp, ErrRecordTooLarge, len(key)+len(value), most)
+	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d (max.message.bytes)", q.tp, ErrRecordTooLarge, len(key)+len(value), limit)
 }
 
-// mostAlone is the most that a batch of one record can have, as far as is known.
-func (a *accumulator) mostAlone(l *topicLimits) int {
-	most := maxRecordBytes
+// singleRecordLimit is the most that a batch of one record can have, as far as is known.
+func (a *accumulator) singleRecordLimit(l *topicLimits) int {
+	limit := maxRecordBytes
 	if a.codec != record.None {
-		return most
+		return limit
 	}
 	if r := l.rules.Load(); r != nil && r.maxBytes > 0 {
-		most = r.maxBytes
+		limit = r.maxBytes
 	}
-	if n := l.refused.Load(); n > 0 {
-		most = min(most, int(n)-1)
+	if n := l.rejected.Load(); n > 0 {
+		limit = min(limit, int(n)-1)
 	}
-	return most
+	return limit
 }

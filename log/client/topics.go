@@ -40,19 +40,19 @@ func (c *Client) EnsureTopics(ctx context.Context, specs ...TopicSpec) error {
 	return c.awaitBrokers(ctx, names)
 }
 
-// spreadTime is how long brokers may take to hear of a new topic. On a busy cluster it
+// propagationTimeout is how long brokers may take to hear of a new topic. On a busy cluster it
 // is seconds.
-const spreadTime = 30 * time.Second
+const propagationTimeout = 30 * time.Second
 
-// awaitBrokers returns once every broker knows the topics, or spreadTime has passed. The
+// awaitBrokers returns once every broker knows the topics, or propagationTimeout has passed. The
 // next request, perhaps another client's, may go to any of them, and one that has not
 // heard of a topic yet says that there is none.
 func (c *Client) awaitBrokers(ctx context.Context, names []string) error {
-	resp, err := c.askMetadata(ctx, names...)
+	resp, err := c.fetchMetadata(ctx, names...)
 	if err != nil || len(resp.Brokers) < 2 {
 		return nil // a broker that does not answer is met again by the next request
 	}
-	waiting, cancel := context.WithTimeout(ctx, spreadTime)
+	waiting, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	var brokers sync.WaitGroup
 	for _, broker := range resp.Brokers {
@@ -81,12 +81,12 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 		switch {
 		case err == nil && spec.Partitions > 0 && int(spec.Partitions) != len(t.Partitions):
 			return fmt.Errorf("topic %s has %d partitions, but %d are needed; delete it, or change what needs it", spec.Name, len(t.Partitions), spec.Partitions)
-		case err == nil && t.led():
+		case err == nil && t.hasLeaders():
 			c.meta.put(t)
 			return nil
 		case errors.Is(err, ErrUnknownTopic) && !created:
 			err = c.CreateTopics(ctx, spec)
-			if len(spec.Tuning) > 0 && refusesConfig(err) {
+			if len(spec.Tuning) > 0 && rejectsConfig(err) {
 				c.logger.Info("the cluster refuses settings that suit the topic; it is created without them", "topic", spec.Name, "settings", spec.Tuning, "cause", err)
 				spec.Tuning = nil
 				err = c.CreateTopics(ctx, spec)
@@ -107,14 +107,14 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 	}
 }
 
-// refusesConfig says whether a topic was not created because of its settings.
-func refusesConfig(err error) bool {
-	var refused *BrokerError
-	return errors.As(err, &refused) && (refused.Code == kerr.InvalidConfig.Code || refused.Code == kerr.PolicyViolation.Code)
+// rejectsConfig says whether a topic was not created because of its settings.
+func rejectsConfig(err error) bool {
+	var brokerErr *BrokerError
+	return errors.As(err, &brokerErr) && (brokerErr.Code == kerr.InvalidConfig.Code || brokerErr.Code == kerr.PolicyViolation.Code)
 }
 
 // led says whether every partition has a leader.
-func (t *Topic) led() bool {
+func (t *Topic) hasLeaders() bool {
 	for _, p := range t.Partitions {
 		if p.Leader < 0 {
 			return false

@@ -26,7 +26,7 @@ func testTopics(t *testing.T, cluster Cluster) {
 		}
 	}
 	got, err := c.DescribeTopic(ctx, "orders")
-	if err != nil || len(got.Partitions) != 3 || got.ID == ([16]byte{}) || !got.led() {
+	if err != nil || len(got.Partitions) != 3 || got.ID == ([16]byte{}) || !got.hasLeaders() {
 		t.Fatalf("described %+v, %v", got, err)
 	}
 	if configs, err := c.TopicConfigs(ctx, "orders"); err != nil || configs["cleanup.policy"] != "compact" {
@@ -124,7 +124,7 @@ func TestRefusedTuning(t *testing.T) {
 			t.Errorf("%v: configs %v, %v", refusal.Message, configs, err)
 		}
 		err := c.EnsureTopics(ctx, TopicSpec{Name: "needed", Configs: map[string]string{"segment.bytes": "16777216"}})
-		if !refusesConfig(err) {
+		if !rejectsConfig(err) {
 			t.Errorf("%v: a topic without a setting that it needs: %v", refusal.Message, err)
 		}
 	}

@@ -87,12 +87,12 @@ func (p *TxnProducer) Init(ctx context.Context) error {
 	p.a.implicitAdd = version >= 2
 	p.a.mu.Unlock()
 	p.a.reset(id)
-	p.fresh()
+	p.resetTxn()
 	return nil
 }
 
 // fresh is the state between two transactions.
-func (p *TxnProducer) fresh() {
+func (p *TxnProducer) resetTxn() {
 	p.began, p.groups, p.poisoned = false, map[string]bool{}, nil
 }
 
@@ -149,16 +149,16 @@ func (p *TxnProducer) CommitOffsets(ctx context.Context, g GroupMeta, offsets ma
 
 func (p *TxnProducer) commitOffsets(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
 	if p.version < 2 && !p.groups[g.Group] {
-		if err := p.repeat(ctx, func() error { return p.addOffsets(ctx, g.Group) }); err != nil {
+		if err := p.retry(ctx, func() error { return p.addOffsets(ctx, g.Group) }); err != nil {
 			return err
 		}
 		p.groups[g.Group] = true
 	}
-	return p.repeat(ctx, func() error { return p.sendOffsets(ctx, g, offsets) })
+	return p.retry(ctx, func() error { return p.sendOffsets(ctx, g, offsets) })
 }
 
 // repeat calls f until its answer is definite.
-func (p *TxnProducer) repeat(ctx context.Context, f func() error) error {
+func (p *TxnProducer) retry(ctx context.Context, f func() error) error {
 	return retry(ctx, func(err error) {
 		p.a.o.Logger.Warn("the transaction waits for its coordinator", "transactional.id", p.o.TransactionalID, "cause", err)
 	}, f)
@@ -221,7 +221,7 @@ func (p *TxnProducer) abort(ctx context.Context) error {
 	}
 	if !p.began && !p.a.hasBegun() {
 		p.a.next(p.a.identity())
-		p.fresh()
+		p.resetTxn()
 		return nil
 	}
 	if p.version < 2 {
@@ -242,7 +242,7 @@ func (p *TxnProducer) abort(ctx context.Context) error {
 func (p *TxnProducer) AwaitVisible(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{p.o.TransactionalID}
-	return p.repeat(ctx, func() error {
+	return p.retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, p.c.cluster)
 		if err != nil {
 			return err
@@ -266,14 +266,14 @@ func (p *TxnProducer) ended(id identity) {
 	} else {
 		p.a.reset(id)
 	}
-	p.fresh()
+	p.resetTxn()
 }
 
 // Close gives up what is open (the next Init of the id, or the coordinator's
 // timeout, aborts it) and waits for requests in flight. It may be called twice.
 func (p *TxnProducer) Close() error {
 	p.poisoned = ErrClosed
-	p.a.shut()
+	p.a.shutdown()
 	return nil
 }
 

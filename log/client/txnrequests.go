@@ -57,7 +57,7 @@ func (c *Client) initProducerID(ctx context.Context, txnID *string, timeout time
 func (p *TxnProducer) endTxn(ctx context.Context, commit bool) (identity, error) {
 	id := p.a.identity()
 	next := id
-	err := p.repeat(ctx, func() error {
+	err := p.retry(ctx, func() error {
 		req := kmsg.NewPtrEndTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = p.o.TransactionalID, id.id, id.epoch, commit
 		resp, err := req.RequestWith(ctx, p.c.cluster)

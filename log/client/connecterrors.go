@@ -86,9 +86,9 @@ func (p *progress) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ tim
 
 // explain adds to an error of a first contact what it means; refused is that another
 // attempt would end the same.
-func (p *progress) explain(err error, s *Security) (explained error, refused bool) {
-	meaning := p.meaning(err, s)
-	if meaning == nil {
+func (p *progress) explain(err error, s *Security) (explained error, permanent bool) {
+	cause := p.diagnose(err, s)
+	if cause == nil {
 		return err, false
 	}
 	var guess *kgo.ErrFirstReadEOF // kgo's own, in many words
@@ -96,10 +96,10 @@ func (p *progress) explain(err error, s *Security) (explained error, refused boo
 		err = guess.Unwrap()
 	}
 	// A broker may be slow because it starts.
-	return fmt.Errorf("%w: %w", meaning, err), meaning != ErrSilent
+	return fmt.Errorf("%w: %w", cause, err), cause != ErrSilent
 }
 
-func (p *progress) meaning(err error, s *Security) error {
+func (p *progress) diagnose(err error, s *Security) error {
 	var (
 		certificate *tls.CertificateVerificationError
 		record      tls.RecordHeaderError
@@ -117,9 +117,9 @@ func (p *progress) meaning(err error, s *Security) error {
 	case errors.As(err, &record):
 		return ErrPlaintextBroker
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		return s.alertMeaning(alert)
+		return s.diagnoseAlert(alert)
 	case hungUp(err):
-		return p.hungUpMeaning(s)
+		return p.diagnoseDisconnect(s)
 	case strings.Contains(err.Error(), "tls alert"): // kgo has no types for these two
 		return ErrTLSBroker
 	case strings.Contains(err.Error(), "invalid large response size"), strings.Contains(err.Error(), "invalid negative response size"):
@@ -142,9 +142,9 @@ func certificateFault(err *tls.CertificateVerificationError) error {
 	return ErrUntrusted
 }
 
-// alertMeaning is what the broker means by an alert that it sent (RFC 8446, section
+// diagnoseAlert is what the broker means by an alert that it sent (RFC 8446, section
 // 6.2). crypto/tls gives them no type of their own.
-func (s *Security) alertMeaning(alert *net.OpError) error {
+func (s *Security) diagnoseAlert(alert *net.OpError) error {
 	switch text := alert.Err.Error(); {
 	case !strings.Contains(text, "certificate"):
 		return ErrHungUp
@@ -159,7 +159,7 @@ func hungUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-func (p *progress) hungUpMeaning(s *Security) error {
+func (p *progress) diagnoseDisconnect(s *Security) error {
 	switch {
 	case s.TLS != nil && !p.asked.Load():
 		return ErrHungUpOnTLS
