@@ -126,13 +126,13 @@ type ACLDeletion struct {
 
 // CreateACLs adds access control entries. The errors are in the order of the request.
 func (m *Meta) CreateACLs(ctx context.Context, req CreateACLs) ([]error, error) {
-	return ask[[]error](ctx, m, req)
+	return call[[]error](ctx, m, req)
 }
 
 // DeleteACLs removes access control entries. The results are in the order of the
 // request.
 func (m *Meta) DeleteACLs(ctx context.Context, req DeleteACLs) ([]ACLDeletion, error) {
-	return ask[[]ACLDeletion](ctx, m, req)
+	return call[[]ACLDeletion](ctx, m, req)
 }
 
 // defaultMaxACLs bounds the access control entries. An index of so many takes some 50 ms
@@ -149,7 +149,7 @@ func (req CreateACLs) decide(c *Controller) (any, []Record, error) {
 			results[i] = Errorf(kerr.InvalidRequest, "%v", err)
 			continue
 		}
-		if _, there := acls.entries.get(e); there {
+		if _, exists := acls.entries.get(e); exists {
 			continue
 		}
 		if acls.entries.len() >= c.opts.MaxACLs {

@@ -57,9 +57,9 @@ func TestACLsOfAnImage(t *testing.T) {
 	im, model := NewImage(), map[acl.Entry]ID{}
 	for i := range 500 {
 		e := readsTopics(fmt.Sprintf("User:%d", r.IntN(5)), fmt.Sprint(r.IntN(10)))
-		id, there := model[e]
+		id, exists := model[e]
 		record := &ACL{ID: id, Remove: true}
-		if there {
+		if exists {
 			delete(model, e)
 		} else {
 			record = &ACL{ID: NewID(r), Entry: e}

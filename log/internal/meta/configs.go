@@ -126,8 +126,8 @@ const (
 )
 
 var (
-	truth  = []string{"true", "false"}
-	codecs = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"}
+	booleans = []string{"true", "false"}
+	codecs   = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"}
 	// throttled are replicas as PARTITION:NODE, or all.
 	throttled = regexp.MustCompile(`^(\*|([0-9]+:[0-9]+(,[0-9]+:[0-9]+)*)?)$`)
 )
@@ -167,11 +167,11 @@ var topicConfigs = []TopicConfig{
 		Effect: "segments with a record younger than that are not compacted"},
 	{Key: "min.insync.replicas", Type: ConfigInt, Default: "1", Min: 1, Max: maxInt,
 		Effect: "with fewer replicas in sync nothing becomes visible, and acks=all is refused; a partition that has fewer replicas needs all of them"},
-	{Key: "preallocate", Type: ConfigBoolean, Default: "false", OneOf: truth},
+	{Key: "preallocate", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 	{Key: "remote.copy.lag.bytes", Type: ConfigLong, Default: "0", Min: -1, Max: maxLong},
 	{Key: "remote.copy.lag.ms", Type: ConfigLong, Default: "0", Min: -1, Max: maxLong},
-	{Key: "remote.log.copy.disable", Type: ConfigBoolean, Default: "false", OneOf: truth},
-	{Key: "remote.log.delete.on.disable", Type: ConfigBoolean, Default: "false", OneOf: truth},
+	{Key: "remote.log.copy.disable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
+	{Key: "remote.log.delete.on.disable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 	{Key: "remote.storage.enable", Type: ConfigBoolean, Default: "false", OneOf: []string{"false"},
 		Effect: "there is no tiered storage, so false is the only value"},
 	{Key: "retention.bytes", Type: ConfigLong, Default: "-1", Min: minLong, Max: maxLong,
@@ -184,7 +184,7 @@ var topicConfigs = []TopicConfig{
 	{Key: "segment.jitter.ms", Type: ConfigLong, Default: "0", Max: maxLong},
 	{Key: "segment.ms", Type: ConfigLong, Default: "604800000", Min: 1, Max: maxLong,
 		Effect: "the age at which a segment file is full"},
-	{Key: "unclean.leader.election.enable", Type: ConfigBoolean, Default: "false", OneOf: truth},
+	{Key: "unclean.leader.election.enable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 }
 
 // TopicConfigs are the configs that a topic can have, by key. The caller owns the

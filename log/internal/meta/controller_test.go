@@ -359,8 +359,8 @@ func (b *bench) Reply(r core.Reply, err error) {
 		fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, a.Code.Message, a.Reason)
 	case []TopicResult:
 		if a[0].Err != nil {
-			refusal := a[0].Err.(*Error)
-			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, refusal.Code.Message, refusal.Reason)
+			rejection := a[0].Err.(*Error)
+			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, rejection.Code.Message, rejection.Reason)
 			break
 		}
 		fmt.Fprintf(&b.out, "  reply %d topic %s with %d partitions", r.ID, a[0].Topic.Name, len(a[0].Topic.Partitions))
@@ -368,20 +368,20 @@ func (b *bench) Reply(r core.Reply, err error) {
 		fmt.Fprintf(&b.out, "  reply %d", r.ID)
 		for _, u := range a {
 			fmt.Fprintf(&b.out, " %q", u.User)
-			if refusal, ok := u.Err.(*Error); ok {
-				fmt.Fprintf(&b.out, " refused %s: %s;", refusal.Code.Message, refusal.Reason)
+			if rejection, ok := u.Err.(*Error); ok {
+				fmt.Fprintf(&b.out, " refused %s: %s;", rejection.Code.Message, rejection.Reason)
 			}
 		}
 	case []ACLDeletion:
 		if a[0].Err != nil {
-			refusal := a[0].Err.(*Error)
-			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, refusal.Code.Message, refusal.Reason)
+			rejection := a[0].Err.(*Error)
+			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, rejection.Code.Message, rejection.Reason)
 			break
 		}
 		fmt.Fprintf(&b.out, "  reply %d of %d entries", r.ID, len(a[0].Deleted))
 	case []error:
-		if refusal, ok := a[0].(*Error); ok {
-			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, refusal.Code.Message, refusal.Reason)
+		if rejection, ok := a[0].(*Error); ok {
+			fmt.Fprintf(&b.out, "  refuse %d %s: %s", r.ID, rejection.Code.Message, rejection.Reason)
 			break
 		}
 		fmt.Fprintf(&b.out, "  reply %d", r.ID)

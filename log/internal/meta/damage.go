@@ -75,7 +75,7 @@ var advice = map[Kind]string{
 // faultOf decides what kind of fault an error is that came up while a log was read.
 // One that says that the disk cannot be read, or not by us, is none.
 func faultOf(err error) (f Fault, isFault bool) {
-	f = Fault{What: sentence(err), cause: err}
+	f = Fault{What: oneLine(err), cause: err}
 	var errno syscall.Errno
 	switch {
 	case errors.Is(err, ErrUnknownRecord):
@@ -99,7 +99,7 @@ func (f Fault) err(dir string) error {
 }
 
 // sentence is an error's text in one line, without the traces that Pebble's carry.
-func sentence(err error) string {
+func oneLine(err error) string {
 	var parts []string
 	for line := range strings.Lines(err.Error()) {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "<") {

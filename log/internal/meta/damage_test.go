@@ -290,7 +290,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 	disk := livedDisks(t)["closed"]
 	whole := verifyUnchanged(t, disk)
 	last := whole.Image.Index()
-	entry := func(data []byte) []byte { return seal(append([]byte{4, 0}, data...)) }
+	entry := func(data []byte) []byte { return frame(append([]byte{4, 0}, data...)) }
 	for _, c := range []struct {
 		name  string
 		wrong func(*pebble.Batch)
@@ -298,13 +298,13 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 		words string
 	}{
 		{"unsealed", func(b *pebble.Batch) { b.Set(keyHardState, []byte{1, 2}, nil) }, Damaged, "no sealed value"},
-		{"hard state", func(b *pebble.Batch) { b.Set(keyHardState, seal(nil), nil) }, Damaged, "no varint"},
+		{"hard state", func(b *pebble.Batch) { b.Set(keyHardState, frame(nil), nil) }, Damaged, "no varint"},
 		{"no hard state", func(b *pebble.Batch) { b.Delete(keyHardState, nil) }, Damaged, "missing"},
-		{"commit", func(b *pebble.Batch) { b.Set(keyHardState, seal([]byte{90, 0, 255, 255, 3}), nil) }, Damaged, "committed"},
-		{"format", func(b *pebble.Batch) { b.Set(keyFormat, seal([]byte("two")), nil) }, Newer, "newer millrace"},
-		{"snapshot", func(b *pebble.Batch) { b.Set(keySnapshot, seal([]byte{1, 1, 100}), nil) }, Damaged, "list longer"},
+		{"commit", func(b *pebble.Batch) { b.Set(keyHardState, frame([]byte{90, 0, 255, 255, 3}), nil) }, Damaged, "committed"},
+		{"format", func(b *pebble.Batch) { b.Set(keyFormat, frame([]byte("two")), nil) }, Newer, "newer millrace"},
+		{"snapshot", func(b *pebble.Batch) { b.Set(keySnapshot, frame([]byte{1, 1, 100}), nil) }, Damaged, "list longer"},
 		{"gap", func(b *pebble.Batch) { b.Delete(entryKey(last-3), nil) }, Damaged, fmt.Sprintf("entry %d follows where %d should", last-2, last-3)},
-		{"saves", func(b *pebble.Batch) { b.Set(keySaves, seal([]byte{2}), nil) }, Damaged, "after save 2 of"},
+		{"saves", func(b *pebble.Batch) { b.Set(keySaves, frame([]byte{2}), nil) }, Damaged, "after save 2 of"},
 		{"record type", func(b *pebble.Batch) {
 			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{{200, 1, 1, 0}})), nil)
 		}, Newer, "type 200 version 1"},
@@ -320,7 +320,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 		{"misfit", func(b *pebble.Batch) {
 			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{AppendRecord(nil, &Partition{Topic: testID(77)})})), nil)
 		}, Damaged, "does not fit"},
-		{"key", func(b *pebble.Batch) { b.Set([]byte("x"), seal(nil), nil) }, Unknown, `key "x"`},
+		{"key", func(b *pebble.Batch) { b.Set([]byte("x"), frame(nil), nil) }, Unknown, `key "x"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			clone := disk.KillClone()

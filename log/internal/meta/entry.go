@@ -13,32 +13,32 @@ var ErrCorrupt = errors.New("metadata log is corrupt")
 // entryVersion begins every sealed value; see seal.
 const entryVersion = 1
 
-// sealedHeader is the version byte and the checksum.
-const sealedHeader = 5
+// frameHeader is the version byte and the checksum.
+const frameHeader = 5
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // seal wraps what is kept in the raft log and beside it:
 //
 //	version 1 byte | crc32c of the rest, 4 bytes big endian | payload
-func seal(payload []byte) []byte {
-	b := make([]byte, sealedHeader, sealedHeader+len(payload))
+func frame(payload []byte) []byte {
+	b := make([]byte, frameHeader, frameHeader+len(payload))
 	b[0] = entryVersion
 	binary.BigEndian.PutUint32(b[1:], crc32.Checksum(payload, castagnoli))
 	return append(b, payload...)
 }
 
 // unseal checks and returns the payload, which is part of b.
-func unseal(b []byte) ([]byte, error) {
+func unframe(b []byte) ([]byte, error) {
 	switch {
-	case len(b) < sealedHeader:
+	case len(b) < frameHeader:
 		return nil, fmt.Errorf("%w: %d bytes are no sealed value", ErrCorrupt, len(b))
 	case b[0] != entryVersion:
 		return nil, fmt.Errorf("%w: entry version %d: start a newer millrace", ErrUnknownRecord, b[0])
-	case crc32.Checksum(b[sealedHeader:], castagnoli) != binary.BigEndian.Uint32(b[1:]):
+	case crc32.Checksum(b[frameHeader:], castagnoli) != binary.BigEndian.Uint32(b[1:]):
 		return nil, fmt.Errorf("%w: checksum does not match", ErrCorrupt)
 	}
-	return b[sealedHeader:], nil
+	return b[frameHeader:], nil
 }
 
 // encodeEntry is a batch of encoded records as the data of a log entry.
@@ -51,12 +51,12 @@ func encodeEntry(records [][]byte) []byte {
 	for _, r := range records {
 		payload = append(payload, r...)
 	}
-	return seal(payload)
+	return frame(payload)
 }
 
 // decodeEntry is the batch in the data of a log entry.
 func decodeEntry(data []byte) ([]Record, error) {
-	payload, err := unseal(data)
+	payload, err := unframe(data)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func encodeImage(im *Image) []byte {
 	for _, r := range im.Records() {
 		payload = AppendRecord(payload, r)
 	}
-	return seal(payload)
+	return frame(payload)
 }
 
 // decodeImage is the image of a snapshot at index. No data is the empty image.

@@ -127,7 +127,7 @@ type GroupConfigChanges struct {
 // AlterGroupConfigs changes configs of groups. The errors are in the order of the
 // request.
 func (m *Meta) AlterGroupConfigs(ctx context.Context, req AlterGroupConfigs) ([]error, error) {
-	return ask[[]error](ctx, m, req)
+	return call[[]error](ctx, m, req)
 }
 
 // alterGroupConfigs decides on changes of configs of groups.
@@ -139,7 +139,7 @@ func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {
 		records, err := c.changedGroup(change)
 		added := 0
 		for _, r := range records {
-			if _, there := c.image.GroupConfig(r.Group, r.Key); !there {
+			if _, exists := c.image.GroupConfig(r.Group, r.Key); !exists {
 				added++
 			}
 		}

@@ -13,18 +13,18 @@ import (
 // Image is the metadata at one index of its log: immutable, the same on every node.
 // Any number of goroutines may read it. What it returns is shared: never change it.
 type Image struct {
-	index    uint64
-	cluster  *Cluster
-	features tree[string, *Feature]
-	brokers  tree[int32, *Broker]
-	topics   tree[ID, *Topic]
-	names    tree[string, ID] // derived from topics
-	alike    tree[string, ID] // likewise, of names with '.' or '_', by name with all of them '_'
-	configs  tree[configKey, *Config]
-	groups   tree[groupConfigKey, *GroupConfig]
-	blocks   *ProducerIDBlock
-	quotas   *quota.Table
-	acls     *aclSet
+	index      uint64
+	cluster    *Cluster
+	features   tree[string, *Feature]
+	brokers    tree[int32, *Broker]
+	topics     tree[ID, *Topic]
+	names      tree[string, ID] // derived from topics
+	collisions tree[string, ID] // likewise, of names with '.' or '_', by name with all of them '_'
+	configs    tree[configKey, *Config]
+	groups     tree[groupConfigKey, *GroupConfig]
+	blocks     *ProducerIDBlock
+	quotas     *quota.Table
+	acls       *aclSet
 
 	credentials tree[credentialKey, *ScramCredential]
 	users       tree[string, uint64] // derived from credentials: the entry since which there is a user
@@ -91,7 +91,7 @@ func NewImage() *Image {
 		brokers:     newTree[int32, *Broker](cmp.Compare),
 		topics:      newTree[ID, *Topic](compareIDs),
 		names:       newTree[string, ID](cmp.Compare),
-		alike:       newTree[string, ID](cmp.Compare),
+		collisions:  newTree[string, ID](cmp.Compare),
 		configs:     newTree[configKey, *Config](compareConfigKeys),
 		groups:      newTree[groupConfigKey, *GroupConfig](compareGroupConfigKeys),
 		acls:        newACLSet(),

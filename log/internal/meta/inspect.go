@@ -56,13 +56,13 @@ func inspect(fsys vfs.FS, dir string) (*inspection, error) {
 	in := &inspection{fsys: fsys, dir: dir}
 	marked, err := readMark(fsys, dir)
 	if errors.Is(err, errMark) {
-		in.add(Fault{Kind: Unknown, File: markFile, What: sentence(err), Do: "nothing: the next start writes it anew"})
+		in.add(Fault{Kind: Unknown, File: markFile, What: oneLine(err), Do: "nothing: the next start writes it anew"})
 	} else if err != nil {
 		return in, err
 	}
 	err = in.readAll()
 	if err == nil && in.saves < marked && !in.damaged() {
-		err = in.short(fmt.Errorf("%w: it ends after save %d of %d", ErrCorrupt, in.saves, marked))
+		err = in.incomplete(fmt.Errorf("%w: it ends after save %d of %d", ErrCorrupt, in.saves, marked))
 	}
 	if err != nil && in.fault(err) {
 		err = nil
@@ -102,7 +102,7 @@ func (in *inspection) fault(err error) bool {
 		return false
 	}
 	if errors.As(err, &have) {
-		f.File, f.Position, f.What = have.file, have.position, sentence(have.cause)
+		f.File, f.Position, f.What = have.file, have.position, oneLine(have.cause)
 	}
 	in.add(f)
 	return true
@@ -126,7 +126,7 @@ func (in *inspection) readAll() error {
 	} else if err != nil {
 		return err
 	}
-	if err := in.formatKnown(names); err != nil {
+	if err := in.checkFormat(names); err != nil {
 		return err
 	}
 	in.measure(names)
@@ -149,7 +149,7 @@ func (in *inspection) readAll() error {
 	if err := quiet.err(); err != nil {
 		return err
 	}
-	return in.connect()
+	return in.checkConsistency()
 }
 
 // try takes a panic for what it is here: Pebble's opinion of the bytes that it reads.
@@ -170,13 +170,13 @@ func (in *inspection) open(names []string) (*pebble.DB, *pebbleLogger, error) {
 		return db, quiet, nil
 	}
 	if errors.Is(err, pebble.ErrDBDoesNotExist) {
-		return nil, nil, in.nothing(names)
+		return nil, nil, in.checkEmpty(names)
 	}
 	if _, ok := faultOf(err); !ok {
 		return nil, nil, err
 	}
 	if db, quiet, hiddenErr := in.openHiding(optionsPrefix); hiddenErr == nil {
-		in.add(Fault{Kind: Replaceable, File: newest(names, optionsPrefix), What: sentence(err), Do: advice[Replaceable], cause: err})
+		in.add(Fault{Kind: Replaceable, File: newest(names, optionsPrefix), What: oneLine(err), Do: advice[Replaceable], cause: err})
 		return db, quiet, nil
 	}
 	return nil, nil, in.blame(names, err)
@@ -210,7 +210,7 @@ func (in *inspection) keys(db *pebble.DB) error {
 }
 
 func (in *inspection) key(key, value []byte) (err error) {
-	payload, err := unseal(value)
+	payload, err := unframe(value)
 	switch {
 	case err != nil:
 	case string(key) == string(keyFormat):
@@ -239,14 +239,14 @@ func (in *inspection) key(key, value []byte) (err error) {
 }
 
 // connect checks that what was read fits together, and makes the image of it.
-func (in *inspection) connect() error {
+func (in *inspection) checkConsistency() error {
 	in.report.Entries = len(in.entries)
 	w := &in.write
 	if !in.format && w.HardState == nil && w.Snapshot == nil && len(in.entries) == 0 {
 		return nil // Pebble has made its files, and nothing was saved
 	}
 	if !in.format || w.HardState == nil || w.Snapshot == nil {
-		return in.short(fmt.Errorf("%w: its format, hard state or snapshot is missing", ErrCorrupt))
+		return in.incomplete(fmt.Errorf("%w: its format, hard state or snapshot is missing", ErrCorrupt))
 	}
 	snapshot := w.Snapshot.GetMetadata().GetIndex()
 	last, term := snapshot, w.Snapshot.GetMetadata().GetTerm()
@@ -257,7 +257,7 @@ func (in *inspection) connect() error {
 			if i > 0 {
 				want = in.entries[i-1].GetIndex() + 1
 			}
-			return in.short(fmt.Errorf("%w: entry %d follows where %d should", ErrCorrupt, index, want))
+			return in.incomplete(fmt.Errorf("%w: entry %d follows where %d should", ErrCorrupt, index, want))
 		}
 		if index > snapshot {
 			w.Entries = append(w.Entries, e)
@@ -265,7 +265,7 @@ func (in *inspection) connect() error {
 		}
 	}
 	if s := w.HardState; s.GetCommit() < snapshot || s.GetCommit() > last || s.GetTerm() < term {
-		return in.short(fmt.Errorf("%w: entry %d is committed and the term is %d, but the snapshot is at %d and the log ends at %d in term %d",
+		return in.incomplete(fmt.Errorf("%w: entry %d is committed and the term is %d, but the snapshot is at %d and the log ends at %d in term %d",
 			ErrCorrupt, s.GetCommit(), s.GetTerm(), snapshot, last, term))
 	}
 	return in.apply()

@@ -25,8 +25,8 @@ const (
 	walSuffix      = ".log"
 )
 
-// formatKnown refuses a database that a newer Pebble has changed.
-func (in *inspection) formatKnown(names []string) error {
+// checkFormat refuses a database that a newer Pebble has changed.
+func (in *inspection) checkFormat(names []string) error {
 	marker := newest(names, formatMarker)
 	version, err := strconv.Atoi(marker[strings.LastIndexByte(marker, '.')+1:])
 	if err == nil && version > int(pebble.FormatNewest) {
@@ -48,7 +48,7 @@ func newest(names []string, prefix string) string {
 
 // nothing decides what it means that there is no database: before the first start of
 // a node there is nothing that one could have written.
-func (in *inspection) nothing(names []string) error {
+func (in *inspection) checkEmpty(names []string) error {
 	for _, name := range names {
 		info, err := in.fsys.Stat(in.dir + "/" + name)
 		if err != nil {
@@ -110,7 +110,7 @@ func (in *inspection) table(name string) (err error) {
 	o := &pebble.Options{}
 	o.EnsureDefaults()
 	reading := o.MakeReaderOptions()
-	number(&reading.CacheOpts.FileNum, name) // for messages
+	setFileNum(&reading.CacheOpts.FileNum, name) // for messages
 	r, err := sstable.NewReader(context.Background(), readable, reading)
 	if err != nil {
 		return errors.Join(err, readable.Close())
@@ -119,14 +119,14 @@ func (in *inspection) table(name string) (err error) {
 }
 
 // number sets Pebble's number of a file, whose type has no public name.
-func number[T ~uint64](n *T, name string) {
+func setFileNum[T ~uint64](n *T, name string) {
 	if parsed, err := strconv.ParseUint(strings.TrimSuffix(name, tableSuffix), 10, 64); err == nil {
 		*n = T(parsed)
 	}
 }
 
 // short says which file is likely to be the reason for something that is missing.
-func (in *inspection) short(cause error) error {
+func (in *inspection) incomplete(cause error) error {
 	names, err := in.fsys.List(in.dir)
 	if err != nil {
 		return err

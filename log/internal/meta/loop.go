@@ -22,18 +22,18 @@ const maxQueued = 1024
 // loop is the goroutine that owns a Member: it hands it time and proposals, and
 // carries out its effects.
 type loop struct {
-	member    *Member
-	log       *PebbleLog
-	meta      *Meta
-	logger    *slog.Logger
-	proposals chan proposal
-	stop      chan struct{}
-	once      sync.Once
-	ended     chan struct{} // closed when run has returned
-	failed    chan struct{} // closed when failure is set
-	failure   error         // after which every proposal is refused
-	led       chan struct{} // closed when the controller was first given the lead
-	quorum    atomic.Pointer[Quorum]
+	member       *Member
+	log          *PebbleLog
+	meta         *Meta
+	logger       *slog.Logger
+	proposals    chan proposal
+	stop         chan struct{}
+	once         sync.Once
+	ended        chan struct{} // closed when run has returned
+	failed       chan struct{} // closed when failure is set
+	failure      error         // after which every proposal is refused
+	becameLeader chan struct{} // closed when the controller was first given the lead
+	quorum       atomic.Pointer[Quorum]
 
 	// Owned by run: callbacks of proposals in the log, by token.
 	waiting map[core.Token]func(core.Done)
@@ -52,7 +52,7 @@ func (l *loop) run() {
 	for {
 		if err := l.advance(); err != nil {
 			l.fail(err)
-			l.refuseAll()
+			l.rejectAll()
 			return
 		}
 		select {
@@ -89,7 +89,7 @@ func (l *loop) advance() error {
 	if n := len(effects.Messages); n > 0 {
 		return fmt.Errorf("raft has %d messages for a quorum of one", n)
 	}
-	l.showQuorum()
+	l.publishQuorum()
 	if effects.Image != nil {
 		if err := checkLevel(effects.Image); err != nil {
 			return err
@@ -107,7 +107,7 @@ func (l *loop) advance() error {
 		l.logger.Debug("leads the metadata quorum", "generation", effects.Lead.Generation, "index", effects.Lead.Image.Index())
 		l.meta.handle.Deliver(*effects.Lead)
 		if effects.Lead.Generation == 1 {
-			close(l.led)
+			close(l.becameLeader)
 		}
 	}
 	return nil
@@ -137,8 +137,8 @@ func (l *loop) fail(err error) {
 	}
 }
 
-// refuseAll answers what still comes after a failure, until close.
-func (l *loop) refuseAll() {
+// rejectAll answers what still comes after a failure, until close.
+func (l *loop) rejectAll() {
 	for {
 		select {
 		case p := <-l.proposals:

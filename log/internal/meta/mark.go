@@ -113,7 +113,7 @@ func openMark(fsys vfs.FS, dir string, saves uint64, logger *slog.Logger) (*mark
 		m.file, err = fsys.OpenWrite(dir + "/" + markFile)
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		m.giveUp(err)
+		m.warn(err)
 	} else if err != nil {
 		return nil, fmt.Errorf("mark metadata log: %w", err)
 	}
@@ -127,12 +127,12 @@ func (m *mark) set(saves uint64) {
 		return
 	}
 	if _, err := m.file.WriteAt(encodeMark(saves), int64(saves%2)*markSlot); err != nil {
-		m.giveUp(err)
+		m.warn(err)
 		_ = m.close()
 	}
 }
 
-func (m *mark) giveUp(err error) {
+func (m *mark) warn(err error) {
 	m.logger.Warn("cannot write the metadata log's mark: damage to what is saved from here to the next start may go unnoticed", "error", err)
 }
 

@@ -152,16 +152,16 @@ func (m *Member) Voters() []uint64 { return m.conf.GetVoters() }
 // Tick says that one unit of time has passed.
 func (m *Member) Tick() {
 	m.raw.Tick()
-	m.giveUpSnapshots()
+	m.expireSnapshots()
 }
 
 // snapshotTicks is how long a snapshot may be under way to another member.
 const snapshotTicks = 2 * ElectionTicks
 
-// giveUpSnapshots has raft send again to members whose snapshot was lost. Raft sends
+// expireSnapshots has raft send again to members whose snapshot was lost. Raft sends
 // nothing more to a member until it is told what became of its snapshot, and here
 // messages may be lost without anybody noticing: for ever, that would be.
-func (m *Member) giveUpSnapshots() {
+func (m *Member) expireSnapshots() {
 	var late []uint64
 	m.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if p.State != tracker.StateSnapshot {

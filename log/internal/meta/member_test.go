@@ -56,7 +56,7 @@ func TestSnapshotsBoundTheLog(t *testing.T) {
 	want := NewImage()
 	n := 0
 	for range 5 {
-		log, err := OpenPebbleLog(disk, "m", quiet)
+		log, err := openPebbleLog(disk, "m", false, quiet)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +95,7 @@ func TestSnapshotsBoundTheLog(t *testing.T) {
 }
 
 func TestMemberRefusesTokensOfOtherGenerations(t *testing.T) {
-	log, err := OpenPebbleLog(vfs.NewMem(), "m", quiet)
+	log, err := openPebbleLog(vfs.NewMem(), "m", false, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestUnknownEntryStopsTheNode(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, err := OpenPebbleLog(disk, "data/metadata", quiet)
+	log, err := openPebbleLog(disk, "data/metadata", false, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,7 +273,7 @@ func liveUntil(t *testing.T, disk *vfs.Mem, gone func() bool) map[string]ID {
 	}
 	for i := 0; i < 20 && !gone(); i++ {
 		name := fmt.Sprintf("t%d", i%3)
-		if _, there := acked[name]; there {
+		if _, exists := acked[name]; exists {
 			delete(acked, name) // from here on it may be gone
 			rs, err := m.DeleteTopics(ctx, DeleteTopics{Topics: []TopicRef{{Name: name}}})
 			if err != nil || rs[0].Err != nil {

@@ -109,27 +109,27 @@ func (m *Meta) install(im *Image) {
 
 // CreateTopics makes topics. The results are in the order of the request.
 func (m *Meta) CreateTopics(ctx context.Context, req CreateTopics) ([]TopicResult, error) {
-	return ask[[]TopicResult](ctx, m, req)
+	return call[[]TopicResult](ctx, m, req)
 }
 
 // DeleteTopics deletes topics. The results are in the order of the request.
 func (m *Meta) DeleteTopics(ctx context.Context, req DeleteTopics) ([]TopicResult, error) {
-	return ask[[]TopicResult](ctx, m, req)
+	return call[[]TopicResult](ctx, m, req)
 }
 
 // CreatePartitions makes topics larger. The results are in the order of the request.
 func (m *Meta) CreatePartitions(ctx context.Context, req CreatePartitions) ([]TopicResult, error) {
-	return ask[[]TopicResult](ctx, m, req)
+	return call[[]TopicResult](ctx, m, req)
 }
 
 // AlterConfigs changes configs. The results are in the order of the request.
 func (m *Meta) AlterConfigs(ctx context.Context, req AlterConfigs) ([]TopicResult, error) {
-	return ask[[]TopicResult](ctx, m, req)
+	return call[[]TopicResult](ctx, m, req)
 }
 
 // AlterDefaults changes configs of all nodes, which are the defaults of topics'.
 func (m *Meta) AlterDefaults(ctx context.Context, req AlterDefaults) error {
-	_, err := ask[any](ctx, m, req)
+	_, err := call[any](ctx, m, req)
 	return err
 }
 
@@ -141,7 +141,7 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 	if old := m.Image().Broker(b.NodeID); old != nil {
 		req.KnownEpoch = old.Epoch
 	}
-	if _, err := ask[any](ctx, m, req); err != nil {
+	if _, err := call[any](ctx, m, req); err != nil {
 		return nil, err
 	}
 	registered := m.Image().Broker(b.NodeID)
@@ -153,23 +153,23 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 
 // AlterPartition changes a partition's ISR and returns its new state.
 func (m *Meta) AlterPartition(ctx context.Context, req AlterPartition) (*Partition, error) {
-	return ask[*Partition](ctx, m, req)
+	return call[*Partition](ctx, m, req)
 }
 
 // MarkOpened has the metadata remember that partitions were opened.
 func (m *Meta) MarkOpened(ctx context.Context, req MarkOpened) error {
-	_, err := ask[any](ctx, m, req)
+	_, err := call[any](ctx, m, req)
 	return err
 }
 
 // AllocateProducerIDs returns a block of producer ids that nobody else has or gets.
 func (m *Meta) AllocateProducerIDs(ctx context.Context, req AllocateProducerIDs) (ProducerIDs, error) {
-	return ask[ProducerIDs](ctx, m, req)
+	return call[ProducerIDs](ctx, m, req)
 }
 
 // FinalizeFeature raises the level of a feature.
 func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
-	_, err := ask[any](ctx, m, req)
+	_, err := call[any](ctx, m, req)
 	return err
 }
 
@@ -177,12 +177,12 @@ func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
 // above are the only ways to change metadata. An error that is an *Error means
 // that nothing happened; after any other it is not known.
 func (m *Meta) Propose(ctx context.Context, records ...Record) error {
-	_, err := ask[any](ctx, m, ProposeRecords{Records: records})
+	_, err := call[any](ctx, m, ProposeRecords{Records: records})
 	return err
 }
 
 // ask gives the controller a request and returns its answer.
-func ask[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
+func call[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
 	var none T
 	response, err := m.handle.Call(ctx, func(id uint64) core.Input { return Request{ID: id, Body: body} })
 	if errors.Is(err, core.ErrClosed) {
@@ -191,8 +191,8 @@ func ask[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
 	if err != nil {
 		return none, err
 	}
-	if refusal, ok := response.(*Error); ok {
-		return none, refusal
+	if rejection, ok := response.(*Error); ok {
+		return none, rejection
 	}
 	if response == nil {
 		return none, nil

@@ -30,7 +30,7 @@ func Open(ctx context.Context, o Options) (*Meta, error) {
 		return nil, errors.Join(err, log.Close())
 	}
 	if err := m.awaitCluster(ctx); err != nil {
-		return nil, errors.Join(err, m.shut())
+		return nil, errors.Join(err, m.shutdown())
 	}
 	return m, nil
 }
@@ -72,8 +72,8 @@ func (m *Meta) start(log *PebbleLog) error {
 	m.image.Store(member.Image())
 	m.driver = core.NewDriver(core.DriverOptions{Shards: 1, MaxInFlight: maxQueued / 2, Mailbox: maxQueued / 2})
 	m.loop = &loop{member: member, log: log, meta: m, logger: m.opts.Logger, proposals: make(chan proposal, maxQueued),
-		stop: make(chan struct{}), ended: make(chan struct{}), failed: make(chan struct{}), led: make(chan struct{}), waiting: map[core.Token]func(core.Done){}}
-	m.loop.showQuorum()
+		stop: make(chan struct{}), ended: make(chan struct{}), failed: make(chan struct{}), becameLeader: make(chan struct{}), waiting: map[core.Token]func(core.Done){}}
+	m.loop.publishQuorum()
 	m.handle = m.driver.Add(0, NewController(ControllerOptions{ClusterID: m.opts.ClusterID, Source: m.opts.Source,
 		DefaultPartitions: m.opts.DefaultPartitions, MaxPartitions: m.opts.MaxPartitions}), controllerHost{m.loop})
 	go m.loop.run()
@@ -85,15 +85,15 @@ func (m *Meta) start(log *PebbleLog) error {
 func (m *Meta) awaitCluster(ctx context.Context) error {
 	changed, stop := m.Watch()
 	defer stop()
-	led := m.loop.led
+	becameLeader := m.loop.becameLeader
 	for {
 		id := m.Image().ClusterID()
-		if led == nil && !id.IsZero() {
+		if becameLeader == nil && !id.IsZero() {
 			return m.checkCluster(id)
 		}
 		select {
-		case <-led:
-			led = nil
+		case <-becameLeader:
+			becameLeader = nil
 		case <-changed:
 		case <-m.loop.failed:
 			return m.loop.failure
@@ -120,7 +120,7 @@ func (m *Meta) Close() error {
 	if closed {
 		return nil
 	}
-	err := m.shut()
+	err := m.shutdown()
 	if err = errors.Join(m.loop.failure, err); err != nil {
 		return fmt.Errorf("close metadata log: %w", err)
 	}
@@ -128,7 +128,7 @@ func (m *Meta) Close() error {
 }
 
 // shut takes everything down. After a failure what closing says is more of the same.
-func (m *Meta) shut() error {
+func (m *Meta) shutdown() error {
 	m.driver.Close() // requests that wait get ErrClosed
 	m.loop.close()
 	err := m.loop.log.Close()

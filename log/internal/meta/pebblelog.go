@@ -42,19 +42,14 @@ type PebbleLog struct {
 	mark   *mark
 }
 
-// OpenPebbleLog opens the log in dir, which may be new. One that is damaged is a
-// *DamageError, and is left as it is.
-func OpenPebbleLog(fsys vfs.FS, dir string, logger *slog.Logger) (*PebbleLog, error) {
-	return openPebbleLog(fsys, dir, false, logger)
-}
-
-// openPebbleLog is OpenPebbleLog; one that must not be new is damaged if it is.
-func openPebbleLog(fsys vfs.FS, dir string, old bool, logger *slog.Logger) (*PebbleLog, error) {
+// openPebbleLog opens the log in dir, creating it unless mustExist is set. A damaged
+// log is left untouched and reported as a *DamageError.
+func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger) (*PebbleLog, error) {
 	found, err := inspect(fsys, dir)
 	if err != nil {
 		return nil, fmt.Errorf("read metadata log: %w", err)
 	}
-	if old && found.empty() {
+	if mustExist && found.empty() {
 		found.fault(fmt.Errorf("%w: nothing is there, but the data directory has partitions", ErrCorrupt))
 	}
 	if err := found.err(); err != nil {
@@ -64,7 +59,7 @@ func openPebbleLog(fsys vfs.FS, dir string, old bool, logger *slog.Logger) (*Peb
 		return nil, fmt.Errorf("make metadata log: %w", err)
 	}
 	failed := &pebbleLogger{logger: logger}
-	files := &patientFS{FS: vfs.Pebble(fsys), logger: logger}
+	files := &retryFS{FS: vfs.Pebble(fsys), logger: logger}
 	o, release := pebbleOptions(files, failed)
 	defer release()
 	db, err := openPebble(dir, o)
@@ -105,13 +100,13 @@ func (l *PebbleLog) Save(w Write) error {
 	batch := l.db.NewBatch()
 	defer batch.Close()
 	if l.Fresh() {
-		batch.Set(keyFormat, seal([]byte(logFormat)), nil)
+		batch.Set(keyFormat, frame([]byte(logFormat)), nil)
 	}
 	if w.HardState != nil {
-		batch.Set(keyHardState, seal(encodeHardState(w.HardState)), nil)
+		batch.Set(keyHardState, frame(encodeHardState(w.HardState)), nil)
 	}
 	if w.Snapshot != nil {
-		batch.Set(keySnapshot, seal(encodeSnapshot(w.Snapshot)), nil)
+		batch.Set(keySnapshot, frame(encodeSnapshot(w.Snapshot)), nil)
 		if last, _ := l.LastIndex(); w.Snapshot.GetMetadata().GetIndex() > last {
 			batch.DeleteRange(entryKey(0), entryKey(1<<64-1), nil)
 		}
@@ -122,7 +117,7 @@ func (l *PebbleLog) Save(w Write) error {
 			batch.DeleteRange(entryKey(w.Entries[0].GetIndex()), entryKey(last+1), nil)
 		}
 		for _, e := range w.Entries {
-			batch.Set(entryKey(e.GetIndex()), seal(encodeLogEntry(e)), nil)
+			batch.Set(entryKey(e.GetIndex()), frame(encodeLogEntry(e)), nil)
 		}
 	}
 	if w.Compact > 0 {
@@ -132,7 +127,7 @@ func (l *PebbleLog) Save(w Write) error {
 	if w.Sync {
 		options = pebble.Sync
 		l.saves++
-		batch.Set(keySaves, seal(binary.AppendUvarint(nil, l.saves)), nil)
+		batch.Set(keySaves, frame(binary.AppendUvarint(nil, l.saves)), nil)
 	}
 	if err := errors.Join(batch.Commit(options), l.failed.err()); err != nil {
 		return err

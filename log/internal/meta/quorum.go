@@ -18,9 +18,9 @@ type Quorum struct {
 // Quorum is the state of the metadata quorum after the newest image.
 func (m *Meta) Quorum() Quorum { return *m.loop.quorum.Load() }
 
-// showQuorum makes the member's view visible; on the goroutine that owns it. A tick
+// publishQuorum makes the member's view visible; on the goroutine that owns it. A tick
 // that has changed nothing costs a comparison.
-func (l *loop) showQuorum() {
+func (l *loop) publishQuorum() {
 	q := l.member.Quorum()
 	if old := l.quorum.Load(); old != nil && old.Leader == q.Leader && old.Term == q.Term &&
 		old.Committed == q.Committed && old.Last == q.Last && slices.Equal(old.Voters, q.Voters) {

@@ -117,7 +117,7 @@ type QuotaChange struct {
 
 // AlterClientQuotas changes quotas. The errors are in the order of the request.
 func (m *Meta) AlterClientQuotas(ctx context.Context, req AlterClientQuotas) ([]error, error) {
-	return ask[[]error](ctx, m, req)
+	return call[[]error](ctx, m, req)
 }
 
 // alterClientQuotas decides on changes of quotas.

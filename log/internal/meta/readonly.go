@@ -19,7 +19,7 @@ type readOnlyFS struct {
 	hidden string // names that begin so are not listed; "" hides none
 }
 
-func refuseWrite(op, name string) error {
+func errReadOnly(op, name string) error {
 	return &fs.PathError{Op: op, Path: name, Err: fmt.Errorf("%w: the metadata log is only read", fs.ErrPermission)}
 }
 
@@ -34,23 +34,23 @@ func (f readOnlyFS) List(dir string) ([]string, error) {
 func (f readOnlyFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 func (f readOnlyFS) Create(name string, _ pebblefs.DiskWriteCategory) (pebblefs.File, error) {
-	return nil, refuseWrite("create", name)
+	return nil, errReadOnly("create", name)
 }
 
 func (f readOnlyFS) OpenReadWrite(name string, _ pebblefs.DiskWriteCategory, _ ...pebblefs.OpenOption) (pebblefs.File, error) {
-	return nil, refuseWrite("open for writing", name)
+	return nil, errReadOnly("open for writing", name)
 }
 
 func (f readOnlyFS) ReuseForWrite(name, _ string, _ pebblefs.DiskWriteCategory) (pebblefs.File, error) {
-	return nil, refuseWrite("reuse", name)
+	return nil, errReadOnly("reuse", name)
 }
 
-func (f readOnlyFS) Link(name, _ string) error   { return refuseWrite("link", name) }
-func (f readOnlyFS) Rename(name, _ string) error { return refuseWrite("rename", name) }
-func (f readOnlyFS) Remove(name string) error    { return refuseWrite("remove", name) }
-func (f readOnlyFS) RemoveAll(name string) error { return refuseWrite("remove", name) }
+func (f readOnlyFS) Link(name, _ string) error   { return errReadOnly("link", name) }
+func (f readOnlyFS) Rename(name, _ string) error { return errReadOnly("rename", name) }
+func (f readOnlyFS) Remove(name string) error    { return errReadOnly("remove", name) }
+func (f readOnlyFS) RemoveAll(name string) error { return errReadOnly("remove", name) }
 
-func (f readOnlyFS) MkdirAll(name string, _ os.FileMode) error { return refuseWrite("mkdir", name) }
+func (f readOnlyFS) MkdirAll(name string, _ os.FileMode) error { return errReadOnly("mkdir", name) }
 
 func (f readOnlyFS) Unwrap() pebblefs.FS { return nil }
 

@@ -18,7 +18,7 @@ import (
 // when its write-ahead log is full.
 func TestMetadataWaitsForAFile(t *testing.T) {
 	m := vfs.NewMem()
-	l, err := OpenPebbleLog(m, "metadata", slog.New(slog.NewTextHandler(io.Discard, nil)))
+	l, err := openPebbleLog(m, "metadata", false, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -156,7 +156,7 @@ type UserResult struct {
 
 // AlterUserScramCredentials changes credentials.
 func (m *Meta) AlterUserScramCredentials(ctx context.Context, req AlterUserScramCredentials) ([]UserResult, error) {
-	return ask[[]UserResult](ctx, m, req)
+	return call[[]UserResult](ctx, m, req)
 }
 
 // userChanges gathers the changes of one request by user.
@@ -196,7 +196,7 @@ func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error
 	for _, up := range req.Upsertions {
 		key := credentialKey{up.User, up.Mechanism}
 		credential, err := checkScramUpsertion(up)
-		if _, there := c.image.credentials.get(key); !there {
+		if _, exists := c.image.credentials.get(key); !exists {
 			if added++; err == nil && c.image.credentials.len()+added > maxCredentials {
 				err = Errorf(kerr.PolicyViolation, "there are %d credentials already: delete some", c.image.credentials.len())
 			}
@@ -215,13 +215,13 @@ func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error
 }
 
 func (c *Controller) checkScramDeletion(key credentialKey) *Error {
-	_, there := c.image.credentials.get(key)
+	_, exists := c.image.credentials.get(key)
 	switch {
 	case key.user == "":
 		return Errorf(kerr.UnacceptableCredential, "the user name is empty")
 	case !key.mechanism.Scram():
 		return Errorf(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(key.mechanism))
-	case !there:
+	case !exists:
 		return Errorf(kerr.ResourceNotFound, "user %q has no %v credential to delete", key.user, key.mechanism)
 	}
 	return nil

@@ -50,8 +50,8 @@ func (r *TopicRecord) apply(b *batch) error {
 	}
 	b.put(t)
 	b.names = b.names.set(r.Name, r.ID)
-	if key, ok := alikeKey(r.Name); ok {
-		b.alike = b.alike.set(key, r.ID)
+	if key, ok := collisionKey(r.Name); ok {
+		b.collisions = b.collisions.set(key, r.ID)
 	}
 	return nil
 }
@@ -88,8 +88,8 @@ func (r *TopicRemoval) apply(b *batch) error {
 		b.partitions -= len(t.Partitions)
 		b.topics = b.topics.remove(r.ID)
 		b.names = b.names.remove(t.Name)
-		if key, ok := alikeKey(t.Name); ok {
-			b.alike = b.alike.remove(key)
+		if key, ok := collisionKey(t.Name); ok {
+			b.collisions = b.collisions.remove(key)
 		}
 		delete(b.own, r.ID)
 	}
@@ -129,8 +129,8 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	if old := c.image.TopicByName(t.Name); old != nil {
 		return ID{}, nil, Errorf(kerr.TopicAlreadyExists, "topic %q exists, with id %s", t.Name, old.ID)
 	}
-	if key, ok := alikeKey(t.Name); ok {
-		if id, taken := c.image.alike.get(key); taken {
+	if key, ok := collisionKey(t.Name); ok {
+		if id, taken := c.image.collisions.get(key); taken {
 			return ID{}, nil, Errorf(kerr.InvalidTopicException, "topic %q is too much like %q: '.' and '_' count as the same", t.Name, c.image.Topic(id).Name)
 		}
 	}
@@ -178,9 +178,9 @@ func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 	return kept, nil
 }
 
-// alikeKey is what names have in common that Kafka takes for too much alike, since its
+// collisionKey is what names have in common that Kafka takes for too much alike, since its
 // metrics write both '.' and '_' as '_'. A name that has neither is like no other.
-func alikeKey(name string) (string, bool) {
+func collisionKey(name string) (string, bool) {
 	return strings.ReplaceAll(name, ".", "_"), strings.ContainsAny(name, "._")
 }
 
@@ -210,7 +210,7 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	if err := c.checkPartitionCount(t.Name, int(partitions)); err != nil {
 		return nil, err
 	}
-	return c.place(int(partitions), factor), nil
+	return c.assignReplicas(int(partitions), factor), nil
 }
 
 // checkPartitionCount refuses what would go over the limit of the cluster.
@@ -243,7 +243,7 @@ func (c *Controller) checkAssignments(name string, assignments [][]int32) error 
 
 // place spreads partitions over the nodes from a random start, so that each node
 // gets about as many leaders. Racks are not looked at.
-func (c *Controller) place(partitions, factor int) [][]int32 {
+func (c *Controller) assignReplicas(partitions, factor int) [][]int32 {
 	var nodes []int32
 	for b := range c.image.Brokers() {
 		nodes = append(nodes, b.NodeID)
@@ -331,5 +331,5 @@ func (c *Controller) moreAssignments(t *Topic, more MorePartitions) ([][]int32, 
 		return nil, err
 	}
 	factor := min(len(t.Partitions[0].Replicas), c.image.brokers.len())
-	return c.place(add, factor), nil
+	return c.assignReplicas(add, factor), nil
 }

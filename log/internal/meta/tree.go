@@ -53,7 +53,7 @@ func (t tree[K, V]) set(key K, value V) tree[K, V] {
 
 // remove returns t without key.
 func (t tree[K, V]) remove(key K) tree[K, V] {
-	if _, there := t.get(key); !there {
+	if _, exists := t.get(key); !exists {
 		return t
 	}
 	t.count--
