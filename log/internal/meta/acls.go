@@ -13,7 +13,7 @@ import (
 // ACL adds an access control entry, or removes it.
 type ACL struct {
 	ID ID
-	// Entry is what is added; that of a removal is empty.
+	// Entry is the entry to add; it is empty in a removal.
 	Entry  acl.Entry
 	Remove bool
 	Tags   []Tag
@@ -53,9 +53,8 @@ func (r *ACL) decode(d *decoder) {
 	r.Tags = d.tags()
 }
 
-// aclSet are the entries of an image. Its trees share what did not change with those of
-// other images; the index is built when somebody first asks, so that a log of ten
-// thousand changes is not replayed by building as many.
+// aclSet holds an image's ACLs in persistent trees. The index is built on first use, so
+// replaying ten thousand changes does not build ten thousand indexes.
 type aclSet struct {
 	ids     tree[ID, *ACL]
 	entries tree[acl.Entry, *ACL]
@@ -68,7 +67,7 @@ func newACLSet() *aclSet {
 	return &aclSet{ids: newTree[ID, *ACL](compareIDs), entries: newTree[acl.Entry, *ACL](acl.Entry.Compare)}
 }
 
-// with is s and an entry more, without says with one less.
+// with returns a copy of s that includes r.
 func (s *aclSet) with(r *ACL) *aclSet {
 	return &aclSet{ids: s.ids.set(r.ID, r), entries: s.entries.set(r.Entry, r)}
 }
@@ -77,7 +76,7 @@ func (s *aclSet) without(r *ACL) *aclSet {
 	return &aclSet{ids: s.ids.remove(r.ID), entries: s.entries.remove(r.Entry)}
 }
 
-// ACLs is the index of all access control entries.
+// ACLs returns the index of all access control entries.
 func (im *Image) ACLs() *acl.Index {
 	s := im.acls
 	s.once.Do(func() {
@@ -109,14 +108,14 @@ func (r *ACL) apply(b *batch) error {
 	return nil
 }
 
-// CreateACLs adds entries, each for itself; one that is there already is no error. The
-// answer is a []error in the same order, of nil or *Error.
+// CreateACLs adds entries independently; an existing entry is not an error. The
+// response is an []error in request order, each nil or an *Error.
 type CreateACLs struct{ Entries []acl.Entry }
 
-// DeleteACLs removes entries. The answer is a []ACLDeletion, one for each filter.
+// DeleteACLs removes entries. The response is an []ACLDeletion, one per filter.
 type DeleteACLs struct{ Filters []acl.Filter }
 
-// ACLDeletion is what became of one filter.
+// ACLDeletion is the result of one filter.
 type ACLDeletion struct {
 	// Err is nil or an *Error.
 	Err error
@@ -135,11 +134,10 @@ func (m *Meta) DeleteACLs(ctx context.Context, req DeleteACLs) ([]ACLDeletion, e
 	return call[[]ACLDeletion](ctx, m, req)
 }
 
-// defaultMaxACLs bounds the access control entries. An index of so many takes some 50 ms
-// to build after each change and 20 MB.
+// defaultMaxACLs bounds the number of ACLs. An index of this size takes 20 MB and about
+// 50 ms to rebuild after each change.
 const defaultMaxACLs = 50_000
 
-// createACLs decides on new entries.
 func (req CreateACLs) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Entries))
 	var records []Record
@@ -162,7 +160,7 @@ func (req CreateACLs) decide(c *Controller) (any, []Record, error) {
 	return results, records, nil
 }
 
-// deleteACLs decides on removals. An entry that two filters select is in both answers.
+// decide reports an entry that matches two filters in both results.
 func (req DeleteACLs) decide(c *Controller) (any, []Record, error) {
 	results := make([]ACLDeletion, len(req.Filters))
 	var records []Record

@@ -9,13 +9,12 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// ErrInvalidRecord means that a record does not fit the image that it was applied
-// to, such as a partition of an unknown topic. In a proposal it is refused; in the
-// committed log it is corruption.
+// ErrInvalidRecord means that a record is inconsistent with the image, such as a partition of
+// an unknown topic. It rejects a proposal; in the committed log it is corruption.
 var ErrInvalidRecord = errors.New("metadata record does not fit")
 
-// Apply returns the image after a batch of records that is the log entry at index:
-// all of them or, with an error that wraps ErrInvalidRecord, none. im stays as it is.
+// Apply returns a new image with the records of the log entry at index applied
+// atomically. An error wraps ErrInvalidRecord. im is not modified.
 func (im *Image) Apply(index uint64, records []Record) (*Image, error) {
 	b := batch{Image: *im, own: map[ID]*Topic{}}
 	b.index = index
@@ -31,7 +30,7 @@ func (im *Image) Apply(index uint64, records []Record) (*Image, error) {
 	return &next, nil
 }
 
-// withBrokerEpoch is im with the epoch of a broker corrected.
+// withBrokerEpoch returns a copy of im with a broker's epoch replaced.
 func (im *Image) withBrokerEpoch(node int32, epoch int64) *Image {
 	next := *im
 	registered := *im.Broker(node)
@@ -40,16 +39,15 @@ func (im *Image) withBrokerEpoch(node int32, epoch int64) *Image {
 	return &next
 }
 
-// batch is an image in the making. Topics in own were copied for this batch and
-// nobody else sees them yet, so that the raise of ten thousand leader epochs in one
-// batch copies a topic once and not once per partition.
+// batch is an image under construction. Topics in own are private copies, so bumping
+// ten thousand leader epochs copies each topic once, not once per partition.
 type batch struct {
 	Image
 	own    map[ID]*Topic
 	quotas []quota.Change
 }
 
-// topic is the batch's own copy of a topic, or nil.
+// topic returns the batch's private copy of a topic, or nil.
 func (b *batch) topic(id ID) *Topic {
 	if t := b.own[id]; t != nil {
 		return t

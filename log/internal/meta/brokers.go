@@ -10,13 +10,12 @@ import (
 type Broker struct {
 	NodeID    int32
 	Directory ID
-	// Incarnation is new in every life of the process.
+	// Incarnation changes with every process start.
 	Incarnation ID
-	// Epoch is the index of this registration in the metadata log. 0 in a proposal:
-	// whoever applies it fills it in.
+	// Epoch is the log index of this registration. It is 0 in a proposal; apply fills it in.
 	Epoch int64
-	// PreviousEpoch is the epoch of the life before if that ended in order, so that
-	// everything it acknowledged is known to be on its disk, and else -1.
+	// PreviousEpoch is the previous incarnation's epoch if it shut down cleanly, with
+	// everything it acknowledged on disk; otherwise -1.
 	PreviousEpoch int64
 	Rack          string
 	Listeners     []Listener
@@ -34,7 +33,7 @@ type Listener struct {
 	Protocol string // PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL
 }
 
-// FeatureRange is the levels of a feature that a broker can run at.
+// FeatureRange is the range of feature levels that a broker supports.
 type FeatureRange struct {
 	Name     string
 	Min, Max int16
@@ -97,9 +96,8 @@ func (r *Broker) apply(b *batch) error {
 	return nil
 }
 
-// registerBroker decides on a registration. In the same batch it makes the log's
-// own topics if they are not there yet, and raises the leader epoch of every
-// partition that the node is to lead.
+// decide registers a broker. The same batch creates missing internal topics and bumps
+// the leader epoch of every partition that the broker will lead.
 func (req RegisterBroker) decide(c *Controller) (any, []Record, error) {
 	b := req.Broker
 	old := c.image.Broker(b.NodeID)
@@ -140,11 +138,11 @@ func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 	return Errorf(kerr.UnsupportedVersion, "node %d cannot run at %s %d, which is finalized", b.NodeID, FeatureVersion, level)
 }
 
-// internalConfigs are those of the log's own topics: compacted, in segments that
-// are small, because what stands in the last one is read at every start.
+// internalConfigs configures the internal topics. Segments are small because every
+// start replays the uncompacted active segment.
 var internalConfigs = []ConfigValue{{Key: "cleanup.policy", Value: "compact"}, {Key: "segment.bytes", Value: "16777216"}}
 
-// internalTopics appends the log's own topics, which are placed on the first node.
+// internalTopics appends records that create the internal topics on the first node.
 func (c *Controller) internalTopics(records []Record, b *Broker) ([]Record, error) {
 	registered, err := c.image.Apply(c.image.Index()+1, records)
 	if err != nil {

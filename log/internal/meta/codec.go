@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// Tag is a field that was added to a record after its version was fixed and that
-// this program does not know.
+// Tag is a tagged field unknown to this program, added after the record's version was fixed.
 type Tag struct {
 	Number uint64
 	Value  []byte
@@ -44,8 +43,8 @@ func encodeList[T any](e *encoder, list []T, one func(T)) {
 	}
 }
 
-// decoder reads fields. After the first failure every read gives zero and err
-// stays. It copies what it returns.
+// decoder reads fields and returns copies. Errors are sticky: after the first, every
+// read returns zero.
 type decoder struct {
 	b   []byte
 	err error
@@ -78,7 +77,7 @@ func (d *decoder) varint() int64 {
 	return v
 }
 
-// ranged is a varint that must lie in [lo, hi].
+// ranged reads a varint that must lie in [lo, hi].
 func (d *decoder) ranged(lo, hi int64) int64 {
 	v := d.varint()
 	if v < lo || v > hi {

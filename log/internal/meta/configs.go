@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ResourceType is what a config belongs to, numbered as in Kafka's protocol.
+// ResourceType is the kind of resource a config belongs to, numbered as in Kafka's protocol.
 type ResourceType int8
 
 // The resources that have configs.
@@ -24,8 +24,8 @@ const (
 // Config sets or removes one config of a topic or broker.
 type Config struct {
 	Resource ResourceType
-	Topic    ID    // of a ResourceTopic
-	NodeID   int32 // of a ResourceBroker; -1 is the default of all
+	Topic    ID    // for ResourceTopic
+	NodeID   int32 // for ResourceBroker; -1 means cluster-wide
 	Key      string
 	Value    string
 	Remove   bool // back to the default; Value is empty
@@ -104,16 +104,16 @@ const (
 	ConfigList    ConfigType = 7
 )
 
-// TopicConfig is a config that a topic can have.
+// TopicConfig defines a topic config.
 type TopicConfig struct {
 	Key     string
 	Type    ConfigType
 	Default string
-	// Effect says what it does here. "" means that it is kept and shown, so that
-	// tools which set it work, and changes nothing.
+	// Effect documents the config. "" means that it has no effect and is only stored and
+	// described, for compatibility with tools.
 	Effect string
-	// Min and Max bound a number; OneOf are the values or list elements allowed, or Form
-	// is what the value looks like.
+	// Min and Max bound a number, OneOf lists the allowed values or list elements, and
+	// Form is a pattern that the value must match.
 	Min, Max float64
 	OneOf    []string
 	Form     *regexp.Regexp
@@ -128,12 +128,12 @@ const (
 var (
 	booleans = []string{"true", "false"}
 	codecs   = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"}
-	// throttled are replicas as PARTITION:NODE, or all.
+	// throttled matches a list of PARTITION:NODE replicas, or * for all.
 	throttled = regexp.MustCompile(`^(\*|([0-9]+:[0-9]+(,[0-9]+:[0-9]+)*)?)$`)
 )
 
-// topicConfigs are Kafka's, with Kafka's defaults, by key. Tools that copy topics write
-// all of them, so all are taken, except values that ask for what there is not.
+// topicConfigs lists Kafka's topic configs and defaults, sorted by key. Mirroring tools
+// set all of them, so all are accepted, except values that enable a missing feature.
 var topicConfigs = []TopicConfig{
 	{Key: "cleanup.policy", Type: ConfigList, Default: "delete", OneOf: []string{"delete", "compact"},
 		Effect: "with delete, old segments go by retention.ms and retention.bytes; with compact, records whose key has a later one go; both may be given"},
@@ -187,8 +187,7 @@ var topicConfigs = []TopicConfig{
 	{Key: "unclean.leader.election.enable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 }
 
-// TopicConfigs are the configs that a topic can have, by key. The caller owns the
-// slice.
+// TopicConfigs returns a copy of all topic config definitions, sorted by key.
 func TopicConfigs() []TopicConfig { return slices.Clone(topicConfigs) }
 
 func findTopicConfig(key string) (TopicConfig, bool) {
@@ -199,9 +198,8 @@ func findTopicConfig(key string) (TopicConfig, bool) {
 	return topicConfigs[i], true
 }
 
-// TopicConfigValue is the value of a topic config as it is kept: without spaces around
-// it, numbers and booleans in one form. It refuses a config that topics do not have, or
-// a value that it cannot have. The error is an *Error.
+// TopicConfigValue returns the normalized value of a topic config: trimmed, with
+// numbers and booleans in canonical form. An unknown key or invalid value is an *Error.
 func TopicConfigValue(key, value string) (string, error) {
 	c, ok := findTopicConfig(key)
 	if !ok {
@@ -210,7 +208,7 @@ func TopicConfigValue(key, value string) (string, error) {
 	return c.parse(value)
 }
 
-// parse is the value as it is kept. The error is an *Error.
+// parse returns the normalized value or an *Error.
 func (c TopicConfig) parse(value string) (string, error) {
 	if len(value) > maxStringBytes {
 		return "", Errorf(kerr.InvalidConfig, "%s: %d bytes are too long", c.Key, len(value))
@@ -277,7 +275,7 @@ func splitList(value string) []string {
 	return parts
 }
 
-// value is what a config is set to, or its default.
+// value returns the effective value of a config: the topic's override or the default.
 func (t *Topic) value(key string) string {
 	if v, ok := t.Config(key); ok {
 		return v
@@ -292,7 +290,7 @@ func (t *Topic) value(key string) string {
 	return c.Default
 }
 
-// Number is a whole-number config, set or default.
+// Number returns the effective value of an integer config.
 func (t *Topic) Number(key string) int64 {
 	v, err := strconv.ParseInt(t.value(key), 10, 64)
 	if err != nil {
@@ -301,7 +299,7 @@ func (t *Topic) Number(key string) int64 {
 	return v
 }
 
-// Ratio is a config that is a fraction, set or default.
+// Ratio returns the effective value of a floating-point config.
 func (t *Topic) Ratio(key string) float64 {
 	v, err := strconv.ParseFloat(t.value(key), 64)
 	if err != nil {
@@ -310,23 +308,22 @@ func (t *Topic) Ratio(key string) float64 {
 	return v
 }
 
-// MinInSync is how many replicas of a partition must have a record before it is
-// committed. A partition with fewer replicas than min.insync.replicas needs all of
-// them, as in Kafka: if it needed more, its records would never be committed.
+// MinInSync returns how many replicas must have a record before it is committed. As in
+// Kafka, min.insync.replicas is capped at the partition's replica count; otherwise
+// nothing could ever commit.
 func (t *Topic) MinInSync(p *Partition) int {
 	return min(int(t.Number("min.insync.replicas")), len(p.Replicas))
 }
 
-// Cleans reports whether cleanup.policy has the policy: delete or compact.
+// Cleans reports whether cleanup.policy includes policy: delete or compact.
 func (t *Topic) Cleans(policy string) bool {
 	return slices.Contains(splitList(t.value("cleanup.policy")), policy)
 }
 
-// LogAppendTime reports whether records get the time of their append.
+// LogAppendTime reports whether the broker stamps records with the append time.
 func (t *Topic) LogAppendTime() bool { return t.value("message.timestamp.type") == "LogAppendTime" }
 
-// alterConfigs decides on changes of topic configs. Changes that no topic takes are
-// refused as that also where the topic is unknown, as in Kafka.
+// decide reports an invalid change in preference to an unknown topic, as Kafka does.
 func (req AlterConfigs) decide(c *Controller) (any, []Record, error) {
 	return each(c, req.ValidateOnly, req.Topics, func(change ConfigChanges) (ID, []Record, error) {
 		t, unknown := c.find(change.Topic)
@@ -341,8 +338,8 @@ func (req AlterConfigs) decide(c *Controller) (any, []Record, error) {
 	})
 }
 
-// changedConfigs are the records of one topic's changes. To remove what is not set is no
-// change, whatever its name: tools remove what another version of Kafka may have.
+// changedConfigs returns the records for one topic's changes. Removing an unset key is
+// a no-op even if the key is unknown: tools remove configs of other Kafka versions.
 func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 	var records []Record
 	named := map[string]bool{}
@@ -387,9 +384,8 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 	return records, nil
 }
 
-// Fixed reports whether clients cannot change a config of the topic. Those of the log's
-// own topics are fixed, except the replicas whose replication is throttled: tools that move
-// partitions set them on every topic.
+// Fixed reports whether a config is read-only for clients. All configs of internal topics are,
+// except the throttled replicas, which reassignment tools set on every topic.
 func (t *Topic) Fixed(key string) bool {
 	return t.Internal && !strings.HasSuffix(key, ".replication.throttled.replicas")
 }
@@ -399,7 +395,7 @@ const (
 	maxLag = "max.compaction.lag.ms"
 )
 
-// checkLags refuses a topic whose records must wait longer for compaction than they may.
+// checkLags rejects a minimum compaction lag above the maximum.
 func checkLags(value func(key string) string) error {
 	least, _ := strconv.ParseInt(value(minLag), 10, 64)
 	if most, _ := strconv.ParseInt(value(maxLag), 10, 64); least > most {
@@ -408,7 +404,7 @@ func checkLags(value func(key string) string) error {
 	return nil
 }
 
-// with is values with another one for a key.
+// with returns the lookup function values with one key overridden.
 func with(values func(string) string, key, value string) func(string) string {
 	return func(k string) string {
 		if k == key {
@@ -418,8 +414,7 @@ func with(values func(string) string, key, value string) func(string) string {
 	}
 }
 
-// changed is the value that a change, which is no removal, gives a config. The error is a
-// *Error.
+// changed returns the value after a set, append or subtract operation, or an *Error.
 func (c TopicConfig) changed(ch ConfigChange, now func() string) (string, error) {
 	switch ch.Op {
 	case ConfigSet:

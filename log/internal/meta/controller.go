@@ -10,15 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ControllerOptions configure a Controller.
+// ControllerOptions configures a Controller.
 type ControllerOptions struct {
-	// ClusterID is that of a cluster that has none yet.
+	// ClusterID is assigned when a new cluster is bootstrapped.
 	ClusterID ID
-	// Source draws topic ids and places partitions. It is used by the Controller
-	// alone.
+	// Source generates topic ids and replica placements. It must not be shared.
 	Source *rand.Rand
-	// DefaultPartitions is the number of partitions of a topic that does not say;
-	// 0 is 1.
+	// DefaultPartitions is the default partition count of a topic; 0 means 1.
 	DefaultPartitions int32
 	// MaxPartitions bounds the partitions of all topics together; 0 is 20 000.
 	MaxPartitions int
@@ -26,30 +24,28 @@ type ControllerOptions struct {
 	MaxACLs int
 }
 
-// Controller is the core that decides on changes of the metadata. It is pure; see
-// package core.
+// Controller validates metadata requests and turns them into records. It is a pure
+// state machine; see package core.
 //
-// The simple way is to decide against the committed image. Then two requests that
-// arrive together both find the name free, or the partition epoch unchanged, and
-// the second must fail when it is applied, on every node, long after it was
-// answered. So decisions are made against the image as it will be:
+// Validating against the committed image is not enough: two concurrent requests would
+// both find a name free or a partition epoch unchanged, and the second would fail only
+// when applied, on every node. So it validates against the future image:
 //
-//  1. image is the committed image plus everything proposed under this generation,
-//     in order. Nobody else proposes while this node leads, so what commits is
-//     exactly that, or the node has lost the lead.
-//  2. A change is answered only after its records are committed and applied; a
-//     refusal at once.
-//  3. Whatever fails to commit ends the generation: the Controller answers
-//     NOT_CONTROLLER until the next Lead brings a committed image.
-//  4. A batch is all of one request: it is applied as a whole or not at all.
+//  1. image is the committed image plus all proposals of this generation, in order.
+//     Only the leader proposes, so exactly this commits unless leadership is lost.
+//  2. A change is answered only after its records are committed and applied. A
+//     rejection is answered immediately.
+//  3. A failed commit ends the generation: the Controller answers NOT_CONTROLLER until
+//     the next Lead delivers a committed image.
+//  4. Each request produces one batch, which is applied atomically.
 type Controller struct {
 	opts       ControllerOptions
 	leading    bool
 	generation uint32
 	sequence   uint32
 	image      *Image
-	// registering are the nodes whose registration is proposed: their epoch, the
-	// index of the entry, is known when it is committed.
+	// registering holds the nodes with a pending registration. Their broker epoch is the
+	// entry's index, which is known only on commit.
 	registering map[core.Token]int32
 }
 
@@ -67,7 +63,7 @@ func NewController(o ControllerOptions) *Controller {
 	return &Controller{opts: o, image: NewImage(), registering: map[core.Token]int32{}}
 }
 
-// Step takes Lead, Resign, Request, core.Tick and core.Done.
+// Step handles Lead, Resign, Request, core.Tick and core.Done.
 func (c *Controller) Step(now time.Duration, in core.Input, out *core.Duties) {
 	switch in := in.(type) {
 	case core.Tick:
@@ -88,7 +84,7 @@ func (c *Controller) Step(now time.Duration, in core.Input, out *core.Duties) {
 	}
 }
 
-// done takes what became of a proposal; BaseOffset is the index of its entry.
+// done handles the outcome of a proposal; BaseOffset is the index of its entry.
 func (c *Controller) done(d core.Done) {
 	if generationOf(d.Token) != c.generation {
 		return
@@ -103,10 +99,10 @@ func (c *Controller) done(d core.Done) {
 	}
 }
 
-// generationOf is the leadership under which a token was made.
+// generationOf returns the generation in which a token was issued.
 func generationOf(t core.Token) uint32 { return uint32(t >> 32) }
 
-// bootstrap are the first records of a cluster.
+// bootstrap returns the first records of a new cluster.
 func (c *Controller) bootstrap() []Record {
 	return []Record{
 		&Cluster{ID: c.opts.ClusterID},
@@ -140,8 +136,7 @@ func (c *Controller) request(r Request, out *core.Duties) {
 
 func (req ProposeRecords) decide(*Controller) (any, []Record, error) { return nil, req.Records, nil }
 
-// propose takes records into the image and has them committed. An error means that
-// they do not fit.
+// propose applies records to the image and proposes them. It fails if they are invalid.
 func (c *Controller) propose(out *core.Duties, records []Record) (core.Token, error) {
 	next, err := c.image.Apply(c.image.Index()+1, records)
 	if err != nil {
@@ -150,7 +145,7 @@ func (c *Controller) propose(out *core.Duties, records []Record) (core.Token, er
 	encoded := make([][]byte, len(records))
 	for i, r := range records {
 		encoded[i] = AppendRecord(nil, r)
-		// What nobody could read would stop every node, for ever.
+		// An undecodable record would stop every node permanently.
 		if _, _, err := DecodeRecord(encoded[i]); err != nil {
 			return 0, err
 		}
@@ -162,12 +157,11 @@ func (c *Controller) propose(out *core.Duties, records []Record) (core.Token, er
 	return token, nil
 }
 
-// each decides on the parts of a request one after the other, each against what
-// the ones before it left, and returns all their records. With dry nothing stays.
+// each decides the parts of a request in order, each seeing the effect of the earlier
+// ones, and returns all their records. A dry run returns no records.
 func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Record, error)) (any, []Record, error) {
 	committed := c.image
-	// What is kept in image here is for the parts that follow; propose applies the
-	// whole batch again, as the nodes will.
+	// The intermediate images serve only later parts; propose reapplies the whole batch.
 	defer func() { c.image = committed }()
 	results := make([]TopicResult, len(parts))
 	var all []Record

@@ -9,11 +9,11 @@ import (
 	"syscall"
 )
 
-// DamageError refuses a metadata log that is not what was written. It is ErrCorrupt.
+// DamageError reports a corrupt metadata log. It matches ErrCorrupt.
 type DamageError struct {
 	// Dir is the directory of the log.
 	Dir string
-	// Fault is the first one; Verify tells all.
+	// Fault is the first fault found; Verify reports all of them.
 	Fault Fault
 }
 
@@ -31,29 +31,29 @@ func (e *DamageError) Error() string {
 		where, e.Fault.What, e.Fault.Do, path.Dir(e.Dir))
 }
 
-// Is makes it ErrCorrupt.
+// Is reports whether target is ErrCorrupt.
 func (e *DamageError) Is(target error) bool { return target == ErrCorrupt }
 
-// Kind is what a fault means for whoever opens the log.
+// Kind classifies a fault by its effect on opening the log.
 type Kind uint8
 
 // The kinds of faults.
 const (
-	// Damaged: something that was saved cannot be read any more.
+	// Damaged: saved data is no longer readable.
 	Damaged Kind = iota
 	// Newer: a newer program wrote it.
 	Newer
-	// Replaceable: a file that refuses the start, but holds nothing that was saved.
+	// Replaceable: a file prevents startup but holds no saved data.
 	Replaceable
-	// Unknown: nobody knows it, and it is in nobody's way.
+	// Unknown: something is unrecognized but harmless.
 	Unknown
 )
 
-// Fault is one thing that is wrong with a metadata log.
+// Fault is one problem found in a metadata log.
 type Fault struct {
 	Kind Kind
-	// File is its name in the log's directory, "" if it is not known which one it is.
-	// Position is the byte from which on it cannot be read, 0 if that is not known.
+	// File is the name in the log's directory, or "" if unknown. Position is the first
+	// unreadable byte, or 0 if unknown.
 	File     string
 	Position int64
 	// What is wrong, and what an operator can do about it.
@@ -63,7 +63,7 @@ type Fault struct {
 	cause error
 }
 
-// What to do about the kinds of faults.
+// advice is the remedy for each kind of fault.
 var advice = map[Kind]string{
 	Damaged: "restore that directory as a whole from a backup made while the node was stopped; on a cluster's only node there is no other copy",
 	Newer:   "start the newer millrace that wrote it",
@@ -72,8 +72,7 @@ var advice = map[Kind]string{
 	Unknown: "nothing",
 }
 
-// faultOf decides what kind of fault an error is that came up while a log was read.
-// One that says that the disk cannot be read, or not by us, is none.
+// faultOf classifies an error from reading the log. I/O and permission errors are not faults.
 func faultOf(err error) (f Fault, isFault bool) {
 	f = Fault{What: oneLine(err), cause: err}
 	var errno syscall.Errno
@@ -87,7 +86,7 @@ func faultOf(err error) (f Fault, isFault bool) {
 	return f, true
 }
 
-// err is the error of an open that met the fault.
+// err returns the error with which Open reports the fault, or nil if it is harmless.
 func (f Fault) err(dir string) error {
 	switch f.Kind {
 	case Newer:
@@ -98,7 +97,7 @@ func (f Fault) err(dir string) error {
 	return &DamageError{Dir: dir, Fault: f}
 }
 
-// sentence is an error's text in one line, without the traces that Pebble's carry.
+// oneLine returns an error's text on one line, without Pebble's stack traces.
 func oneLine(err error) string {
 	var parts []string
 	for line := range strings.Lines(err.Error()) {
@@ -106,5 +105,5 @@ func oneLine(err error) string {
 			parts = append(parts, line)
 		}
 	}
-	return strings.ReplaceAll(strings.Join(parts, "; "), ErrCorrupt.Error()+": ", "") // which whoever reads it knows
+	return strings.ReplaceAll(strings.Join(parts, "; "), ErrCorrupt.Error()+": ", "") // redundant in a fault
 }

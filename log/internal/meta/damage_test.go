@@ -297,7 +297,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 		kind  Kind
 		words string
 	}{
-		{"unsealed", func(b *pebble.Batch) { b.Set(keyHardState, []byte{1, 2}, nil) }, Damaged, "no sealed value"},
+		{"unframed", func(b *pebble.Batch) { b.Set(keyHardState, []byte{1, 2}, nil) }, Damaged, "no sealed value"},
 		{"hard state", func(b *pebble.Batch) { b.Set(keyHardState, frame(nil), nil) }, Damaged, "no varint"},
 		{"no hard state", func(b *pebble.Batch) { b.Delete(keyHardState, nil) }, Damaged, "missing"},
 		{"commit", func(b *pebble.Batch) { b.Set(keyHardState, frame([]byte{90, 0, 255, 255, 3}), nil) }, Damaged, "committed"},

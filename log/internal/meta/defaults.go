@@ -7,12 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// clusterNode is the node id of configs that hold for all nodes.
+// clusterNode is the node id of cluster-wide configs.
 const clusterNode = -1
 
-// brokerKeys are the broker configs of Kafka that are the defaults of topic configs,
-// by the topic config's key. They are changed for all nodes at once: a default that
-// depended on who leads a partition would change with its leader.
+// brokerKeys maps a topic config to the Kafka broker config that holds its default.
+// These are set only cluster-wide: a per-broker default would change with the leader.
 var brokerKeys = map[string]string{
 	"cleanup.policy":                  "log.cleanup.policy",
 	"compression.gzip.level":          "compression.gzip.level",
@@ -44,7 +43,7 @@ var brokerKeys = map[string]string{
 	"unclean.leader.election.enable":  "unclean.leader.election.enable",
 }
 
-// topicKeys is brokerKeys the other way round.
+// topicKeys is the inverse of brokerKeys.
 var topicKeys = func() map[string]string {
 	keys := map[string]string{}
 	for topic, broker := range brokerKeys {
@@ -53,21 +52,20 @@ var topicKeys = func() map[string]string {
 	return keys
 }()
 
-// BrokerKey is the broker config that is the default of a topic config; "" if there is
-// none.
+// BrokerKey returns the broker config that holds the default of c, or "".
 func (c TopicConfig) BrokerKey() string { return brokerKeys[c.Key] }
 
-// Default is the default that the cluster was given for a topic config, and whether
-// it was given one. The log's own topics have none but the program's.
+// Default returns the cluster-wide default of a topic config, and whether one is set.
+// Internal topics use only the built-in defaults.
 func (t *Topic) Default(key string) (string, bool) {
 	v, ok := t.defaults[key]
 	return v, ok
 }
 
-// Defaults are the configs that were set for all nodes, by key.
+// Defaults returns the cluster-wide configs in key order.
 func (im *Image) Defaults() iter.Seq2[string, string] { return im.NodeConfigs(clusterNode) }
 
-// NodeConfigs are the configs that clients have set on one node, by key.
+// NodeConfigs returns the dynamic configs of one node in key order.
 func (im *Image) NodeConfigs(node int32) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for k, c := range im.configs.all() {
@@ -79,8 +77,8 @@ func (im *Image) NodeConfigs(node int32) iter.Seq2[string, string] {
 	}
 }
 
-// applyDefault takes a config of all nodes over into every topic. That copies the
-// topics, so that whoever compares images by them sees that they have changed.
+// applyDefault propagates a cluster-wide config to every topic. It copies the topics,
+// so that they show up as changed when images are compared.
 func (b *batch) applyDefault(r *Config) {
 	key, ok := topicKeys[r.Key]
 	if !ok {
@@ -103,8 +101,8 @@ func (b *batch) applyDefault(r *Config) {
 	}
 }
 
-// AlterDefaults changes configs of all nodes, or of one, all or none. The answer is nil
-// or an *Error.
+// AlterDefaults atomically changes cluster-wide or per-node configs. The response is
+// nil or an *Error.
 type AlterDefaults struct {
 	// Node is the node whose configs change; 0 means all nodes.
 	Node int32
@@ -147,8 +145,8 @@ func (req AlterDefaults) decide(c *Controller) (any, []Record, error) {
 	return nil, records, nil
 }
 
-// changedDefault is the record of a change; nil for the removal of what is not set. It
-// refuses with INVALID_REQUEST what Kafka refuses with it (KAFKA-13609).
+// changedDefault returns the record for a change, or nil if it removes an unset key. It
+// returns INVALID_REQUEST where Kafka does (KAFKA-13609).
 func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error) {
 	r := removedConfig(node, ch.Key)
 	if ch.Op == ConfigDelete {
@@ -180,7 +178,7 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 	return r, err
 }
 
-// removedConfig is the removal of a config of a node, or of all.
+// removedConfig returns the record that removes a per-node or cluster-wide config.
 func removedConfig(node int32, key string) *Config {
 	return &Config{Resource: ResourceBroker, NodeID: node, Key: key, Remove: true}
 }

@@ -7,18 +7,18 @@ import (
 	"hash/crc32"
 )
 
-// ErrCorrupt means that bytes of the metadata log are not what was written.
+// ErrCorrupt means that the metadata log differs from what was written.
 var ErrCorrupt = errors.New("metadata log is corrupt")
 
-// entryVersion begins every sealed value; see seal.
+// entryVersion is the first byte of every framed value; see frame.
 const entryVersion = 1
 
-// frameHeader is the version byte and the checksum.
+// frameHeader is the size of the version byte and the checksum.
 const frameHeader = 5
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal wraps what is kept in the raft log and beside it:
+// frame prefixes a stored value with a version and a checksum:
 //
 //	version 1 byte | crc32c of the rest, 4 bytes big endian | payload
 func frame(payload []byte) []byte {
@@ -28,7 +28,7 @@ func frame(payload []byte) []byte {
 	return append(b, payload...)
 }
 
-// unseal checks and returns the payload, which is part of b.
+// unframe verifies b and returns its payload, which aliases b.
 func unframe(b []byte) ([]byte, error) {
 	switch {
 	case len(b) < frameHeader:
@@ -41,7 +41,7 @@ func unframe(b []byte) ([]byte, error) {
 	return b[frameHeader:], nil
 }
 
-// encodeEntry is a batch of encoded records as the data of a log entry.
+// encodeEntry returns the log entry data for a batch of encoded records.
 func encodeEntry(records [][]byte) []byte {
 	size := 0
 	for _, r := range records {
@@ -54,7 +54,7 @@ func encodeEntry(records [][]byte) []byte {
 	return frame(payload)
 }
 
-// decodeEntry is the batch in the data of a log entry.
+// decodeEntry returns the records in a log entry's data.
 func decodeEntry(data []byte) ([]Record, error) {
 	payload, err := unframe(data)
 	if err != nil {
@@ -63,7 +63,7 @@ func decodeEntry(data []byte) ([]Record, error) {
 	return DecodeRecords(payload)
 }
 
-// encodeImage is a snapshot of im.
+// encodeImage returns a snapshot of im.
 func encodeImage(im *Image) []byte {
 	var payload []byte
 	for _, r := range im.Records() {
@@ -72,7 +72,7 @@ func encodeImage(im *Image) []byte {
 	return frame(payload)
 }
 
-// decodeImage is the image of a snapshot at index. No data is the empty image.
+// decodeImage restores the snapshot taken at index. Empty data yields the empty image.
 func decodeImage(index uint64, data []byte) (*Image, error) {
 	if len(data) == 0 {
 		return NewImage().Apply(index, nil)

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Cluster is the first record of a cluster's life.
+// Cluster is the first record in a cluster's log.
 type Cluster struct {
 	ID   ID
 	Tags []Tag
@@ -32,7 +32,7 @@ func (r *Cluster) apply(b *batch) error {
 	return nil
 }
 
-// Feature is the finalized level of a feature, millrace.version above all.
+// Feature is the finalized level of a feature, such as millrace.version.
 type Feature struct {
 	Name  string
 	Level int16
@@ -55,22 +55,21 @@ func (r *Feature) apply(b *batch) error {
 	return nil
 }
 
-// FeatureVersion is the feature whose level decides what this cluster writes and
-// says: record versions, internal formats, API ranges, the protocol between nodes.
+// FeatureVersion is the feature whose level selects the cluster's record versions,
+// internal formats, API ranges and inter-node protocol.
 const FeatureVersion = "millrace.version"
 
-// Level is what a level of millrace.version stands for. It is a pure function of
-// the level, the same on every node.
+// Level describes one level of millrace.version. It is the same on every node.
 type Level struct {
 	Number int16
 	// Records are the versions in which record types are written.
 	Records map[RecordType]uint16
-	// Public are the features that ApiVersions shows to clients, by name; Min and
-	// Max are what is supported and Max is what is finalized.
+	// Public lists the features that ApiVersions advertises, sorted by name. Min to Max
+	// is the supported range, and Max is the finalized level.
 	Public []FeatureRange
 }
 
-// levels by number, from 1. A level that was released is never changed.
+// levels lists all levels from 1. A released level never changes.
 var levels = []Level{
 	{
 		Number: 1,
@@ -81,11 +80,10 @@ var levels = []Level{
 	},
 }
 
-// LatestLevel is the highest level that this program knows.
+// LatestLevel returns the highest level that this program supports.
 func LatestLevel() int16 { return levels[len(levels)-1].Number }
 
-// LevelOf is the table of a level. Level 0, before the cluster is made, is that of
-// level 1.
+// LevelOf looks up a level. Level 0, before bootstrap, is treated as level 1.
 func LevelOf(number int16) (Level, bool) {
 	i := slices.IndexFunc(levels, func(l Level) bool { return l.Number == max(number, 1) })
 	if i < 0 {
@@ -94,12 +92,11 @@ func LevelOf(number int16) (Level, bool) {
 	return levels[i], true
 }
 
-// SupportedFeatures are the ranges that a broker of this program registers.
+// SupportedFeatures returns the ranges that this program's brokers register with.
 func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{{Name: FeatureVersion, Min: 1, Max: LatestLevel()}}
 }
 
-// finalize decides on raising a feature.
 func (req FinalizeFeature) decide(c *Controller) (any, []Record, error) {
 	current := c.image.Feature(req.Name)
 	switch {

@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// GroupConfig sets or removes one config of a group of consumers. A group need not
-// exist to have configs: they are there when it is made, and stay when it is deleted.
+// GroupConfig sets or removes one config of a consumer group. Configs can be set before
+// the group exists, and they outlive it.
 type GroupConfig struct {
 	Group  string
 	Key    string
 	Value  string
-	Remove bool // back to what the node has; Value is empty
+	Remove bool // revert to the node's default; Value is empty
 	Tags   []Tag
 }
 
@@ -46,8 +46,8 @@ const (
 	GroupHeartbeatKey = "consumer.heartbeat.interval.ms"
 )
 
-// groupConfigs are those configs, by key. They have no defaults here: what is not set
-// is what the coordinator's node has for all groups, whose bounds it knows as well.
+// groupConfigs defines the group configs, sorted by key. Their defaults and bounds come
+// from the coordinator's node.
 var groupConfigs = []TopicConfig{
 	{Key: GroupHeartbeatKey, Type: ConfigInt, Min: 1, Max: maxInt,
 		Effect: "how often members of the group are to be heard of, if it is one of the consumer protocol"},
@@ -55,12 +55,11 @@ var groupConfigs = []TopicConfig{
 		Effect: "silence after which a member of the group is removed, if it is one of the consumer protocol"},
 }
 
-// maxGroupConfigs bounds the configs of all groups: whoever may change configs could
-// otherwise fill the memory of every node with names.
+// maxGroupConfigs bounds the configs of all groups, so that a client allowed to alter
+// configs cannot fill every node's memory with group names.
 const maxGroupConfigs = 20_000
 
-// GroupConfigs are the configs that a group can have, by key. The caller owns the
-// slice.
+// GroupConfigs returns a copy of all group config definitions, sorted by key.
 func GroupConfigs() []TopicConfig { return append([]TopicConfig(nil), groupConfigs...) }
 
 // groupConfigKey orders the configs of groups by group.
@@ -70,7 +69,7 @@ func compareGroupConfigKeys(a, b groupConfigKey) int {
 	return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.key, b.key))
 }
 
-// GroupConfig is what a config of a group was set to, and whether it was set.
+// GroupConfig returns the value of a group's config, and whether it is set.
 func (im *Image) GroupConfig(group, key string) (string, bool) {
 	r, ok := im.groups.get(groupConfigKey{group, key})
 	if !ok {
@@ -79,7 +78,7 @@ func (im *Image) GroupConfig(group, key string) (string, bool) {
 	return r.Value, true
 }
 
-// ConfiguredGroups are the groups with a config that was set, in order.
+// ConfiguredGroups returns the groups that have a config set, in order.
 func (im *Image) ConfiguredGroups() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		last, any := "", false
@@ -107,16 +106,16 @@ func (r *GroupConfig) apply(b *batch) error {
 	return nil
 }
 
-// AlterGroupConfigs changes configs of groups, the groups each for itself. The answer
-// is a []error in the same order, of nil or *Error.
+// AlterGroupConfigs changes the configs of each group independently. The response is an
+// []error in request order, each nil or an *Error.
 type AlterGroupConfigs struct {
 	Groups []GroupConfigChanges
-	// ValidateOnly answers as if, and does nothing.
+	// ValidateOnly checks the request without applying it.
 	ValidateOnly bool
 }
 
-// GroupConfigChanges are changes of one group's configs, all or none. No group may be
-// named twice in a request.
+// GroupConfigChanges is an atomic change to one group's configs. A request must not
+// name a group twice.
 type GroupConfigChanges struct {
 	Group string
 	// Replace removes every config that Changes does not set.
@@ -130,7 +129,6 @@ func (m *Meta) AlterGroupConfigs(ctx context.Context, req AlterGroupConfigs) ([]
 	return call[[]error](ctx, m, req)
 }
 
-// alterGroupConfigs decides on changes of configs of groups.
 func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Groups))
 	count := c.image.groups.len()
@@ -161,7 +159,7 @@ func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {
 	return results, all, nil
 }
 
-// changedGroup are the records of one group's changes: none for what is so already.
+// changedGroup returns the records for one group's changes, omitting no-ops.
 func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, error) {
 	if change.Group == "" {
 		return nil, Errorf(kerr.InvalidRequest, "configs of groups belong to one group: the name is empty")
@@ -198,10 +196,9 @@ func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, er
 	return records, nil
 }
 
-// GroupConfigValue is the value that a change gives a config of a group; "" if it removes
-// it, which may have any name. It refuses a config that groups do not have, and a value
-// that no node takes. Whether it is within a node's bounds is for the node to say. The
-// error is an *Error.
+// GroupConfigValue returns the value that ch gives a group config, or "" for a removal,
+// which accepts any key. An unknown key or invalid value is an *Error. The caller
+// checks the node's own bounds.
 func GroupConfigValue(ch ConfigChange) (string, error) {
 	if ch.Op == ConfigDelete {
 		return "", nil
@@ -209,7 +206,7 @@ func GroupConfigValue(ch ConfigChange) (string, error) {
 	var known []string
 	for _, def := range groupConfigs {
 		if def.Key == ch.Key {
-			return def.changed(ch, nil) // none is a list, which would need the value of now
+			return def.changed(ch, nil) // only lists need the current value
 		}
 		known = append(known, def.Key)
 	}

@@ -6,12 +6,11 @@ import (
 	"math/rand/v2"
 )
 
-// ID is a random UUID: of a cluster, a topic or a data directory. The zero ID
-// names nothing.
+// ID is the random UUID of a cluster, topic or data directory. The zero ID means none.
 type ID [16]byte
 
-// NewID draws a version 4 UUID. Its text form never starts with a dash, so that it
-// can stand as an argument on a command line.
+// NewID generates a version 4 UUID. Its text form never starts with a dash, so it is
+// safe as a command-line argument.
 func NewID(source *rand.Rand) ID {
 	for {
 		var id ID
@@ -25,15 +24,15 @@ func NewID(source *rand.Rand) ID {
 	}
 }
 
-// String is the id as Kafka's tools print it: URL-safe base64 without padding.
+// String formats the id as Kafka's tools do: URL-safe base64 without padding.
 func (id ID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// IsZero reports whether the id names nothing.
+// IsZero reports whether the id is unset.
 func (id ID) IsZero() bool { return id == ID{} }
 
-// RaftID is the member of the metadata quorum that lives in this directory: the
-// first 63 bits, so that a wiped disk, which gets a new directory id, comes back
-// as a new member and never as one that has forgotten its vote.
+// RaftID returns the quorum member id for a directory id: its first 63 bits. A wiped
+// disk gets a new directory id, so it rejoins as a new member and never as one that has
+// forgotten its vote.
 func (id ID) RaftID() uint64 { return binary.BigEndian.Uint64(id[:8]) >> 1 }
 
 func compareIDs(a, b ID) int {

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// Image is the metadata at one index of its log: immutable, the same on every node.
-// Any number of goroutines may read it. What it returns is shared: never change it.
+// Image is an immutable view of the metadata at one log index, the same on every node.
+// It is safe for concurrent use. Callers must not modify the values it returns.
 type Image struct {
 	index      uint64
 	cluster    *Cluster
@@ -19,7 +19,7 @@ type Image struct {
 	brokers    tree[int32, *Broker]
 	topics     tree[ID, *Topic]
 	names      tree[string, ID] // derived from topics
-	collisions tree[string, ID] // likewise, of names with '.' or '_', by name with all of them '_'
+	collisions tree[string, ID] // derived from topics, by collisionKey
 	configs    tree[configKey, *Config]
 	groups     tree[groupConfigKey, *GroupConfig]
 	blocks     *ProducerIDBlock
@@ -27,15 +27,15 @@ type Image struct {
 	acls       *aclSet
 
 	credentials tree[credentialKey, *ScramCredential]
-	users       tree[string, uint64] // derived from credentials: the entry since which there is a user
+	users       tree[string, uint64] // derived from credentials: the entry that created each user
 
-	// The newest maxRemovals removals: by topic, and by age (removed is the next).
+	// The latest maxRemovals removals, by topic and by sequence; removed is the next sequence.
 	removals   tree[ID, uint64]
 	removalAge tree[uint64, *TopicRemoval]
 	removed    uint64
 
 	partitions int
-	defaults   map[string]string // of topic configs, derived from configs; never changed
+	defaults   map[string]string // topic config defaults, derived from configs; immutable
 }
 
 // Topic is a topic of an Image.
@@ -46,11 +46,11 @@ type Topic struct {
 	// Partitions by number.
 	Partitions []*Partition
 	configs    map[string]*Config
-	defaults   map[string]string // those of the image, nil for an internal topic
+	defaults   map[string]string // shared with the image; nil for an internal topic
 	record     *TopicRecord
 }
 
-// Config is the value that a config was set to, and whether it was set.
+// Config returns the topic's override of a config, and whether it has one.
 func (t *Topic) Config(key string) (string, bool) {
 	if c, ok := t.configs[key]; ok {
 		return c.Value, true
@@ -58,12 +58,12 @@ func (t *Topic) Config(key string) (string, bool) {
 	return "", false
 }
 
-// SameConfigs reports whether another image of the topic has the same configs and defaults.
+// SameConfigs reports whether two versions of a topic have the same configs and defaults.
 func (t *Topic) SameConfigs(other *Topic) bool {
 	return maps.Equal(t.configs, other.configs) && maps.Equal(t.defaults, other.defaults)
 }
 
-// Configs are the configs that were set on the topic, by key.
+// Configs returns the topic's overrides in key order.
 func (t *Topic) Configs() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for _, key := range slices.Sorted(maps.Keys(t.configs)) {
@@ -84,7 +84,7 @@ func compareConfigKeys(a, b configKey) int {
 	return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.key, b.key))
 }
 
-// NewImage is the image before the first record.
+// NewImage returns an empty image.
 func NewImage() *Image {
 	return &Image{
 		features:    newTree[string, *Feature](cmp.Compare),
@@ -102,10 +102,10 @@ func NewImage() *Image {
 	}
 }
 
-// Index is that of the last log entry in this image.
+// Index returns the index of the last log entry applied to the image.
 func (im *Image) Index() uint64 { return im.index }
 
-// ClusterID is zero until the cluster is made.
+// ClusterID returns the cluster's id, or zero before bootstrap.
 func (im *Image) ClusterID() ID {
 	if im.cluster == nil {
 		return ID{}
@@ -113,7 +113,7 @@ func (im *Image) ClusterID() ID {
 	return im.cluster.ID
 }
 
-// Feature is the finalized level of a feature, 0 if it has none.
+// Feature returns the finalized level of a feature, or 0.
 func (im *Image) Feature(name string) int16 {
 	if f, ok := im.features.get(name); ok {
 		return f.Level
@@ -121,22 +121,22 @@ func (im *Image) Feature(name string) int16 {
 	return 0
 }
 
-// Broker is the registration of a node, or nil.
+// Broker returns a node's registration, or nil.
 func (im *Image) Broker(node int32) *Broker {
 	b, _ := im.brokers.get(node)
 	return b
 }
 
-// Brokers are all registrations by node id.
+// Brokers returns all registrations in node id order.
 func (im *Image) Brokers() iter.Seq[*Broker] { return values(im.brokers) }
 
-// Topic is the topic of an id, or nil.
+// Topic returns the topic with the given id, or nil.
 func (im *Image) Topic(id ID) *Topic {
 	t, _ := im.topics.get(id)
 	return t
 }
 
-// TopicByName is the topic that has the name now, or nil.
+// TopicByName returns the topic that currently has the name, or nil.
 func (im *Image) TopicByName(name string) *Topic {
 	id, ok := im.names.get(name)
 	if !ok {
@@ -145,7 +145,7 @@ func (im *Image) TopicByName(name string) *Topic {
 	return im.Topic(id)
 }
 
-// Topics are all topics by name.
+// Topics returns all topics in name order.
 func (im *Image) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		for _, id := range im.names.all() {
@@ -156,9 +156,9 @@ func (im *Image) Topics() iter.Seq[*Topic] {
 	}
 }
 
-// TopicsSince are the topics that are not as an older image has them, by id: as they were,
-// nil if they are new, and as they are, nil if they are deleted. It costs by their number,
-// whatever there is besides. Without an older image all are new.
+// TopicsSince yields the old and new version of each topic that changed since older, in
+// id order. The old one is nil for a created topic, the new one for a deleted topic.
+// The cost is proportional to the changes. A nil older is the empty image.
 func (im *Image) TopicsSince(older *Image) iter.Seq2[*Topic, *Topic] {
 	if older == nil {
 		older = NewImage()
@@ -172,13 +172,13 @@ func (im *Image) TopicsSince(older *Image) iter.Seq2[*Topic, *Topic] {
 	}
 }
 
-// TopicCount is the number of topics.
+// TopicCount returns the number of topics.
 func (im *Image) TopicCount() int { return im.topics.len() }
 
-// PartitionCount is the number of partitions of all topics.
+// PartitionCount returns the number of partitions of all topics.
 func (im *Image) PartitionCount() int { return im.partitions }
 
-// Partition is a partition's state, or nil.
+// Partition returns a partition's state, or nil.
 func (im *Image) Partition(topic ID, index int32) *Partition {
 	t := im.Topic(topic)
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
@@ -187,14 +187,13 @@ func (im *Image) Partition(topic ID, index int32) *Partition {
 	return t.Partitions[index]
 }
 
-// Removed reports whether the topic is known to have been deleted, so that what a
-// disk still holds of it may be deleted too.
+// Removed reports whether the topic is known to be deleted, so its files can be removed.
 func (im *Image) Removed(topic ID) bool {
 	_, ok := im.removals.get(topic)
 	return ok
 }
 
-// NextProducerID is where the next block begins.
+// NextProducerID returns the first id of the next block.
 func (im *Image) NextProducerID() int64 {
 	if im.blocks == nil {
 		return 0
@@ -212,8 +211,8 @@ func values[K, V any](t tree[K, V]) iter.Seq[V] {
 	}
 }
 
-// Records are what makes this image out of an empty one: a snapshot. The order is
-// the same on every node.
+// Records returns a snapshot: the records that rebuild this image from an empty one, in
+// the same order on every node.
 func (im *Image) Records() []Record {
 	var rs []Record
 	if im.cluster != nil {
@@ -256,7 +255,7 @@ func (im *Image) Records() []Record {
 	return rs
 }
 
-// Fingerprint tells images apart that should be equal: a checksum of all records.
+// Fingerprint returns a checksum of all records, to detect diverging images.
 func (im *Image) Fingerprint() uint64 {
 	h := fnv.New64a()
 	for _, r := range im.Records() {

@@ -13,45 +13,43 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Report is what Verify has read and found.
+// Report is the result of Verify.
 type Report struct {
-	// Image is what a node would start with, as far as it can be told: nil if there is
-	// nothing, or damage hides it.
+	// Image is the image a node would start with; nil if the log is empty or too damaged.
 	Image *Image
-	// Entries counts those of the log, Bytes the sizes of the files that were read.
+	// Entries is the number of log entries and Bytes the total size of the files read.
 	Entries int
 	Bytes   int64
 	// Faults are in the order in which they were found.
 	Faults []Fault
 }
 
-// maxFaults bounds what one report tells.
+// maxFaults bounds the faults in one report.
 const maxFaults = 1000
 
-// Verify reads everything that a metadata log holds and changes nothing: every block
-// of every table, every record of what was written since, every key. It sees what Open
-// would start with, and calls damaged whatever Open refuses. Whoever calls it makes
-// sure that nobody has the log open. An error means that the disk cannot be read.
+// Verify reads a whole metadata log without modifying it: every table block, write-ahead log
+// record and key. It reports the image that Open would start with, and as damage whatever Open
+// rejects. The log must not be open. An error means that the disk is unreadable.
 func Verify(fsys vfs.FS, dir string) (Report, error) {
 	in, err := inspect(fsys, dir)
 	return in.report, err
 }
 
-// inspection is a database, read completely.
+// inspection is the result of reading a whole database.
 type inspection struct {
 	fsys   vfs.FS
 	dir    string
 	report Report
 
-	write Write  // hard state, snapshot and the entries behind it; zero if nothing was ever saved
-	saves uint64 // how many synced saves led here
+	write Write  // hard state, snapshot and later entries; zero if nothing was ever saved
+	saves uint64 // number of synced saves
 
 	format  bool
-	entries []*raftpb.Entry // all, also those that the snapshot has
+	entries []*raftpb.Entry // including those that the snapshot covers
 }
 
-// inspect reads a database. Opening one for writing begins with this: what Pebble
-// finds damaged then, or does not find, it has partly deleted by the time it says so.
+// inspect reads a database. It runs before every open for writing, because by the time
+// Pebble reports damaged or missing data it has already deleted some files.
 func inspect(fsys vfs.FS, dir string) (*inspection, error) {
 	in := &inspection{fsys: fsys, dir: dir}
 	marked, err := readMark(fsys, dir)
@@ -70,7 +68,7 @@ func inspect(fsys vfs.FS, dir string) (*inspection, error) {
 	return in, err
 }
 
-// damaged reports whether what is read from here on would make no sense.
+// damaged reports whether a fault makes further reading pointless.
 func (in *inspection) damaged() bool {
 	return slices.ContainsFunc(in.report.Faults, func(f Fault) bool { return f.Kind == Damaged || f.Kind == Newer })
 }
@@ -78,7 +76,7 @@ func (in *inspection) damaged() bool {
 // empty reports whether nothing was ever saved.
 func (in *inspection) empty() bool { return in.write.Snapshot == nil }
 
-// err is what Open says of the first fault that keeps it from starting.
+// err returns the error for the first fault that prevents startup.
 func (in *inspection) err() error {
 	for _, f := range in.report.Faults {
 		if err := f.err(in.dir); err != nil {
@@ -94,7 +92,7 @@ func (in *inspection) add(f Fault) {
 	}
 }
 
-// fault takes an error as a fault, unless it is none.
+// fault records err if it is a fault, and reports whether it was.
 func (in *inspection) fault(err error) bool {
 	var have *fileError
 	f, ok := faultOf(err)
@@ -108,7 +106,7 @@ func (in *inspection) fault(err error) bool {
 	return true
 }
 
-// fileError says in which file something was found.
+// fileError attributes an error to a file.
 type fileError struct {
 	file     string
 	position int64
@@ -118,7 +116,7 @@ type fileError struct {
 func (e *fileError) Error() string { return fmt.Sprintf("%s: %v", e.file, e.cause) }
 func (e *fileError) Unwrap() error { return e.cause }
 
-// readAll opens the database for reading and goes through files and keys.
+// readAll opens the database read-only and checks all files and keys.
 func (in *inspection) readAll() error {
 	names, err := in.fsys.List(in.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -138,8 +136,8 @@ func (in *inspection) readAll() error {
 		panicked, err := try(func() error { return step(db) })
 		switch {
 		case panicked:
-			return err // who knows what of the database is locked: it is left alone
-		case err != nil || in.damaged(): // keys in tables that are damaged mean nothing
+			return err // Pebble may still hold locks, so do not close it
+		case err != nil || in.damaged(): // keys in damaged tables are meaningless
 			return errors.Join(err, db.Close())
 		}
 	}
@@ -152,7 +150,7 @@ func (in *inspection) readAll() error {
 	return in.checkConsistency()
 }
 
-// try takes a panic for what it is here: Pebble's opinion of the bytes that it reads.
+// try runs step and converts a panic, Pebble's reaction to bad bytes, into ErrCorrupt.
 func try(step func() error) (panicked bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -162,8 +160,7 @@ func try(step func() error) (panicked bool, err error) {
 	return false, step()
 }
 
-// open opens the database, if there is one. Settings that cannot be read do not keep
-// this program from the data.
+// open opens the database if it exists, ignoring an unreadable OPTIONS file.
 func (in *inspection) open(names []string) (*pebble.DB, *pebbleLogger, error) {
 	db, quiet, err := in.openHiding("")
 	if err == nil {
@@ -238,12 +235,12 @@ func (in *inspection) key(key, value []byte) (err error) {
 	return nil
 }
 
-// connect checks that what was read fits together, and makes the image of it.
+// checkConsistency checks that hard state, snapshot and entries agree, and builds the image.
 func (in *inspection) checkConsistency() error {
 	in.report.Entries = len(in.entries)
 	w := &in.write
 	if !in.format && w.HardState == nil && w.Snapshot == nil && len(in.entries) == 0 {
-		return nil // Pebble has made its files, and nothing was saved
+		return nil // Pebble created its files, but nothing was saved
 	}
 	if !in.format || w.HardState == nil || w.Snapshot == nil {
 		return in.incomplete(fmt.Errorf("%w: its format, hard state or snapshot is missing", ErrCorrupt))
@@ -271,7 +268,7 @@ func (in *inspection) checkConsistency() error {
 	return in.apply()
 }
 
-// apply makes the image that a voter alone comes to: it commits all that it has.
+// apply builds the image that a single voter reaches by committing all its entries.
 func (in *inspection) apply() error {
 	w := &in.write
 	image, err := decodeImage(w.Snapshot.GetMetadata().GetIndex(), w.Snapshot.GetData())
@@ -287,7 +284,7 @@ func (in *inspection) apply() error {
 			return err
 		}
 	}
-	if image.Feature(FeatureVersion) > 0 { // else the cluster is not made yet
+	if image.Feature(FeatureVersion) > 0 { // 0 before bootstrap
 		if err := checkLevel(image); err != nil {
 			return err
 		}

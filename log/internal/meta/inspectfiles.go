@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// Names of Pebble's files, as far as they matter here.
+// Parts of Pebble's file names.
 const (
 	optionsPrefix  = "OPTIONS-"
 	manifestMarker = "marker.manifest." // then a number and the name of the manifest
@@ -25,7 +25,7 @@ const (
 	walSuffix      = ".log"
 )
 
-// checkFormat refuses a database that a newer Pebble has changed.
+// checkFormat rejects a database written by a newer Pebble.
 func (in *inspection) checkFormat(names []string) error {
 	marker := newest(names, formatMarker)
 	version, err := strconv.Atoi(marker[strings.LastIndexByte(marker, '.')+1:])
@@ -35,7 +35,7 @@ func (in *inspection) checkFormat(names []string) error {
 	return nil
 }
 
-// newest is the last of the names that begin so: Pebble numbers them in six digits.
+// newest returns the last name with the prefix. Pebble's six-digit numbers sort by age.
 func newest(names []string, prefix string) string {
 	last := ""
 	for _, name := range names {
@@ -46,8 +46,8 @@ func newest(names []string, prefix string) string {
 	return last
 }
 
-// nothing decides what it means that there is no database: before the first start of
-// a node there is nothing that one could have written.
+// checkEmpty verifies that a directory without a database holds no data files, as
+// before a node's first start.
 func (in *inspection) checkEmpty(names []string) error {
 	for _, name := range names {
 		info, err := in.fsys.Stat(in.dir + "/" + name)
@@ -87,11 +87,10 @@ func (in *inspection) tables(db *pebble.DB) error {
 	return nil
 }
 
-// table checks one of them.
+// table checks one table.
 func (in *inspection) table(name string) (err error) {
 	defer func() {
-		// What stands behind the last block says where the blocks are, and has no checksum
-		// of its own.
+		// The footer locates the blocks and has no checksum of its own.
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %v", ErrCorrupt, p)
 		}
@@ -118,14 +117,14 @@ func (in *inspection) table(name string) (err error) {
 	return errors.Join(r.ValidateBlockChecksums(), r.Close())
 }
 
-// number sets Pebble's number of a file, whose type has no public name.
+// setFileNum sets a Pebble file number, whose type is not exported.
 func setFileNum[T ~uint64](n *T, name string) {
 	if parsed, err := strconv.ParseUint(strings.TrimSuffix(name, tableSuffix), 10, 64); err == nil {
 		*n = T(parsed)
 	}
 }
 
-// short says which file is likely to be the reason for something that is missing.
+// incomplete attributes missing data to the file that most likely lost it.
 func (in *inspection) incomplete(cause error) error {
 	names, err := in.fsys.List(in.dir)
 	if err != nil {
@@ -134,8 +133,8 @@ func (in *inspection) incomplete(cause error) error {
 	return in.blame(names, cause)
 }
 
-// blame looks for the file that a database cannot be opened for, or is incomplete
-// for: the first that does not end where its last record does.
+// blame finds the file that makes a database unopenable or incomplete: the first one
+// with bytes after its last valid record.
 func (in *inspection) blame(names []string, cause error) error {
 	for _, name := range names {
 		if strings.HasSuffix(name, tableSuffix) && strings.Contains(cause.Error(), strings.TrimSuffix(name, tableSuffix)) {
@@ -163,8 +162,7 @@ func (in *inspection) blame(names []string, cause error) error {
 	return cause
 }
 
-// manifest reads a manifest up to its last record. ended is false if something
-// follows that is none.
+// manifest reads a manifest up to its last valid record. ended is false if garbage follows.
 func (in *inspection) manifest(name string) (at int64, ended bool) {
 	f, err := vfs.Pebble(in.fsys).Open(in.dir + "/" + name)
 	if err != nil {

@@ -10,17 +10,16 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// tickInterval is one unit of the quorum's time: an election is called after one to
-// two seconds of silence.
+// tickInterval is one raft tick. An election starts after one to two seconds of silence.
 const tickInterval = 100 * time.Millisecond
 
-// maxQueued bounds the proposals that wait for the loop. It is what the driver lets
-// be under way; should callers overtake that bound together, the shard waits for the
-// loop, which waits for no shard.
+// maxQueued bounds the proposals waiting for the loop, and matches the driver's limits.
+// If concurrent callers exceed it, the shard blocks on the loop. That cannot deadlock,
+// because the loop never waits for a shard.
 const maxQueued = 1024
 
-// loop is the goroutine that owns a Member: it hands it time and proposals, and
-// carries out its effects.
+// loop is the goroutine that owns a Member: it feeds it ticks and proposals and carries
+// out its effects.
 type loop struct {
 	member       *Member
 	log          *PebbleLog
@@ -31,15 +30,15 @@ type loop struct {
 	once         sync.Once
 	ended        chan struct{} // closed when run has returned
 	failed       chan struct{} // closed when failure is set
-	failure      error         // after which every proposal is refused
-	becameLeader chan struct{} // closed when the controller was first given the lead
+	failure      error         // once set, every proposal is rejected
+	becameLeader chan struct{} // closed when this member first becomes leader
 	quorum       atomic.Pointer[Quorum]
 
 	// Owned by run: callbacks of proposals in the log, by token.
 	waiting map[core.Token]func(core.Done)
 }
 
-// proposal is a Propose of the controller on its way to the loop.
+// proposal is a queued controller proposal and its callback.
 type proposal struct {
 	core.Propose
 	done func(core.Done)
@@ -58,7 +57,7 @@ func (l *loop) run() {
 		select {
 		case p := <-l.proposals:
 			l.propose(p)
-			// What has queued up meanwhile goes into the same write.
+			// Batch all queued proposals into the same write.
 			for range len(l.proposals) {
 				l.propose(<-l.proposals)
 			}
@@ -81,7 +80,7 @@ func (l *loop) propose(p proposal) {
 func (l *loop) advance() error {
 	effects, err := l.member.Advance()
 	if err == nil {
-		err = l.log.Err() // also of what Pebble does when nobody writes
+		err = l.log.Err() // includes Pebble's background failures
 	}
 	if err != nil {
 		return err
@@ -113,7 +112,7 @@ func (l *loop) advance() error {
 	return nil
 }
 
-// checkLevel refuses a feature level that this program does not know.
+// checkLevel rejects a feature level that this program does not support.
 func checkLevel(im *Image) error {
 	level := im.Feature(FeatureVersion)
 	if _, known := LevelOf(level); !known {
@@ -123,7 +122,7 @@ func checkLevel(im *Image) error {
 	return nil
 }
 
-// fail ends the member after an error: nothing is changed any more.
+// fail stops the member permanently after an error.
 func (l *loop) fail(err error) {
 	l.failure = err
 	close(l.failed)
@@ -137,7 +136,7 @@ func (l *loop) fail(err error) {
 	}
 }
 
-// rejectAll answers what still comes after a failure, until close.
+// rejectAll fails all further proposals until close.
 func (l *loop) rejectAll() {
 	for {
 		select {
@@ -149,8 +148,8 @@ func (l *loop) rejectAll() {
 	}
 }
 
-// close stops the loop and waits for it. The driver is closed before, so nobody
-// waits for what is left.
+// close stops the loop and waits for it. The driver is already closed, so no caller
+// waits for the remaining proposals.
 func (l *loop) close() {
 	l.once.Do(func() { close(l.stop) })
 	<-l.ended

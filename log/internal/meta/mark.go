@@ -12,16 +12,14 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// The mark is a small file beside the database that says how many synced saves the
-// log has had. Pebble cannot say it: where a chunk of its write-ahead log does not
-// check, the log ends, as after a crash in the middle of a write, and what stood
-// behind is gone without a word. One flipped bit could so take back topics that were
-// acknowledged long ago. The number of saves is in the database as well (keySaves), so
-// that one that ends too early has a smaller one than the mark.
+// The mark is a small file next to the database that counts the log's synced saves.
+// Pebble treats a bad chunk in its write-ahead log as a torn write and silently drops
+// everything after it, so one flipped bit could lose topics acknowledged long ago. The
+// database stores the same count (keySaves); if that is below the mark, data was lost.
 //
-// It is written after each synced save, but not synced: it is never ahead of the
-// database, after the death of the process it is as new as what was acknowledged, and
-// after a power cut as new as the system's write-back.
+// The mark is written after each synced save but is not synced itself. It is never
+// ahead of the database. After a process crash it covers everything acknowledged; after
+// a power failure, whatever the OS had written back.
 //
 //	 0  magic    8 bytes  "MILLRACE"
 //	 8  kind     4 bytes  "MARK"
@@ -30,8 +28,8 @@ import (
 //	16  crc      uint32   CRC-32C of bytes 8 to 15 and the payload
 //	20  payload           saves, uint64
 //
-// There are two such slots, one sector each and written in turn, so that a torn write
-// leaves the one before. All numbers are big endian.
+// Two such slots of one sector each are written alternately, so a torn write leaves the
+// previous one intact. All numbers are big endian.
 const (
 	markFile    = "mark"
 	markMagic   = "MILLRACE"
@@ -42,7 +40,7 @@ const (
 	markSlot    = 512
 )
 
-// errMark means that a slot says nothing: it was torn, or never written.
+// errMark means that a slot is torn or was never written.
 var errMark = errors.New("no mark")
 
 func encodeMark(saves uint64) []byte {
@@ -72,9 +70,8 @@ func decodeMark(b []byte) (saves uint64, err error) {
 	return binary.BigEndian.Uint64(b[markHeader:]), nil
 }
 
-// readMark is the highest number of saves that the mark of a directory has. There is
-// none before the first save, and in directories of programs that had no marks; one
-// that is damaged says nothing, which is for the caller to tell.
+// readMark returns the highest save count in a directory's mark. It returns 0 if the file is
+// missing (before the first save, or from an older version) and errMark if it is damaged.
 func readMark(fsys vfs.FS, dir string) (saves uint64, err error) {
 	name := dir + "/" + markFile
 	if info, err := fsys.Stat(name); err == nil && info.Size() > 2*markSlot {
@@ -101,8 +98,8 @@ type mark struct {
 	logger *slog.Logger
 }
 
-// openMark makes a directory's mark say that number and keeps it open. A disk that has
-// no room for it goes without.
+// openMark writes saves to a directory's mark and keeps it open. If the disk is full,
+// the log runs without updating the mark.
 func openMark(fsys vfs.FS, dir string, saves uint64, logger *slog.Logger) (*mark, error) {
 	b := make([]byte, 2*markSlot)
 	copy(b, encodeMark(saves))
@@ -120,8 +117,7 @@ func openMark(fsys vfs.FS, dir string, saves uint64, logger *slog.Logger) (*mark
 	return m, nil
 }
 
-// set writes the number of saves. A mark that cannot be written is left behind as it
-// is: an older one asserts less, and is true.
+// set writes the save count. After a write error the old mark stays, as a valid lower bound.
 func (m *mark) set(saves uint64) {
 	if m.file == nil {
 		return

@@ -11,22 +11,21 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Timing of the quorum, in ticks. A member that hears nothing for ElectionTicks to
-// twice that asks for votes.
+// Raft timing, in ticks. A member starts an election after one to two times
+// ElectionTicks of silence.
 const (
 	ElectionTicks  = 10
 	HeartbeatTicks = 1
 )
 
-// ErrNotLeading is the outcome of a proposal whose member lost the lead, or never
-// had it: unless it was refused at once, it is not known whether it is committed.
+// ErrNotLeading fails a proposal of a member that is not, or no longer, the leader.
+// Unless Propose itself returned it, the proposal may still commit.
 var ErrNotLeading = errors.New("lost the lead of the metadata quorum before the change was committed")
 
 // LogStore keeps a member's raft log. Reads see what was saved, synced or not.
 type LogStore interface {
 	raft.Storage
-	// Save writes all of w at once: after a crash all of it is there or none, and
-	// with w.Sync all of it.
+	// Save writes w atomically, and durably if w.Sync is set.
 	Save(w Write) error
 }
 
@@ -42,34 +41,32 @@ type Write struct {
 	Sync    bool
 }
 
-// MemberOptions configure a Member.
+// MemberOptions configures a Member.
 type MemberOptions struct {
 	RaftID uint64
 	Store  LogStore
-	// SnapshotEvery is how many entries, or SnapshotBytes how many bytes of them,
-	// are applied between snapshots; 0 is 4096 and 16 MiB. It bounds the memory and
-	// the start of a member, both of which read the log since the last snapshot.
+	// A snapshot is taken after SnapshotEvery entries or SnapshotBytes of entries; the
+	// defaults are 4096 and 16 MiB. This bounds a member's memory use and startup time.
 	SnapshotEvery uint64
 	SnapshotBytes int
 	Logger        *slog.Logger
 }
 
-// Member is one member of the metadata quorum: raft, its log, and the image that
-// the committed entries make. It starts no goroutine and reads no clock; whoever
-// owns it calls Tick, Deliver and Propose, then Advance, and carries out what that
-// returns. One goroutine at a time uses it.
+// Member is one member of the metadata quorum: a raft node, its log and the image of
+// the committed entries. It starts no goroutine and reads no clock. Its owner calls
+// Tick, Deliver and Propose, then Advance, and carries out the returned effects. It is
+// not safe for concurrent use.
 //
-// Raft says that an entry is committed; a Controller needs to know when it may
-// decide, and what became of what it proposed. Between the two:
+// Raft only reports committed entries, but a Controller must know when it may decide
+// and how each proposal ended. Member bridges the two:
 //
-//  1. A Lead is given once an entry of the member's own term is applied, so that
-//     its image has everything that any leader before could have committed.
-//  2. Under one generation only its proposals enter the log, in the order of
-//     Propose. So the entries of the term, as they are applied, are the pending
-//     proposals in order, and need no name.
-//  3. When the lead is lost, or raft drops a proposal, the generation is over: what
-//     is pending fails, and what still comes with its tokens is refused. A new
-//     generation begins when nothing of the old one can be applied after its Lead.
+//  1. It emits a Lead once an entry of its own term is applied, so the image contains
+//     everything that earlier leaders could have committed.
+//  2. Only the current generation's proposals enter the log, in Propose order. The
+//     term's entries therefore match the pending proposals one to one and need no ids.
+//  3. A generation ends when leadership is lost or raft drops a proposal. Pending
+//     proposals fail and later ones with its tokens are rejected. The next generation
+//     begins once no entry of the old one can be applied after its Lead.
 type Member struct {
 	opts  MemberOptions
 	raw   *raft.RawNode
@@ -77,32 +74,32 @@ type Member struct {
 	conf  *raftpb.ConfState
 
 	generation uint32
-	leading    bool     // in generation: a Lead was given and is not over
-	term       uint64   // of generation
+	leading    bool     // the current generation is active
+	term       uint64   // raft term of the generation
 	pending    []uint64 // sequence halves of the tokens proposed, oldest first
-	dropped    bool     // raft refused a proposal of generation
+	dropped    bool     // raft dropped a proposal of the generation
 
 	snapshotIndex uint64
-	snapshotBytes int // of entries applied since
+	snapshotBytes int // bytes of entries applied since the snapshot
 
-	sending map[uint64]int // ticks since a snapshot went to a member that has not answered
+	sending map[uint64]int // by member: age in ticks of an unacknowledged snapshot
 }
 
-// Effects are what Advance wants done, in this order.
+// Effects lists the work that the caller of Advance must do, in this order.
 type Effects struct {
 	// Messages go to other members; they may be lost.
 	Messages []*raftpb.Message
-	// Image is the newest image, nil if it is as before.
+	// Image is the new image, or nil if it is unchanged.
 	Image *Image
-	// Done are proposals that were settled, after Image is visible. BaseOffset is
-	// the index of the entry.
+	// Done lists finished proposals, to be reported after Image is published. BaseOffset
+	// is the index of the entry.
 	Done []core.Done
 	// Resign, then Lead, are for the Controller.
 	Resign bool
 	Lead   *Lead
 }
 
-// NewMember continues from what the store has.
+// NewMember restores a member from its store.
 func NewMember(o MemberOptions) (*Member, error) {
 	if o.SnapshotEvery == 0 {
 		o.SnapshotEvery = 4096
@@ -132,7 +129,7 @@ func NewMember(o MemberOptions) (*Member, error) {
 	return m, nil
 }
 
-// FirstWrite is what begins the log of a member of a new cluster with these voters.
+// FirstWrite returns the write that initializes the log of a new cluster with these voters.
 func FirstWrite(voters ...uint64) Write {
 	one := uint64(1)
 	return Write{
@@ -143,24 +140,23 @@ func FirstWrite(voters ...uint64) Write {
 	}
 }
 
-// Image is what has been applied.
+// Image returns the image of all applied entries.
 func (m *Member) Image() *Image { return m.image }
 
-// Voters are the members that have a vote.
+// Voters returns the raft ids of the voting members.
 func (m *Member) Voters() []uint64 { return m.conf.GetVoters() }
 
-// Tick says that one unit of time has passed.
+// Tick advances the member's clock by one tick.
 func (m *Member) Tick() {
 	m.raw.Tick()
 	m.expireSnapshots()
 }
 
-// snapshotTicks is how long a snapshot may be under way to another member.
+// snapshotTicks is the timeout for sending a snapshot to another member.
 const snapshotTicks = 2 * ElectionTicks
 
-// expireSnapshots has raft send again to members whose snapshot was lost. Raft sends
-// nothing more to a member until it is told what became of its snapshot, and here
-// messages may be lost without anybody noticing: for ever, that would be.
+// expireSnapshots reports overdue snapshots as failed, so that raft resends them. Raft pauses a
+// follower until it learns the outcome, so a silently lost message would stall it forever.
 func (m *Member) expireSnapshots() {
 	var late []uint64
 	m.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -178,17 +174,17 @@ func (m *Member) expireSnapshots() {
 	}
 }
 
-// Campaign asks for votes at once.
+// Campaign starts an election immediately.
 func (m *Member) Campaign() error { return m.raw.Campaign() }
 
-// Deliver takes a message of another member. What raft does not want is dropped.
+// Deliver passes a message from another member to raft, which may drop it.
 func (m *Member) Deliver(msg *raftpb.Message) {
-	// An error says that the message is from nobody we know or comes too late.
+	// An error means that the message is stale or from an unknown member.
 	_ = m.raw.Step(msg)
 }
 
-// Propose enters the Controller's records into the log, or refuses at once. If it
-// does not, Advance says what became of them.
+// Propose appends the Controller's records to the log. If it returns nil, a later
+// Advance reports the outcome.
 func (m *Member) Propose(p core.Propose) error {
 	if !m.leading || m.dropped || generationOf(p.Token) != m.generation {
 		return ErrNotLeading
@@ -204,8 +200,7 @@ func (m *Member) Propose(p core.Propose) error {
 	return nil
 }
 
-// Advance saves and applies what raft has ready. After an error the member is not
-// to be used any more.
+// Advance saves and applies what raft has ready. After an error the member is unusable.
 func (m *Member) Advance() (Effects, error) {
 	var out Effects
 	for m.raw.HasReady() {
@@ -279,13 +274,13 @@ func (m *Member) applyEntry(e *raftpb.Entry, out *Effects) error {
 	return nil
 }
 
-// entryRecords are the records of an entry.
+// entryRecords decodes the records of an entry.
 func entryRecords(e *raftpb.Entry) ([]Record, error) {
 	switch {
 	case e.GetType() != raftpb.EntryNormal:
 		return nil, fmt.Errorf("%w: entry %d changes the quorum: start a newer millrace", ErrUnknownRecord, e.GetIndex())
 	case len(e.GetData()) == 0:
-		return nil, nil // raft's own
+		return nil, nil // raft's no-op entry
 	}
 	records, err := decodeEntry(e.GetData())
 	if err != nil {
@@ -294,7 +289,7 @@ func entryRecords(e *raftpb.Entry) ([]Record, error) {
 	return records, nil
 }
 
-// checkLead ends the generation if the lead is lost.
+// checkLead ends the generation if leadership is lost.
 func (m *Member) checkLead(out *Effects) {
 	s := m.raw.BasicStatus()
 	if !m.leading || s.RaftState == raft.StateLeader && s.HardState.GetTerm() == m.term {
@@ -308,8 +303,7 @@ func (m *Member) checkLead(out *Effects) {
 	m.pending = nil
 }
 
-// lead begins a generation if the member leads and has applied everything that
-// could come before it.
+// lead starts a generation if the member is the leader and has applied its whole log.
 func (m *Member) lead(out *Effects) {
 	if m.leading && !(m.dropped && len(m.pending) == 0) {
 		return

@@ -1,16 +1,15 @@
-// Package meta keeps the cluster's metadata: which topics, partitions, brokers and
-// configs there are, who leads what, in a raft group whose members are some of the
-// cluster's nodes. One node is a group of one voter, from its first start.
+// Package meta stores and replicates the cluster's metadata: topics, partitions and
+// their leaders, brokers and configs. Some of the cluster's nodes form a raft quorum
+// for it; a single node is a quorum of one voter from its first start.
 //
-// Whoever reads takes an Image: immutable, one index of the log. Whoever changes
-// something asks the Controller, a pure core that runs where the raft leader is:
+// Readers use an Image, an immutable view at one log index. Changes go through the
+// Controller, a pure state machine that runs on the raft leader:
 //
 //	m, err := meta.Open(ctx, meta.Options{FS: fs, Dir: dir, ...})
 //	results, err := m.CreateTopics(ctx, meta.CreateTopics{Topics: ...})
 //	topic := m.Image().TopicByName("clicks")
 //
-// It does not keep anything of partitions' data, nor of groups and transactions:
-// those have logs of their own.
+// Partition data, groups and transactions are not stored here; they have their own logs.
 package meta
 
 import (
@@ -26,33 +25,32 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// ErrClosed means that the metadata was closed, or failed; in the latter case
-// Options.Fatal was told why.
+// ErrClosed means that the metadata was closed or has failed. Options.Fatal receives
+// the cause of a failure.
 var ErrClosed = errors.New("metadata closed")
 
-// Options say how metadata is opened. FS, Dir, ClusterID and Directory are needed.
+// Options configures Open. FS, Dir, ClusterID and Directory are required.
 type Options struct {
 	FS vfs.FS
-	// Dir is the directory of the raft log and its snapshots, inside the data
-	// directory. It is made if it is not there.
+	// Dir holds the raft log and its snapshots, inside the data directory. Open creates it.
 	Dir string
-	// Used says that the data directory has partitions already. Metadata that is missing
-	// then is lost, and not yet to be made.
+	// Used means that the data directory already has partitions, so missing metadata was
+	// lost and must not be recreated.
 	Used bool
-	// ClusterID is that of the data directory: given to a new cluster, and refused
-	// if the metadata is another's.
+	// ClusterID is the data directory's cluster id. A new cluster adopts it; existing
+	// metadata must match it.
 	ClusterID ID
 	// Directory is the id of the data directory; its RaftID is this member.
 	Directory ID
 	// DefaultPartitions and MaxPartitions are as in ControllerOptions.
 	DefaultPartitions int32
 	MaxPartitions     int
-	// Source draws ids; nil is seeded by the operating system.
+	// Source generates ids; if nil, one is seeded by the operating system.
 	Source *rand.Rand
-	// Logger is told of leadership and snapshots; nil is slog.Default.
+	// Logger logs leadership changes and snapshots; nil means slog.Default.
 	Logger *slog.Logger
-	// Fatal is called at most once, when the log cannot be written or holds what
-	// this program does not know. The node must stop; nothing is changed any more.
+	// Fatal is called at most once, when the log is unwritable or holds unsupported data.
+	// No further change is accepted, and the node must stop.
 	Fatal func(error)
 
 	snapshotEvery uint64 // as in MemberOptions, for tests
@@ -73,15 +71,14 @@ type Meta struct {
 	closed   bool
 }
 
-// Image is the newest image. It has everything that a call of this Meta has
-// returned from.
+// Image returns the latest image, which reflects every completed call on m.
 func (m *Meta) Image() *Image { return m.image.Load() }
 
-// Fresh reports whether Open found no metadata and began a new cluster.
+// Fresh reports whether Open found no metadata and bootstrapped a new cluster.
 func (m *Meta) Fresh() bool { return m.fresh }
 
-// Watch returns a channel that gets a value after the image has changed. Changes
-// that happen before it is read become one: read Image then. stop ends it.
+// Watch returns a channel that is signaled after the image changes. Signals are
+// coalesced; call Image after each. stop ends the watch.
 func (m *Meta) Watch() (changed <-chan struct{}, stop func()) {
 	ch := make(chan struct{}, 1)
 	m.mu.Lock()
@@ -94,7 +91,7 @@ func (m *Meta) Watch() (changed <-chan struct{}, stop func()) {
 	}
 }
 
-// install makes an image visible; from the loop's goroutine.
+// install publishes an image. It runs on the loop's goroutine.
 func (m *Meta) install(im *Image) {
 	m.image.Store(im)
 	m.mu.Lock()
@@ -107,7 +104,7 @@ func (m *Meta) install(im *Image) {
 	}
 }
 
-// CreateTopics makes topics. The results are in the order of the request.
+// CreateTopics creates topics. The results are in the order of the request.
 func (m *Meta) CreateTopics(ctx context.Context, req CreateTopics) ([]TopicResult, error) {
 	return call[[]TopicResult](ctx, m, req)
 }
@@ -117,7 +114,7 @@ func (m *Meta) DeleteTopics(ctx context.Context, req DeleteTopics) ([]TopicResul
 	return call[[]TopicResult](ctx, m, req)
 }
 
-// CreatePartitions makes topics larger. The results are in the order of the request.
+// CreatePartitions adds partitions to topics. The results are in the order of the request.
 func (m *Meta) CreatePartitions(ctx context.Context, req CreatePartitions) ([]TopicResult, error) {
 	return call[[]TopicResult](ctx, m, req)
 }
@@ -127,15 +124,15 @@ func (m *Meta) AlterConfigs(ctx context.Context, req AlterConfigs) ([]TopicResul
 	return call[[]TopicResult](ctx, m, req)
 }
 
-// AlterDefaults changes configs of all nodes, which are the defaults of topics'.
+// AlterDefaults changes broker configs, including the defaults of topic configs.
 func (m *Meta) AlterDefaults(ctx context.Context, req AlterDefaults) error {
 	_, err := call[any](ctx, m, req)
 	return err
 }
 
-// RegisterBroker registers a node for this life of its process and returns what was
-// registered, with its epoch. Until then it leads no partition; after it the leader
-// epoch of every one that it leads is new.
+// RegisterBroker registers this incarnation of a node and returns the registration with
+// its broker epoch. The node leads no partition before that; afterwards every partition
+// it leads has a new leader epoch.
 func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 	req := RegisterBroker{Broker: b}
 	if old := m.Image().Broker(b.NodeID); old != nil {
@@ -156,13 +153,13 @@ func (m *Meta) AlterPartition(ctx context.Context, req AlterPartition) (*Partiti
 	return call[*Partition](ctx, m, req)
 }
 
-// MarkOpened has the metadata remember that partitions were opened.
+// MarkOpened records that partitions were opened.
 func (m *Meta) MarkOpened(ctx context.Context, req MarkOpened) error {
 	_, err := call[any](ctx, m, req)
 	return err
 }
 
-// AllocateProducerIDs returns a block of producer ids that nobody else has or gets.
+// AllocateProducerIDs returns a block of producer ids that is unique in the cluster.
 func (m *Meta) AllocateProducerIDs(ctx context.Context, req AllocateProducerIDs) (ProducerIDs, error) {
 	return call[ProducerIDs](ctx, m, req)
 }
@@ -173,15 +170,15 @@ func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
 	return err
 }
 
-// Propose adds records and returns when they are in Image. It and the requests
-// above are the only ways to change metadata. An error that is an *Error means
-// that nothing happened; after any other it is not known.
+// Propose commits records and returns once they are in Image. Metadata changes only
+// through it and the requests above. An *Error means that nothing changed; after any
+// other error the outcome is unknown.
 func (m *Meta) Propose(ctx context.Context, records ...Record) error {
 	_, err := call[any](ctx, m, ProposeRecords{Records: records})
 	return err
 }
 
-// ask gives the controller a request and returns its answer.
+// call sends a request to the controller and returns its response.
 func call[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
 	var none T
 	response, err := m.handle.Call(ctx, func(id uint64) core.Input { return Request{ID: id, Body: body} })

@@ -12,11 +12,10 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Open continues the metadata in o.Dir, or begins that of a new cluster, and
-// returns when this member leads the quorum and the cluster has its id and feature
-// level. It refuses metadata of another cluster or directory, of a newer program,
-// and of a quorum with other voters, which this program cannot reach; and metadata
-// that is damaged, with a *DamageError, before anything of it is changed.
+// Open loads the metadata in o.Dir or bootstraps a new cluster. It returns once this member is
+// the leader and the cluster has an id and a feature level. It rejects metadata from another
+// cluster, directory or newer program, and a quorum with other voters, which it cannot reach.
+// Damaged metadata is left untouched and reported as a *DamageError.
 func Open(ctx context.Context, o Options) (*Meta, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -50,7 +49,7 @@ func (o *Options) setDefaults() error {
 	return nil
 }
 
-// start begins the log if it is fresh, and starts the goroutines.
+// start initializes a fresh log and starts the goroutines.
 func (m *Meta) start(log *PebbleLog) error {
 	raftID := m.opts.Directory.RaftID()
 	if m.fresh {
@@ -65,7 +64,7 @@ func (m *Meta) start(log *PebbleLog) error {
 	if !slices.Equal(member.Voters(), []uint64{raftID}) {
 		return fmt.Errorf("the metadata in %s has the voters %x, this directory is %x: it was copied from another node, or needs a program that runs several", m.opts.Dir, member.Voters(), raftID)
 	}
-	// Alone there is nobody to wait for.
+	// A single voter need not wait for the election timeout.
 	if err := member.Campaign(); err != nil {
 		return fmt.Errorf("lead metadata quorum: %w", err)
 	}
@@ -80,8 +79,7 @@ func (m *Meta) start(log *PebbleLog) error {
 	return nil
 }
 
-// awaitCluster waits for the lead and the first image of a cluster, and checks that
-// it is ours.
+// awaitCluster waits for leadership and a bootstrapped image, then checks the cluster id.
 func (m *Meta) awaitCluster(ctx context.Context) error {
 	changed, stop := m.Watch()
 	defer stop()
@@ -110,8 +108,8 @@ func (m *Meta) checkCluster(id ID) error {
 	return nil
 }
 
-// Close stops changes, waits for what runs and closes the log. Metadata that had
-// failed says so once more. It may be called twice.
+// Close rejects further changes, waits for running ones and closes the log. It also
+// returns an earlier failure. It may be called twice.
 func (m *Meta) Close() error {
 	m.mu.Lock()
 	closed := m.closed
@@ -127,7 +125,7 @@ func (m *Meta) Close() error {
 	return nil
 }
 
-// shut takes everything down. After a failure what closing says is more of the same.
+// shutdown stops everything. After a failure it drops the close error, which adds nothing.
 func (m *Meta) shutdown() error {
 	m.driver.Close() // requests that wait get ErrClosed
 	m.loop.close()

@@ -10,25 +10,24 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// openPebble opens a database. Pebble panics if the disk fails while it makes one, and
-// if it cannot write the table that it makes of its write-ahead log it tries again,
-// at once and for ever; a node that does not start says why in a sentence.
+// openPebble opens a database and turns disk failures into errors. Pebble itself panics
+// if the disk fails during creation, and retries in a tight loop forever if it cannot
+// flush its write-ahead log.
 //
-// There is no way to call off a Pebble that is opening. What is left of it waits for
-// the end of the flush that is not tried again: it does nothing, and has the database's
-// lock until the process ends, so that only another one can open the directory.
+// pebble.Open cannot be canceled. After a failed flush its goroutine stays blocked and
+// holds the database lock, so only a new process can open the directory.
 func openPebble(dir string, o *pebble.Options) (*pebble.DB, error) {
 	type opened struct {
 		db  *pebble.DB
 		err error
 	}
-	done, opening := make(chan opened, 2), new(atomic.Bool) // the flush's end and the opening's
+	done, opening := make(chan opened, 2), new(atomic.Bool) // one result each from the flush and from Open
 	opening.Store(true)
 	o.EventListener = &pebble.EventListener{FlushEnd: func(info pebble.FlushInfo) {
-		var errno syscall.Errno // other errors say that there was nothing to write
+		var errno syscall.Errno // other errors mean that there was nothing to flush
 		if errors.As(info.Err, &errno) && opening.Load() {
 			done <- opened{err: fmt.Errorf("%w: make room on the disk, or see to it, and start again", info.Err)}
-			runtime.Goexit() // the goroutine of the flush, before it starts the next
+			runtime.Goexit() // end the flush goroutine before it retries
 		}
 	}}
 	go func() {

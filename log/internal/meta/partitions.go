@@ -13,29 +13,26 @@ type Partition struct {
 	Index int32
 	// Replicas are in order of preference: the first is the preferred leader.
 	Replicas []Replica
-	// ISR are the nodes that have everything that is committed (Kafka's in-sync
-	// replicas), rising.
+	// ISR lists the in-sync replicas, which have every committed record, in ascending order.
 	ISR []int32
-	// ELR are the nodes that left the ISR while it was at its minimum and so still
-	// have everything committed, unless they crash (KIP-966), rising.
+	// ELR lists the eligible leader replicas (KIP-966) in ascending order. They left the ISR
+	// while it was at its minimum, so they have every committed record unless they crash.
 	ELR []int32
-	// LastKnownLeader is who led before the ISR and ELR were empty, or -1.
+	// LastKnownLeader is the last leader before the ISR and ELR became empty, or -1.
 	LastKnownLeader int32
 	// Leader is a node of the ISR, or -1.
 	Leader int32
-	// LeaderEpoch rises whenever a replica becomes the writer, so that (LeaderEpoch,
-	// offset) never names two records.
+	// LeaderEpoch increases whenever a replica becomes the writer, so that (LeaderEpoch,
+	// offset) never identifies two records.
 	LeaderEpoch int32
-	// Epoch rises with every change of this partition. It is what a change is
-	// compared against.
+	// Epoch is the partition epoch. Every change increases it, which allows compare-and-set.
 	Epoch int32
 	Tags  []Tag
 }
 
-// Opened reports whether a node has opened the partition and so made its files: after
-// that, they are missing if they are not there. A new partition has epoch 0, which rises
-// when that has happened; a node that starts makes those of epoch 0 before its
-// registration raises them.
+// Opened reports whether a node has created the partition's files, after which missing
+// files mean data loss. A new partition stays at epoch 0 until then. A starting node
+// creates all partitions of epoch 0 before its registration bumps their epochs.
 func (r *Partition) Opened() bool { return r.Epoch > 0 }
 
 // Replica is a copy of a partition in one data directory.
@@ -100,12 +97,10 @@ func (r *Partition) apply(b *batch) error {
 	return nil
 }
 
-// rejoin is the state of a partition after a node that may hold a copy of it has
-// started again, or nil if it does not change.
+// rejoin returns a partition's state after broker b has restarted, or nil if it is unchanged.
 //
-// A node that did not stop in order and does not sync before it acknowledges may
-// have lost the end of what it acknowledged: if others are in sync, it is so no
-// longer (KIP-966). A copy that is the only one stays what it is.
+// After an unclean shutdown, a broker that acknowledges before syncing may have lost
+// acknowledged records. It leaves the ISR unless it is the only member (KIP-966).
 func rejoin(p *Partition, old, b *Broker) *Partition {
 	if !slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.NodeID == b.NodeID && r.Directory == b.Directory }) {
 		return nil
@@ -126,9 +121,8 @@ func rejoin(p *Partition, old, b *Broker) *Partition {
 	return &next
 }
 
-// electLeader gives a partition that the node led, or that nobody leads, a leader
-// of the ISR, and a new leader epoch even if that is the same node: it is a new
-// writer, with a log that may be shorter than the one before.
+// electLeader picks a leader from the ISR if node was the leader or the partition has none. It
+// bumps the leader epoch even if the same node wins, since its log may now be shorter.
 func electLeader(p *Partition, node int32) {
 	if p.Leader != node && p.Leader != -1 {
 		return
@@ -151,7 +145,6 @@ func without(nodes []int32, node int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n int32) bool { return n == node })
 }
 
-// alterPartition decides on a change of the ISR.
 func (req AlterPartition) decide(c *Controller) (any, []Record, error) {
 	p := c.image.Partition(req.Topic, req.Index)
 	if err := c.checkAlteration(req, p); err != nil {
@@ -190,8 +183,8 @@ func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
 	return nil
 }
 
-// eligible is the ELR after a change of the ISR: who leaves while too few are left
-// stays eligible, because nothing more is committed without it.
+// eligible returns the ELR after an ISR change. A replica that leaves stays eligible
+// while the ISR is below its minimum, because nothing more can be committed.
 func eligible(p *Partition, isr []int32, minInSync int) []int32 {
 	if len(isr) >= minInSync {
 		return nil
@@ -206,7 +199,7 @@ func eligible(p *Partition, isr []int32, minInSync int) []int32 {
 	return elr
 }
 
-// markOpened raises the epoch of partitions that have their first.
+// decide bumps the partitions that are still at epoch 0.
 func (req MarkOpened) decide(c *Controller) (any, []Record, error) {
 	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
 		return nil, nil, err

@@ -13,13 +13,13 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Keys of the raft log in Pebble. Every value is sealed, the format's too.
+// Keys of the raft log in Pebble. Every value is framed, including the format.
 //
 //	f                    "millrace metadata log 1"
 //	h                    hard state: term, vote, commit as uvarints
-//	s                    snapshot: index, term, number of voters, voters as uvarints; sealed image
+//	s                    snapshot: index, term, number of voters, voters as uvarints; framed image
 //	n                    number of synced saves as uvarint; see mark
-//	e | index 8 bytes    entry: term, type as uvarints; sealed batch of records
+//	e | index 8 bytes    entry: term, type as uvarints; framed batch of records
 var (
 	keyFormat    = []byte("f")
 	keyHardState = []byte("h")
@@ -27,18 +27,18 @@ var (
 	keySaves     = []byte("n")
 )
 
-// keyEntry begins the keys of entries.
+// keyEntry is the key prefix of entries.
 const keyEntry = 'e'
 
 const logFormat = "millrace metadata log 1"
 
-// PebbleLog is a LogStore in Pebble. What raft reads is kept in memory: all entries
-// since the snapshot and some before, which Member bounds.
+// PebbleLog is a LogStore in Pebble. Raft reads from an in-memory copy of all entries
+// since the snapshot and some before it; Member bounds their number.
 type PebbleLog struct {
 	*raft.MemoryStorage
 	db     *pebble.DB
 	failed *pebbleLogger
-	saves  uint64 // synced ones, ever
+	saves  uint64 // total number of synced saves
 	mark   *mark
 }
 
@@ -80,7 +80,7 @@ func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger)
 	return l, nil
 }
 
-// pebbleOptions are those of every opening. What is released is their cache.
+// pebbleOptions returns the options for every open, and a function that releases their cache.
 func pebbleOptions(fsys pebblefs.FS, logger *pebbleLogger) (o *pebble.Options, release func()) {
 	cache := pebble.NewCache(1 << 20)
 	return &pebble.Options{
@@ -112,7 +112,7 @@ func (l *PebbleLog) Save(w Write) error {
 		}
 	}
 	if len(w.Entries) > 0 {
-		// What raft replaces it replaces to the end of the log.
+		// Overwriting an entry truncates the rest of the log.
 		if last, _ := l.LastIndex(); w.Entries[0].GetIndex() <= last {
 			batch.DeleteRange(entryKey(w.Entries[0].GetIndex()), entryKey(last+1), nil)
 		}
@@ -138,7 +138,7 @@ func (l *PebbleLog) Save(w Write) error {
 	return w.ApplyTo(l.MemoryStorage)
 }
 
-// ApplyTo makes the change in a MemoryStorage, which is how stores answer raft.
+// ApplyTo applies w to the MemoryStorage from which a store serves raft's reads.
 func (w Write) ApplyTo(to *raft.MemoryStorage) error {
 	if w.HardState != nil {
 		if err := to.SetHardState(w.HardState); err != nil {
@@ -159,8 +159,7 @@ func (w Write) ApplyTo(to *raft.MemoryStorage) error {
 	return nil
 }
 
-// rememberSnapshot tells a snapshot of the member's own, which keeps the log, from
-// one that replaces it.
+// rememberSnapshot stores s. A local snapshot keeps the log; one ahead of the log replaces it.
 func rememberSnapshot(to *raft.MemoryStorage, s *raftpb.Snapshot) error {
 	index := s.GetMetadata().GetIndex()
 	if last, _ := to.LastIndex(); index > last {
@@ -170,7 +169,7 @@ func rememberSnapshot(to *raft.MemoryStorage, s *raftpb.Snapshot) error {
 	return err
 }
 
-// Err is what Pebble failed of, in the background perhaps; nil while all is well.
+// Err returns Pebble's fatal error, possibly from background work, or nil.
 func (l *PebbleLog) Err() error { return l.failed.err() }
 
 // Close closes the database.

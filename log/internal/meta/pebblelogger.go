@@ -6,9 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// pebbleLogger tells slog what Pebble has to say, and remembers the failure after
-// which Pebble would go on: its Commit gives no error when the write-ahead log
-// cannot be synced, it calls Fatalf.
+// pebbleLogger forwards Pebble's log to slog and records fatal errors. When a sync of
+// the write-ahead log fails, Commit calls Fatalf and returns nil.
 type pebbleLogger struct {
 	logger *slog.Logger
 	fatal  atomic.Pointer[error]
@@ -26,7 +25,7 @@ func (p *pebbleLogger) Fatalf(format string, args ...any) {
 	failure := &fatalError{message: fmt.Sprintf(format, args...)}
 	for _, a := range args {
 		if cause, ok := a.(error); ok {
-			failure.cause = cause // which %v hides
+			failure.cause = cause // keep it for errors.Is
 		}
 	}
 	err := error(failure)
@@ -40,7 +39,7 @@ func (p *pebbleLogger) err() error {
 	return nil
 }
 
-// fatalError is what Pebble said last, and why.
+// fatalError is a fatal message from Pebble and its cause.
 type fatalError struct {
 	message string
 	cause   error

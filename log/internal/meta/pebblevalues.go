@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// What PebbleLog keeps under its keys, before it is sealed. See docs/metadata-log.md.
+// Encodings of PebbleLog's values before framing. See docs/metadata-log.md.
 
 func entryKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{keyEntry}, index)

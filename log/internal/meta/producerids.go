@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// producerIDBlock is how many producer ids a broker gets at a time, as in Kafka: a
-// restart wastes what is left of them, and 2^63 are plenty.
+// producerIDBlock is how many producer ids a broker gets at a time, as in Kafka. A
+// restart wastes the rest of a block, but 2^63 ids are plenty.
 const producerIDBlock = 1000
 
-// ProducerIDBlock gives the producer ids in [Next-count, Next) to a broker; the
-// record keeps only where the next block begins.
+// ProducerIDBlock allocates the producer ids in [Next-count, Next) to a broker. Only
+// the start of the next block is stored.
 type ProducerIDBlock struct {
 	Next        int64
 	NodeID      int32

@@ -4,22 +4,20 @@ import "slices"
 
 // Quorum is the state of the metadata quorum as this member sees it.
 type Quorum struct {
-	// Leader is the raft id of who leads, 0 if nobody is known to.
+	// Leader is the leader's raft id, or 0 if unknown.
 	Leader uint64
-	// Term rises with every election.
+	// Term increases with every election.
 	Term uint64
-	// Committed and Last are the indexes of the last entry that is committed and of
-	// the last that this member has.
+	// Committed is the commit index and Last the index of this member's last entry.
 	Committed, Last uint64
 	// Voters are the raft ids of the members that have a vote.
 	Voters []uint64
 }
 
-// Quorum is the state of the metadata quorum after the newest image.
+// Quorum returns the state of the metadata quorum as of the latest image.
 func (m *Meta) Quorum() Quorum { return *m.loop.quorum.Load() }
 
-// publishQuorum makes the member's view visible; on the goroutine that owns it. A tick
-// that has changed nothing costs a comparison.
+// publishQuorum publishes the member's view if it changed. It runs on the loop's goroutine.
 func (l *loop) publishQuorum() {
 	q := l.member.Quorum()
 	if old := l.quorum.Load(); old != nil && old.Leader == q.Leader && old.Term == q.Term &&
@@ -29,17 +27,16 @@ func (l *loop) publishQuorum() {
 	l.quorum.Store(&q)
 }
 
-// Quorum is the member's view of its quorum.
+// Quorum returns the member's view of its quorum.
 func (m *Member) Quorum() Quorum {
 	s := m.raw.BasicStatus()
 	q := Quorum{Leader: s.Lead, Term: s.HardState.GetTerm(), Committed: s.HardState.GetCommit(), Voters: m.Voters()}
-	// Whoever asks is told of a log that could not be read by everything else.
+	// Every other operation already reports an unreadable log.
 	q.Last, _ = m.opts.Store.LastIndex()
 	return q
 }
 
-// NodeOf is the node whose data directory is the member of that raft id; false if
-// none has registered with it.
+// NodeOf returns the broker whose data directory has the raft id, if one is registered.
 func (im *Image) NodeOf(raftID uint64) (*Broker, bool) {
 	for b := range im.Brokers() {
 		if b.Directory.RaftID() == raftID {

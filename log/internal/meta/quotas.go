@@ -68,7 +68,7 @@ func (r *ClientQuota) decode(d *decoder) {
 	r.Remove, r.Tags = d.bool(), d.tags()
 }
 
-// Quotas are all client quotas; nil if none is set.
+// Quotas returns all client quotas, or nil if none is set.
 func (im *Image) Quotas() *quota.Table { return im.quotas }
 
 // maxQuotaEntities bounds the entities that have quotas.
@@ -82,7 +82,7 @@ func (r *ClientQuota) apply(b *batch) error {
 	return nil
 }
 
-// quotaRecords are what makes the quotas of an image.
+// quotaRecords returns the snapshot records for the image's quotas.
 func (im *Image) quotaRecords() []Record {
 	var rs []Record
 	for e := range im.quotas.All() {
@@ -93,22 +93,22 @@ func (im *Image) quotaRecords() []Record {
 	return rs
 }
 
-// AlterClientQuotas changes quotas, the entities each for itself. The answer is a
-// []error in the same order, of nil or *Error.
+// AlterClientQuotas changes the quotas of each entity independently. The response is an
+// []error in request order, each nil or an *Error.
 type AlterClientQuotas struct {
 	Entities []QuotaChanges
-	// ValidateOnly answers as if, and does nothing.
+	// ValidateOnly checks the request without applying it.
 	ValidateOnly bool
 }
 
-// QuotaChanges are changes of one entity's quotas, all or none.
+// QuotaChanges is an atomic change to one entity's quotas.
 type QuotaChanges struct {
 	Entity  quota.Entity
 	Changes []QuotaChange
 }
 
-// QuotaChange sets or removes one quota. No key may be changed twice. To remove what
-// nobody has is no error, whatever its name.
+// QuotaChange sets or removes one quota. A key must not be changed twice. Removing an
+// unset or unknown key is not an error.
 type QuotaChange struct {
 	Key    quota.Key
 	Value  float64
@@ -120,7 +120,6 @@ func (m *Meta) AlterClientQuotas(ctx context.Context, req AlterClientQuotas) ([]
 	return call[[]error](ctx, m, req)
 }
 
-// alterClientQuotas decides on changes of quotas.
 func (req AlterClientQuotas) decide(c *Controller) (any, []Record, error) {
 	results := make([]error, len(req.Entities))
 	seen := map[quota.Entity]bool{}
@@ -154,7 +153,7 @@ func (c *Controller) hasQuotas(e quota.Entity) bool {
 	return false
 }
 
-// changedQuotas are the records of one entity's changes: none for what is so already.
+// changedQuotas returns the records for one entity's changes, omitting no-ops.
 func (c *Controller) changedQuotas(change QuotaChanges) ([]Record, error) {
 	if err := change.Entity.Check(); err != nil {
 		return nil, Errorf(kerr.InvalidRequest, "%v", err)

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// raftLogger tells slog what raft has to say, one level quieter: what matters of
-// it, the Meta says itself. Fatal and Panic are raft's own broken invariants.
+// raftLogger forwards raft's log to slog one level lower, since Meta logs the important
+// events itself. Fatal and Panic signal broken invariants in raft.
 type raftLogger struct{ logger *slog.Logger }
 
 func (l raftLogger) Debug(...any)                     {}

@@ -11,12 +11,11 @@ import (
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// readOnlyFS is a file system to look at a database through: whatever would change
-// something fails. Pebble's own read-only mode promises to change nothing; this holds
-// it to that, and leaves the lock to whoever has the data directory's.
+// readOnlyFS fails every write, to enforce the promise of Pebble's read-only mode. It
+// takes no lock: the caller holds the data directory's.
 type readOnlyFS struct {
 	pebblefs.FS
-	hidden string // names that begin so are not listed; "" hides none
+	hidden string // List omits names with this prefix; "" hides none
 }
 
 func errReadOnly(op, name string) error {

@@ -15,28 +15,29 @@ var ErrUnknownRecord = errors.New("unknown metadata record")
 // ErrMalformed means that bytes are not a metadata record.
 var ErrMalformed = errors.New("malformed metadata record")
 
-// Limits of what is decoded, checked before anything is allocated.
+// Decoding limits, checked before anything is allocated.
 const (
 	// maxRecordBytes bounds one record: the largest is a broker with its listeners.
 	maxRecordBytes = 1 << 20
-	// maxStringBytes is that of a config value, the longest string.
+	// maxStringBytes bounds a string; config values are the longest.
 	maxStringBytes = 1 << 16
 )
 
-// RecordType numbers the kinds of records. Numbers are never used twice.
+// RecordType identifies a kind of record. Numbers are never reused;
+// docs/metadata-log.md lists them with their layouts.
 type RecordType uint16
 
-// Record is one change of the metadata. Records are values that nobody changes
-// after they were proposed or decoded: the image shares them.
+// Record is one metadata change. It is immutable once proposed or decoded, because
+// images share it.
 //
 //	record = type uvarint | version uvarint | length uvarint | body
 //	body   = fields in order | number of tags uvarint | (tag uvarint | length uvarint | bytes)*
 //
-// Fields are added as tags. A tag that is not known is kept and written back, so
-// that a snapshot by an older program loses nothing. Everything else that changes
-// is a new version, which is written only at a feature level that has it.
+// New fields are added as tags. Unknown tags are preserved, so a snapshot written by an
+// older program loses nothing. Any other change needs a new version, which is written
+// only at a feature level that includes it.
 type Record interface {
-	// Type is the record's kind.
+	// Type returns the record's kind.
 	Type() RecordType
 	encode(*encoder)
 	decode(*decoder)
@@ -71,8 +72,8 @@ func AppendRecord(dst []byte, r Record) []byte {
 	return append(dst, body.b...)
 }
 
-// DecodeRecord reads the first record of b and returns the rest. It keeps nothing
-// of b. An error wraps ErrUnknownRecord or ErrMalformed.
+// DecodeRecord decodes the first record of b and returns the rest. The record does not
+// alias b. An error wraps ErrUnknownRecord or ErrMalformed.
 func DecodeRecord(b []byte) (Record, []byte, error) {
 	d := decoder{b: b}
 	kind, version, length := d.uvarint(), d.uvarint(), d.uvarint()

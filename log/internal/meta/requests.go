@@ -1,7 +1,6 @@
 package meta
 
-// Request is an input of the Controller: one of the request types below, and the
-// id that its Reply names.
+// Request is a Controller input. The Reply carries the same ID.
 type Request struct {
 	ID   uint64
 	Body RequestBody
@@ -14,39 +13,37 @@ type RequestBody interface {
 	decide(*Controller) (response any, records []Record, err error)
 }
 
-// CreateTopics makes topics, each for itself: one that is refused does not hold up
-// the others. The answer is a []TopicResult in the same order.
+// CreateTopics creates topics independently: rejecting one does not affect the others.
+// The response is a []TopicResult in request order.
 type CreateTopics struct {
 	Topics []NewTopic
-	// ValidateOnly answers as if, and does nothing.
+	// ValidateOnly checks the request without applying it.
 	ValidateOnly bool
 }
 
-// NewTopic is a topic to be made.
+// NewTopic describes a topic to create.
 type NewTopic struct {
 	Name string
-	// Partitions is their number; -1 is the default of the cluster.
+	// Partitions is the partition count; -1 means the cluster default.
 	Partitions int32
-	// ReplicationFactor is the number of copies; -1 is the default of the cluster.
+	// ReplicationFactor is the replica count; -1 means the cluster default.
 	ReplicationFactor int16
-	// Assignments, if any, are the nodes of each partition; the two numbers above
-	// are then -1.
+	// Assignments optionally lists each partition's replicas; both counts must then be -1.
 	Assignments [][]int32
 	Configs     []ConfigValue
 }
 
-// ConfigValue is a config and what it is set to. Null, no value at all, is refused.
+// ConfigValue is a config key and its value. A Null value is rejected.
 type ConfigValue struct {
 	Key, Value string
 	Null       bool
 }
 
-// TopicResult is what became of one topic of a request.
+// TopicResult is the result for one topic of a request.
 type TopicResult struct {
 	// Err is nil or an *Error.
 	Err error
-	// Topic is the topic as it will be after the change (nil if refused): for a
-	// deletion, as it was.
+	// Topic is the topic after the change, or before a deletion; nil if Err is set.
 	Topic *Topic
 }
 
@@ -56,21 +53,20 @@ type TopicRef struct {
 	Name string
 }
 
-// DeleteTopics deletes topics. The answer is a []TopicResult in the same order.
+// DeleteTopics deletes topics. The response is a []TopicResult in request order.
 type DeleteTopics struct{ Topics []TopicRef }
 
-// CreatePartitions makes topics larger. The answer is a []TopicResult in the same
-// order.
+// CreatePartitions adds partitions to topics. The response is a []TopicResult in request order.
 type CreatePartitions struct {
 	Topics       []MorePartitions
 	ValidateOnly bool
 }
 
-// MorePartitions asks that a topic have Count partitions in all.
+// MorePartitions grows a topic to Count partitions.
 type MorePartitions struct {
 	Name  string
 	Count int32
-	// Assignments, if any, are the nodes of each partition that is new.
+	// Assignments optionally lists the replicas of each new partition.
 	Assignments [][]int32
 }
 
@@ -85,14 +81,14 @@ const (
 	ConfigSubtract ConfigOp = 3
 )
 
-// AlterConfigs changes the configs of topics, each for itself. The answer is a
-// []TopicResult in the same order.
+// AlterConfigs changes the configs of each topic independently. The response is a
+// []TopicResult in request order.
 type AlterConfigs struct {
 	Topics       []ConfigChanges
 	ValidateOnly bool
 }
 
-// ConfigChanges are changes of one topic's configs, all or none.
+// ConfigChanges is an atomic change to one topic's configs.
 type ConfigChanges struct {
 	Topic TopicRef
 	// Replace removes every config that Changes does not set.
@@ -106,20 +102,17 @@ type ConfigChange struct {
 	Key, Value string
 }
 
-// RegisterBroker makes a node known in this life of its process and raises the
-// leader epoch of every partition that it leads, in one batch. The answer is nil;
-// the broker epoch is in the image.
+// RegisterBroker registers a node's incarnation and, in the same batch, bumps the leader epoch
+// of every partition it leads. The response is nil; the broker epoch is in the image.
 type RegisterBroker struct {
 	Broker Broker
-	// KnownEpoch is the epoch of the node's registration in the image that it has,
-	// or 0. It must be the newest: so a request that was repeated, or comes late
-	// from an earlier life, does not raise the epochs under the feet of this one.
+	// KnownEpoch is the broker epoch in the node's own image, or 0. It must be current, so that a
+	// duplicate, or a late request from an earlier incarnation, cannot bump the epochs again.
 	KnownEpoch int64
 }
 
-// AlterPartition changes the ISR of a partition, asked by its leader. It is a
-// compare-and-set on the partition epoch. The answer is the new *Partition or a
-// *Error.
+// AlterPartition is a leader's request to change the ISR, as a compare-and-set on the
+// partition epoch. The response is the new *Partition or an *Error.
 type AlterPartition struct {
 	NodeID         int32
 	BrokerEpoch    int64
@@ -130,9 +123,9 @@ type AlterPartition struct {
 	ISR            []int32
 }
 
-// MarkOpened says that a node has opened partitions for the first time: see
-// Partition.Opened. Those that are gone or were marked before are passed over. The answer
-// is nil or an *Error.
+// MarkOpened records that a node has opened partitions for the first time; see
+// Partition.Opened. Deleted and already marked partitions are skipped. The response is
+// nil or an *Error.
 type MarkOpened struct {
 	NodeID      int32
 	BrokerEpoch int64
@@ -145,8 +138,8 @@ type PartitionRef struct {
 	Index int32
 }
 
-// AllocateProducerIDs hands a block of producer ids to a broker, never to be given
-// again. The answer is a ProducerIDs or an *Error.
+// AllocateProducerIDs allocates a block of never-reused producer ids to a broker. The
+// response is a ProducerIDs or an *Error.
 type AllocateProducerIDs struct {
 	NodeID      int32
 	BrokerEpoch int64
@@ -158,24 +151,24 @@ type ProducerIDs struct {
 	Count int32
 }
 
-// FinalizeFeature raises the level of a feature. The answer is nil or an *Error.
+// FinalizeFeature raises the level of a feature. The response is nil or an *Error.
 type FinalizeFeature struct {
 	Name         string
 	Level        int16
 	ValidateOnly bool
 }
 
-// ProposeRecords adds records as they are, if they fit the image. The answer is nil
-// or an *Error.
+// ProposeRecords commits raw records if they apply to the image. The response is nil or
+// an *Error.
 type ProposeRecords struct{ Records []Record }
 
-// Lead tells the Controller that its node leads the quorum and that Image has
-// everything that was ever proposed before. Generation rises with every Lead and is
-// the upper half of the tokens of what the Controller proposes under it.
+// Lead notifies the Controller that its node is the quorum leader and that Image
+// reflects all earlier proposals. Generation increases with every Lead and forms the
+// upper half of the Controller's proposal tokens.
 type Lead struct {
 	Generation uint32
 	Image      *Image
 }
 
-// Resign tells the Controller that its node does not lead any more.
+// Resign notifies the Controller that its node is no longer the leader.
 type Resign struct{}

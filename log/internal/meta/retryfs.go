@@ -11,10 +11,9 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// retryFS is Pebble's file system in a process that can run out of open files. Pebble
-// panics if it cannot begin its next write-ahead log, and the disk is well: so the call
-// waits until there is a file to open, and changes of the metadata wait with it. While the
-// database opens nothing waits: the start fails and says why.
+// retryFS retries opens while the process is out of file descriptors, which blocks metadata
+// changes. Pebble would panic if it could not create its next write-ahead log, although the
+// disk is healthy. While the database is opening, errors fail the start instead.
 type retryFS struct {
 	pebblefs.FS
 	logger *slog.Logger
@@ -22,9 +21,9 @@ type retryFS struct {
 }
 
 const (
-	// retryInterval is between attempts to open a file.
+	// retryInterval is the pause between attempts to open a file.
 	retryInterval = 10 * time.Millisecond
-	// retryLogInterval is when the operator learns that one is missing, and again.
+	// retryLogInterval is how often a continuing shortage is logged.
 	retryLogInterval = 10 * time.Second
 )
 
@@ -59,8 +58,8 @@ func (p *retryFS) OpenDir(name string) (pebblefs.File, error) {
 	return p.retry(func() (pebblefs.File, error) { return p.FS.OpenDir(name) })
 }
 
-// ReuseForWrite begins a new file if the old one cannot be opened: it may have its new
-// name by then, so that the call cannot be repeated.
+// ReuseForWrite creates a new file if the old one cannot be opened. The call cannot
+// simply be retried, because the rename may already have happened.
 func (p *retryFS) ReuseForWrite(oldname, newname string, c pebblefs.DiskWriteCategory) (pebblefs.File, error) {
 	f, err := p.FS.ReuseForWrite(oldname, newname, c)
 	if !vfs.OutOfFiles(err) || !p.opened.Load() {

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// ScramCredential sets or removes what a user authenticates with by one mechanism.
-// It holds keys that were made of a password, never the password.
+// ScramCredential sets or removes a user's credential for one mechanism. It holds keys
+// derived from the password, never the password.
 type ScramCredential struct {
 	User      string
 	Mechanism sasl.Mechanism
@@ -53,15 +53,15 @@ func (r *ScramCredential) decode(d *decoder) {
 	r.Tags = d.tags()
 }
 
-// GoString keeps keys out of what formats records.
+// GoString formats the record without its keys.
 func (r *ScramCredential) GoString() string {
 	return fmt.Sprintf("ScramCredential{%q %v, remove %v}", r.User, r.Mechanism, r.Remove)
 }
 
-// String is GoString.
+// String returns the same as GoString.
 func (r *ScramCredential) String() string { return r.GoString() }
 
-// bytes is a string as bytes, nil if it is empty.
+// bytes reads a string as bytes, returning nil if it is empty.
 func (d *decoder) bytes() []byte {
 	if s := d.string(); s != "" {
 		return []byte(s)
@@ -79,27 +79,26 @@ func compareCredentialKeys(a, b credentialKey) int {
 	return cmp.Or(cmp.Compare(a.user, b.user), cmp.Compare(a.mechanism, b.mechanism))
 }
 
-// ScramCredential is a user's credential for a mechanism, or nil.
+// ScramCredential returns a user's credential for a mechanism, or nil.
 func (im *Image) ScramCredential(user string, m sasl.Mechanism) *ScramCredential {
 	r, _ := im.credentials.get(credentialKey{user, m})
 	return r
 }
 
-// ScramCredentials are those of all users, by user.
+// ScramCredentials returns all credentials, ordered by user.
 func (im *Image) ScramCredentials() iter.Seq[*ScramCredential] { return values(im.credentials) }
 
 // HasUser reports whether the user can authenticate by any mechanism.
 func (im *Image) HasUser(user string) bool { return im.UserSince(user) != 0 }
 
-// UserSince is the log entry that created the user, 0 if there is none. A user who was
-// deleted and created again has another one. Images of one process alone agree on it: a
-// snapshot creates its users anew.
+// UserSince returns the index of the entry that created the user, or 0. A recreated user has a
+// new index. Compare it only within one process: loading a snapshot recreates all users.
 func (im *Image) UserSince(user string) uint64 {
 	since, _ := im.users.get(user)
 	return since
 }
 
-// SameUsers reports whether no credential of anybody was changed between two images.
+// SameUsers reports whether no credential changed between two images.
 func (im *Image) SameUsers(other *Image) bool { return im.credentials.root == other.credentials.root }
 
 func (r *ScramCredential) apply(b *batch) error {
@@ -124,9 +123,8 @@ func (r *ScramCredential) apply(b *batch) error {
 // maxCredentials bounds the credentials of all users.
 const maxCredentials = 100_000
 
-// AlterUserScramCredentials removes and sets credentials of users (KIP-554), each
-// user for itself: all changes of a user or none. The answer is a []UserResult, the
-// users in the order in which they are first named, deletions before upsertions.
+// AlterUserScramCredentials removes and sets credentials (KIP-554), atomically per user. The
+// response is a []UserResult in order of first mention, deletions before upsertions.
 type AlterUserScramCredentials struct {
 	Deletions  []ScramDeletion
 	Upsertions []ScramUpsertion
@@ -138,8 +136,8 @@ type ScramDeletion struct {
 	Mechanism sasl.Mechanism
 }
 
-// ScramUpsertion sets a user's credential for a mechanism, to a password that whoever
-// asks has salted and hashed.
+// ScramUpsertion sets a user's credential for a mechanism from a password that the
+// client has salted and hashed.
 type ScramUpsertion struct {
 	User           string
 	Mechanism      sasl.Mechanism
@@ -148,7 +146,7 @@ type ScramUpsertion struct {
 	Iterations     int
 }
 
-// UserResult is what became of a user's changes: Err is nil or an *Error.
+// UserResult is the result of one user's changes. Err is nil or an *Error.
 type UserResult struct {
 	User string
 	Err  error
@@ -167,7 +165,7 @@ type userChanges struct {
 	named   map[credentialKey]bool
 }
 
-// add takes a change of a user's, or why there is none.
+// add records one change for a user, or the reason it was rejected.
 func (u *userChanges) add(key credentialKey, r *ScramCredential, err *Error) {
 	i, ok := u.index[key.user]
 	if !ok {
@@ -185,7 +183,6 @@ func (u *userChanges) add(key credentialKey, r *ScramCredential, err *Error) {
 	u.records[key.user] = append(u.records[key.user], r)
 }
 
-// alterScramCredentials decides on changes of credentials.
 func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error) {
 	u := userChanges{index: map[string]int{}, records: map[string][]Record{}, named: map[credentialKey]bool{}}
 	for _, d := range req.Deletions {
@@ -207,7 +204,7 @@ func (req AlterUserScramCredentials) decide(c *Controller) (any, []Record, error
 	for _, r := range u.results {
 		if r.Err == nil {
 			all := u.records[r.User]
-			slices.Reverse(all) // upsertions first: who changes mechanisms is never without one, and stays connected
+			slices.Reverse(all) // upsertions first, so that a user who switches mechanisms stays connected
 			records = append(records, all...)
 		}
 	}
@@ -234,7 +231,7 @@ func checkScramUpsertion(up ScramUpsertion) (sasl.Credential, *Error) {
 	if !up.Mechanism.Scram() {
 		return sasl.Credential{}, Errorf(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(up.Mechanism))
 	}
-	// The request's bytes are the caller's.
+	// The caller owns the request's bytes.
 	c, err := sasl.FromSalted(up.Mechanism, up.SaltedPassword, bytes.Clone(up.Salt), up.Iterations)
 	if err != nil {
 		return sasl.Credential{}, Errorf(kerr.UnacceptableCredential, "%v", err)
@@ -242,12 +239,11 @@ func checkScramUpsertion(up ScramUpsertion) (sasl.Credential, *Error) {
 	return c, nil
 }
 
-// decoyKey is a config of all nodes that no client sees or changes. Programs that do not
-// know it keep it.
+// decoyKey is a cluster-wide config hidden from clients. Older programs preserve it.
 const decoyKey = "millrace.decoy.secret"
 
-// DecoySecret is what the salts are made of that clients are shown for users who do not
-// exist. No request tells it. It is nil before the first node has registered.
+// DecoySecret returns the secret from which the fake salts of unknown users are
+// derived. No request exposes it. It is nil until the first node registers.
 func (im *Image) DecoySecret() []byte {
 	c, ok := im.configs.get(configKey{clusterNode, decoyKey})
 	if !ok {

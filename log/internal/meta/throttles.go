@@ -2,17 +2,15 @@ package meta
 
 import "slices"
 
-// throttleRates are configs that kafka-reassign-partitions and Cruise Control set on
-// nodes while partitions move between them. They are kept and shown, and change nothing:
-// no partition moves.
+// throttleRates are the per-node configs that kafka-reassign-partitions and Cruise Control set.
+// They are stored and described but have no effect, since partitions never move.
 var throttleRates = []TopicConfig{
 	{Key: "follower.replication.throttled.rate", Type: ConfigLong, Max: maxLong},
 	{Key: "leader.replication.throttled.rate", Type: ConfigLong, Max: maxLong},
 	{Key: "replica.alter.log.dirs.io.max.bytes.per.second", Type: ConfigLong, Max: maxLong},
 }
 
-// ThrottleRates are the configs that one node can be given while it runs, by key. The
-// caller owns the slice.
+// ThrottleRates returns a copy of the dynamic per-node config definitions, sorted by key.
 func ThrottleRates() []TopicConfig { return slices.Clone(throttleRates) }
 
 func findThrottleRate(key string) (TopicConfig, bool) {

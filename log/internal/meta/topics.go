@@ -14,7 +14,7 @@ import (
 type TopicRecord struct {
 	ID       ID
 	Name     string
-	Internal bool // of the log itself: clients may not write to it
+	Internal bool // clients cannot write to an internal topic
 	Tags     []Tag
 }
 
@@ -73,13 +73,12 @@ func (*TopicRemoval) Type() RecordType { return TypeTopicRemoval }
 func (r *TopicRemoval) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
 func (r *TopicRemoval) decode(d *decoder) { r.ID = d.id(); r.Tags = d.tags() }
 
-// maxRemovals is how many deleted topics an image remembers, the newest. Only for
-// these may a node delete a directory that the image does not name; an older one
-// that turns up (a disk that was away for 16 384 deletions) goes to quarantine.
+// maxRemovals is how many of the most recently deleted topics an image remembers. A
+// node may delete an unknown directory only for these; an older one (from a disk that
+// missed 16 384 deletions) is quarantined.
 const maxRemovals = 1 << 14
 
-// applyTopicRemoval also takes the removal of a topic that is not there: that is
-// how a snapshot tells of it.
+// apply accepts an unknown topic, because that is how a snapshot records past removals.
 func (r *TopicRemoval) apply(b *batch) error {
 	if b.Removed(r.ID) {
 		return fmt.Errorf("%w: topic %s removed twice", ErrInvalidRecord, r.ID)
@@ -110,7 +109,7 @@ func (r *TopicRemoval) apply(b *batch) error {
 // coordinator modulo this count.
 const InternalPartitions = 16
 
-// maxReplicas bounds the copies of a partition.
+// maxReplicas bounds the replicas of a partition.
 const maxReplicas = 1 << 10
 
 func (req CreateTopics) decide(c *Controller) (any, []Record, error) {
@@ -153,7 +152,7 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	return id, records, nil
 }
 
-// newConfigs are the configs of a new topic as they are kept.
+// newConfigs validates and normalizes the configs of a new topic.
 func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 	var kept []ConfigValue
 	seen := map[string]bool{}
@@ -178,13 +177,13 @@ func (c *Controller) newConfigs(t NewTopic) ([]ConfigValue, error) {
 	return kept, nil
 }
 
-// collisionKey is what names have in common that Kafka takes for too much alike, since its
-// metrics write both '.' and '_' as '_'. A name that has neither is like no other.
+// collisionKey returns the key shared by names that collide in Kafka's metrics, which
+// write both '.' and '_' as '_'. It reports false for a name that contains neither.
 func collisionKey(name string) (string, bool) {
 	return strings.ReplaceAll(name, ".", "_"), strings.ContainsAny(name, "._")
 }
 
-// assignmentsOf are the nodes of each partition of a new topic.
+// assignmentsOf returns the replicas of each partition of a new topic.
 func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	if len(t.Assignments) > 0 {
 		if t.Partitions != -1 || t.ReplicationFactor != -1 {
@@ -213,7 +212,7 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	return c.assignReplicas(int(partitions), factor), nil
 }
 
-// checkPartitionCount refuses what would go over the limit of the cluster.
+// checkPartitionCount enforces the cluster's partition limit.
 func (c *Controller) checkPartitionCount(name string, more int) error {
 	if have := c.image.PartitionCount(); have+more > c.opts.MaxPartitions {
 		return Errorf(kerr.PolicyViolation, "topic %q: with %d more partitions there would be %d, and the limit is %d (--max-partitions of millrace server)",
@@ -222,8 +221,7 @@ func (c *Controller) checkPartitionCount(name string, more int) error {
 	return nil
 }
 
-// checkAssignments refuses assignments that are uneven, empty or name a node twice
-// or one that is not registered.
+// checkAssignments rejects uneven or empty assignments and duplicate or unregistered nodes.
 func (c *Controller) checkAssignments(name string, assignments [][]int32) error {
 	if err := c.checkPartitionCount(name, len(assignments)); err != nil {
 		return err
@@ -241,8 +239,8 @@ func (c *Controller) checkAssignments(name string, assignments [][]int32) error 
 	return nil
 }
 
-// place spreads partitions over the nodes from a random start, so that each node
-// gets about as many leaders. Racks are not looked at.
+// assignReplicas assigns replicas round-robin from a random node, which balances the
+// leaders. It ignores racks.
 func (c *Controller) assignReplicas(partitions, factor int) [][]int32 {
 	var nodes []int32
 	for b := range c.image.Brokers() {
@@ -258,8 +256,7 @@ func (c *Controller) assignReplicas(partitions, factor int) [][]int32 {
 	return assignments
 }
 
-// newPartition is a partition that starts with all its replicas in sync and the
-// first as leader.
+// newPartition returns a partition with all replicas in sync and the first as leader.
 func (c *Controller) newPartition(topic ID, index int32, nodes []int32) *Partition {
 	p := &Partition{Topic: topic, Index: index, ISR: slices.Sorted(slices.Values(nodes)),
 		Leader: nodes[0], LastKnownLeader: -1}
@@ -269,7 +266,7 @@ func (c *Controller) newPartition(topic ID, index int32, nodes []int32) *Partiti
 	return p
 }
 
-// find is the topic that a reference names.
+// find resolves a topic reference.
 func (c *Controller) find(ref TopicRef) (*Topic, error) {
 	if !ref.ID.IsZero() {
 		if t := c.image.Topic(ref.ID); t != nil {

@@ -70,9 +70,8 @@ func (n *node[K, V]) walk(yield func(K, V) bool) bool {
 	return n == nil || n.left.walk(yield) && yield(n.key, n.value) && n.right.walk(yield)
 }
 
-// difference is what to does not have as from has it: a key, its old value and its new
-// one. Subtrees that both share are passed over, so it costs by the number of changes
-// and not by the size of the trees.
+// difference yields each key that differs between from and to, with its old and new value. It
+// skips shared subtrees, so its cost depends on the changes, not on the size of the trees.
 func difference[K any, V comparable](from, to tree[K, V]) iter.Seq2[K, change[V]] {
 	return func(yield func(K, change[V]) bool) {
 		a, b := newCursor(from.root), newCursor(to.root)
@@ -90,7 +89,7 @@ func difference[K any, V comparable](from, to tree[K, V]) iter.Seq2[K, change[V]
 				b.open()
 				continue
 			}
-			order := 0 // of the two next keys
+			order := 0 // compares the next two keys
 			switch {
 			case x.node == nil:
 				order = 1
@@ -116,15 +115,13 @@ func difference[K any, V comparable](from, to tree[K, V]) iter.Seq2[K, change[V]
 	}
 }
 
-// change is what became of a key: it had the old value, if it was there, and has the new
-// one, if it is.
+// change holds a key's old value (if had) and its new value (if has).
 type change[V any] struct {
 	old, new V
 	had, has bool
 }
 
-// cursor walks a tree in key order and can pass over subtrees: it is a stack of what is
-// still to come, the next on top.
+// cursor walks a tree in key order and can skip subtrees. It is a stack of unvisited parts.
 type cursor[K, V any] []pending[K, V]
 
 // pending is a whole subtree, or its root alone.
@@ -145,7 +142,7 @@ func (c *cursor[K, V]) push(n *node[K, V]) {
 	}
 }
 
-// top is what comes next, nothing at the end.
+// top returns the next item, or zero at the end.
 func (c cursor[K, V]) top() (next pending[K, V]) {
 	if len(c) > 0 {
 		next = c[len(c)-1]
@@ -155,7 +152,7 @@ func (c cursor[K, V]) top() (next pending[K, V]) {
 
 func (c *cursor[K, V]) pop() { *c = (*c)[:len(*c)-1] }
 
-// open puts the parts of the subtree on top in its place.
+// open replaces the top subtree with its children and root.
 func (c *cursor[K, V]) open() {
 	n := c.top().node
 	c.pop()
@@ -197,7 +194,7 @@ func (t tree[K, V]) delete(n *node[K, V], key K) *node[K, V] {
 	return next.with(n.left, t.delete(n.right, next.key))
 }
 
-// with is a copy of n over other children, balanced.
+// with returns a rebalanced copy of n with new children.
 func (n *node[K, V]) with(left, right *node[K, V]) *node[K, V] {
 	switch d := left.h() - right.h(); {
 	case d > 1:
@@ -214,7 +211,7 @@ func (n *node[K, V]) with(left, right *node[K, V]) *node[K, V] {
 	return n.join(left, right)
 }
 
-// join is a copy of n over children whose heights fit.
+// join returns a copy of n with new children whose heights are already balanced.
 func (n *node[K, V]) join(left, right *node[K, V]) *node[K, V] {
 	return &node[K, V]{key: n.key, value: n.value, left: left, right: right,
 		height: 1 + max(left.h(), right.h())}
