@@ -10,17 +10,16 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// accumulator turns records into batches, one open batch per partition, and its
-// sender delivers full ones in the background while more are built. Producer and
-// TxnProducer are thin shells around it.
+// accumulator collects records into one open batch per partition, while its sender delivers
+// full batches in the background. Producer and TxnProducer are thin wrappers around it.
 //
 // One lock around everything would be taken once per record by every task of the
 // engine. Instead each partition has its own lock, which covers only the open
 // batch; the lock of the accumulator is taken once per batch.
 //
 //  1. Lock order: queue.mu, then accumulator.mu.
-//  2. Sequence numbers are given when a batch is closed, under queue.mu, so a
-//     partition's batches carry consecutive numbers in the order of appending.
+//  2. Sequence numbers are assigned under queue.mu when a batch is closed, so a
+//     partition's batches are numbered consecutively in append order.
 //  3. A partition's batches are sent in order, one at a time; a batch leaves the
 //     queue when it is acknowledged or when everything is discarded.
 //  4. The bytes of a batch are reused only when no request refers to them.
@@ -31,14 +30,14 @@ type accumulator struct {
 	txnID *string // nil: idempotent only
 	codec record.Codec
 
-	optionsErr error // of the options; stays
+	optionsErr error // invalid options; permanent
 
-	// topics is replaced, never changed, so that Append finds its queue without a
-	// lock. A pipeline writes to a handful of topics: a scan beats a map.
+	// topics is copy-on-write, so Append finds its queue without a lock. A pipeline
+	// writes to only a few topics, so a scan beats a map.
 	topics atomic.Pointer[[]*topicQueues]
 	failed atomic.Bool // err is set
 
-	lifetime context.Context // ends at close
+	lifetime context.Context // canceled on close
 	end      context.CancelFunc
 	wake     chan struct{} // wakes the sender; capacity 1
 	wg       sync.WaitGroup
@@ -46,7 +45,7 @@ type accumulator struct {
 	mu sync.Mutex
 	// The rest is guarded by mu.
 	producer    identity
-	implicitAdd bool // transactions of version 2, or no transaction
+	implicitAdd bool // transaction version 2, or not transactional
 	err         error
 	closed      bool
 	begun       bool  // something was appended since the last reset
@@ -57,7 +56,7 @@ type accumulator struct {
 	sending     sending
 }
 
-// identity is what the broker knows a producer by. id -1: none yet.
+// identity is a producer id and epoch. The id is -1 until one is assigned.
 type identity struct {
 	id    int64
 	epoch int16
@@ -80,12 +79,12 @@ func newAccumulator(c *Client, o ProducerOptions, txnID *string) *accumulator {
 	return a
 }
 
-// maxRecordBytes bounds a batch of one record, so that it stays below the 2 GiB of its
-// length field. Brokers refuse much smaller ones.
+// maxRecordBytes keeps a single-record batch within the 2 GiB range of its length
+// field. Brokers have much lower limits.
 const maxRecordBytes = 1<<30 - 1
 
-// append adds one record. It copies key, value and headers. ErrRecordRefused is about
-// this record alone: others can be appended after it.
+// append adds one record, copying key, value and headers. ErrRecordRefused affects only
+// this record; others can still be appended.
 func (a *accumulator) append(topic string, partition int32, timestampMs int64, key, value []byte, headers []Header) error {
 	if a.failed.Load() {
 		return a.failure()
@@ -117,7 +116,7 @@ func (a *accumulator) append(topic string, partition int32, timestampMs int64, k
 	}
 }
 
-// builder takes an empty builder, waiting while too much is unacknowledged.
+// builder returns an empty builder, blocking while too many bytes are unacknowledged.
 func (a *accumulator) builder() (*record.Builder, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -146,7 +145,7 @@ func (a *accumulator) builder() (*record.Builder, error) {
 	return new(record.Builder), nil
 }
 
-// identify asks for a producer id; a.mu is held and released meanwhile.
+// identify requests a producer id. a.mu is held, and released during the request.
 func (a *accumulator) identify() error {
 	if a.txnID != nil {
 		return errNotInitialised
@@ -182,7 +181,7 @@ func (a *accumulator) flush(ctx context.Context) error {
 	return a.err
 }
 
-// await waits for a change; a.mu is held and released meanwhile.
+// await waits for a broadcast. a.mu is held, and released during the wait.
 func (a *accumulator) await(ctx context.Context) error {
 	changed := a.changed
 	a.mu.Unlock()
@@ -195,7 +194,7 @@ func (a *accumulator) await(ctx context.Context) error {
 	}
 }
 
-// announce wakes whoever awaits; a.mu is held.
+// broadcast wakes all callers of await; a.mu is held.
 func (a *accumulator) broadcast() {
 	close(a.changed)
 	a.changed = make(chan struct{})
@@ -228,8 +227,7 @@ func (a *accumulator) ack(q *queue) {
 	a.broadcast()
 }
 
-// maxFree bounds the builders that are kept: enough for one per partition of a
-// usual pipeline.
+// maxFree bounds the pooled builders: one per partition of a typical pipeline.
 const maxFree = 64
 
 func (a *accumulator) recycle(b *record.Builder) {

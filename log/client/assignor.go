@@ -14,10 +14,10 @@ import (
 type Assignor interface {
 	// Name is the protocol's name in the group; all members must share one.
 	Name() string
-	// UserData travels with this member's subscription at each join.
+	// UserData is sent with this member's subscription on every join.
 	UserData() []byte
-	// Assign gives every member its part. partitions holds the partition count of
-	// every subscribed topic that exists. The result depends on nothing else.
+	// Assign returns each member's assignment. partitions holds the partition count of
+	// every subscribed topic that exists. The result must depend only on the arguments.
 	Assign(members []GroupMember, partitions map[string]int32) (map[string]Assignment, error)
 }
 
@@ -26,19 +26,18 @@ type GroupMember struct {
 	ID       string
 	Instance string // "" if dynamic
 	Topics   []string
-	Owned    []TopicPartition // what it still holds from before
+	Owned    []TopicPartition // partitions it owned in the previous generation
 	UserData []byte
 }
 
-// Assignment is what one member gets.
+// Assignment is one member's share of the partitions.
 type Assignment struct {
 	Partitions []TopicPartition
 	UserData   []byte
 }
 
-// RoundRobin deals all partitions, in order of topic and number, over the
-// members in order of instance and id. It is compatible with the assignor of the
-// same name in other clients.
+// RoundRobin returns an assignor that deals partitions, sorted by topic and number, to
+// members sorted by instance and id. It is compatible with other clients' "roundrobin".
 func RoundRobin() Assignor { return roundRobin{} }
 
 type roundRobin struct{}
@@ -74,7 +73,7 @@ func (roundRobin) Assign(members []GroupMember, partitions map[string]int32) (ma
 	return plan, nil
 }
 
-// subscription encodes what a member says of itself when it joins.
+// subscription encodes a member's JoinGroup metadata.
 func subscription(topics []string, owned []TopicPartition, userData []byte) []byte {
 	m := kmsg.NewConsumerMemberMetadata()
 	m.Version, m.Topics, m.UserData = 1, topics, userData
@@ -121,7 +120,7 @@ func (a Assignment) wire() []byte {
 	return m.AppendTo(nil)
 }
 
-// readAssignment decodes an assignment; no bytes are an empty one.
+// readAssignment decodes an assignment. Empty input is an empty assignment.
 func readAssignment(b []byte) (Assignment, error) {
 	var a Assignment
 	if len(b) == 0 {

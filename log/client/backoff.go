@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// The pauses between attempts. The first is short because the commonest cause, a
-// leader or coordinator that has just moved within the process, is over in
-// milliseconds; the last is short enough not to be felt after an outage.
+// Bounds of the retry backoff. The first is short because the most common cause, an
+// in-process leader or coordinator change, takes milliseconds. The last is short enough
+// to resume promptly after an outage.
 const (
 	backoffFirst = 5 * time.Millisecond
 	backoffLast  = time.Second
-	// warnAfter attempts, about four seconds, the log hears of it.
+	// warnAfter is the number of attempts, about four seconds, before a warning is logged.
 	warnAfter = 12
 )
 
-// backoff counts attempts of one thing. The zero value is before the first.
+// backoff counts the attempts of one operation. The zero value is ready to use.
 type backoff struct{ n int }
 
-// next is the pause before the next attempt: doubling, with up to a quarter off
-// so that clients which failed together do not return together.
+// next returns the delay before the next attempt. It doubles each time, less up to a
+// quarter of jitter so that clients do not retry in lockstep.
 func (b *backoff) next() time.Duration {
 	d := min(backoffFirst<<min(b.n, 10), backoffLast)
 	b.n++

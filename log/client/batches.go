@@ -12,14 +12,12 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// split cuts a response's record data into whole batches, checks each, and keeps
-// those that are to be seen. Next passes over all of them.
+// split cuts a response's record data into batches, validates each and keeps the
+// visible ones. f.Next advances past all of them.
 //
-// The data may begin with a batch whose first records are below the position
-// (brokers send whole batches), may end in a batch that is cut, and may have gaps
-// between batches (compaction, transaction markers that were removed). What stands
-// in front of a batch that is damaged is handed out first; the next response then
-// begins with the damaged one, and its error names the offset.
+// The first batch may start below the position (brokers send whole batches), the last may be
+// truncated, and compaction or removed markers may leave gaps. Batches before a corrupt one are
+// delivered first; the next response then starts with it, so the error names its offset.
 func (f *Fetched) split(data []byte, aborted *abortedFilter) error {
 	for len(data) > 0 {
 		batch, rest, err := record.Split(data)

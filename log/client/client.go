@@ -10,22 +10,21 @@ type TopicPartition struct {
 	Partition int32
 }
 
-// Options are a Client's. The zero value is useful.
+// Options configures a Client. The zero value is useful.
 type Options struct {
-	// Logger hears of retries that go on for long; nil is slog.Default().
+	// Logger logs prolonged retries; nil means slog.Default().
 	Logger *slog.Logger
 }
 
-// Client asks one cluster. It holds the cache of topics and leaders that its
-// fetchers and producers share; it owns no goroutine and needs no closing. It
-// may be used concurrently.
+// Client talks to one cluster and holds the metadata cache that its fetchers and producers
+// share. It starts no goroutines, needs no closing and is safe for concurrent use.
 type Client struct {
 	cluster Cluster
 	logger  *slog.Logger
 	meta    *metadata
 }
 
-// New makes a client of a cluster.
+// New returns a client of a cluster.
 func New(cluster Cluster, o Options) *Client {
 	logger := o.Logger
 	if logger == nil {
@@ -34,5 +33,5 @@ func New(cluster Cluster, o Options) *Client {
 	return &Client{cluster: cluster, logger: logger, meta: newMetadata()}
 }
 
-// Cluster is what New was given.
+// Cluster returns the cluster passed to New.
 func (c *Client) Cluster() Cluster { return c.cluster }

@@ -1,7 +1,7 @@
-// Package client is Kafka's protocol from the other side, in batches: leaders,
-// raw fetch with read_committed, idempotent and transactional produce, group
-// membership, topic creation. It speaks to a Cluster and never knows which: the
-// log of the same process, another Millrace node, Apache Kafka.
+// Package client is a batch-oriented Kafka client. It provides leader discovery, raw
+// fetches with read_committed, idempotent and transactional producers, group membership
+// and topic creation. It works with any Cluster: the in-process log, another Millrace
+// node or Apache Kafka.
 package client
 
 import (
@@ -12,15 +12,14 @@ import (
 
 // Cluster is a set of brokers that answer requests. It may be used concurrently.
 //
-// Request bytes are borrowed until a call returns and never written to; after
-// ctx is done a call returns only when nothing refers to them any more. Response
-// bytes are given: immutable, never pooled, perhaps shared. The implementation
-// sets the version of a request to the highest that both sides know; callers fill
-// topic names and ids alike.
+// A call borrows the request's bytes and never modifies them. Even after ctx is done,
+// it returns only once nothing refers to them. Response bytes may be retained; they are
+// immutable, never pooled and possibly shared. The implementation picks the highest
+// request version that both sides support, so callers set both topic names and ids.
 type Cluster interface {
-	// Request goes to the controller, the coordinator or any broker, as its kind
-	// demands, and may be retried. Produce and Fetch do not go through here.
+	// Request routes req to the controller, a coordinator or any broker, depending on its
+	// type, and may retry it. Produce and Fetch use Broker instead.
 	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
-	// Broker is one broker, asked once and without retry.
+	// Broker returns a requestor for one broker. It does not retry.
 	Broker(id int32) kmsg.Requestor
 }

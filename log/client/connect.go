@@ -10,18 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ConnectOptions say where a cluster is and how to come in.
+// ConnectOptions configures Connect.
 type ConnectOptions struct {
-	// ClientID names this program to the brokers; "" means "millrace".
+	// ClientID is the client.id sent to brokers; "" means "millrace".
 	ClientID string
-	// Seeds are addresses, host:port each; one that answers is enough.
+	// Seeds are the bootstrap addresses as host:port; one reachable seed is enough.
 	Seeds []string
-	// Security is of all connections; its zero value is plaintext.
+	// Security applies to all connections; the zero value is plaintext.
 	Security Security
 }
 
-// Connection is a way to a cluster over the network: its connections, made as they
-// are needed. It may be used concurrently.
+// Connection holds the network connections to a cluster, which it opens on demand. It
+// is safe for concurrent use.
 type Connection struct {
 	kgo      *kgo.Client
 	cluster  Cluster
@@ -29,9 +29,9 @@ type Connection struct {
 	progress *progress
 }
 
-// Connect finds a broker that answers and lets this client in; it tries until ctx
-// ends. A refusal by a broker ends it at once and wraps an error that says which.
-// Close the connection when done.
+// Connect retries until a broker accepts this client or ctx ends. If a broker rejects
+// the client, Connect fails immediately with an error that wraps the reason, such as
+// ErrAuthentication. Close the connection when done.
 func Connect(ctx context.Context, o ConnectOptions) (*Connection, error) {
 	c, err := newConnection(o)
 	if err != nil {
@@ -44,11 +44,10 @@ func Connect(ctx context.Context, o ConnectOptions) (*Connection, error) {
 	return c, nil
 }
 
-// maxDisconnects in a row are no restart of the broker.
+// maxDisconnects consecutive disconnects are too many to be a broker restart.
 const maxDisconnects = 3
 
-// contact tries the seeds until one answers. A broker that is there and refuses
-// will refuse again.
+// bootstrap tries the seeds until one answers. It does not retry a rejection.
 func (c *Connection) bootstrap(ctx context.Context) error {
 	var pause backoff
 	var last error
@@ -59,7 +58,7 @@ func (c *Connection) bootstrap(ctx context.Context) error {
 		}
 		explained, permanent := c.progress.explain(err, &c.security)
 		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-			return last // what went wrong while there was time says more
+			return last // more informative than the context's error
 		}
 		last = explained
 		if errors.Is(explained, ErrHungUp) {
@@ -72,8 +71,8 @@ func (c *Connection) bootstrap(ctx context.Context) error {
 	}
 }
 
-// ping asks a broker for anything. kgo waits for the answer to the first request on a
-// connection for ten seconds, whatever ctx says: closing it ends that.
+// ping checks that a broker answers. kgo ignores ctx for up to ten seconds during a
+// connection's first request, so ping closes the client to interrupt it.
 func (c *Connection) ping(ctx context.Context) error {
 	answered := make(chan error, 1)
 	go func() { answered <- c.kgo.Ping(ctx) }()
@@ -104,13 +103,11 @@ func newConnection(o ConnectOptions) (*Connection, error) {
 	return &Connection{kgo: cl, cluster: FromKgo(cl), security: o.Security, progress: contact}, nil
 }
 
-// Cluster is for New and for raw requests. It is of no use after Close.
+// Cluster returns the cluster, for New and for raw requests. It is invalid after Close.
 func (c *Connection) Cluster() Cluster { return c.cluster }
 
-// Admin makes a client for administration on the same connections. It needs no
-// closing of its own.
+// Admin returns an admin client that shares the connections and needs no closing.
 func (c *Connection) Admin() *kadm.Client { return kadm.NewClient(c.kgo) }
 
-// Close ends the connections; requests under way fail. It may be called more than
-// once.
+// Close closes the connections and fails in-flight requests. It may be called more than once.
 func (c *Connection) Close() { c.kgo.Close() }

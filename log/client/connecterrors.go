@@ -18,57 +18,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Why a broker that could be reached is no use, for errors.Is on what Connect returns.
-// Each is mended in another way.
+// Reasons why Connect cannot use a reachable broker, for errors.Is. Each has its own remedy.
 var (
-	// ErrAuthentication: the broker does not take this user with this password.
+	// ErrAuthentication: the broker rejected the user name or password.
 	ErrAuthentication = errors.New("the broker refuses the user or the password")
 	// ErrMechanism: the listener does not offer the SASL mechanism.
 	ErrMechanism = errors.New("the broker's listener does not offer this SASL mechanism")
-	// ErrNoAuthentication: the listener does not authenticate anybody with a user and a
-	// password.
+	// ErrNoAuthentication: credentials were given, but the listener does not use SASL.
 	ErrNoAuthentication = errors.New("the broker's listener asks for no user and no password")
 
-	// ErrUntrusted: the broker's certificate is not signed by a known authority, or
-	// cannot be used. ErrOtherName and ErrExpired are such.
+	// ErrUntrusted: the broker's certificate is invalid or signed by an unknown
+	// authority. ErrOtherName and ErrExpired wrap it.
 	ErrUntrusted = errors.New("the broker's certificate is not trusted")
-	// ErrOtherName: it is for another host than the one that was asked.
+	// ErrOtherName: the certificate is for a different host.
 	ErrOtherName = fmt.Errorf("%w: it has another name", ErrUntrusted)
-	// ErrExpired: it is not valid yet, or no more.
+	// ErrExpired: the certificate has expired or is not yet valid.
 	ErrExpired = fmt.Errorf("%w: it is out of date", ErrUntrusted)
 
-	// ErrWantsCertificate: the listener demands a client certificate, and none was shown.
+	// ErrWantsCertificate: the listener requires a client certificate, and none was sent.
 	ErrWantsCertificate = errors.New("the broker's listener demands a certificate of the client")
-	// ErrCertificateRefused: the broker does not accept the certificate that was shown.
+	// ErrCertificateRefused: the broker rejected the client certificate.
 	ErrCertificateRefused = errors.New("the broker refuses this client's certificate")
-	// ErrPlaintextBroker: TLS was asked of a listener that does not speak it.
+	// ErrPlaintextBroker: the client used TLS on a plaintext listener.
 	ErrPlaintextBroker = errors.New("the broker does not speak TLS at this address")
-	// ErrTLSBroker: plaintext was spoken to a listener with TLS.
+	// ErrTLSBroker: the client used plaintext on a TLS listener.
 	ErrTLSBroker = errors.New("the broker speaks TLS at this address")
-	// ErrNotKafka: what answers does not speak Kafka's protocol.
+	// ErrNotKafka: the server does not speak the Kafka protocol.
 	ErrNotKafka = errors.New("what answers at this address is no Kafka broker")
-	// ErrSilent: something takes connections and says nothing.
+	// ErrSilent: the server accepts connections but never responds.
 	ErrSilent = errors.New("something takes connections at this address and answers nothing")
 
-	// ErrHungUp: the broker closed the connection and did not say why. The errors below
-	// are such, with what is most likely the reason.
+	// ErrHungUp: the broker closed the connection without a reason. The errors below wrap
+	// it and add the most likely cause.
 	ErrHungUp = errors.New("the broker closes the connection")
-	// ErrHungUpOnTLS: in the TLS handshake.
+	// ErrHungUpOnTLS: closed during the TLS handshake.
 	ErrHungUpOnTLS = fmt.Errorf("%w in the TLS handshake: it probably does not speak TLS at this address", ErrHungUp)
-	// ErrHungUpOnPlaintext: at the first request, in plaintext.
+	// ErrHungUpOnPlaintext: closed at the first plaintext request.
 	ErrHungUpOnPlaintext = fmt.Errorf("%w before it has answered anything: its listener probably has TLS", ErrHungUp)
-	// ErrHungUpOnNobody: when a request came from a client that had not authenticated.
+	// ErrHungUpOnNobody: closed at a request from an unauthenticated client.
 	ErrHungUpOnNobody = fmt.Errorf("%w when it is asked something: its listener probably demands a user and a password", ErrHungUp)
 )
 
-// progress is how far a first contact has come: it tells apart the reasons of brokers
-// that close the connection without a word. It is a hook of kgo's.
+// progress is a kgo hook that tracks how far the first connection got, to diagnose a
+// broker that disconnects without a reason.
 type progress struct {
-	asked    atomic.Bool // a connection was there, its TLS handshake done, and the first request sent
-	answered atomic.Bool // and answered
+	asked    atomic.Bool // connected, past any TLS handshake, and the first request sent
+	answered atomic.Bool // the first response arrived
 }
 
-const keyVersions = 18 // ApiVersions, which every client asks first
+const keyVersions = 18 // ApiVersions, every client's first request
 
 // OnBrokerWrite notes the first request.
 func (p *progress) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
@@ -77,25 +75,24 @@ func (p *progress) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ ti
 	}
 }
 
-// OnBrokerRead notes its answer.
+// OnBrokerRead notes the first response.
 func (p *progress) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
 	if key == keyVersions && err == nil {
 		p.answered.Store(true)
 	}
 }
 
-// explain adds to an error of a first contact what it means; refused is that another
-// attempt would end the same.
+// explain wraps a connection error in its likely cause and reports whether it is permanent.
 func (p *progress) explain(err error, s *Security) (explained error, permanent bool) {
 	cause := p.diagnose(err, s)
 	if cause == nil {
 		return err, false
 	}
-	var guess *kgo.ErrFirstReadEOF // kgo's own, in many words
+	var guess *kgo.ErrFirstReadEOF // kgo's own verbose diagnosis
 	if errors.As(err, &guess) {
 		err = guess.Unwrap()
 	}
-	// A broker may be slow because it starts.
+	// A silent broker may still be starting.
 	return fmt.Errorf("%w: %w", cause, err), cause != ErrSilent
 }
 
@@ -142,8 +139,8 @@ func certificateFault(err *tls.CertificateVerificationError) error {
 	return ErrUntrusted
 }
 
-// diagnoseAlert is what the broker means by an alert that it sent (RFC 8446, section
-// 6.2). crypto/tls gives them no type of their own.
+// diagnoseAlert interprets a TLS alert from the broker (RFC 8446, section 6.2) by its
+// text, since crypto/tls has no type for it.
 func (s *Security) diagnoseAlert(alert *net.OpError) error {
 	switch text := alert.Err.Error(); {
 	case !strings.Contains(text, "certificate"):
@@ -154,7 +151,7 @@ func (s *Security) diagnoseAlert(alert *net.OpError) error {
 	return ErrWantsCertificate
 }
 
-// hungUp tells whether the other side has closed the connection.
+// hungUp reports whether the peer closed the connection.
 func hungUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

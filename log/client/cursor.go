@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// staleAfter is how long past the long poll an answer about the end of the log
-// is believed; a broker that hangs is not an idle partition.
+// staleAfter is how long beyond the long poll a fetched high watermark stays valid, so
+// that a hung broker is not mistaken for an idle partition.
 const staleAfter = 2 * time.Second
 
 // Cursor is a position in one partition. One goroutine at a time calls its
@@ -22,48 +22,47 @@ type Cursor struct {
 	taken    int64 // Next of the last Fetched that was taken
 	queue    []*Fetched
 	queued   int64 // bytes in queue
-	seeks    int   // counts SeekTo, so that older fetches are told apart
+	seeks    int   // counts SeekTo calls, to detect stale fetches
 	inFlight bool
-	waiting  bool  // Next waits
-	large    int32 // what to ask for while batches are larger than the cursor's share; 0: the share
+	waiting  bool  // Next is blocked
+	large    int32 // fetch size for batches above the cursor's share; 0 uses the share
 	paused   bool
 	closed   bool
-	ready    bool // stands in f.ready
+	ready    bool // is in f.ready
 	err      error
 
 	topicID [16]byte
-	leader  int32  // -1: lost, the locator looks for it
-	epoch   int32  // of the leader
+	leader  int32  // -1 until the locator finds it
+	epoch   int32  // leader epoch
 	stale   *Topic // the metadata that named the leader
 	retries backoff
 	retryAt time.Time // when the locator looks again
 
-	end    int64     // high watermark of the last answer
-	seenAt time.Time // when; zero while fetches fail
+	end    int64     // high watermark in the last response
+	seenAt time.Time // time of that response; zero while fetches fail
 }
 
-// Fetched is a stretch of one partition. It is immutable and may be kept.
+// Fetched is a contiguous range of one partition. It is immutable and may be retained.
 type Fetched struct {
 	Partition TopicPartition
-	From      int64 // the position before; Records skips what is below
-	Next      int64 // the position after everything here
-	// Batches are whole record batches v2, checked, perhaps compressed. Control
-	// batches are left out and, under ReadCommitted, those of aborted transactions.
+	From      int64 // fetch offset; Records skips earlier records
+	Next      int64 // position after this range
+	// Batches are complete, validated v2 record batches, possibly compressed. Control
+	// batches are omitted, as are aborted batches under ReadCommitted.
 	Batches       [][]byte
 	HighWatermark int64
 	LastStable    int64
 	LogStart      int64
 	AtEnd         bool // Next is the high watermark
-	Bytes         int  // of the record data received for it
+	Bytes         int  // size of the record data received
 
 	decompressBytes int64
 }
 
-// Next waits for the next part of the partition or ctx. A result may hold no
-// records: a fetch has seen the end, or the position has passed markers or
-// aborted records. An error other than ctx's ends the cursor:
-// *OffsetOutOfRangeError (go on with SeekTo), ErrTopicRecreated, ErrUnknownTopic,
-// a batch that is corrupt or of an old format, no right to read.
+// Next waits for the next range of the partition, or for ctx. A result holds no records if the
+// fetch reached the end or passed only markers and aborted records. Errors other than ctx's
+// stop the cursor: *OffsetOutOfRangeError (resume with SeekTo), ErrTopicRecreated,
+// ErrUnknownTopic, a corrupt or old-format batch, or an authorization failure.
 func (c *Cursor) Next(ctx context.Context) (*Fetched, error) {
 	for {
 		c.f.mu.Lock()
@@ -84,7 +83,7 @@ func (c *Cursor) Next(ctx context.Context) (*Fetched, error) {
 	}
 }
 
-// TryNext is Next without waiting; ok is false if there is nothing to take.
+// TryNext is like Next but does not block; ok is false if nothing is buffered.
 func (c *Cursor) TryNext() (got *Fetched, ok bool, err error) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
@@ -112,8 +111,8 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 	return got, nil, true
 }
 
-// push adds what a fetch brought; f.mu is held. An element without records
-// replaces one like it, so that a cursor that nobody reads does not grow.
+// push queues a fetch result; f.mu is held. Consecutive empty results are merged, so an
+// unread cursor's queue does not grow.
 func (c *Cursor) push(got *Fetched) {
 	if n := len(c.queue); n > 0 && len(got.Batches) == 0 && len(c.queue[n-1].Batches) == 0 {
 		got.From = c.queue[n-1].From
@@ -127,7 +126,7 @@ func (c *Cursor) push(got *Fetched) {
 	c.markReady()
 }
 
-// list announces that there is something to take; f.mu is held.
+// markReady signals that the cursor has data or an error; f.mu is held.
 func (c *Cursor) markReady() {
 	notify(c.signal)
 	if !c.ready {
@@ -137,7 +136,7 @@ func (c *Cursor) markReady() {
 	notify(c.f.wake)
 }
 
-// fail ends the cursor with an error once its queue is taken; f.mu is held.
+// fail sets the error that Next returns once the queue is drained; f.mu is held.
 func (c *Cursor) fail(err error) {
 	if c.err == nil {
 		c.err = err
@@ -146,22 +145,21 @@ func (c *Cursor) fail(err error) {
 	}
 }
 
-// lose sends the cursor back to the locator; f.mu is held.
+// forgetLeader hands the cursor back to the locator; f.mu is held.
 func (c *Cursor) forgetLeader() {
 	c.leader, c.seenAt = -1, time.Time{}
 	c.backOff()
 	notify(c.f.locate)
 }
 
-// pause puts the next look for a leader off; f.mu is held. It grows until a fetch
-// succeeds.
+// backOff delays the next leader lookup; f.mu is held. The delay grows until a fetch succeeds.
 func (c *Cursor) backOff() time.Duration {
 	d := c.retries.next()
 	c.retryAt = time.Now().Add(d)
 	return d
 }
 
-// wanted says whether the cursor has room for a fetch; f.mu is held.
+// fetchable reports whether the cursor is active and has buffer space; f.mu is held.
 func (c *Cursor) fetchable() bool {
 	if c.paused || c.err != nil || c.closed {
 		return false
@@ -169,26 +167,25 @@ func (c *Cursor) fetchable() bool {
 	return c.waiting || c.queued < int64(c.fetchBytes()) && c.f.buffered < c.f.o.BufferBytes
 }
 
-// ask is how many bytes a fetch asks for; f.mu is held.
+// fetchBytes returns how many bytes to request for the partition; f.mu is held.
 func (c *Cursor) fetchBytes() int32 { return max(c.large, c.f.share()) }
 
-// AtEnd says whether everything up to the high watermark has been taken, as a
-// recent fetch saw it; false when fetches fail, hang or have not begun.
+// AtEnd reports whether everything up to a recently fetched high watermark was
+// consumed. It is false while fetches fail, hang or have not started.
 func (c *Cursor) AtEnd() bool {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
 	return !c.seenAt.IsZero() && time.Since(c.seenAt) <= c.f.o.MaxWait+staleAfter && c.taken >= c.end
 }
 
-// Position is the offset after everything that Next has returned.
+// Position returns the offset after everything that Next has returned.
 func (c *Cursor) Position() int64 {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
 	return c.taken
 }
 
-// SeekTo drops what is buffered and any error of the position, and goes on at
-// offset.
+// SeekTo discards buffered data and any out-of-range error, and continues at offset.
 func (c *Cursor) SeekTo(offset int64) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
@@ -201,7 +198,7 @@ func (c *Cursor) SeekTo(offset int64) {
 	c.wakeLoop()
 }
 
-// Pause stops fetching for this partition; what is buffered stays.
+// Pause stops fetching this partition. Buffered data is kept.
 func (c *Cursor) Pause() {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
@@ -209,7 +206,7 @@ func (c *Cursor) Pause() {
 	c.seenAt = time.Time{}
 }
 
-// Resume ends Pause.
+// Resume undoes Pause.
 func (c *Cursor) Resume() {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
@@ -217,7 +214,7 @@ func (c *Cursor) Resume() {
 	c.wakeLoop()
 }
 
-// Close ends the cursor and frees what is buffered. It may be called twice.
+// Close closes the cursor and frees its buffered data. It may be called twice.
 func (c *Cursor) Close() {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
@@ -238,7 +235,7 @@ func (c *Cursor) drop() {
 	c.queue, c.queued = nil, 0
 }
 
-// nudge makes the loop look at the cursor again; f.mu is held.
+// wakeLoop makes the fetch loop reconsider the cursor; f.mu is held.
 func (c *Cursor) wakeLoop() {
 	if loop := c.f.loops[c.leader]; loop != nil {
 		notify(loop.wake)

@@ -12,7 +12,7 @@ func (a *accumulator) discard(cause error) {
 	a.fail(cause)
 	a.sending.cancel()
 	for a.sending.inFlight > 0 {
-		_ = a.await(context.Background()) // sends end soon: their context has ended
+		_ = a.await(context.Background()) // brief, since the requests are canceled
 	}
 	a.mu.Unlock()
 	for _, t := range *a.topics.Load() {
@@ -34,8 +34,8 @@ func (a *accumulator) discard(cause error) {
 	}
 }
 
-// reset begins anew under an identity: sequences start at 0, the error is gone.
-// Nothing is open or unacknowledged.
+// reset adopts a new identity, restarts sequences at 0 and clears the error. No batch
+// may be open or unacknowledged.
 func (a *accumulator) reset(id identity) {
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
@@ -47,8 +47,7 @@ func (a *accumulator) reset(id identity) {
 	a.next(id)
 }
 
-// next begins the next transaction under an identity. Sequences go on unless the
-// epoch has changed.
+// next prepares the next transaction. Sequences continue; a new epoch needs reset.
 func (a *accumulator) next(id identity) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,7 +64,7 @@ func (a *accumulator) next(id identity) {
 	a.sending.init(a.lifetime)
 }
 
-// shut gives up what is not acknowledged and waits for requests and goroutines.
+// shutdown discards unacknowledged batches and waits for requests and goroutines.
 func (a *accumulator) shutdown() {
 	a.mu.Lock()
 	a.closed = true

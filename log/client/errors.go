@@ -11,47 +11,44 @@ import (
 
 // Errors to branch on with errors.Is.
 var (
-	// ErrFenced: another producer has taken the transactional id over, another
-	// process the group instance id, or the coordinator ended the transaction by
-	// its timeout. What this process wrote and did not see committed may be either.
+	// ErrFenced: another process took over the transactional id or group instance id, or the
+	// coordinator timed the transaction out. Unconfirmed writes may or may not be committed.
 	ErrFenced = errors.New("fenced by another process or by the transaction timeout")
-	// ErrAborted: the transaction is aborted, definitely.
+	// ErrAborted: the transaction is known to be aborted.
 	ErrAborted = errors.New("the transaction was aborted")
-	// ErrAbortable: the open transaction cannot be committed any more, only aborted.
+	// ErrAbortable: the open transaction can no longer be committed, only aborted.
 	ErrAbortable = errors.New("the transaction can only be aborted")
-	// ErrRecordRefused: the topic does not take this record, however often it is sent.
-	// If Append returns it, it is about that record alone, and others can follow; in a
-	// *RefusedRecords it is an error of the producer.
+	// ErrRecordRefused: the topic rejects this record, and retrying will not help. From Append it
+	// affects only that record; inside a *RefusedRecords it has failed the producer.
 	ErrRecordRefused = errors.New("the topic does not take the record")
 	// ErrRecordTooLarge is an ErrRecordRefused.
 	ErrRecordTooLarge = fmt.Errorf("%w: it is too large", ErrRecordRefused)
-	// ErrUnknownOutcome: nobody has said whether the transaction committed.
+	// ErrUnknownOutcome: the transaction may or may not have committed.
 	ErrUnknownOutcome = errors.New("the transaction's outcome is not known")
-	// ErrGeneration: the group has gone on without this member's generation.
+	// ErrGeneration: this member's group generation is no longer current.
 	ErrGeneration = errors.New("no longer a member of the group in this generation")
 	// ErrUnknownTopic: there is no such topic or partition.
 	ErrUnknownTopic = errors.New("unknown topic or partition")
-	// ErrTopicExists: a topic to create is there already.
+	// ErrTopicExists: the topic to create already exists.
 	ErrTopicExists = errors.New("topic exists")
-	// ErrTopicRecreated: the topic was deleted and created again, so that offsets
-	// in it no longer mean what they meant.
+	// ErrTopicRecreated: the topic was deleted and recreated, which invalidates its offsets.
 	ErrTopicRecreated = errors.New("topic was deleted and created again")
-	// ErrNotAuthorized: no ACL allows this client what it asked for. It is wrapped beside
-	// the code's own error, which says on which kind of resource.
+	// ErrNotAuthorized: the ACLs do not allow the request. The kerr error wrapped
+	// alongside it identifies the resource type.
 	ErrNotAuthorized = errors.New("not authorized")
 	// ErrClosed: used after Close.
 	ErrClosed = errors.New("closed")
-	// ErrRetriable is wrapped by refusals that pass by themselves, such as a
-	// leader that moved. Callers see them only where a call makes a single attempt.
+	// ErrRetriable is wrapped by transient broker errors, such as a leader change. Only
+	// calls that make a single attempt return them.
 	ErrRetriable = errors.New("retriable")
 )
 
-// OffsetOutOfRangeError says that a position is not in the log: retention has
-// removed it, or the log is shorter than the reader believes.
+// OffsetOutOfRangeError reports an offset outside the log: retention removed it, or the
+// log is shorter than the consumer expects.
 type OffsetOutOfRangeError struct {
 	Partition TopicPartition
-	Offset    int64 // the position asked for
-	LogStart  int64 // the first offset there is; -1 if unknown
+	Offset    int64 // the requested offset
+	LogStart  int64 // the log start offset; -1 if unknown
 	End       int64 // the high watermark; -1 if unknown
 }
 
@@ -65,20 +62,20 @@ func (e *OffsetOutOfRangeError) Error() string {
 	return fmt.Sprintf("%s: offset %d is not in the log, which holds %d to %d", e.Partition, e.Offset, e.LogStart, e.End)
 }
 
-// kind is what an answer means for what to do next.
+// kind classifies an error code by how the client must react.
 type kind uint8
 
 const (
 	kindOK        kind = iota
-	kindRetriable      // the same request again, after a pause
-	kindRefresh        // learn the leaders anew, then again
-	kindAbortable      // the open transaction is lost, the producer is not
-	kindFenced         // somebody else is in our place
+	kindRetriable      // retry after a backoff
+	kindRefresh        // refresh the metadata, then retry
+	kindAbortable      // the open transaction failed; the producer is still usable
+	kindFenced         // another process took over the id
 	kindMember         // the group membership is over
-	kindFatal          // repeating does not help
+	kindFatal          // retrying does not help
 )
 
-// classify is the one place that decides what a broker's error code means.
+// classify returns the kind of a broker's error code. All codes are classified here.
 func classify(code int16) kind {
 	switch kerr.TypedErrorForCode(code) {
 	case nil:
@@ -106,7 +103,7 @@ func classify(code int16) kind {
 	return kindFatal
 }
 
-// sentinel is what callers of the package branch on for a kind.
+// sentinel returns the exported error for a kind, or nil.
 func (k kind) sentinel() error {
 	switch k {
 	case kindRetriable, kindRefresh:
@@ -121,12 +118,12 @@ func (k kind) sentinel() error {
 	return nil
 }
 
-// BrokerError is a refusal by a broker. errors.Is finds the sentinel that fits
-// and the kerr error of the code.
+// BrokerError is an error response from a broker. It matches both the code's kerr error
+// and the corresponding sentinel.
 type BrokerError struct {
-	Op      string // what was asked: "commit offsets of group g"
+	Op      string // the operation, such as "commit offsets of group g"
 	Code    int16
-	Message string // the broker's own words, if any
+	Message string // the broker's error message, if any
 	kind    kind
 }
 
@@ -139,10 +136,10 @@ func (e *BrokerError) Error() string {
 	case known == nil:
 		return e.Op + ": " + e.Message + " (" + cause.Error() + ")"
 	}
-	return e.Op + ": " + e.Message + " (" + known.Message + ")" // its words say more than the code's
+	return e.Op + ": " + e.Message + " (" + known.Message + ")" // more specific than the code's description
 }
 
-// Unwrap gives the error of the code and the sentinels that fit.
+// Unwrap returns the code's kerr error and the matching sentinels.
 func (e *BrokerError) Unwrap() []error {
 	errs := []error{kerr.ErrorForCode(e.Code)}
 	switch kerr.TypedErrorForCode(e.Code) {
@@ -160,7 +157,7 @@ func (e *BrokerError) Unwrap() []error {
 	return errs
 }
 
-// brokerError makes the error of a code, nil for 0.
+// brokerError returns the error for a code, or nil for 0.
 func brokerError(code int16, message *string, format string, args ...any) error {
 	if code == 0 {
 		return nil
@@ -172,16 +169,14 @@ func brokerError(code int16, message *string, format string, args ...any) error 
 	return e
 }
 
-// again says whether the code calls for another attempt.
+// retriable reports whether the code calls for another attempt.
 func retriable(code int16) bool {
 	k := classify(code)
 	return k == kindRetriable || k == kindRefresh
 }
 
-// transient says whether an error of a request that got no definite answer may
-// be gone at the next attempt. What a broker has refused is judged by its code;
-// everything else is the way to the broker, which may come back, unless ctx is
-// over.
+// transient reports whether a failed request is worth retrying. Broker errors are judged by
+// their code. Others count as network errors, which are transient until ctx ends.
 func transient(ctx context.Context, err error) bool {
 	if ctx.Err() != nil || errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrClosed) || errors.Is(err, kgo.ErrClientClosed) {
 		return false

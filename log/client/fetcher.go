@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Isolation says which records a fetch sees.
+// Isolation is the isolation level of a fetch.
 type Isolation int8
 
 // The isolation levels.
@@ -20,26 +20,25 @@ const (
 	ReadCommitted   Isolation = 1
 )
 
-// maxPartitionBytes is the most that a partition is asked for when a single
-// batch does not fit into PartitionMaxBytes. Kafka sends the first batch whatever
-// its size; this bounds what a broker that does not may make us ask for.
+// maxPartitionBytes caps a partition's fetch size when one batch exceeds PartitionMaxBytes.
+// Kafka always sends the first batch whole; the cap is for brokers that do not.
 const maxPartitionBytes = 256 << 20
 
-// FetcherOptions are a Fetcher's; the zero value reads uncommitted.
+// FetcherOptions configures a Fetcher; the zero value reads uncommitted.
 type FetcherOptions struct {
 	Isolation Isolation
-	// MaxWait is how long a broker waits for data before it answers with none;
-	// default 100 ms. It bounds how late a new cursor joins the fetches.
+	// MaxWait is how long a broker waits for data before it sends an empty response;
+	// default 100 ms. It also bounds the delay before a new cursor's first fetch.
 	MaxWait time.Duration
-	// PartitionMaxBytes of one partition in one response; default 1 MiB.
+	// PartitionMaxBytes limits one partition's data in a response; default 1 MiB.
 	PartitionMaxBytes int32
-	// MaxBytes of one response; default 16 MiB.
+	// MaxBytes limits one response; default 16 MiB.
 	MaxBytes int32
-	// BufferBytes that may be fetched and not taken yet, over all cursors; default
-	// 64 MiB. Beyond that only cursors whose Next waits are fetched for. With many
-	// cursors a fetch asks for less than PartitionMaxBytes of each.
+	// BufferBytes limits prefetched data over all cursors; default 64 MiB. Beyond it,
+	// only cursors blocked in Next are fetched. With many cursors, each gets less than
+	// PartitionMaxBytes.
 	BufferBytes int64
-	// DecompressBytes is the most that one batch may expand to; default record.MaxBytes.
+	// DecompressBytes limits a batch's decompressed size; default record.MaxBytes.
 	DecompressBytes int64
 }
 
@@ -53,19 +52,17 @@ func (o *FetcherOptions) defaults() {
 
 // Fetcher reads many partitions, each through a Cursor.
 //
-// The simple way is a goroutine and a fetch per partition; with a hundred
-// partitions that is a hundred long polls per broker. Instead one loop per broker
-// keeps one Fetch in flight for all cursors whose leader it is, ahead of their
-// readers, and spreads the answer over their queues.
+// One goroutine and fetch per partition would mean a hundred long polls per broker for
+// a hundred partitions. Instead, one loop per broker prefetches all partitions that it
+// leads in a single Fetch and distributes the response to the cursors' queues.
 //
 //  1. A cursor has at most one fetch in flight; its queue is in offset order and
 //     without gaps: the From of each element is the Next of the one before.
-//  2. What a fetch that was sent before SeekTo brings is dropped.
-//  3. A cursor is fetched for only while it has room (see BufferBytes), is not
+//  2. The result of a fetch sent before SeekTo is dropped.
+//  3. A cursor is fetched only while it has buffer space (see BufferBytes), is not
 //     paused and has a known leader.
-//  4. While a partition waits for room, the fetches for its broker poll only
-//     briefly, because the room may appear at any moment and a second Fetch would
-//     stand behind the first on the same connection.
+//  4. While a cursor waits for buffer space, its broker is polled only briefly: space may free
+//     up at any moment, and a second Fetch would queue behind the first on the connection.
 //
 // A Fetcher may be used concurrently; a Cursor by one goroutine at a time.
 type Fetcher struct {
@@ -83,11 +80,11 @@ type Fetcher struct {
 	cursors  map[TopicPartition]*Cursor
 	loops    map[int32]*fetchLoop
 	buffered int64
-	ready    []*Cursor // with something to take, in order of arrival
+	ready    []*Cursor // cursors with data or an error, in order of arrival
 	closed   bool
 }
 
-// NewFetcher makes a fetcher. Close it.
+// NewFetcher returns a fetcher, which the caller must close.
 func (c *Client) NewFetcher(o FetcherOptions) *Fetcher {
 	o.defaults()
 	f := &Fetcher{
@@ -102,8 +99,8 @@ func (c *Client) NewFetcher(o FetcherOptions) *Fetcher {
 	return f
 }
 
-// Open starts to read a partition at an offset. A partition can be open once in
-// a Fetcher; a second Cursor of it fails at its first Next.
+// Open starts reading a partition at an offset. A Fetcher allows one Cursor per
+// partition; a second one fails at its first Next.
 func (f *Fetcher) Open(tp TopicPartition, offset int64) *Cursor {
 	c := &Cursor{Partition: tp, f: f, next: offset, taken: offset, leader: -1, signal: make(chan struct{}, 1)}
 	f.mu.Lock()
@@ -120,19 +117,18 @@ func (f *Fetcher) Open(tp TopicPartition, offset int64) *Cursor {
 	return c
 }
 
-// minShare is the least that a fetch asks of a partition.
+// minShare is the smallest fetch size of a partition.
 const minShare = 16 << 10
 
-// share is what a fetch asks of each partition: PartitionMaxBytes, or less if there are
-// so many that they would not fit into BufferBytes, twice each, since one part is read
-// while the next is fetched. f.mu is held.
+// share returns the fetch size per partition: PartitionMaxBytes, reduced so that BufferBytes
+// holds two fetches of each, one being read and one in flight. f.mu is held.
 func (f *Fetcher) share() int32 {
 	even := max(f.o.BufferBytes/int64(2*max(len(f.cursors), 1)), minShare)
 	return int32(min(even, int64(f.o.PartitionMaxBytes)))
 }
 
-// Next waits for the next data of any cursor, or its error (then with a nil
-// Fetched and the cursor that failed), or ctx (then with a nil Cursor).
+// Next waits for data from any cursor. If a cursor fails, Next returns it with its
+// error and a nil Fetched. If ctx ends, the Cursor is nil too.
 func (f *Fetcher) Next(ctx context.Context) (*Cursor, *Fetched, error) {
 	for {
 		if c, got, err, ok := f.takeAny(); ok {
@@ -169,8 +165,7 @@ func (f *Fetcher) takeAny() (*Cursor, *Fetched, error, bool) {
 	return nil, nil, nil, false
 }
 
-// Close ends all cursors and waits for requests in flight. It may be called
-// twice.
+// Close stops all cursors and waits for in-flight requests. It may be called twice.
 func (f *Fetcher) Close() error {
 	f.mu.Lock()
 	f.closed = true
@@ -184,8 +179,7 @@ func (f *Fetcher) Close() error {
 	return nil
 }
 
-// runLocator finds the leaders of cursors that have none, each after its own
-// pause.
+// runLocator looks up leaders for the cursors that have none, each with its own backoff.
 func (f *Fetcher) runLocator() {
 	for {
 		pause := f.locateDue()
@@ -201,11 +195,10 @@ func (f *Fetcher) runLocator() {
 	}
 }
 
-// idleLocator is how long the locator sleeps when nothing is lost.
+// idleLocator is how long the locator sleeps when every cursor has a leader.
 const idleLocator = time.Hour
 
-// locateDue looks for the leaders of the cursors whose pause is over, and returns
-// how long to sleep.
+// locateDue looks up leaders for cursors whose backoff expired, and returns how long to sleep.
 func (f *Fetcher) locateDue() time.Duration {
 	due, pause := f.leaderless()
 	for _, c := range due {
@@ -214,7 +207,7 @@ func (f *Fetcher) locateDue() time.Duration {
 		switch {
 		case c.closed || c.err != nil:
 		case errors.Is(err, ErrUnknownTopic) && c.retries.n < unknownTopicTries:
-			pause = min(pause, c.backOff()) // a broker may hear of a new topic late
+			pause = min(pause, c.backOff()) // a new topic may not have propagated yet
 		case err != nil && !transient(f.ctx, err):
 			c.fail(err)
 		case err != nil || !f.assignLeader(c, t):
@@ -225,8 +218,7 @@ func (f *Fetcher) locateDue() time.Duration {
 	return pause
 }
 
-// lost is the cursors without a leader whose pause is over, and the time until
-// the next one's is.
+// leaderless returns the cursors due for a leader lookup, and the time until the next is due.
 func (f *Fetcher) leaderless() (due []*Cursor, pause time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -244,8 +236,7 @@ func (f *Fetcher) leaderless() (due []*Cursor, pause time.Duration) {
 	return due, pause
 }
 
-// leaderOf asks for fresh metadata if what is cached is what failed the cursor, or does
-// not know its partition.
+// leaderOf returns the cursor's topic, refreshed if it proved stale or lacks the partition.
 func (f *Fetcher) leaderOf(c *Cursor) (*Topic, error) {
 	f.mu.Lock()
 	stale := c.stale
@@ -260,7 +251,8 @@ func (f *Fetcher) leaderOf(c *Cursor) (*Topic, error) {
 	return t, err
 }
 
-// settle gives a cursor its leader; false if there is none now. f.mu is held.
+// assignLeader hands a cursor to its leader's fetch loop, or fails it. It returns false
+// if the partition has no leader. f.mu is held.
 func (f *Fetcher) assignLeader(c *Cursor, t *Topic) bool {
 	p, err := t.partition(c.Partition.Partition)
 	if err != nil {

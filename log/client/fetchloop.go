@@ -15,13 +15,12 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// pollWithWaiters is the long poll while some partition of the broker waits for
-// room: short, since it is fetched for only when the poll has returned.
+// pollWithWaiters is the maximum wait while one of the broker's cursors lacks buffer
+// space. It is short because that cursor cannot be fetched until the poll returns.
 const pollWithWaiters = 5 * time.Millisecond
 
-// maxSharedPartitions is the most partitions that keep the memory of one answer together. With
-// more, the slowest of them would hold many megabytes for its few records, so each has a
-// copy of its own.
+// maxSharedPartitions is how many partitions may share one response's memory. Beyond it
+// each gets a copy, so that the slowest does not pin megabytes for a few records.
 const maxSharedPartitions = 8
 
 // fetchLoop keeps one Fetch in flight at one broker.
@@ -29,10 +28,10 @@ type fetchLoop struct {
 	f      *Fetcher
 	broker int32
 	wake   chan struct{} // capacity 1
-	turn   int           // rotates the order of partitions, so that none starves behind MaxBytes
+	turn   int           // rotates the partitions, so that MaxBytes starves none
 }
 
-// fetching is one cursor's part in a fetch, as it was when the fetch was sent.
+// fetching is a cursor's state at the time a fetch was sent.
 type fetching struct {
 	c      *Cursor
 	seeks  int
@@ -65,7 +64,7 @@ func (l *fetchLoop) run() {
 	}
 }
 
-// build makes a request for every cursor of this broker that has room.
+// build returns a request for all fetchable cursors of this broker.
 func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	l.f.mu.Lock()
 	defer l.f.mu.Unlock()
@@ -127,7 +126,7 @@ func appendPartition(req *kmsg.FetchRequest, c *Cursor) {
 	req.Topics[n-1].Partitions = append(req.Topics[n-1].Partitions, p)
 }
 
-// lost sends the cursors of a fetch that got no answer back to the locator.
+// failed hands the cursors of a failed fetch back to the locator.
 func (l *fetchLoop) failed(parts []fetching) {
 	l.f.mu.Lock()
 	defer l.f.mu.Unlock()
@@ -137,8 +136,7 @@ func (l *fetchLoop) failed(parts []fetching) {
 	}
 }
 
-// deliver spreads an answer over the cursors. An error concerns the whole
-// answer.
+// deliver distributes a response to the cursors. It returns only top-level errors.
 func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
 	if err := brokerError(resp.ErrorCode, nil, "fetch"); err != nil {
 		return err
@@ -184,11 +182,10 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
 	return nil
 }
 
-// rangeTimeout bounds how long an error waits for the log's range, which its text names.
+// rangeTimeout bounds the lookup of the log's range for an out-of-range error.
 const rangeTimeout = 5 * time.Second
 
-// completeRange asks for the log's range if an answer that refuses an offset leaves it
-// out, as Kafka's does.
+// completeRange looks up the log's range if an out-of-range response omits it, as Kafka's does.
 func (f *Fetcher) completeRange(tp TopicPartition, a *kmsg.FetchResponseTopicPartition) {
 	ctx, cancel := context.WithTimeout(f.ctx, rangeTimeout)
 	defer cancel()
@@ -202,8 +199,8 @@ func (f *Fetcher) completeRange(tp TopicPartition, a *kmsg.FetchResponseTopicPar
 	}
 }
 
-// accept takes one partition's answer; f.mu is held. received is the size of the records
-// of all partitions in it.
+// accept handles one partition's response; f.mu is held. received is the size of all
+// records in the whole response.
 func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *Fetched, err error) {
 	switch {
 	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
@@ -225,9 +222,9 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	}
 }
 
-// resize asks for more as long as a batch does not fit, and goes on with that while
-// batches are as large. Some brokers cut such a batch, others leave it out, which they
-// also do when the answer is full.
+// resize grows the fetch size until a batch fits, and keeps it while batches stay that
+// large. Some brokers truncate an oversized batch; others omit it, as they do when the
+// response is full.
 func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, received int) {
 	switch {
 	case got.Next > got.From:
@@ -244,7 +241,7 @@ func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, recei
 	}
 }
 
-// read checks an answer's record data and leaves out what is not to be seen.
+// read validates a partition's record data and filters out invisible batches.
 func (f *Fetcher) read(p fetching, a *kmsg.FetchResponseTopicPartition) (*Fetched, error) {
 	got := &Fetched{
 		Partition: p.c.Partition, From: p.offset, Next: p.offset,

@@ -11,42 +11,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// countEvery is how often the leader looks whether topics have grown.
+// countEvery is how often the group leader checks for new partitions.
 const countEvery = time.Minute
 
-// Reasons why a generation is over, found by errors.Is in Generation.Err.
+// Reasons for the end of a generation, to match against Generation.Err with errors.Is.
 var (
 	// ErrRebalance: the group is reassigning; Join within the rebalance timeout.
 	ErrRebalance = errors.New("the group is rebalancing")
-	// ErrSessionExpired: no heartbeat got through for the session timeout.
+	// ErrSessionExpired: no heartbeat succeeded within the session timeout.
 	ErrSessionExpired = errors.New("the group session has expired")
 )
 
-// Generation is a time during which an assignment holds.
+// Generation is one generation of a group, with this member's assignment.
 type Generation struct {
 	GroupMeta
 	Assignment
-	Leader bool // this member assigns
+	Leader bool // this member is the group leader
 
-	counts map[string]int32 // partition counts that the leader assigned by
+	counts map[string]int32 // partition counts used for the assignment
 
 	lost chan struct{}
 	mu   sync.Mutex
 	err  error // guarded by mu; set before lost is closed
 }
 
-// Lost is closed when the generation is over.
+// Lost returns a channel that is closed when the generation ends.
 func (gen *Generation) Lost() <-chan struct{} { return gen.lost }
 
-// Err says why Lost is closed: ErrRebalance, ErrSessionExpired, ErrGeneration or
-// ErrFenced (then do not join again); nil while the generation holds.
+// Err returns nil while the generation is current, and then ErrRebalance,
+// ErrSessionExpired, ErrGeneration or ErrFenced. Do not rejoin after ErrFenced.
 func (gen *Generation) Err() error {
 	gen.mu.Lock()
 	defer gen.mu.Unlock()
 	return gen.err
 }
 
-// end notes the reason; the first one stays.
+// end ends the generation. The first reason wins.
 func (gen *Generation) end(err error) {
 	gen.mu.Lock()
 	defer gen.mu.Unlock()
@@ -68,8 +68,8 @@ func (g *Group) begin(gen *Generation) {
 	}(g.done)
 }
 
-// endHeartbeats stops the current generation's heartbeats and waits for them.
-// What they found out about the member id is taken over.
+// endHeartbeats stops the current generation's heartbeats and waits for them. It clears
+// the member id if the coordinator no longer knows it.
 func (g *Group) endHeartbeats() {
 	if g.current == nil {
 		return

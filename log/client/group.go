@@ -13,38 +13,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// GroupOptions are a Group's. Group and Topics are required.
+// GroupOptions configures a Group. Group and Topics are required.
 type GroupOptions struct {
 	Group            string
 	Instance         string        // group.instance.id; "" for a dynamic member
 	Topics           []string      // subscribed
-	SessionTimeout   time.Duration // without heartbeats for so long the member is out; default 45 s
+	SessionTimeout   time.Duration // the member is removed after this long without a heartbeat; default 45 s
 	RebalanceTimeout time.Duration // how long a rebalance waits for members to rejoin; default 60 s
 	Heartbeat        time.Duration // default 3 s
 	Assignors        []Assignor    // in order of preference; default RoundRobin
 	Logger           *slog.Logger  // default the client's
 }
 
-// Group is a membership in a classic consumer group. Join, Leave and Close are
-// called by one goroutine at a time; heartbeats run beside.
+// Group is a membership in a classic consumer group. Join, Leave and Close must not be
+// called concurrently. Heartbeats run in the background.
 //
-// A generation is lost in two ways. When the group rebalances, the member has
-// the rebalance timeout to finish what it is doing and Join again; heartbeats go
-// on meanwhile, so that a long last epoch does not cost the session. When the
-// member has been put out (unknown, fenced, session expired) heartbeats stop, and
-// whatever it still commits is refused by the coordinator.
+// A generation ends in one of two ways. In a rebalance, the member has the rebalance
+// timeout to finish its work and Join again; heartbeats continue, so a long final epoch
+// does not expire the session. If the member is removed (unknown, fenced or expired),
+// heartbeats stop and the coordinator rejects its commits.
 type Group struct {
 	c       *Client
 	o       GroupOptions
-	member  string           // "" before the first join and after an expulsion
+	member  string           // "" before the first join and after removal
 	owned   []TopicPartition // of the last generation
 	current *Generation
-	stop    context.CancelFunc // of the current generation's heartbeats
+	stop    context.CancelFunc // stops the current generation's heartbeats
 	done    chan struct{}      // closed when they have ended
 	closed  bool
 }
 
-// NewGroup makes a membership; Join enters the group.
+// NewGroup returns a membership; call Join to enter the group.
 func (c *Client) NewGroup(o GroupOptions) *Group {
 	o.SessionTimeout = cmp.Or(o.SessionTimeout, 45*time.Second)
 	o.RebalanceTimeout = cmp.Or(o.RebalanceTimeout, 60*time.Second)
@@ -58,7 +57,7 @@ func (c *Client) NewGroup(o GroupOptions) *Group {
 	return &Group{c: c, o: o}
 }
 
-// errRejoin says that the round came to nothing and the next one begins at once.
+// errRejoin means that the member must rejoin immediately.
 var errRejoin = errors.New("the group rebalanced again")
 
 // Join enters the group, or its next generation, and returns with an assignment
@@ -84,7 +83,7 @@ func (g *Group) Join(ctx context.Context) (*Generation, error) {
 	return gen, nil
 }
 
-// round is one JoinGroup and one SyncGroup.
+// round sends one JoinGroup and one SyncGroup.
 func (g *Group) round(ctx context.Context) (*Generation, error) {
 	join, err := g.joinRequest().RequestWith(ctx, g.c.cluster)
 	if err != nil {
@@ -128,7 +127,7 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 	return gen, err
 }
 
-// refused turns a refusal of a round into the next step.
+// joinError maps a JoinGroup or SyncGroup error code to nil, errRejoin or a BrokerError.
 func (g *Group) joinError(code int16, what string) error {
 	switch kerr.TypedErrorForCode(code) {
 	case nil:
@@ -156,8 +155,7 @@ func (g *Group) joinRequest() *kmsg.JoinGroupRequest {
 	return req
 }
 
-// partitionCounts asks how many partitions each topic of the group has. A topic
-// that does not exist is left out.
+// partitionCounts returns the partition count of each subscribed topic that exists.
 func (g *Group) partitionCounts(ctx context.Context, join *kmsg.JoinGroupResponse) (map[string]int32, error) {
 	names := map[string]bool{}
 	for _, t := range g.o.Topics {
@@ -222,7 +220,7 @@ func (g *Group) assign(join *kmsg.JoinGroupResponse, counts map[string]int32) ([
 	return wire, nil
 }
 
-// Leave leaves the group now, a static member too: the others take over at once.
+// Leave leaves the group, even as a static member, so the others take over immediately.
 func (g *Group) Leave(ctx context.Context) error {
 	g.endHeartbeats()
 	g.closed = true
@@ -250,9 +248,8 @@ func (g *Group) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Close ends heartbeats. A dynamic member leaves; a static one does not, so that
-// it can be back within the session timeout without a rebalance. It may be called
-// twice.
+// Close stops heartbeats. A dynamic member leaves. A static member does not, so it can
+// return within the session timeout without a rebalance. Close may be called twice.
 func (g *Group) Close(ctx context.Context) error {
 	if g.closed {
 		return nil
@@ -265,8 +262,7 @@ func (g *Group) Close(ctx context.Context) error {
 	return nil
 }
 
-// changed says whether the topics have other partition counts than the
-// generation's assignment was made for.
+// changed reports whether partition counts have changed since the generation's assignment.
 func (g *Group) changed(ctx context.Context, gen *Generation) bool {
 	names := make(map[string]bool, len(gen.counts))
 	for t := range gen.counts {

@@ -9,16 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Committed is an offset that a group has committed, or is to commit.
+// Committed is a group's committed offset, or one to commit.
 type Committed struct {
 	Offset      int64
 	LeaderEpoch int32 // of the last record before Offset; -1 if unknown
 	Metadata    string
 }
 
-// GroupMeta identifies a member for offset commits. Generation -1 with an empty
-// Member is a commit from outside of the membership, allowed while the group is
-// empty.
+// GroupMeta identifies a member for offset commits. Generation -1 with an empty Member
+// commits as a non-member, which is allowed while the group is empty.
 type GroupMeta struct {
 	Group      string
 	Generation int32
@@ -26,10 +25,9 @@ type GroupMeta struct {
 	Instance   string // group.instance.id; "" if the member is dynamic
 }
 
-// FetchOffsets reads a group's committed offsets. Partitions without one are
-// absent from the result; naming no partition means all that the group has. With
-// requireStable it waits while a transaction that carries offsets of the group is
-// open or still ending (KIP-447).
+// FetchOffsets returns a group's committed offsets for the given partitions, or for all
+// if none is given. Partitions without an offset are omitted. With requireStable it
+// waits for pending transactional commits (KIP-447).
 func (c *Client) FetchOffsets(ctx context.Context, group string, requireStable bool, partitions ...TopicPartition) (map[TopicPartition]Committed, error) {
 	var found map[TopicPartition]Committed
 	err := retry(ctx, nil, func() (err error) {
@@ -68,8 +66,7 @@ func (c *Client) fetchOffsetsOnce(ctx context.Context, group string, requireStab
 	return c.readOffsets(ctx, group, resp)
 }
 
-// readOffsets unites the two shapes of the response: one group's topics (below
-// version 8) and a list of groups.
+// readOffsets handles both response formats: one group (before version 8) or a list of groups.
 func (c *Client) readOffsets(ctx context.Context, group string, resp *kmsg.OffsetFetchResponse) (map[TopicPartition]Committed, error) {
 	found := map[TopicPartition]Committed{}
 	add := func(topic string, partition int32, offset int64, epoch int32, metadata *string, code int16) error {
@@ -78,7 +75,7 @@ func (c *Client) readOffsets(ctx context.Context, group string, resp *kmsg.Offse
 			if c.meta.get(topic) == nil {
 				return nil // a topic that does not exist has no offsets
 			}
-			c.meta.forget(topic) // asked for under an id that is no longer its own
+			c.meta.forget(topic) // the cached topic id is stale
 		}
 		if err := brokerError(code, nil, "%s", tp); err != nil {
 			return err
@@ -128,8 +125,7 @@ func (c *Client) readOffsets(ctx context.Context, group string, resp *kmsg.Offse
 	return found, nil
 }
 
-// offsetFetchError: a group that has never been seen has no offsets, which is
-// not a failure.
+// offsetFetchError returns the error for a code. An unknown group simply has no offsets.
 func offsetFetchError(code int16) error {
 	if code == kerr.GroupIDNotFound.Code {
 		return nil
@@ -137,8 +133,8 @@ func offsetFetchError(code int16) error {
 	return brokerError(code, nil, "group")
 }
 
-// CommitOffsets commits a group's offsets outside of a transaction. ErrGeneration
-// and ErrFenced say that the member no longer owns them.
+// CommitOffsets commits a group's offsets outside a transaction. ErrGeneration and
+// ErrFenced mean that the member no longer owns the partitions.
 func (c *Client) CommitOffsets(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
 	if err := retry(ctx, nil, func() error { return c.commitOffsetsOnce(ctx, g, offsets) }); err != nil {
 		return fmt.Errorf("commit offsets of group %s: %w", g.Group, err)
@@ -178,8 +174,8 @@ func (c *Client) commitOffsetsOnce(ctx context.Context, g GroupMeta, offsets map
 	return nil
 }
 
-// topicID is the topic's id, zero for a topic that is gone: the offsets of a
-// deleted topic can be read below the versions that need ids.
+// topicID returns a topic's id, or zero if it was deleted. Request versions without
+// topic ids can still read a deleted topic's offsets.
 func (c *Client) topicID(ctx context.Context, name string) ([16]byte, error) {
 	t, err := c.topic(ctx, name)
 	if errors.Is(err, ErrUnknownTopic) {
@@ -191,7 +187,7 @@ func (c *Client) topicID(ctx context.Context, name string) ([16]byte, error) {
 	return t.ID, nil
 }
 
-// topicName is the name in an answer that may carry only the id.
+// topicName resolves the name of a topic in a response that may carry only its id.
 func (c *Client) topicName(ctx context.Context, name string, id [16]byte) (string, error) {
 	if name != "" {
 		return name, nil

@@ -12,18 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// The versions at which the transaction protocol changes (KIP-890, part 2):
-// below, partitions and offsets are added by requests of their own.
+// The first request versions of transaction protocol 2 (KIP-890, part 2). Earlier
+// versions add partitions and offsets with separate requests.
 const (
 	produceV2         = 12
 	txnOffsetCommitV2 = 5
 	endTxnV2          = 5
 )
 
-// kgoCluster speaks to any Kafka through a franz-go client, which carries
-// connections, authentication and the routing of everything but Produce and
-// Fetch. Three habits of it are corrected here, all for requests that it takes
-// for its own producer's:
+// kgoCluster implements Cluster with a franz-go client, which handles connections,
+// authentication and the routing of all requests except Produce and Fetch. It works
+// around three things that kgo does to requests that it treats as its own producer's:
 //
 //   - it overwrites Acks of a raw ProduceRequest with its own option;
 //   - it negotiates the highest version, which in a cluster that has not
@@ -31,15 +30,14 @@ const (
 //   - it returns when ctx ends although it may still read the request's bytes.
 type kgoCluster struct {
 	cl *kgo.Client
-	// v1 says that transaction.version=2 is not in effect; learned from every
-	// ApiVersions answer that passes. 0 unknown, 1 yes, 2 no.
+	// txnVersion is the transaction protocol in the latest ApiVersions response; 0 if unknown.
 	txnVersion atomic.Int32
 }
 
-// FromKgo makes a Cluster of a franz-go client. The caller keeps cl and closes
-// it last. cl needs no options but seeds and security; producer and consumer
-// options have no effect here. Its connections answer one request at a time, so
-// members of one group need a client each: a JoinGroup waits for the others'.
+// FromKgo adapts a franz-go client to a Cluster. The caller still owns cl and closes it
+// last. cl needs only seeds and security options; producer and consumer options have no
+// effect. A connection serves one request at a time and JoinGroup blocks until all
+// members join, so each member of a group needs its own client.
 func FromKgo(cl *kgo.Client) Cluster { return &kgoCluster{cl: cl} }
 
 // Request implements Cluster.
@@ -64,9 +62,8 @@ func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	return resp, lookUpError(err)
 }
 
-// lookUpError is an error of cl, which looks coordinators and the controller up by
-// itself and hands on what a broker answered to that as a bare code. It is judged
-// like any other refusal.
+// lookUpError converts the bare error code from kgo's own coordinator or controller
+// lookup into a BrokerError.
 func lookUpError(err error) error {
 	var brokerErr *kerr.Error
 	if errors.As(err, &brokerErr) {
@@ -80,9 +77,8 @@ func (k *kgoCluster) Broker(id int32) kmsg.Requestor {
 	return kgoBroker{k: k, broker: k.cl.Broker(int(id))}
 }
 
-// learn notes whether version 2 of transactions is in effect, and lowers the
-// ranges to what cl was limited to, so that whoever reads them sees what will be
-// sent.
+// learn records the transaction protocol in effect. It also lowers the response's
+// version ranges to cl's limits, so that callers see the versions that will be sent.
 func (k *kgoCluster) learn(resp *kmsg.ApiVersionsResponse) {
 	if limit, ok := k.cl.OptValue(kgo.MaxVersions).(*kversion.Versions); ok && limit != nil {
 		for i := range resp.ApiKeys {
@@ -101,7 +97,7 @@ func (k *kgoCluster) learn(resp *kmsg.ApiVersionsResponse) {
 
 func (k *kgoCluster) oldTransactions(ctx context.Context) bool {
 	if k.txnVersion.Load() == 0 {
-		_, _ = k.Request(ctx, kmsg.NewPtrApiVersionsRequest()) // on failure the request itself will fail and be repeated
+		_, _ = k.Request(ctx, kmsg.NewPtrApiVersionsRequest()) // if this fails, so will the request, which is retried
 	}
 	return k.txnVersion.Load() == 1
 }
@@ -148,7 +144,7 @@ func (b kgoBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return b.produce(ctx, r)
 	case *kmsg.FetchRequest:
 		if len(r.Topics) > 0 && r.Topics[0].TopicID == ([16]byte{}) {
-			return b.broker.Request(ctx, cappedFetch{r, 12}) // 13 knows topics by id only
+			return b.broker.Request(ctx, cappedFetch{r, 12}) // version 13 requires topic ids
 		}
 	}
 	return b.broker.Request(ctx, req)
@@ -182,8 +178,8 @@ type cappedFetch struct {
 
 func (c cappedFetch) MaxVersion() int16 { return c.max }
 
-// borrowedProduce is a produce request whose record bytes belong to the caller again
-// after release: an encoding that begins later finds no topics.
+// borrowedProduce is a produce request that borrows the caller's record bytes until
+// release. Encoding it later yields no topics.
 type borrowedProduce struct {
 	*kmsg.ProduceRequest
 	max int16
@@ -211,8 +207,8 @@ func (l *borrowedProduce) release() {
 	l.released = true
 }
 
-// transactionVersion reads from an ApiVersions answer which transaction protocol
-// is in effect: 2 if the cluster has finalized it and the ranges allow it.
+// transactionVersion returns 2 if the cluster has finalized transaction.version=2 and
+// supports the necessary request versions, and 1 otherwise.
 func transactionVersion(resp *kmsg.ApiVersionsResponse) int {
 	level := int16(0)
 	for _, f := range resp.FinalizedFeatures {

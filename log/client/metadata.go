@@ -16,14 +16,14 @@ import (
 // Topic is a topic as the cluster describes it. It is immutable.
 type Topic struct {
 	Name       string
-	ID         [16]byte // zero if the cluster is older than topic ids
+	ID         [16]byte // zero if the cluster predates topic ids
 	Internal   bool
 	Partitions []Partition
 
-	fetchedAt time.Time // when the cluster said so
+	fetchedAt time.Time
 }
 
-// Partition is one partition of a Topic; its index is its place in Topic.Partitions.
+// Partition is one partition of a Topic; its number is its index in Topic.Partitions.
 type Partition struct {
 	Leader      int32 // -1: none at the moment
 	LeaderEpoch int32
@@ -31,18 +31,16 @@ type Partition struct {
 	ISR         []int32
 }
 
-// String is "topic/partition".
+// String returns "topic/partition".
 func (tp TopicPartition) String() string { return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition) }
 
-// metadataAge is how long a producer believes the number of a topic's partitions, as
-// Kafka's clients do (metadata.max.age.ms).
+// metadataAge is how long a producer caches a partition count (Kafka's metadata.max.age.ms).
 const metadataAge = 5 * time.Minute
 
-// metadata caches topics. A cached Topic is replaced only by who has found it
-// wanting: refresh takes the value that the caller saw, so that many who stumble
-// over the same stale leader cause one request.
+// metadata caches topics. An entry is replaced only when a caller finds it stale. refresh takes
+// the value that the caller saw, so many callers with one stale leader cause one request.
 type metadata struct {
-	asking chan struct{} // holds one token while a request is under way
+	asking chan struct{} // holds a token while a request is in flight
 
 	mu     sync.Mutex
 	topics map[string]*Topic // guarded by mu
@@ -72,7 +70,7 @@ func (m *metadata) forget(names ...string) {
 	}
 }
 
-// topic is the cached topic, asked for once if it is not known.
+// topic returns a topic from the cache, making one request on a miss.
 func (c *Client) topic(ctx context.Context, name string) (*Topic, error) {
 	if t := c.meta.get(name); t != nil {
 		return t, nil
@@ -80,7 +78,7 @@ func (c *Client) topic(ctx context.Context, name string) (*Topic, error) {
 	return c.refresh(ctx, name, nil)
 }
 
-// findTopic is topic with as many attempts as it takes to get a definite answer.
+// findTopic is like topic but retries transient errors.
 func (c *Client) findTopic(ctx context.Context, name string) (*Topic, error) {
 	var t *Topic
 	warn := func(err error) { c.logger.Warn("cannot find a topic, still trying", "topic", name, "cause", err) }
@@ -91,8 +89,8 @@ func (c *Client) findTopic(ctx context.Context, name string) (*Topic, error) {
 	return t, err
 }
 
-// findPartition finds a partition, also one that is newer than the cache. A broker may
-// hear of it later than the one that was asked before, so it is asked several times.
+// findPartition looks up a partition, which may be newer than the cache. It retries a
+// few times, because new partitions take time to reach every broker.
 func (c *Client) findPartition(ctx context.Context, tp TopicPartition) (Partition, *Topic, error) {
 	t, err := c.findTopic(ctx, tp.Topic)
 	if err != nil {
@@ -116,12 +114,10 @@ func (c *Client) findPartition(ctx context.Context, tp TopicPartition) (Partitio
 	}
 }
 
-// newPartitionTries is how often the cluster is asked for a partition that it does not
-// know; with the pauses between, about a third of a second.
+// newPartitionTries bounds the lookups of an unknown partition, to about a third of a second.
 const newPartitionTries = 6
 
-// refresh asks for a topic again unless somebody has done so since the caller
-// looked at stale.
+// refresh reloads a topic, unless another caller has already replaced stale.
 func (c *Client) refresh(ctx context.Context, name string, stale *Topic) (*Topic, error) {
 	select {
 	case c.meta.asking <- struct{}{}:
@@ -151,7 +147,7 @@ func (t *Topic) partition(p int32) (Partition, error) {
 	return t.Partitions[p], nil
 }
 
-// Partitions is the number of a topic's partitions, from the cache if it is known.
+// Partitions returns the number of a topic's partitions, from the cache if it is known.
 func (c *Client) Partitions(ctx context.Context, topic string) (int32, error) {
 	t, err := c.findTopic(ctx, topic)
 	if err != nil {
@@ -160,8 +156,8 @@ func (c *Client) Partitions(ctx context.Context, topic string) (int32, error) {
 	return int32(len(t.Partitions)), nil
 }
 
-// DescribeTopic asks the cluster (not the cache) for a topic; ErrUnknownTopic if
-// there is none. It makes one attempt.
+// DescribeTopic fetches a topic's metadata, bypassing the cache, or returns
+// ErrUnknownTopic. It makes one attempt.
 func (c *Client) DescribeTopic(ctx context.Context, name string) (*Topic, error) {
 	resp, err := c.fetchMetadata(ctx, name)
 	if err != nil {
@@ -185,7 +181,7 @@ func (c *Client) ListTopics(ctx context.Context) ([]*Topic, error) {
 	for i := range resp.Topics {
 		t, err := newTopic(&resp.Topics[i])
 		if errors.Is(err, ErrUnknownTopic) {
-			continue // deleted while the answer was made
+			continue // deleted concurrently
 		}
 		if err != nil {
 			return nil, err

@@ -7,29 +7,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetSpec says which offset ListOffsets looks for: Earliest, HighWatermark,
-// LastStable or AtTimestamp.
+// OffsetSpec selects an offset for ListOffsets: Earliest, HighWatermark, LastStable or
+// AtTimestamp.
 type OffsetSpec struct {
 	timestamp int64
 	isolation Isolation
 }
 
-// The usual places to start from or to end at.
+// Common start and end offsets.
 var (
-	// Earliest is the log start.
+	// Earliest is the log start offset.
 	Earliest = OffsetSpec{timestamp: -2}
-	// HighWatermark is the end of what is committed to the log.
+	// HighWatermark is the end offset for read_uncommitted consumers.
 	HighWatermark = OffsetSpec{timestamp: -1}
-	// LastStable is the end of what a read_committed reader sees.
+	// LastStable is the end offset for read_committed consumers.
 	LastStable = OffsetSpec{timestamp: -1, isolation: ReadCommitted}
 )
 
-// AtTimestamp is the first record whose timestamp is at or after ms
-// (milliseconds since the Unix epoch); the high watermark if there is none.
+// AtTimestamp selects the first record whose timestamp is at or after ms (milliseconds
+// since the Unix epoch), or the high watermark if there is none.
 func AtTimestamp(ms int64) OffsetSpec { return OffsetSpec{timestamp: max(ms, 0)} }
 
-// ListOffsets finds an offset in each partition. It goes on until every leader
-// has answered, ctx ends or a partition does not exist.
+// ListOffsets looks up an offset in each partition. It retries until every leader has
+// answered, ctx ends or a partition turns out not to exist.
 func (c *Client) ListOffsets(ctx context.Context, at OffsetSpec, partitions ...TopicPartition) (map[TopicPartition]int64, error) {
 	found := make(map[TopicPartition]int64, len(partitions))
 	err := c.perLeader(ctx, partitions, func(leader int32, mine []located) ([]TopicPartition, error) {
@@ -57,7 +57,7 @@ func (c *Client) ListOffsets(ctx context.Context, at OffsetSpec, partitions ...T
 	return found, nil
 }
 
-// listOffsetsAt asks one leader and returns the partitions to ask for again.
+// listOffsetsAt queries one leader and returns the partitions to retry.
 func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec, mine []located, found map[TopicPartition]int64) ([]TopicPartition, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
@@ -103,14 +103,13 @@ type located struct {
 	epoch int32
 }
 
-// fatalError ends perLeader's repetitions.
+// fatalError stops perLeader's retries.
 type fatalError struct{ error }
 
 func (f fatalError) Unwrap() error { return f.error }
 
-// perLeader groups partitions by leader and calls ask for each group, again for
-// those that ask returns or whose broker did not answer, after a pause and with
-// fresh leaders.
+// perLeader groups partitions by leader and calls ask for each group. After a backoff and a
+// metadata refresh, it retries those that ask returns or whose broker did not answer.
 func (c *Client) perLeader(ctx context.Context, partitions []TopicPartition, ask func(leader int32, mine []located) (repeat []TopicPartition, err error)) error {
 	for b := (backoff{}); len(partitions) > 0; {
 		groups, leaderless, stale, err := c.groupByLeader(ctx, partitions)
@@ -151,7 +150,7 @@ func (c *Client) perLeader(ctx context.Context, partitions []TopicPartition, ask
 	return nil
 }
 
-// groupByLeader looks the leaders up; stale holds the topics as they were seen.
+// groupByLeader groups partitions by leader. stale holds the metadata that it used.
 func (c *Client) groupByLeader(ctx context.Context, partitions []TopicPartition) (groups map[int32][]located, leaderless []TopicPartition, stale map[string]*Topic, err error) {
 	groups, stale = map[int32][]located{}, map[string]*Topic{}
 	for _, tp := range partitions {

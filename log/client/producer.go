@@ -2,19 +2,18 @@ package client
 
 import "context"
 
-// Producer is an idempotent producer with acks=all: what it retries is not
-// written twice, and each partition keeps the order of Append. Append may be
-// called concurrently. Full batches leave in the background, one Produce in flight
-// per broker; Flush sends the rest.
+// Producer is an idempotent producer with acks=all: retries cause no duplicates, and each
+// partition keeps the order of Append. Append may be called concurrently. Full batches are sent
+// in the background, with one Produce in flight per broker; Flush sends the rest.
 type Producer struct{ a *accumulator }
 
-// NewProducer makes a producer; it asks for its producer id with the first
-// record. Close it.
+// NewProducer returns a producer, which the caller must close. It requests its producer
+// id with the first record.
 func (c *Client) NewProducer(o ProducerOptions) *Producer {
 	return &Producer{newAccumulator(c, o, nil)}
 }
 
-// Partitions is the number of partitions of a topic.
+// Partitions returns the number of partitions of a topic.
 func (p *Producer) Partitions(ctx context.Context, topic string) (int32, error) {
 	return p.a.partitions(ctx, topic)
 }
@@ -25,21 +24,20 @@ func (p *Producer) Append(topic string, partition int32, timestampMs int64, key,
 	return p.a.append(topic, partition, timestampMs, key, value, headers)
 }
 
-// Flush sends everything and waits for all acknowledgements. Refusals that pass
-// by themselves are retried until ctx ends; any other error is kept and returned
-// by every later call, because records before it may be lost.
+// Flush sends everything and waits for all acknowledgements. It retries transient
+// errors until ctx ends. Any other error is returned by every later call too, because
+// earlier records may be lost.
 func (p *Producer) Flush(ctx context.Context) error { return p.a.flush(ctx) }
 
-// Written is the offset behind the last record that a partition has acknowledged to
-// this producer, -1 if it has none.
+// Written returns the offset after this producer's last acknowledged record in tp, or -1.
 func (p *Producer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
-// Unacknowledged is the number of bytes in closed batches that are not
+// Unacknowledged returns the number of bytes in closed batches that are not
 // acknowledged.
 func (p *Producer) Unacknowledged() int64 { return p.a.unacknowledged() }
 
-// Close gives up what is not acknowledged (Flush first) and waits for requests
-// in flight. It may be called twice.
+// Close discards unacknowledged records (call Flush first) and waits for in-flight
+// requests. It may be called twice.
 func (p *Producer) Close() error {
 	p.a.shutdown()
 	return nil

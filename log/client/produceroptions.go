@@ -5,20 +5,18 @@ import (
 	"log/slog"
 )
 
-// ProducerOptions are a producer's; the zero value makes batches of nearly 1 MiB,
-// uncompressed.
+// ProducerOptions configures a producer. The default is uncompressed batches of nearly 1 MiB.
 type ProducerOptions struct {
-	// BatchBytes is the most that a batch takes before it is closed and sent in the
-	// background; default 1 MiB less 16 KiB. Batches for a topic with a smaller
-	// max.message.bytes are as small as that asks. A larger record is a batch of its own.
+	// BatchBytes is the size at which a batch is closed and sent; default 1 MiB less 16
+	// KiB. A topic's max.message.bytes caps it. A larger record gets its own batch.
 	BatchBytes int
-	// BufferBytes of full batches may wait for acknowledgement before Append blocks;
-	// default 64 MiB. Besides, every partition has one open batch.
+	// BufferBytes limits the unacknowledged full batches before Append blocks; default 64
+	// MiB. Each partition's open batch is not counted.
 	BufferBytes int64
-	// Compression of batches: none, gzip, snappy, lz4 or zstd; default none. Any other
-	// name is the error of the first Append.
+	// Compression is none (the default), gzip, snappy, lz4 or zstd. Any other name fails
+	// the first Append.
 	Compression string
-	// Logger hears of retries that go on for long; default the client's.
+	// Logger logs prolonged retries; the default is the client's.
 	Logger *slog.Logger
 }
 

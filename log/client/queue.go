@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// topicQueues is immutable; another takes its place when the topic has grown.
+// topicQueues is immutable; it is replaced when the topic gains partitions.
 type topicQueues struct {
 	name   string
 	queues []*queue // by partition
@@ -20,30 +20,30 @@ type topicQueues struct {
 // queue is one partition's batches.
 type queue struct {
 	tp     TopicPartition
-	limits *topicLimits // of the topic
+	limits *topicLimits // shared by the topic
 
 	mu   sync.Mutex
 	open *record.Builder // guarded by mu; nil if nothing is open
-	seq  int32           // of the next batch; guarded by mu
+	seq  int32           // next base sequence; guarded by mu
 
 	// The rest is guarded by accumulator.mu.
 	ready    []*closedBatch // in order of sequence; the head may be in flight
 	inFlight bool
-	added    bool   // to the transaction, where that is explicit
+	added    bool   // added to the transaction (version 1 only)
 	stale    *Topic // metadata that proved wrong
 	retries  backoff
 	retryAt  time.Time
-	end      int64 // behind the last record that was acknowledged, -1: none was
+	end      int64 // offset after the last acknowledged record, or -1
 }
 
-// closedBatch is a batch on its way. data refers to builder's memory.
+// closedBatch is a finished, unacknowledged batch. data aliases builder's memory.
 type closedBatch struct {
 	builder *record.Builder
 	data    []byte
 	count   int32
 }
 
-// queue finds the partition's queue. A partition that is not known may be new.
+// queue returns a partition's queue, looking the partition up if it may be new.
 func (a *accumulator) queue(topic string, partition int32) (*queue, error) {
 	t := a.queuesOf(topic)
 	if t == nil || partition < 0 || int(partition) >= len(t.queues) {
@@ -56,7 +56,7 @@ func (a *accumulator) queue(topic string, partition int32) (*queue, error) {
 	return t.queues[partition], nil
 }
 
-// queuesOf is nil if nothing was written to the topic yet.
+// queuesOf returns a topic's queues, or nil if nothing was written to it yet.
 func (a *accumulator) queuesOf(topic string) *topicQueues {
 	for _, t := range *a.topics.Load() {
 		if t.name == topic {
@@ -66,8 +66,7 @@ func (a *accumulator) queuesOf(topic string) *topicQueues {
 	return nil
 }
 
-// partitions is the number of a topic's partitions. Those that were added since are
-// seen once the metadata is asked for again, every metadataAge.
+// partitions returns a topic's partition count, which is refreshed every metadataAge.
 func (a *accumulator) partitions(ctx context.Context, topic string) (int32, error) {
 	known := a.queuesOf(topic)
 	t := a.c.meta.get(topic)
@@ -84,7 +83,7 @@ func (a *accumulator) partitions(ctx context.Context, topic string) (int32, erro
 	return int32(len(a.addQueues(ctx, t).queues)), nil
 }
 
-// addQueues makes the queues of a topic, or those that it lacks.
+// addQueues creates a topic's missing queues.
 func (a *accumulator) addQueues(ctx context.Context, t *Topic) *topicQueues {
 	var limits *topicLimits
 	if known := a.queuesOf(t.Name); known != nil {
@@ -114,7 +113,7 @@ func (a *accumulator) addQueues(ctx context.Context, t *Topic) *topicQueues {
 	return grown
 }
 
-// renew asks in the background what has become of a topic.
+// renew refreshes a topic's metadata and rules in the background.
 func (a *accumulator) renew(t *Topic, limits *topicLimits) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,7 +124,7 @@ func (a *accumulator) renew(t *Topic, limits *topicLimits) {
 	a.start(func(ctx context.Context) {
 		limits.rejected.Store(0)
 		limits.bytes.Store(int64(a.o.BatchBytes))
-		_, _ = a.c.refresh(ctx, t.Name, t) // what is known still holds if this fails
+		_, _ = a.c.refresh(ctx, t.Name, t) // on failure, keep the cached metadata
 		a.learnRules(ctx, t.Name, limits)
 		a.mu.Lock()
 		defer a.mu.Unlock()

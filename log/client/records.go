@@ -7,10 +7,9 @@ import (
 // Header is a record header.
 type Header = record.KV
 
-// Records walks the records of a Fetched, skipping those below its position,
-// without allocating per record. The zero value is ready; reuse one from Reset to
-// Reset, because it keeps the memory that batches are decompressed into. Not for
-// concurrent use.
+// Records iterates over the records of a Fetched from its position, without allocating
+// per record. The zero value is ready to use. Reuse it through Reset to keep its
+// decompression buffer. It is not safe for concurrent use.
 //
 //	var it client.Records
 //	for it.Reset(f); it.Next(); {
@@ -18,14 +17,14 @@ type Header = record.KV
 //	}
 //	if err := it.Err(); err != nil { … }
 type Records struct {
-	// Record is the current record. Its bytes are the Fetched's, or, of a compressed
-	// batch, lent until the walk enters the next batch: copy what is to be kept.
+	// Record is the current record. Its bytes alias the Fetched or, for a compressed
+	// batch, a buffer that is valid only until the next batch. Copy them to retain them.
 	record.Record
 
 	reader  record.Reader
 	batches [][]byte
 	from    int64
-	inBatch bool // reader is in a batch
+	inBatch bool
 	err     error
 }
 
@@ -56,12 +55,12 @@ func (r *Records) Next() bool {
 	}
 }
 
-// Release lends the memory that batches are decompressed into to other Records until
-// the next Reset. The current record is not valid any more.
+// Release returns the decompression buffer to a shared pool until the next Reset. It
+// invalidates the current record.
 func (r *Records) Release() {
 	r.reader.Release()
 	r.Record, r.batches, r.inBatch = record.Record{}, nil, false
 }
 
-// Err is why Next returned false: nil at the end, or what is wrong with a batch.
+// Err returns the error that stopped Next, or nil at the end.
 func (r *Records) Err() error { return r.err }

@@ -13,21 +13,20 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// RefusedRecords is the error of a producer some of whose records a broker will not
-// take, however often they are sent. It is found in the error of a later Append or
-// Flush.
+// RefusedRecords reports records that a broker rejected permanently. It fails the
+// producer and is wrapped in the error of a later Append or Flush.
 type RefusedRecords struct {
 	Partition TopicPartition
-	// Records are those that the broker named, or the one that was left when its batch
-	// had been divided often enough. There is at least one.
+	// Records holds the records that the broker named, or the one isolated by splitting
+	// the batch. It is never empty.
 	Records []RefusedRecord
-	Cause   error // the broker's refusal, of the batch
+	Cause   error // the broker's error for the batch
 }
 
-// RefusedRecord is a record that a broker did not take.
+// RefusedRecord is a record that a broker rejected.
 type RefusedRecord struct {
 	Key, Value []byte
-	Reason     string // the broker's; "" if it gave none for this record
+	Reason     string // the broker's message for this record, if any
 }
 
 func (e *RefusedRecords) Error() string {
@@ -37,11 +36,11 @@ func (e *RefusedRecords) Error() string {
 	return e.Cause.Error()
 }
 
-// Unwrap gives ErrRecordRefused and the broker's refusal.
+// Unwrap returns ErrRecordRefused and the broker's error.
 func (e *RefusedRecords) Unwrap() []error { return []error{ErrRecordRefused, e.Cause} }
 
-// rejectsRecords says that an answer to Produce is about the records themselves, so
-// that the same bytes will be refused again.
+// rejectsRecords reports whether a Produce error is caused by the records, so retries
+// will fail.
 func rejectsRecords(code int16) bool {
 	switch kerr.TypedErrorForCode(code) {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp:
@@ -54,10 +53,9 @@ func tooLarge(code int16) bool {
 	return code == kerr.MessageTooLarge.Code || code == kerr.RecordListTooLarge.Code
 }
 
-// narrow finds the records because of which a batch was refused; a.mu is held. The
-// broker may name them (KIP-467). If it does not, or finds the batch too large, the
-// batch is sent in two halves. The producer fails only with records that cannot be
-// written in any batch.
+// isolate finds the records that caused a batch to be rejected; a.mu is held. The broker may
+// name them (KIP-467). If it does not, or the batch is too large, the batch is resent in two
+// halves. The producer fails only on records that cannot be written in any batch.
 func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition, cause error) {
 	if o.batch.count > 1 && (tooLarge(p.ErrorCode) || len(p.ErrorRecords) == 0) {
 		if err := a.splitHead(o.q, tooLarge(p.ErrorCode)); err != nil {
@@ -90,8 +88,8 @@ func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition,
 	a.fail(refused)
 }
 
-// divide puts two halves in the place of the batch at the head of a queue; a.mu is
-// held. The numbers of the batches behind it stay right.
+// splitHead replaces the first batch of a queue with its two halves; a.mu is held. The
+// sequence numbers of later batches remain valid.
 func (a *accumulator) splitHead(q *queue, tooLarge bool) error {
 	whole := q.ready[0]
 	halves, err := whole.halve()
@@ -105,15 +103,14 @@ func (a *accumulator) splitHead(q *queue, tooLarge bool) error {
 	a.pending++
 	q.ready = slices.Concat(halves, q.ready[1:])
 	a.recycle(whole.builder)
-	if tooLarge { // the next ones shall fit at once
+	if tooLarge { // make later batches fit on the first try
 		q.limits.bytes.Store(min(q.limits.bytes.Load(), int64(max(halves[0].builder.Size(), halves[1].builder.Size()))))
 		a.start(func(ctx context.Context) { a.learnRules(ctx, q.tp.Topic, q.limits) })
 	}
 	return nil
 }
 
-// halve makes two batches of one that has several records, of about the same size if
-// the records allow it.
+// halve splits a batch of several records into two of roughly equal size.
 func (b *closedBatch) halve() ([]*closedBatch, error) {
 	var r record.Reader
 	if err := r.Reset(b.data); err != nil {

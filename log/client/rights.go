@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Operations is a set of what a client may do with a resource, in the bits of
-// Kafka's answers (KIP-430).
+// Operations is the bit set of a client's authorized operations on a resource (KIP-430).
 type Operations int32
 
 // Some operations.
@@ -20,21 +19,19 @@ const (
 	CreateOperation = Operations(1 << kmsg.ACLOperationCreate)
 )
 
-// everyOperation stands for brokers that do not tell: who may not is told so when he
-// tries.
+// everyOperation is assumed if a broker reports none; a denied request then fails on its own.
 const everyOperation = Operations(-1)
 
-// TopicRights is what a client may do with a topic, as far as it is told.
+// TopicRights holds a client's permissions on a topic, as far as the broker reports them.
 type TopicRights struct {
-	// Missing: there is no such topic, and the client may know it.
+	// Missing means that the topic does not exist and the client is authorized to know that.
 	Missing bool
-	// Allowed is empty if the client may not know whether the topic exists. A broker
-	// that does not tell is believed to allow everything with a topic that exists,
-	// and nothing with one that does not.
+	// Allowed is empty if the client cannot describe the topic. If the broker reports no
+	// operations, all are assumed for an existing topic and none for a missing one.
 	Allowed Operations
 }
 
-// TopicRights asks what this client may do with topics. It makes one attempt.
+// TopicRights returns this client's permissions on topics. It makes one attempt.
 func (c *Client) TopicRights(ctx context.Context, names ...string) (map[string]TopicRights, error) {
 	req := topicsRequest(names)
 	req.IncludeTopicAuthorizedOperations = true
@@ -54,9 +51,9 @@ func (c *Client) TopicRights(ctx context.Context, names ...string) (map[string]T
 		switch {
 		case t.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 			r.Allowed = 0
-		case r.Missing && r.Allowed == math.MinInt32: // how Kafka says that it does not tell
+		case r.Missing && r.Allowed == math.MinInt32: // Kafka's value for "not reported"
 			r.Allowed = 0
-		case !r.Missing && (r.Allowed == math.MinInt32 || r.Allowed == 0): // 0 cannot be: whoever sees a topic may describe it
+		case !r.Missing && (r.Allowed == math.MinInt32 || r.Allowed == 0): // a visible topic allows at least Describe
 			r.Allowed = everyOperation
 		}
 		rights[*t.Topic] = r

@@ -12,27 +12,25 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// Mechanisms are the names that Security.Mechanism may have.
+// Mechanisms lists the valid values of Security.Mechanism.
 var Mechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}
 
-// DefaultMechanism is used where a user is named and no mechanism. It never sends
-// the password.
+// DefaultMechanism is used for a user without a mechanism. It never sends the password.
 const DefaultMechanism = "SCRAM-SHA-512"
 
-// Security says how a connection is encrypted and who connects. The zero value is
-// a plain connection of nobody in particular.
+// Security configures encryption and authentication. The zero value is anonymous plaintext.
 type Security struct {
-	// TLS encrypts; nil is plaintext. An empty ServerName means the host of each
-	// broker's address. A certificate in it is what mutual TLS shows.
+	// TLS enables encryption; nil means plaintext. An empty ServerName means each
+	// broker's host. Its certificates are used for mutual TLS.
 	TLS *tls.Config
-	// Mechanism is a SASL mechanism of Mechanisms, in any case; "" is
-	// DefaultMechanism if there is a user, otherwise none.
+	// Mechanism is one of Mechanisms, ignoring case. "" means DefaultMechanism if User is
+	// set, and no SASL otherwise.
 	Mechanism string
-	// User and Password are SASL's. Neither appears in an error.
+	// User and Password are the SASL credentials. Neither appears in errors.
 	User, Password string
 }
 
-// options are kgo's for s.
+// options returns the kgo options for s.
 func (s *Security) options() ([]kgo.Opt, error) {
 	var opts []kgo.Opt
 	if s.TLS != nil {

@@ -13,21 +13,20 @@ import (
 const (
 	// produceTimeoutMs is how long a broker may wait for its followers.
 	produceTimeoutMs = 30_000
-	// maxRequestBytes bounds one Produce; a batch that is larger goes alone. Brokers
-	// refuse requests far above it only.
+	// maxRequestBytes bounds one Produce, well below brokers' limits. A larger batch is
+	// sent alone.
 	maxRequestBytes = 16 << 20
-	// unknownTopicTries is how often a topic may be unknown before it is believed;
-	// with the pauses between, about four seconds.
+	// unknownTopicTries bounds the lookups of an unknown topic, to about four seconds.
 	unknownTopicTries = 12
-	// patience is how long retries go on before the log says so.
+	// warnInterval is the minimum time between warnings about retries.
 	warnInterval = 10 * time.Second
 )
 
 // sending is the sender's state, guarded by accumulator.mu.
 type sending struct {
-	ctx         context.Context // of requests; ends when everything is discarded
+	ctx         context.Context // for requests; canceled by discard
 	cancel      context.CancelFunc
-	inFlight    int            // requests and lookups under way
+	inFlight    int            // requests and lookups
 	busy        map[int32]bool // brokers with a Produce in flight
 	refreshing  map[string]bool
 	addingTxn   bool
@@ -47,11 +46,11 @@ func (s *sending) init(lifetime context.Context) {
 type outgoing struct {
 	q     *queue
 	batch *closedBatch
-	topic *Topic // by which the leader was chosen
+	topic *Topic // the metadata that named the leader
 }
 
-// runSender sends what is ready until the accumulator is shut. It starts one
-// goroutine per request; each ends by waking it.
+// runSender sends ready batches until shutdown. It starts one goroutine per request,
+// which wakes it when done.
 func (a *accumulator) runSender() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -119,7 +118,7 @@ func (a *accumulator) dispatch() time.Duration {
 	return pause
 }
 
-// start runs f beside the sender; a.mu is held.
+// start runs f in a goroutine that counts as in flight; a.mu is held.
 func (a *accumulator) start(f func(context.Context)) {
 	a.sending.inFlight++
 	ctx := a.sending.ctx
@@ -133,8 +132,7 @@ func (a *accumulator) start(f func(context.Context)) {
 	})
 }
 
-// leader is the broker to send to, if it is known; otherwise a lookup is begun.
-// a.mu is held.
+// leader returns the partition's leader if known, and otherwise starts a lookup; a.mu is held.
 func (a *accumulator) leader(q *queue) (int32, *Topic, bool) {
 	t := a.c.meta.get(q.tp.Topic)
 	if t != nil && t != q.stale {
@@ -149,7 +147,7 @@ func (a *accumulator) leader(q *queue) (int32, *Topic, bool) {
 	return -1, nil, false
 }
 
-// lookUp learns a topic's leaders anew.
+// lookUp refreshes a topic's leaders.
 func (a *accumulator) lookUp(ctx context.Context, q *queue, stale *Topic) {
 	t, err := a.c.refresh(ctx, q.tp.Topic, stale)
 	a.mu.Lock()
@@ -159,7 +157,7 @@ func (a *accumulator) lookUp(ctx context.Context, q *queue, stale *Topic) {
 	case ctx.Err() != nil:
 		return
 	case errors.Is(err, ErrUnknownTopic) && q.retries.n < unknownTopicTries:
-		// A broker may hear of a new topic later than the one that created it.
+		// A new topic may not have reached this broker yet.
 	case err != nil && !transient(ctx, err):
 		a.fail(fmt.Errorf("write to %s: %w", q.tp, err))
 		return
@@ -172,7 +170,7 @@ func (a *accumulator) lookUp(ctx context.Context, q *queue, stale *Topic) {
 	a.backOff(q, err)
 }
 
-// pause puts a queue's next attempt off; a.mu is held.
+// backOff delays a queue's next attempt; a.mu is held.
 func (a *accumulator) backOff(q *queue, cause error) {
 	now := time.Now()
 	q.retryAt = now.Add(q.retries.next())
@@ -182,7 +180,7 @@ func (a *accumulator) backOff(q *queue, cause error) {
 	}
 }
 
-// send makes one Produce of one batch per partition.
+// send sends one Produce with one batch per partition.
 func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing, id identity) {
 	resp, err := a.c.cluster.Broker(leader).Request(ctx, a.request(out))
 	a.mu.Lock()
@@ -192,7 +190,7 @@ func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing, id
 		o.q.inFlight = false
 	}
 	if ctx.Err() != nil {
-		return // discarded, whatever the answer
+		return // discarded, regardless of the response
 	}
 	if err != nil {
 		for _, o := range out {
@@ -244,7 +242,7 @@ func partitionResponses(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPar
 	return answers
 }
 
-// settle acts on one partition's answer; a.mu is held.
+// completeBatch handles one partition's response; a.mu is held.
 func (a *accumulator) completeBatch(o outgoing, p *kmsg.ProduceResponseTopicPartition) {
 	if p == nil {
 		a.backOff(o.q, fmt.Errorf("the answer leaves out %s", o.q.tp))

@@ -12,11 +12,10 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// topicRules is what a topic takes, as its configuration says. A broker refuses a
-// record that breaks a rule however often it is sent, and the batch around it too. So
-// a producer refuses such a record before it joins a batch.
+// topicRules holds the limits that a topic's configs put on records. A broker rejects the whole
+// batch for one violation, so the producer checks each record before batching it.
 type topicRules struct {
-	maxBytes  int  // of a batch; 0: not known
+	maxBytes  int  // per batch; 0 if unknown
 	compacted bool // every record needs a key
 	// before and after are how far a timestamp may lie on either side of the broker's
 	// clock, in milliseconds; MaxInt64 is no limit.
@@ -24,13 +23,13 @@ type topicRules struct {
 	fetchedAt     time.Time
 }
 
-// topicLimits is what a producer knows of one topic. Without the right to read the
-// configuration it knows no rules and learns the size of a batch from refusals.
+// topicLimits holds a producer's limits for one topic. Without permission to describe
+// configs, it has no rules and learns the batch size from rejections.
 type topicLimits struct {
 	rules atomic.Pointer[topicRules] // nil: not known
-	bytes atomic.Int64               // at which a batch is full
-	// refused is the size of the smallest batch of one record that was too large, 0 if
-	// none was; renew forgets it.
+	bytes atomic.Int64               // size at which a batch is full
+	// rejected is the smallest single-record batch size that was too large, or 0. renew
+	// clears it.
 	rejected atomic.Int64
 }
 
@@ -41,8 +40,7 @@ func (l *topicLimits) noteTooLarge(batchBytes int) {
 	l.bytes.Store(min(l.bytes.Load(), int64(batchBytes)-1))
 }
 
-// rulesAge is how old rules may be when a record is refused by them: somebody may have
-// changed the topic so that it takes the record.
+// rulesAge is the maximum age of rules that reject a record; the configs may have changed.
 const rulesAge = time.Second
 
 // topicRules asks for a topic's rules. It makes one attempt.
@@ -60,14 +58,14 @@ func (c *Client) topicRules(ctx context.Context, topic string) (*topicRules, err
 	if configs["message.timestamp.type"] == "LogAppendTime" {
 		r.before, r.after = math.MaxInt64, math.MaxInt64
 	}
-	// A segment holds at least a batch.
+	// A batch must fit in a segment.
 	if limit := min(configLimit(configs, "max.message.bytes"), configLimit(configs, "segment.bytes")); limit < math.MaxInt32 {
 		r.maxBytes = int(limit)
 	}
 	return r, nil
 }
 
-// number reads a limit; one that is absent is none.
+// configLimit parses a limit; a missing one is unlimited.
 func configLimit(configs map[string]string, name string) int64 {
 	if n, err := strconv.ParseInt(configs[name], 10, 64); err == nil && n >= 0 {
 		return n
@@ -75,8 +73,7 @@ func configLimit(configs map[string]string, name string) int64 {
 	return math.MaxInt64
 }
 
-// check is nil if the topic takes a record with this timestamp and key. It looks at the
-// clock only if it has to.
+// check validates a record's timestamp and key. It reads the clock only if necessary.
 func (r *topicRules) check(timestampMs int64, key []byte) error {
 	if key == nil && r.compacted {
 		return fmt.Errorf("%w: it has no key, and the topic is compacted (cleanup.policy)", ErrRecordRefused)
@@ -87,7 +84,7 @@ func (r *topicRules) check(timestampMs int64, key []byte) error {
 	}
 	now := time.Now().UnixMilli()
 	switch {
-	case timestampMs < 0: // none
+	case timestampMs < 0: // no timestamp
 		return nil
 	case r.after < math.MaxInt64-now && timestampMs > now+r.after:
 		return fmt.Errorf("%w: its time, %s, is further ahead than the topic allows (message.timestamp.after.max.ms=%d)", ErrRecordRefused, timeText(timestampMs), r.after)
@@ -99,11 +96,11 @@ func (r *topicRules) check(timestampMs int64, key []byte) error {
 
 func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// learnRules asks for the rules of a topic and sets the size of its batches by them.
+// learnRules fetches a topic's rules and derives its batch size from them.
 func (a *accumulator) learnRules(ctx context.Context, topic string, l *topicLimits) {
 	r, err := a.c.topicRules(ctx, topic)
 	if err != nil {
-		return // no right to ask, or no broker; the answers to what is written will tell
+		return // unauthorized or unreachable; rely on Produce responses
 	}
 	l.rules.Store(r)
 	l.rejected.Store(0)
@@ -113,8 +110,7 @@ func (a *accumulator) learnRules(ctx context.Context, topic string, l *topicLimi
 	}
 }
 
-// freshRules are the topic's rules, asked for again if they are old; nil if they are
-// not known.
+// freshRules returns the topic's rules, refetched if older than rulesAge, or nil if unknown.
 func (a *accumulator) freshRules(q *queue) *topicRules {
 	if r := q.limits.rules.Load(); r == nil || time.Since(r.fetchedAt) < rulesAge {
 		return r
@@ -123,7 +119,7 @@ func (a *accumulator) freshRules(q *queue) *topicRules {
 	return q.limits.rules.Load()
 }
 
-// admit refuses a record whose key or timestamp the topic does not take.
+// admit rejects a record whose key or timestamp breaks the topic's rules.
 func (a *accumulator) admit(q *queue, timestampMs int64, key []byte) error {
 	r := q.limits.rules.Load()
 	if r == nil || r.check(timestampMs, key) == nil {
@@ -135,9 +131,8 @@ func (a *accumulator) admit(q *queue, timestampMs int64, key []byte) error {
 	return nil
 }
 
-// appendAlone adds a record that is larger than a batch should be, as a batch of its
-// own; q.mu is held and q.open is empty. The broker judges the size of what is
-// compressed.
+// appendAlone adds an oversized record as its own batch; q.mu is held and q.open is
+// empty. With compression, the size check is left to the broker.
 func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte, headers []Header) error {
 	limit := a.singleRecordLimit(q.limits)
 	if q.open.AppendWithin(limit, timestampMs, key, value, headers) {
@@ -151,7 +146,7 @@ func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte
 	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d (max.message.bytes)", q.tp, ErrRecordTooLarge, len(key)+len(value), limit)
 }
 
-// singleRecordLimit is the most that a batch of one record can have, as far as is known.
+// singleRecordLimit returns the known size limit of a single-record batch.
 func (a *accumulator) singleRecordLimit(l *topicLimits) int {
 	limit := maxRecordBytes
 	if a.codec != record.None {

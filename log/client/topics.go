@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// createTimeoutMs is how long a controller may take to place a new topic.
+// createTimeoutMs is how long the controller may take to create a topic.
 const createTimeoutMs = 15_000
 
 // TopicSpec is a topic that must exist.
@@ -21,8 +21,8 @@ type TopicSpec struct {
 	Partitions        int32 // 0: the broker's default, and an existing topic may have any number
 	ReplicationFactor int16 // 0: the broker's default
 	Configs           map[string]string
-	// Tuning are settings that the topic works without. EnsureTopics leaves them out where
-	// the cluster refuses them, as managed ones do with what they decide themselves.
+	// Tuning holds optional configs. EnsureTopics omits them if the cluster rejects them,
+	// as managed services do for configs that they control.
 	Tuning map[string]string
 }
 
@@ -40,17 +40,16 @@ func (c *Client) EnsureTopics(ctx context.Context, specs ...TopicSpec) error {
 	return c.awaitBrokers(ctx, names)
 }
 
-// propagationTimeout is how long brokers may take to hear of a new topic. On a busy cluster it
-// is seconds.
+// propagationTimeout is how long a new topic may take to reach all brokers, which takes
+// seconds on a busy cluster.
 const propagationTimeout = 30 * time.Second
 
-// awaitBrokers returns once every broker knows the topics, or propagationTimeout has passed. The
-// next request, perhaps another client's, may go to any of them, and one that has not
-// heard of a topic yet says that there is none.
+// awaitBrokers waits up to propagationTimeout until every broker knows the topics. Any client's
+// next request may go to any broker, and a lagging one would report an unknown topic.
 func (c *Client) awaitBrokers(ctx context.Context, names []string) error {
 	resp, err := c.fetchMetadata(ctx, names...)
 	if err != nil || len(resp.Brokers) < 2 {
-		return nil // a broker that does not answer is met again by the next request
+		return nil // the next request will report an unreachable broker
 	}
 	waiting, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
@@ -65,8 +64,8 @@ func (c *Client) awaitBrokers(ctx context.Context, names []string) error {
 	return context.Cause(ctx)
 }
 
-// brokerKnows says whether a broker knows the topics. One that does not answer is taken
-// to know them: if it comes back, it catches up first.
+// brokerKnows reports whether a broker knows the topics. An unreachable broker counts
+// as knowing them, since it catches up before it serves again.
 func (c *Client) brokerKnows(ctx context.Context, id int32, names []string) bool {
 	resp, err := topicsRequest(names).RequestWith(ctx, c.cluster.Broker(id))
 	return err != nil || !slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
@@ -96,7 +95,7 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 			}
 			created = err == nil
 			if created {
-				continue // it is usually there at once
+				continue // usually visible immediately
 			}
 		case err != nil && !errors.Is(err, ErrUnknownTopic) && !errors.Is(err, ErrRetriable):
 			return err
@@ -107,13 +106,13 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 	}
 }
 
-// rejectsConfig says whether a topic was not created because of its settings.
+// rejectsConfig reports whether topic creation failed because of a config.
 func rejectsConfig(err error) bool {
 	var brokerErr *BrokerError
 	return errors.As(err, &brokerErr) && (brokerErr.Code == kerr.InvalidConfig.Code || brokerErr.Code == kerr.PolicyViolation.Code)
 }
 
-// led says whether every partition has a leader.
+// hasLeaders reports whether every partition has a leader.
 func (t *Topic) hasLeaders() bool {
 	for _, p := range t.Partitions {
 		if p.Leader < 0 {
@@ -123,8 +122,8 @@ func (t *Topic) hasLeaders() bool {
 	return len(t.Partitions) > 0
 }
 
-// CreateTopics creates topics in one request. The first failure is returned,
-// ErrTopicExists for a topic that is there; others may have been created.
+// CreateTopics creates topics in one request. It returns the first failure, such as
+// ErrTopicExists; the other topics may have been created.
 func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = createTimeoutMs

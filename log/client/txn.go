@@ -12,36 +12,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TxnOptions are a TxnProducer's. TransactionalID is required.
+// TxnOptions configures a TxnProducer. TransactionalID is required.
 type TxnOptions struct {
 	TransactionalID string
-	// Timeout after which the coordinator aborts a transaction by itself; default
-	// 60 s. If the cluster does not allow that much (transaction.max.timeout.ms), it is
-	// halved until it does.
+	// Timeout is the transaction timeout; default 60 s. Init halves it until the cluster
+	// accepts it (transaction.max.timeout.ms).
 	Timeout time.Duration
 	ProducerOptions
 }
 
-// TxnProducer writes transactions, one after the other. A transaction begins with
-// the first Append or CommitOffsets after Init or End. Append may be called
-// concurrently; Init, Flush, CommitOffsets and End by one goroutine at a time, and
-// not beside Append.
+// TxnProducer writes one transaction at a time. A transaction begins with the first Append or
+// CommitOffsets after Init or End. Append may be called concurrently. Init, Flush,
+// CommitOffsets and End must not run concurrently with each other or with Append.
 //
-// Two protocols are spoken. Version 2 (KIP-890) is used where the cluster has
-// finalized transaction.version=2: partitions and offsets join the transaction
-// with the request that writes them, and every EndTxn raises the producer epoch,
-// so that nothing of this transaction that is still on the wire can land in the
-// next. Version 1 is for older clusters: partitions and offsets are added by
-// requests of their own, and the epoch is raised only by Init, which is therefore
-// also how a transaction is aborted there.
+// It supports two protocols. Version 2 (KIP-890) is used if the cluster has finalized
+// transaction.version=2: partitions and offsets join the transaction implicitly, and
+// every EndTxn bumps the producer epoch, so a delayed request cannot land in the next
+// transaction. Version 1, for older clusters, adds partitions and offsets with separate
+// requests. Only Init bumps the epoch there, so aborts use Init too.
 //
-// The outcome of a transaction is what the coordinator says, never a guess:
+// A transaction's outcome always comes from the coordinator and is never guessed:
 //
-//  1. End repeats the same EndTxn until the answer is definite or ctx ends.
-//  2. No transaction begins while the one before may still be open.
-//  3. After a lost answer only Init goes on: it makes the coordinator finish what
-//     was prepared and abort what was not, and the group's stable offsets then
-//     tell which it was.
+//  1. End retries the same EndTxn until the response is definitive or ctx ends.
+//  2. No transaction begins while the previous one may still be open.
+//  3. After a lost response, only Init can continue. The coordinator then completes a prepared
+//     transaction or aborts an open one, and the group's stable offsets show which.
 type TxnProducer struct {
 	a       *accumulator
 	c       *Client
@@ -49,11 +44,11 @@ type TxnProducer struct {
 	version int // 0 before Init
 
 	began    bool            // offsets were sent in this transaction
-	groups   map[string]bool // added to the transaction, where that is explicit
-	poisoned error           // why only Init helps; nil while it does not
+	groups   map[string]bool // added to the transaction (version 1 only)
+	poisoned error           // if set, only Init can recover
 }
 
-// NewTxnProducer makes a transactional producer. Init it before use; Close it.
+// NewTxnProducer returns a transactional producer. Call Init before use and Close after.
 func (c *Client) NewTxnProducer(o TxnOptions) *TxnProducer {
 	o.Timeout = cmp.Or(o.Timeout, time.Minute)
 	return &TxnProducer{a: newAccumulator(c, o.ProducerOptions, &o.TransactionalID), c: c, o: o, poisoned: errNotInitialised}
@@ -64,9 +59,9 @@ var errNotInitialised = errors.New("the transactional producer is not initialise
 // SetTimeout changes TxnOptions.Timeout from the next Init on.
 func (p *TxnProducer) SetTimeout(d time.Duration) { p.o.Timeout = d }
 
-// Init takes the transactional id over: the coordinator settles what an earlier
-// life (or this one) left open, and fences it. It drops everything appended and
-// not committed and clears every error. It is retried until ctx ends.
+// Init takes over the transactional id: the coordinator resolves any transaction left
+// open and fences earlier producers. Init discards all uncommitted records and clears
+// every error. It retries until ctx ends.
 func (p *TxnProducer) Init(ctx context.Context) error {
 	p.a.discard(ErrAborted)
 	p.poisoned = errNotInitialised
@@ -91,41 +86,39 @@ func (p *TxnProducer) Init(ctx context.Context) error {
 	return nil
 }
 
-// fresh is the state between two transactions.
+// resetTxn clears the per-transaction state.
 func (p *TxnProducer) resetTxn() {
 	p.began, p.groups, p.poisoned = false, map[string]bool{}, nil
 }
 
-// Version is the transaction protocol in use, 1 or 2; 0 before Init.
+// Version returns the transaction protocol in use, 1 or 2; 0 before Init.
 func (p *TxnProducer) Version() int { return p.version }
 
-// Partitions is the number of partitions of a topic.
+// Partitions returns the number of partitions of a topic.
 func (p *TxnProducer) Partitions(ctx context.Context, topic string) (int32, error) {
 	return p.a.partitions(ctx, topic)
 }
 
-// Append adds a record to the open transaction, copying key and value; nil means
-// null. It blocks while BufferBytes are unacknowledged. After an error only
-// End(ctx, false) or Init help.
+// Append adds a record to the open transaction, copying key and value; nil means null. It
+// blocks while BufferBytes are unacknowledged. After an error, call End(ctx, false) or Init.
 func (p *TxnProducer) Append(topic string, partition int32, timestampMs int64, key, value []byte, headers ...Header) error {
 	return p.a.append(topic, partition, timestampMs, key, value, headers)
 }
 
-// Written is the offset behind the last record that a partition has acknowledged to
-// this producer, -1 if it has none.
+// Written returns the offset after this producer's last acknowledged record in tp, or -1.
 func (p *TxnProducer) Written(tp TopicPartition) int64 { return p.a.written(tp) }
 
-// Unacknowledged is the number of bytes in closed batches that are not
+// Unacknowledged returns the number of bytes in closed batches that are not
 // acknowledged.
 func (p *TxnProducer) Unacknowledged() int64 { return p.a.unacknowledged() }
 
-// Flush sends everything and waits for all acknowledgements. After an error other
-// than ctx's only End(ctx, false) or Init help.
+// Flush sends everything and waits for all acknowledgements. After an error other than
+// ctx's, call End(ctx, false) or Init.
 func (p *TxnProducer) Flush(ctx context.Context) error { return p.a.flush(ctx) }
 
-// CommitOffsets makes a group's offsets part of the open transaction. ErrGeneration
-// or ErrFenced: the member no longer owns them; abort, and join again (ErrGeneration
-// only). After any error the transaction can only be aborted.
+// CommitOffsets adds a group's offsets to the open transaction. After any error the
+// transaction can only be aborted. ErrGeneration and ErrFenced mean that the member no
+// longer owns the partitions; rejoin only after ErrGeneration.
 func (p *TxnProducer) CommitOffsets(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
 	if p.poisoned != nil {
 		return p.poisoned
@@ -157,7 +150,7 @@ func (p *TxnProducer) commitOffsets(ctx context.Context, g GroupMeta, offsets ma
 	return p.retry(ctx, func() error { return p.sendOffsets(ctx, g, offsets) })
 }
 
-// repeat calls f until its answer is definite.
+// retry calls f until the result is definitive, and warns if that takes long.
 func (p *TxnProducer) retry(ctx context.Context, f func() error) error {
 	return retry(ctx, func(err error) {
 		p.a.o.Logger.Warn("the transaction waits for its coordinator", "transactional.id", p.o.TransactionalID, "cause", err)
@@ -166,13 +159,13 @@ func (p *TxnProducer) retry(ctx context.Context, f func() error) error {
 
 // End commits or aborts the open transaction; without one it does nothing.
 //
-//   - nil: it is committed (aborted), definitely.
-//   - ErrAbortable, when asked to commit: it is not committed; End(ctx, false) now.
-//   - ErrFenced: another producer has the id, or the coordinator's timeout came first.
-//   - ErrUnknownOutcome: the answer to a commit is not known.
+//   - nil: the transaction is committed or aborted, as requested.
+//   - ErrAbortable, from a commit: it did not commit; call End(ctx, false).
+//   - ErrFenced: another producer has the id, or the transaction timed out.
+//   - ErrUnknownOutcome: the commit may or may not have succeeded.
 //
-// After the last two, and after any error of an abort: Init, then FetchOffsets
-// with requireStable to learn what was committed, then go on.
+// After the last two, and after any failed abort, call Init and then FetchOffsets with
+// requireStable to learn what was committed.
 func (p *TxnProducer) End(ctx context.Context, commit bool) error {
 	if p.poisoned != nil {
 		return p.poisoned
@@ -194,8 +187,7 @@ func (p *TxnProducer) End(ctx context.Context, commit bool) error {
 	return p.commitFailed(err)
 }
 
-// commitFailed tells the refusals that leave the transaction open from those
-// after which nobody here knows.
+// commitFailed separates errors that leave the transaction open from an unknown outcome.
 func (p *TxnProducer) commitFailed(err error) error {
 	err = fmt.Errorf("commit transaction %s: %w", p.o.TransactionalID, err)
 	if errors.Is(err, errMustAbort) {
@@ -236,9 +228,9 @@ func (p *TxnProducer) abort(ctx context.Context) error {
 	return nil
 }
 
-// AwaitVisible waits until the records of the last transaction that End has ended are
-// visible to readers of committed data: a coordinator answers first and writes the
-// markers then. An error means that this is not known.
+// AwaitVisible waits until the last ended transaction is visible to read_committed
+// consumers, since the coordinator responds before it writes the markers. After an
+// error, visibility is unknown.
 func (p *TxnProducer) AwaitVisible(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{p.o.TransactionalID}
@@ -269,8 +261,8 @@ func (p *TxnProducer) ended(id identity) {
 	p.resetTxn()
 }
 
-// Close gives up what is open (the next Init of the id, or the coordinator's
-// timeout, aborts it) and waits for requests in flight. It may be called twice.
+// Close abandons the open transaction, which the next Init of the id or the timeout
+// aborts, and waits for in-flight requests. It may be called twice.
 func (p *TxnProducer) Close() error {
 	p.poisoned = ErrClosed
 	p.a.shutdown()

@@ -29,8 +29,7 @@ func (c *Client) transactionVersion(ctx context.Context) (int, error) {
 	return version, err
 }
 
-// initProducerID asks for a producer id, of a transactional id if that is not
-// nil. It is repeated until the answer is definite.
+// initProducerID requests a producer id, for txnID if not nil. It retries transient errors.
 func (c *Client) initProducerID(ctx context.Context, txnID *string, timeout time.Duration) (identity, error) {
 	what := "ask for a producer id"
 	if txnID != nil {
@@ -52,8 +51,8 @@ func (c *Client) initProducerID(ctx context.Context, txnID *string, timeout time
 	return id, err
 }
 
-// endTxn repeats one EndTxn until the answer is definite, and returns the
-// identity of the next transaction.
+// endTxn retries one EndTxn until the response is definitive, and returns the identity
+// for the next transaction.
 func (p *TxnProducer) endTxn(ctx context.Context, commit bool) (identity, error) {
 	id := p.a.identity()
 	next := id
@@ -124,8 +123,8 @@ func (p *TxnProducer) sendOffsets(ctx context.Context, g GroupMeta, offsets map[
 	return nil
 }
 
-// addPartitionsToTxn adds partitions to a transaction of version 1, in the shape
-// that clients use up to version 3 of the request.
+// addPartitionsToTxn adds partitions to a version 1 transaction, using the client
+// format of the request (up to v3).
 func (c *Client) addPartitionsToTxn(ctx context.Context, txnID string, id identity, queues []*queue) error {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = txnID, id.id, id.epoch
@@ -151,8 +150,8 @@ func (c *Client) addPartitionsToTxn(ctx context.Context, txnID string, id identi
 	return worst(resp)
 }
 
-// worst is the most serious of the partitions' errors: partitions that are fine
-// are refused as "not attempted" when another one is not.
+// worst returns the most serious partition error. If one partition fails, the others
+// report OPERATION_NOT_ATTEMPTED.
 func worst(resp *kmsg.AddPartitionsToTxnResponse) error {
 	var found error
 	for _, t := range resp.Topics {
