@@ -5,37 +5,36 @@ import (
 	"slices"
 )
 
-// Builder makes batches. The zero value is ready; Reset keeps the memory for the
-// next batch. It is not for concurrent use.
+// Builder builds batches. The zero value is ready to use, and Reset keeps its memory
+// for the next batch. It is not safe for concurrent use.
 //
-// The records are encoded where they will stay, behind room for the header, so
-// that an uncompressed batch is never copied.
+// Records are encoded in place after space for the header, so an uncompressed batch is
+// never copied.
 type Builder struct {
-	buf        []byte // HeaderSize bytes of room, then records
+	buf        []byte // HeaderSize reserved bytes, then records
 	count      int32
-	base, last int64 // timestamps of the first record and the highest
+	base, last int64 // first and maximum timestamp
 	packed     []byte
 	compressor Compressor
 }
 
-// Reset forgets the records. Slices from Finish become invalid.
+// Reset discards the records and invalidates slices returned by Finish.
 func (b *Builder) Reset() { b.buf, b.count = b.buf[:0], 0 }
 
-// Len is the number of records.
+// Len returns the number of records.
 func (b *Builder) Len() int { return int(b.count) }
 
-// Size is the length in bytes of the batch so far, uncompressed.
+// Size returns the length in bytes of the batch so far, uncompressed.
 func (b *Builder) Size() int { return max(len(b.buf), HeaderSize) }
 
-// Append adds a record and copies its parts. A nil key or value is null, an empty
-// one is not; a header's key is never null. The caller looks at Size: a batch
-// must stay below 2 GiB.
+// Append adds a record and copies its parts. A nil key or value is null, an empty one
+// is not; a header's key is never null. The caller must keep Size below 2 GiB.
 func (b *Builder) Append(timestampMs int64, key, value []byte, headers []KV) {
 	b.AppendWithin(math.MaxInt, timestampMs, key, value, headers)
 }
 
-// AppendWithin is Append if the batch, uncompressed, takes at most limit bytes with
-// the record in it. If not, it returns false, and the batch stays as it was.
+// AppendWithin is like Append, but returns false and leaves the batch unchanged if its
+// uncompressed size would exceed limit.
 func (b *Builder) AppendWithin(limit int, timestampMs int64, key, value []byte, headers []KV) bool {
 	if b.count == 0 {
 		b.start(timestampMs)
@@ -76,11 +75,10 @@ func (b *Builder) start(timestampMs int64) {
 	b.base, b.last = timestampMs, timestampMs
 }
 
-// Finish is the batch with the offset, epochs, attributes, producer and sequence
-// of h (Plain for none of these); the rest of the header is computed. The codec is
-// the one in h.Attributes; records that it does not make smaller stay as they
-// are. It is nil if there are no records. The slice is the builder's, valid until the next Reset or Append;
-// base offset and leader epoch may be stamped into it.
+// Finish returns the batch, or nil if it has no records. It takes the offset, epochs,
+// attributes, producer and sequence from h (see Plain) and computes the rest of the
+// header. It applies h's codec only if that saves space. The slice is valid until the
+// next Reset or Append; the caller may stamp base offset and leader epoch into it.
 func (b *Builder) Finish(h Header) []byte {
 	if b.count == 0 {
 		return nil
@@ -104,7 +102,7 @@ func (b *Builder) Finish(h Header) []byte {
 	return batch
 }
 
-// compress is the batch in the second buffer, or the first if that is not larger.
+// compress returns the compressed batch, or the original if compression saves nothing.
 func (b *Builder) compress(codec Codec) []byte {
 	b.packed = slices.Grow(b.packed[:0], HeaderSize)[:HeaderSize]
 	packed, err := b.compressor.Compress(b.packed, codec, b.buf[HeaderSize:])

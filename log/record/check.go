@@ -10,22 +10,21 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// minRecordSize is an empty record: length, attributes, timestamp delta, offset
-// delta, key length, value length and header count, one byte each.
+// minRecordSize is the size of an empty record: length, attributes, timestamp delta,
+// offset delta, key length, value length and header count, one byte each.
 const minRecordSize = 7
 
-// Limits is what a batch may be.
+// Limits configures Check.
 type Limits struct {
 	// MaxBytes bounds the whole batch; 0 is no bound.
 	MaxBytes int
-	// Sparse admits what compaction leaves: fewer records than offsets, even none.
+	// Sparse allows compacted batches, which have fewer records than offsets, or none.
 	Sparse bool
 }
 
-// Check verifies the first batch of b: magic, lengths, checksum, codec and record
-// count. Records are not walked (Reader does that, and trusts none of it). The
-// batch is b[:h.Size()]; what follows is not looked at. It costs one CRC, about
-// 8 ns for 200 bytes, and does not allocate but for an error.
+// Check verifies the magic, lengths, checksum, codec and record count of the first batch in b,
+// which is b[:h.Size()]. It does not parse the records; Reader validates those itself. It costs
+// one CRC, about 8 ns for 200 bytes, and allocates only on error.
 func Check(b []byte, l Limits) (Header, error) {
 	h, err := ParseHeader(b)
 	if err != nil {
@@ -49,8 +48,7 @@ func (h *Header) CheckBatch(b []byte, l Limits) error {
 	return h.check(l)
 }
 
-// CheckCounts is the part of Check that can be told from the header alone, for
-// stored batches: codec, counts and offsets.
+// CheckCounts runs the header-only part of Check on a stored batch: codec, counts and offsets.
 func (h *Header) CheckCounts() error { return h.check(Limits{Sparse: true}) }
 
 func (h *Header) check(l Limits) error {
@@ -69,18 +67,17 @@ func (h *Header) check(l Limits) error {
 	return nil
 }
 
-// Checksum is the CRC-32C of a whole batch, over the attributes to the end.
+// Checksum returns the CRC-32C of a whole batch, over the attributes to the end.
 func Checksum(batch []byte) uint32 { return crc32.Checksum(batch[atAttributes:], castagnoli) }
 
-// ChecksumParts is Checksum of a header and the records after it, for a caller
-// whose header is a copy.
+// ChecksumParts is like Checksum for a header and records in separate slices.
 func ChecksumParts(header, records []byte) uint32 {
 	return crc32.Update(crc32.Checksum(header[atAttributes:HeaderSize], castagnoli), castagnoli, records)
 }
 
-// Split takes the first batch off b by its length, unchecked but for the magic
-// and the length. A b that ends within the batch, as the last one of a fetch may,
-// is io.ErrUnexpectedEOF; an empty b is io.EOF.
+// Split returns the first batch of b and the rest, checking only magic and length. It
+// returns io.EOF if b is empty and io.ErrUnexpectedEOF if the batch is truncated, as
+// the last one of a fetch may be.
 func Split(b []byte) (batch, rest []byte, err error) {
 	if len(b) == 0 {
 		return nil, nil, io.EOF

@@ -2,7 +2,7 @@ package record
 
 import "fmt"
 
-// Codec is a compression, numbered as in a batch's attributes.
+// Codec is a compression codec, numbered as in a batch's attributes.
 type Codec int8
 
 // The codecs of the format.
@@ -16,7 +16,7 @@ const (
 
 var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// String is the codec's name in Kafka's configuration.
+// String returns the codec's name in Kafka's configuration.
 func (c Codec) String() string {
 	if c >= 0 && int(c) < len(codecNames) {
 		return codecNames[c]
@@ -24,7 +24,7 @@ func (c Codec) String() string {
 	return fmt.Sprintf("codec(%d)", int8(c))
 }
 
-// ParseCodec reads a name as String writes it.
+// ParseCodec parses a name returned by Codec.String.
 func ParseCodec(name string) (Codec, error) {
 	for i, n := range codecNames {
 		if n == name {
@@ -34,25 +34,24 @@ func ParseCodec(name string) (Codec, error) {
 	return None, fmt.Errorf("%w: %q, use none, gzip, snappy, lz4 or zstd", ErrCodec, name)
 }
 
-// MaxBytes is what a batch may decompress to, unless a reader sets a bound of its own.
-// It does not depend on the compressed size: records that repeat their schema compress
-// more than a hundredfold, and a batch of 1 MiB may hold that much.
+// MaxBytes is the default limit on a batch's decompressed size. It does not depend on
+// the compressed size: records that repeat their schema compress more than a
+// hundredfold, so a batch of 1 MiB can hold this much.
 const MaxBytes = 128 << 20
 
-// Budget is limit.
+// Budget returns limit.
 //
-// Deprecated: what a batch may decompress to no longer depends on its compressed size.
+// Deprecated: the decompression limit no longer depends on the compressed size.
 func Budget(_, limit int) int { return limit }
 
-// Compress appends src compressed to dst. One-off use; who compresses often keeps
-// a Compressor.
+// Compress appends the compressed src to dst. For repeated use, keep a Compressor.
 func Compress(dst []byte, codec Codec, src []byte) ([]byte, error) {
 	var c Compressor
 	return c.Compress(dst, codec, src)
 }
 
-// Decompress appends what src decompresses to, at most limit bytes, to dst.
-// One-off use; who decompresses often keeps a Decompressor.
+// Decompress appends the decompressed src, at most limit bytes, to dst. For repeated
+// use, keep a Decompressor.
 func Decompress(dst []byte, codec Codec, src []byte, limit int) ([]byte, error) {
 	var d Decompressor
 	return d.Decompress(dst, codec, src, limit)

@@ -8,9 +8,9 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Compressor keeps the encoders' memory between calls. The zero value is ready;
-// it is not for concurrent use. There is no pool behind it: an encoder stays with
-// its owner, so that it never crosses from one test's bubble to another.
+// Compressor reuses its encoders between calls. The zero value is ready to use; it is
+// not safe for concurrent use. Encoders are not pooled, so none crosses from one
+// synctest bubble to another.
 type Compressor struct {
 	gzip *gzip.Writer
 	lz4  *lz4.Writer

@@ -14,7 +14,7 @@ const (
 	Commit Marker = 1
 )
 
-// String is the marker's name.
+// String returns the marker's name.
 func (m Marker) String() string {
 	switch m {
 	case Abort:
@@ -25,13 +25,12 @@ func (m Marker) String() string {
 	return fmt.Sprintf("marker(%d)", int16(m))
 }
 
-// Control is what the one record of a control batch says: key (version, marker),
+// Control is the content of a control batch's only record: key (version, marker) and
 // value (version, coordinator epoch).
 type Control struct {
 	Marker Marker
-	// CoordinatorEpoch is the epoch of the transaction coordinator that wrote a
-	// commit or abort; a partition refuses one below the highest it has seen. It
-	// is -1 for other markers.
+	// CoordinatorEpoch is the epoch of the coordinator that wrote a commit or abort marker, and
+	// -1 for other markers. A partition rejects an epoch below the highest it has seen.
 	CoordinatorEpoch int32
 }
 
@@ -40,8 +39,8 @@ const (
 	controlValueSize = 6
 )
 
-// ControlBatch is the batch that ends a producer's transaction in one partition,
-// with base offset 0. The slice is the caller's.
+// ControlBatch returns a new batch, with base offset 0, that ends a producer's
+// transaction in one partition.
 func ControlBatch(c Control, producerID int64, producerEpoch int16, timestampMs int64) []byte {
 	key := binary.BigEndian.AppendUint16(make([]byte, 0, controlKeySize), 0)
 	key = binary.BigEndian.AppendUint16(key, uint16(c.Marker))
@@ -57,8 +56,8 @@ func ControlBatch(c Control, producerID int64, producerEpoch int16, timestampMs 
 	})
 }
 
-// ParseControl reads a control batch. One that compaction has emptied is
-// ErrCorrupt; look at Header.Count first where that can be.
+// ParseControl parses a control batch. It returns ErrCorrupt for a batch emptied by
+// compaction, so check Header.Count first if that is possible.
 func ParseControl(batch []byte) (Control, error) {
 	var r Reader
 	if err := r.Reset(batch); err != nil {

@@ -18,13 +18,12 @@ type Decompressor struct {
 	src    bytes.Reader
 	gzip   *gzip.Reader
 	lz4    *lz4.Reader
-	zstd   *zstd.Decoder // for frames that say their size
-	stream *zstd.Decoder // for others; it is busy with one until the next Reset
+	zstd   *zstd.Decoder // for frames that declare their size
+	stream *zstd.Decoder // for other frames; bound to one until its next Reset
 }
 
-// Decompress appends what src decompresses to, at most limit bytes, to dst. More
-// is ErrTooLarge, found before it is allocated; what is not the codec's format is
-// ErrCorrupt.
+// Decompress appends the decompressed src to dst. It returns ErrTooLarge before
+// allocating more than limit bytes, and ErrCorrupt for malformed input.
 func (d *Decompressor) Decompress(dst []byte, codec Codec, src []byte, limit int) ([]byte, error) {
 	var err error
 	switch codec {
@@ -59,7 +58,7 @@ func (d *Decompressor) Decompress(dst []byte, codec Codec, src []byte, limit int
 	return dst, fmt.Errorf("%w: %v: %v", ErrCorrupt, codec, err)
 }
 
-// errLimit is an output above the limit, before it is dressed for the caller.
+// errLimit signals output above the limit; Decompress converts it to ErrTooLarge.
 var errLimit = errors.New("above the limit")
 
 func tooLarge(codec Codec, limit int) error {
@@ -80,14 +79,13 @@ func (d *Decompressor) gunzip(dst, src []byte, limit int) ([]byte, error) {
 	return readAll(dst, d.gzip, len(src), limit)
 }
 
-// maxZstdWindow is what the format's specification asks every decoder to support;
-// levels up to 19 need no more. A frame may claim any window and its decoder
-// allocates it, so there has to be a bound.
+// maxZstdWindow bounds the window that a frame can make the decoder allocate. The zstd
+// specification asks all decoders to support this size, and levels up to 19 need no more.
 const maxZstdWindow = 8 << 20
 
-// unzstd decodes a frame that says its size at once, into a slice of exactly that
-// capacity. One that does not, as the Java client's, is read as a stream: zstd's
-// own limit on the output is fixed when a decoder is made.
+// unzstd decodes a frame that declares its size in one call, into a slice of exactly
+// that capacity. It streams other frames, such as the Java client's, because the
+// library's own output limit is fixed per decoder.
 func (d *Decompressor) unzstd(dst, src []byte, limit int) (_ []byte, err error) {
 	var frame zstd.Header
 	if err := frame.Decode(src); err != nil || !frame.HasFCS {
@@ -124,7 +122,7 @@ func readAll(dst []byte, r io.Reader, compressed, limit int) ([]byte, error) {
 	start := len(dst)
 	dst = slices.Grow(dst, min(4*compressed+512, limit+1))
 	for {
-		// One byte above the limit tells a full output from one too large.
+		// Read one extra byte to detect output above the limit.
 		free := min(cap(dst), start+limit+1) - len(dst)
 		n, err := r.Read(dst[len(dst) : len(dst)+free])
 		dst = dst[:len(dst)+n]

@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// large is held while a batch is walked that decompresses to more than a Reader keeps.
+// largeBatchMu is held while Each reads a batch that decompresses to more than keptBytes.
 var largeBatchMu sync.Mutex
 
-// Each calls f with the records of a batch, in order, until f returns false. A record is
-// lent until f returns.
+// Each calls f for each record of a batch, in order, until f returns false. The record
+// is valid only during the call.
 //
-// It is for servers, which walk batches of many clients at the same time. Any of them
-// may decompress to MaxBytes, but only one such batch is in memory at a time.
+// It is meant for servers, which read many clients' batches concurrently. Any batch may
+// decompress to MaxBytes, but only one large batch is in memory at a time.
 func Each(batch []byte, f func(*Record) bool) error {
 	r := Reader{MaxBytes: keptBytes}
 	defer r.Release()
@@ -26,7 +26,7 @@ func Each(batch []byte, f func(*Record) bool) error {
 	if err != nil {
 		return err
 	}
-	var rec Record // in front of the loop, which would make one for each round
+	var rec Record // outside the loop, to avoid an allocation per record
 	for r.Next(&rec) {
 		if !f(&rec) {
 			return nil

@@ -1,9 +1,9 @@
-// Package record is Kafka's record batch v2: how it is built, checked, walked and
-// compressed. It imports nothing of ours and does no I/O.
+// Package record builds, validates, reads and compresses Kafka v2 record batches. It
+// imports no other Millrace package and does no I/O.
 //
-// A batch is the unit of everything in the log. A producer builds one, the broker
-// stamps its base offset and leader epoch (both outside the checksum), storage
-// keeps the rest as it came, a consumer walks it.
+// The batch is the log's basic unit. A producer builds it, the broker stamps its base
+// offset and leader epoch (both outside the checksum), storage keeps the rest
+// unchanged, and a consumer reads it.
 //
 //	var b record.Builder
 //	b.Append(nowMs, key, value, nil)
@@ -15,8 +15,8 @@
 //	for rec := (record.Record{}); r.Next(&rec); { … }
 //	err = r.Err()
 //
-// Nothing here trusts a length that it has not compared with the bytes at hand.
-// Magic 0 and 1 are refused by name and never converted.
+// Every length is checked against the available bytes. Magic 0 and 1 are rejected with
+// ErrMagic and never converted.
 package record
 
 import (
@@ -45,9 +45,9 @@ import (
 const (
 	// HeaderSize is the number of bytes before the first record.
 	HeaderSize = 61
-	// Magic is the only version of the format that is served.
+	// Magic is the only supported format version.
 	Magic = 2
-	// ChecksumFrom is where the checksum of a batch begins.
+	// ChecksumFrom is the position of the first byte that the checksum covers.
 	ChecksumFrom = atAttributes
 
 	atLength        = 8
@@ -71,25 +71,24 @@ const (
 	AttrAppendTime    int16 = 1 << 3 // every record's timestamp is MaxTimestamp, set by the broker
 	AttrTransactional int16 = 1 << 4
 	AttrControl       int16 = 1 << 5
-	AttrDeleteHorizon int16 = 1 << 6 // BaseTimestamp is when tombstones and markers may go (KIP-534)
+	AttrDeleteHorizon int16 = 1 << 6 // BaseTimestamp is the delete horizon (KIP-534)
 
 	attrCodec int16 = 7
 )
 
-// Kinds of bad bytes. Every error of this package wraps one of them, or, for a
-// batch that ends too early, io.ErrUnexpectedEOF.
+// Every error of this package wraps one of these, or io.ErrUnexpectedEOF for a truncated batch.
 var (
-	// ErrCorrupt is a checksum, length, count or varint that cannot be.
+	// ErrCorrupt is an invalid checksum, length, count or varint.
 	ErrCorrupt = errors.New("corrupt record batch")
 	// ErrMagic is a message format other than 2.
 	ErrMagic = errors.New("unsupported message format")
 	// ErrTooLarge is a batch above the caller's limit, before or after decompression.
 	ErrTooLarge = errors.New("record batch too large")
-	// ErrCodec is a compression that does not exist.
+	// ErrCodec is an unknown compression codec.
 	ErrCodec = errors.New("unsupported compression codec")
 )
 
-// Header is everything of a batch but its records.
+// Header holds the fields of a batch that precede its records.
 type Header struct {
 	BaseOffset int64
 	// Length counts the bytes after itself; Size is the whole batch.
@@ -107,18 +106,17 @@ type Header struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	BaseSequence  int32
-	// Count is the number of records. Compaction may make it smaller than
-	// LastOffsetDelta+1, and 0.
+	// Count is the number of records. After compaction it may be below LastOffsetDelta+1, or 0.
 	Count int32
 }
 
-// Plain is the header of a batch without an idempotent producer, to give to
-// Builder.Finish. The zero Header is not that: it names producer 0.
+// Plain returns the header to pass to Builder.Finish for a non-idempotent producer. The
+// zero Header would mean producer id 0.
 func Plain() Header {
 	return Header{LeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 }
 
-// Codec is how the records are compressed.
+// Codec returns the compression codec of the records.
 func (h *Header) Codec() Codec { return Codec(h.Attributes & attrCodec) }
 
 // Transactional reports whether the batch belongs to a transaction.
@@ -130,10 +128,10 @@ func (h *Header) Control() bool { return h.Attributes&AttrControl != 0 }
 // AppendTime reports whether the broker set the timestamps.
 func (h *Header) AppendTime() bool { return h.Attributes&AttrAppendTime != 0 }
 
-// LastOffset is the offset of the last record, also if compaction removed it.
+// LastOffset returns the offset of the last record, even if compaction removed it.
 func (h *Header) LastOffset() int64 { return h.BaseOffset + int64(h.LastOffsetDelta) }
 
-// LastSequence is the producer sequence of the last record, -1 if there is none.
+// LastSequence returns the producer sequence of the last record, -1 if there is none.
 // Sequences wrap from 2147483647 to 0.
 func (h *Header) LastSequence() int32 {
 	if h.BaseSequence < 0 {
@@ -142,15 +140,14 @@ func (h *Header) LastSequence() int32 {
 	return NextSequence(h.BaseSequence, h.LastOffsetDelta)
 }
 
-// Size is the length of the whole batch in bytes.
+// Size returns the length of the whole batch in bytes.
 func (h *Header) Size() int { return int(h.Length) + lengthOverhead }
 
-// NextSequence is the producer sequence n after seq, with the wrap.
+// NextSequence returns the producer sequence n after seq, wrapping around to 0.
 func NextSequence(seq, n int32) int32 { return int32((int64(seq) + int64(n)) & math.MaxInt32) }
 
-// ParseHeader reads the first 61 bytes of b. It checks the magic and that the
-// length is at least a header's; it does not look at what follows. A b that is
-// too short is io.ErrUnexpectedEOF.
+// ParseHeader parses the first 61 bytes of b. It checks only the magic and that the
+// length covers a header. It returns io.ErrUnexpectedEOF if b is too short.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) < atCRC {
 		return Header{}, errTruncated(HeaderSize, len(b))
@@ -188,7 +185,7 @@ func decodeHeader(b []byte) Header {
 	}
 }
 
-// Put writes h over the first 61 bytes of b as it is, its CRC included.
+// Put writes h to the first 61 bytes of b, without recomputing the CRC.
 func (h *Header) Put(b []byte) {
 	_ = b[HeaderSize-1]
 	binary.BigEndian.PutUint64(b, uint64(h.BaseOffset))

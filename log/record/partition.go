@@ -2,14 +2,13 @@ package record
 
 import "encoding/binary"
 
-// Partition is where Kafka's default partitioner puts a key among n partitions,
-// n > 0: the murmur2 hash without its sign, modulo n. Records without a key have
-// no such place; a producer spreads them as it likes.
+// Partition returns the partition that Kafka's default partitioner picks for key among n > 0:
+// the murmur2 hash without its sign, modulo n. Records without a key can go to any partition.
 func Partition(key []byte, n int32) int32 {
 	return int32(murmur2(key)&0x7fffffff) % n
 }
 
-// murmur2 is the 32-bit hash with the seed and the constants that Kafka chose.
+// murmur2 computes the 32-bit hash with Kafka's seed and constants.
 func murmur2(data []byte) uint32 {
 	const (
 		seed uint32 = 0x9747b28c

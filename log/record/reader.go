@@ -14,15 +14,15 @@ type Record struct {
 	Offset int64
 	// Timestamp is in milliseconds since 1970; -1 is none.
 	Timestamp int64
-	// Key and Value are nil for null, which an empty slice is not.
+	// Key and Value are nil for null; an empty slice is not null.
 	Key, Value []byte
-	// HeaderCount is how many headers the record says it has.
+	// HeaderCount is the number of headers that the record declares.
 	HeaderCount int
 
 	headers []byte
 }
 
-// Headers walks the record's headers.
+// Headers returns an iterator over the record's headers.
 func (r *Record) Headers() Headers { return Headers{left: r.HeaderCount, rest: r.headers} }
 
 // KV is one header of a record. A nil Value is null.
@@ -41,8 +41,7 @@ type Headers struct {
 	bad  bool
 }
 
-// Next goes to the next header. It is false at the end and at bytes that are no
-// header, which Err tells apart.
+// Next advances to the next header. It returns false at the end or on bad input; see Err.
 func (h *Headers) Next() bool {
 	if h.left == 0 || h.bad {
 		h.bad = h.bad || len(h.rest) != 0
@@ -59,7 +58,7 @@ func (h *Headers) Next() bool {
 	return false
 }
 
-// Err is ErrCorrupt if the headers ended badly.
+// Err returns ErrCorrupt if the headers were malformed.
 func (h *Headers) Err() error {
 	if h.bad {
 		return fmt.Errorf("%w: record headers", ErrCorrupt)
@@ -70,7 +69,7 @@ func (h *Headers) Err() error {
 // Reader walks the records of one batch after another, without allocating once
 // its buffers have grown. The zero value is ready; it is not for concurrent use.
 type Reader struct {
-	// MaxBytes bounds what a batch may decompress to; 0 is the package's MaxBytes.
+	// MaxBytes limits a batch's decompressed size; 0 means the package's MaxBytes.
 	MaxBytes int
 
 	header    Header
@@ -78,25 +77,24 @@ type Reader struct {
 	left      int32
 	lastDelta int64
 	err       error
-	buf       *buffer // of the decompressed records; nil: none yet, or released
+	buf       *buffer // decompressed records; nil before use and after Release
 }
 
 // buffer is memory for a batch's decompressed records.
 type buffer struct{ bytes []byte }
 
-// Many Readers stay open for long, one for each partition of a pipeline, but few of them
-// read at the same time. So they share what decompressing takes.
+// A pipeline keeps one Reader per partition, but few are active at once, so they share
+// buffers and decompressors.
 var (
 	buffers       = sync.Pool{New: func() any { return new(buffer) }}
 	decompressors = sync.Pool{New: func() any { return new(Decompressor) }}
 )
 
-// keptBytes is the most that a Reader keeps for the next batch: few batches are larger.
+// keptBytes is the largest buffer that a Reader retains; few batches need more.
 const keptBytes = 4 << 20
 
-// Reset starts on a batch and decompresses it. It trusts lengths and counts to
-// the bytes at hand but does not compute the checksum: that is Check's part, once.
-// Batch must stay unchanged until the next Reset.
+// Reset starts reading a batch and decompresses it. It checks lengths and counts but
+// leaves the checksum to Check. batch must not change until the next Reset.
 func (r *Reader) Reset(batch []byte) error {
 	r.rest, r.left, r.lastDelta, r.err = nil, 0, -1, nil
 	h, err := ParseHeader(batch)
@@ -136,8 +134,8 @@ func (r *Reader) Reset(batch []byte) error {
 	return nil
 }
 
-// Release lends the memory of decompressed records to other Readers until the next
-// Reset. What was read from the last batch is not valid any more.
+// Release returns the decompression buffer to a shared pool until the next Reset. It
+// invalidates the records read from the last batch.
 func (r *Reader) Release() {
 	r.rest, r.left = nil, 0
 	if r.buf != nil {
@@ -146,18 +144,17 @@ func (r *Reader) Release() {
 	}
 }
 
-// Header is that of the current batch.
+// Header returns the header of the current batch.
 func (r *Reader) Header() *Header { return &r.header }
 
-// Next fills rec with the next record. It is false at the end and at bytes that
-// are no record, which Err tells apart.
+// Next reads the next record into rec. It returns false at the end or on bad input; see Err.
 func (r *Reader) Next(rec *Record) bool {
 	return r.nextFast(rec) || r.nextSlow(rec)
 }
 
-// quick reads a record as nearly all are: no header, lengths and deltas of at most
-// three bytes, and not the last bytes of the batch, so that no read needs a bound
-// of its own. Anything else, faults included, it leaves as it is to careful.
+// nextFast reads the common record: no headers, varints of at most three bytes, and far
+// enough from the end of the batch to need no bounds check per read. It leaves
+// everything else, including errors, to nextSlow.
 func (r *Reader) nextFast(rec *Record) bool {
 	b := r.rest
 	if r.left == 0 || len(b) < shortBytes {
@@ -208,13 +205,13 @@ func (r *Reader) nextFast(rec *Record) bool {
 	return true
 }
 
-// careful reads any record, and alone finds faults.
+// nextSlow reads any record and reports all errors.
 func (r *Reader) nextSlow(rec *Record) bool {
 	if r.left == 0 {
 		if len(r.rest) != 0 && r.err == nil {
 			r.fail("bytes after the last record")
 		}
-		r.rest = nil // it may be all that holds a large batch
+		r.rest = nil // may be the last reference to a large batch
 		return false
 	}
 	length, n := varint(r.rest)
@@ -259,7 +256,7 @@ func (r *Reader) nextSlow(rec *Record) bool {
 	return true
 }
 
-// Err is nil if the batch was walked to its end, or so far without a fault.
+// Err returns the error that stopped Next, if any.
 func (r *Reader) Err() error { return r.err }
 
 func (r *Reader) fail(what string) bool {

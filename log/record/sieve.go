@@ -6,39 +6,35 @@ import (
 	"slices"
 )
 
-// Sieve takes records out of stored batches, as compaction does. What is left has
-// its offset, so the batch keeps its first and last one, its producer and its
-// sequences, and has gaps in between; that is legal, and every reader knows it.
+// Sieve removes records from stored batches for compaction. The remaining records keep
+// their offsets, and the batch keeps its offset range, producer and sequences. The
+// format allows the resulting gaps, and all consumers handle them.
 //
-// The zero value is ready; the memory is kept for the next batch. It is not for
-// concurrent use.
+// The zero value is ready to use and reuses its memory. It is not safe for concurrent use.
 type Sieve struct {
-	// MaxBytes bounds what a batch may decompress to, as Reader.MaxBytes.
+	// MaxBytes limits a batch's decompressed size, like Reader.MaxBytes.
 	MaxBytes int
 
 	reader     Reader
-	kept       []byte // records that stay, uncompressed
+	kept       []byte // retained records, uncompressed
 	out        []byte // the batch
 	compressor Compressor
 }
 
-// Sifted is what a Sieve has left of a batch.
+// Sifted is the result of Sieve.Sift.
 type Sifted struct {
-	// Batch is nil if no record is left (see Envelope), and the given slice if every
-	// one is and nothing was stamped; else it is the Sieve's, until the next call.
+	// Batch is nil if no record remains (see Envelope) and the input slice if nothing
+	// changed. Otherwise it is valid until the Sieve's next call.
 	Batch []byte
-	// Kept and Tombstones are the records left, and those of them that have a key
-	// and no value.
+	// Kept counts the remaining records, and Tombstones those with a key and a null value.
 	Kept, Tombstones int
 }
 
-// Sift leaves the records of a batch for which keep is true. With a horizon, in
-// milliseconds, a batch in which tombstones are left, or a marker, and which has
-// no horizon yet, gets it (KIP-534): BaseTimestamp is the horizon then, and the
-// records' own timestamps stay what they are.
+// Sift retains the records of a batch for which keep returns true. A positive horizonMs
+// becomes the delete horizon (KIP-534) of a batch that retains tombstones or a marker
+// and has none yet. It is stored in BaseTimestamp; the records keep their timestamps.
 //
-// The checksum of the batch is not looked at. The result has the same codec and a
-// checksum of its own.
+// Sift does not verify the checksum. The result has the same codec and a new checksum.
 func (s *Sieve) Sift(batch []byte, horizonMs int64, keep func(*Record) bool) (Sifted, error) {
 	s.reader.MaxBytes = s.MaxBytes
 	if err := s.reader.Reset(batch); err != nil {
@@ -88,12 +84,12 @@ func (s *Sieve) Sift(batch []byte, horizonMs int64, keep func(*Record) bool) (Si
 	return r, err
 }
 
-// rebase writes the timestamps of the kept records relative to another one.
+// rebase re-encodes the retained records' timestamp deltas against a new base.
 func (s *Sieve) rebase(from, to int64) {
 	rest := s.kept
 	s.out = s.out[:0]
 	for len(rest) > 0 {
-		length, n := varint(rest) // Reader has been here: nothing can be wrong
+		length, n := varint(rest) // already validated by Reader
 		body := rest[n : n+int(length)]
 		rest = rest[n+int(length):]
 		delta, k := varint(body[1:])
@@ -112,7 +108,7 @@ func (s *Sieve) rebase(from, to int64) {
 	s.kept, s.out = s.out, s.kept
 }
 
-// finish is the batch of a header and the kept records.
+// finish builds a batch from h and the retained records.
 func (s *Sieve) finish(h Header) ([]byte, error) {
 	out := slices.Grow(s.out[:0], HeaderSize)[:HeaderSize]
 	out, err := s.compressor.Compress(out, h.Codec(), s.kept)
@@ -127,9 +123,8 @@ func (s *Sieve) finish(h Header) ([]byte, error) {
 	return out, nil
 }
 
-// Envelope is a batch without records that has the offsets, the producer and the
-// sequences of another: what compaction keeps of a producer's last batch. Its
-// timestamps are the highest that the other had. The slice is the caller's.
+// Envelope returns a new, empty batch with h's offsets, producer and sequences, which
+// compaction keeps in place of a producer's last batch. Both timestamps are h.MaxTimestamp.
 func Envelope(h Header) []byte {
 	h.Attributes &^= attrCodec | AttrDeleteHorizon
 	h.Count, h.BaseTimestamp = 0, h.MaxTimestamp
@@ -138,7 +133,7 @@ func Envelope(h Header) []byte {
 	return b
 }
 
-// seal writes a header over the start of a batch, with its length and checksum.
+// finalize writes h to the start of a batch, with the computed length and checksum.
 func finalize(b []byte, h Header) {
 	h.Length = int32(len(b) - lengthOverhead)
 	h.Put(b)
@@ -146,8 +141,8 @@ func finalize(b []byte, h Header) {
 	h.Put(b)
 }
 
-// DeleteHorizon is when a batch's tombstones, or its marker, may go, in
-// milliseconds since 1970; ok is false if it has none yet (KIP-534).
+// DeleteHorizon returns the time, in Unix milliseconds, after which the batch's
+// tombstones or marker can be removed. ok is false if none is set (KIP-534).
 func (h *Header) DeleteHorizon() (horizonMs int64, ok bool) {
 	return h.BaseTimestamp, h.Attributes&AttrDeleteHorizon != 0
 }

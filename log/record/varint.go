@@ -8,7 +8,7 @@ import (
 // Varints are zigzag: 0, -1, 1, -2 … become 0, 1, 2, 3 …, seven bits a byte,
 // lowest first.
 
-// varint reads one. n is 0 if b ends within it or it has more than 64 bits.
+// varint decodes a varint. n is 0 if it is truncated or exceeds 64 bits.
 func varint(b []byte) (v int64, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int64(b[0]>>1) ^ -int64(b[0]&1), 1
@@ -16,11 +16,11 @@ func varint(b []byte) (v int64, n int) {
 	return varintLong(b)
 }
 
-// shortBytes is how much short reads at once.
+// shortBytes is how many bytes shortVarint loads at once.
 const shortBytes = 4
 
-// short is the varint at p, zigzag not undone, if it has at most three bytes; next
-// is 0 otherwise. There must be shortBytes at p. It is inlined: keep it small.
+// shortVarint returns the varint at p, still zigzag-encoded; next is 0 if it exceeds
+// three bytes. b must have shortBytes bytes at p. Keep it small enough to inline.
 func shortVarint(b []byte, p int) (u uint32, next int) {
 	x := binary.LittleEndian.Uint32(b[p:])
 	switch {
@@ -51,7 +51,7 @@ func varintLong(b []byte) (int64, int) {
 	return 0, 0
 }
 
-// sizeVarint is the number of bytes that putVarint writes. Nearly all take one or
+// sizeVarint returns the number of bytes that putVarint writes. Nearly all take one or
 // two; for the others it is the bits of u over seven, rounded up, without a
 // division (9/64 is close enough up to 64 bits).
 func sizeVarint(v int64) int {

@@ -69,7 +69,7 @@ func decompressSnappy(dst, src []byte, limit int) ([]byte, error) {
 	return dst, nil
 }
 
-// appendSnappy decodes one raw block, whose first bytes say how long it is.
+// appendSnappy decodes one raw block, which starts with its decoded length.
 func appendSnappy(dst, block []byte, limit int) ([]byte, error) {
 	size, err := s2.DecodedLen(block)
 	if err != nil {
