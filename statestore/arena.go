@@ -3,13 +3,12 @@ package statestore
 // arena holds the byte strings of one table: keys too long for a row, and blobs.
 // A ref names a string by offset and length; 0 is the absent string.
 //
-// Strings are only ever appended, never overwritten, but for those of the open
-// epoch (see mutable). So the undo list saves refs, not bytes, and an abort cuts
-// the arena back to where the epoch began. What is overwritten or freed stays as
-// garbage until compaction, between epochs.
+// Strings are append-only, except those added in the open epoch (see mutable). The undo list
+// therefore saves refs, not bytes, and an abort truncates the arena to its length at the start
+// of the epoch. Replaced and freed strings remain garbage until a compaction between epochs.
 type arena struct {
 	data  []byte
-	start int // length at the start of the epoch; below it nothing is written to
+	start int // length at the start of the epoch; bytes below it are immutable
 	dead  int // bytes of garbage
 	// deadAtStart is dead at the start of the epoch.
 	deadAtStart int
@@ -19,9 +18,9 @@ const (
 	refLenBits = 24
 	// maxString is the longest key or blob.
 	maxString = 1<<refLenBits - 1
-	// maxArena is where refs end. A table meets its memory budget long before.
+	// maxArena is the size that refs can address, far above any memory budget.
 	maxArena = 1 << (64 - refLenBits)
-	// noRef is no string's ref.
+	// noRef never equals a valid ref.
 	noRef = 1<<64 - 1
 )
 
@@ -35,7 +34,7 @@ func (a *arena) add(b []byte) uint64 {
 	return uint64(off)<<refLenBits | uint64(len(b))
 }
 
-// get is the string of a ref; nil only for ref 0.
+// get returns the string of a ref; it is nil only for ref 0.
 func (a *arena) get(ref uint64) []byte {
 	if ref == 0 {
 		return nil
@@ -44,8 +43,8 @@ func (a *arena) get(ref uint64) []byte {
 	return a.data[off : off+n : off+n]
 }
 
-// mutable says whether the string was added in the open epoch, so that nothing
-// outside the epoch refers to it.
+// mutable reports whether the string was added in the open epoch, so no older state
+// refers to it.
 func (a *arena) mutable(ref uint64) bool { return ref>>refLenBits >= uint64(a.start) && ref != 0 }
 
 func (a *arena) drop(ref uint64) { a.dead += int(ref & maxString) }
@@ -59,5 +58,5 @@ func (a *arena) abort() {
 	a.dead = a.deadAtStart
 }
 
-// wasteful says whether compaction pays: half of it is garbage, and not little.
+// needsCompaction reports whether garbage exceeds both 64 KiB and half of the arena.
 func (a *arena) needsCompaction() bool { return a.dead > 64<<10 && a.dead > len(a.data)/2 }

@@ -6,17 +6,16 @@ import (
 	"slices"
 )
 
-// blobWords are the words of a row that hold refs.
+// blobWords returns the words of a row that hold refs.
 func (t *Table) blobWords(row []uint64) []uint64 {
 	return row[int(t.width)-t.family.layout.Blobs:]
 }
 
-// Blob is the byte string in the i-th blob of a row; nil if there is none. It is
-// lent until the next call that writes to the table.
+// Blob returns the i-th blob of a row, or nil. It is valid until the next write to the table.
 func (t *Table) Blob(s Slot, i int) []byte { return t.arena.get(t.rows[t.blobAt(s, i)]) }
 
-// SetBlob stores a copy of b, which may be nil, in a row that was upserted in this
-// epoch. A blob beyond 16 MiB and a used up budget are errors.
+// SetBlob stores a copy of b, which may be nil, in a row upserted in this epoch. It
+// fails if b exceeds 16 MiB or the memory budget is exhausted.
 func (t *Table) SetBlob(s Slot, i int, b []byte) error {
 	if len(b) > maxString {
 		return fmt.Errorf("operator %s: a value of %d bytes; at most %d fit into state", t.family.view.operator, len(b), maxString)
@@ -40,9 +39,8 @@ func (t *Table) SetBlob(s Slot, i int, b []byte) error {
 	return t.account()
 }
 
-// MutBlob is the i-th blob for writing in place, in a row that was upserted in this
-// epoch; nil if there is none. Its length cannot change. The first call of an epoch
-// copies it.
+// MutBlob returns the i-th blob of a row upserted in this epoch for writing in place,
+// or nil. Its length is fixed. The first call in an epoch copies it.
 func (t *Table) MutBlob(s Slot, i int) ([]byte, error) {
 	at := t.blobAt(s, i)
 	ref := t.rows[at]
@@ -54,8 +52,8 @@ func (t *Table) MutBlob(s Slot, i int) ([]byte, error) {
 	return t.arena.get(t.rows[at]), t.account()
 }
 
-// GrowBlob makes the i-th blob n bytes long, which is no less than it is, and gives it for
-// writing in place. New bytes are zero.
+// GrowBlob pads the i-th blob with zeros to n bytes and returns it for writing in
+// place. n must not be below its current length.
 func (t *Table) GrowBlob(s Slot, i, n int) ([]byte, error) {
 	at := t.blobAt(s, i)
 	old := t.rows[at]

@@ -12,11 +12,11 @@ type budget struct {
 	used  atomic.Int64
 }
 
-// softLimit of the budget in use is when OverBudget begins to say so.
+// softLimit is the fraction of the budget above which OverBudget reports true.
 const softLimit = 0.8
 
-// charge counts bytes. While state is loaded, restored or given its layout it does not
-// refuse: what once fitted must come up again, although it is held twice for a moment.
+// charge adds bytes to the memory in use. It never fails while state is loaded, restored or
+// decoded: state that once fit must load again, although it is briefly held twice.
 func (t *Task) charge(bytes int64, operator string) error {
 	t.charged += bytes
 	used := t.store.budget.used.Add(bytes)
@@ -32,15 +32,15 @@ func (t *Task) uncharge(bytes int64) {
 	t.store.budget.used.Add(-bytes)
 }
 
-// OverBudget says that the store's memory budget is nearly used: close the epoch
-// now, which frees undo lists and closed windows, and checkpoint, which frees
-// removed keys. Writes fail with ErrMemory once it is used up.
+// OverBudget reports whether the store's memory budget is nearly exhausted. The caller
+// should end the epoch, which frees undo lists and closed windows, and checkpoint,
+// which frees removed keys. Beyond the budget, writes fail with ErrMemory.
 func (t *Task) OverBudget() bool {
 	b := &t.store.budget
 	return float64(b.used.Load()) > softLimit*float64(b.limit)
 }
 
-// dropSpares gives the memory that waits for new windows back.
+// dropSpares frees the memory pooled for new windows.
 func (t *Task) dropSpares() {
 	for _, v := range t.views {
 		for _, ts := range v.spaces {

@@ -10,20 +10,19 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// errOpenEpoch refuses what may happen only between epochs.
+// errOpenEpoch rejects a call that is allowed only between epochs.
 var errOpenEpoch = errors.New("statestore: called inside an epoch; commit or abort it first")
 
-// checkpoint is a walk over the tables that existed when it began, writing what is
-// dirty when it gets there.
+// checkpoint is an incremental pass over the tables that existed at its start. It
+// writes the rows that are dirty when it reaches them.
 //
-// Writing a million entries in one go would stop the task for a third of a second,
-// so it is cut into slices between epochs. Entries written late are newer than the
-// positions, which the replay repairs: values are whole, and everything after the
-// positions is replayed to its end. A namespace dropped meanwhile is deleted by the
-// next slice, not by the next checkpoint: it may hold keys that were removed before
-// the positions and are still on disk, and the drop gave no tombstones for those. The
-// positions go with the last slice, and Pebble loses only tails, so whoever finds a
-// position finds everything below it.
+// Writing a million entries at once would stall the task for a third of a second, so it
+// runs in slices between epochs. Entries written late are newer than the positions.
+// Replay repairs that, because records hold full values and the changelog is replayed
+// to its end. A namespace dropped meanwhile is deleted by the next slice, not the next
+// checkpoint: keys removed before the positions may still be on disk, and the drop
+// emitted no tombstones for them. The positions are written last, and Pebble loses only
+// its latest writes, so a stored position implies all state before it.
 type checkpoint struct {
 	positions map[int32]Position
 	tables    []*Table
@@ -54,9 +53,8 @@ func (t *Task) Checkpoint(positions map[int32]Position) error {
 	}
 }
 
-// BeginCheckpoint starts a checkpoint that StepCheckpoint writes in slices between
-// epochs. The positions are those of now: of the last committed epoch. A checkpoint
-// that is still running is replaced.
+// BeginCheckpoint starts a checkpoint that StepCheckpoint writes in slices between epochs.
+// positions must be those of the last committed epoch. It replaces a running checkpoint.
 func (t *Task) BeginCheckpoint(positions map[int32]Position) error {
 	if t.Changed() {
 		return errOpenEpoch
@@ -79,14 +77,14 @@ func (t *Task) BeginCheckpoint(positions map[int32]Position) error {
 	return nil
 }
 
-// Checkpointing says whether a checkpoint is running.
+// Checkpointing reports whether a checkpoint is running.
 func (t *Task) Checkpointing() bool { return t.checkpoint != nil }
 
-// StepCheckpoint writes about maxBytes more of the running checkpoint; done is true
-// once the positions are written (or if none is running). It stops where the disk has not
-// yet taken what was written before: Pebble keeps that in memory, and would have the task
-// wait, forever if the disk refuses it. It is called between epochs. An error is final: the store writes nothing any more, and the pipeline must
-// be restarted from what the directory holds.
+// StepCheckpoint writes about maxBytes more of the running checkpoint. done is true
+// once the positions are written, or if none is running. It stops early if Pebble's
+// memtables are nearly full, since a write stall would block the task, forever if the
+// disk fails. Call it between epochs. An error is permanent: the store stops writing,
+// and the pipeline must restart from the directory.
 func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 	if t.Changed() {
 		return false, errOpenEpoch
@@ -188,7 +186,7 @@ func (c *checkpoint) writeRow(t *Table, id uint32, batch *pebble.Batch) error {
 	return batch.Set(c.key, c.value, nil)
 }
 
-// prune detaches a table that holds nothing at all any more.
+// prune detaches a table that has no rows left, live or dead.
 func (t *Table) prune() {
 	if t.idx.used == 0 && t.family.by[t.ns] == t {
 		t.family.detach(t)
@@ -196,9 +194,8 @@ func (t *Table) prune() {
 	}
 }
 
-// deleteDropped deletes the namespaces that committed epochs have dropped, in ranges that
-// contain no namespace that exists. One that was made anew since may be at the end of a
-// range: nothing of it is on disk yet.
+// deleteDropped deletes the namespaces dropped by committed epochs, in ranges that span no
+// existing namespace. A recreated namespace may bound a range, since none of it is on disk yet.
 func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
 	slices.Sort(ts.toDelete)
 	for rest := ts.toDelete; len(rest) > 0; {
@@ -217,7 +214,7 @@ func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
 	return nil
 }
 
-// anyBetween says whether a namespace in (from, to) exists.
+// anyBetween reports whether a namespace in (from, to) exists.
 func (ts *Tables) anyBetween(from, to int64) bool {
 	i, found := slices.BinarySearch(ts.names, from)
 	if found {
@@ -226,8 +223,8 @@ func (ts *Tables) anyBetween(from, to int64) bool {
 	return i < len(ts.names) && ts.names[i] < to
 }
 
-// stalled says that Pebble has little room left for what the disk has not taken. The rest
-// is for the slices that other tasks are writing.
+// stalled reports whether Pebble is close to a write stall. The remaining memtable
+// space is left for slices that other tasks are writing.
 func (s *Store) stalled() bool {
 	return s.db.Metrics().MemTable.Size >= (maxMemTables-1)*s.memTable
 }

@@ -11,32 +11,31 @@ import (
 //	key:   version(1)=1  operator length(uvarint)  operator  space(1)  namespace(8)  user key
 //	value: version(1)=1  words(8 each, little endian)  blobs(uvarint length+1, bytes; 0 = absent)
 //
-// The namespace is big endian with its sign bit turned, so that namespaces, like
-// user keys, order as bytes. In Pebble the key has its state partition in front,
-// four bytes big endian: a partition is one range, and so is a window of an
-// operator in a partition. Beside its entries a partition has one record, keyed
-// by the partition and a zero byte, with the position of its last checkpoint.
+// The namespace is big endian with its sign bit flipped, so namespaces sort bytewise, like user
+// keys. In Pebble the key is prefixed with its state partition (four bytes, big endian), so a
+// partition, and an operator's window within it, are each one range. Each partition also has
+// one record, keyed by the partition and a zero byte, with the position of its last checkpoint.
 //
 // docs/state.md describes both; testdata/golden.txt holds them.
 
 const (
 	keyVersion   = 1
 	valueVersion = 1
-	// positionMark stands in Pebble where entries have their key version.
+	// positionMark takes the place of the key version in a position's key.
 	positionMark = 0
 )
 
-// OperatorSpaces is how many spaces of state an operator has for itself, from 0 on.
+// OperatorSpaces is the number of state spaces available to an operator, numbered from 0.
 const OperatorSpaces = 128
 
-// The others belong to the View itself.
+// The higher spaces are reserved for View.
 const (
 	spaceKV     = OperatorSpaces
 	spaceTimers = OperatorSpaces + 1
 	spaceLayout = OperatorSpaces + 2
 )
 
-// errRecord is wrapped when bytes from Pebble or the changelog are not ours.
+// errRecord is wrapped by errors about malformed records in Pebble or the changelog.
 var errRecord = errors.New("not a state record of this version")
 
 func appendFamilyPrefix(dst []byte, operator string, space uint8) []byte {
@@ -131,16 +130,14 @@ func (t *Table) setValue(row []uint64, value []byte) error {
 	return nil
 }
 
-// Operator is the operator that a changelog record's key belongs to. A pipeline
-// with several keyed operators has a task for each over the same partitions;
-// the engine finds by it whose Restore a record is for.
+// Operator returns the operator that a changelog key belongs to. Keyed operators have separate
+// tasks over the same partitions, so the engine uses it to route a record to the right Restore.
 func Operator(key []byte) (string, error) {
 	k, err := parseKey(key)
 	return string(k.operator), err
 }
 
-// Owner is Operator, and says whether the record is the operator's own: that of its
-// layout is not.
+// Owner is like Operator; own is false for the operator's layout record.
 func Owner(key []byte) (operator string, own bool, err error) {
 	k, err := parseKey(key)
 	return string(k.operator), k.space != spaceLayout, err

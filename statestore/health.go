@@ -10,15 +10,14 @@ import (
 )
 
 const (
-	// retryPause slows Pebble's retries, which otherwise follow each other at once.
+	// retryPause delays Pebble's retries, which otherwise run in a tight loop.
 	retryPause = 200 * time.Millisecond
-	// warnEvery bounds how often a lasting trouble is logged.
+	// warnEvery limits how often a persistent failure is logged.
 	warnEvery = 10 * time.Second
 )
 
-// health hears what goes wrong inside Pebble, which reports to a logger and an
-// event listener what nobody calls for: a flush that failed and will be tried
-// again (background), and errors after which nothing can be written (Fatalf).
+// health collects the errors that Pebble reports only to its logger and event listener: failed
+// flushes, which it retries (background), and errors that end all writing (Fatalf).
 type health struct {
 	logger *slog.Logger
 	fatal  func(error)
@@ -26,7 +25,7 @@ type health struct {
 	mu sync.Mutex
 	// err is guarded by mu: the first fatal error.
 	err error
-	// watcher is guarded by mu: where the next background error goes.
+	// watcher is guarded by mu: it receives the next background error.
 	watcher chan error
 	// lastFailure and lastWarning are guarded by mu.
 	lastFailure, lastWarning time.Time
@@ -36,7 +35,7 @@ func newHealth(logger *slog.Logger, fatal func(error)) *health {
 	return &health{logger: logger, fatal: fatal}
 }
 
-// watch is a channel that gets the next error, whichever kind it is.
+// watch returns a channel that receives the next background or fatal error.
 func (h *health) watch() <-chan error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -50,7 +49,7 @@ func (h *health) failed() error {
 	return h.err
 }
 
-// broken records an error after which memory and disk may disagree.
+// fail records an error after which memory and disk may disagree.
 func (h *health) fail(err error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -63,7 +62,7 @@ func (h *health) fail(err error) error {
 func (h *health) notify(err error) {
 	select {
 	case h.watcher <- err:
-	default: // told already, or nobody watches
+	default: // already notified, or no watcher
 	}
 }
 
@@ -78,9 +77,8 @@ func (h *health) background(err error) {
 	h.notify(err)
 }
 
-// pausing is a file system that waits a little before it creates a file if the last
-// attempt to write one has just failed: Pebble calls Create without a lock, but
-// reports failures under one.
+// backoffFS delays file creation after a failed write. The delay is here because Pebble
+// calls Create without a lock but reports failures under one.
 type backoffFS struct {
 	pebblevfs.FS
 	h *health
@@ -106,8 +104,8 @@ func (h *health) Errorf(format string, args ...any) {
 	h.logger.Error("state: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf is part of Pebble's logger. Pebble returns an error after it, or goes on
-// without having written; the store refuses to write from here on.
+// Fatalf is part of Pebble's logger. Afterwards Pebble either returns an error or
+// continues without having written, so the store rejects all further writes.
 func (h *health) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("state: "+format, args...)
 	h.logger.Error(err.Error())

@@ -13,12 +13,11 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// ErrIdentity is wrapped by Open when a directory holds somebody else's state, or
-// something that is not state.
+// ErrIdentity is wrapped by Open if a directory holds another pipeline's state or
+// unrelated files.
 var ErrIdentity = errors.New("not this pipeline's state directory")
 
-// Identity names whose state a directory holds. All fields must be equal for a
-// directory to be opened again.
+// Identity identifies the owner of a state directory. All fields must match to reopen it.
 type Identity struct {
 	ClusterID        string
 	Pipeline         string
@@ -49,8 +48,7 @@ func (id Identity) encode() []byte {
 	return fmt.Appendf(nil, "%scrc %08x\n", body, crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)))
 }
 
-// decodeIdentity reads what encode wrote; its errors say what is wrong with the
-// file, not which file.
+// decodeIdentity parses the output of encode. Its errors do not include the file name.
 func decodeIdentity(b []byte) (Identity, error) {
 	var id Identity
 	text := string(b)
@@ -124,8 +122,7 @@ func (id Identity) String() string {
 		id.Pipeline, id.ClusterID, hex.EncodeToString(id.ChangelogTopicID[:]), id.Partitions)
 }
 
-// createIdentity marks a new directory. Entries in it that a store does not make
-// refuse it.
+// createIdentity initializes a new directory. It fails if the directory holds foreign files.
 func createIdentity(fsys vfs.FS, dir string, id Identity) error {
 	entries, err := fsys.List(dir)
 	if err != nil {

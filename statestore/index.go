@@ -1,12 +1,12 @@
 package statestore
 
-// index finds row ids by the low half of the key's hash: open addressing with linear
-// probing, deletion by shifting back, at most half full, because a probe that goes on
-// is a mispredicted branch and costs more than the memory.
+// index maps the low half of a key's hash to a row id, using linear probing and
+// backward-shift deletion. It is at most half full, because each extra probe is a
+// mispredicted branch that costs more than the memory.
 //
-// An entry is tag<<32 | id+1; 0 is empty. The tag alone gives an entry's home, so
-// growing and shifting never look at a row. Partitions are chosen by the high half
-// of the hash (columnar.PartitionOf), so the tags of one task are not skewed.
+// An entry is tag<<32 | id+1; 0 is empty. The tag determines the home bucket, so
+// growing and shifting never read a row. Partitions use the high half of the hash
+// (columnar.PartitionOf), so one task's tags are not skewed.
 type index struct {
 	entries []uint64 // a power of two
 	mask    uint32
@@ -29,7 +29,7 @@ func (x *index) clear() {
 	x.used = 0
 }
 
-// add inserts an id that is not there. The caller has made room.
+// add inserts a new id. The caller ensures capacity.
 func (x *index) add(tag uint32, id uint32) {
 	pos := tag & x.mask
 	for x.entries[pos] != 0 {
@@ -39,7 +39,7 @@ func (x *index) add(tag uint32, id uint32) {
 	x.used++
 }
 
-// grow doubles the index, or makes it.
+// grow allocates or doubles the index.
 func (x *index) grow() {
 	old := x.entries
 	x.init(max(minIndex, 2*len(old)))
@@ -50,8 +50,8 @@ func (x *index) grow() {
 	}
 }
 
-// remove takes out an id that is there and closes the gap: every entry of the run
-// behind it that is not at home between the gap and itself moves up.
+// remove deletes an existing id and closes the gap: each later entry of the run shifts
+// back, unless its home bucket lies between the gap and itself.
 func (x *index) remove(tag uint32, id uint32) {
 	want := uint64(tag)<<32 | uint64(id+1)
 	pos := tag & x.mask

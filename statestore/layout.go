@@ -8,8 +8,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// LayoutError says that an operator's stored state has another format than the
-// operator reads.
+// LayoutError reports stored state in a format that its operator cannot read.
 type LayoutError struct {
 	Operator      string
 	StoredVersion int
@@ -29,7 +28,7 @@ type StateLayout struct {
 	Text    string
 }
 
-// ReadLayout reads it from a changelog record that is not the operator's own, see Owner.
+// ReadLayout decodes the value of a layout record in the changelog; see Owner.
 func ReadLayout(value []byte) (StateLayout, error) {
 	if len(value) > 1 && value[0] == valueVersion {
 		n, size := binary.Uvarint(value[1:])
@@ -45,8 +44,8 @@ func parseLayout(stored string) StateLayout {
 	return StateLayout{int(n), strings.Clone(stored[max(size, 0):])}
 }
 
-// Check says whether an operator can go on with state of this layout that reads the versions
-// from oldest on and writes version. If not, it is a *LayoutError.
+// Check returns a *LayoutError unless s has the given layout and a version in [oldest,
+// version].
 func (s StateLayout) Check(operator string, oldest, version int, layout string) error {
 	if s.Text == layout && s.Version >= oldest && s.Version <= version {
 		return nil
@@ -62,8 +61,8 @@ func (v *View) CheckLayout(version int, layout string) error {
 	return v.CheckLayoutSince(version, version, layout)
 }
 
-// CheckLayoutSince is CheckLayout for an operator that also reads the versions from oldest
-// on. Their record is replaced, so that an older program refuses what is written from now on.
+// CheckLayoutSince is like CheckLayout but also accepts versions back to oldest. It
+// updates the layout record, so that an older program rejects the state from now on.
 func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 	ts, err := v.tables(spaceLayout, kvLayout)
 	if err != nil {
@@ -95,7 +94,7 @@ func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 	return nil
 }
 
-// hasEntries says whether there is any state beside the record of its layout.
+// hasEntries reports whether the view has any state besides its layout record.
 func (v *View) hasEntries() bool {
 	for space, ts := range v.spaces {
 		if _, found := ts.First(); found && space != spaceLayout {

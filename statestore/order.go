@@ -8,10 +8,9 @@ import (
 // order keeps the live rows of a table sorted: by (partition, key) for scans, by
 // (key, partition) for timers, whose keys begin with their time.
 //
-// A sorted slice moves half of itself on every insertion; a tree is a lot of code.
-// This is a slice of sorted chunks, at most maxChunk ids each: finding is two
-// binary searches, changing moves one chunk. It holds ids, not keys, and reads the
-// keys where they are.
+// A sorted slice moves half its elements per insertion, and a tree is a lot of code. This is a
+// slice of sorted chunks of at most maxChunk ids: a lookup is two binary searches, and an
+// update shifts one chunk. It stores ids and reads the keys from the table.
 type order struct {
 	t        *Table
 	keyFirst bool
@@ -20,7 +19,7 @@ type order struct {
 
 const maxChunk = 512
 
-// newOrder sorts what is live now.
+// newOrder sorts the table's live rows.
 func newOrder(t *Table, keyFirst bool) *order {
 	o := &order{t: t, keyFirst: keyFirst}
 	ids := make([]uint32, 0, t.live)
@@ -48,7 +47,7 @@ func (o *order) compare(a, b uint32) int {
 	return byPartition
 }
 
-// place finds the chunk and the index in it where id is or belongs.
+// locate returns the chunk and index where id is or would be inserted.
 func (o *order) locate(id uint32) (chunk, i int) {
 	return o.search(func(other uint32) int { return o.compare(other, id) })
 }
@@ -66,8 +65,7 @@ func (o *order) seek(partition int32, key []byte) (chunk, i int) {
 	})
 }
 
-// search finds the first row for which compare is not negative; the chunk is one
-// beyond the last if there is none, unless the last chunk has room.
+// search finds the first row for which compare is not negative, or returns len(o.chunks), 0.
 func (o *order) search(compare func(id uint32) int) (chunk, i int) {
 	chunk, _ = slices.BinarySearchFunc(o.chunks, 0, func(c []uint32, _ int) int {
 		if compare(c[len(c)-1]) < 0 {
@@ -108,7 +106,7 @@ func (o *order) insert(id uint32) {
 	o.chunks[chunk] = slices.Insert(o.chunks[chunk], i, id)
 }
 
-// remove takes out an id that is there.
+// remove deletes an existing id.
 func (o *order) remove(id uint32) {
 	chunk, i := o.locate(id)
 	o.chunks[chunk] = slices.Delete(o.chunks[chunk], i, i+1)
@@ -117,7 +115,7 @@ func (o *order) remove(id uint32) {
 	}
 }
 
-// first is the lowest live row.
+// first returns the lowest live row.
 func (o *order) first() (id uint32, ok bool) {
 	if len(o.chunks) == 0 {
 		return 0, false

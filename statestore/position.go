@@ -10,22 +10,21 @@ import (
 // ErrStale is wrapped by Position.Fresh.
 var ErrStale = errors.New("checkpoint is too old to replay from")
 
-// Position is what a checkpoint stores beside a state partition's entries.
+// Position is the changelog position that a state partition's checkpoint covers.
 type Position struct {
 	// Offset is the next changelog offset to replay: everything below it is in
 	// the checkpoint.
 	Offset int64
 	Epoch  uint64    // the last committed epoch that the checkpoint includes
 	Time   time.Time // wall time of the checkpoint, for Fresh; kept to the microsecond
-	Meta   []byte    // opaque, the engine's: the source positions included
+	Meta   []byte    // opaque engine data: the source positions covered
 }
 
-// Fresh says whether the changelog may be replayed from the position on. Beyond the
-// tombstone retention of the changelog (delete.retention.ms) compaction may have
-// removed a tombstone that the checkpoint has not seen, and a replay would bring a
-// deleted key back: then it is ErrStale, and the partition must be wiped and
-// restored from the start. A quarter is kept in reserve for clocks that differ. A
-// position from the future is as bad as an old one.
+// Fresh returns ErrStale if replaying the changelog from p is unsafe. After the
+// tombstone retention (delete.retention.ms), compaction may have removed a tombstone
+// that the checkpoint lacks, which would resurrect a deleted key. The partition must
+// then be wiped and restored from the start. A quarter of the retention is reserved for
+// clock skew. A position that far in the future is stale too.
 func (p Position) Fresh(now time.Time, tombstoneRetention time.Duration) error {
 	limit := tombstoneRetention - tombstoneRetention/4
 	if age := now.Sub(p.Time); age > limit || age < -limit {

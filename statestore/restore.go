@@ -9,8 +9,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Load reads what the last flushed checkpoint of this task's partitions holds.
-// It is called once, before everything else.
+// Load reads the last flushed checkpoint of the task's partitions. Call it once, first.
 func (t *Task) Load() error {
 	t.restoring = true
 	defer func() { t.restoring = false }()
@@ -58,8 +57,8 @@ func (t *Task) loadEntry(partition int32, key, value []byte) error {
 	return table.setRestored(id, value)
 }
 
-// Position is what the loaded or last written checkpoint of a partition recorded;
-// false if there is none: restore from the start of the changelog.
+// Position returns the position of a partition's loaded or last written checkpoint. If
+// there is none, restore from the start of the changelog.
 func (t *Task) Position(partition int32) (Position, bool) {
 	p, ok := t.positions[partition]
 	return p, ok
@@ -134,8 +133,7 @@ func (t *Task) restoreTombstone(partition int32, rec recordKey) {
 	}
 }
 
-// restoreFamily is the family that a record belongs to; a raw one if its operator
-// has not been opened.
+// restoreFamily returns a record's table family, which is raw until its operator opens it.
 func (t *Task) restoreFamily(rec recordKey) *Tables {
 	v := t.views[string(rec.operator)]
 	if v == nil {
@@ -163,8 +161,7 @@ func (t *Task) restoreTable(rec recordKey) *Table {
 	return table
 }
 
-// setRestored stores an encoded value in a row: as it is in a raw family, decoded
-// in another.
+// setRestored stores an encoded value in a row, decoding it unless the family is raw.
 func (t *Table) setRestored(id uint32, value []byte) error {
 	if !t.family.raw {
 		if err := t.setValue(t.row(id), value); err != nil {
@@ -186,8 +183,7 @@ func (t *Table) markDirty(id uint32) {
 	}
 }
 
-// settle ends a piece of loading as commit ends an epoch: the strings added are
-// from now on older than the epoch.
+// commitArena marks the strings added by a load or restore as committed.
 func (t *Table) commitArena() {
 	t.arena.commit()
 	if t.arena.needsCompaction() {
@@ -195,8 +191,8 @@ func (t *Table) commitArena() {
 	}
 }
 
-// Wipe forgets a partition in memory and on disk, so that it can be restored from
-// the start of the changelog. It is called between epochs.
+// Wipe deletes a partition from memory and disk, so that it can be restored from the
+// start of the changelog. Call it between epochs.
 func (t *Task) Wipe(partition int32) error {
 	if !t.owns(partition) {
 		return t.errPartition(partition)
@@ -218,7 +214,7 @@ func (t *Task) Wipe(partition int32) error {
 	return nil
 }
 
-// forget drops the rows of a partition as if they had never been.
+// forget frees a partition's rows without undo records or tombstones.
 func (t *Table) forget(partition int32) {
 	for id := range t.next {
 		row := t.row(id)
@@ -234,12 +230,12 @@ func (t *Table) forget(partition int32) {
 	t.commitArena()
 }
 
-// entryPrefix is the start of all keys of an operator's namespace in a partition.
+// entryPrefix returns the key prefix of an operator's namespace in a partition.
 func entryPrefix(partition int32, ts *Tables, ns int64) []byte {
 	return appendNamespace(append(appendPartition(nil, partition), ts.prefix...), ns)
 }
 
-// afterNamespace is the lowest key above everything that begins with prefix, whose last
+// afterNamespace returns the lowest key above everything that begins with prefix, whose last
 // eight bytes are a namespace.
 func afterNamespace(prefix []byte) []byte {
 	end := append([]byte(nil), prefix...)

@@ -12,11 +12,11 @@ import (
 //	| key0 | key1 | meta | value words ... |
 //	+------+------+------+----------------+
 //
-// key0 is the first eight bytes of the key, big endian and padded with zeros, so
-// that comparing key0 as numbers orders rows by key but for ties. key1 is the next
-// eight bytes, or, of a key longer than 16 bytes, its ref into the arena.
+// key0 is the first eight bytes of the key, big endian and zero-padded, so comparing it
+// numerically orders rows by key, except for ties. key1 is the next eight bytes or, for
+// a key longer than 16 bytes, its arena ref.
 //
-// meta is, from the low end:
+// The bits of meta, lowest first:
 //
 //	32 bits  mark: the epoch in which the row was last saved for undo
 //	16 bits  state partition
@@ -37,7 +37,7 @@ const (
 	partitionShift = 32
 	keyLenShift    = 48
 	keyLenMask     = 31 << keyLenShift
-	// identMask are the bits of meta that belong to the key.
+	// identMask selects the bits of meta that belong to the key.
 	identMask = 0xffff<<partitionShift | keyLenMask
 
 	flagLive  = 1 << 56 // the key exists; a dead row waits for a checkpoint or for its commit
@@ -45,21 +45,21 @@ const (
 	flagDisk  = 1 << 58 // Pebble holds some value of the key
 )
 
-// maxPartitions is what fits into meta.
+// maxPartitions is the number of partitions that meta can represent.
 const maxPartitions = 1 << 16
 
-// keepHigh and keepLow mask what a key of n inline bytes leaves of key0 and key1.
+// keepHigh[n] and keepLow[n] mask key0 and key1 for an inline key of n bytes.
 var keepHigh, keepLow = inlineMasks()
 
 func inlineMasks() (high, low [inlineKey + 1]uint64) {
-	for n := range high { // a shift by 64 leaves nothing
+	for n := range high { // a shift by 64 yields 0
 		high[n] = ^uint64(0) << (64 - 8*min(n, 8))
 		low[n] = ^uint64(0) << (64 - 8*max(n-8, 0))
 	}
 	return high, low
 }
 
-// probe is a key in the shape in which rows compare.
+// probe is a key in row format, ready for comparison.
 type probe struct {
 	key0, key1 uint64 // key1 is 0 for a long key
 	ident      uint64 // the identMask bits of meta
@@ -128,7 +128,7 @@ func (t *Table) compareTails(a, b []uint64) int {
 	return bytes.Compare(t.keyBytes(a, &bufA), t.keyBytes(b, &bufB))
 }
 
-// keyBytes is a row's key, in buf if it is inline.
+// keyBytes returns a row's key, in buf if it is inline.
 func (t *Table) keyBytes(row []uint64, buf *[inlineKey]byte) []byte {
 	n := row[rowMeta] & keyLenMask >> keyLenShift
 	if n == longKey {

@@ -6,11 +6,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The life of a row: alloc takes one, fill gives it a key, revive and kill say whether
-// the key exists, release gives it back.
+// Row lifecycle: alloc takes a free row, fill assigns its key, revive and kill mark the
+// key as present or deleted, and release frees the row.
 
-// alloc takes a free row and makes room for it in the index. Its meta is not
-// meaningful.
+// alloc returns a free row, whose meta is undefined, and reserves index capacity for it.
 func (t *Table) alloc() (id uint32, err error) {
 	if t.idx.used >= t.idx.limit {
 		t.idx.grow()
@@ -48,7 +47,7 @@ func growRows(rows []uint64, width uint32) []uint64 {
 	return grown
 }
 
-// fill makes a free row that of a key, dead and with a value of zeros.
+// fill assigns a key to a free row, which starts dead and zeroed.
 func (t *Table) fill(id uint32, p *probe) {
 	row := t.row(id)
 	clear(row[rowHeader:])
@@ -59,8 +58,7 @@ func (t *Table) fill(id uint32, p *probe) {
 	t.idx.add(p.tag, id)
 }
 
-// put finds or makes a row outside an epoch, as loading and restoring do. A new one
-// is dead.
+// put finds or creates a row outside an epoch, for loading and restoring. A new row is dead.
 func (t *Table) put(partition int32, key []byte) (id uint32, err error) {
 	p := makeProbe(partition, key, xxh3.Hash(key))
 	if at, found := t.find(&p); found {
@@ -98,7 +96,7 @@ func (t *Table) kill(id uint32) {
 	}
 }
 
-// release gives a row back: its key is gone for good.
+// release frees a row and removes its key from the index.
 func (t *Table) release(id uint32) {
 	row := t.row(id)
 	var buf [inlineKey]byte

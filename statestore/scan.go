@@ -11,7 +11,7 @@ func (t *Table) Under(partition int32, prefix []byte, dst []Slot) []Slot {
 	return t.LeastUnder(partition, prefix, math.MaxInt, dst)
 }
 
-// LeastUnder is Under for the first keys, at most so many.
+// LeastUnder is like Under but appends only the first limit keys.
 func (t *Table) LeastUnder(partition int32, prefix []byte, limit int, dst []Slot) []Slot {
 	chunk, i := t.seek(partition, prefix)
 	var buf [inlineKey]byte
@@ -28,7 +28,7 @@ func (t *Table) LeastUnder(partition int32, prefix []byte, limit int, dst []Slot
 	return dst
 }
 
-// FirstUnder is the slot of the first of a partition's keys that begin with prefix. Like
+// FirstUnder returns the slot of the first of a partition's keys that begin with prefix. Like
 // Under it keeps the table sorted.
 func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, ok bool) {
 	chunk, i := t.seek(partition, prefix)

@@ -1,22 +1,22 @@
 package statestore
 
-// Scratch is a view for tables that an operator derives from its state. They are in
-// memory only: no epoch takes their changes back, and they reach neither the changelog
-// nor the disk. What they take counts in the budget until Discard.
+// Scratch returns a view for tables that an operator derives from its state. They live
+// only in memory: they are not rolled back, logged or checkpointed. They count against
+// the budget until Discard.
 func (v *View) Scratch() *View {
 	t := newTask(v.task.store, v.task.partitions)
-	t.derived, t.mark = true, 0 // the mark of all rows, which so need no undo
+	t.derived, t.mark = true, 0 // matches every row's mark, so no undo is saved
 	return t.View(v.operator)
 }
 
-// Discard frees everything in a view that Scratch made; nothing of it can be used any more.
+// Discard frees a view returned by Scratch and invalidates its tables.
 func (v *View) Discard() {
 	v.task.uncharge(v.task.charged)
 	v.spaces = nil
 }
 
-// CopyFrom makes an empty table one with the keys and values of another. Both are of
-// one family of a Scratch.
+// CopyFrom copies from into the empty table t. Both must be in the same family of a
+// Scratch view.
 func (t *Table) CopyFrom(from *Table) error {
 	if len(t.rows) < len(from.rows) {
 		t.rows = make([]uint64, len(from.rows))

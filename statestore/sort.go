@@ -5,22 +5,21 @@ import (
 	"slices"
 )
 
-// Sorter orders the rows of tables by key and keeps its memory for the next one.
+// Sorter sorts a table's rows by key and reuses its memory between calls.
 type Sorter struct {
 	refs  []sortRef
 	slots []Slot
 }
 
-// sortRef is a row with what usually decides its place, so that sorting stays out of
-// the table's memory.
+// sortRef copies a row's inline key, so that sorting rarely reads the table.
 type sortRef struct {
 	key0, key1 uint64
 	ident      uint64 // partition and key length
 	id         uint32
 }
 
-// Sort is the slots of all keys of a table in ascending byte order of the key,
-// keys of equal bytes by partition. The slice is lent until the next Sort.
+// Sort returns the slots of all keys, ordered by key bytes and then by partition. The
+// slice is valid until the next Sort.
 func (s *Sorter) Sort(t *Table) []Slot {
 	s.collect(t, flagLive)
 	slices.SortFunc(s.refs, func(a, b sortRef) int {
@@ -32,7 +31,7 @@ func (s *Sorter) Sort(t *Table) []Slot {
 	return s.result(t)
 }
 
-// sortDirty is the slots of all dirty rows by (partition, key), as Pebble orders
+// sortDirty returns the slots of all dirty rows by (partition, key), as Pebble orders
 // them.
 func (s *Sorter) sortDirty(t *Table) []Slot {
 	s.collect(t, flagDirty)

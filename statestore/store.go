@@ -1,13 +1,12 @@
-// Package statestore remembers: keyed state of one worker and pipeline, live in
-// open-addressing tables, captured per epoch, written back to Pebble at
-// checkpoints and restored from the changelog.
+// Package statestore holds the keyed state of one pipeline on one worker. State lives
+// in open-addressing hash tables; its changes are captured per epoch, checkpointed to
+// Pebble and restored from the changelog.
 //
-// Pebble per event would cost a microsecond or more, a table costs ten
-// nanoseconds. So the tables are the state; the changelog, one record per key and
-// epoch, is what makes it durable; and Pebble is a checkpoint that shortens the
-// replay of the changelog after a restart. It is written without a log of its own
-// and may lose its tail in a crash: the position it holds says where the replay
-// begins.
+// A Pebble access costs a microsecond or more, a table lookup ten nanoseconds. So the
+// tables hold the state, the changelog (one record per changed key and epoch) makes it
+// durable, and Pebble is a checkpoint that shortens replay after a restart. Pebble runs
+// without a write-ahead log and may lose recent writes in a crash; replay starts at the
+// position it holds.
 //
 //	store, err := statestore.Open(statestore.Options{Dir: dir, Identity: id})
 //	task, err := store.Task([]int32{0, 1, 2, 3})
@@ -15,8 +14,8 @@
 //	// task.Restore(...) for each changelog record from task.Position(p) on
 //	view := task.View("per_ad_minute") // what an operator gets as Context.State
 //
-// It does not know the log, epochs' transactions or operators: the engine carries
-// Changes into the changelog and calls Commit once that is decided.
+// The package is independent of the log, transactions and operators: the engine writes
+// Changes to the changelog and calls Commit once the transaction has committed.
 package statestore
 
 import (
@@ -37,20 +36,20 @@ const (
 	lockFile     = "LOCK"
 	databaseDir  = "db"
 	memTableSize = 32 << 20
-	maxMemTables = 4 // more, and a write waits for the disk
+	maxMemTables = 4 // beyond this, writes stall
 	cacheSize    = 8 << 20
-	// formatVersion of Pebble's files is raised by hand, so that an update of the
-	// library does not make a directory unreadable for the version before.
+	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
+	// directory unreadable for the previous release.
 	formatVersion = pebble.FormatValueSeparation
 
 	defaultMemory = 256 << 20
 )
 
-// Options says where a store lives and whose it is.
+// Options configures a Store.
 type Options struct {
 	FS       vfs.FS       // default vfs.OS()
-	Dir      string       // created if need be; nothing else may be in it
-	Identity Identity     // whose state it is; checked against what the directory says
+	Dir      string       // created if missing; must contain nothing else
+	Identity Identity     // must match the directory's identity file
 	Logger   *slog.Logger // default slog.Default()
 
 	// MemoryBytes is the budget for live state of all tasks together; default 256 MiB.
@@ -60,9 +59,8 @@ type Options struct {
 
 	memTable uint64 // for tests; default memTableSize
 
-	// Fatal is called once, with the first error after which Pebble cannot write any
-	// more (a failed fsync of its manifest). Checkpoints and Flush answer with that
-	// error from then on. May be nil.
+	// Fatal, if not nil, is called once with the first error that stops Pebble from writing, such
+	// as a failed manifest fsync. Checkpoints and Flush then return that error.
 	Fatal func(error)
 }
 
@@ -76,19 +74,19 @@ type Store struct {
 	health *health
 	dir    string
 	total  int32 // state partitions of the pipeline
-	// memTable is the size of one of Pebble's tables in memory.
+	// memTable is the size of one Pebble memtable.
 	memTable uint64
 
 	mu sync.Mutex
-	// owned is guarded by mu: partitions that tasks have.
+	// owned is guarded by mu: the task that owns each partition.
 	owned map[int32]*Task
 	// closed is guarded by mu.
 	closed bool
 }
 
-// Open opens or creates a store. A directory of another pipeline, or one that is
-// no state directory, is ErrIdentity; one that a running process holds is
-// vfs.ErrLocked. Both say what to do.
+// Open opens or creates a store. The error wraps ErrIdentity if the directory belongs
+// to another pipeline or holds other files, and vfs.ErrLocked if a process is using it.
+// Both name a remedy.
 func Open(o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS()
@@ -147,8 +145,8 @@ func (s *Store) open(o Options) error {
 	return nil
 }
 
-// Task makes the owner of a set of state partitions. A partition that another
-// task of this store owns, or that the pipeline does not have, is an error.
+// Task returns a new task that owns the given state partitions. It fails if one is out
+// of range or already owned.
 func (s *Store) Task(partitions []int32) (*Task, error) {
 	own := slices.Clone(partitions)
 	slices.Sort(own)
@@ -177,10 +175,9 @@ func (s *Store) release(t *Task) {
 	}
 }
 
-// Flush makes everything that checkpoints wrote before the call durable. It blocks
-// on the disk, may run beside tasks, and is meant for one goroutine per worker.
-// After an error, a full disk for instance, it may be tried again; what it could
-// not write stays in memory.
+// Flush makes all earlier checkpoint writes durable. It blocks on the disk, may run
+// concurrently with tasks, and is meant for one goroutine per worker. It can be retried
+// after an error such as a full disk; unwritten data stays in memory.
 func (s *Store) Flush() error {
 	if err := s.health.failed(); err != nil {
 		return err
@@ -198,12 +195,11 @@ func (s *Store) Flush() error {
 	}
 }
 
-// MemoryBytes is the live state of all tasks, and the budget.
+// MemoryBytes returns the memory used by all tasks, and the budget.
 func (s *Store) MemoryBytes() (used, limit int64) { return s.budget.used.Load(), s.budget.limit }
 
-// Close releases the directory. Tasks must be idle. What was checkpointed and not
-// flushed may be lost, as after a crash; the changelog has it. Close may be called
-// twice.
+// Close releases the directory. Tasks must be idle. Unflushed checkpoints may be lost,
+// as in a crash, and are recovered from the changelog. Close may be called twice.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

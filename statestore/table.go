@@ -8,23 +8,20 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Table maps (partition, key) to a row of words and, through the last of them, to
-// byte strings. It belongs to one namespace of one family.
+// Table maps (partition, key) to a row of words, the last of which can refer to byte
+// strings. It holds one namespace of one family.
 //
-// The simple way is a Go map from string to struct. It allocates a string per new
-// key and a struct behind a pointer, hashes again although the exchange already
-// has, and says nothing about what an epoch changed. Here a row is a fixed number
-// of words in one slice without pointers, found through an index of hash tags, and
-// a batch is looked up in one call: 6 to 17 ns per row and no allocation.
+// A Go map from string to struct would allocate a string and a struct per key, rehash keys that
+// the exchange has already hashed, and not track an epoch's changes. Here rows are a fixed
+// number of words in one pointer-free slice, found through an index of hash tags, and one call
+// looks up a whole batch: 6 to 17 ns per row, without allocation.
 //
 // Invariants:
 //
-//  1. A key has at most one row, and the index finds it. Rows in free are in
-//     neither.
-//  2. A row whose mark is the task's is in the undo list, once; its key, and only
-//     its key, cannot change until the epoch ends.
-//  3. Outside an epoch a dead row is dirty and on disk: it waits to be deleted
-//     there. Any other dead row is free.
+//  1. A key has at most one row, which is indexed. Free rows have no key and are not indexed.
+//  2. A row that carries the task's mark is in the undo list exactly once. Only its key
+//     is fixed until the epoch ends.
+//  3. Between epochs, a dead row is either dirty and awaiting deletion from disk, or free.
 //  4. The order, if there is one, holds exactly the live rows.
 type Table struct {
 	family *Tables
@@ -33,44 +30,42 @@ type Table struct {
 
 	rows  []uint64
 	next  uint32   // rows below it have been used
-	free  []uint32 // of them, those to use again
+	free  []uint32 // reusable rows below next
 	idx   index
 	arena arena
 	live  int
 
-	undo       []uint64 // records of undo.go
+	undo       []uint64 // see undo.go
 	dirty      int      // rows with flagDirty
-	order      *order   // nil until a scan wants one
+	order      *order   // nil until the first scan
 	onDisk     bool     // Pebble may hold keys of this namespace
-	created    bool     // made in the open epoch
+	created    bool     // created in the open epoch
 	size       int64    // bytes accounted to the budget
-	prefetched uint64   // keeps the loads of warm from being optimized away
+	prefetched uint64   // keeps prefetch's loads from being optimized away
 }
 
-// Slot is a row's place: the index of its first value word in Table.Words. Slots
-// stay valid until the key is removed, the namespace dropped or the epoch aborted.
+// Slot identifies a row by the index of its first value word in Table.Words. It is
+// valid until the key is removed, the namespace dropped or the epoch aborted.
 type Slot = uint32
 
-// Words is the memory that slots point into: the value of slot s is
+// Words returns the memory that slots point into: the value of slot s is
 // Words()[s : s+Layout.Words]. It is valid until the next Upsert.
 func (t *Table) Words() []uint64 { return t.rows }
 
-// Len is the number of keys.
+// Len returns the number of keys.
 func (t *Table) Len() int { return t.live }
 
-// Upsert finds or makes the rows of the keys sel and stores their slots, one per
-// element of sel. A new row's words are all zero. Every row counts as written to
-// in this epoch, so the caller may change the value words (not the blob words) in
-// place. slots must be as long as sel. The only errors are ErrMemory and a key
-// beyond 16 MiB; the epoch must then be aborted.
+// Upsert finds or creates the rows of the keys selected by sel and stores one slot per element;
+// slots must be as long as sel. New rows are zeroed. Every row is marked as written in this
+// epoch, so the caller may modify its value words (not its blob words) in place. It fails only
+// with ErrMemory or for a key above 16 MiB; the epoch must then be aborted.
 func (t *Table) Upsert(k *Keys, sel []int32, slots []Slot) error {
 	_, err := t.upsert(k, sel, slots, nil, false)
 	return err
 }
 
-// UpsertNew is Upsert, and reports which elements of sel made a new key: it appends
-// their indexes into sel to fresh. Of several elements with one new key it is the
-// first.
+// UpsertNew is like Upsert, and appends to fresh the index in sel of each new key's
+// first occurrence.
 func (t *Table) UpsertNew(k *Keys, sel []int32, slots []Slot, fresh []int32) ([]int32, error) {
 	return t.upsert(k, sel, slots, fresh, true)
 }
@@ -152,15 +147,14 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 	return fresh, nil
 }
 
-// largeIndex is the number of entries from which on warm is worth it. The table need not be
-// larger than the second-level cache: between two batches, what decodes them goes through it.
+// largeIndex is the index size from which prefetch pays off. It does even if the table
+// fits in the L2 cache, because decoding the next batch evicts it.
 const largeIndex = 1 << 10
 
-// warm touches the memory that a lookup of the keys will read. In the lookup itself a
-// mispredicted branch waits for the load that it hangs on, and all later loads with
-// it; here no branch hangs on a load, so the processor has a dozen of them under way at
-// a time. It costs two nanoseconds per row and saves, with a million keys, most of
-// the waiting. scratch is as long as sel and is overwritten.
+// prefetch loads the memory that a lookup of the keys will read. In the lookup, a mispredicted
+// branch that depends on a load stalls all later loads. Here no branch depends on a load, so
+// the CPU keeps a dozen in flight. It costs 2 ns per row and hides most of the latency at a
+// million keys. scratch must be as long as sel and is overwritten.
 func (t *Table) prefetch(hashes []uint64, sel []int32, scratch []Slot) {
 	entries, mask := t.idx.entries, t.idx.mask
 	for j, i := range sel {
@@ -225,7 +219,7 @@ func (t *Table) lookup(partition int32, key []byte) (Slot, bool) {
 	return at + rowHeader, true
 }
 
-// insert makes the row of a key that has none, written to in this epoch.
+// insert creates the row for a new key and marks it as written in this epoch.
 func (t *Table) insert(p probe) (at uint32, err error) {
 	id, err := t.alloc()
 	if err != nil {
@@ -239,7 +233,7 @@ func (t *Table) insert(p probe) (at uint32, err error) {
 	return at, t.account()
 }
 
-// Remove takes a key out. The slot must not be used again.
+// Remove deletes a key. The slot must not be used again.
 func (t *Table) Remove(slot Slot) error {
 	at := slot - rowHeader
 	if err := t.touch(at); err != nil {
@@ -261,10 +255,10 @@ func (t *Table) Key(dst []byte, s Slot) []byte {
 	return t.appendKey(dst, t.rows[s-rowHeader:])
 }
 
-// Partition is the state partition of a row.
+// Partition returns the state partition of a row.
 func (t *Table) Partition(s Slot) int32 { return rowPartition(t.rows[s-rowHeader+rowMeta]) }
 
-// account tells the budget how large the table has become.
+// account charges the change in the table's size to the budget.
 func (t *Table) account() error {
 	size := 8*int64(cap(t.rows)+cap(t.undo)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(cap(t.arena.data))
 	delta := size - t.size
@@ -275,9 +269,8 @@ func (t *Table) account() error {
 	return t.family.view.task.charge(delta, t.family.view.operator)
 }
 
-// FindAll finds the rows of the keys sel and stores their slots, one per element of sel; 0
-// stands for a key that is not there. Unlike Upsert it changes nothing, so that no row counts
-// as written to.
+// FindAll looks up the keys selected by sel and stores one slot per element, or 0 for a
+// missing key. Unlike Upsert, it marks no row as written.
 func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
 	slots = slots[:len(sel)]
 	if len(t.idx.entries) >= largeIndex {
@@ -296,7 +289,7 @@ func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
 	}
 }
 
-// Slots appends the slots of all keys to dst, in no order.
+// Slots appends the slots of all keys to dst, in unspecified order.
 func (t *Table) Slots(dst []Slot) []Slot {
 	for id := range t.next {
 		if at := id * t.width; t.rows[at+rowMeta]&flagLive != 0 {
@@ -306,11 +299,11 @@ func (t *Table) Slots(dst []Slot) []Slot {
 	return dst
 }
 
-// Find is the slot of a key, if the table has it. What is there may be read, not changed.
+// Find returns the slot of a key, if it exists. The caller must not modify the row.
 func (t *Table) Find(partition int32, key []byte) (Slot, bool) { return t.lookup(partition, key) }
 
-// UpsertFrom is Upsert for the keys that other has in the slots theirs. Both tables are
-// of one task and are not the same.
+// UpsertFrom is like Upsert for the keys in other's slots theirs. t and other must be
+// distinct tables of the same task.
 func (t *Table) UpsertFrom(other *Table, theirs, slots []Slot) error {
 	var buf [inlineKey]byte
 	for i, s := range theirs {

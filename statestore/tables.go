@@ -5,11 +5,10 @@ import (
 	"slices"
 )
 
-// Layout is the shape of a table's values: a row of 64-bit words, the last Blobs
-// of which stand for byte strings and are set by SetBlob only. All words of a new
-// row are zero, all blobs absent.
+// Layout describes a table's values: a row of 64-bit words, the last Blobs of which refer to
+// byte strings and are set only by SetBlob. A new row has zeroed words and no blobs.
 type Layout struct {
-	Words int // all words, those of blobs included
+	Words int // including blob words
 	Blobs int
 }
 
@@ -22,32 +21,31 @@ type Keys struct {
 	Partition []int32
 }
 
-// Tables is a family of tables of equal layout, one per namespace. Like everything
-// of a task it belongs to one goroutine, and what it hands out is invalid after an
-// abort.
+// Tables is a family of tables with one layout, one table per namespace. Like its task,
+// it is not safe for concurrent use. An abort invalidates everything that it returned.
 type Tables struct {
 	view   *View
 	layout Layout
-	// raw: loaded or restored before the operator said what the values are. A row
-	// then has one blob, the encoded value.
+	// raw means that the state was loaded or restored before the operator declared its
+	// layout. Each row then has one blob, the encoded value.
 	raw bool
 
-	prefix []byte // of keys in the changelog, up to the namespace
+	prefix []byte // changelog key prefix, up to the namespace
 	by     map[int64]*Table
-	names  []int64 // of by, ascending
+	names  []int64 // keys of by, ascending
 	last   *Table  // the table that At found last
 
-	dropped  []*Table // of this epoch, as committed; at most one per namespace
+	dropped  []*Table // dropped in this epoch, in their committed state; at most one per namespace
 	toDelete []int64  // dropped by committed epochs, still in Pebble
 	spare    []*Table // memory of dropped tables
 }
 
-// maxSpare bounds the tables whose memory waits for the next window.
+// maxSpare bounds the dropped tables pooled for new windows.
 const maxSpare = 8
 
-// Tables is the family in the given space of the operator's state. Spaces below
-// OperatorSpaces are the operator's to number. Stored values that do not have the layout are
-// an error: the operator's StateLayout should have told.
+// Tables returns the table family in a space of the operator's state. Operators choose
+// spaces below OperatorSpaces. It fails if stored values do not match l, which the
+// operator's StateLayout should have caught.
 func (v *View) Tables(space uint8, l Layout) (*Tables, error) {
 	if space >= OperatorSpaces || l.Words < l.Blobs || l.Blobs < 0 {
 		panic(fmt.Sprintf("statestore: bad space %d or layout %+v", space, l))
@@ -77,8 +75,8 @@ func newTables(v *View, space uint8, l Layout) *Tables {
 		prefix: appendFamilyPrefix(nil, v.operator, space)}
 }
 
-// At is the table of a namespace, made if need be. It is valid until the epoch ends
-// or the namespace is dropped; At is cheap enough to call per batch.
+// At returns the table of a namespace, creating it if needed. The table is valid until
+// the epoch ends or the namespace is dropped. At is cheap enough to call per batch.
 func (ts *Tables) At(ns int64) *Table {
 	if ts.last != nil && ts.last.ns == ns {
 		return ts.last
@@ -95,7 +93,7 @@ func (ts *Tables) At(ns int64) *Table {
 	return t
 }
 
-// Lookup is the table of a namespace, or nil if it holds no key.
+// Lookup returns the table of a namespace, or nil if it holds no key.
 func (ts *Tables) Lookup(ns int64) *Table {
 	if t := ts.by[ns]; t != nil && t.live > 0 {
 		return t
@@ -113,7 +111,7 @@ func (ts *Tables) Namespaces(dst []int64) []int64 {
 	return dst
 }
 
-// First is the lowest namespace that holds keys.
+// First returns the lowest namespace that holds keys.
 func (ts *Tables) First() (ns int64, ok bool) {
 	for _, ns := range ts.names {
 		if ts.by[ns].live > 0 {
@@ -123,8 +121,8 @@ func (ts *Tables) First() (ns int64, ok bool) {
 	return 0, false
 }
 
-// Drop forgets a namespace: constant time here but for the keys that this epoch
-// wrote to, one range delete in Pebble, one tombstone per key in the changelog.
+// Drop deletes a namespace. It takes constant time, except for keys written in this epoch, and
+// costs one range delete in Pebble and one tombstone per key in the changelog.
 func (ts *Tables) Drop(ns int64) {
 	t := ts.by[ns]
 	if t == nil {
@@ -132,7 +130,7 @@ func (ts *Tables) Drop(ns int64) {
 	}
 	ts.detach(t)
 	if t.created {
-		ts.recycle(t) // nothing outside the epoch knows it
+		ts.recycle(t) // never committed
 		return
 	}
 	t.rollback()
@@ -165,8 +163,8 @@ func (ts *Tables) detach(t *Table) {
 	ts.last = nil
 }
 
-// recycle keeps the memory of a table that nobody refers to any more. The struct
-// is new, so that a running checkpoint cannot mistake it for the old one.
+// recycle pools the memory of an unused table in a new struct, so that a running
+// checkpoint cannot mistake it for the old one.
 func (ts *Tables) recycle(t *Table) {
 	if len(ts.spare) < maxSpare {
 		t.idx.clear()
@@ -177,7 +175,7 @@ func (ts *Tables) recycle(t *Table) {
 	} else {
 		ts.view.task.uncharge(t.size)
 	}
-	*t = Table{family: ts, ns: t.ns, width: t.width} // lists of the epoch may still name it
+	*t = Table{family: ts, ns: t.ns, width: t.width} // the epoch's lists may still refer to it
 }
 
 // commitDrops makes the epoch's drops final.
@@ -191,8 +189,7 @@ func (ts *Tables) commitDrops() {
 	ts.dropped = ts.dropped[:0]
 }
 
-// abortDrops brings back what the epoch dropped. Tables made in the epoch, which
-// may stand in their place, are gone already.
+// abortDrops reattaches the tables dropped in the epoch. Any replacements are already detached.
 func (ts *Tables) abortDrops() {
 	for _, t := range ts.dropped {
 		ts.attach(t)
@@ -200,7 +197,7 @@ func (ts *Tables) abortDrops() {
 	ts.dropped = ts.dropped[:0]
 }
 
-// decode gives a raw family its layout.
+// decode converts a raw family to layout l.
 func (ts *Tables) decode(l Layout) error {
 	task := ts.view.task
 	task.restoring = true

@@ -13,9 +13,9 @@ var ErrMemory = errors.New("state memory is used up")
 // Task is the live state of a set of state partitions. One goroutine at a time
 // uses it and its views.
 //
-// Life of a task, in the engine's order:
+// The engine calls a task in this order:
 //
-//	Load                              Pebble's content comes up
+//	Load                              read the checkpoint from Pebble
 //	Position(p), Restore(p, k, v)...  the changelog's tail, committed records only
 //	View(op)                          operators open
 //	{ writes; Changes; Commit | Abort }   epochs
@@ -26,18 +26,16 @@ var ErrMemory = errors.New("state memory is used up")
 //
 //  1. Between epochs the tables hold exactly the state after the last committed
 //     epoch.
-//  2. What Changes gave for an epoch, applied in order to the state before it,
-//     gives the state after it.
-//  3. Pebble never holds a value of an uncommitted epoch, and after a crash holds,
-//     for the position it records, a state from which replaying the changelog
-//     gives that of invariant 1.
+//  2. Applying an epoch's Changes in order to the state before it yields the state after it.
+//  3. Pebble never holds an uncommitted value. After a crash, replaying the changelog
+//     from its recorded position yields the state of invariant 1.
 type Task struct {
 	store      *Store
 	partitions []int32 // ascending
 	positions  map[int32]Position
 	views      map[string]*View
 
-	// Of the open epoch.
+	// State of the open epoch.
 	mark    uint32   // counts epochs; rows saved for undo carry it
 	touched []*Table // with undo records, in the order of first writes
 	created []*Table
@@ -46,7 +44,7 @@ type Task struct {
 	derived    bool        // there are no epochs; see View.Scratch
 	checkpoint *checkpoint // running, or nil
 	charged    int64       // bytes of the budget
-	restoring  bool        // what is charged now was there before
+	restoring  bool        // existing state is being charged; see charge
 	released   bool
 	scratch    []byte
 }
@@ -56,8 +54,7 @@ func newTask(s *Store, partitions []int32) *Task {
 		positions: map[int32]Position{}, views: map[string]*View{}}
 }
 
-// Partitions are the state partitions that the task owns, ascending. The slice is
-// lent.
+// Partitions returns the task's state partitions in ascending order. Do not modify the slice.
 func (t *Task) Partitions() []int32 { return t.partitions }
 
 func (t *Task) owns(partition int32) bool {
@@ -65,7 +62,7 @@ func (t *Task) owns(partition int32) bool {
 	return ok
 }
 
-// View is the state of one operator. The same operator gets the same view.
+// View returns the state of one operator. The same operator gets the same view.
 func (t *Task) View(operator string) *View {
 	v := t.views[operator]
 	if v == nil {
@@ -75,8 +72,8 @@ func (t *Task) View(operator string) *View {
 	return v
 }
 
-// Operators lists, ascending, the operators that have state here, whether or not
-// somebody asked for their view: those of an older pipeline too.
+// Operators returns the sorted names of all operators with state in the task, including
+// unopened ones from an older version of the pipeline.
 func (t *Task) Operators() []string {
 	var names []string
 	for name, v := range t.views {
@@ -91,13 +88,12 @@ func (t *Task) Operators() []string {
 	return names
 }
 
-// Changed says whether the open epoch has changed anything: whether Changes would
-// call its function.
+// Changed reports whether the open epoch has written to or dropped any table.
 func (t *Task) Changed() bool { return len(t.touched)+len(t.dropped) > 0 }
 
-// Changes calls fn with one whole value per key that changed since the last Commit
-// or Abort; a nil value is a tombstone (a value is never empty otherwise). key and
-// value are lent for the call. An error of fn ends the walk and is returned.
+// Changes calls fn with the full value of each key changed since the last Commit or
+// Abort. A nil value is a tombstone; other values are never empty. key and value are
+// valid only during the call. Changes stops at fn's first error and returns it.
 func (t *Task) Changes(fn func(partition int32, key, value []byte) error) error {
 	for _, table := range t.dropped {
 		if err := table.eachDropped(&t.scratch, fn); err != nil {
@@ -130,8 +126,8 @@ func (t *Table) eachChanged(scratch *[]byte, fn func(partition int32, key, value
 	})
 }
 
-// eachDropped gives a tombstone for every committed key of a dropped table but for
-// those that the epoch has made anew.
+// eachDropped emits a tombstone for each committed key of a dropped table, except keys
+// that the epoch has recreated.
 func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value []byte) error) error {
 	buf := appendNamespace(append((*scratch)[:0], t.family.prefix...), t.ns)
 	prefix := len(buf)
@@ -175,9 +171,9 @@ func (t *Task) Commit() {
 	}
 }
 
-// Abort takes back every change since the last Commit or Abort. Tables, slots and
-// families that operators hold are invalid after it, and what they had charged counts no
-// longer: new ones take their place.
+// Abort rolls back every change since the last Commit or Abort. It invalidates the
+// tables, slots and families that operators hold and releases their charges; new
+// operators replace them.
 func (t *Task) Abort() {
 	for _, table := range t.touched {
 		table.rollback()
@@ -204,7 +200,7 @@ func (t *Task) endEpoch() {
 	clear(t.dropped)
 	t.touched, t.created, t.dropped = t.touched[:0], t.created[:0], t.dropped[:0]
 	t.mark++
-	if t.mark == 0 { // after four thousand million epochs old marks would look new
+	if t.mark == 0 { // after 2^32 epochs, old marks would look current
 		t.mark = 1
 		t.eachTable(func(table *Table) {
 			for id := range table.next {
@@ -240,14 +236,14 @@ func (t *Task) eachFamily(fn func(*Tables)) {
 
 // Stats is a task's size, for metrics and for deciding on checkpoints.
 type Stats struct {
-	Bytes       int64 // live state in memory, with everything around it
+	Bytes       int64 // live state in memory, including overhead
 	Keys        int64 // live keys
 	Dirty       int64 // committed entries that no checkpoint has written yet
-	Uncommitted int64 // bytes of undo: what the open epoch has changed
+	Uncommitted int64 // bytes of undo records in the open epoch
 	Namespaces  int64 // tables, for instance open windows
 }
 
-// Stats is the task's size now. It costs a few nanoseconds per table.
+// Stats returns the task's current size. It costs a few nanoseconds per table.
 func (t *Task) Stats() Stats {
 	s := Stats{Bytes: t.charged}
 	t.eachTable(func(table *Table) {
@@ -261,8 +257,8 @@ func (t *Task) Stats() Stats {
 	return s
 }
 
-// Release gives the partitions back to the store. Changes of an open epoch are
-// taken back; what no checkpoint has written is dropped, the changelog has it.
+// Release returns the partitions to the store. It rolls back an open epoch and drops
+// state that was not checkpointed, which the changelog still holds.
 func (t *Task) Release() {
 	if t.released {
 		return
@@ -274,14 +270,14 @@ func (t *Task) Release() {
 	t.store.release(t)
 }
 
-// errPartition refuses a partition of somebody else.
+// errPartition returns the error for a partition that the task does not own.
 func (t *Task) errPartition(partition int32) error {
 	return fmt.Errorf("state partition %d is not of this task (%v)", partition, t.partitions)
 }
 
-// Entries calls fn for every key that the operator has, the record of its layout included,
-// with what Changes gives for one that has changed. It is called between epochs; key and
-// value are lent for the call.
+// Entries calls fn for each of the operator's keys, including its layout record, in the
+// encoding of Task.Changes. Call it between epochs. key and value are valid only during
+// the call.
 func (v *View) Entries(fn func(partition int32, key, value []byte) error) error {
 	for _, space := range v.sortedSpaces() {
 		ts := v.spaces[space]

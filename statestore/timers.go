@@ -6,9 +6,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A timer is a key without a value whose first eight bytes are its time, so that
-// the order of keys is the order of firing. Setting, firing and taking back are
-// ordinary writes: an abort takes them back, the changelog carries them.
+// A timer is a key without a value. Its first eight bytes are its time, so key order is
+// firing order. Setting, firing and deleting are ordinary writes: they are logged to
+// the changelog and rolled back on abort.
 
 var timerLayout = Layout{}
 
@@ -32,8 +32,8 @@ func (v *View) timerKey(t int64, key []byte) []byte {
 	return v.scratch
 }
 
-// SetTimer asks for a call of Operator.Timer(partition, key, t) once the watermark
-// is >= t. Setting it twice is setting it once. The errors are those of Put.
+// SetTimer schedules Operator.Timer(partition, key, t) for when the watermark reaches
+// t. It is idempotent and returns the same errors as Put.
 func (v *View) SetTimer(partition int32, t int64, key []byte) error {
 	timers, err := v.timers()
 	if err != nil {
@@ -47,7 +47,7 @@ func (v *View) SetTimer(partition int32, t int64, key []byte) error {
 	return err
 }
 
-// DeleteTimer takes a timer back; one that is not set is no error.
+// DeleteTimer cancels a timer, if it is set.
 func (v *View) DeleteTimer(partition int32, t int64, key []byte) error {
 	timers, err := v.timers()
 	if err != nil {
@@ -59,10 +59,9 @@ func (v *View) DeleteTimer(partition int32, t int64, key []byte) error {
 	return nil
 }
 
-// PopTimer takes out and returns the first timer with time <= upTo in (time, key,
-// partition) order; ok is false if there is none. It is the engine's, in a loop
-// before Operator.Watermark: a timer that fires may set another that is due. key is
-// lent until the next PopTimer.
+// PopTimer removes and returns the first timer with time <= upTo, in (time, key, partition)
+// order; ok is false if there is none. The engine calls it in a loop before Operator.Watermark,
+// since a firing timer may set another that is due. key is valid until the next PopTimer.
 func (v *View) PopTimer(upTo int64) (partition int32, t int64, key []byte, ok bool, err error) {
 	if v.spaces[spaceTimers] == nil {
 		return 0, 0, nil, false, nil

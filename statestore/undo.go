@@ -2,12 +2,11 @@ package statestore
 
 import "bytes"
 
-// The undo list of a table holds, for every row that the open epoch wrote to, what
-// it was before: [id, meta, value words...]. The first write of an epoch to a row
-// (touch) adds the record; that a row has one is seen by its mark.
+// A table's undo list holds the before-image of every row written in the open epoch:
+// [id, meta, value words...]. The epoch's first write to a row (touch) adds the record
+// and sets the row's mark.
 //
-// Byte strings are not saved. The arena never overwrites what is older than the
-// epoch, so the old refs are enough.
+// Blobs are not copied. The arena never overwrites committed strings, so the old refs suffice.
 
 const (
 	undoID = iota
@@ -17,8 +16,8 @@ const (
 
 func (t *Table) undoStride() int { return undoHeader + int(t.width) - rowHeader }
 
-// touch makes a row written to and live: it saves the row, unless this epoch has
-// done so before, and brings a dead row to life with a value of zeros.
+// touch prepares a row for writing: it saves an undo record once per epoch, and revives
+// a dead row with a zeroed value.
 func (t *Table) touch(at uint32) error {
 	row := t.rows[at : at+t.width]
 	task := t.family.view.task
@@ -45,9 +44,9 @@ type change uint8
 
 const (
 	unchanged change = iota
-	changed          // live before or not, now live with another value
+	changed          // inserted or updated
 	removed          // was live
-	vanished         // made and removed within the epoch
+	vanished         // inserted and removed within the epoch
 )
 
 // eachTouched calls fn for every row that the epoch wrote to, in the order of first
@@ -86,8 +85,8 @@ func (t *Table) compareUndo(rec, row []uint64) change {
 	return unchanged
 }
 
-// commitTouched makes the epoch's writes final: what changed waits for a
-// checkpoint, what left no trace is freed.
+// commitTouched commits the epoch's writes: it marks changed rows dirty and frees dead
+// rows that never reached the disk.
 func (t *Table) commitTouched() {
 	_ = t.eachTouched(func(id uint32, row []uint64, what change) error {
 		switch {
@@ -109,7 +108,7 @@ func (t *Table) commitTouched() {
 	_ = t.account() // only growth can fail
 }
 
-// clean takes the dirty flag from a row.
+// clean clears a row's dirty flag.
 func (t *Table) clean(row []uint64) {
 	if row[rowMeta]&flagDirty != 0 {
 		row[rowMeta] &^= flagDirty
@@ -139,7 +138,7 @@ func (t *Table) compact() {
 	t.arena.commit()
 }
 
-// rollback puts every row back to what it was before the epoch.
+// rollback restores every row to its state before the epoch.
 func (t *Table) rollback() {
 	stride := t.undoStride()
 	for i := 0; i < len(t.undo); i += stride {
@@ -171,16 +170,16 @@ func (t *Table) rollback() {
 
 // Changed is a key that the open epoch has changed.
 type Changed struct {
-	// Was is where its value was, in the table that Table.Changed returns; Is where it is now.
+	// Was is the slot of the old value, in the table that Table.Changed returns; Is is
+	// the current one.
 	Was, Is Slot
-	// WasLive and IsLive say whether the key existed and exists. Is leads to the key's bytes
-	// in any case.
+	// WasLive and IsLive report whether the key existed and exists. Is is always valid for Key.
 	WasLive, IsLive bool
 }
 
-// Changed appends the keys that the open epoch has changed to dst, in the order of their
-// first writes, and returns the table as the epoch found it. Of that, Words and Blob can be
-// used, until the next write to t.
+// Changed appends the keys changed in the open epoch to dst, in order of first write,
+// and returns a view of their values before the epoch. The view supports only Words and
+// Blob and is valid until the next write to t.
 func (t *Table) Changed(dst []Changed) (was *Table, all []Changed) {
 	stride := t.undoStride()
 	for i := 0; i < len(t.undo); i += stride {
@@ -194,6 +193,6 @@ func (t *Table) Changed(dst []Changed) (was *Table, all []Changed) {
 			Is: uint32(rec[undoID])*t.width + rowHeader, IsLive: row[rowMeta]&flagLive != 0,
 		})
 	}
-	// A record of the undo list ends like a row, and the old byte strings are in the arena.
+	// An undo record ends with the same words as a row, and the old blobs are still in the arena.
 	return &Table{family: t.family, ns: t.ns, width: t.width, rows: t.undo, arena: t.arena}, dst
 }

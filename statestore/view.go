@@ -11,8 +11,8 @@ import (
 // values by (partition, namespace, key) through Get, Put, Delete and Scan; timers;
 // and, for operators that work on whole batches, Tables.
 //
-// All of it is transactional without further ado: what is written in an epoch that
-// aborts is taken back, what is committed survives crashes and moves.
+// All of it is transactional: an aborted epoch's writes are rolled back, and committed
+// writes survive crashes and reassignment.
 //
 // The partition is that of the row's key (columnar.Keys.Partition) or the one
 // passed to Operator.Timer. A namespace groups keys that are dropped together, for
@@ -22,7 +22,7 @@ type View struct {
 	operator string
 	spaces   map[uint8]*Tables
 	charged  int64  // see Charge
-	popped   []byte // the key that PopTimer lent
+	popped   []byte // backs the key that PopTimer returned
 	scratch  []byte
 }
 
@@ -31,7 +31,7 @@ var kvLayout = Layout{Words: 1, Blobs: 1}
 
 func (v *View) kv() (*Tables, error) { return v.tables(spaceKV, kvLayout) }
 
-// Get is the value of a key, or nil. It is lent until the next call that writes.
+// Get returns the value of a key, or nil. The value is valid until the next write.
 func (v *View) Get(partition int32, ns int64, key []byte) ([]byte, error) {
 	ts, err := v.kv()
 	if err != nil {
@@ -45,8 +45,8 @@ func (v *View) Get(partition int32, ns int64, key []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// Put sets a value; both are copied. A nil value is an empty one. The errors are
-// ErrMemory, a partition that this task does not own, and sizes beyond 16 MiB.
+// Put sets a value, copying key and value. A nil value is stored as empty. It fails with
+// ErrMemory, for a partition that the task does not own, and for sizes above 16 MiB.
 func (v *View) Put(partition int32, ns int64, key, value []byte) error {
 	ts, err := v.kv()
 	if err != nil {
@@ -66,7 +66,7 @@ func (v *View) Put(partition int32, ns int64, key, value []byte) error {
 	return t.SetBlob(slot, 0, value)
 }
 
-// Delete removes a key; one that is not there is no error.
+// Delete removes a key, if it exists.
 func (v *View) Delete(partition int32, ns int64, key []byte) error {
 	ts, err := v.kv()
 	if err != nil {
@@ -80,10 +80,9 @@ func (v *View) Delete(partition int32, ns int64, key []byte) error {
 	return nil
 }
 
-// Scan calls fn for the keys from <= key < to of one partition and namespace in
-// ascending byte order until fn returns false. Nil bounds are open. fn must not
-// write to state; its arguments are lent for the call. The first scan of a
-// namespace sorts it; it is kept sorted from then on.
+// Scan calls fn for the keys in [from, to) of one partition and namespace, in ascending
+// byte order, until fn returns false. Nil bounds are open. fn must not write to state
+// or retain its arguments. The first scan sorts the namespace, which then stays sorted.
 func (v *View) Scan(partition int32, ns int64, from, to []byte, fn func(key, value []byte) bool) error {
 	ts, err := v.kv()
 	if err != nil {
@@ -95,7 +94,7 @@ func (v *View) Scan(partition int32, ns int64, from, to []byte, fn func(key, val
 	return nil
 }
 
-// Drop forgets a whole namespace of Get and Put, in all partitions of the task.
+// Drop deletes a namespace of Get and Put in all partitions of the task.
 func (v *View) Drop(ns int64) error {
 	ts, err := v.kv()
 	if err == nil {
@@ -104,8 +103,8 @@ func (v *View) Drop(ns int64) error {
 	return err
 }
 
-// Clear forgets everything the operator has in this task, timers and layout
-// included. Handles from Tables stay valid.
+// Clear deletes all of the operator's state in this task, including timers and the
+// layout record. Handles from Tables stay valid.
 func (v *View) Clear() {
 	for _, space := range v.sortedSpaces() {
 		ts := v.spaces[space]
@@ -115,9 +114,9 @@ func (v *View) Clear() {
 	}
 }
 
-// Charge counts memory that the operator takes beside its tables, such as rows that it also
-// has decoded, as live state: Stats shows it, and the budget pays for it. A negative number
-// gives memory back, an abort all of it. The error is ErrMemory; the memory counts even so.
+// Charge counts memory that the operator holds outside its tables, such as decoded
+// rows, in Stats and against the budget. A negative value releases memory; an abort
+// releases all of it. The bytes are counted even if Charge returns ErrMemory.
 func (v *View) Charge(bytes int64) error {
 	v.charged += bytes
 	return v.task.charge(bytes, v.operator)
@@ -136,6 +135,5 @@ func (v *View) errNotOwned(partition int32) error {
 	return fmt.Errorf("operator %s: state partition %d is not of this task; use the partition of the row's key", v.operator, partition)
 }
 
-// Partitions are the state partitions of the view's task, ascending. The slice is
-// lent.
+// Partitions returns the task's state partitions in ascending order. Do not modify the slice.
 func (v *View) Partitions() []int32 { return v.task.partitions }
