@@ -17,7 +17,7 @@ import (
 func TestAUserForNobody(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
 	t.Setenv("MILLRACE_PASSWORD", "secret")
-	millrace(t, "", "topic", "list", "--brokers", addr, "--user", "anna").want(t, 1, "asks for no user", "leave out --user")
+	millrace(t, "", "topic", "list", "--brokers", addr, "--user", "anna").want(t, 1, "does not use a user", "leave out --user")
 }
 
 // TestRefusals: whatever was wrong with a connection, the answer was that it may want
@@ -64,20 +64,20 @@ func TestRefusals(t *testing.T) {
 		args  [][]string
 		texts []string
 	}{
-		"no client certificate":             {mutual, [][]string{ca}, []string{"demands a certificate", "--tls-cert FILE"}},
+		"no client certificate":             {mutual, [][]string{ca}, []string{"requires a client certificate", "--tls-cert FILE"}},
 		"a client certificate of another":   {mutual, [][]string{ca, own("other")}, []string{"refuses this client's certificate", "--tls-client-ca"}},
 		"an unknown authority":              {secret, [][]string{anna, {"--tls-ca", at("other/ca.pem")}}, []string{"not trusted", "--tls-ca FILE"}},
-		"another name":                      {secret, [][]string{anna, ca, {"--tls-server-name", "example.com"}}, []string{"has another name", "localhost, not example.com", "--tls-server-name"}},
+		"another name":                      {secret, [][]string{anna, ca, {"--tls-server-name", "example.com"}}, []string{"for a different host", "localhost, not example.com", "--tls-server-name"}},
 		"plaintext to TLS":                  {secret, [][]string{anna}, []string{"probably has TLS", "add --tls"}},
 		"TLS to plaintext":                  {plain, [][]string{ca}, []string{"does not speak TLS", "leave out the --tls flags"}},
 		"a wrong password":                  {secret, [][]string{ca, {"--user", "anna", "--password-file", wrong}}, []string{"refuses the user or the password", "--password-file"}},
 		"a mechanism that is not offered":   {open, [][]string{anna, {"--sasl-mechanism", "PLAIN"}}, []string{"does not offer", "--sasl-mechanism: PLAIN, SCRAM"}},
-		"no user":                           {secret, [][]string{ca}, []string{"probably demands a user", "--user"}},
-		"no user, in plaintext":             {open, nil, []string{"probably demands a user", "--user"}},
+		"no user":                           {secret, [][]string{ca}, []string{"probably requires a user", "--user"}},
+		"no user, in plaintext":             {open, nil, []string{"probably requires a user", "--user"}},
 		"nobody listens":                    {freeAddress(t), nil, []string{"connection refused", "is a node running there?"}},
-		"a web server":                      {strict.Addr().String(), nil, []string{"no Kafka broker", "HTTP", "port of a listener for Kafka clients"}},
+		"a web server":                      {strict.Addr().String(), nil, []string{"not a Kafka broker", "HTTP", "port of a listener for Kafka clients"}},
 		"TLS to a web server without":       {strings.TrimPrefix(web.URL, "http://"), [][]string{ca}, []string{"does not speak TLS", "leave out"}},
-		"a web server that waits":           {strings.TrimPrefix(web.URL, "http://"), nil, []string{"answers nothing", "not one for HTTP like --admin-listen"}},
+		"a web server that waits":           {strings.TrimPrefix(web.URL, "http://"), nil, []string{"does not respond", "not one for HTTP like --admin-listen"}},
 		"a host that is not there":          {"millrace.invalid:9092", nil, []string{"millrace.invalid", "check the name in --brokers"}},
 		"a certificate that nobody asks of": {secret, [][]string{ca, anna, own("certs")}, nil},
 	} {

@@ -68,7 +68,7 @@ func parseKey(key []byte) (recordKey, error) {
 	n, size := binary.Uvarint(key[1:])
 	rest := key[1+max(size, 0):]
 	if size <= 0 || len(rest) < 9 || n > uint64(len(rest)-9) {
-		return recordKey{}, fmt.Errorf("%w: key %x is cut", errRecord, key[:min(len(key), 16)])
+		return recordKey{}, fmt.Errorf("%w: key %x is truncated", errRecord, key[:min(len(key), 16)])
 	}
 	return recordKey{
 		operator: rest[:n],
@@ -115,7 +115,7 @@ func (t *Table) setValue(row []uint64, value []byte) error {
 	for i := range blobs {
 		n, size := binary.Uvarint(value)
 		if size <= 0 || n > uint64(len(value)-size)+1 {
-			return fmt.Errorf("%w: a byte string is cut", errRecord)
+			return fmt.Errorf("%w: a byte string is truncated", errRecord)
 		}
 		value = value[size:]
 		blobs[i] = 0

@@ -72,7 +72,7 @@ func (h *health) background(err error) {
 	h.lastFailure = time.Now()
 	if h.lastFailure.Sub(h.lastWarning) > warnEvery {
 		h.lastWarning = h.lastFailure
-		h.logger.Warn("state: a background write failed and is tried again until it works", "err", err.Error())
+		h.logger.Warn("state: a background write failed and is retried until it succeeds", "err", err.Error())
 	}
 	h.notify(err)
 }

@@ -28,7 +28,7 @@ type Position struct {
 func (p Position) Fresh(now time.Time, tombstoneRetention time.Duration) error {
 	limit := tombstoneRetention - tombstoneRetention/4
 	if age := now.Sub(p.Time); age > limit || age < -limit {
-		return fmt.Errorf("%w: it is of %s, %s from now, and the changelog keeps tombstones for %s; restore from the start",
+		return fmt.Errorf("%w: it was taken at %s, %s from now, and the changelog keeps tombstones for %s; restore from the start",
 			ErrStale, p.Time.UTC().Format(time.RFC3339), age.Round(time.Second), tombstoneRetention)
 	}
 	return nil

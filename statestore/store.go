@@ -158,7 +158,7 @@ func (s *Store) Task(partitions []int32) (*Task, error) {
 		case p < 0 || p >= s.total:
 			return nil, fmt.Errorf("state partition %d: the pipeline has %d", p, s.total)
 		case s.owned[p] != nil || i > 0 && own[i-1] == p:
-			return nil, fmt.Errorf("state partition %d has an owner already", p)
+			return nil, fmt.Errorf("state partition %d already has an owner", p)
 		}
 	}
 	for _, p := range own {

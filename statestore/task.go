@@ -272,7 +272,7 @@ func (t *Task) Release() {
 
 // errPartition returns the error for a partition that the task does not own.
 func (t *Task) errPartition(partition int32) error {
-	return fmt.Errorf("state partition %d is not of this task (%v)", partition, t.partitions)
+	return fmt.Errorf("state partition %d is not owned by this task (%v)", partition, t.partitions)
 }
 
 // Entries calls fn for each of the operator's keys, including its layout record, in the

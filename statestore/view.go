@@ -132,7 +132,7 @@ func (v *View) sortedSpaces() []uint8 {
 }
 
 func (v *View) errNotOwned(partition int32) error {
-	return fmt.Errorf("operator %s: state partition %d is not of this task; use the partition of the row's key", v.operator, partition)
+	return fmt.Errorf("operator %s: state partition %d is not owned by this task; use the partition of the row's key", v.operator, partition)
 }
 
 // Partitions returns the task's state partitions in ascending order. Do not modify the slice.

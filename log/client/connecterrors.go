@@ -25,18 +25,18 @@ var (
 	// ErrMechanism: the listener does not offer the SASL mechanism.
 	ErrMechanism = errors.New("the broker's listener does not offer this SASL mechanism")
 	// ErrNoAuthentication: credentials were given, but the listener does not use SASL.
-	ErrNoAuthentication = errors.New("the broker's listener asks for no user and no password")
+	ErrNoAuthentication = errors.New("the broker's listener does not use a user and password")
 
 	// ErrUntrusted: the broker's certificate is invalid or signed by an unknown
 	// authority. ErrOtherName and ErrExpired wrap it.
 	ErrUntrusted = errors.New("the broker's certificate is not trusted")
 	// ErrOtherName: the certificate is for a different host.
-	ErrOtherName = fmt.Errorf("%w: it has another name", ErrUntrusted)
+	ErrOtherName = fmt.Errorf("%w: it is for a different host", ErrUntrusted)
 	// ErrExpired: the certificate has expired or is not yet valid.
-	ErrExpired = fmt.Errorf("%w: it is out of date", ErrUntrusted)
+	ErrExpired = fmt.Errorf("%w: it has expired or is not yet valid", ErrUntrusted)
 
 	// ErrWantsCertificate: the listener requires a client certificate, and none was sent.
-	ErrWantsCertificate = errors.New("the broker's listener demands a certificate of the client")
+	ErrWantsCertificate = errors.New("the broker's listener requires a client certificate")
 	// ErrCertificateRefused: the broker rejected the client certificate.
 	ErrCertificateRefused = errors.New("the broker refuses this client's certificate")
 	// ErrPlaintextBroker: the client used TLS on a plaintext listener.
@@ -44,9 +44,9 @@ var (
 	// ErrTLSBroker: the client used plaintext on a TLS listener.
 	ErrTLSBroker = errors.New("the broker speaks TLS at this address")
 	// ErrNotKafka: the server does not speak the Kafka protocol.
-	ErrNotKafka = errors.New("what answers at this address is no Kafka broker")
+	ErrNotKafka = errors.New("the server at this address is not a Kafka broker")
 	// ErrSilent: the server accepts connections but never responds.
-	ErrSilent = errors.New("something takes connections at this address and answers nothing")
+	ErrSilent = errors.New("the server at this address accepts connections but does not respond")
 
 	// ErrHungUp: the broker closed the connection without a reason. The errors below wrap
 	// it and add the most likely cause.
@@ -56,7 +56,7 @@ var (
 	// ErrHungUpOnPlaintext: closed at the first plaintext request.
 	ErrHungUpOnPlaintext = fmt.Errorf("%w before it has answered anything: its listener probably has TLS", ErrHungUp)
 	// ErrHungUpOnNobody: closed at a request from an unauthenticated client.
-	ErrHungUpOnNobody = fmt.Errorf("%w when it is asked something: its listener probably demands a user and a password", ErrHungUp)
+	ErrHungUpOnNobody = fmt.Errorf("%w on a request: its listener probably requires a user and a password", ErrHungUp)
 )
 
 // progress is a kgo hook that tracks how far the first connection got, to diagnose a

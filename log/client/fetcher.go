@@ -109,7 +109,7 @@ func (f *Fetcher) Open(tp TopicPartition, offset int64) *Cursor {
 	case f.closed:
 		c.fail(ErrClosed)
 	case f.cursors[tp] != nil:
-		c.fail(fmt.Errorf("%s is open already in this fetcher", tp))
+		c.fail(fmt.Errorf("%s is already open in this fetcher", tp))
 	default:
 		f.cursors[tp] = c
 		notify(f.locate)

@@ -210,7 +210,7 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	case a.ErrorCode != 0:
 		c.fail(brokerError(a.ErrorCode, nil, "fetch %s at offset %d", c.Partition, c.next))
 	case errors.Is(err, record.ErrCorrupt):
-		c.fail(fmt.Errorf("fetch %s at offset %d: %w: the batch there is damaged, on the broker's disk or on the way; read on from a later offset, or bring the partition back from a copy", c.Partition, c.next, err))
+		c.fail(fmt.Errorf("fetch %s at offset %d: %w: the batch there is damaged, on the broker's disk or in transit; resume from a later offset, or restore the partition from a backup", c.Partition, c.next, err))
 	case err != nil:
 		c.fail(fmt.Errorf("fetch %s at offset %d: %w", c.Partition, c.next, err))
 	default:

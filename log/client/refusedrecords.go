@@ -114,7 +114,7 @@ func (a *accumulator) splitHead(q *queue, tooLarge bool) error {
 func (b *closedBatch) halve() ([]*closedBatch, error) {
 	var r record.Reader
 	if err := r.Reset(b.data); err != nil {
-		return nil, fmt.Errorf("divide a batch: %w", err)
+		return nil, fmt.Errorf("split a batch: %w", err)
 	}
 	h := *r.Header()
 	first, second := new(record.Builder), new(record.Builder)
@@ -131,7 +131,7 @@ func (b *closedBatch) halve() ([]*closedBatch, error) {
 		to.Append(rec.Timestamp, rec.Key, rec.Value, headers)
 	}
 	if err := r.Err(); err != nil {
-		return nil, fmt.Errorf("divide a batch: %w", err)
+		return nil, fmt.Errorf("split a batch: %w", err)
 	}
 	var halves []*closedBatch
 	for _, part := range []*record.Builder{first, second} {

@@ -245,7 +245,7 @@ func partitionResponses(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPar
 // completeBatch handles one partition's response; a.mu is held.
 func (a *accumulator) completeBatch(o outgoing, p *kmsg.ProduceResponseTopicPartition) {
 	if p == nil {
-		a.backOff(o.q, fmt.Errorf("the answer leaves out %s", o.q.tp))
+		a.backOff(o.q, fmt.Errorf("the response omits %s", o.q.tp))
 		return
 	}
 	brokerErr := brokerError(p.ErrorCode, p.ErrorMessage, "write %d records (%d bytes) to %s", o.batch.count, len(o.batch.data), o.q.tp)

@@ -86,7 +86,7 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 		case errors.Is(err, ErrUnknownTopic) && !created:
 			err = c.CreateTopics(ctx, spec)
 			if len(spec.Tuning) > 0 && rejectsConfig(err) {
-				c.logger.Info("the cluster refuses settings that suit the topic; it is created without them", "topic", spec.Name, "settings", spec.Tuning, "cause", err)
+				c.logger.Info("the cluster rejected optional topic configs; creating the topic without them", "topic", spec.Name, "settings", spec.Tuning, "cause", err)
 				spec.Tuning = nil
 				err = c.CreateTopics(ctx, spec)
 			}

@@ -101,5 +101,5 @@ func Split(b []byte) (batch, rest []byte, err error) {
 }
 
 func errTruncated(want, have int) error {
-	return fmt.Errorf("record batch of %d bytes is cut after %d: %w", want, have, io.ErrUnexpectedEOF)
+	return fmt.Errorf("record batch of %d bytes is truncated after %d: %w", want, have, io.ErrUnexpectedEOF)
 }

@@ -11,7 +11,7 @@ import (
 
 // ErrInvalidRecord means that a record is inconsistent with the image, such as a partition of
 // an unknown topic. It rejects a proposal; in the committed log it is corruption.
-var ErrInvalidRecord = errors.New("metadata record does not fit")
+var ErrInvalidRecord = errors.New("invalid metadata record")
 
 // Apply returns a new image with the records of the log entry at index applied
 // atomically. An error wraps ErrInvalidRecord. im is not modified.

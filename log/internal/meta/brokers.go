@@ -127,7 +127,7 @@ func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 		return Errorf(kerr.DuplicateBrokerRegistration, "node id %d belongs to data directory %s, this one is %s: give this node another id",
 			b.NodeID, old.Directory, b.Directory)
 	case old == nil && known != 0 || old != nil && known != old.Epoch:
-		return Errorf(kerr.StaleBrokerEpoch, "node %d was registered since epoch %d, or never", b.NodeID, known)
+		return Errorf(kerr.StaleBrokerEpoch, "node %d is not registered with epoch %d", b.NodeID, known)
 	}
 	level := c.image.Feature(FeatureVersion)
 	for _, f := range b.Features {

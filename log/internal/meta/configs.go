@@ -136,13 +136,13 @@ var (
 // set all of them, so all are accepted, except values that enable a missing feature.
 var topicConfigs = []TopicConfig{
 	{Key: "cleanup.policy", Type: ConfigList, Default: "delete", OneOf: []string{"delete", "compact"},
-		Effect: "with delete, old segments go by retention.ms and retention.bytes; with compact, records whose key has a later one go; both may be given"},
+		Effect: "with delete, old segments are deleted by retention.ms and retention.bytes; with compact, only the latest record of each key is kept; both may be given"},
 	{Key: "compression.gzip.level", Type: ConfigInt, Default: "-1", Min: -1, Max: 9},
 	{Key: "compression.lz4.level", Type: ConfigInt, Default: "9", Min: 1, Max: 17},
 	{Key: "compression.type", Type: ConfigString, Default: "producer", OneOf: codecs},
 	{Key: "compression.zstd.level", Type: ConfigInt, Default: "3", Min: -131072, Max: 22},
 	{Key: "delete.retention.ms", Type: ConfigLong, Default: "86400000", Max: maxLong,
-		Effect: "how long compaction keeps tombstones, and the markers of transactions of which nothing is left, after it first found them so"},
+		Effect: "how long compaction keeps tombstones, and the markers of transactions with no records left, after it first sees them"},
 	{Key: "file.delete.delay.ms", Type: ConfigLong, Default: "60000", Max: maxLong},
 	{Key: "flush.messages", Type: ConfigLong, Default: "9223372036854775807", Min: 1, Max: maxLong},
 	{Key: "flush.ms", Type: ConfigLong, Default: "9223372036854775807", Max: maxLong},
@@ -152,17 +152,17 @@ var topicConfigs = []TopicConfig{
 	{Key: "local.retention.bytes", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong},
 	{Key: "local.retention.ms", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong},
 	{Key: "max.compaction.lag.ms", Type: ConfigLong, Default: "9223372036854775807", Min: 1, Max: maxLong,
-		Effect: "a record waits no longer for compaction, whatever min.cleanable.dirty.ratio says; also ends a segment of a compacted topic at that age"},
+		Effect: "the longest a record stays uncompacted, regardless of min.cleanable.dirty.ratio; also rolls a segment of a compacted topic at that age"},
 	{Key: "max.message.bytes", Type: ConfigInt, Default: "1048588", Max: maxInt,
-		Effect: "the largest record batch that the topic takes, as it arrives"},
+		Effect: "the largest record batch that the topic accepts, as sent"},
 	{Key: "message.timestamp.after.max.ms", Type: ConfigLong, Default: "3600000", Max: maxLong,
 		Effect: "how far a producer's timestamp may be ahead of the node's clock"},
 	{Key: "message.timestamp.before.max.ms", Type: ConfigLong, Default: "9223372036854775807", Max: maxLong,
 		Effect: "how far a producer's timestamp may be behind the node's clock"},
 	{Key: "message.timestamp.type", Type: ConfigString, Default: "CreateTime", OneOf: []string{"CreateTime", "LogAppendTime"},
-		Effect: "whether records keep their producer's time or get that of the append"},
+		Effect: "whether records keep their producer's time or get the append time"},
 	{Key: "min.cleanable.dirty.ratio", Type: ConfigDouble, Default: "0.5", Max: 1,
-		Effect: "how much of what may be compacted has to be new, in bytes, before it is"},
+		Effect: "the fraction of compactable bytes that must be new to trigger compaction"},
 	{Key: "min.compaction.lag.ms", Type: ConfigLong, Default: "0", Max: maxLong,
 		Effect: "segments with a record younger than that are not compacted"},
 	{Key: "min.insync.replicas", Type: ConfigInt, Default: "1", Min: 1, Max: maxInt,
@@ -175,15 +175,15 @@ var topicConfigs = []TopicConfig{
 	{Key: "remote.storage.enable", Type: ConfigBoolean, Default: "false", OneOf: []string{"false"},
 		Effect: "there is no tiered storage, so false is the only value"},
 	{Key: "retention.bytes", Type: ConfigLong, Default: "-1", Min: minLong, Max: maxLong,
-		Effect: "how large a partition grows before its oldest segments go; 0 keeps nothing, below 0 is no limit"},
+		Effect: "how large a partition grows before its oldest segments are deleted; 0 keeps nothing, below 0 is no limit"},
 	{Key: "retention.ms", Type: ConfigLong, Default: "604800000", Min: -1, Max: maxLong,
-		Effect: "how old a segment's newest record gets before the segment goes; -1 is no limit"},
+		Effect: "how old a segment's newest record gets before the segment is deleted; -1 is no limit"},
 	{Key: "segment.bytes", Type: ConfigInt, Default: "1073741824", Min: 1 << 10, Max: maxInt,
-		Effect: "the size at which a segment file is full"},
+		Effect: "the size at which a segment is rolled"},
 	{Key: "segment.index.bytes", Type: ConfigInt, Default: "10485760", Min: 4, Max: maxInt},
 	{Key: "segment.jitter.ms", Type: ConfigLong, Default: "0", Max: maxLong},
 	{Key: "segment.ms", Type: ConfigLong, Default: "604800000", Min: 1, Max: maxLong,
-		Effect: "the age at which a segment file is full"},
+		Effect: "the age at which a segment is rolled"},
 	{Key: "unclean.leader.election.enable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 }
 
@@ -376,7 +376,7 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 		}
 	}
 	if slices.ContainsFunc(records, func(r Record) bool { return t.Fixed(r.(*Config).Key) }) {
-		return nil, Errorf(kerr.InvalidRequest, "topic %q is the log's own: its configs are fixed", t.Name)
+		return nil, Errorf(kerr.InvalidRequest, "topic %q is internal: its configs are fixed", t.Name)
 	}
 	if named[minLag] || named[maxLag] {
 		return records, checkLags(after)
@@ -421,7 +421,7 @@ func (c TopicConfig) changed(ch ConfigChange, now func() string) (string, error)
 		return c.parse(ch.Value)
 	case ConfigAppend, ConfigSubtract:
 		if c.Type != ConfigList {
-			return "", Errorf(kerr.InvalidConfig, "%s is no list: it can be set or deleted", ch.Key)
+			return "", Errorf(kerr.InvalidConfig, "%s is not a list: it can only be set or deleted", ch.Key)
 		}
 		return c.parse(strings.Join(changedList(splitList(now()), ch), ","))
 	}

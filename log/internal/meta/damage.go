@@ -68,7 +68,7 @@ var advice = map[Kind]string{
 	Damaged: "restore that directory as a whole from a backup made while the node was stopped; on a cluster's only node there is no other copy",
 	Newer:   "start the newer millrace that wrote it",
 	Replaceable: "move that file away: it holds only the settings of the program that ran last, " +
-		"and each start writes it anew",
+		"and each start rewrites it",
 	Unknown: "nothing",
 }
 

@@ -297,7 +297,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 		kind  Kind
 		words string
 	}{
-		{"unframed", func(b *pebble.Batch) { b.Set(keyHardState, []byte{1, 2}, nil) }, Damaged, "no sealed value"},
+		{"unframed", func(b *pebble.Batch) { b.Set(keyHardState, []byte{1, 2}, nil) }, Damaged, "too short"},
 		{"hard state", func(b *pebble.Batch) { b.Set(keyHardState, frame(nil), nil) }, Damaged, "no varint"},
 		{"no hard state", func(b *pebble.Batch) { b.Delete(keyHardState, nil) }, Damaged, "missing"},
 		{"commit", func(b *pebble.Batch) { b.Set(keyHardState, frame([]byte{90, 0, 255, 255, 3}), nil) }, Damaged, "committed"},
@@ -319,7 +319,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 		}, Damaged, "checksum"},
 		{"misfit", func(b *pebble.Batch) {
 			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{AppendRecord(nil, &Partition{Topic: testID(77)})})), nil)
-		}, Damaged, "does not fit"},
+		}, Damaged, "invalid metadata record"},
 		{"key", func(b *pebble.Batch) { b.Set([]byte("x"), frame(nil), nil) }, Unknown, `key "x"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -162,9 +162,9 @@ func (c *Controller) changedDefault(node int32, ch ConfigChange) (*Config, error
 	switch {
 	case rate:
 	case node != clusterNode:
-		return nil, Errorf(kerr.InvalidRequest, "%s of one node cannot be changed while it runs: what it is given at its start is changed there (--config), and the defaults of topics for all nodes at once, naming none", ch.Key)
+		return nil, Errorf(kerr.InvalidRequest, "%s of one node cannot be changed while it runs: set it at startup (--config), or omit the node to change a topic default for all nodes", ch.Key)
 	case !ok:
-		return nil, Errorf(kerr.InvalidRequest, "%s cannot be changed while nodes run: only the defaults of topics can, and the rest is given at a node's start (--config)", ch.Key)
+		return nil, Errorf(kerr.InvalidRequest, "%s cannot be changed while nodes run: only the defaults of topics can, and the rest is set at startup (--config)", ch.Key)
 	default:
 		def, _ = findTopicConfig(key)
 		def.Key = ch.Key // for messages

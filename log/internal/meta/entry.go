@@ -32,7 +32,7 @@ func frame(payload []byte) []byte {
 func unframe(b []byte) ([]byte, error) {
 	switch {
 	case len(b) < frameHeader:
-		return nil, fmt.Errorf("%w: %d bytes are no sealed value", ErrCorrupt, len(b))
+		return nil, fmt.Errorf("%w: a value of %d bytes is too short", ErrCorrupt, len(b))
 	case b[0] != entryVersion:
 		return nil, fmt.Errorf("%w: entry version %d: start a newer millrace", ErrUnknownRecord, b[0])
 	case crc32.Checksum(b[frameHeader:], castagnoli) != binary.BigEndian.Uint32(b[1:]):

@@ -103,7 +103,7 @@ func (req FinalizeFeature) decide(c *Controller) (any, []Record, error) {
 	case req.Name != FeatureVersion:
 		return nil, nil, Errorf(kerr.FeatureUpdateFailed, "no feature %q: only %s can be finalized", req.Name, FeatureVersion)
 	case req.Level < current:
-		return nil, nil, Errorf(kerr.InvalidUpdateVersion, "%s is finalized at %d and never goes back", req.Name, current)
+		return nil, nil, Errorf(kerr.InvalidUpdateVersion, "%s is finalized at %d and cannot be downgraded", req.Name, current)
 	case req.Level > LatestLevel():
 		return nil, nil, Errorf(kerr.InvalidUpdateVersion, "%s %d is unknown here: the latest is %d", req.Name, req.Level, LatestLevel())
 	}

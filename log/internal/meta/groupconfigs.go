@@ -50,9 +50,9 @@ const (
 // from the coordinator's node.
 var groupConfigs = []TopicConfig{
 	{Key: GroupHeartbeatKey, Type: ConfigInt, Min: 1, Max: maxInt,
-		Effect: "how often members of the group are to be heard of, if it is one of the consumer protocol"},
+		Effect: "the heartbeat interval of a group that uses the consumer protocol"},
 	{Key: GroupSessionKey, Type: ConfigInt, Min: 1, Max: maxInt,
-		Effect: "silence after which a member of the group is removed, if it is one of the consumer protocol"},
+		Effect: "the session timeout of a group that uses the consumer protocol"},
 }
 
 // maxGroupConfigs bounds the configs of all groups, so that a client allowed to alter

@@ -54,7 +54,7 @@ func inspect(fsys vfs.FS, dir string) (*inspection, error) {
 	in := &inspection{fsys: fsys, dir: dir}
 	marked, err := readMark(fsys, dir)
 	if errors.Is(err, errMark) {
-		in.add(Fault{Kind: Unknown, File: markFile, What: oneLine(err), Do: "nothing: the next start writes it anew"})
+		in.add(Fault{Kind: Unknown, File: markFile, What: oneLine(err), Do: "nothing: the next start rewrites it"})
 	} else if err != nil {
 		return in, err
 	}
@@ -227,7 +227,7 @@ func (in *inspection) key(key, value []byte) (err error) {
 			in.entries = append(in.entries, e)
 		}
 	default:
-		in.add(Fault{Kind: Unknown, What: fmt.Sprintf("nobody knows a key %q", key), Do: advice[Unknown]})
+		in.add(Fault{Kind: Unknown, What: fmt.Sprintf("unknown key %q", key), Do: advice[Unknown]})
 	}
 	if err != nil {
 		return fmt.Errorf("key %q: %w", key, err)

@@ -55,7 +55,7 @@ func (in *inspection) checkEmpty(names []string) error {
 			return err
 		}
 		if (strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, walSuffix)) && info.Size() > 0 {
-			return fmt.Errorf("%w: %s is there, but not the file %s*, which says what belongs to it", ErrCorrupt, name, manifestMarker)
+			return fmt.Errorf("%w: %s exists, but the manifest marker %s* is missing", ErrCorrupt, name, manifestMarker)
 		}
 	}
 	return nil

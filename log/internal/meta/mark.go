@@ -61,7 +61,7 @@ func markSum(b []byte) uint32 {
 func decodeMark(b []byte) (saves uint64, err error) {
 	switch {
 	case len(b) < markHeader+markPayload || string(b[:8]) != markMagic || string(b[8:12]) != markKind:
-		return 0, fmt.Errorf("%w: not one of ours", errMark)
+		return 0, fmt.Errorf("%w: bad magic", errMark)
 	case markSum(b) != binary.BigEndian.Uint32(b[16:]):
 		return 0, fmt.Errorf("%w: checksum does not match", errMark)
 	case binary.BigEndian.Uint16(b[12:]) != markVersion || binary.BigEndian.Uint16(b[14:]) != markPayload:

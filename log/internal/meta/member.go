@@ -20,7 +20,7 @@ const (
 
 // ErrNotLeading fails a proposal of a member that is not, or no longer, the leader.
 // Unless Propose itself returned it, the proposal may still commit.
-var ErrNotLeading = errors.New("lost the lead of the metadata quorum before the change was committed")
+var ErrNotLeading = errors.New("lost leadership of the metadata quorum before the change was committed")
 
 // LogStore keeps a member's raft log. Reads see what was saved, synced or not.
 type LogStore interface {

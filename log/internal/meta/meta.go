@@ -143,7 +143,7 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 	}
 	registered := m.Image().Broker(b.NodeID)
 	if registered == nil || registered.Incarnation != b.Incarnation {
-		return nil, fmt.Errorf("node %d was registered again by another process while this one did", b.NodeID)
+		return nil, fmt.Errorf("node %d was registered concurrently by another process", b.NodeID)
 	}
 	return registered, nil
 }

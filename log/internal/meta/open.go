@@ -96,7 +96,7 @@ func (m *Meta) awaitCluster(ctx context.Context) error {
 		case <-m.loop.failed:
 			return m.loop.failure
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the lead of the metadata quorum: %w", ctx.Err())
+			return fmt.Errorf("wait for leadership of the metadata quorum: %w", ctx.Err())
 		}
 	}
 }

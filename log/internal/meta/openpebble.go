@@ -26,7 +26,7 @@ func openPebble(dir string, o *pebble.Options) (*pebble.DB, error) {
 	o.EventListener = &pebble.EventListener{FlushEnd: func(info pebble.FlushInfo) {
 		var errno syscall.Errno // other errors mean that there was nothing to flush
 		if errors.As(info.Err, &errno) && opening.Load() {
-			done <- opened{err: fmt.Errorf("%w: make room on the disk, or see to it, and start again", info.Err)}
+			done <- opened{err: fmt.Errorf("%w: free space or repair the disk, and restart", info.Err)}
 			runtime.Goexit() // end the flush goroutine before it retries
 		}
 	}}

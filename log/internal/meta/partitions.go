@@ -82,7 +82,7 @@ func (r *Partition) apply(b *batch) error {
 	t := b.topic(r.Topic)
 	switch {
 	case t == nil || int(r.Index) > len(t.Partitions):
-		return fmt.Errorf("%w: partition %d of topic %s has no place", ErrInvalidRecord, r.Index, r.Topic)
+		return fmt.Errorf("%w: partition %d of topic %s is out of range", ErrInvalidRecord, r.Index, r.Topic)
 	case int(r.Index) == len(t.Partitions):
 		t.Partitions = append(t.Partitions, r)
 		b.partitions++
@@ -177,7 +177,7 @@ func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
 			return r.NodeID == n && b != nil && b.Directory == r.Directory
 		})
 		if !known || slices.Contains(req.ISR[:i], n) {
-			return Errorf(kerr.IneligibleReplica, "node %d is no replica, or is given twice", n)
+			return Errorf(kerr.IneligibleReplica, "node %d is not a replica or is listed twice", n)
 		}
 	}
 	return nil

@@ -50,13 +50,13 @@ func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger)
 		return nil, fmt.Errorf("read metadata log: %w", err)
 	}
 	if mustExist && found.empty() {
-		found.fault(fmt.Errorf("%w: nothing is there, but the data directory has partitions", ErrCorrupt))
+		found.fault(fmt.Errorf("%w: it is empty, but the data directory has partitions", ErrCorrupt))
 	}
 	if err := found.err(); err != nil {
 		return nil, err
 	}
 	if err := vfs.MkdirAll(fsys, dir); err != nil {
-		return nil, fmt.Errorf("make metadata log: %w", err)
+		return nil, fmt.Errorf("create metadata log: %w", err)
 	}
 	failed := &pebbleLogger{logger: logger}
 	files := &retryFS{FS: vfs.Pebble(fsys), logger: logger}

@@ -52,7 +52,7 @@ func (req AllocateProducerIDs) decide(c *Controller) (any, []Record, error) {
 	}
 	first := c.image.NextProducerID()
 	if first > 1<<63-1-producerIDBlock {
-		return nil, nil, Errorf(kerr.UnknownServerError, "all producer ids are given out")
+		return nil, nil, Errorf(kerr.UnknownServerError, "producer ids are exhausted")
 	}
 	return ProducerIDs{First: first, Count: producerIDBlock},
 		[]Record{&ProducerIDBlock{Next: first + producerIDBlock, NodeID: req.NodeID, BrokerEpoch: req.BrokerEpoch}}, nil

@@ -47,7 +47,7 @@ func (r *ClientQuota) decode(d *decoder) {
 		part := r.Entity.Part(kind)
 		switch {
 		case part == nil || part.IsSet() || standard && name != "":
-			d.fail("no part of an entity")
+			d.fail("invalid entity component")
 		case standard:
 			*part = quota.Default
 		default:

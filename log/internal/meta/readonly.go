@@ -19,7 +19,7 @@ type readOnlyFS struct {
 }
 
 func errReadOnly(op, name string) error {
-	return &fs.PathError{Op: op, Path: name, Err: fmt.Errorf("%w: the metadata log is only read", fs.ErrPermission)}
+	return &fs.PathError{Op: op, Path: name, Err: fmt.Errorf("%w: the metadata log is read-only", fs.ErrPermission)}
 }
 
 func (f readOnlyFS) List(dir string) ([]string, error) {

@@ -36,7 +36,7 @@ func (p *retryFS) retry(open func() (pebblefs.File, error)) (pebblefs.File, erro
 		}
 		if time.Since(logged) >= retryLogInterval {
 			logged = time.Now()
-			p.logger.Error("changes of the metadata wait because the process can open no further file: raise its limit (ulimit -n, LimitNOFILE)", "error", err)
+			p.logger.Error("metadata changes are blocked because the process is out of file descriptors: raise its limit (ulimit -n, LimitNOFILE)", "error", err)
 		}
 		time.Sleep(retryInterval)
 	}

@@ -130,7 +130,7 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	}
 	if key, ok := collisionKey(t.Name); ok {
 		if id, taken := c.image.collisions.get(key); taken {
-			return ID{}, nil, Errorf(kerr.InvalidTopicException, "topic %q is too much like %q: '.' and '_' count as the same", t.Name, c.image.Topic(id).Name)
+			return ID{}, nil, Errorf(kerr.InvalidTopicException, "topic %q collides with %q: '.' and '_' count as the same", t.Name, c.image.Topic(id).Name)
 		}
 	}
 	configs, err := c.newConfigs(t)
@@ -228,7 +228,7 @@ func (c *Controller) checkAssignments(name string, assignments [][]int32) error 
 	}
 	for i, nodes := range assignments {
 		if len(nodes) == 0 || len(nodes) > maxReplicas || len(nodes) != len(assignments[0]) {
-			return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: %d replicas, as many as all others and at least 1 are needed", name, i, len(nodes))
+			return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: %d replicas; all partitions need the same number, at least 1", name, i, len(nodes))
 		}
 		for j, n := range nodes {
 			if c.image.Broker(n) == nil || slices.Contains(nodes[:j], n) {
@@ -287,7 +287,7 @@ func (req DeleteTopics) decide(c *Controller) (any, []Record, error) {
 			return ID{}, nil, err
 		}
 		if t.Internal {
-			return ID{}, nil, Errorf(kerr.InvalidRequest, "topic %q is the log's own and cannot be deleted", t.Name)
+			return ID{}, nil, Errorf(kerr.InvalidRequest, "topic %q is internal and cannot be deleted", t.Name)
 		}
 		return t.ID, []Record{&TopicRemoval{ID: t.ID}}, nil
 	})
@@ -316,7 +316,7 @@ func (c *Controller) moreAssignments(t *Topic, more MorePartitions) ([][]int32, 
 	add := int(more.Count) - have
 	switch {
 	case t.Internal:
-		return nil, Errorf(kerr.InvalidPartitions, "topic %q is the log's own: its number of partitions is fixed", t.Name)
+		return nil, Errorf(kerr.InvalidPartitions, "topic %q is internal: its number of partitions is fixed", t.Name)
 	case add <= 0:
 		return nil, Errorf(kerr.InvalidPartitions, "topic %q has %d partitions: it can only grow, not become %d", t.Name, have, more.Count)
 	case more.Assignments != nil && len(more.Assignments) != add:
