@@ -115,7 +115,7 @@ func checkClone(t *testing.T, a *actor, clone *vfs.Mem, log *changelog, history 
 	return pos.Epoch
 }
 
-// TestFullDisk: a flush onto a full disk says so, the task goes on, and the next
+// TestFullDisk: a flush onto a full disk says so, the task continues, and the next
 // flush works once there is space.
 func TestFullDisk(t *testing.T) {
 	fsys := vfs.NewMem()

@@ -68,7 +68,7 @@ func TestCheckLayout(t *testing.T) {
 		return nil
 	})
 	if tombstones != 0 || values != 2 {
-		t.Errorf("clearing and writing anew gives %d tombstones and %d values", tombstones, values)
+		t.Errorf("clearing and rewriting gives %d tombstones and %d values", tombstones, values)
 	}
 }
 

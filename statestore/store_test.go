@@ -34,7 +34,7 @@ func TestOpenRefusesWhatIsNotItsOwn(t *testing.T) {
 			t.Errorf("another %s: %v", name, err)
 		}
 	}
-	openStore(t, fsys).Close() // none of the refusals changed it
+	openStore(t, fsys).Close() // none of the failed opens changed it
 
 	if err := vfs.WriteFile(fsys, "/state/identity", []byte("millrace-state 2\n")); err != nil {
 		t.Fatal(err)

@@ -171,7 +171,7 @@ func TestUpsertFrom(t *testing.T) {
 	}
 }
 
-// TestGrowBlob: a blob keeps its bytes, gets zeros behind them, and is taken back with its
+// TestGrowBlob: a blob keeps its bytes, is padded with zeros, and is rolled back with its
 // epoch.
 func TestGrowBlob(t *testing.T) {
 	s := openStore(t, vfs.NewMem())

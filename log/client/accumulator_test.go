@@ -77,7 +77,7 @@ func (b watchedBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 	for _, t := range p.Topics {
 		for _, part := range t.Partitions {
 			if _, cerr := record.Check(part.Records, record.Limits{}); cerr != nil {
-				b.w.t.Errorf("the batch for %s/%d changed while it was lent: %v", t.Topic, part.Partition, cerr)
+				b.w.t.Errorf("the batch for %s/%d changed while it was borrowed: %v", t.Topic, part.Partition, cerr)
 			}
 		}
 	}

@@ -171,7 +171,7 @@ func TestBufferIsBounded(t *testing.T) {
 		if buffered < 5000 || buffered > 6000 {
 			t.Fatalf("%d bytes buffered", buffered)
 		}
-		for want := range int64(100) { // and goes on when somebody does
+		for want := range int64(100) { // and continues when somebody does
 			got, err := cur.Next(t.Context())
 			if err != nil || got.From != want || got.Next != want+1 {
 				t.Fatalf("read %+v, %v at %d", got, err, want)

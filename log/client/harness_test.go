@@ -166,7 +166,7 @@ func (f *flaky) calm() {
 }
 
 // fate draws what happens: 0 nothing, 1 the request is lost, 2 the answer is, 3 a
-// refusal.
+// error response.
 func (f *flaky) fate(key int16) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -203,15 +203,15 @@ func (f *flaky) ask(ctx context.Context, to kmsg.Requestor, req kmsg.Request) (k
 		_, _ = to.Request(ctx, req)
 		return nil, errLost
 	case 3:
-		if resp := refusal(req); resp != nil {
+		if resp := errorResponse(req); resp != nil {
 			return resp, nil
 		}
 	}
 	return to.Request(ctx, req)
 }
 
-// refusal is what a broker answers that is not (or not yet) in charge.
-func refusal(req kmsg.Request) kmsg.Response {
+// errorResponse returns the response of a broker that is not (or not yet) in charge.
+func errorResponse(req kmsg.Request) kmsg.Response {
 	switch r := req.(type) {
 	case *kmsg.EndTxnRequest:
 		resp := kmsg.NewPtrEndTxnResponse()

@@ -87,12 +87,12 @@ func TestLentBytesAreGivenBack(t *testing.T) {
 	p.Records = []byte("SECRET")
 	topic.Partitions = append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
-	lent := &borrowedProduce{ProduceRequest: req, max: 13}
-	if !strings.Contains(string(lent.AppendTo(nil)), "SECRET") {
+	borrowed := &borrowedProduce{ProduceRequest: req, max: 13}
+	if !strings.Contains(string(borrowed.AppendTo(nil)), "SECRET") {
 		t.Fatal("the records are not in the request")
 	}
-	lent.release()
-	late := lent.AppendTo(nil)
+	borrowed.release()
+	late := borrowed.AppendTo(nil)
 	if strings.Contains(string(late), "SECRET") {
 		t.Error("the records are read after the call")
 	}

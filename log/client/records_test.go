@@ -47,7 +47,7 @@ func BenchmarkRecords(b *testing.B) {
 }
 
 // TestDamageBehindWholeBatches: a bit that flips on a broker's disk used to hide
-// every record that the same response held in front of it, because the response
+// every record that the same response held before it, because the response
 // was refused as a whole.
 func TestDamageBehindWholeBatches(t *testing.T) {
 	batch := func(base int64) []byte {

@@ -58,7 +58,7 @@ func ways(t *testing.T) map[string]Cluster {
 }
 
 // Records of 16 kB and more overfilled batches, since room was looked at after the
-// append: a pipeline repeated its epoch for ever. The records of a topic with a small
+// append: a pipeline repeated its epoch forever. The records of a topic with a small
 // max.message.bytes did the same at any size.
 func TestBatchesFitTheirTopic(t *testing.T) {
 	for name, cluster := range ways(t) {
@@ -107,7 +107,7 @@ func TestBatchesFitTheirTopic(t *testing.T) {
 }
 
 // One record that a topic never takes is told from those around it, at once where the
-// topic's configuration is known, and by the broker's refusal where not.
+// topic's configuration is known, and by the broker's error where not.
 func TestRefusedRecordsAreNamed(t *testing.T) {
 	now := time.Now().UnixMilli()
 	large := bytes.Repeat([]byte("x"), 60_000)
@@ -164,7 +164,7 @@ func TestRefusedRecordsAreNamed(t *testing.T) {
 
 // Without the right to read configurations, a topic with many large records would have
 // to refuse each of them in a transaction of its own.
-func TestOneRefusalTellsTheSize(t *testing.T) {
+func TestSizeLimitIsLearnedFromOneRejection(t *testing.T) {
 	c, ctx := newTestClient(ways(t)["unknown"]), testContext(t)
 	if err := c.EnsureTopics(ctx, TopicSpec{Name: "t", Partitions: 1, Configs: map[string]string{"max.message.bytes": "50000"}}); err != nil {
 		t.Fatal(err)

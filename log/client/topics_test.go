@@ -101,7 +101,7 @@ func TestClusterID(t *testing.T) {
 // TestRefusedTuning: managed clusters refuse settings that they decide themselves, and
 // lower bounds of others. What only tunes a topic must not keep it from being created.
 func TestRefusedTuning(t *testing.T) {
-	for _, refusal := range []*kerr.Error{kerr.InvalidConfig, kerr.PolicyViolation} {
+	for _, cause := range []*kerr.Error{kerr.InvalidConfig, kerr.PolicyViolation} {
 		fake, cluster := fakeKafka(t)
 		fake.ControlKey(int16(kmsg.CreateTopics), func(r kmsg.Request) (kmsg.Response, error, bool) {
 			fake.KeepControl()
@@ -111,21 +111,21 @@ func TestRefusedTuning(t *testing.T) {
 			}
 			resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 			topic := kmsg.NewCreateTopicsResponseTopic()
-			topic.Topic, topic.ErrorCode = req.Topics[0].Topic, refusal.Code
+			topic.Topic, topic.ErrorCode = req.Topics[0].Topic, cause.Code
 			resp.Topics = append(resp.Topics, topic)
 			return resp, nil, true
 		})
 		c, ctx := newTestClient(cluster), testContext(t)
 		compact := map[string]string{"cleanup.policy": "compact"}
 		if err := c.EnsureTopics(ctx, TopicSpec{Name: "tuned", Configs: compact, Tuning: map[string]string{"segment.bytes": "16777216"}}); err != nil {
-			t.Fatalf("%v: %v", refusal.Message, err)
+			t.Fatalf("%v: %v", cause.Message, err)
 		}
 		if configs, err := c.TopicConfigs(ctx, "tuned"); err != nil || configs["cleanup.policy"] != "compact" {
-			t.Errorf("%v: configs %v, %v", refusal.Message, configs, err)
+			t.Errorf("%v: configs %v, %v", cause.Message, configs, err)
 		}
 		err := c.EnsureTopics(ctx, TopicSpec{Name: "needed", Configs: map[string]string{"segment.bytes": "16777216"}})
 		if !rejectsConfig(err) {
-			t.Errorf("%v: a topic without a setting that it needs: %v", refusal.Message, err)
+			t.Errorf("%v: a topic without a setting that it needs: %v", cause.Message, err)
 		}
 	}
 }

@@ -214,7 +214,7 @@ func writeEpoch(ctx context.Context, p *TxnProducer, g GroupMeta, at TopicPartit
 	if err := p.CommitOffsets(ctx, g, map[TopicPartition]Committed{at: {Offset: int64(to), LeaderEpoch: -1}}); err != nil {
 		return err
 	}
-	if rng.IntN(4) == 0 { // no patience for the answer
+	if rng.IntN(4) == 0 { // time out before the response
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(rng.IntN(2000))*time.Microsecond)
 		defer cancel()
@@ -254,7 +254,7 @@ func TestFetchOffsetsWaitsForStability(t *testing.T) {
 	})
 }
 
-// A reader who came right after a pipeline had ended found nothing now and then: the
+// A consumer that started right after a pipeline had ended found nothing now and then: the
 // coordinator answers a commit before its markers are written.
 func TestCommittedIsVisible(t *testing.T) {
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {

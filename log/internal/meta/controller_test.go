@@ -103,9 +103,9 @@ func (b *bench) command(t *testing.T, words []string) {
 	case "resign":
 		b.runner.Step(0, Resign{})
 	case "commit":
-		b.settle(t, nil)
+		b.resolve(t, nil)
 	case "fail":
-		b.settle(t, ErrNotLeading)
+		b.resolve(t, ErrNotLeading)
 	case "register":
 		b.register(words, args, number, flagged)
 	case "create":
@@ -232,8 +232,8 @@ func (b *bench) ask(body RequestBody) {
 	b.runner.Step(0, Request{ID: b.request, Body: body})
 }
 
-// settle commits or loses the oldest proposal.
-func (b *bench) settle(t *testing.T, err error) {
+// resolve commits or loses the oldest proposal.
+func (b *bench) resolve(t *testing.T, err error) {
 	if len(b.proposals) == 0 {
 		t.Fatal("nothing is proposed")
 	}

@@ -52,7 +52,7 @@ func crashLives(t *testing.T, rng *rand.Rand) {
 			disk = next
 		}
 		r, err := Verify(disk, metaDir)
-		if err != nil || refusals(r) > 0 {
+		if err != nil || fatalFaults(r) > 0 {
 			t.Fatalf("after %s: %v %+v", what, err, r.Faults)
 		}
 	}
@@ -193,7 +193,7 @@ func TestFullDiskAtTheStart(t *testing.T) {
 				t.Errorf("%s at %s: %v", errno, at, err)
 			}
 			next := clone.KillClone() // another process
-			if r := verifyUnchanged(t, next); refusals(r) > 0 {
+			if r := verifyUnchanged(t, next); fatalFaults(r) > 0 {
 				t.Errorf("%s at %s: %+v", errno, at, r.Faults)
 			}
 			if got, err := imageOf(next); err != nil || got != want {

@@ -119,8 +119,8 @@ func verifyUnchanged(t *testing.T, disk *vfs.Mem) Report {
 	return r
 }
 
-// refusals are the faults for which Open refuses.
-func refusals(r Report) int {
+// fatalFaults counts the faults that make Open fail.
+func fatalFaults(r Report) int {
 	n := 0
 	for _, f := range r.Faults {
 		if f.Kind != Unknown {
@@ -186,7 +186,7 @@ func flipBit(t *testing.T, disk *vfs.Mem, name string, bit int, want uint64) (re
 	r := verifyUnchanged(t, disk)
 	before := contentsOf(t, disk)
 	got, err := imageOf(disk)
-	if (err != nil) != (refusals(r) > 0) {
+	if (err != nil) != (fatalFaults(r) > 0) {
 		t.Fatalf("%s: Verify finds %+v, Open says %v", what, r.Faults, err)
 	}
 	if err == nil {
@@ -210,7 +210,7 @@ func flipBit(t *testing.T, disk *vfs.Mem, name string, bit int, want uint64) (re
 	return true
 }
 
-// TestDamageNamesTheFile: whoever is told of damage is told where.
+// TestDamageNamesTheFile: a damage report includes the location.
 func TestDamageNamesTheFile(t *testing.T) {
 	disk := livedDisks(t)["killed"]
 	files := contentsOf(t, disk)
@@ -261,14 +261,14 @@ func TestMissingFiles(t *testing.T) {
 		}
 		r := verifyUnchanged(t, clone)
 		got, err := imageOf(clone)
-		if (err != nil) != (refusals(r) > 0) || err == nil && got != want || err != nil && !errors.Is(err, ErrCorrupt) {
+		if (err != nil) != (fatalFaults(r) > 0) || err == nil && got != want || err != nil && !errors.Is(err, ErrCorrupt) {
 			t.Errorf("without %s Verify finds %+v, Open says %v", name, r.Faults, err)
 		}
 	}
 }
 
 // TestLostMetadataIsNotBegunAnew: the whole directory is gone, and the topics are not.
-// A node that began new metadata refused to go on once; at the start after that it
+// A node that began new metadata refused to continue once; at the start after that it
 // took all topics for strays.
 func TestLostMetadataIsNotBegunAnew(t *testing.T) {
 	disk := vfs.NewMem()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A default reaches the topics that are there and those that come, but for the ones
+// A default reaches existing and future topics, except the ones
 // that have a value of their own and the log's own, and survives a snapshot.
 func TestDefaultsReachTopics(t *testing.T) {
 	plain, own, internal, late := testID(1), testID(2), testID(3), testID(4)
@@ -44,7 +44,7 @@ func TestDefaultsReachTopics(t *testing.T) {
 		}
 	}
 	if first.Topic(plain) == second.Topic(plain) {
-		t.Error("whoever compares topics does not see that the default has changed")
+		t.Error("comparing topics does not show that the default has changed")
 	}
 }
 

@@ -50,7 +50,7 @@ func TestMarkIsNoTruth(t *testing.T) {
 	for _, content := range []string{"", "torn", strings.Repeat("\x00", 2*markSlot), strings.Repeat("longer", markSlot)} {
 		clone := disk.KillClone()
 		replace(t, clone, markFile, []byte(content))
-		if r := verifyUnchanged(t, clone); refusals(r) > 0 || len(r.Faults) != 1 || r.Faults[0].File != markFile {
+		if r := verifyUnchanged(t, clone); fatalFaults(r) > 0 || len(r.Faults) != 1 || r.Faults[0].File != markFile {
 			t.Errorf("%q: %+v", content, r.Faults)
 		}
 		if got, err := imageOf(clone); err != nil || got != want {
@@ -66,7 +66,7 @@ func TestMarkIsNoTruth(t *testing.T) {
 		t.Errorf("%+v", r.Faults)
 	}
 
-	// Who has no backup, and has been told that there was more, may go on with the rest.
+	// An operator without a backup can accept the reported loss and continue with the rest.
 	clone = disk.KillClone()
 	for name, b := range contentsOf(t, clone) {
 		if strings.HasSuffix(name, walSuffix) {

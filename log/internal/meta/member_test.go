@@ -109,7 +109,7 @@ func TestMemberRefusesTokensOfOtherGenerations(t *testing.T) {
 		t.Errorf("of another generation: %v", err)
 	}
 	// More than raft takes uncommitted ends the generation; the next begins when what
-	// was under way is settled.
+	// was in flight is resolved.
 	if err := m.Propose(core.Propose{Token: 1<<32 | 1, Records: featureRecord(1)}); err != nil {
 		t.Fatal(err)
 	}

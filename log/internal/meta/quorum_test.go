@@ -38,8 +38,8 @@ func newQuorum(t *testing.T) *quorum {
 	return q
 }
 
-// settle delivers messages until there are none.
-func (q *quorum) settle() {
+// deliverAll delivers messages until there are none.
+func (q *quorum) deliverAll() {
 	for moved := true; moved; {
 		moved = false
 		for id := uint64(1); id <= 3; id++ {
@@ -62,7 +62,7 @@ func (q *quorum) tick() {
 	for id := uint64(1); id <= 3; id++ {
 		q.members[id].Tick()
 	}
-	q.settle()
+	q.deliverAll()
 }
 
 // TestLostSnapshotIsSentAgain: a member that was away needs a snapshot, and that is
@@ -74,13 +74,13 @@ func TestLostSnapshotIsSentAgain(t *testing.T) {
 	if err := q.members[1].Campaign(); err != nil {
 		t.Fatal(err)
 	}
-	q.settle()
+	q.deliverAll()
 	for i := range 100 {
 		token := core.Token(uint64(q.lead.Generation)<<32 | uint64(i+1))
 		if err := q.members[1].Propose(core.Propose{Token: token, Records: featureRecord(i)}); err != nil {
 			t.Fatal(err)
 		}
-		q.settle()
+		q.deliverAll()
 	}
 	if q.done != 100 {
 		t.Fatalf("%d proposals committed by two of three", q.done)
