@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -35,7 +36,7 @@ func (f *runFlags) discard(goes bool) error {
 func hasTopics(ctx context.Context, g *dsl.Graph, cluster client.Cluster) bool {
 	all, err := client.New(cluster, client.Options{}).ListTopics(ctx)
 	return err != nil || slices.ContainsFunc(all, func(t *client.Topic) bool {
-		return !t.Internal && t.Name != g.Name+".splits" && t.Name != g.Name+".changelog"
+		return !t.Internal && t.Name != g.Name+topicname.SplitsSuffix && t.Name != g.Name+topicname.ChangelogSuffix
 	})
 }
 

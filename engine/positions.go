@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -26,8 +27,8 @@ import (
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
 
-func (p *plan) splitsTopic() string    { return p.graph.Name + ".splits" }
-func (p *plan) changelogTopic() string { return p.graph.Name + ".changelog" }
+func (p *plan) splitsTopic() string    { return p.graph.Name + topicname.SplitsSuffix }
+func (p *plan) changelogTopic() string { return p.graph.Name + topicname.ChangelogSuffix }
 
 // splitsPartition returns the splits topic's only partition. The group member assigned to it runs
 // the pipeline, and its offset metadata carries the epoch number.

@@ -1,4 +1,4 @@
-// Package topicname holds Kafka's rules for topic names and the names of its internal topics.
+// Package topicname holds Kafka's rules for topic names and the names of internal topics.
 package topicname
 
 import (
@@ -12,6 +12,12 @@ const (
 	ConsumerOffsets  = "__consumer_offsets"
 	TransactionState = "__transaction_state"
 	ClusterMetadata  = "__cluster_metadata" // the metadata log; reserved, not a real topic
+)
+
+// A pipeline's internal topics are named after it, with these suffixes.
+const (
+	ChangelogSuffix = ".changelog"
+	SplitsSuffix    = ".splits"
 )
 
 // MaxLength is Kafka's limit, which stems from its use of topic names in directory names.
