@@ -86,12 +86,12 @@ func collectRequests(e metrics.Emitter, s broker.Stats) {
 		e.Value(connectionsOpen, float64(l.Open), labels)
 		e.Value(connectionsAccepted, float64(l.Accepted), labels)
 		e.Value(connectionsFailed, float64(l.Failed), labels)
-		e.Value(connectionsUnauthenticated, float64(l.Strangers), labels)
-		e.Value(connectionsGaveWay, float64(l.GaveWay), labels)
+		e.Value(connectionsUnauthenticated, float64(l.Unauthenticated), labels)
+		e.Value(connectionsGaveWay, float64(l.Evicted), labels)
 		for _, r := range []struct {
 			reason string
 			count  int64
-		}{{"total", l.TooMany}, {"address", l.TooManyOfAddress}, {"unauthenticated", l.TooManyStrangers}, {"rate", l.TooOften}} {
+		}{{"total", l.TooMany}, {"address", l.TooManyOfAddress}, {"unauthenticated", l.TooManyUnauthenticated}, {"rate", l.OverRate}} {
 			e.Value(connectionsRefused, float64(r.count), metrics.Label("listener", l.Name, "reason", r.reason))
 		}
 	}

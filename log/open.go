@@ -153,9 +153,9 @@ func (n *Node) openBroker() error {
 
 // limits are those of Options that are the broker's.
 func (n *Node) limits() broker.Limits {
-	l := broker.Limits{Arrival: n.opts.arrival, Idle: n.opts.MaxIdle,
+	l := broker.Limits{AuthTimeout: n.opts.arrival, Idle: n.opts.MaxIdle,
 		Connections: n.opts.MaxConnections, ConnectionsPerAddress: n.opts.MaxConnectionsPerAddress,
-		ConnectionsOfAddress: map[string]int{}, Strangers: n.opts.MaxConnectionsUnauthenticated,
+		ConnectionsOfAddress: map[string]int{}, Unauthenticated: n.opts.MaxConnectionsUnauthenticated,
 	}
 	for ip, bound := range n.opts.MaxConnectionsOfAddress {
 		l.ConnectionsOfAddress[netip.MustParseAddr(ip).Unmap().String()] = bound // validated

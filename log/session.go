@@ -82,7 +82,7 @@ func (b sessionBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 
 func (s *Session) do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	caller := s.caller
-	caller.Reached = s.node.endpoint()
+	caller.Advertised = s.node.endpoint()
 	version := s.node.broker.MaxVersion(req.Key())
 	if version < 0 {
 		return nil, fmt.Errorf("%s (key %d) is not served", kmsg.NameForKey(req.Key()), req.Key())

@@ -23,7 +23,7 @@ import (
 // does not list them (KAFKA-18659).
 func init() {
 	registerLater(spec{
-		key:    keyProduce,
+		key:    KeyProduce,
 		served: 3,
 		levels: []levelRange{{level: 1, min: 0, max: 13}},
 		changes: []change{
@@ -56,11 +56,11 @@ type appended struct {
 	pending *replica.Pending // nil if it failed
 }
 
-func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (answer, error) {
+func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, error) {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	resp.Topics = []kmsg.ProduceResponseTopic{}
 	if !c.mayWriteTransactions(req) {
-		return c.refuseProduce(req, resp)
+		return c.denyProduce(req, resp)
 	}
 	now := time.Now()
 	deadline := now.Add(time.Duration(min(max(req.TimeoutMillis, 0), maxProduceMillis)) * time.Millisecond)
@@ -75,10 +75,10 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (answer, er
 		pt := kmsg.NewProduceResponseTopic()
 		pt.Topic, pt.TopicID = rt.Topic, rt.TopicID
 		pt.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(rt.Partitions))
-		t, unknown := c.findFor(acl.Write, req.Version >= 13, rt.TopicID, rt.Topic)
-		var takes rules
+		t, unknown := c.authorizedTopic(acl.Write, req.Version >= 13, rt.TopicID, rt.Topic)
+		var rules batchRules
 		if unknown == nil {
-			takes = rulesOf(t, now)
+			rules = rulesOf(t, now)
 		}
 		for j := range rt.Partitions {
 			pp := &pt.Partitions[j]
@@ -86,7 +86,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (answer, er
 			a := appended{resp: pp, topic: t}
 			var err error = unknown
 			if unknown == nil {
-				a.pending, err = c.append(appendCtx, req, t, &takes, &rt.Partitions[j], pp)
+				a.pending, err = c.appendBatch(appendCtx, req, t, &rules, &rt.Partitions[j], pp)
 			}
 			if err != nil {
 				a.pending = nil
@@ -97,9 +97,9 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (answer, er
 		resp.Topics = append(resp.Topics, pt)
 	}
 	if req.Acks == 0 {
-		return answer{}, firstFailure(all) // there is no other way to tell the client
+		return result{}, firstFailure(all) // there is no other way to tell the client
 	}
-	return answer{later: func(ctx context.Context) kmsg.Response {
+	return result{later: func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		for i := range all {
@@ -126,23 +126,23 @@ func (c *call) mayWriteTransactions(req *kmsg.ProduceRequest) bool {
 	return true
 }
 
-// refuseProduce answers every partition that the transactional id is another's.
-func (c *call) refuseProduce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (answer, error) {
-	refusal := refused(kerr.TransactionalIDAuthorizationFailed, "no right to write as this transactional id")
+// denyProduce answers every partition that the transactional id is another's.
+func (c *call) denyProduce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
+	err := newError(kerr.TransactionalIDAuthorizationFailed, "no right to write as this transactional id")
 	for _, rt := range req.Topics {
 		pt := kmsg.NewProduceResponseTopic()
 		pt.Topic, pt.TopicID, pt.Partitions = rt.Topic, rt.TopicID, []kmsg.ProduceResponseTopicPartition{}
 		for _, rp := range rt.Partitions {
 			pp := newProduceResponsePartition(rp.Partition)
-			failProduce(&pp, refusal)
+			failProduce(&pp, err)
 			pt.Partitions = append(pt.Partitions, pp)
 		}
 		resp.Topics = append(resp.Topics, pt)
 	}
 	if req.Acks == 0 {
-		return answer{}, fmt.Errorf("acks=0: %w", refusal)
+		return result{}, fmt.Errorf("acks=0: %w", err)
 	}
-	return answer{now: resp}, nil
+	return result{now: resp}, nil
 }
 
 // newProduceResponsePartition says that nothing happened.
@@ -153,31 +153,31 @@ func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition
 	return p
 }
 
-// append checks one partition's batch and orders it.
-func (c *call) append(ctx context.Context, req *kmsg.ProduceRequest, t *meta.Topic, takes *rules,
+// appendBatch checks one partition's batch and orders it.
+func (c *call) appendBatch(ctx context.Context, req *kmsg.ProduceRequest, t *meta.Topic, rules *batchRules,
 	rp *kmsg.ProduceRequestTopicPartition, pp *kmsg.ProduceResponseTopicPartition,
 ) (*replica.Pending, error) {
 	if rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	if req.Acks < -1 || req.Acks > 1 {
-		return nil, refused(kerr.InvalidRequiredAcks, fmt.Sprintf("acks is %d: use 0, 1 or -1", req.Acks))
+		return nil, newError(kerr.InvalidRequiredAcks, fmt.Sprintf("acks is %d: use 0, 1 or -1", req.Acks))
 	}
 	if t.Internal {
-		return nil, refused(kerr.InvalidTopicException, "clients cannot write to the log's own topics")
+		return nil, newError(kerr.InvalidTopicException, "clients cannot write to the log's own topics")
 	}
-	p, err := c.led(t, rp.Partition, noEpoch)
+	p, err := c.leader(t, rp.Partition, noEpoch)
 	if err != nil {
 		return nil, err
 	}
 	pp.LogStartOffset = p.LogStart()
-	batch, err := checkBatch(rp.Records, takes, req.Version)
+	batch, err := checkBatch(rp.Records, rules, req.Version)
 	if err != nil {
 		return nil, err
 	}
 	if batch.Transactional() {
 		if req.TransactionID == nil {
-			return nil, refused(kerr.TransactionalIDAuthorizationFailed, "transactional records without a transactional id")
+			return nil, newError(kerr.TransactionalIDAuthorizationFailed, "transactional records without a transactional id")
 		}
 		write := txn.Write{
 			TransactionalID: *req.TransactionID, ProducerID: batch.ProducerID, ProducerEpoch: batch.ProducerEpoch,
@@ -188,7 +188,7 @@ func (c *call) append(ctx context.Context, req *kmsg.ProduceRequest, t *meta.Top
 		}
 		release, err := c.opts.Transactions.Admit(ctx, write)
 		if err != nil {
-			return nil, notAdmitted(err, write.Version)
+			return nil, producerError(err, write.Version)
 		}
 		defer release()
 	}
@@ -203,10 +203,10 @@ func (c *call) append(ctx context.Context, req *kmsg.ProduceRequest, t *meta.Top
 	return pending, nil
 }
 
-// notAdmitted translates what the transaction coordinator says into what a producer
+// producerError translates what the transaction coordinator says into what a producer
 // understands, as Kafka does: troubles with the coordinator are worth a retry, and a
 // fenced producer is told so by its epoch.
-func notAdmitted(err error, version int16) error {
+func producerError(err error, version int16) error {
 	var code *kerr.Error
 	if !errors.As(err, &code) {
 		return err
@@ -215,10 +215,10 @@ func notAdmitted(err error, version int16) error {
 	case kerr.ProducerFenced:
 		return kerr.InvalidProducerEpoch
 	case kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator:
-		return refused(kerr.NotEnoughReplicas, "the transaction coordinator cannot be asked now: "+code.Message)
+		return newError(kerr.NotEnoughReplicas, "the transaction coordinator cannot be asked now: "+code.Message)
 	case kerr.ConcurrentTransactions:
 		if version < 2 {
-			return refused(kerr.NotEnoughReplicas, "the transaction before is still being ended")
+			return newError(kerr.NotEnoughReplicas, "the transaction before is still being ended")
 		}
 	}
 	return err
@@ -244,7 +244,7 @@ func failProduce(pp *kmsg.ProduceResponseTopicPartition, err error) {
 		pp.ErrorRecords = bad.records
 	}
 	pp.BaseOffset = -1
-	pp.ErrorCode, pp.ErrorMessage = refusal(err)
+	pp.ErrorCode, pp.ErrorMessage = errorCode(err)
 }
 
 // firstFailure is the error of a Produce that nobody waits for.
@@ -262,16 +262,16 @@ func (c *call) hintLeaders(resp *kmsg.ProduceResponse, all []appended) {
 	if resp.Version < 10 {
 		return
 	}
-	named := map[int32]bool{}
+	listed := map[int32]bool{}
 	for _, a := range all {
 		leader, epoch, ok := leaderHint(a.topic, a.resp.Partition, a.resp.ErrorCode)
 		if !ok {
 			continue
 		}
 		a.resp.CurrentLeader.LeaderID, a.resp.CurrentLeader.LeaderEpoch = leader, epoch
-		if b := c.image().Broker(leader); b != nil && !named[leader] {
-			named[leader] = true
-			if e, ok := c.reach(b); ok {
+		if b := c.image().Broker(leader); b != nil && !listed[leader] {
+			listed[leader] = true
+			if e, ok := c.endpoint(b); ok {
 				pb := kmsg.NewProduceResponseBroker()
 				pb.NodeID, pb.Host, pb.Port = leader, e.Host, e.Port
 				resp.Brokers = append(resp.Brokers, pb)

@@ -15,7 +15,7 @@ import (
 // there are fewer bytes than the client wants, it waits.
 func init() {
 	register(spec{
-		key:    keyFetch,
+		key:    KeyFetch,
 		levels: []levelRange{{level: 1, min: 4, max: 18}},
 		changes: []change{
 			{4, "isolation level, last stable offset, aborted transactions; a total maximum"},
@@ -43,47 +43,47 @@ func init() {
 func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	resp.Topics = []kmsg.FetchResponseTopic{}
-	session, refusal := c.fetchSessions.enter(c, req)
-	if refusal != nil {
-		resp.ErrorCode = refusal.Code
+	session, err := c.fetchSessions.begin(c, req)
+	if err != nil {
+		resp.ErrorCode = err.Code
 		return resp, nil
 	}
 	defer func() { c.fetchSessions.abandon(session) }()
-	f := newFetching(c, req, resp)
+	f := newFetchState(c, req, resp)
 	if err := f.collect(ctx); err != nil {
 		return nil, err
 	}
 	f.finish()
-	c.fetchSessions.leave(session, c.caller.Principal, req, resp)
+	c.fetchSessions.finish(session, c.caller.Principal, req, resp)
 	session = nil
 	return resp, nil
 }
 
-// fetching is a Fetch request under way.
-type fetching struct {
+// fetchState is a Fetch request under way.
+type fetchState struct {
 	c         *call
 	req       *kmsg.FetchRequest
 	resp      *kmsg.FetchResponse
 	isolation replica.Isolation
 	parts     []fetchPart
 	bytes     int  // of records collected
-	room      int  // left of the memory that is reserved for records
+	available int  // left of the memory that is reserved for records
 	spare     int  // left of the shares of partitions that are full
-	settled   bool // there is something that the client should know at once
+	complete  bool // there is something that the client should know at once
 }
 
 // fetchPart is one partition of it.
 type fetchPart struct {
-	req   *kmsg.FetchRequestTopicPartition
-	resp  *kmsg.FetchResponseTopicPartition
-	topic *meta.Topic
-	led   *replica.Partition // nil if it has failed
-	next  int64              // the offset to go on from
-	full  bool               // there is more, which does not fit
+	req    *kmsg.FetchRequestTopicPartition
+	resp   *kmsg.FetchResponseTopicPartition
+	topic  *meta.Topic
+	leader *replica.Partition // nil if it has failed
+	next   int64              // the offset to go on from
+	full   bool               // there is more, which does not fit
 }
 
-func newFetching(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetching {
-	f := &fetching{c: c, req: req, resp: resp, isolation: replica.ReadUncommitted}
+func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
+	f := &fetchState{c: c, req: req, resp: resp, isolation: replica.ReadUncommitted}
 	if req.IsolationLevel == 1 {
 		f.isolation = replica.ReadCommitted
 	}
@@ -94,7 +94,7 @@ func newFetching(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fet
 		*pt = kmsg.NewFetchResponseTopic()
 		pt.Topic, pt.TopicID = rt.Topic, rt.TopicID
 		pt.Partitions = make([]kmsg.FetchResponseTopicPartition, len(rt.Partitions))
-		t, unknown := c.findFor(acl.Read, req.Version >= 13, rt.TopicID, rt.Topic)
+		t, unknown := c.authorizedTopic(acl.Read, req.Version >= 13, rt.TopicID, rt.Topic)
 		for j := range rt.Partitions {
 			part := fetchPart{req: &rt.Partitions[j], resp: &pt.Partitions[j], topic: t}
 			*part.resp = newFetchResponsePartition(part.req.Partition)
@@ -122,17 +122,17 @@ func newFetchResponsePartition(index int32) kmsg.FetchResponseTopicPartition {
 }
 
 // open finds the partition's leader here, and where the client's log leaves ours.
-func (f *fetching) open(part *fetchPart) {
+func (f *fetchState) open(part *fetchPart) {
 	epoch := int32(noEpoch)
 	if f.req.Version >= 9 {
 		epoch = part.req.CurrentLeaderEpoch
 	}
-	p, err := f.c.led(part.topic, part.req.Partition, epoch)
+	p, err := f.c.leader(part.topic, part.req.Partition, epoch)
 	if err != nil {
 		f.fail(part, err)
 		return
 	}
-	part.led = p
+	part.leader = p
 	last := part.req.LastFetchedEpoch
 	if f.req.Version < 12 || last < 0 {
 		return
@@ -144,23 +144,23 @@ func (f *fetching) open(part *fetchPart) {
 	case found < last || end < part.req.FetchOffset:
 		part.resp.DivergingEpoch.Epoch, part.resp.DivergingEpoch.EndOffset = found, end
 		part.resp.HighWatermark, part.resp.LastStableOffset, part.resp.LogStartOffset = p.HighWatermark(), p.LastStable(), p.LogStart()
-		part.led = nil
-		f.settled = true
+		part.leader = nil
+		f.complete = true
 	}
 }
 
 // fail fills in a partition's error, which ends the request's waiting.
-func (f *fetching) fail(part *fetchPart, err error) {
+func (f *fetchState) fail(part *fetchPart, err error) {
 	r := part.resp
 	f.bytes -= len(r.RecordBatches)
 	*r = newFetchResponsePartition(r.Partition)
-	r.ErrorCode, _ = refusal(err)
-	part.led = nil
-	f.settled = true
+	r.ErrorCode, _ = errorCode(err)
+	part.leader = nil
+	f.complete = true
 }
 
 // finish adds what concerns the response as a whole.
-func (f *fetching) finish() {
+func (f *fetchState) finish() {
 	for _, part := range f.parts {
 		if part.topic != nil {
 			f.c.countFetched(part.topic, part.resp.RecordBatches)
@@ -169,16 +169,16 @@ func (f *fetching) finish() {
 	if f.req.Version < 16 {
 		return
 	}
-	named := map[int32]bool{}
+	listed := map[int32]bool{}
 	for _, part := range f.parts {
 		leader, epoch, ok := leaderHint(part.topic, part.req.Partition, part.resp.ErrorCode)
 		if !ok {
 			continue
 		}
 		part.resp.CurrentLeader.LeaderID, part.resp.CurrentLeader.LeaderEpoch = leader, epoch
-		if b := f.c.image().Broker(leader); b != nil && !named[leader] {
-			named[leader] = true
-			if e, ok := f.c.reach(b); ok {
+		if b := f.c.image().Broker(leader); b != nil && !listed[leader] {
+			listed[leader] = true
+			if e, ok := f.c.endpoint(b); ok {
 				fb := kmsg.NewFetchResponseBroker()
 				fb.NodeID, fb.Host, fb.Port = leader, e.Host, e.Port
 				f.resp.Brokers = append(f.resp.Brokers, fb)

@@ -48,12 +48,12 @@ const (
 func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	resp.Topics = []kmsg.ListOffsetsResponseTopic{}
-	twice := askedTwice(req)
+	twice := duplicatePartitions(req)
 	for _, rt := range req.Topics {
 		pt := kmsg.NewListOffsetsResponseTopic()
 		pt.Topic = rt.Topic
 		pt.Partitions = []kmsg.ListOffsetsResponseTopicPartition{}
-		t, unknown := c.findFor(acl.Describe, false, [16]byte{}, rt.Topic)
+		t, unknown := c.authorizedTopic(acl.Describe, false, [16]byte{}, rt.Topic)
 		for _, rp := range rt.Partitions {
 			pp := kmsg.NewListOffsetsResponseTopicPartition()
 			pp.Partition, pp.Offset, pp.Timestamp, pp.LeaderEpoch = rp.Partition, offsetUnknown, timestampUndefined, noEpoch
@@ -61,7 +61,7 @@ func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg
 			var err error = unknown
 			switch {
 			case unknown == kerr.TopicAuthorizationFailed:
-			case twice[askedOffset{rt.Topic, rp.Partition}]:
+			case twice[topicPartition{rt.Topic, rp.Partition}]:
 				err = kerr.InvalidRequest
 			case !knownTime(rp.Timestamp, req.Version):
 				err = kerr.UnsupportedVersion
@@ -69,7 +69,7 @@ func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg
 				err = c.listOffset(req, t, rp, &pp)
 			}
 			if err != nil {
-				pp.ErrorCode, _ = refusal(err)
+				pp.ErrorCode, _ = errorCode(err)
 			}
 			pt.Partitions = append(pt.Partitions, pp)
 		}
@@ -93,18 +93,18 @@ func knownTime(ts int64, version int16) bool {
 	return ts == timePendingUpload && version >= 11
 }
 
-type askedOffset struct {
+type topicPartition struct {
 	topic     string
 	partition int32
 }
 
-// askedTwice are the partitions that a request names more than once: a client could not
+// duplicatePartitions are the partitions that a request names more than once: a client could not
 // tell which answer is to which of its questions.
-func askedTwice(req *kmsg.ListOffsetsRequest) map[askedOffset]bool {
-	twice := map[askedOffset]bool{}
+func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
+	twice := map[topicPartition]bool{}
 	for _, rt := range req.Topics {
 		for _, rp := range rt.Partitions {
-			asked := askedOffset{rt.Topic, rp.Partition}
+			asked := topicPartition{rt.Topic, rp.Partition}
 			_, again := twice[asked]
 			twice[asked] = again
 		}
@@ -119,7 +119,7 @@ func (c *call) listOffset(req *kmsg.ListOffsetsRequest, t *meta.Topic,
 	if req.Version >= 4 {
 		epoch = rp.CurrentLeaderEpoch
 	}
-	p, err := c.led(t, rp.Partition, epoch)
+	p, err := c.leader(t, rp.Partition, epoch)
 	if err != nil {
 		return err
 	}

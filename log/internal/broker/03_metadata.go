@@ -40,10 +40,10 @@ func init() {
 }
 
 func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Response, error) {
-	unclear := slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
+	invalid := slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
 		return req.Version < 12 && (t.Topic == nil || t.TopicID != [16]byte{})
 	})
-	mayCreate := c.opts.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation) && !unclear
+	mayCreate := c.opts.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation) && !invalid
 	var failed map[string]int16
 	if mayCreate {
 		failed = c.createMissing(ctx, req.Topics)
@@ -61,7 +61,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 	resp.Topics = []kmsg.MetadataResponseTopic{}
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for t := range im.Topics() {
-			if c.sees(acl.Describe, acl.Topic, t.Name) {
+			if c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(t))
 			}
 		}
@@ -74,8 +74,8 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 		}
 		if !seen[ref] {
 			seen[ref] = true
-			mt := unclearTopic(req.Version, rt) // one of them makes the whole request unclear, as in Kafka
-			if !unclear {
+			mt := invalidTopic(req.Version, rt) // one of them makes the whole request unclear, as in Kafka
+			if !invalid {
 				mt = c.lookUpTopic(im, req.Version, rt, failed)
 			}
 			resp.Topics = append(resp.Topics, mt)
@@ -85,7 +85,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 		for i := range resp.Topics {
 			mt := &resp.Topics[i]
 			if mt.Topic != nil && mt.ErrorCode != kerr.TopicAuthorizationFailed.Code {
-				mt.AuthorizedOperations = c.operations(acl.Topic, *mt.Topic)
+				mt.AuthorizedOperations = c.authorizedOperations(acl.Topic, *mt.Topic)
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func (c *call) createMissing(ctx context.Context, topics []kmsg.MetadataRequestT
 		if rt.Topic == nil || rt.TopicID != [16]byte{} || asked[*rt.Topic] || !topicname.Valid(*rt.Topic) || im.TopicByName(*rt.Topic) != nil {
 			continue
 		}
-		if !c.sees(acl.Describe, acl.Topic, *rt.Topic) {
+		if !c.allowedSilently(acl.Describe, acl.Topic, *rt.Topic) {
 			continue // the caller is told nothing of it
 		}
 		if !c.mayCreate(*rt.Topic) {
@@ -124,18 +124,18 @@ func (c *call) createMissing(ctx context.Context, topics []kmsg.MetadataRequestT
 	if len(change.Topics) == 0 {
 		return failed
 	}
-	ctx, cancel := within(ctx, autoCreateMillis)
+	ctx, cancel := withTimeout(ctx, autoCreateMillis)
 	defer cancel()
-	results, err := mutating(c, change.Topics, true, false, c.partitionsOf, func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
+	results, err := withMutationQuota(c, change.Topics, true, false, c.partitionsOf, func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
 		return c.opts.Meta.CreateTopics(ctx, meta.CreateTopics{Topics: granted})
 	})
-	c.settle(ctx)
+	c.waitApplied(ctx)
 	for i, t := range change.Topics {
-		why := err
+		reason := err
 		if err == nil {
-			why = results[i].Err
+			reason = results[i].Err
 		}
-		switch code, _ := refusal(why); code {
+		switch code, _ := errorCode(reason); code {
 		case 0, kerr.TopicAlreadyExists.Code:
 		case kerr.ThrottlingQuotaExceeded.Code: // the topic is not there yet, and the client asks again
 		default:
@@ -153,7 +153,7 @@ const autoCreateMillis = 10_000
 
 // mayCreate tells whether the caller may create a topic: any, or this one.
 func (c *call) mayCreate(topic string) bool {
-	return c.sees(acl.Create, acl.Cluster, acl.ClusterName) || c.allowed(acl.Create, acl.Topic, topic)
+	return c.allowedSilently(acl.Create, acl.Cluster, acl.ClusterName) || c.allowed(acl.Create, acl.Topic, topic)
 }
 
 // lookUpTopic answers for one topic of the request. Without the right to describe it
@@ -164,7 +164,7 @@ func (c *call) lookUpTopic(im *meta.Image, version int16, rt kmsg.MetadataReques
 	var code int16
 	switch {
 	case !byID && rt.Topic == nil:
-		return unclearTopic(version, rt)
+		return invalidTopic(version, rt)
 	case byID:
 		if t, code = im.Topic(rt.TopicID), kerr.UnknownTopicID.Code; t != nil && !c.allowed(acl.Describe, acl.Topic, t.Name) {
 			t, code = nil, kerr.TopicAuthorizationFailed.Code
@@ -181,13 +181,13 @@ func (c *call) lookUpTopic(im *meta.Image, version int16, rt kmsg.MetadataReques
 	if t != nil {
 		return describeTopic(t)
 	}
-	mt := unclearTopic(version, rt)
+	mt := invalidTopic(version, rt)
 	mt.ErrorCode = code
 	return mt
 }
 
-// unclearTopic is the answer about a topic that cannot be told from the request.
-func unclearTopic(version int16, rt kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+// invalidTopic is the answer about a topic that cannot be told from the request.
+func invalidTopic(version int16, rt kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
 	mt.ErrorCode, mt.Topic, mt.TopicID = kerr.InvalidRequest.Code, rt.Topic, rt.TopicID
 	if mt.Topic == nil && version < 12 {
@@ -221,7 +221,7 @@ func describeTopic(t *meta.Topic) kmsg.MetadataResponseTopic {
 func (c *call) metadataBrokers(im *meta.Image) []kmsg.MetadataResponseBroker {
 	brokers := []kmsg.MetadataResponseBroker{}
 	for b := range im.Brokers() {
-		e, ok := c.reach(b)
+		e, ok := c.endpoint(b)
 		if !ok {
 			continue
 		}

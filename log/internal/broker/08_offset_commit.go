@@ -32,23 +32,23 @@ func offsetCommit(ctx context.Context, c *call, req *kmsg.OffsetCommitRequest) (
 	if !c.allowed(acl.Read, acl.Group, req.Group) {
 		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
 	}
-	mine, others := byRight(c, acl.Read, req.Topics, func(t kmsg.OffsetCommitRequestTopic) (string, bool) {
-		return c.named(req.Version >= 10, t.TopicID, t.Topic)
+	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.OffsetCommitRequestTopic) (string, bool) {
+		return c.topicName(req.Version >= 10, t.TopicID, t.Topic)
 	})
-	if len(others) == 0 {
+	if len(denied) == 0 {
 		return c.groups(ctx, req)
 	}
 	part := *req
-	part.Topics = others
-	refused := group.Refuse(&part, kerr.TopicAuthorizationFailed).(*kmsg.OffsetCommitResponse)
-	if len(mine) == 0 {
-		return refused, nil
+	part.Topics = denied
+	failed := group.Refuse(&part, kerr.TopicAuthorizationFailed).(*kmsg.OffsetCommitResponse)
+	if len(allowed) == 0 {
+		return failed, nil
 	}
-	part.Topics = mine
+	part.Topics = allowed
 	resp, err := c.groups(ctx, &part)
 	if err == nil {
 		answer := resp.(*kmsg.OffsetCommitResponse)
-		answer.Topics = append(answer.Topics, refused.Topics...)
+		answer.Topics = append(answer.Topics, failed.Topics...)
 	}
 	return resp, err
 }

@@ -59,16 +59,16 @@ func (c *call) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequest, i
 		return c.groups(ctx, req)
 	}
 	if req.Version < 8 {
-		return c.fetchTopics(ctx, req)
+		return c.fetchOffsetsV1(ctx, req)
 	}
-	return c.fetchGroupTopics(ctx, req)
+	return c.fetchOffsetsV8(ctx, req)
 }
 
-// fetchTopics is versions up to 7.
-func (c *call) fetchTopics(ctx context.Context, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
-	mine, others := byRight(c, acl.Describe, req.Topics, func(t kmsg.OffsetFetchRequestTopic) (string, bool) { return t.Topic, true })
+// fetchOffsetsV1 is versions up to 7.
+func (c *call) fetchOffsetsV1(ctx context.Context, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
+	allowed, denied := splitAuthorized(c, acl.Describe, req.Topics, func(t kmsg.OffsetFetchRequestTopic) (string, bool) { return t.Topic, true })
 	part := *req
-	if part.Topics = mine; req.Topics != nil && mine == nil {
+	if part.Topics = allowed; req.Topics != nil && allowed == nil {
 		part.Topics = []kmsg.OffsetFetchRequestTopic{} // null would be everything
 	}
 	r, err := c.groups(ctx, &part)
@@ -77,12 +77,12 @@ func (c *call) fetchTopics(ctx context.Context, req *kmsg.OffsetFetchRequest) (k
 	}
 	resp := r.(*kmsg.OffsetFetchResponse)
 	resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
-		return !c.sees(acl.Describe, acl.Topic, t.Topic)
+		return !c.allowedSilently(acl.Describe, acl.Topic, t.Topic)
 	})
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
-	for _, t := range others {
+	for _, t := range denied {
 		rt := kmsg.NewOffsetFetchResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetFetchResponseTopicPartition{}
 		for _, p := range t.Partitions {
@@ -96,15 +96,15 @@ func (c *call) fetchTopics(ctx context.Context, req *kmsg.OffsetFetchRequest) (k
 	return resp, nil
 }
 
-// fetchGroupTopics is versions from 8 on, for the one group of the request.
-func (c *call) fetchGroupTopics(ctx context.Context, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
+// fetchOffsetsV8 is versions from 8 on, for the one group of the request.
+func (c *call) fetchOffsetsV8(ctx context.Context, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	byID := req.Version >= 10
 	g := req.Groups[0]
 	all := g.Topics == nil
-	mine, others := byRight(c, acl.Describe, g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) (string, bool) {
-		return c.named(byID, t.TopicID, t.Topic)
+	allowed, denied := splitAuthorized(c, acl.Describe, g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) (string, bool) {
+		return c.topicName(byID, t.TopicID, t.Topic)
 	})
-	if g.Topics = mine; !all && mine == nil {
+	if g.Topics = allowed; !all && allowed == nil {
 		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{} // null would be everything
 	}
 	part := *req
@@ -116,14 +116,14 @@ func (c *call) fetchGroupTopics(ctx context.Context, req *kmsg.OffsetFetchReques
 	resp := &r.(*kmsg.OffsetFetchResponse).Groups[0]
 	if all {
 		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-			name, known := c.named(byID, t.TopicID, t.Topic)
-			return known && !c.sees(acl.Describe, acl.Topic, name)
+			name, known := c.topicName(byID, t.TopicID, t.Topic)
+			return known && !c.allowedSilently(acl.Describe, acl.Topic, name)
 		})
 	}
 	if resp.ErrorCode != 0 {
 		return r, nil
 	}
-	for _, t := range others {
+	for _, t := range denied {
 		rt := kmsg.NewOffsetFetchResponseGroupTopic()
 		rt.Topic, rt.TopicID, rt.Partitions = t.Topic, t.TopicID, []kmsg.OffsetFetchResponseGroupTopicPartition{}
 		for _, p := range t.Partitions {

@@ -54,8 +54,8 @@ func findCoordinator(_ context.Context, c *call, req *kmsg.FindCoordinatorReques
 func (c *call) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	f := kmsg.NewFindCoordinatorResponseCoordinator()
 	f.Key, f.NodeID, f.Port = key, -1, -1
-	fail := func(err *kerr.Error, why string) kmsg.FindCoordinatorResponseCoordinator {
-		f.ErrorCode, f.ErrorMessage = err.Code, &why
+	fail := func(err *kerr.Error, reason string) kmsg.FindCoordinatorResponseCoordinator {
+		f.ErrorCode, f.ErrorMessage = err.Code, &reason
 		return f
 	}
 	var topic string
@@ -83,7 +83,7 @@ func (c *call) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorResponse
 	if b == nil {
 		return fail(kerr.CoordinatorNotAvailable, "the coordinator is not registered")
 	}
-	e, ok := c.reach(b)
+	e, ok := c.endpoint(b)
 	if !ok {
 		return fail(kerr.CoordinatorNotAvailable, "the coordinator has no listener of this name")
 	}

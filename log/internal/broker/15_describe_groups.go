@@ -36,7 +36,7 @@ func describeGroups(ctx context.Context, c *call, req *kmsg.DescribeGroupsReques
 		}
 		g := r.(*kmsg.DescribeGroupsResponse).Groups[0]
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-			g.AuthorizedOperations = c.operations(acl.Group, id)
+			g.AuthorizedOperations = c.authorizedOperations(acl.Group, id)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

@@ -26,12 +26,12 @@ func init() {
 
 func listGroups(ctx context.Context, c *call, req *kmsg.ListGroupsRequest) (kmsg.Response, error) {
 	r, err := c.groups(ctx, req)
-	if err != nil || c.sees(acl.Describe, acl.Cluster, acl.ClusterName) {
+	if err != nil || c.allowedSilently(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return r, err
 	}
 	resp := r.(*kmsg.ListGroupsResponse)
 	resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
-		return !c.sees(acl.Describe, acl.Group, g.Group)
+		return !c.allowedSilently(acl.Describe, acl.Group, g.Group)
 	})
 	return resp, nil
 }

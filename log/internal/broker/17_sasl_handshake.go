@@ -8,12 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const keySaslHandshake = 17
+const KeySaslHandshake = 17
 
 // SaslHandshake (key 17): which SASL mechanism the client will use.
 func init() {
 	register(spec{
-		key:    keySaslHandshake,
+		key:    KeySaslHandshake,
 		levels: []levelRange{{level: 1, min: 0, max: 1}},
 		changes: []change{
 			{0, "tokens follow in bare frames"},

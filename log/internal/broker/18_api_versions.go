@@ -11,7 +11,7 @@ import (
 // of every connection.
 func init() {
 	register(spec{
-		key:    keyApiVersions,
+		key:    KeyApiVersions,
 		levels: []levelRange{{level: 1, min: 0, max: 5}},
 		changes: []change{
 			{0, "the ranges"},

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func askApiVersions(w *wire, version int16) *kmsg.ApiVersionsResponse {
+func askApiVersions(w *rawClient, version int16) *kmsg.ApiVersionsResponse {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "wire", "1.0"
 	req.NodeID = -1

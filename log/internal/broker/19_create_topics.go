@@ -15,10 +15,10 @@ import (
 // CreateTopics (key 19).
 func init() {
 	register(spec{
-		key:         19,
-		answerBytes: 3840, // the configs in the answer, and the records of the metadata
-		innerBytes:  256,
-		levels:      []levelRange{{level: 1, min: 0, max: 7}},
+		key:          19,
+		elementBytes: 3840, // the configs in the answer, and the records of the metadata
+		innerBytes:   256,
+		levels:       []levelRange{{level: 1, min: 0, max: 7}},
 		changes: []change{
 			{0, "names, numbers or assignments, configs"},
 			{1, "validate only; error messages"},
@@ -55,13 +55,13 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 			change.Topics = append(change.Topics, newTopic(t))
 		}
 	}
-	ctx, cancel := within(ctx, req.TimeoutMillis)
+	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	results, err := mutating(c, change.Topics, req.Version >= strictCreateTopics, change.ValidateOnly, c.partitionsOf,
+	results, err := withMutationQuota(c, change.Topics, req.Version >= strictCreateTopics, change.ValidateOnly, c.partitionsOf,
 		func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
 			return c.opts.Meta.CreateTopics(ctx, meta.CreateTopics{Topics: granted, ValidateOnly: change.ValidateOnly})
 		})
-	c.settle(ctx)
+	c.waitApplied(ctx)
 
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	resp.Topics = []kmsg.CreateTopicsResponseTopic{}
@@ -78,8 +78,8 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 	for i, t := range change.Topics {
 		rt := newCreateTopicsResponseTopic(t.Name)
 		if err != nil {
-			rt.ErrorCode, rt.ErrorMessage = refusal(err)
-		} else if rt.ErrorCode, rt.ErrorMessage = refusal(results[i].Err); rt.ErrorCode == 0 {
+			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
+		} else if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
 			c.describeCreated(&rt, results[i].Topic)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -119,7 +119,7 @@ func newCreateTopicsResponseTopic(name string) kmsg.CreateTopicsResponseTopic {
 // describeCreated fills in what was made, as far as the caller may see it.
 func (c *call) describeCreated(rt *kmsg.CreateTopicsResponseTopic, t *meta.Topic) {
 	rt.TopicID = t.ID
-	if !c.sees(acl.DescribeConfigs, acl.Topic, t.Name) {
+	if !c.allowedSilently(acl.DescribeConfigs, acl.Topic, t.Name) {
 		rt.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		return
 	}

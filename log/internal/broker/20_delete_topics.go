@@ -15,9 +15,9 @@ import (
 // when the answer is there; the files follow.
 func init() {
 	register(spec{
-		key:         20,
-		answerBytes: 2 << 10,
-		levels:      []levelRange{{level: 1, min: 1, max: 6}},
+		key:          20,
+		elementBytes: 2 << 10,
+		levels:       []levelRange{{level: 1, min: 1, max: 6}},
 		changes: []change{
 			{1, "names; throttle time"},
 			{4, "flexible"},
@@ -32,18 +32,18 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	resp.Topics = []kmsg.DeleteTopicsResponseTopic{}
 	var change meta.DeleteTopics
-	refs := namedIn(req)
+	refs := topicRefs(req)
 	count := map[meta.TopicRef]int{}
 	for _, ref := range refs {
 		count[ref]++
 	}
 	for _, ref := range refs {
-		if rt, bad := unclear(ref, count); bad {
+		if rt, bad := invalidTopicRef(ref, count); bad {
 			if count[ref] > 0 { // one answer is enough
 				resp.Topics = append(resp.Topics, rt)
 			}
 			count[ref] = 0
-		} else if rt, denied := c.refuseDeletion(ref); denied {
+		} else if rt, denied := c.denyDeletion(ref); denied {
 			resp.Topics = append(resp.Topics, rt)
 		} else if rt, twice := c.namedBothWays(ref, count); twice {
 			if rt.Topic != nil { // one answer is enough
@@ -53,14 +53,14 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 			change.Topics = append(change.Topics, ref)
 		}
 	}
-	ctx, cancel := within(ctx, req.TimeoutMillis)
+	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	results, err := mutating(c, change.Topics, req.Version >= strictDeleteTopics, false, c.deletedBy,
+	results, err := withMutationQuota(c, change.Topics, req.Version >= strictDeleteTopics, false, c.deletedBy,
 		func(granted []meta.TopicRef) ([]meta.TopicResult, error) {
 			return c.opts.Meta.DeleteTopics(ctx, meta.DeleteTopics{Topics: granted})
 		})
-	c.settle(ctx)
-	c.forgetOffsets(ctx, results)
+	c.waitApplied(ctx)
+	c.deleteOffsets(ctx, results)
 	for i, ref := range change.Topics {
 		rt := kmsg.NewDeleteTopicsResponseTopic()
 		rt.TopicID = ref.ID
@@ -68,8 +68,8 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 			rt.Topic = &ref.Name
 		}
 		if err != nil {
-			rt.ErrorCode, rt.ErrorMessage = refusal(err)
-		} else if rt.ErrorCode, rt.ErrorMessage = refusal(results[i].Err); rt.ErrorCode == 0 {
+			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
+		} else if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
 			rt.Topic, rt.TopicID = &results[i].Topic.Name, results[i].Topic.ID
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -77,11 +77,11 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 	return resp, nil
 }
 
-// refuseDeletion is the answer about a topic that the caller may not delete. Without
+// denyDeletion is the answer about a topic that the caller may not delete. Without
 // the right to describe it nobody learns whether a name is there, nor the name of an id.
-func (c *call) refuseDeletion(ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic, denied bool) {
+func (c *call) denyDeletion(ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic, denied bool) {
 	rt = kmsg.NewDeleteTopicsResponseTopic()
-	if c.sees(acl.Delete, acl.Cluster, acl.ClusterName) {
+	if c.allowedSilently(acl.Delete, acl.Cluster, acl.ClusterName) {
 		return rt, false
 	}
 	rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("no right to delete the topic")
@@ -94,28 +94,28 @@ func (c *call) refuseDeletion(ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTo
 	if t == nil || c.allowed(acl.Delete, acl.Topic, t.Name) {
 		return rt, false
 	}
-	if rt.TopicID = ref.ID; c.sees(acl.Describe, acl.Topic, t.Name) {
+	if rt.TopicID = ref.ID; c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
 		rt.Topic = &t.Name
 	}
 	return rt, true
 }
 
-// unclear refuses a reference that names a topic in two ways, or in none, or that is
+// invalidTopicRef refuses a reference that names a topic in two ways, or in none, or that is
 // there more than once; count is how often each is.
-func unclear(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.DeleteTopicsResponseTopic, bad bool) {
-	var why string
+func invalidTopicRef(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.DeleteTopicsResponseTopic, bad bool) {
+	var reason string
 	switch {
 	case ref.Name != "" && !ref.ID.IsZero():
-		why = "give a topic's name or its id, not both"
+		reason = "give a topic's name or its id, not both"
 	case ref == meta.TopicRef{}:
-		why = "give a topic's name or its id"
+		reason = "give a topic's name or its id"
 	case count[ref] != 1:
-		why = "the topic is named more than once"
+		reason = "the topic is named more than once"
 	default:
 		return rt, false
 	}
 	rt = kmsg.NewDeleteTopicsResponseTopic()
-	rt.TopicID, rt.ErrorCode, rt.ErrorMessage = ref.ID, kerr.InvalidRequest.Code, &why
+	rt.TopicID, rt.ErrorCode, rt.ErrorMessage = ref.ID, kerr.InvalidRequest.Code, &reason
 	if rt.Topic = &ref.Name; ref.Name == "" && !ref.ID.IsZero() {
 		rt.Topic = nil
 	}
@@ -132,7 +132,7 @@ func (c *call) namedBothWays(ref meta.TopicRef, count map[meta.TopicRef]int) (rt
 	if t == nil || count[meta.TopicRef{Name: t.Name}] != 1 || count[meta.TopicRef{ID: t.ID}] != 1 {
 		return rt, false
 	}
-	if _, denied := c.refuseDeletion(meta.TopicRef{Name: t.Name}); denied {
+	if _, denied := c.denyDeletion(meta.TopicRef{Name: t.Name}); denied {
 		return rt, false
 	}
 	rt = kmsg.NewDeleteTopicsResponseTopic()
@@ -143,9 +143,9 @@ func (c *call) namedBothWays(ref meta.TopicRef, count map[meta.TopicRef]int) (rt
 	return rt, true
 }
 
-// namedIn is what a request of its version names: a caller in this process may
+// topicRefs is what a request of its version names: a caller in this process may
 // fill the lists of all versions.
-func namedIn(req *kmsg.DeleteTopicsRequest) []meta.TopicRef {
+func topicRefs(req *kmsg.DeleteTopicsRequest) []meta.TopicRef {
 	var refs []meta.TopicRef
 	if req.Version < 6 {
 		for _, name := range req.TopicNames {
@@ -163,13 +163,13 @@ func namedIn(req *kmsg.DeleteTopicsRequest) []meta.TopicRef {
 	return refs
 }
 
-// forgetTimeout bounds how long an answer waits for the groups.
-const forgetTimeout = 5 * time.Second
+// deleteOffsetsTimeout bounds how long an answer waits for the groups.
+const deleteOffsetsTimeout = 5 * time.Second
 
-// forgetOffsets drops what groups have committed for deleted topics before the client
+// deleteOffsets drops what groups have committed for deleted topics before the client
 // is told: whoever creates a topic of the same name after that, and commits, has
 // another topic, and must neither find the old offsets nor lose the new ones.
-func (c *call) forgetOffsets(ctx context.Context, results []meta.TopicResult) {
+func (c *call) deleteOffsets(ctx context.Context, results []meta.TopicResult) {
 	var names []string
 	for _, r := range results {
 		if r.Err == nil {
@@ -180,7 +180,7 @@ func (c *call) forgetOffsets(ctx context.Context, results []meta.TopicResult) {
 		return
 	}
 	// The client's timeout is for the deletion, which has happened.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), forgetTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteOffsetsTimeout)
 	defer cancel()
 	if err := c.opts.Groups.TopicsDeleted(ctx, names); err != nil {
 		c.opts.Logger.Warn("offsets of deleted topics are still there; the next start drops them", "topics", names, "error", err)

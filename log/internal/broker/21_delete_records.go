@@ -31,7 +31,7 @@ func deleteRecords(_ context.Context, c *call, req *kmsg.DeleteRecordsRequest) (
 		pt := kmsg.NewDeleteRecordsResponseTopic()
 		pt.Topic = rt.Topic
 		pt.Partitions = []kmsg.DeleteRecordsResponseTopicPartition{}
-		t, unknown := c.findFor(acl.Delete, false, [16]byte{}, rt.Topic)
+		t, unknown := c.authorizedTopic(acl.Delete, false, [16]byte{}, rt.Topic)
 		for _, rp := range rt.Partitions {
 			pp := kmsg.NewDeleteRecordsResponseTopicPartition()
 			pp.Partition, pp.LowWatermark = rp.Partition, -1
@@ -41,7 +41,7 @@ func deleteRecords(_ context.Context, c *call, req *kmsg.DeleteRecordsRequest) (
 			}
 			if err != nil {
 				pp.LowWatermark = -1
-				pp.ErrorCode, _ = refusal(err)
+				pp.ErrorCode, _ = errorCode(err)
 			}
 			pt.Partitions = append(pt.Partitions, pp)
 		}
@@ -54,7 +54,7 @@ func (c *call) deleteBefore(t *meta.Topic, index int32, offset int64) (int64, er
 	if t.Internal {
 		return 0, kerr.InvalidTopicException
 	}
-	p, err := c.led(t, index, noEpoch)
+	p, err := c.leader(t, index, noEpoch)
 	switch {
 	case err != nil:
 		return 0, err

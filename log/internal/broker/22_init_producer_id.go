@@ -34,7 +34,7 @@ func initProducerID(ctx context.Context, c *call, req *kmsg.InitProducerIDReques
 	switch id := req.TransactionalID; {
 	case id != nil && !c.allowed(acl.Write, acl.TransactionalID, *id):
 		denied = kerr.TransactionalIDAuthorizationFailed
-	case id == nil && !c.sees(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) && !c.allowedOnAny(acl.Write, acl.Topic):
+	case id == nil && !c.allowedSilently(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) && !c.allowedOnAny(acl.Write, acl.Topic):
 		// Whoever may write to a topic may do so idempotently (KIP-679).
 		denied = kerr.ClusterAuthorizationFailed
 	default:

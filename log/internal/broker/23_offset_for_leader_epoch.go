@@ -28,10 +28,10 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	resp.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{}
 	// Brokers may ask about every topic; consumers about those that they may describe.
-	find := c.find
-	if !c.sees(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+	find := c.topic
+	if !c.allowedSilently(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		find = func(byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
-			return c.findFor(acl.Describe, byID, id, name)
+			return c.authorizedTopic(acl.Describe, byID, id, name)
 		}
 	}
 	for _, rt := range req.Topics {
@@ -47,7 +47,7 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 				err = c.epochEnd(t, rp, &pp)
 			}
 			if err != nil {
-				pp.ErrorCode, _ = refusal(err)
+				pp.ErrorCode, _ = errorCode(err)
 			}
 			pt.Partitions = append(pt.Partitions, pp)
 		}
@@ -59,7 +59,7 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 func (c *call) epochEnd(t *meta.Topic, rp kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	pp *kmsg.OffsetForLeaderEpochResponseTopicPartition,
 ) error {
-	p, err := c.led(t, rp.Partition, rp.CurrentLeaderEpoch)
+	p, err := c.leader(t, rp.Partition, rp.CurrentLeaderEpoch)
 	if err != nil {
 		return err
 	}

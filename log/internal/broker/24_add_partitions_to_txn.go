@@ -38,11 +38,11 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 		return resp, nil
 	}
 	if !c.allowed(acl.Write, acl.TransactionalID, req.TransactionalID) {
-		return refusePartitions(req, func(string, int32) *kerr.Error { return kerr.TransactionalIDAuthorizationFailed }), nil
+		return failPartitions(req, func(string, int32) *kerr.Error { return kerr.TransactionalIDAuthorizationFailed }), nil
 	}
 	im, denied := c.image(), map[string]bool{}
-	_, others := byRight(c, acl.Write, req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) (string, bool) { return t.Topic, true })
-	for _, t := range others {
+	_, forbidden := splitAuthorized(c, acl.Write, req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) (string, bool) { return t.Topic, true })
+	for _, t := range forbidden {
 		denied[t.Topic] = true
 	}
 	for _, rt := range req.Topics { // nobody writes to the log's own topics
@@ -54,7 +54,7 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 		return c.transactions(ctx, req)
 	}
 	// One that fails fails all: the others are told that they were not tried.
-	return refusePartitions(req, func(topic string, partition int32) *kerr.Error {
+	return failPartitions(req, func(topic string, partition int32) *kerr.Error {
 		t := im.TopicByName(topic)
 		switch {
 		case denied[topic]:
@@ -66,8 +66,8 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 	}), nil
 }
 
-// refusePartitions answers with an error for every partition.
-func refusePartitions(req *kmsg.AddPartitionsToTxnRequest, why func(topic string, partition int32) *kerr.Error) kmsg.Response {
+// failPartitions answers with an error for every partition.
+func failPartitions(req *kmsg.AddPartitionsToTxnRequest, reason func(topic string, partition int32) *kerr.Error) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	resp.Topics = []kmsg.AddPartitionsToTxnResponseTopic{}
 	for _, t := range req.Topics {
@@ -75,7 +75,7 @@ func refusePartitions(req *kmsg.AddPartitionsToTxnRequest, why func(topic string
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.AddPartitionsToTxnResponseTopicPartition{}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p, why(t.Topic, p).Code
+			rp.Partition, rp.ErrorCode = p, reason(t.Topic, p).Code
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)

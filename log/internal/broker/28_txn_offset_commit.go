@@ -37,23 +37,23 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 	case !c.allowed(acl.Read, acl.Group, req.Group):
 		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
 	}
-	mine, others := byRight(c, acl.Read, req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) (string, bool) {
-		return c.named(req.Version >= 6, t.TopicID, t.Topic)
+	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) (string, bool) {
+		return c.topicName(req.Version >= 6, t.TopicID, t.Topic)
 	})
-	if len(others) == 0 {
+	if len(denied) == 0 {
 		return c.commitInTxn(ctx, req)
 	}
 	part := *req
-	part.Topics = others
-	refused := group.Refuse(&part, kerr.TopicAuthorizationFailed).(*kmsg.TxnOffsetCommitResponse)
-	if len(mine) == 0 {
-		return refused, nil
+	part.Topics = denied
+	failed := group.Refuse(&part, kerr.TopicAuthorizationFailed).(*kmsg.TxnOffsetCommitResponse)
+	if len(allowed) == 0 {
+		return failed, nil
 	}
-	part.Topics = mine
+	part.Topics = allowed
 	resp, err := c.commitInTxn(ctx, &part)
 	if err == nil {
 		answer := resp.(*kmsg.TxnOffsetCommitResponse)
-		answer.Topics = append(answer.Topics, refused.Topics...)
+		answer.Topics = append(answer.Topics, failed.Topics...)
 	}
 	return resp, err
 }
@@ -63,7 +63,7 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 // begins no transaction.
 func (c *call) commitInTxn(ctx context.Context, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
 	if !c.anyExists(req) {
-		return c.refuseUnknown(req), nil
+		return c.failUnknownPartitions(req), nil
 	}
 	write := txn.Write{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
@@ -87,7 +87,7 @@ func (c *call) commitInTxn(ctx context.Context, req *kmsg.TxnOffsetCommitRequest
 // anyExists reports whether the commit names a partition that exists.
 func (c *call) anyExists(req *kmsg.TxnOffsetCommitRequest) bool {
 	for _, rt := range req.Topics {
-		t, unknown := c.find(req.Version >= 6, rt.TopicID, rt.Topic)
+		t, unknown := c.topic(req.Version >= 6, rt.TopicID, rt.Topic)
 		if unknown != nil {
 			continue
 		}
@@ -100,11 +100,11 @@ func (c *call) anyExists(req *kmsg.TxnOffsetCommitRequest) bool {
 	return false
 }
 
-// refuseUnknown answers a commit for partitions that do not exist.
-func (c *call) refuseUnknown(req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+// failUnknownPartitions answers a commit for partitions that do not exist.
+func (c *call) failUnknownPartitions(req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	resp := group.Refuse(req, kerr.UnknownTopicOrPartition).(*kmsg.TxnOffsetCommitResponse)
 	for i, rt := range resp.Topics {
-		if _, unknown := c.find(req.Version >= 6, rt.TopicID, rt.Topic); unknown == kerr.UnknownTopicID {
+		if _, unknown := c.topic(req.Version >= 6, rt.TopicID, rt.Topic); unknown == kerr.UnknownTopicID {
 			for j := range rt.Partitions {
 				resp.Topics[i].Partitions[j].ErrorCode = unknown.Code
 			}

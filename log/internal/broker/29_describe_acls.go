@@ -24,14 +24,14 @@ func init() {
 }
 
 // errSecurityDisabled is the answer of a node that gives rights to everybody.
-var errSecurityDisabled = refused(kerr.SecurityDisabled, "authorization is off: start the node with --authorize")
+var errSecurityDisabled = newError(kerr.SecurityDisabled, "authorization is off: start the node with --authorize")
 
-// aclRight is why the caller may not see or change access control entries; nil if it
+// authorizeACLs is why the caller may not see or change access control entries; nil if it
 // may.
-func (c *call) aclRight(op acl.Operation) error {
+func (c *call) authorizeACLs(op acl.Operation) error {
 	switch {
 	case !c.allowedOnCluster(op):
-		return refused(kerr.ClusterAuthorizationFailed, "no right to "+op.String()+" the cluster")
+		return newError(kerr.ClusterAuthorizationFailed, "no right to "+op.String()+" the cluster")
 	case c.opts.Authorizer == nil:
 		return errSecurityDisabled
 	}
@@ -45,14 +45,14 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (km
 		Resource: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Pattern: acl.PatternType(req.ResourcePatternType),
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
-	err := c.aclRight(acl.Describe)
+	err := c.authorizeACLs(acl.Describe)
 	if err == nil {
 		if fault := filter.Check(); fault != nil {
-			err = refused(kerr.InvalidRequest, fault.Error())
+			err = newError(kerr.InvalidRequest, fault.Error())
 		}
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = refusal(err)
+		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 		return resp, nil
 	}
 	var last acl.Entry

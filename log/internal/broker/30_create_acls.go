@@ -33,7 +33,7 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (kmsg
 		}
 	}
 	var faults []error
-	err := c.aclRight(acl.Alter)
+	err := c.authorizeACLs(acl.Alter)
 	if err == nil && len(entries) > 0 {
 		faults, err = c.opts.Meta.CreateACLs(ctx, meta.CreateACLs{Entries: entries})
 	}
@@ -42,9 +42,9 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (kmsg
 	for i := range entries {
 		r := kmsg.NewCreateACLsResponseResult()
 		if err != nil {
-			r.ErrorCode, r.ErrorMessage = refusal(err)
+			r.ErrorCode, r.ErrorMessage = errorCode(err)
 		} else {
-			r.ErrorCode, r.ErrorMessage = refusal(faults[i])
+			r.ErrorCode, r.ErrorMessage = errorCode(faults[i])
 		}
 		resp.Results = append(resp.Results, r)
 	}

@@ -32,7 +32,7 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (kmsg
 		}
 	}
 	var deletions []meta.ACLDeletion
-	err := c.aclRight(acl.Alter)
+	err := c.authorizeACLs(acl.Alter)
 	if err == nil && len(filters) > 0 {
 		deletions, err = c.opts.Meta.DeleteACLs(ctx, meta.DeleteACLs{Filters: filters})
 	}
@@ -42,8 +42,8 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (kmsg
 		r := kmsg.NewDeleteACLsResponseResult()
 		r.MatchingACLs = []kmsg.DeleteACLsResponseResultMatchingACL{}
 		if err != nil {
-			r.ErrorCode, r.ErrorMessage = refusal(err)
-		} else if r.ErrorCode, r.ErrorMessage = refusal(deletions[i].Err); r.ErrorCode == 0 {
+			r.ErrorCode, r.ErrorMessage = errorCode(err)
+		} else if r.ErrorCode, r.ErrorMessage = errorCode(deletions[i].Err); r.ErrorCode == 0 {
 			for _, e := range deletions[i].Deleted {
 				r.MatchingACLs = append(r.MatchingACLs, deletedACL(e))
 			}

@@ -17,10 +17,10 @@ import (
 // DescribeConfigs (key 32): configs of topics, of this node and of groups.
 func init() {
 	register(spec{
-		key:         32,
-		answerBytes: 4608, // some forty configs
-		innerBytes:  64,
-		levels:      []levelRange{{level: 1, min: 1, max: 4}},
+		key:          32,
+		elementBytes: 4608, // some forty configs
+		innerBytes:   64,
+		levels:       []levelRange{{level: 1, min: 1, max: 4}},
 		changes: []change{
 			{1, "where a value comes from, and its synonyms (KIP-226)"},
 			{2, "throttle time is applied by the client"},
@@ -53,12 +53,12 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 		seen[resource{rr.ResourceType, rr.ResourceName}] = true
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = rr.ResourceType, rr.ResourceName
-		entries, err, why := c.configsOf(rr.ResourceType, rr.ResourceName)
+		entries, err, reason := c.configsOf(rr.ResourceType, rr.ResourceName)
 		if explain && len(seen) > maxExplained {
-			entries, err, why = nil, kerr.InvalidRequest, fmt.Sprintf("a request has synonyms or documentation for %d resources at most: ask for fewer at once", maxExplained)
+			entries, err, reason = nil, kerr.InvalidRequest, fmt.Sprintf("a request has synonyms or documentation for %d resources at most: ask for fewer at once", maxExplained)
 		}
 		if err != nil {
-			r.ErrorCode, r.ErrorMessage = err.Code, &why
+			r.ErrorCode, r.ErrorMessage = err.Code, &reason
 		}
 		r.Configs = make([]kmsg.DescribeConfigsResponseResourceConfig, 0, len(entries))
 		for _, e := range entries {
@@ -82,7 +82,7 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 
 // configsOf are the configs of a resource, or why there are none.
 func (c *call) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEntry, *kerr.Error, string) {
-	if err := c.configRight(acl.DescribeConfigs, kind, name); err != nil {
+	if err := c.authorizeConfigs(acl.DescribeConfigs, kind, name); err != nil {
 		return nil, err, "no right to describe these configs"
 	}
 	switch kind {
@@ -96,7 +96,7 @@ func (c *call) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEnt
 		return nil, kerr.UnknownTopicOrPartition, "no topic has this name"
 	case kmsg.ConfigResourceTypeBroker:
 		if name == "" {
-			return setDefaults(c.image()), nil, ""
+			return clusterDefaults(c.image()), nil, ""
 		}
 		if id, err := strconv.Atoi(name); err != nil || int32(id) != c.opts.NodeID {
 			return nil, kerr.InvalidRequest, "a node describes its own configs alone; ask node " + name
@@ -118,9 +118,9 @@ func (e configEntry) describe(synonyms, documentation bool) kmsg.DescribeConfigs
 	r.ConfigType = kmsg.ConfigType(e.Type)
 	r.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{}
 	if synonyms {
-		for _, place := range e.places() {
+		for _, from := range e.sources() {
 			s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			s.Name, s.Value, s.Source = place.key, new(place.value), place.source
+			s.Name, s.Value, s.Source = from.key, new(from.value), from.source
 			r.ConfigSynonyms = append(r.ConfigSynonyms, s)
 		}
 	}
@@ -130,8 +130,8 @@ func (e configEntry) describe(synonyms, documentation bool) kmsg.DescribeConfigs
 	return r
 }
 
-// places are where the value may come from.
-func (e configEntry) places() []synonym {
+// sources are where the value may come from.
+func (e configEntry) sources() []synonym {
 	if e.synonyms == nil {
 		return []synonym{{e.Key, e.value, e.source}}
 	}

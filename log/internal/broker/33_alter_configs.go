@@ -36,14 +36,14 @@ func alterConfigs(ctx context.Context, c *call, req *kmsg.AlterConfigsRequest) (
 			alters[i].changes = append(alters[i].changes, ch)
 		}
 	}
-	c.alterConfigs(ctx, alters, req.ValidateOnly)
+	c.applyConfigChanges(ctx, alters, req.ValidateOnly)
 
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	resp.Resources = []kmsg.AlterConfigsResponseResource{}
 	for _, a := range alters {
 		r := kmsg.NewAlterConfigsResponseResource()
 		r.ResourceType, r.ResourceName = a.kind, a.name
-		r.ErrorCode, r.ErrorMessage = refusal(a.err)
+		r.ErrorCode, r.ErrorMessage = errorCode(a.err)
 		resp.Resources = append(resp.Resources, r)
 	}
 	return resp, nil

@@ -46,13 +46,13 @@ func describeLogDirs(_ context.Context, c *call, req *kmsg.DescribeLogDirsReques
 		d.ErrorCode = kerr.KafkaStorageError.Code
 	}
 	d.TotalBytes, d.UsableBytes = space.Total, space.Free
-	d.Topics = sizesOf(c.opts.Replicas.Partitions(), chosenDirs(req))
+	d.Topics = sizesOf(c.opts.Replicas.Partitions(), partitionFilter(req))
 	resp.Dirs = append(resp.Dirs, d)
 	return resp, nil
 }
 
-// chosenDirs tells which partitions a request wants to know about. Null means all.
-func chosenDirs(req *kmsg.DescribeLogDirsRequest) func(topic string, partition int32) bool {
+// partitionFilter tells which partitions a request wants to know about. Null means all.
+func partitionFilter(req *kmsg.DescribeLogDirsRequest) func(topic string, partition int32) bool {
 	if req.Topics == nil {
 		return func(string, int32) bool { return true }
 	}

@@ -15,9 +15,9 @@ import (
 // CreatePartitions (key 37): topics grow.
 func init() {
 	register(spec{
-		key:         37,
-		answerBytes: 2 << 10,
-		levels:      []levelRange{{level: 1, min: 0, max: 3}},
+		key:          37,
+		elementBytes: 2 << 10,
+		levels:       []levelRange{{level: 1, min: 0, max: 3}},
 		changes: []change{
 			{0, "the number of partitions in all, and where the new ones go"},
 			{1, "throttle time is applied by the client"},
@@ -52,13 +52,13 @@ func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRe
 		}
 		change.Topics = append(change.Topics, more)
 	}
-	ctx, cancel := within(ctx, req.TimeoutMillis)
+	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	results, err := mutating(c, change.Topics, req.Version >= strictCreatePartitions, change.ValidateOnly, c.addedBy,
+	results, err := withMutationQuota(c, change.Topics, req.Version >= strictCreatePartitions, change.ValidateOnly, c.addedBy,
 		func(granted []meta.MorePartitions) ([]meta.TopicResult, error) {
 			return c.opts.Meta.CreatePartitions(ctx, meta.CreatePartitions{Topics: granted, ValidateOnly: change.ValidateOnly})
 		})
-	c.settle(ctx)
+	c.waitApplied(ctx)
 
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	resp.Topics = []kmsg.CreatePartitionsResponseTopic{}
@@ -76,9 +76,9 @@ func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRe
 		rt := kmsg.NewCreatePartitionsResponseTopic()
 		rt.Topic = t.Name
 		if err != nil {
-			rt.ErrorCode, rt.ErrorMessage = refusal(err)
+			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
 		} else {
-			rt.ErrorCode, rt.ErrorMessage = refusal(results[i].Err)
+			rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}

@@ -56,7 +56,7 @@ func electLeaders(_ context.Context, c *call, req *kmsg.ElectLeadersRequest) (km
 		}
 	}
 	if resp.ErrorCode != 0 && req.Version == 0 { // which has no place for it but the partitions
-		resp.Topics = refuseElections(req, resp.ErrorCode)
+		resp.Topics = failElections(req, resp.ErrorCode)
 	}
 	return resp, nil
 }
@@ -98,12 +98,12 @@ func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
 func election(index int32, err *meta.Error) kmsg.ElectLeadersResponseTopicPartition {
 	ep := kmsg.NewElectLeadersResponseTopicPartition()
 	ep.Partition = index
-	ep.ErrorCode, ep.ErrorMessage = refusal(err)
+	ep.ErrorCode, ep.ErrorMessage = errorCode(err)
 	return ep
 }
 
-// refuseElections gives every partition of a request the same error.
-func refuseElections(req *kmsg.ElectLeadersRequest, code int16) []kmsg.ElectLeadersResponseTopic {
+// failElections gives every partition of a request the same error.
+func failElections(req *kmsg.ElectLeadersRequest, code int16) []kmsg.ElectLeadersResponseTopic {
 	topics := []kmsg.ElectLeadersResponseTopic{}
 	for _, rt := range req.Topics {
 		et := kmsg.NewElectLeadersResponseTopic()

@@ -40,14 +40,14 @@ func incrementalAlterConfigs(ctx context.Context, c *call, req *kmsg.Incremental
 			alters[i].changes = append(alters[i].changes, ch)
 		}
 	}
-	c.alterConfigs(ctx, alters, req.ValidateOnly)
+	c.applyConfigChanges(ctx, alters, req.ValidateOnly)
 
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	resp.Resources = []kmsg.IncrementalAlterConfigsResponseResource{}
 	for _, a := range alters {
 		r := kmsg.NewIncrementalAlterConfigsResponseResource()
 		r.ResourceType, r.ResourceName = a.kind, a.name
-		r.ErrorCode, r.ErrorMessage = refusal(a.err)
+		r.ErrorCode, r.ErrorMessage = errorCode(a.err)
 		resp.Resources = append(resp.Resources, r)
 	}
 	return resp, nil
@@ -66,8 +66,8 @@ type alterResource struct {
 // alterConfigsMillis is how long a request waits until its changes have an effect.
 const alterConfigsMillis = 10_000
 
-// alterConfigs makes the changes and fills in their outcome.
-func (c *call) alterConfigs(ctx context.Context, alters []alterResource, validateOnly bool) {
+// applyConfigChanges makes the changes and fills in their outcome.
+func (c *call) applyConfigChanges(ctx context.Context, alters []alterResource, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
@@ -77,19 +77,19 @@ func (c *call) alterConfigs(ctx context.Context, alters []alterResource, validat
 		count[resource{a.kind, a.name}]++
 	}
 	change := meta.AlterConfigs{ValidateOnly: validateOnly}
-	var of, groups []*alterResource
+	var pending, groups []*alterResource
 	for i := range alters {
 		a := &alters[i]
 		if count[resource{a.kind, a.name}] > 1 {
-			a.err = refused(kerr.InvalidRequest, "the resource is named more than once")
+			a.err = newError(kerr.InvalidRequest, "the resource is named more than once")
 			continue
 		}
-		if why := a.unclear(); why != "" {
-			a.err = refused(kerr.InvalidRequest, why)
+		if reason := a.validate(); reason != "" {
+			a.err = newError(kerr.InvalidRequest, reason)
 			continue
 		}
-		if code := c.configRight(acl.AlterConfigs, a.kind, a.name); code != nil {
-			a.err = refused(code, "no right to alter these configs")
+		if code := c.authorizeConfigs(acl.AlterConfigs, a.kind, a.name); code != nil {
+			a.err = newError(code, "no right to alter these configs")
 			continue
 		}
 		switch {
@@ -98,31 +98,31 @@ func (c *call) alterConfigs(ctx context.Context, alters []alterResource, validat
 		case a.kind == kmsg.ConfigResourceTypeGroupConfig:
 			groups = append(groups, a)
 		case a.kind != kmsg.ConfigResourceTypeTopic:
-			a.err = refused(kerr.InvalidRequest, "only the configs of topics, brokers and groups can be changed")
+			a.err = newError(kerr.InvalidRequest, "only the configs of topics, brokers and groups can be changed")
 		default:
 			change.Topics = append(change.Topics, meta.ConfigChanges{
 				Topic: meta.TopicRef{Name: a.name}, Replace: a.replace, Changes: a.changes,
 			})
-			of = append(of, a)
+			pending = append(pending, a)
 		}
 	}
 	c.alterGroups(ctx, groups, validateOnly)
-	ctx, cancel := within(ctx, alterConfigsMillis)
+	ctx, cancel := withTimeout(ctx, alterConfigsMillis)
 	defer cancel()
-	defer c.settle(ctx)
-	if len(of) == 0 {
+	defer c.waitApplied(ctx)
+	if len(pending) == 0 {
 		return
 	}
 	results, err := c.opts.Meta.AlterConfigs(ctx, change)
-	for i, a := range of {
+	for i, a := range pending {
 		if a.err = err; err == nil {
 			a.err = results[i].Err
 		}
 	}
 }
 
-// unclear says what is wrong with the changes, whatever they are of.
-func (a *alterResource) unclear() string {
+// validate says what is wrong with the changes, whatever they are of.
+func (a *alterResource) validate() string {
 	named := map[string]bool{}
 	for _, ch := range a.changes {
 		if named[ch.Key] {
@@ -136,4 +136,4 @@ func (a *alterResource) unclear() string {
 	return ""
 }
 
-func refused(code *kerr.Error, reason string) error { return &meta.Error{Code: code, Reason: reason} }
+func newError(code *kerr.Error, reason string) error { return &meta.Error{Code: code, Reason: reason} }

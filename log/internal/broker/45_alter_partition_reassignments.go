@@ -40,7 +40,7 @@ func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPart
 		for _, rp := range rt.Partitions {
 			ap := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			ap.Partition = rp.Partition
-			ap.ErrorCode, ap.ErrorMessage = refusal(reassign(c.image(), rt.Topic, rp, mayChangeFactor))
+			ap.ErrorCode, ap.ErrorMessage = errorCode(reassign(c.image(), rt.Topic, rp, mayChangeFactor))
 			at.Partitions = append(at.Partitions, ap)
 		}
 		resp.Topics = append(resp.Topics, at)
@@ -53,28 +53,28 @@ func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPart
 func reassign(im *meta.Image, topic string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayChangeFactor bool) error {
 	t := im.TopicByName(topic)
 	if t == nil || rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
-		return refused(kerr.UnknownTopicOrPartition, fmt.Sprintf("there is no partition %s-%d", topic, rp.Partition))
+		return newError(kerr.UnknownTopicOrPartition, fmt.Sprintf("there is no partition %s-%d", topic, rp.Partition))
 	}
 	have := t.Partitions[rp.Partition].Replicas
 	switch {
 	case rp.Replicas == nil:
-		return refused(kerr.NoReassignmentInProgress, "the partition is not being moved")
+		return newError(kerr.NoReassignmentInProgress, "the partition is not being moved")
 	case len(rp.Replicas) == 0:
-		return refused(kerr.InvalidReplicaAssignment, "a partition needs a replica")
+		return newError(kerr.InvalidReplicaAssignment, "a partition needs a replica")
 	}
 	for i, node := range rp.Replicas {
 		switch {
 		case im.Broker(node) == nil:
-			return refused(kerr.InvalidReplicaAssignment, fmt.Sprintf("node %d is not registered", node))
+			return newError(kerr.InvalidReplicaAssignment, fmt.Sprintf("node %d is not registered", node))
 		case slices.Contains(rp.Replicas[:i], node):
-			return refused(kerr.InvalidReplicaAssignment, fmt.Sprintf("node %d is given twice", node))
+			return newError(kerr.InvalidReplicaAssignment, fmt.Sprintf("node %d is given twice", node))
 		}
 	}
 	if !mayChangeFactor && len(rp.Replicas) != len(have) {
-		return refused(kerr.InvalidReplicationFactor, fmt.Sprintf("the partition has %d replicas, not %d", len(have), len(rp.Replicas)))
+		return newError(kerr.InvalidReplicationFactor, fmt.Sprintf("the partition has %d replicas, not %d", len(have), len(rp.Replicas)))
 	}
 	if !slices.EqualFunc(rp.Replicas, have, func(node int32, r meta.Replica) bool { return node == r.NodeID }) {
-		return refused(kerr.InvalidReplicaAssignment, "a partition stays on the nodes where it was created")
+		return newError(kerr.InvalidReplicaAssignment, "a partition stays on the nodes where it was created")
 	}
 	return nil
 }

@@ -27,9 +27,9 @@ func offsetDelete(ctx context.Context, c *call, req *kmsg.OffsetDeleteRequest) (
 	if !c.allowed(acl.Delete, acl.Group, req.Group) {
 		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
 	}
-	mine, others := byRight(c, acl.Read, req.Topics, func(t kmsg.OffsetDeleteRequestTopic) (string, bool) { return t.Topic, true })
+	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.OffsetDeleteRequestTopic) (string, bool) { return t.Topic, true })
 	part := *req
-	part.Topics = mine
+	part.Topics = allowed
 	r, err := c.groups(ctx, &part)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func offsetDelete(ctx context.Context, c *call, req *kmsg.OffsetDeleteRequest) (
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
-	for _, t := range others {
+	for _, t := range denied {
 		rt := kmsg.NewOffsetDeleteResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, []kmsg.OffsetDeleteResponseTopicPartition{}
 		for _, p := range t.Partitions {

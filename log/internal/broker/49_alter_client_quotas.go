@@ -49,12 +49,12 @@ func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotas
 			out.Entity = append(out.Entity, p)
 		}
 		if !allowed {
-			out.ErrorCode, out.ErrorMessage = refusal(kerr.ClusterAuthorizationFailed)
+			out.ErrorCode, out.ErrorMessage = errorCode(kerr.ClusterAuthorizationFailed)
 			continue
 		}
 		changes, err := quotaChanges(entry)
 		if err != nil {
-			out.ErrorCode, out.ErrorMessage = refusal(err)
+			out.ErrorCode, out.ErrorMessage = errorCode(err)
 			continue
 		}
 		change.Entities, asked = append(change.Entities, changes), append(asked, i)
@@ -66,9 +66,9 @@ func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotas
 	for n, i := range asked {
 		out := &resp.Entries[i]
 		if err != nil {
-			out.ErrorCode, out.ErrorMessage = refusal(err)
+			out.ErrorCode, out.ErrorMessage = errorCode(err)
 		} else {
-			out.ErrorCode, out.ErrorMessage = refusal(results[n])
+			out.ErrorCode, out.ErrorMessage = errorCode(results[n])
 		}
 	}
 	return resp, nil
@@ -80,9 +80,9 @@ func quotaChanges(entry kmsg.AlterClientQuotasRequestEntry) (meta.QuotaChanges, 
 		at := changes.Entity.Part(part.Type)
 		switch {
 		case at == nil:
-			return changes, refused(kerr.InvalidRequest, fmt.Sprintf("there is no entity type %q: use user, client-id or ip", part.Type))
+			return changes, newError(kerr.InvalidRequest, fmt.Sprintf("there is no entity type %q: use user, client-id or ip", part.Type))
 		case at.IsSet():
-			return changes, refused(kerr.InvalidRequest, fmt.Sprintf("the entity type %s is given twice", part.Type))
+			return changes, newError(kerr.InvalidRequest, fmt.Sprintf("the entity type %s is given twice", part.Type))
 		case part.Name == nil:
 			*at = quota.Default
 		default:

@@ -35,7 +35,7 @@ func alterUserScramCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 	if c.allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
 		results, err = c.opts.Meta.AlterUserScramCredentials(ctx, change)
 	} else {
-		err = refused(kerr.ClusterAuthorizationFailed, "no right to ALTER the cluster")
+		err = newError(kerr.ClusterAuthorizationFailed, "no right to ALTER the cluster")
 	}
 	if err != nil {
 		results = everyUser(change, err)
@@ -43,7 +43,7 @@ func alterUserScramCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 	for _, u := range results {
 		r := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		r.User = u.User
-		r.ErrorCode, r.ErrorMessage = refusal(u.Err)
+		r.ErrorCode, r.ErrorMessage = errorCode(u.Err)
 		resp.Results = append(resp.Results, r)
 	}
 	return resp, nil

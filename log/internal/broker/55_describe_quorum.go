@@ -105,7 +105,7 @@ func (c *call) quorumNodes() []kmsg.DescribeQuorumResponseNode {
 
 func (c *call) quorumListeners(b *meta.Broker) []kmsg.DescribeQuorumResponseNodeListener {
 	listeners := []kmsg.DescribeQuorumResponseNodeListener{}
-	if e, ok := c.reach(b); ok {
+	if e, ok := c.endpoint(b); ok {
 		l := kmsg.NewDescribeQuorumResponseNodeListener()
 		l.Name, l.Host, l.Port = c.caller.Listener, e.Host, uint16(e.Port)
 		listeners = append(listeners, l)

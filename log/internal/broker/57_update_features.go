@@ -37,10 +37,10 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp, nil
 	}
-	ctx, cancel := within(ctx, req.TimeoutMillis)
+	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	if err := c.updateFeatures(ctx, req); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = refusal(err)
+	if err := c.applyFeatureUpdates(ctx, req); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 		return resp, nil
 	}
 	if req.Version < 2 {
@@ -53,17 +53,17 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 	return resp, nil
 }
 
-// updateFeatures makes all updates or none. All but one only have to name what is so
+// applyFeatureUpdates makes all updates or none. All but one only have to name what is so
 // already, so they are checked first.
-func (c *call) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) error {
+func (c *call) applyFeatureUpdates(ctx context.Context, req *kmsg.UpdateFeaturesRequest) error {
 	var own *kmsg.UpdateFeaturesRequestFeatureUpdate
 	for i := range req.FeatureUpdates {
 		u := &req.FeatureUpdates[i]
 		if slices.ContainsFunc(req.FeatureUpdates[:i], func(o kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return o.Feature == u.Feature }) {
-			return refused(kerr.InvalidRequest, "feature "+u.Feature+" is named more than once")
+			return newError(kerr.InvalidRequest, "feature "+u.Feature+" is named more than once")
 		}
 		if err := c.checkUpdate(req.Version, u); err != nil {
-			return refused(kerr.InvalidUpdateVersion, fmt.Sprintf("no feature was changed: %s %d: %s", u.Feature, u.MaxVersionLevel, err.Reason))
+			return newError(kerr.InvalidUpdateVersion, fmt.Sprintf("no feature was changed: %s %d: %s", u.Feature, u.MaxVersionLevel, err.Reason))
 		}
 		if u.Feature == meta.FeatureVersion {
 			own = u
@@ -81,7 +81,7 @@ func (c *call) checkUpdate(version int16, u *kmsg.UpdateFeaturesRequestFeatureUp
 	no := func(format string, args ...any) *meta.Error {
 		return &meta.Error{Code: kerr.InvalidUpdateVersion, Reason: fmt.Sprintf(format, args...)}
 	}
-	finalized, supported := c.feature(u.Feature)
+	finalized, supported := c.finalizedLevel(u.Feature)
 	kind := u.UpgradeType
 	if version == 0 {
 		kind = upgrade
@@ -101,8 +101,8 @@ func (c *call) checkUpdate(version int16, u *kmsg.UpdateFeaturesRequestFeatureUp
 	return nil
 }
 
-// feature is the level at which a feature is finalized; false if there is none.
-func (c *call) feature(name string) (int16, bool) {
+// finalizedLevel is the level at which a feature is finalized; false if there is none.
+func (c *call) finalizedLevel(name string) (int16, bool) {
 	for _, f := range publicFeatures(c.level()) {
 		if f.Name == name {
 			return f.finalized, true

@@ -53,14 +53,14 @@ func (c *call) producersOf(topic string, index int32) kmsg.DescribeProducersResp
 		pp.ErrorCode, pp.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("reading the topic is not allowed")
 		return pp
 	}
-	t, unknown := c.find(false, [16]byte{}, topic)
+	t, unknown := c.topic(false, [16]byte{}, topic)
 	if unknown != nil {
 		pp.ErrorCode = unknown.Code
 		return pp
 	}
-	p, err := c.led(t, index, noEpoch)
+	p, err := c.leader(t, index, noEpoch)
 	if err != nil {
-		pp.ErrorCode, pp.ErrorMessage = refusal(err)
+		pp.ErrorCode, pp.ErrorMessage = errorCode(err)
 		return pp
 	}
 	for _, known := range p.Producers() {

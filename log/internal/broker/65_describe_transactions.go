@@ -14,10 +14,10 @@ import (
 // are in their transactions (KIP-664).
 func init() {
 	register(spec{
-		key:         65,
-		answerBytes: 4 << 10,
-		levels:      []levelRange{{level: 1, min: 0, max: 0}},
-		changes:     []change{{0, "state, producer, timeout and partitions of transactional ids; flexible"}},
+		key:          65,
+		elementBytes: 4 << 10,
+		levels:       []levelRange{{level: 1, min: 0, max: 0}},
+		changes:      []change{{0, "state, producer, timeout and partitions of transactional ids; flexible"}},
 	}, describeTransactions)
 }
 
@@ -57,7 +57,7 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 // hideTopics leaves out the topics that the caller may not know of.
 func (c *call) hideTopics(d *kmsg.DescribeTransactionsResponseTransactionState) {
 	d.Topics = slices.DeleteFunc(slices.Clone(d.Topics), func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-		return !c.sees(acl.Describe, acl.Topic, t.Topic)
+		return !c.allowedSilently(acl.Describe, acl.Topic, t.Topic)
 	})
 	if d.Topics == nil {
 		d.Topics = []kmsg.DescribeTransactionsResponseTransactionStateTopic{}

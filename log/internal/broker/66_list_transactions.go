@@ -31,7 +31,7 @@ func listTransactions(ctx context.Context, c *call, req *kmsg.ListTransactionsRe
 	}
 	resp := answer.(*kmsg.ListTransactionsResponse)
 	resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
-		return !c.sees(acl.Describe, acl.TransactionalID, s.TransactionalID)
+		return !c.allowedSilently(acl.Describe, acl.TransactionalID, s.TransactionalID)
 	})
 	return resp, nil
 }

@@ -13,9 +13,9 @@ import (
 // consumer protocol (KIP-848).
 func init() {
 	register(spec{
-		key:         69,
-		levels:      []levelRange{{level: 1, min: 0, max: 1}},
-		answerBytes: 4 << 10,
+		key:          69,
+		levels:       []levelRange{{level: 1, min: 0, max: 1}},
+		elementBytes: 4 << 10,
 		changes: []change{
 			{0, "state, epochs, members, what they have and what they shall have (KIP-848)"},
 			{1, "which protocol a member speaks (KIP-1099)"},
@@ -34,24 +34,24 @@ func consumerGroupDescribe(ctx context.Context, c *call, req *kmsg.ConsumerGroup
 			return nil, err
 		}
 		g := r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
-		if g.ErrorCode == 0 && !c.seesAssigned(g.Members) {
+		if g.ErrorCode == 0 && !c.mayDescribeAssigned(g.Members) {
 			g = hiddenConsumers(id)
 		}
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-			g.AuthorizedOperations = c.operations(acl.Group, id)
+			g.AuthorizedOperations = c.authorizedOperations(acl.Group, id)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp, nil
 }
 
-// seesAssigned tells whether the caller may know of all topics that a description
+// mayDescribeAssigned tells whether the caller may know of all topics that a description
 // names.
-func (c *call) seesAssigned(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+func (c *call) mayDescribeAssigned(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 	seen := map[string]bool{}
 	sees := func(topic string) bool {
 		if !seen[topic] {
-			seen[topic] = c.sees(acl.Describe, acl.Topic, topic)
+			seen[topic] = c.allowedSilently(acl.Describe, acl.Topic, topic)
 		}
 		return seen[topic]
 	}

@@ -16,10 +16,10 @@ import (
 // replicas that may lead although they are not in sync (KIP-966).
 func init() {
 	register(spec{
-		key:         75,
-		answerBytes: 2 << 10,
-		levels:      []levelRange{{level: 1, min: 0, max: 0}},
-		changes:     []change{{0, "topics by name from a cursor on, a bounded number of partitions in one answer; flexible"}},
+		key:          75,
+		elementBytes: 2 << 10,
+		levels:       []levelRange{{level: 1, min: 0, max: 0}},
+		changes:      []change{{0, "topics by name from a cursor on, a bounded number of partitions in one answer; flexible"}},
 	}, describeTopicPartitions)
 }
 
@@ -32,7 +32,7 @@ func describeTopicPartitions(_ context.Context, c *call, req *kmsg.DescribeTopic
 	resp.Topics = []kmsg.DescribeTopicPartitionsResponseTopic{}
 	if req.Cursor != nil && (req.Cursor.Partition < 0 || !coversCursor(req)) {
 		for _, rt := range req.Topics {
-			resp.Topics = append(resp.Topics, refusedTopic(rt.Topic, kerr.InvalidRequest))
+			resp.Topics = append(resp.Topics, failedTopic(rt.Topic, kerr.InvalidRequest))
 		}
 		return resp, nil
 	}
@@ -67,7 +67,7 @@ func (c *call) topicsFrom(req *kmsg.DescribeTopicPartitionsRequest) []string {
 	}
 	if len(req.Topics) == 0 {
 		for t := range c.image().Topics() {
-			if c.sees(acl.Describe, acl.Topic, t.Name) {
+			if c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
 				names = append(names, t.Name)
 			}
 		}
@@ -105,12 +105,12 @@ func (p *page) add(name string, first int32) bool {
 		err = kerr.UnknownTopicOrPartition
 	}
 	if err != nil {
-		p.resp.Topics = append(p.resp.Topics, refusedTopic(name, err))
+		p.resp.Topics = append(p.resp.Topics, failedTopic(name, err))
 		return true
 	}
 	dt := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	dt.Topic, dt.TopicID, dt.IsInternal = &t.Name, t.ID, t.Internal
-	dt.AuthorizedOperations = p.operations(acl.Topic, t.Name)
+	dt.AuthorizedOperations = p.authorizedOperations(acl.Topic, t.Name)
 	dt.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	from := min(int(first), len(t.Partitions))
 	to := min(from+p.left, len(t.Partitions))
@@ -133,7 +133,7 @@ func (p *page) next(topic string, partition int32) {
 	p.resp.NextCursor = &cursor
 }
 
-func refusedTopic(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsResponseTopic {
+func failedTopic(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsResponseTopic {
 	dt := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	dt.Topic, dt.ErrorCode = &name, err.Code
 	dt.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}

@@ -15,26 +15,26 @@ import (
 
 // Why a connection is closed before it is served.
 var (
-	errTooManyConnections = errors.New("too many connections")
-	errTooManyOfAddress   = errors.New("too many connections of this address")
-	errTooManyStrangers   = errors.New("too many connections that have not authenticated")
-	errTooOften           = errors.New("the address makes more connections than its quota connection_creation_rate allows")
+	errTooManyConnections     = errors.New("too many connections")
+	errTooManyFromAddress     = errors.New("too many connections of this address")
+	errTooManyUnauthenticated = errors.New("too many connections that have not authenticated")
+	errConnectionRate         = errors.New("the address makes more connections than its quota connection_creation_rate allows")
 )
 
 // Serve accepts connections on l until l is closed, which Drain does too.
-func (b *Broker) Serve(l net.Listener, how *Listener) error {
+func (b *Broker) Serve(l net.Listener, listener *Listener) error {
 	defer context.AfterFunc(b.open, func() { _ = l.Close() })()
-	if len(how.Mechanisms) > 0 {
-		users := b.followUsers()
+	if len(listener.Mechanisms) > 0 {
+		users := b.watchUsers()
 		defer users()
 	}
-	w := acceptWait{logger: b.opts.Logger.With("listener", how.Name)}
+	w := acceptBackoff{logger: b.opts.Logger.With("listener", listener.Name)}
 	for {
 		nc, err := l.Accept()
 		switch {
 		case err == nil:
 			w.accepted()
-			b.admit(nc, how)
+			b.admit(nc, listener)
 		case b.open.Err() != nil || errors.Is(err, net.ErrClosed):
 			return nil
 		case isTemporary(err):
@@ -56,21 +56,21 @@ func isTemporary(err error) bool {
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
-// acceptWait is the waiting of a listener that cannot accept connections for a while.
-type acceptWait struct {
+// acceptBackoff is the waiting of a listener that cannot accept connections for a while.
+type acceptBackoff struct {
 	logger *slog.Logger
 	pause  time.Duration // before the next attempt
 	since  time.Time     // of the first failure in a row; zero if there is none
 	logged time.Time     // the last warning
 }
 
-func (w *acceptWait) failed(err error) {
+func (w *acceptBackoff) failed(err error) {
 	w.pause = min(max(2*w.pause, 5*time.Millisecond), time.Second)
 	now := time.Now()
 	if w.since.IsZero() {
 		w.since = now
 	}
-	if now.Sub(w.logged) < floodPause {
+	if now.Sub(w.logged) < floodLogInterval {
 		return
 	}
 	w.logged = now
@@ -81,7 +81,7 @@ func (w *acceptWait) failed(err error) {
 	}
 }
 
-func (w *acceptWait) accepted() {
+func (w *acceptBackoff) accepted() {
 	if w.since.IsZero() {
 		return
 	}
@@ -93,29 +93,29 @@ func (w *acceptWait) accepted() {
 
 // admit serves a connection on a goroutine of its own, or closes it when there is no
 // place for it.
-func (b *Broker) admit(nc net.Conn, how *Listener) {
+func (b *Broker) admit(nc net.Conn, listener *Listener) {
 	if !b.connections.enter(0) {
 		_ = nc.Close() // the node closes
 		return
 	}
-	c := b.newConn(nc, how)
-	gaveWay, err := b.places.enter(c.place, time.Now())
+	c := b.newConn(nc, listener)
+	evicted, err := b.slots.acquire(c.slot, time.Now())
 	if err != nil {
-		c.cut()
-		b.turnedAway(c, err)
+		c.abort()
+		b.reject(c, err)
 		b.connections.leave()
 		return
 	}
-	if gaveWay != nil {
-		gaveWay.counts.gaveWay.Add(1)
-		gaveWay.shove()
-		b.crowded(how, false)
+	if evicted != nil {
+		evicted.counts.evicted.Add(1)
+		evicted.evict()
+		b.logFlood(listener, false)
 	}
 	go func() {
 		defer b.connections.leave()
-		defer b.places.leave(c.place)
-		if wait := b.quotas.Admit(b.image().Quotas(), quota.ConnectionCreationRate, c.caller.Load().client(), 1); wait > 0 {
-			b.keepOut(c, wait)
+		defer b.slots.release(c.slot)
+		if wait := b.quotas.Admit(b.image().Quotas(), quota.ConnectionCreationRate, c.caller.Load().QuotaClient(), 1); wait > 0 {
+			b.rejectSlowly(c, wait)
 			return
 		}
 		c.counts.accepted.Add(1)
@@ -125,60 +125,60 @@ func (b *Broker) admit(nc net.Conn, how *Listener) {
 	}()
 }
 
-// turnedAway counts a connection for which there was no place, and writes it down.
-func (b *Broker) turnedAway(c *conn, why error) {
-	switch why {
-	case errTooManyStrangers:
-		c.counts.tooManyStrangers.Add(1)
-		b.crowded(c.how, true)
+// reject counts a connection for which there was no place, and writes it down.
+func (b *Broker) reject(c *conn, reason error) {
+	switch reason {
+	case errTooManyUnauthenticated:
+		c.counts.tooManyUnauthenticated.Add(1)
+		b.logFlood(c.listener, true)
 		return
-	case errTooManyOfAddress:
+	case errTooManyFromAddress:
 		c.counts.tooManyOfAddress.Add(1)
 	default:
 		c.counts.tooMany.Add(1)
 	}
-	b.report(c.caller.Load(), why)
+	b.logClose(c.caller.Load(), reason)
 }
 
-// keepOut closes a connection after a while without reading it (KIP-612): a client
+// rejectSlowly closes a connection after a while without reading it (KIP-612): a client
 // that connects in a loop is slowed down, and a connection that was closed at once
 // would only have it come back sooner.
-func (b *Broker) keepOut(c *conn, wait time.Duration) {
-	c.counts.tooOften.Add(1)
-	b.report(c.caller.Load(), errTooOften)
+func (b *Broker) rejectSlowly(c *conn, wait time.Duration) {
+	c.counts.overRate.Add(1)
+	b.logClose(c.caller.Load(), errConnectionRate)
 	sleep(wait, c.replying.Done(), b.open.Done())
-	c.cut()
+	c.abort()
 }
 
-// crowding is what there is to say of strangers who crowd the node. The zero value is
+// floodLog is what there is to say of strangers who crowd the node. The zero value is
 // ready.
-type crowding struct {
-	mu                  sync.Mutex
-	said                time.Time
-	gaveWay, turnedAway int // since then
+type floodLog struct {
+	mu                sync.Mutex
+	logged            time.Time
+	evicted, rejected int // since then
 }
 
-// floodPause is how long a condition that thousands of connections a second can bring
+// floodLogInterval is how long a condition that thousands of connections a second can bring
 // about is not logged again.
-const floodPause = 10 * time.Second
+const floodLogInterval = 10 * time.Second
 
-// crowded notes that a stranger gave way, or that a newcomer was turned away, and now
+// logFlood notes that a stranger gave way, or that a newcomer was turned away, and now
 // and then writes down how many and who has most of them.
-func (b *Broker) crowded(how *Listener, turnedAway bool) {
-	n := &b.crowding
+func (b *Broker) logFlood(listener *Listener, rejected bool) {
+	n := &b.floodLog
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if turnedAway {
-		n.turnedAway++
+	if rejected {
+		n.rejected++
 	} else {
-		n.gaveWay++
+		n.evicted++
 	}
-	if now := time.Now(); now.Sub(n.said) >= floodPause {
-		n.said = now
-		from, strangers := b.places.crowd()
+	if now := time.Now(); now.Sub(n.logged) >= floodLogInterval {
+		n.logged = now
+		from, count := b.slots.busiestSubnet()
 		b.opts.Logger.Warn("too many connections that have not authenticated: some give way to newer ones, or are turned away",
-			"listener", how.Name, "bound", b.opts.Limits.Strangers, "gave_way", n.gaveWay, "turned_away", n.turnedAway,
-			"most_from", from, "of_those", strangers)
-		n.gaveWay, n.turnedAway = 0, 0
+			"listener", listener.Name, "bound", b.opts.Limits.Unauthenticated, "gave_way", n.evicted, "turned_away", n.rejected,
+			"most_from", from, "of_those", count)
+		n.evicted, n.rejected = 0, 0
 	}
 }

@@ -38,17 +38,17 @@ func (l *starvedListener) Close() error { return nil }
 // TestAcceptingWaitsForFiles: at the limit of open files a listener waits, says so now and
 // then, and goes on by itself.
 func TestAcceptingWaitsForFiles(t *testing.T) {
-	outside, _ := testBroker(t, Limits{})
+	original, _ := testBroker(t, Limits{})
 	synctest.Test(t, func(t *testing.T) {
 		var logs bytes.Buffer
-		b := again(outside)
+		b := cloneBroker(original)
 		b.opts.Logger = slog.New(slog.NewTextHandler(&logs, nil))
 		l := &starvedListener{until: time.Now().Add(25 * time.Second), next: make(chan net.Conn, 1)}
-		client, server := net.Pipe()
-		l.next <- server
+		client, nc := net.Pipe()
+		l.next <- nc
 		served := make(chan error)
 		go func() { served <- b.Serve(l, &Listener{Name: "TEST"}) }()
-		w := &wire{t, client}
+		w := &rawClient{t, client}
 		ask[*kmsg.ApiVersionsResponse](w, kmsg.NewPtrApiVersionsRequest())
 		close(l.next)
 		if err := <-served; err != nil {

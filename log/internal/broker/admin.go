@@ -9,19 +9,19 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// refusal is the error code and message of a change that the metadata quorum did
+// errorCode is the error code and message of a change that the metadata quorum did
 // not make; 0 and nil if it made it. Errors that are nobody's decision (the time is
 // up, the quorum has no leader) get the code after which clients try again.
-func refusal(err error) (code int16, message *string) {
+func errorCode(err error) (code int16, message *string) {
 	if err == nil {
 		return 0, nil
 	}
 	text := err.Error()
-	var refused *meta.Error
+	var failed *meta.Error
 	var known *kerr.Error
 	switch {
-	case errors.As(err, &refused):
-		return refused.Code.Code, &text
+	case errors.As(err, &failed):
+		return failed.Code.Code, &text
 	case errors.As(err, &known):
 		return known.Code, &text
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -31,10 +31,10 @@ func refusal(err error) (code int16, message *string) {
 	return kerr.UnknownServerError.Code, &text
 }
 
-// settle waits until the partitions of this node are as the metadata says: a client
+// waitApplied waits until the partitions of this node are as the metadata says: a client
 // that was told of a topic may use it at once. Where the time is up before, the
 // client is told NOT_LEADER_OR_FOLLOWER for a while.
-func (c *call) settle(ctx context.Context) {
+func (c *call) waitApplied(ctx context.Context) {
 	_ = c.opts.Replicas.Sync(ctx, c.image().Index())
 }
 

@@ -21,7 +21,7 @@ import (
 // allowed tells whether the caller may do op to the resource of that kind and name.
 // The answer is audited: a denial at level info, everything else at debug.
 func (c *call) allowed(op acl.Operation, kind acl.ResourceType, name string) bool {
-	ok := c.sees(op, kind, name)
+	ok := c.allowedSilently(op, kind, name)
 	if c.opts.Authorizer != nil {
 		c.audit(ok, op, kind, name)
 	}
@@ -33,9 +33,9 @@ func (c *call) allowedOnCluster(op acl.Operation) bool {
 	return c.allowed(op, acl.Cluster, acl.ClusterName)
 }
 
-// sees is allowed where a denial is no attempt at anything, and so is not audited: to
+// allowedSilently is allowed where a denial is no attempt at anything, and so is not audited: to
 // leave something out of a list, or where another right does as well.
-func (c *call) sees(op acl.Operation, kind acl.ResourceType, name string) bool {
+func (c *call) allowedSilently(op acl.Operation, kind acl.ResourceType, name string) bool {
 	a := c.opts.Authorizer
 	return a == nil || a.Allowed(c.image().ACLs(), c.subject(), op, kind, name)
 }
@@ -52,8 +52,8 @@ func (c *call) allowedOnAny(op acl.Operation, kind acl.ResourceType) bool {
 	return ok
 }
 
-// operations are the caller's rights as clients are shown them.
-func (c *call) operations(kind acl.ResourceType, name string) int32 {
+// authorizedOperations are the caller's rights as clients are shown them.
+func (c *call) authorizedOperations(kind acl.ResourceType, name string) int32 {
 	rights := acl.Meaningful(kind)
 	if a := c.opts.Authorizer; a != nil {
 		rights &= a.Rights(c.image().ACLs(), c.subject(), kind, name)
@@ -70,7 +70,7 @@ func (c *call) clusterOperations() int32 {
 	if !c.allowedOnCluster(acl.Describe) {
 		return 0
 	}
-	return c.operations(acl.Cluster, acl.ClusterName)
+	return c.authorizedOperations(acl.Cluster, acl.ClusterName)
 }
 
 func (c *call) subject() acl.Subject {
@@ -89,13 +89,13 @@ func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name stri
 	}
 	if !ok {
 		var write bool
-		if suppressed, write = c.denied.allow(time.Now()); !write {
+		if suppressed, write = c.denialLog.Allow(time.Now()); !write {
 			return
 		}
 	}
 	attrs := []slog.Attr{
 		slog.String("principal", c.caller.Principal), slog.String("host", c.caller.Host),
-		slog.String("operation", op.String()), slog.String("resource", kind.String()), slog.String("name", short(name)),
+		slog.String("operation", op.String()), slog.String("resource", kind.String()), slog.String("name", Shorten(name)),
 		slog.String("request", kmsg.NameForKey(c.req.Key())), slog.String("listener", c.caller.Listener),
 	}
 	if suppressed > 0 {
@@ -104,26 +104,26 @@ func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name stri
 	c.opts.Logger.LogAttrs(context.Background(), level, text, attrs...)
 }
 
-// findFor is the topic that a request names by id where its version has ids, else by
+// authorizedTopic is the topic that a request names by id where its version has ids, else by
 // name, if the caller may do op to it. Of a name nobody learns whether there is such a
 // topic without the right; ids are no secrets, as in Kafka.
-func (c *call) findFor(op acl.Operation, byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
+func (c *call) authorizedTopic(op acl.Operation, byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
 	if !byID {
 		if !c.allowed(op, acl.Topic, name) {
 			return nil, kerr.TopicAuthorizationFailed
 		}
-		return c.find(false, id, name)
+		return c.topic(false, id, name)
 	}
-	t, unknown := c.find(true, id, name)
+	t, unknown := c.topic(true, id, name)
 	if unknown == nil && !c.allowed(op, acl.Topic, t.Name) {
 		return nil, kerr.TopicAuthorizationFailed
 	}
 	return t, unknown
 }
 
-// byRight divides what a request lists into what the caller may do op to and what not.
+// splitAuthorized divides what a request lists into what the caller may do op to and what not.
 // name gives the topic's name; what has none (an unknown id) is left to the handler.
-func byRight[T any](c *call, op acl.Operation, list []T, name func(T) (string, bool)) (allowed, denied []T) {
+func splitAuthorized[T any](c *call, op acl.Operation, list []T, name func(T) (string, bool)) (allowed, denied []T) {
 	if c.opts.Authorizer == nil {
 		return list, nil
 	}
@@ -137,8 +137,8 @@ func byRight[T any](c *call, op acl.Operation, list []T, name func(T) (string, b
 	return allowed, denied
 }
 
-// named is the name of a topic that a request names by id or by name.
-func (c *call) named(byID bool, id [16]byte, name string) (string, bool) {
+// topicName is the name of a topic that a request names by id or by name.
+func (c *call) topicName(byID bool, id [16]byte, name string) (string, bool) {
 	if !byID {
 		return name, true
 	}
@@ -148,10 +148,10 @@ func (c *call) named(byID bool, id [16]byte, name string) (string, bool) {
 	return "", false
 }
 
-// configRight is nil if the caller may do op to the configs of a resource, or if there
+// authorizeConfigs is nil if the caller may do op to the configs of a resource, or if there
 // is no such kind of resource, which the handler says itself. Those of brokers are the
 // cluster's.
-func (c *call) configRight(op acl.Operation, kind kmsg.ConfigResourceType, name string) *kerr.Error {
+func (c *call) authorizeConfigs(op acl.Operation, kind kmsg.ConfigResourceType, name string) *kerr.Error {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if !c.allowed(op, acl.Topic, name) {

@@ -12,16 +12,16 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// rules are what a topic takes from producers, read once for all batches of a request.
-type rules struct {
+// batchRules are what a topic takes from producers, read once for all batches of a request.
+type batchRules struct {
 	topic     string
 	maxBytes  int
 	compacted bool
-	times     bounds
+	times     timestampRange
 }
 
-func rulesOf(t *meta.Topic, now time.Time) rules {
-	return rules{t.Name, int(t.Number("max.message.bytes")), t.Cleans("compact"), timeBounds(t, now.UnixMilli())}
+func rulesOf(t *meta.Topic, now time.Time) batchRules {
+	return batchRules{t.Name, int(t.Number("max.message.bytes")), t.Cleans("compact"), timeBounds(t, now.UnixMilli())}
 }
 
 // checkBatch checks what can be told of a producer's batch from its header and the
@@ -29,24 +29,24 @@ func rulesOf(t *meta.Topic, now time.Time) rules {
 // client's to send; and of its records what checkRecords needs to look at. Its bytes
 // (checksum, counts) and its place in the producer's sequence are checked where it is
 // appended.
-func checkBatch(b []byte, r *rules, version int16) (record.Header, error) {
+func checkBatch(b []byte, r *batchRules, version int16) (record.Header, error) {
 	if len(b) > r.maxBytes {
-		return record.Header{}, refused(kerr.MessageTooLarge,
+		return record.Header{}, newError(kerr.MessageTooLarge,
 			fmt.Sprintf("the batch has %d bytes, topic %q takes %d (max.message.bytes)", len(b), r.topic, r.maxBytes))
 	}
 	h, err := record.ParseHeader(b)
 	switch {
 	case errors.Is(err, record.ErrMagic):
-		return h, refused(kerr.UnsupportedForMessageFormat, err.Error())
+		return h, newError(kerr.UnsupportedForMessageFormat, err.Error())
 	case err != nil:
-		return h, refused(kerr.CorruptMessage, err.Error())
+		return h, newError(kerr.CorruptMessage, err.Error())
 	case h.Size() != len(b):
-		return h, refused(kerr.InvalidRecord, fmt.Sprintf("there must be exactly one record batch for each partition; this one says %d bytes of %d", h.Size(), len(b)))
+		return h, newError(kerr.InvalidRecord, fmt.Sprintf("there must be exactly one record batch for each partition; this one says %d bytes of %d", h.Size(), len(b)))
 	case h.Codec() == record.Zstd && version < 7:
-		return h, refused(kerr.UnsupportedCompressionType, fmt.Sprintf("zstd in Produce version %d; it came with 7", version))
+		return h, newError(kerr.UnsupportedCompressionType, fmt.Sprintf("zstd in Produce version %d; it came with 7", version))
 	}
 	if err := storage.CheckClientHeader(&h); err != nil {
-		return h, refused(kerr.InvalidRecord, err.Error())
+		return h, newError(kerr.InvalidRecord, err.Error())
 	}
 	return h, checkRecords(b, &h, r)
 }
@@ -57,7 +57,7 @@ func checkBatch(b []byte, r *rules, version int16) (record.Header, error) {
 // client tries again, for the other.
 func inconsistent(b []byte, h record.Header, err error) error {
 	if errors.Is(err, record.ErrCorrupt) && record.Checksum(b) == h.CRC {
-		return refused(kerr.InvalidRecord, err.Error())
+		return newError(kerr.InvalidRecord, err.Error())
 	}
 	return err
 }

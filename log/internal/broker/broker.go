@@ -63,28 +63,28 @@ type Options struct {
 // Broker answers requests, over any number of connections and from this process,
 // concurrently.
 type Broker struct {
-	opts                Options
-	handlers            map[int16]*handler
-	requestMemory       *memory // for requests larger than chunkBytes
-	smallRequestMemory  *memory // for smaller ones, which never wait for those
-	arrivalMemory       *memory // for requests of clients that are not authenticated
-	arrivalDecodeMemory *memory // for what those decode to
-	decodeMemory        *memory // for what requests decode to; its holders never wait for requests' memory
-	responseMemory      *memory // for records on their way out; its holders wait for no other memory
-	connections         gate    // goroutines of connections
-	places              places
-	crowding            crowding
-	requests            gate // those of this process
-	reported            quiet
-	denied              quiet // lines about denied access
-	logins              quiet // lines about who came in
-	failedLogins        quiet // and about who did not
-	sasl                *sasl.Server
-	guesses             guesses
-	refusals            refusals
-	quotas              quota.Limiter
-	fetchSessions       fetchSessions
-	stats               *stats
+	opts               Options
+	handlers           map[int16]*handler
+	requestMemory      *Memory // for requests larger than chunkBytes
+	smallRequestMemory *Memory // for smaller ones, which never wait for those
+	authMemory         *Memory // for requests of clients that are not authenticated
+	authDecodeMemory   *Memory // for what those decode to
+	decodeMemory       *Memory // for what requests decode to; its holders never wait for requests' memory
+	responseMemory     *Memory // for records on their way out; its holders wait for no other memory
+	connections        gate    // goroutines of connections
+	slots              slots
+	floodLog           floodLog
+	requests           gate // those of this process
+	closeLog           LogLimiter
+	denialLog          LogLimiter // lines about denied access
+	loginLog           LogLimiter // lines about who came in
+	failedLoginLog     LogLimiter // and about who did not
+	sasl               *sasl.Server
+	loginLimiter       loginLimiter
+	errorLog           errorLog
+	quotas             quota.Limiter
+	fetchSessions      fetchSessions
+	stats              *stats
 
 	// open ends when the broker stops reading requests, flushing when it stops
 	// sending answers.
@@ -94,19 +94,19 @@ type Broker struct {
 
 // New returns a Broker that listens nowhere yet.
 func New(o Options) *Broker {
-	o.Limits.setDefaults()
+	o.Limits.SetDefaults()
 	b := &Broker{
-		opts:                o,
-		handlers:            maps.Clone(registered),
-		requestMemory:       newMemory(o.Limits.largeRequestBytes(), o.Limits.FrameTime),
-		smallRequestMemory:  newMemory(o.Limits.smallRequestBytes(), watchTime),
-		arrivalMemory:       newMemory(o.Limits.ArrivalBytes, watchTime),
-		arrivalDecodeMemory: newMemory(o.Limits.ArrivalBytes, watchTime),
-		decodeMemory:        newMemory(o.Limits.DecodeBytes, o.Limits.FrameTime),
-		responseMemory:      newMemory(o.Limits.ResponseBytes, o.Limits.FrameTime),
-		stats:               newStats(registered),
+		opts:               o,
+		handlers:           maps.Clone(registered),
+		requestMemory:      NewMemory(o.Limits.largeRequestBytes(), o.Limits.FrameTimeout),
+		smallRequestMemory: NewMemory(o.Limits.smallRequestBytes(), gracePeriod),
+		authMemory:         NewMemory(o.Limits.AuthBytes, gracePeriod),
+		authDecodeMemory:   NewMemory(o.Limits.AuthBytes, gracePeriod),
+		decodeMemory:       NewMemory(o.Limits.DecodeBytes, o.Limits.FrameTimeout),
+		responseMemory:     NewMemory(o.Limits.ResponseBytes, o.Limits.FrameTimeout),
+		stats:              newStats(registered),
 	}
-	b.places.limits = &b.opts.Limits
+	b.slots.limits = &b.opts.Limits
 	b.sasl = sasl.NewServer(b.credential, b.decoySecret())
 	b.open, b.stopOpen = context.WithCancel(context.Background())
 	b.flushing, b.stopFlushing = context.WithCancel(context.Background())
@@ -130,21 +130,21 @@ func (b *Broker) Drain(ctx context.Context) {
 	b.stopFlushing()
 }
 
-// report logs why a connection is closed. A client that floods the node with bad
+// logClose logs why a connection is closed. A client that floods the node with bad
 // requests does not flood the log.
-func (b *Broker) report(caller *Caller, err error) {
+func (b *Broker) logClose(caller *Caller, err error) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) {
 		return
 	}
-	suppressed, ok := b.reported.allow(time.Now())
+	suppressed, ok := b.closeLog.Allow(time.Now())
 	if !ok {
 		return
 	}
-	args := []any{"error", err, "principal", caller.Principal, "client_id", short(caller.ClientID), "client", caller.Host, "listener", caller.Listener}
+	args := []any{"error", err, "principal", caller.Principal, "client_id", Shorten(caller.ClientID), "client", caller.Host, "listener", caller.Listener}
 	if suppressed > 0 {
 		args = append(args, "suppressed", suppressed)
 	}
-	var p *panicked
+	var p *panicError
 	if errors.As(err, &p) {
 		b.opts.Logger.Error("a request handler failed; the connection is closed", append(args, "stack", string(p.stack))...)
 		return

@@ -28,8 +28,8 @@ func bufferSize(n int) (size, pool int) {
 	return quarters << shift, 4*shift + quarters - 5
 }
 
-// takeBuffer returns a buffer of n bytes with any content.
-func takeBuffer(n int) []byte {
+// GetBuffer returns a buffer of n bytes with any content.
+func GetBuffer(n int) []byte {
 	if n < minKeptBuffer || n > maxKeptBuffer {
 		return make([]byte, n)
 	}
@@ -40,10 +40,10 @@ func takeBuffer(n int) []byte {
 	return make([]byte, n, size)
 }
 
-// giveBuffer ends the life of a buffer from takeBuffer. Under Strict it is overwritten
+// PutBuffer ends the life of a buffer from takeBuffer. Under Strict it is overwritten
 // first: what still refers to it is found out by its checksum or its garbage. (A buffer
 // given back while in flight once put one client's records into another's topic.)
-func giveBuffer(buf []byte, strict bool) {
+func PutBuffer(buf []byte, strict bool) {
 	if strict {
 		overwrite(buf)
 	}
@@ -60,11 +60,11 @@ func overwrite(buf []byte) {
 	}
 }
 
-// drop ends the life of a frame's bytes and returns its memory. It may be called twice.
-func (f *frame) drop(strict bool) {
+// release ends the life of a frame's bytes and returns its memory. It may be called twice.
+func (f *frame) release(strict bool) {
 	switch {
 	case !f.mapped:
-		giveBuffer(f.rest, strict)
+		PutBuffer(f.rest, strict)
 	default:
 		if strict {
 			overwrite(f.rest)
@@ -72,5 +72,5 @@ func (f *frame) drop(strict bool) {
 		unmapBuffer(f.rest)
 	}
 	f.rest, f.mapped = nil, false
-	f.reserved.release()
+	f.reserved.Release()
 }

@@ -20,9 +20,9 @@ type Caller struct {
 	Host string
 	// Listener is the name of the listener that took the connection.
 	Listener string
-	// Reached is where the caller is told to reach this node: the address that it came
+	// Advertised is where the caller is told to reach this node: the address that it came
 	// to, unless its listener advertises another.
-	Reached Endpoint
+	Advertised Endpoint
 }
 
 // Endpoint is where clients connect to a node.
@@ -52,15 +52,15 @@ type call struct {
 	delay time.Duration
 
 	// reserved is memory that is held until the response has left.
-	reserved []reservation
-	// outgoing is where a Fetch puts its records; nil if the caller keeps them.
-	outgoing *outgoing
+	reserved []Reservation
+	// buffers is where a Fetch puts its records; nil if the caller keeps them.
+	buffers *fetchBuffers
 }
 
 func (c *call) releaseMemory() {
-	c.outgoing.release(c.opts.Strict)
+	c.buffers.release(c.opts.Strict)
 	for i := range c.reserved {
-		c.reserved[i].release()
+		c.reserved[i].Release()
 	}
 	c.reserved = nil
 }
@@ -70,27 +70,27 @@ func (c *call) releaseMemory() {
 // finished.
 func (c *call) leave(size int64, tooSlow func()) (leaving []*transfer) {
 	for _, r := range c.reserved {
-		if r.size > ownBytes {
+		if r.size > privateBytes {
 			leaving = append(leaving, r.from.start(client{c.caller.Principal, c.caller.Host, c.caller.ClientID}, size, r.size, 0, tooSlow))
 		}
 	}
 	return leaving
 }
 
-// panicked is the failure of a handler by a fault of ours.
-type panicked struct {
+// panicError is the failure of a handler by a fault of ours.
+type panicError struct {
 	value any
 	stack []byte
 }
 
-func (p *panicked) Error() string { return fmt.Sprintf("handler panicked: %v", p.value) }
+func (p *panicError) Error() string { return fmt.Sprintf("handler panicked: %v", p.value) }
 
 // handle runs a request's handler. The returned error means that the connection
 // is to be closed.
-func (c *call) handle(ctx context.Context, req kmsg.Request) (a answer, err error) {
+func (c *call) handle(ctx context.Context, req kmsg.Request) (a result, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = &panicked{p, debug.Stack()}
+			err = &panicError{p, debug.Stack()}
 		}
 	}()
 	c.req = req
@@ -102,38 +102,38 @@ func (c *call) handle(ctx context.Context, req kmsg.Request) (a answer, err erro
 		c.charge(quotas, time.Since(began)-c.waited)
 	}
 	if err == nil && a.now != nil {
-		c.seal(a.now, req.GetVersion())
+		c.finalize(a.now, req.GetVersion())
 	}
 	return a, err
 }
 
 // finish waits for the answer's response; nil if there is none.
-func (c *call) finish(ctx context.Context, a answer, version int16) (resp kmsg.Response, err error) {
+func (c *call) finish(ctx context.Context, a result, version int16) (resp kmsg.Response, err error) {
 	if a.later == nil {
 		return a.now, nil
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			err = &panicked{p, debug.Stack()}
+			err = &panicError{p, debug.Stack()}
 		}
 	}()
 	if resp = a.later(ctx); resp != nil {
-		c.seal(resp, version)
+		c.finalize(resp, version)
 	}
 	return resp, nil
 }
 
-// seal gives a response the request's version (ApiVersions alone may choose its own),
+// finalize gives a response the request's version (ApiVersions alone may choose its own),
 // the error codes of that version, and the throttle time, if the caller is to wait. In
 // tests it panics if a client could not read the response.
-func (c *call) seal(resp kmsg.Response, version int16) {
-	if resp.Key() != keyApiVersions {
+func (c *call) finalize(resp kmsg.Response, version int16) {
+	if resp.Key() != KeyApiVersions {
 		resp.SetVersion(version)
-		useOldCodes(resp)
+		DowngradeCodes(resp)
 	}
-	c.tell(resp)
+	c.setThrottle(resp)
 	if c.opts.Strict {
-		if err := checkNulls(resp); err != nil {
+		if err := CheckNulls(resp); err != nil {
 			panic(err)
 		}
 	}
@@ -171,12 +171,12 @@ func (b *Broker) Do(ctx context.Context, caller *Caller, req kmsg.Request) (kmsg
 	if b.open.Err() != nil {
 		return nil, ErrClosed
 	}
-	b.report(caller, err)
+	b.logClose(caller, err)
 	return nil, fmt.Errorf("%s: %w", kmsg.NameForKey(req.Key()), err)
 }
 
 // handleUntil is handle for as long as both contexts last.
-func (c *call) handleUntil(ctx, also context.Context, req kmsg.Request) (answer, error) {
+func (c *call) handleUntil(ctx, also context.Context, req kmsg.Request) (result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(also, cancel)()
@@ -184,7 +184,7 @@ func (c *call) handleUntil(ctx, also context.Context, req kmsg.Request) (answer,
 }
 
 // finishUntil is finish for as long as both contexts last.
-func (c *call) finishUntil(ctx, also context.Context, a answer, version int16) (kmsg.Response, error) {
+func (c *call) finishUntil(ctx, also context.Context, a result, version int16) (kmsg.Response, error) {
 	if a.later == nil {
 		return a.now, nil
 	}
@@ -194,7 +194,7 @@ func (c *call) finishUntil(ctx, also context.Context, a answer, version int16) (
 	return c.finish(ctx, a, version)
 }
 
-// within bounds ctx by a request's timeout, which is between a millisecond and a minute.
-func within(ctx context.Context, timeoutMillis int32) (context.Context, context.CancelFunc) {
+// withTimeout bounds ctx by a request's timeout, which is between a millisecond and a minute.
+func withTimeout(ctx context.Context, timeoutMillis int32) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Duration(min(max(timeoutMillis, 1), 60_000))*time.Millisecond)
 }

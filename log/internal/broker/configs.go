@@ -20,9 +20,9 @@ type configEntry struct {
 	synonyms []synonym // none for what is given at the start
 }
 
-// startConfig is a config that a node was given at its start, or has by default: it is
+// staticConfig is a config that a node was given at its start, or has by default: it is
 // read by clients and never changed. A value that is the default is told as that.
-func startConfig(key string, t meta.ConfigType, value, def, effect string) configEntry {
+func staticConfig(key string, t meta.ConfigType, value, def, effect string) configEntry {
 	e := configEntry{
 		TopicConfig: meta.TopicConfig{Key: key, Type: t, Effect: effect},
 		value:       value, source: kmsg.ConfigSourceDefaultConfig, readOnly: true,
@@ -40,24 +40,24 @@ func startConfig(key string, t meta.ConfigType, value, def, effect string) confi
 func (b *Broker) brokerConfigs() []configEntry {
 	o := &b.opts
 	var d Limits
-	d.setDefaults()
+	d.SetDefaults()
 	number := func(n int) string { return strconv.Itoa(n) }
 	id := number(int(o.NodeID))
 	entries := []configEntry{
-		startConfig("auto.create.topics.enable", meta.ConfigBoolean, strconv.FormatBool(o.AutoCreate), "true", "whether Metadata requests create topics"),
-		startConfig("connections.max.idle.ms", meta.ConfigLong, milliseconds(o.Limits.Idle), milliseconds(d.Idle), "when a silent connection is closed"),
-		startConfig("default.replication.factor", meta.ConfigInt, "1", "1", "copies of a topic that does not say"),
-		startConfig("fetch.max.bytes", meta.ConfigInt, number(o.Limits.FetchBytes), number(d.FetchBytes), "the largest Fetch response"),
-		startConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes that compaction may use to tell keys apart"),
-		startConfig("max.connections", meta.ConfigInt, number(o.Limits.Connections), number(d.Connections), "open connections of all listeners"),
+		staticConfig("auto.create.topics.enable", meta.ConfigBoolean, strconv.FormatBool(o.AutoCreate), "true", "whether Metadata requests create topics"),
+		staticConfig("connections.max.idle.ms", meta.ConfigLong, milliseconds(o.Limits.Idle), milliseconds(d.Idle), "when a silent connection is closed"),
+		staticConfig("default.replication.factor", meta.ConfigInt, "1", "1", "copies of a topic that does not say"),
+		staticConfig("fetch.max.bytes", meta.ConfigInt, number(o.Limits.FetchBytes), number(d.FetchBytes), "the largest Fetch response"),
+		staticConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes that compaction may use to tell keys apart"),
+		staticConfig("max.connections", meta.ConfigInt, number(o.Limits.Connections), number(d.Connections), "open connections of all listeners"),
 		perAddress(o.Limits),
-		startConfig("max.connections.per.ip.overrides", meta.ConfigString, o.Limits.overrides(), "", "addresses with another bound"),
+		staticConfig("max.connections.per.ip.overrides", meta.ConfigString, o.Limits.overrides(), "", "addresses with another bound"),
 		{TopicConfig: meta.TopicConfig{Key: "node.id", Type: meta.ConfigInt, Effect: "this node"}, value: id, source: kmsg.ConfigSourceStaticBrokerConfig, readOnly: true},
-		startConfig("num.partitions", meta.ConfigInt, number(int(o.DefaultPartitions)), "1", "partitions of a topic that does not say"),
-		startConfig("offsets.topic.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.ConsumerOffsets),
-		startConfig("queued.max.request.bytes", meta.ConfigLong, strconv.FormatInt(o.Limits.RequestBytes, 10), strconv.FormatInt(d.RequestBytes, 10), "frames of all connections that are being read or handled"),
-		startConfig("socket.request.max.bytes", meta.ConfigInt, number(o.Limits.ProduceBytes), number(d.ProduceBytes), "the largest request"),
-		startConfig("transaction.state.log.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.TransactionState),
+		staticConfig("num.partitions", meta.ConfigInt, number(int(o.DefaultPartitions)), "1", "partitions of a topic that does not say"),
+		staticConfig("offsets.topic.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.ConsumerOffsets),
+		staticConfig("queued.max.request.bytes", meta.ConfigLong, strconv.FormatInt(o.Limits.RequestBytes, 10), strconv.FormatInt(d.RequestBytes, 10), "frames of all connections that are being read or handled"),
+		staticConfig("socket.request.max.bytes", meta.ConfigInt, number(o.Limits.ProduceBytes), number(d.ProduceBytes), "the largest request"),
+		staticConfig("transaction.state.log.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.TransactionState),
 	}
 	if o.Groups != nil {
 		entries = append(entries, groupConfigs(o.Groups.Config())...)
@@ -79,14 +79,14 @@ func perAddress(l Limits) configEntry {
 	if l.ConnectionsPerAddress != 0 {
 		value = strconv.Itoa(l.ConnectionsPerAddress)
 	}
-	return startConfig("max.connections.per.ip", meta.ConfigInt, value, follows, "open connections of one address; those of this machine are not bounded unless it was set")
+	return staticConfig("max.connections.per.ip", meta.ConfigInt, value, follows, "open connections of one address; those of this machine are not bounded unless it was set")
 }
 
 func transactionConfigs(c txn.Config) []configEntry {
 	d := txn.Config{}.WithDefaults()
 	return []configEntry{
-		startConfig("transaction.max.timeout.ms", meta.ConfigInt, milliseconds(c.MaxTimeout), milliseconds(d.MaxTimeout), "the longest timeout that a transactional producer may ask for"),
-		startConfig("transactional.id.expiration.ms", meta.ConfigInt, milliseconds(c.Expiry), milliseconds(d.Expiry), "how long a transactional id is remembered that nobody uses"),
+		staticConfig("transaction.max.timeout.ms", meta.ConfigInt, milliseconds(c.MaxTimeout), milliseconds(d.MaxTimeout), "the longest timeout that a transactional producer may ask for"),
+		staticConfig("transactional.id.expiration.ms", meta.ConfigInt, milliseconds(c.Expiry), milliseconds(d.Expiry), "how long a transactional id is remembered that nobody uses"),
 	}
 }
 

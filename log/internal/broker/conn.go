@@ -50,20 +50,20 @@ import (
 // cuts it.
 type conn struct {
 	b         *Broker
-	how       *Listener
+	listener  *Listener
 	raw       net.Conn // as it was accepted
 	nc        net.Conn // raw, or TLS over it
 	encrypted bool     // it is TLS
-	place     *place
+	slot      *slot
 	caller    atomic.Pointer[Caller]
 	counts    *listenerStats
 
-	requests chan *frame
-	replies  chan *reply
-	progress chan loginProgress // see reader.awaitLogin
-	arriveBy time.Time          // who is not inside by then is cut
-	pace     pace
-	answered tally // replies that the writer is through with
+	requests     chan *frame
+	replies      chan *reply
+	progress     chan loginProgress // see reader.awaitLogin
+	authDeadline time.Time          // who is not inside by then is cut
+	flow         flowControl
+	answered     counter // replies that the writer is through with
 
 	// handling ends when nobody can want an answer any more: the peer is gone or the
 	// node closes. Handlers that wait give up then.
@@ -78,18 +78,18 @@ type conn struct {
 
 // frame is a request that has been read but not decoded.
 type frame struct {
-	prefix
+	Prefix
 	rest     []byte // of the frame, from the client id on
 	mapped   bool   // rest is from mapBuffer
 	raw      bool   // rest is a SASL token and all there is
-	came     time.Time
-	reserved reservation
+	received time.Time
+	reserved Reservation
 }
 
 // reply is an answer on its way to the writer.
 type reply struct {
 	call        call
-	answer      answer
+	answer      result
 	token       []byte // instead of the answer, if it is not nil
 	correlation int32
 	key         int16
@@ -98,18 +98,18 @@ type reply struct {
 }
 
 // newConn is a connection that was accepted. It is either served or cut.
-func (b *Broker) newConn(nc net.Conn, how *Listener) *conn {
-	caller := Caller{Principal: anonymous, Host: host(nc.RemoteAddr()), Listener: how.Name, Reached: how.reached(nc)}
+func (b *Broker) newConn(nc net.Conn, listener *Listener) *conn {
+	caller := Caller{Principal: anonymous, Host: host(nc.RemoteAddr()), Listener: listener.Name, Advertised: listener.advertised(nc)}
 	limits := &b.opts.Limits
 	c := &conn{
-		b: b, how: how, raw: nc, nc: nc, counts: b.stats.listener(how.Name),
+		b: b, listener: listener, raw: nc, nc: nc, counts: b.stats.listener(listener.Name),
 		requests: make(chan *frame, limits.Pipelined), replies: make(chan *reply, limits.Pipelined),
-		progress: make(chan loginProgress, 1), arriveBy: time.Now().Add(limits.Arrival),
+		progress: make(chan loginProgress, 1), authDeadline: time.Now().Add(limits.AuthTimeout),
 	}
 	c.caller.Store(&caller)
-	c.pace.handled, c.answered = newTally(), newTally()
-	c.pace.held.Store(b.image().Quotas() != nil) // until it is known of whom
-	c.place = &place{host: caller.Host, near: neighbourhood(caller.Host), counts: c.counts, shove: c.cut, stranger: how.demands()}
+	c.flow.handled, c.answered = newCounter(), newCounter()
+	c.flow.hasQuota.Store(b.image().Quotas() != nil) // until it is known of whom
+	c.slot = &slot{host: caller.Host, subnet: subnetOf(caller.Host), counts: c.counts, evict: c.abort, unauthenticated: listener.needsHandshake()}
 	c.handling, c.stopHandling = context.WithCancel(b.open)
 	c.replying, c.stopReplying = context.WithCancel(b.flushing)
 	return c
@@ -123,18 +123,18 @@ func (c *conn) serve() {
 	// A closing node stops reading here; what was read is still answered.
 	defer context.AfterFunc(c.b.open, func() { _ = c.raw.SetReadDeadline(time.Unix(1, 0)) })()
 	// A node that waits no longer cuts the connection.
-	defer context.AfterFunc(c.b.flushing, c.cut)()
+	defer context.AfterFunc(c.b.flushing, c.abort)()
 
-	if err := c.secure(); err != nil {
+	if err := c.handshakeTLS(); err != nil {
 		c.fail(err)
 		return
 	}
-	login := c.b.newLogin(c.how)
+	login := c.b.newLogin(c.listener)
 	if login == nil {
-		c.b.places.settle(c.place, "", 0)
+		c.b.slots.authenticate(c.slot, "", 0)
 	}
-	r := reader{conn: c, in: bufio.NewReaderSize(c.nc, readAhead), stranger: login != nil}
-	w := worker{conn: c, login: login, arrived: login == nil}
+	r := reader{conn: c, in: bufio.NewReaderSize(c.nc, readAhead), unauthenticated: login != nil}
+	w := worker{conn: c, login: login, authenticated: login == nil}
 	var wg sync.WaitGroup
 	wg.Go(w.work)
 	wg.Go((&writer{conn: c}).write)
@@ -143,28 +143,28 @@ func (c *conn) serve() {
 	_ = c.nc.Close()
 }
 
-// cut ends the connection at once and says nothing of it. Any goroutine may call it.
-func (c *conn) cut() {
+// abort ends the connection at once and says nothing of it. Any goroutine may call it.
+func (c *conn) abort() {
 	c.stopHandling()
 	c.stopReplying()
 	_ = c.raw.Close()
 }
 
-// giveWay ends the connection at once in favour of others, and says why.
-func (c *conn) giveWay(why error) {
+// evict ends the connection at once in favour of others, and says why.
+func (c *conn) evict(reason error) {
 	c.failOnce.Do(func() {
 		c.counts.failed.Add(1)
-		c.b.report(c.caller.Load(), why)
+		c.b.logClose(c.caller.Load(), reason)
 	})
-	c.cut()
+	c.abort()
 }
 
 // fail closes the connection because of err, once.
 func (c *conn) fail(err error) {
 	c.failOnce.Do(func() {
-		if !c.over(err) {
+		if !c.isNormalEnd(err) {
 			c.counts.failed.Add(1)
-			c.b.report(c.caller.Load(), err)
+			c.b.logClose(c.caller.Load(), err)
 		}
 		c.stopHandling()
 		c.stopReplying()
@@ -175,23 +175,23 @@ func (c *conn) fail(err error) {
 var (
 	// errIdle ends a connection that has asked nothing for long.
 	errIdle = errors.New("idle")
-	// errLast ends a connection behind an answer that says why.
-	errLast = errors.New("last answer")
-	// errArrival ends a connection that is not inside in time.
-	errArrival = errors.New("the client has not authenticated in time")
+	// errLastResponse ends a connection behind an answer that says why.
+	errLastResponse = errors.New("last answer")
+	// errAuthTimeout ends a connection that is not inside in time.
+	errAuthTimeout = errors.New("the client has not authenticated in time")
 	// errSlowRequest and errSlowAnswer end a connection in favour of those who wait for
 	// its memory.
-	errSlowRequest = errors.New("the client sends a request too slowly while others wait for the memory that it takes")
-	errSlowAnswer  = errors.New("the client takes an answer too slowly while others wait for the memory that it takes")
+	errSlowRequest  = errors.New("the client sends a request too slowly while others wait for the memory that it takes")
+	errSlowResponse = errors.New("the client takes an answer too slowly while others wait for the memory that it takes")
 )
 
-// over tells whether an error is a connection's normal end: the peer has closed or
+// isNormalEnd tells whether an error is a connection's normal end: the peer has closed or
 // been idle, or the node is closing.
-func (c *conn) over(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errIdle) || errors.Is(err, errLast) ||
+func (c *conn) isNormalEnd(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errIdle) || errors.Is(err, errLastResponse) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		c.b.open.Err() != nil || c.replying.Err() != nil
 }
 
-// name is the request's, for errors.
-func (p prefix) name() string { return kmsg.NameForKey(p.key) }
+// Name is the request's, for errors.
+func (p Prefix) Name() string { return kmsg.NameForKey(p.Key) }

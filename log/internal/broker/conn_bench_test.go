@@ -18,11 +18,11 @@ func BenchmarkConnection(b *testing.B) {
 		"one-1k": {1 << 10, 1}, "pipelined-1k": {1 << 10, 32}, "pipelined-1m": {1 << 20, 8},
 	} {
 		b.Run(name, func(b *testing.B) {
-			broker, addr := testBroker(b, Limits{}, standIn{keyProduce, func(_ context.Context, _ *call, req kmsg.Request) (answer, error) {
+			br, addr := testBroker(b, Limits{}, stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 				resp := req.ResponseKind().(*kmsg.ProduceResponse)
-				return answer{later: func(context.Context) kmsg.Response { return resp }}, nil
+				return result{later: func(context.Context) kmsg.Response { return resp }}, nil
 			}})
-			broker.opts.Strict = false // its checks cost more than all the rest
+			br.opts.Strict = false // its checks cost more than all the rest
 			nc, err := net.Dial("tcp", addr)
 			if err != nil {
 				b.Fatal(err)

@@ -27,11 +27,11 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 	started := make(chan int, 8)
 	commit := []chan struct{}{make(chan struct{}), make(chan struct{}), make(chan struct{})}
 	n := 0
-	handle := standIn{keyProduce, func(_ context.Context, _ *call, req kmsg.Request) (answer, error) {
+	handle := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		i := n
 		n++
 		started <- i
-		return answer{later: func(context.Context) kmsg.Response {
+		return result{later: func(context.Context) kmsg.Response {
 			<-commit[i]
 			resp := req.ResponseKind().(*kmsg.ProduceResponse)
 			resp.ThrottleMillis = int32(i)
@@ -61,9 +61,9 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 }
 
 func TestAPanickingHandlerClosesItsConnectionOnly(t *testing.T) {
-	now := standIn{12, func(context.Context, *call, kmsg.Request) (answer, error) { panic("a fault of ours") }}
-	later := standIn{keyProduce, func(context.Context, *call, kmsg.Request) (answer, error) {
-		return answer{later: func(context.Context) kmsg.Response { panic("another") }}, nil
+	now := stub{12, func(context.Context, *call, kmsg.Request) (result, error) { panic("a fault of ours") }}
+	later := stub{KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
+		return result{later: func(context.Context) kmsg.Response { panic("another") }}, nil
 	}}
 	_, addr := testBroker(t, Limits{}, now, later)
 	other := dial(t, addr)
@@ -79,11 +79,11 @@ func TestAPanickingHandlerClosesItsConnectionOnly(t *testing.T) {
 // the answer any more, and the handler must not go on holding memory for it.
 func TestAWaitingHandlerEndsWhenThePeerIsGone(t *testing.T) {
 	waiting, ended := make(chan struct{}), make(chan error, 1)
-	handle := standIn{12, func(ctx context.Context, _ *call, _ kmsg.Request) (answer, error) {
+	handle := stub{12, func(ctx context.Context, _ *call, _ kmsg.Request) (result, error) {
 		close(waiting)
 		<-ctx.Done()
 		ended <- ctx.Err()
-		return answer{}, ctx.Err()
+		return result{}, ctx.Err()
 	}}
 	_, addr := testBroker(t, Limits{}, handle)
 	w := dial(t, addr)
@@ -100,10 +100,10 @@ func TestAWaitingHandlerEndsWhenThePeerIsGone(t *testing.T) {
 func TestRequestsThatWereReadAreHandledAfterThePeerCloses(t *testing.T) {
 	handled := make(chan struct{}, 5)
 	first := make(chan struct{})
-	handle := standIn{keyProduce, func(context.Context, *call, kmsg.Request) (answer, error) {
+	handle := stub{KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
 		<-first
 		handled <- struct{}{}
-		return answer{}, nil
+		return result{}, nil
 	}}
 	_, addr := testBroker(t, Limits{}, handle)
 	w := dial(t, addr)
@@ -119,9 +119,9 @@ func TestRequestsThatWereReadAreHandledAfterThePeerCloses(t *testing.T) {
 
 func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 	handling, commit := make(chan struct{}), make(chan struct{})
-	handle := standIn{keyProduce, func(_ context.Context, _ *call, req kmsg.Request) (answer, error) {
+	handle := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		close(handling)
-		return answer{later: func(context.Context) kmsg.Response {
+		return result{later: func(context.Context) kmsg.Response {
 			<-commit
 			resp := req.ResponseKind().(*kmsg.ProduceResponse)
 			resp.Topics = []kmsg.ProduceResponseTopic{}
@@ -154,18 +154,18 @@ func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 // on the connection has one all the same.
 func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 	joining, commit := make(chan struct{}), make(chan struct{})
-	first := standIn{keyProduce, func(_ context.Context, _ *call, req kmsg.Request) (answer, error) {
-		return answer{later: func(context.Context) kmsg.Response {
+	first := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+		return result{later: func(context.Context) kmsg.Response {
 			<-commit
 			resp := req.ResponseKind().(*kmsg.ProduceResponse)
 			resp.Topics = []kmsg.ProduceResponseTopic{}
 			return resp
 		}}, nil
 	}}
-	waits := standIn{12, func(ctx context.Context, _ *call, _ kmsg.Request) (answer, error) {
+	waits := stub{12, func(ctx context.Context, _ *call, _ kmsg.Request) (result, error) {
 		close(joining)
 		<-ctx.Done()
-		return answer{}, ctx.Err()
+		return result{}, ctx.Err()
 	}}
 	b, addr := testBroker(t, Limits{}, first, waits)
 	w := dial(t, addr)
@@ -235,11 +235,11 @@ func TestBadFramesCloseTheConnection(t *testing.T) {
 
 func TestStrictOverwritesBuffersThatWereHandled(t *testing.T) {
 	kept := make(chan []byte, 1)
-	handle := standIn{keyProduce, func(_ context.Context, _ *call, req kmsg.Request) (answer, error) {
+	handle := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		kept <- req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = []kmsg.ProduceResponseTopic{}
-		return answer{now: resp}, nil
+		return result{now: resp}, nil
 	}}
 	b, addr := testBroker(t, Limits{}, handle)
 	req := produceRequest()
@@ -259,10 +259,10 @@ func TestStrictOverwritesBuffersThatWereHandled(t *testing.T) {
 // Whoever announces a large request and sends nothing must not hold the memory that
 // others need.
 func TestASilentSenderDoesNotKeepOthersOut(t *testing.T) {
-	_, addr := testBroker(t, Limits{RequestBytes: 100 << 20, ChunkTime: 20 * time.Millisecond})
+	_, addr := testBroker(t, Limits{RequestBytes: 100 << 20, ChunkTimeout: 20 * time.Millisecond})
 	silent := dial(t, addr)
 	head := binary.BigEndian.AppendUint32(nil, 100<<20)
-	head = append(head, 0, keyProduce, 0, 9, 0, 0, 0, 1)
+	head = append(head, 0, KeyProduce, 0, 9, 0, 0, 0, 1)
 	silent.send(head) // all of the budget
 	alive(t, addr)
 	silent.closed()

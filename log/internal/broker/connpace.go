@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// pace keeps a connection within its quotas: who owes something is not read.
+// flowControl keeps a connection within its quotas: who owes something is not read.
 //
 // The simple way is to have the worker wait before it handles the next request. But the
 // reader is ahead of it, and then frames wait for half a minute each in memory that
@@ -29,69 +29,69 @@ import (
 // A connection that waits for room in a shared memory holds nothing either, but for its
 // place in the line. Who holds that room gives it back in a bounded time (Limits), and
 // a peer that has gone meanwhile is noticed when the turn has come.
-type pace struct {
-	mute         mute
-	held         atomic.Bool // the client has a quota, as far as is known
-	handled      tally       // frames that the worker is done with
+type flowControl struct {
+	throttled    throttle
+	hasQuota     atomic.Bool // the client has a quota, as far as is known
+	handled      counter     // frames that the worker is done with
 	handledBytes atomic.Int64
 
 	// What the reader has read, for itself alone.
 	read, readBytes int64
-	patient         int64 // read up to the last request whose handler may wait for others
+	lastBlocking    int64 // read up to the last request whose handler may wait for others
 }
 
 // maxAhead bounds the bytes of a connection's requests that wait for their handler, if
 // they are more than one.
 const maxAhead = 1 << 20
 
-// note counts a frame that was read.
-func (p *pace) note(f *frame) {
+// countRead counts a frame that was read.
+func (p *flowControl) countRead(f *frame) {
 	p.read++
-	p.readBytes += int64(f.size)
-	if f.key != keyProduce {
-		p.patient = p.read
+	p.readBytes += int64(f.Size)
+	if f.Key != KeyProduce {
+		p.lastBlocking = p.read
 	}
 }
 
-// done notes that the worker is through with a frame.
-func (p *pace) done(f *frame) {
-	p.handledBytes.Add(int64(f.size))
+// countHandled notes that the worker is through with a frame.
+func (p *flowControl) countHandled(f *frame) {
+	p.handledBytes.Add(int64(f.Size))
 	p.handled.add()
 }
 
 // wait returns when the rest of a frame of so many bytes may be read, or when one of the
 // channels is closed.
-func (p *pace) wait(size int, either, or <-chan struct{}) {
+func (p *flowControl) wait(size int, either, or <-chan struct{}) {
 	p.handled.wait(func(handled int64) bool { return p.mayRead(size, handled) }, either, or)
-	p.mute.wait(either, or)
+	p.throttled.wait(either, or)
 }
 
 // mayRead tells whether the next frame may be read when so many are handled. Behind a
 // request that may wait for minutes, such as a Fetch or a JoinGroup, only small ones are.
-func (p *pace) mayRead(size int, handled int64) bool {
+func (p *flowControl) mayRead(size int, handled int64) bool {
 	switch {
 	case handled == p.read:
 		return true
-	case p.held.Load():
+	case p.hasQuota.Load():
 		return false
-	case size <= ownBytes:
+	case size <= privateBytes:
 		return true
-	case handled < p.patient:
+	case handled < p.lastBlocking:
 		return false
 	}
 	return handled == p.read-1 || p.readBytes-p.handledBytes.Load()+int64(size) <= maxAhead
 }
 
-// tally counts what a connection is through with. One goroutine counts and another one
+// counter counts what a connection is through with. One goroutine counts and another one
 // waits.
-type tally struct {
+type counter struct {
 	n    atomic.Int64
 	wake chan struct{} // of capacity 1: n has risen
 }
 
-func newTally() tally { return tally{wake: make(chan struct{}, 1)} }
+func newCounter() counter { return counter{wake: make(chan struct{}, 1)} }
 
-func (t *tally) add() {
+func (t *counter) add() {
 	t.n.Add(1)
 	select {
 	case t.wake <- struct{}{}:
@@ -100,7 +100,7 @@ func (t *tally) add() {
 }
 
 // wait returns when enough agrees, or when one of the channels is closed.
-func (t *tally) wait(enough func(n int64) bool, either, or <-chan struct{}) {
+func (t *counter) wait(enough func(n int64) bool, either, or <-chan struct{}) {
 	for !enough(t.n.Load()) {
 		select {
 		case <-t.wake:
@@ -112,10 +112,10 @@ func (t *tally) wait(enough func(n int64) bool, either, or <-chan struct{}) {
 	}
 }
 
-// patience is how long a silent connection is kept: a client may have been told to be
+// idleTimeout is how long a silent connection is kept: a client may have been told to be
 // silent.
-func (p *pace) patience(idle time.Duration) time.Duration {
-	if p.held.Load() {
+func (p *flowControl) idleTimeout(idle time.Duration) time.Duration {
+	if p.hasQuota.Load() {
 		return idle + quota.MaxThrottle
 	}
 	return idle
@@ -132,12 +132,12 @@ func sleep(d time.Duration, either, or <-chan struct{}) {
 	}
 }
 
-// mute keeps a connection from being read until a moment. The zero value is not mute;
+// throttle keeps a connection from being read until a moment. The zero value is not mute;
 // it may be used concurrently.
-type mute struct{ until atomic.Int64 } // Unix nanoseconds
+type throttle struct{ until atomic.Int64 } // Unix nanoseconds
 
 // add makes it mute for d from now, unless it is for longer already.
-func (m *mute) add(d time.Duration) {
+func (m *throttle) add(d time.Duration) {
 	if d <= 0 {
 		return
 	}
@@ -151,7 +151,7 @@ func (m *mute) add(d time.Duration) {
 }
 
 // wait returns when it is mute no more, or one of the channels is closed.
-func (m *mute) wait(either, or <-chan struct{}) {
+func (m *throttle) wait(either, or <-chan struct{}) {
 	for until := m.until.Load(); until != 0; until = m.until.Load() {
 		if d := time.Until(time.Unix(0, until)); d > 0 {
 			sleep(d, either, or)

@@ -15,10 +15,10 @@ import (
 // refuses what is not worth reading, reserves memory for the rest and reads it.
 type reader struct {
 	*conn
-	in       *bufio.Reader
-	stranger bool // the client is not inside
-	quick    bool // its last large request came within watchTime
-	rawNext  bool // the next frame is a token
+	in              *bufio.Reader
+	unauthenticated bool // the client is not inside
+	quick           bool // its last large request came within watchTime
+	rawNext         bool // the next frame is a token
 }
 
 // read reads frames until there is nothing more to read.
@@ -28,22 +28,22 @@ func (r *reader) read() {
 	for {
 		f, err := r.readFrame()
 		if err != nil {
-			if !r.over(err) {
+			if !r.isNormalEnd(err) {
 				r.fail(err)
 			}
 			return // what was read is still handled
 		}
-		r.pace.note(f)
-		if r.stranger {
-			r.place.clientsTurn(false)
+		r.flow.countRead(f)
+		if r.unauthenticated {
+			r.slot.setIdle(false)
 		}
 		select {
 		case r.requests <- f:
 		case <-r.replying.Done():
-			f.drop(r.b.opts.Strict)
+			f.release(r.b.opts.Strict)
 			return
 		}
-		if r.stranger && !r.awaitLogin() {
+		if r.unauthenticated && !r.awaitLogin() {
 			return
 		}
 	}
@@ -55,8 +55,8 @@ func (r *reader) read() {
 func (r *reader) awaitLogin() bool {
 	select {
 	case p := <-r.progress:
-		r.stranger, r.rawNext = !p.inside, p.raw
-		r.place.clientsTurn(true)
+		r.unauthenticated, r.rawNext = !p.authenticated, p.raw
+		r.slot.setIdle(true)
 		return true
 	case <-r.handling.Done():
 		return false
@@ -64,65 +64,65 @@ func (r *reader) awaitLogin() bool {
 }
 
 func (r *reader) readFrame() (*frame, error) {
-	r.deadline(r.pace.patience(r.b.opts.Limits.Idle))
+	r.deadline(r.flow.idleTimeout(r.b.opts.Limits.Idle))
 	p, err := r.readPrefix()
 	if err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = errIdle
-			if r.stranger {
-				err = errArrival
+			if r.unauthenticated {
+				err = errAuthTimeout
 			}
 		}
 		return nil, err
 	}
-	r.pace.wait(p.size, r.replying.Done(), r.b.open.Done())
-	f := &frame{prefix: p, raw: r.rawNext}
+	r.flow.wait(p.Size, r.replying.Done(), r.b.open.Done())
+	f := &frame{Prefix: p, raw: r.rawNext}
 	if err := r.receive(f); err != nil {
-		f.drop(r.b.opts.Strict)
-		return nil, fmt.Errorf("read a %s request of %d bytes: %w", p.name(), p.size, err)
+		f.release(r.b.opts.Strict)
+		return nil, fmt.Errorf("read a %s request of %d bytes: %w", p.Name(), p.Size, err)
 	}
-	f.came = time.Now()
+	f.received = time.Now()
 	return f, nil
 }
 
 // readPrefix reads the first bytes of a frame and refuses what is not worth reading.
-func (r *reader) readPrefix() (prefix, error) {
+func (r *reader) readPrefix() (Prefix, error) {
 	if r.rawNext {
 		return readTokenPrefix(r.in)
 	}
-	p, err := readPrefix(r.in)
+	p, err := ReadPrefix(r.in)
 	if err != nil {
 		return p, err
 	}
-	return p, p.check(r.b.level(), &r.b.opts.Limits, r.stranger)
+	return p, p.check(r.b.level(), &r.b.opts.Limits, r.unauthenticated)
 }
 
 // receive reserves memory for the rest of a frame and reads it. If it fails, the frame is
 // still to be dropped.
 func (r *reader) receive(f *frame) (err error) {
-	n := f.prefix.rest()
+	n := f.Prefix.Remaining()
 	if f.raw {
-		n = f.size
+		n = f.Size
 	}
 	small := r.b.smallRequestMemory
 	switch {
-	case r.stranger:
-		f.reserved, err = r.reserveArrival(f.size)
-	case f.size <= ownBytes:
+	case r.unauthenticated:
+		f.reserved, err = r.reserveUnauthenticated(f.Size)
+	case f.Size <= privateBytes:
 		var ok bool
-		if f.reserved, ok = small.tryReserve(int64(f.size), 0); !ok {
-			r.pace.handled.wait(func(handled int64) bool { return handled == r.pace.read }, r.replying.Done(), r.b.open.Done())
+		if f.reserved, ok = small.TryReserve(int64(f.Size), 0); !ok {
+			r.flow.handled.wait(func(handled int64) bool { return handled == r.flow.read }, r.replying.Done(), r.b.open.Done())
 		}
-	case f.size <= chunkBytes && int64(f.size) <= small.capacity:
-		f.reserved, err = r.reserveSmall(int64(f.size))
+	case f.Size <= ChunkBytes && int64(f.Size) <= small.capacity:
+		f.reserved, err = r.reserveSmall(int64(f.Size))
 	default:
 		return r.receiveLarge(f, n)
 	}
 	if err != nil {
 		return fmt.Errorf("reserve memory: %w", err)
 	}
-	f.rest = takeBuffer(n)
-	if r.stranger || f.size <= ownBytes || n <= r.in.Buffered() {
+	f.rest = GetBuffer(n)
+	if r.unauthenticated || f.Size <= privateBytes || n <= r.in.Buffered() {
 		return r.readBody(f.rest, nil)
 	}
 	t := f.reserved.from.start(r.client(), int64(n), f.reserved.size, 0, r.tooSlow)
@@ -132,9 +132,9 @@ func (r *reader) receive(f *frame) (err error) {
 
 // reserveSmall reserves memory for a request of up to chunkBytes. It takes that of large
 // ones if its own is full, and waits only for its own, where slow clients give way sooner.
-func (r *reader) reserveSmall(size int64) (reservation, error) {
-	for _, m := range []*memory{r.b.smallRequestMemory, r.b.requestMemory} {
-		if l, ok := m.tryReserve(size, 0); ok {
+func (r *reader) reserveSmall(size int64) (Reservation, error) {
+	for _, m := range []*Memory{r.b.smallRequestMemory, r.b.requestMemory} {
+		if l, ok := m.TryReserve(size, 0); ok {
 			return l, nil
 		}
 	}
@@ -147,34 +147,34 @@ func (r *reader) reserveSmall(size int64) (reservation, error) {
 func (r *reader) receiveLarge(f *frame, n int) (err error) {
 	held, m := r.reserveWhole(int64(n))
 	if held.size > 0 {
-		f.rest = takeBuffer(n)
+		f.rest = GetBuffer(n)
 	} else {
 		f.rest, f.mapped = mapBuffer(n)
 	}
 	t := m.start(r.client(), int64(n), held.size, int64(n)-held.size, r.tooSlow)
 	err = r.readBody(f.rest, t)
 	f.reserved = t.finish()
-	r.quick = err == nil && time.Since(t.began) < watchTime
+	r.quick = err == nil && time.Since(t.began) < gracePeriod
 	return err
 }
 
 // reserveWhole reserves memory for all of a large request if there is much room, and
 // returns in which memory the request belongs. A quick client may use that of small
 // requests, so that it does not wait for slow ones.
-func (r *reader) reserveWhole(size int64) (reservation, *memory) {
+func (r *reader) reserveWhole(size int64) (Reservation, *Memory) {
 	large, small := r.b.requestMemory, r.b.smallRequestMemory
 	if size > maxKeptBuffer {
-		return reservation{}, large
+		return Reservation{}, large
 	}
-	if held, ok := large.tryReserve(size, large.capacity/2); ok {
+	if held, ok := large.TryReserve(size, large.capacity/2); ok {
 		return held, large
 	}
 	if r.quick {
-		if held, ok := small.tryReserve(size, small.capacity/2); ok {
+		if held, ok := small.TryReserve(size, small.capacity/2); ok {
 			return held, small
 		}
 	}
-	return reservation{}, large
+	return Reservation{}, large
 }
 
 // client is whose request begins to arrive. Its client id comes with the first bytes, and
@@ -191,30 +191,30 @@ func (r *reader) client() client {
 }
 
 // tooSlow ends the connection in favour of those who wait for its memory.
-func (r *reader) tooSlow() { r.giveWay(errSlowRequest) }
+func (r *reader) tooSlow() { r.evict(errSlowRequest) }
 
-// reserveArrival reserves memory for the frame of a client that is not authenticated,
+// reserveUnauthenticated reserves memory for the frame of a client that is not authenticated,
 // from another budget and for no longer than there is time to authenticate. What is small
 // needs none: there are only so many such clients, and those who announce large tokens
 // and do not send them must not keep the others waiting.
-func (r *reader) reserveArrival(size int) (reservation, error) {
-	if size <= freeForStrangers {
-		return reservation{}, nil
+func (r *reader) reserveUnauthenticated(size int) (Reservation, error) {
+	if size <= unreservedAuthBytes {
+		return Reservation{}, nil
 	}
-	ctx, cancel := context.WithDeadlineCause(r.handling, r.arriveBy, errArrival)
+	ctx, cancel := context.WithDeadlineCause(r.handling, r.authDeadline, errAuthTimeout)
 	defer cancel()
-	l, err := r.b.arrivalMemory.reserve(ctx, int64(size))
-	if err != nil && context.Cause(ctx) == errArrival {
-		err = errArrival
+	l, err := r.b.authMemory.reserve(ctx, int64(size))
+	if err != nil && context.Cause(ctx) == errAuthTimeout {
+		err = errAuthTimeout
 	}
 	return l, err
 }
 
-// freeForStrangers is more than any mechanism's token of an honest client, and more
+// unreservedAuthBytes is more than any mechanism's token of an honest client, and more
 // than that decodes to.
-const freeForStrangers = 4 << 10
+const unreservedAuthBytes = 4 << 10
 
-const chunkBytes = 256 << 10
+const ChunkBytes = 256 << 10
 
 // readAhead is what is read at once of small frames, before anybody has paid for it: a
 // heartbeat costs one call of the system, not two, and five that come together cost one.
@@ -228,15 +228,15 @@ func (r *reader) readBody(body []byte, t *transfer) error {
 	if t != nil {
 		in = &progressReader{in: in, transfer: t}
 	}
-	for from := 0; from < len(body); from += chunkBytes {
-		chunk := body[from:min(from+chunkBytes, len(body))]
+	for from := 0; from < len(body); from += ChunkBytes {
+		chunk := body[from:min(from+ChunkBytes, len(body))]
 		if t != nil && t.partial {
 			if err := t.reserve(r.handling, int64(len(chunk))); err != nil {
 				return fmt.Errorf("reserve memory: %w", err)
 			}
 		}
 		if len(chunk) > r.in.Buffered() {
-			r.deadline(r.b.opts.Limits.ChunkTime)
+			r.deadline(r.b.opts.Limits.ChunkTimeout)
 		}
 		if _, err := io.ReadFull(in, chunk); err != nil {
 			return err
@@ -262,8 +262,8 @@ func (p *progressReader) Read(b []byte) (int, error) {
 // deadline sets the time for the next read. The broker's closing must not be
 // overwritten by it.
 func (r *reader) deadline(d time.Duration) {
-	if r.stranger {
-		d = min(d, time.Until(r.arriveBy))
+	if r.unauthenticated {
+		d = min(d, time.Until(r.authDeadline))
 	}
 	_ = r.nc.SetReadDeadline(time.Now().Add(d))
 	if r.b.open.Err() != nil {

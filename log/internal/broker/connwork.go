@@ -8,10 +8,10 @@ import (
 // worker decodes the requests of a connection and handles them, one after the other.
 type worker struct {
 	*conn
-	login   *login // nil if the listener has no SASL
-	arrived bool   // the reader knows that the client is inside, or need not know
-	limited limited
-	replied int64 // replies that the writer was given
+	login         *login // nil if the listener has no SASL
+	authenticated bool   // the reader knows that the client is inside, or need not know
+	quota         quotaCache
+	replied       int64 // replies that the writer was given
 }
 
 // work handles what was read. After a request that has no answer it handles no other.
@@ -20,14 +20,14 @@ func (w *worker) work() {
 	over := false
 	for f := range w.requests {
 		if over || w.replying.Err() != nil {
-			f.drop(w.b.opts.Strict)
+			f.release(w.b.opts.Strict)
 			continue
 		}
 		r, err := w.handle(f)
-		w.pace.done(f)
+		w.flow.countHandled(f)
 		switch {
 		case err == nil:
-			r.progress = w.progressed()
+			r.progress = w.loginProgress()
 			w.replies <- r
 			w.replied++
 			over = r.answer.last
@@ -39,88 +39,88 @@ func (w *worker) work() {
 	}
 }
 
-// progressed is what the reader of a client that was not inside has to know of a
+// loginProgress is what the reader of a client that was not inside has to know of a
 // request that was handled; nil once it knows that the client is inside.
-func (w *worker) progressed() *loginProgress {
-	if w.arrived {
+func (w *worker) loginProgress() *loginProgress {
+	if w.authenticated {
 		return nil
 	}
-	w.arrived = w.login.state == inside
-	return &loginProgress{inside: w.arrived, raw: w.login.raw && w.login.state == choosing}
+	w.authenticated = w.login.state == loginDone
+	return &loginProgress{authenticated: w.authenticated, raw: w.login.raw && w.login.state == loginExchanging}
 }
 
-// patience is how long a request of now is worth handling: while somebody wants its
+// requestContext is how long a request of now is worth handling: while somebody wants its
 // answer, and of a client that is not inside while it has time to come in.
-func (w *worker) patience() (context.Context, context.CancelFunc) {
-	if !w.arrived {
-		return context.WithDeadlineCause(w.handling, w.arriveBy, errArrival)
+func (w *worker) requestContext() (context.Context, context.CancelFunc) {
+	if !w.authenticated {
+		return context.WithDeadlineCause(w.handling, w.authDeadline, errAuthTimeout)
 	}
 	return w.handling, func() {}
 }
 
 // handle decodes and handles one request and ends the frame's life.
 func (w *worker) handle(f *frame) (*reply, error) {
-	defer f.drop(w.b.opts.Strict)
-	ctx, cancel := w.patience()
+	defer f.release(w.b.opts.Strict)
+	ctx, cancel := w.requestContext()
 	defer cancel()
 	if f.raw {
 		return w.rawToken(ctx, f.rest)
 	}
 	if w.login != nil {
-		if err := w.login.check(f.key, f.came); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.name(), err)
+		if err := w.login.check(f.Key, f.received); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Name(), err)
 		}
 	}
 	caller := *w.caller.Load()
 	r := &reply{
-		call:        call{Broker: w.b, caller: &caller, login: w.login, began: f.came, bytesIn: 4 + f.size},
-		correlation: f.correlation,
-		key:         f.key,
-		version:     f.version,
+		call:        call{Broker: w.b, caller: &caller, login: w.login, began: f.received, bytesIn: 4 + f.Size},
+		correlation: f.Correlation,
+		key:         f.Key,
+		version:     f.Version,
 	}
-	if f.key == keyFetch {
-		r.call.outgoing = new(outgoing)
+	if f.Key == KeyFetch {
+		r.call.buffers = new(fetchBuffers)
 	}
-	if f.key == keyApiVersions && f.version > w.b.MaxVersion(keyApiVersions) {
+	if f.Key == KeyApiVersions && f.Version > w.b.MaxVersion(KeyApiVersions) {
 		r.answer.now = unsupportedApiVersions(w.b.level())
 		return r, nil
 	}
 	var err error
 	if r.answer, err = w.decodeAndHandle(ctx, f, &r.call); err != nil {
 		r.call.releaseMemory()
-		return nil, fmt.Errorf("%s version %d: %w", f.name(), f.version, err)
+		return nil, fmt.Errorf("%s version %d: %w", f.Name(), f.Version, err)
 	}
-	if !w.arrived { // what takes its answer slowly holds little meanwhile
+	if !w.authenticated { // what takes its answer slowly holds little meanwhile
 		r.call.req = nil
-		r.call.reserved[0].shrink(defaultAnswerBytes)
+		r.call.reserved[0].Shrink(defaultElementBytes)
 	}
-	if f.key == keySaslAuthenticate && w.login != nil && w.login.state == inside {
-		w.entered(caller.ClientID)
+	if f.Key == KeySaslAuthenticate && w.login != nil && w.login.state == loginDone {
+		w.loggedIn(caller.ClientID)
 	}
-	w.pace.mute.add(r.call.delay)
-	w.pace.held.Store(r.call.delay > 0 || w.limited.is(w.b.image().Quotas(), &caller))
+	w.flow.throttled.add(r.call.delay)
+	w.flow.hasQuota.Store(r.call.delay > 0 || w.quota.hasQuota(w.b.image().Quotas(), &caller))
 	return r, nil
 }
 
 // decodeAndHandle reserves memory for what the frame decodes to and for its answer,
 // decodes it and handles it.
-func (w *worker) decodeAndHandle(ctx context.Context, f *frame, call *call) (answer, error) {
-	walked, err := f.walk(f.rest)
+func (w *worker) decodeAndHandle(ctx context.Context, f *frame, call *call) (result, error) {
+	walked, err := f.Walk(f.rest)
 	if err != nil {
-		return answer{}, err
+		return result{}, err
 	}
-	call.caller.ClientID = walked.clientID
-	l, err := w.reserve(ctx, w.b.handlers[f.key].price(walked.weight))
+	call.caller.ClientID = walked.ClientID
+	l, err := w.reserve(ctx, w.b.handlers[f.Key].price(walked.Weight))
 	if err != nil {
-		return answer{}, fmt.Errorf("reserve memory to decode and answer: %w", err)
+		return result{}, fmt.Errorf("reserve memory to decode and answer: %w", err)
 	}
 	call.reserved = append(call.reserved, l)
-	req, err := walked.decode()
+	req, err := walked.Decode()
 	if err != nil {
-		return answer{}, err
+		return result{}, err
 	}
-	if !w.b.handlers[f.key].keepsFrame {
-		f.drop(w.b.opts.Strict) // the handler may wait for minutes
+	if !w.b.handlers[f.Key].keepsFrame {
+		f.release(w.b.opts.Strict) // the handler may wait for minutes
 	}
 	return call.handle(ctx, req)
 }
@@ -128,15 +128,15 @@ func (w *worker) decodeAndHandle(ctx context.Context, f *frame, call *call) (ans
 // reserve reserves memory for a request and its answer, of a client that is not
 // authenticated as for its frame. What is small and finds none waits only for the
 // connection's own earlier answers.
-func (w *worker) reserve(ctx context.Context, size int64) (reservation, error) {
-	if !w.arrived {
-		if size <= freeForStrangers {
-			return reservation{}, nil
+func (w *worker) reserve(ctx context.Context, size int64) (Reservation, error) {
+	if !w.authenticated {
+		if size <= unreservedAuthBytes {
+			return Reservation{}, nil
 		}
-		return w.b.arrivalDecodeMemory.reserve(ctx, size)
+		return w.b.authDecodeMemory.reserve(ctx, size)
 	}
-	if size <= ownBytes {
-		r, ok := w.b.decodeMemory.tryReserve(size, 0)
+	if size <= privateBytes {
+		r, ok := w.b.decodeMemory.TryReserve(size, 0)
 		if !ok {
 			w.answered.wait(func(n int64) bool { return n == w.replied }, w.replying.Done(), nil)
 		}

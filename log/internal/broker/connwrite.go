@@ -21,13 +21,13 @@ type writer struct{ *conn }
 // gets that back, and records were appended whether or not their producer hears of it.
 func (w *writer) write() {
 	for r := range w.replies {
-		err := w.answer(r)
+		err := w.respond(r)
 		w.answered.add()
 		switch {
 		case err == nil && r.answer.last:
-			err = errLast
+			err = errLastResponse
 		case err == nil:
-			w.tellProgress(r.progress)
+			w.resumeReader(r.progress)
 		}
 		if err != nil && w.replying.Err() == nil {
 			w.fail(err)
@@ -35,8 +35,8 @@ func (w *writer) write() {
 	}
 }
 
-// answer waits for one answer, sends it, gives back what it took and counts it.
-func (w *writer) answer(r *reply) error {
+// respond waits for one answer, sends it, gives back what it took and counts it.
+func (w *writer) respond(r *reply) error {
 	if r.token != nil {
 		return w.sendToken(r.token)
 	}
@@ -55,23 +55,23 @@ func (w *writer) answer(r *reply) error {
 }
 
 // tooSlow ends the connection in favour of those who wait for its memory.
-func (w *writer) tooSlow() { w.giveWay(errSlowAnswer) }
+func (w *writer) tooSlow() { w.evict(errSlowResponse) }
 
 func (w *writer) sendResponse(c *call, resp kmsg.Response, correlation int32) (int64, error) {
 	buf := replyBuffers.Get().(*[]byte)
-	f, kept := encode(*buf, correlation, resp, c.outgoing)
+	f, kept := Encode(*buf, correlation, resp, c.buffers)
 	defer func() {
 		if cap(kept) <= maxKeptReply {
 			*buf = kept
 		}
 		replyBuffers.Put(buf)
 	}()
-	p := progress{leaving: c.leave(frameSize(f), w.tooSlow)}
+	p := progress{transfers: c.leave(frameSize(f), w.tooSlow)}
 	defer p.finish()
-	before, after := c.outgoing.split(f)
+	before, after := c.buffers.split(f)
 	err := w.sendFrame(before, &p)
 	if err == nil && after != nil {
-		err = w.sendLarge(c.outgoing.large, &p)
+		err = w.sendLarge(c.buffers.large, &p)
 	}
 	if err == nil {
 		err = w.sendFrame(after, &p)
@@ -84,19 +84,19 @@ var replyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // progress is how far a response is.
 type progress struct {
-	sent    int64
-	leaving []*transfer
+	sent      int64
+	transfers []*transfer
 }
 
 func (p *progress) add(n int64) {
 	p.sent += n
-	for _, t := range p.leaving {
+	for _, t := range p.transfers {
 		t.progress(p.sent)
 	}
 }
 
 func (p *progress) finish() {
-	for _, t := range p.leaving {
+	for _, t := range p.transfers {
 		t.finish()
 	}
 }
@@ -104,7 +104,7 @@ func (p *progress) finish() {
 func (w *writer) sendFrame(f net.Buffers, p *progress) (err error) {
 	for len(f) > 0 && err == nil {
 		var n int64
-		n, err = w.send(cutOff(&f, chunkBytes))
+		n, err = w.send(takeFront(&f, ChunkBytes))
 		p.add(n)
 	}
 	return err
@@ -112,11 +112,11 @@ func (w *writer) sendFrame(f net.Buffers, p *progress) (err error) {
 
 // sendLarge sends a batch from its file, but for the header, which was sent.
 func (w *writer) sendLarge(large *storage.Stored, p *progress) error {
-	buf := takeBuffer(chunkBytes)
-	defer giveBuffer(buf, w.b.opts.Strict)
+	buf := GetBuffer(ChunkBytes)
+	defer PutBuffer(buf, w.b.opts.Strict)
 	size := int64(large.Header.Size())
 	for at := int64(record.HeaderSize); at < size; {
-		piece := buf[:min(chunkBytes, size-at)]
+		piece := buf[:min(ChunkBytes, size-at)]
 		if _, err := large.ReadAt(piece, at); err != nil {
 			return err
 		}
@@ -137,8 +137,8 @@ func frameSize(f net.Buffers) (n int64) {
 	return n
 }
 
-// cutOff takes the first bytes, up to n, off a frame.
-func cutOff(f *net.Buffers, n int) net.Buffers {
+// takeFront takes the first bytes, up to n, off a frame.
+func takeFront(f *net.Buffers, n int) net.Buffers {
 	all := *f
 	for i, b := range all {
 		if len(b) > n {
@@ -165,7 +165,7 @@ func (w *writer) sendToken(token []byte) error {
 // send writes a frame or a piece of one. TLS makes a record of each buffer that it is
 // given, so they are gathered for it.
 func (w *writer) send(f net.Buffers) (int64, error) {
-	_ = w.nc.SetWriteDeadline(time.Now().Add(w.b.opts.Limits.FrameTime))
+	_ = w.nc.SetWriteDeadline(time.Now().Add(w.b.opts.Limits.FrameTimeout))
 	switch {
 	case len(f) == 1:
 		n, err := w.nc.Write(f[0])
@@ -176,9 +176,9 @@ func (w *writer) send(f net.Buffers) (int64, error) {
 	return f.WriteTo(w.nc)
 }
 
-// tellProgress lets the reader go on. The channel has room: the reader takes a value for
+// resumeReader lets the reader go on. The channel has room: the reader takes a value for
 // each frame until it gets one that says inside.
-func (w *writer) tellProgress(p *loginProgress) {
+func (w *writer) resumeReader(p *loginProgress) {
 	if p != nil {
 		w.progress <- *p
 	}

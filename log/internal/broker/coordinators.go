@@ -13,7 +13,7 @@ import (
 
 // groups hands a request to the group coordinator of this node.
 func (c *call) groups(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	c.waits(func() { resp, err = c.opts.Groups.Handle(ctx, c.sender(), req) })
+	c.uncharged(func() { resp, err = c.opts.Groups.Handle(ctx, c.sender(), req) })
 	return resp, err
 }
 
@@ -27,7 +27,7 @@ func (c *call) groupsFor(ctx context.Context, op acl.Operation, id string, req k
 
 // transactions hands a request to the transaction coordinator of this node.
 func (c *call) transactions(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	c.waits(func() { resp, err = c.opts.Transactions.Handle(ctx, c.sender(), req) })
+	c.uncharged(func() { resp, err = c.opts.Transactions.Handle(ctx, c.sender(), req) })
 	return resp, err
 }
 
@@ -37,7 +37,7 @@ func (c *call) sender() coord.Meta {
 		ClientHost: "/" + c.caller.Host, // as Java prints an address, which tools expect
 	}
 	if c.opts.Authorizer != nil {
-		m.Visible = func(topic string) bool { return c.sees(acl.Describe, acl.Topic, topic) }
+		m.Visible = func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) }
 	}
 	return m
 }

@@ -23,17 +23,17 @@ type synonym struct {
 func topicConfigs(t *meta.Topic) []configEntry {
 	var entries []configEntry
 	for _, def := range meta.TopicConfigs() {
-		var places []synonym
+		var synonyms []synonym
 		if v, ok := t.Config(def.Key); ok {
-			places = append(places, synonym{def.Key, v, kmsg.ConfigSourceDynamicTopicConfig})
+			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceDynamicTopicConfig})
 		}
 		if v, ok := t.Default(def.Key); ok {
-			places = append(places, synonym{def.BrokerKey(), v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+			synonyms = append(synonyms, synonym{def.BrokerKey(), v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 		}
 		if def.BrokerKey() != "" {
-			places = append(places, synonym{def.BrokerKey(), def.Default, kmsg.ConfigSourceDefaultConfig})
+			synonyms = append(synonyms, synonym{def.BrokerKey(), def.Default, kmsg.ConfigSourceDefaultConfig})
 		}
-		entries = append(entries, entryOf(def, places, t.Fixed(def.Key)))
+		entries = append(entries, entryOf(def, synonyms, t.Fixed(def.Key)))
 	}
 	return entries
 }
@@ -50,12 +50,12 @@ func defaultConfigs(im *meta.Image) []configEntry {
 		if key == "" {
 			continue
 		}
-		var places []synonym
+		var synonyms []synonym
 		if v, ok := set[key]; ok {
-			places = append(places, synonym{key, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+			synonyms = append(synonyms, synonym{key, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 		}
-		places = append(places, synonym{key, def.Default, kmsg.ConfigSourceDefaultConfig})
-		e := entryOf(def, places, false)
+		synonyms = append(synonyms, synonym{key, def.Default, kmsg.ConfigSourceDefaultConfig})
+		e := entryOf(def, synonyms, false)
 		e.Key, e.Effect = key, "default of the topic config "+def.Key
 		entries = append(entries, e)
 	}
@@ -69,30 +69,30 @@ func throttleRates(im *meta.Image, node int32) []configEntry {
 	one, all := maps.Collect(im.NodeConfigs(node)), maps.Collect(im.Defaults())
 	var entries []configEntry
 	for _, def := range meta.ThrottleRates() {
-		var places []synonym
+		var synonyms []synonym
 		if v, ok := one[def.Key]; ok {
-			places = append(places, synonym{def.Key, v, kmsg.ConfigSourceDynamicBrokerConfig})
+			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceDynamicBrokerConfig})
 		}
 		if v, ok := all[def.Key]; ok {
-			places = append(places, synonym{def.Key, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 		}
-		if places != nil {
-			entries = append(entries, entryOf(def, places, false))
+		if synonyms != nil {
+			entries = append(entries, entryOf(def, synonyms, false))
 		}
 	}
 	return entries
 }
 
-func entryOf(def meta.TopicConfig, places []synonym, readOnly bool) configEntry {
+func entryOf(def meta.TopicConfig, synonyms []synonym, readOnly bool) configEntry {
 	e := configEntry{TopicConfig: def, value: def.Default, source: kmsg.ConfigSourceDefaultConfig, synonyms: []synonym{}, readOnly: readOnly}
-	if len(places) > 0 {
-		e.value, e.source, e.synonyms = places[0].value, places[0].source, places
+	if len(synonyms) > 0 {
+		e.value, e.source, e.synonyms = synonyms[0].value, synonyms[0].source, synonyms
 	}
 	return e
 }
 
-// setDefaults are the configs that were set for all nodes.
-func setDefaults(im *meta.Image) []configEntry {
+// clusterDefaults are the configs that were set for all nodes.
+func clusterDefaults(im *meta.Image) []configEntry {
 	var set []configEntry
 	for _, e := range append(defaultConfigs(im), throttleRates(im, 0)...) {
 		if e.source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
@@ -110,9 +110,9 @@ func (c *call) alterBroker(ctx context.Context, a *alterResource, validateOnly b
 		id, err := strconv.Atoi(a.name)
 		switch {
 		case err != nil:
-			return refused(kerr.InvalidRequest, fmt.Sprintf("%q is no node id", a.name))
+			return newError(kerr.InvalidRequest, fmt.Sprintf("%q is no node id", a.name))
 		case int32(id) != c.opts.NodeID:
-			return refused(kerr.InvalidRequest, fmt.Sprintf("this is node %d, not %d", c.opts.NodeID, id))
+			return newError(kerr.InvalidRequest, fmt.Sprintf("this is node %d, not %d", c.opts.NodeID, id))
 		}
 		change.Node = c.opts.NodeID
 	}

@@ -2,12 +2,12 @@ package broker
 
 import "github.com/millrace/millrace/log/internal/meta"
 
-// reach is where the caller reaches a node. Of this node it is the address that it
+// endpoint is where the caller reaches a node. Of this node it is the address that it
 // came to, unless its listener advertises one: most trouble with brokers that nobody
 // can connect to is an advertised address that was right for somebody else.
-func (c *call) reach(b *meta.Broker) (Endpoint, bool) {
+func (c *call) endpoint(b *meta.Broker) (Endpoint, bool) {
 	if b.NodeID == c.opts.NodeID {
-		return c.caller.Reached, true
+		return c.caller.Advertised, true
 	}
 	for _, l := range b.Listeners {
 		if l.Name == c.caller.Listener {

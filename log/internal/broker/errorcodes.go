@@ -10,20 +10,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fault is an error code that a response carries.
-type fault struct {
-	code int16
-	// count is how often the response has it.
-	count int
-	// about says what the first of them is about, as "topic orders, partition 3".
-	about string
-	// reason is the first error message that goes with it, if the response has one.
-	reason string
+// ResponseError is an error code that a response carries.
+type ResponseError struct {
+	Code int16
+	// Count is how often the response has it.
+	Count int
+	// About says what the first of them is about, as "topic orders, partition 3".
+	About string
+	// Reason is the first error message that goes with it, if the response has one.
+	Reason string
 }
 
-// faultsOf finds all error codes of a response, whatever its key. It costs some
+// ResponseErrors finds all error codes of a response, whatever its key. It costs some
 // nanoseconds per element of the response's arrays, and allocates only for faults.
-func faultsOf(resp kmsg.Response) []fault {
+func ResponseErrors(resp kmsg.Response) []ResponseError {
 	v := reflect.ValueOf(resp).Elem()
 	c := codesOf(v.Type())
 	if c.clean(v) {
@@ -36,13 +36,13 @@ func faultsOf(resp kmsg.Response) []fault {
 // every response of the protocol calls them ErrorCode.
 type codeFields struct {
 	codes  []int // fields of the struct itself
-	inside []codesInside
+	nested []nestedCodes
 	about  []int // fields that say what an error is about
 	reason int   // of the error message; -1 if there is none
 }
 
-// codesInside is a field, a struct or an array of them, with error codes inside.
-type codesInside struct {
+// nestedCodes is a field, a struct or an array of them, with error codes inside.
+type nestedCodes struct {
 	field  int
 	fields *codeFields
 	array  bool
@@ -65,18 +65,18 @@ func codesOf(t reflect.Type) *codeFields {
 		case subjects[f.Name] != "":
 			c.about = append(c.about, i)
 		case f.Type.Kind() == reflect.Struct:
-			c.look(i, f.Type, false)
+			c.addNested(i, f.Type, false)
 		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
-			c.look(i, f.Type.Elem(), true)
+			c.addNested(i, f.Type.Elem(), true)
 		}
 	}
 	codeFieldsByType.Store(t, c)
 	return c
 }
 
-func (c *codeFields) look(field int, t reflect.Type, array bool) {
-	if inner := codesOf(t); len(inner.codes)+len(inner.inside) > 0 {
-		c.inside = append(c.inside, codesInside{field, inner, array})
+func (c *codeFields) addNested(field int, t reflect.Type, array bool) {
+	if inner := codesOf(t); len(inner.codes)+len(inner.nested) > 0 {
+		c.nested = append(c.nested, nestedCodes{field, inner, array})
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *codeFields) clean(v reflect.Value) bool {
 			return false
 		}
 	}
-	for _, in := range c.inside {
+	for _, in := range c.nested {
 		f := v.Field(in.field)
 		if !in.array {
 			if !in.fields.clean(f) {
@@ -119,7 +119,7 @@ func (c *codeFields) replace(v reflect.Value, by func(int16) int16) {
 			f.SetInt(int64(by(int16(f.Int()))))
 		}
 	}
-	for _, in := range c.inside {
+	for _, in := range c.nested {
 		f := v.Field(in.field)
 		if !in.array {
 			in.fields.replace(f, by)
@@ -131,24 +131,24 @@ func (c *codeFields) replace(v reflect.Value, by func(int16) int16) {
 	}
 }
 
-// around is a struct that the one looked at is inside of.
-type around struct {
+// enclosing is a struct that the one looked at is inside of.
+type enclosing struct {
 	v      reflect.Value
 	fields *codeFields
-	outer  *around
+	outer  *enclosing
 }
 
-func (c *codeFields) collect(v reflect.Value, outer *around, found []fault) []fault {
+func (c *codeFields) collect(v reflect.Value, outer *enclosing, found []ResponseError) []ResponseError {
 	for _, i := range c.codes {
 		if code := v.Field(i).Int(); code != 0 {
 			found = c.add(found, int16(code), v, outer)
 		}
 	}
-	if len(c.inside) == 0 {
+	if len(c.nested) == 0 {
 		return found
 	}
-	here := around{v, c, outer}
-	for _, in := range c.inside {
+	here := enclosing{v, c, outer}
+	for _, in := range c.nested {
 		f := v.Field(in.field)
 		if !in.array {
 			found = in.fields.collect(f, &here, found)
@@ -161,22 +161,22 @@ func (c *codeFields) collect(v reflect.Value, outer *around, found []fault) []fa
 	return found
 }
 
-func (c *codeFields) add(found []fault, code int16, v reflect.Value, outer *around) []fault {
+func (c *codeFields) add(found []ResponseError, code int16, v reflect.Value, outer *enclosing) []ResponseError {
 	for i := range found {
-		if found[i].code == code {
-			found[i].count++
+		if found[i].Code == code {
+			found[i].Count++
 			return found
 		}
 	}
-	f := fault{code: code, count: 1, about: (&around{v, c, outer}).String()}
+	f := ResponseError{Code: code, Count: 1, About: (&enclosing{v, c, outer}).String()}
 	if c.reason >= 0 {
-		f.reason = text(v.Field(c.reason))
+		f.Reason = text(v.Field(c.reason))
 	}
 	return append(found, f)
 }
 
 // String names what an error is about, from the outermost struct inwards.
-func (a *around) String() string {
+func (a *enclosing) String() string {
 	var parts []string
 	for ; a != nil; a = a.outer {
 		var own []string
@@ -190,8 +190,8 @@ func (a *around) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// subjectOf is what a request as a whole is about: its group or transactional id.
-func subjectOf(req kmsg.Request) string {
+// SubjectOf is what a request as a whole is about: its group or transactional id.
+func SubjectOf(req kmsg.Request) string {
 	if req == nil {
 		return ""
 	}
@@ -211,9 +211,9 @@ func subjectOf(req kmsg.Request) string {
 // maxText is how much of a client's text a log line repeats.
 const maxText = 256
 
-// short is a client's text as far as a log line repeats it, and as far as it is
+// Shorten is a client's text as far as a log line repeats it, and as far as it is
 // remembered: a name in a request may be as long as the request.
-func short(s string) string {
+func Shorten(s string) string {
 	if len(s) <= maxText {
 		return s
 	}
@@ -230,7 +230,7 @@ func text(v reflect.Value) string {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		return short(v.String())
+		return Shorten(v.String())
 	case reflect.Int32, reflect.Int64, reflect.Int16, reflect.Int8:
 		return strconv.FormatInt(v.Int(), 10)
 	case reflect.Array:

@@ -35,14 +35,14 @@ func fillCodes(v reflect.Value, next *int16, codes *[]int16) {
 func TestAllErrorCodesAreSeen(t *testing.T) {
 	for _, h := range handlers() {
 		resp := kmsg.ResponseForKey(h.key)
-		if got := faultsOf(resp); got != nil {
+		if got := ResponseErrors(resp); got != nil {
 			t.Errorf("%s: an empty response has %+v", kmsg.NameForKey(h.key), got)
 		}
 		var next int16
 		var want, got []int16
 		fillCodes(reflect.ValueOf(resp).Elem(), &next, &want)
-		for _, f := range faultsOf(resp) {
-			got = append(got, f.code)
+		for _, f := range ResponseErrors(resp) {
+			got = append(got, f.Code)
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
@@ -67,14 +67,14 @@ func TestFaultsSayWhatTheyAreAbout(t *testing.T) {
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	got := faultsOf(resp)
-	want := fault{code: kerr.MessageTooLarge.Code, count: 6, about: "topic orders, partition 0", reason: "the batch has 7 bytes"}
+	got := ResponseErrors(resp)
+	want := ResponseError{Code: kerr.MessageTooLarge.Code, Count: 6, About: "topic orders, partition 0", Reason: "the batch has 7 bytes"}
 	if len(got) != 1 || got[0] != want {
 		t.Errorf("%+v", got)
 	}
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group = "shop"
-	if about := subjectOf(join); about != "group shop" {
+	if about := SubjectOf(join); about != "group shop" {
 		t.Errorf("a JoinGroup is about %q", about)
 	}
 }
@@ -84,7 +84,7 @@ func BenchmarkFaultsOfProduce(b *testing.B) {
 	resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "orders", Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}
 	b.ReportAllocs()
 	for b.Loop() {
-		faultsOf(resp)
+		ResponseErrors(resp)
 	}
 }
 
@@ -93,6 +93,6 @@ func BenchmarkFaultsOfMetadata(b *testing.B) {
 	resp.Topics = []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 1000)}}
 	b.ReportAllocs()
 	for b.Loop() {
-		faultsOf(resp)
+		ResponseErrors(resp)
 	}
 }

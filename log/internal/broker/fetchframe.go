@@ -22,10 +22,10 @@ import (
 // spliceBytes of records are a piece of their own; fewer are copied.
 const spliceBytes = 8 << 10
 
-// encode makes a response's frame, in pieces. The first is in dst's memory, which
+// Encode makes a response's frame, in pieces. The first is in dst's memory, which
 // is returned for reuse; others may be the response's own bytes. Of a large batch that is
 // still in its file the frame has the beginning, as a piece of its own.
-func encode(dst []byte, correlation int32, resp kmsg.Response, out *outgoing) (frame net.Buffers, kept []byte) {
+func Encode(dst []byte, correlation int32, resp kmsg.Response, out *fetchBuffers) (frame net.Buffers, kept []byte) {
 	if f, ok := resp.(*kmsg.FetchResponse); ok {
 		e := fetchFrame{b: dst[:0], flexible: f.IsFlexible(), out: out}
 		e.response(correlation, f)
@@ -39,13 +39,13 @@ func encode(dst []byte, correlation int32, resp kmsg.Response, out *outgoing) (f
 type fetchFrame struct {
 	b        []byte // all but the records that are pieces of their own
 	flexible bool
-	out      *outgoing // nil if all records are in the response
-	apart    []apart
+	out      *fetchBuffers // nil if all records are in the response
+	splices  []splice
 	size     int // of all in apart
 }
 
-// apart is records that stand between the bytes before at and those from there on.
-type apart struct {
+// splice is records that stand between the bytes before at and those from there on.
+type splice struct {
 	at      int
 	records []byte
 }
@@ -108,7 +108,7 @@ func (e *fetchFrame) partition(p *kmsg.FetchResponseTopicPartition, version int1
 	if size < spliceBytes && !large {
 		e.b = append(e.b, p.RecordBatches...)
 	} else {
-		e.apart = append(e.apart, apart{len(e.b), p.RecordBatches})
+		e.splices = append(e.splices, splice{len(e.b), p.RecordBatches})
 		e.size += size
 	}
 	if e.flexible {
@@ -195,9 +195,9 @@ func (e *fetchFrame) noTags() {
 
 // pieces are the frame's bytes in order.
 func (e *fetchFrame) pieces() net.Buffers {
-	frame := make(net.Buffers, 0, 2*len(e.apart)+1)
+	frame := make(net.Buffers, 0, 2*len(e.splices)+1)
 	from := 0
-	for _, a := range e.apart {
+	for _, a := range e.splices {
 		frame = append(frame, e.b[from:a.at], a.records)
 		from = a.at
 	}

@@ -19,7 +19,7 @@ func TestFetchFrames(t *testing.T) {
 		for range 200 {
 			resp := randomFetch(rng, version)
 			want := appendResponse(nil, 77, resp)
-			frame, buf := encode(kept, 77, resp, nil)
+			frame, buf := Encode(kept, 77, resp, nil)
 			kept = buf
 			if len(frame) > 1 {
 				spliced++

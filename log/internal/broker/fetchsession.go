@@ -41,12 +41,12 @@ type fetchSessions struct {
 const (
 	maxFetchSessions     = 1000
 	maxSessionPartitions = 100_000
-	sessionRest          = 2 * time.Minute
+	sessionEvictionAge   = 2 * time.Minute
 )
 
-// sessionAnswerBytes is what a partition that a request does not name takes while the
+// sessionResponseBytes is what a partition that a request does not name takes while the
 // request is under way.
-const sessionAnswerBytes = 512
+const sessionResponseBytes = 512
 
 // fetchSession is one session.
 type fetchSession struct {
@@ -75,27 +75,27 @@ type sessionPartition struct {
 	key                 sessionKey
 	want                kmsg.FetchRequestTopicPartition
 	high, stable, start int64
-	had                 bool // records were in the last answer
+	hadRecords          bool // records were in the last answer
 }
 
-// enter finds the session of a request and has the request ask for all of its
+// begin finds the session of a request and has the request ask for all of its
 // partitions; nil if it has none. Who got one gives it to leave, or else to abandon.
-func (s *fetchSessions) enter(c *call, req *kmsg.FetchRequest) (*fetchSession, *kerr.Error) {
+func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *kerr.Error) {
 	if req.Version < 7 || req.SessionID == 0 && isFull(req) {
 		return nil, nil
 	}
-	fs, err := s.take(c.caller.Principal, req)
+	fs, err := s.acquire(c.caller.Principal, req)
 	if fs == nil || err != nil {
 		return nil, err
 	}
 	before := len(fs.parts)
-	named := fs.update(req)
-	room := s.resize(len(fs.parts)-before) && named
+	validNames := fs.update(req)
+	fits := s.resize(len(fs.parts)-before) && validNames
 	// Nobody waits for memory with some in his hands: without it the client has to
 	// come again and pay for all partitions at once.
-	l, lent := c.decodeMemory.tryReserve(int64(len(fs.parts))*sessionAnswerBytes, 0)
-	if !room || !lent {
-		l.release()
+	l, reserved := c.decodeMemory.TryReserve(int64(len(fs.parts))*sessionResponseBytes, 0)
+	if !fits || !reserved {
+		l.Release()
 		s.abandon(fs)
 		return nil, kerr.FetchSessionIDNotFound
 	}
@@ -107,9 +107,9 @@ func (s *fetchSessions) enter(c *call, req *kmsg.FetchRequest) (*fetchSession, *
 	return fs, nil
 }
 
-// take is the session that a request goes on with, which is busy then; none if it
+// acquire is the session that a request goes on with, which is busy then; none if it
 // wants no more of it.
-func (s *fetchSessions) take(owner string, req *kmsg.FetchRequest) (*fetchSession, *kerr.Error) {
+func (s *fetchSessions) acquire(owner string, req *kmsg.FetchRequest) (*fetchSession, *kerr.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fs := s.byID[req.SessionID]
@@ -178,11 +178,11 @@ func (s *fetchSessions) remove(fs *fetchSession) {
 	s.partitions -= len(fs.parts)
 }
 
-// leave ends a request. Of a session's answer it takes out what the client knows; who
+// finish ends a request. Of a session's answer it takes out what the client knows; who
 // has none and wants one gets it, if there is room.
-func (s *fetchSessions) leave(fs *fetchSession, owner string, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
+func (s *fetchSessions) finish(fs *fetchSession, owner string, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	if fs != nil {
-		fs.tell(resp)
+		fs.dropUnchanged(resp)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		fs.busy, fs.used = false, time.Now()
@@ -201,10 +201,10 @@ func (s *fetchSessions) leave(fs *fetchSession, owner string, req *kmsg.FetchReq
 	for i := range req.Topics {
 		asked += len(req.Topics[i].Partitions)
 	}
-	if named := fs.update(req); !named || len(fs.parts) != asked { // some of them twice
+	if validNames := fs.update(req); !validNames || len(fs.parts) != asked { // some of them twice
 		return
 	}
-	fs.tellAll(resp)
+	fs.record(resp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.admit(fs) {
@@ -221,7 +221,7 @@ func (s *fetchSessions) admit(fs *fetchSession) bool {
 				oldest = other
 			}
 		}
-		if oldest == nil || fs.used.Sub(oldest.used) < sessionRest {
+		if oldest == nil || fs.used.Sub(oldest.used) < sessionEvictionAge {
 			return false
 		}
 		s.remove(oldest)
@@ -239,11 +239,11 @@ func (s *fetchSessions) admit(fs *fetchSession) bool {
 
 // update takes what a request names into the session, and what it forgets out of it. It
 // is false if a name is none that a session keeps.
-func (fs *fetchSession) update(req *kmsg.FetchRequest) (named bool) {
-	named = true
+func (fs *fetchSession) update(req *kmsg.FetchRequest) (validNames bool) {
+	validNames = true
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		named = named && len(t.Topic) <= topicname.MaxLength
+		validNames = validNames && len(t.Topic) <= topicname.MaxLength
 		for j := range t.Partitions {
 			want := t.Partitions[j]
 			want.UnknownTags = kmsg.Tags{} // they refer to the frame
@@ -269,7 +269,7 @@ func (fs *fetchSession) update(req *kmsg.FetchRequest) (named bool) {
 	if forgotten {
 		fs.sort(func(p *sessionPartition) bool { return fs.index[p.key] == p }, false)
 	}
-	return named
+	return validNames
 }
 
 func (fs *fetchSession) key(topic string, id [16]byte, partition int32) sessionKey {
@@ -314,15 +314,15 @@ func (fs *fetchSession) topics() []kmsg.FetchRequestTopic {
 	return topics
 }
 
-// tell takes out of an answer, which has all partitions in the session's order, what
+// dropUnchanged takes out of an answer, which has all partitions in the session's order, what
 // the client knows already.
-func (fs *fetchSession) tell(resp *kmsg.FetchResponse) {
-	news := fs.tellAll(resp)
+func (fs *fetchSession) dropUnchanged(resp *kmsg.FetchResponse) {
+	changed := fs.record(resp)
 	topics, i := resp.Topics[:0], 0
 	for _, t := range resp.Topics {
 		kept := t.Partitions[:0]
 		for _, p := range t.Partitions {
-			if news[i] {
+			if changed[i] {
 				kept = append(kept, p)
 			}
 			i++
@@ -334,30 +334,30 @@ func (fs *fetchSession) tell(resp *kmsg.FetchResponse) {
 	resp.Topics = topics
 }
 
-// tellAll remembers what an answer says of each partition, and says which of it is new.
+// record remembers what an answer says of each partition, and says which of it is new.
 // Those that had records are the last to be read next time, so that each gets its share
 // of a full answer.
-func (fs *fetchSession) tellAll(resp *kmsg.FetchResponse) (news []bool) {
-	news = make([]bool, 0, len(fs.parts))
+func (fs *fetchSession) record(resp *kmsg.FetchResponse) (changed []bool) {
+	changed = make([]bool, 0, len(fs.parts))
 	had := false
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
-			p := fs.parts[len(news)]
-			news = append(news, p.tell(&resp.Topics[i].Partitions[j]))
-			had = had || p.had
+			p := fs.parts[len(changed)]
+			changed = append(changed, p.record(&resp.Topics[i].Partitions[j]))
+			had = had || p.hadRecords
 		}
 	}
 	if had {
-		fs.sort(func(p *sessionPartition) bool { return !p.had }, true)
+		fs.sort(func(p *sessionPartition) bool { return !p.hadRecords }, true)
 	}
-	return news
+	return changed
 }
 
-// tell reports whether an answer says something new. Errors are new every time.
-func (p *sessionPartition) tell(r *kmsg.FetchResponseTopicPartition) bool {
-	p.had = len(r.RecordBatches) > 0
-	news := p.had || r.ErrorCode != 0 || r.DivergingEpoch.Epoch != -1 || r.DivergingEpoch.EndOffset != -1 ||
+// record reports whether an answer says something new. Errors are new every time.
+func (p *sessionPartition) record(r *kmsg.FetchResponseTopicPartition) bool {
+	p.hadRecords = len(r.RecordBatches) > 0
+	changed := p.hadRecords || r.ErrorCode != 0 || r.DivergingEpoch.Epoch != -1 || r.DivergingEpoch.EndOffset != -1 ||
 		r.HighWatermark != p.high || r.LastStableOffset != p.stable || r.LogStartOffset != p.start
 	p.high, p.stable, p.start = r.HighWatermark, r.LastStableOffset, r.LogStartOffset
-	return news
+	return changed
 }

@@ -39,7 +39,7 @@ func fullFetch(partitions int) (*kmsg.FetchRequest, *kmsg.FetchResponse) {
 // open has a client ask in full; it is the session's id, or 0.
 func (s *fetchSessions) open(c *call, partitions int) int32 {
 	req, resp := fullFetch(partitions)
-	s.leave(nil, c.caller.Principal, req, resp)
+	s.finish(nil, c.caller.Principal, req, resp)
 	return resp.SessionID
 }
 
@@ -47,14 +47,14 @@ func (s *fetchSessions) open(c *call, partitions int) int32 {
 func (s *fetchSessions) next(c *call, id, epoch int32) (*fetchSession, *kerr.Error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.SessionID, req.SessionEpoch = 12, id, epoch
-	return s.enter(c, req)
+	return s.begin(c, req)
 }
 
 // TestFetchSessionsAreBounded: there are so many sessions and so many partitions in them;
 // one that rests long enough gives way, and one that is busy does not.
 func TestFetchSessionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &Broker{decodeMemory: newMemory(1<<30, time.Second)}
+		b := &Broker{decodeMemory: NewMemory(1<<30, time.Second)}
 		c, s := sessionCall(b, "User:a"), &b.fetchSessions
 		first := s.open(c, 1)
 		for range maxFetchSessions - 1 {
@@ -69,18 +69,18 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(sessionRest)
+		time.Sleep(sessionEvictionAge)
 		if s.open(c, 1) == 0 {
 			t.Fatal("all but one rest, and none gives way")
 		}
-		s.leave(busy, "User:a", &kmsg.FetchRequest{}, &kmsg.FetchResponse{})
+		s.finish(busy, "User:a", &kmsg.FetchRequest{}, &kmsg.FetchResponse{})
 		if _, err := s.next(c, first, 2); err != nil {
 			t.Fatalf("the busy one: %v", err)
 		}
 		if s.open(c, maxSessionPartitions+1) != 0 {
 			t.Fatalf("a session of more than %d partitions", maxSessionPartitions)
 		}
-		time.Sleep(sessionRest)
+		time.Sleep(sessionEvictionAge)
 		if s.open(c, maxSessionPartitions-1) == 0 || len(s.byID) != 2 || s.partitions != maxSessionPartitions {
 			t.Fatalf("%d sessions with %d partitions", len(s.byID), s.partitions)
 		}
@@ -89,7 +89,7 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 
 // TestFetchSessionsOwner: nobody goes on with, or ends, another's session.
 func TestFetchSessionsOwner(t *testing.T) {
-	b := &Broker{decodeMemory: newMemory(1<<20, time.Second)}
+	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
 	alice, bob := sessionCall(b, "User:alice"), sessionCall(b, "User:bob")
 	s := &b.fetchSessions
 	id := s.open(alice, 3)
@@ -115,7 +115,7 @@ func TestFetchSessionsOwner(t *testing.T) {
 // TestFetchSessionsPayForTheirAnswers: a small request of a large session takes memory as
 // the answer does, and does not wait for it.
 func TestFetchSessionsPayForTheirAnswers(t *testing.T) {
-	b := &Broker{decodeMemory: newMemory(100*sessionAnswerBytes, time.Second)}
+	b := &Broker{decodeMemory: NewMemory(100*sessionResponseBytes, time.Second)}
 	c := sessionCall(b, "User:a")
 	s := &b.fetchSessions
 	small, large := s.open(c, 60), s.open(c, 60)
@@ -138,16 +138,16 @@ func TestFetchSessionsPayForTheirAnswers(t *testing.T) {
 // have a name of 32 KiB that no topic has: with a few requests a client had the node keep
 // gigabytes for good.
 func TestFetchSessionsKeepNoLongNames(t *testing.T) {
-	b := &Broker{decodeMemory: newMemory(1<<20, time.Second)}
+	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	req, resp := fullFetch(1)
 	req.Topics[0].Topic = strings.Repeat("x", topicname.MaxLength+1)
-	s.leave(nil, "User:a", req, resp)
+	s.finish(nil, "User:a", req, resp)
 	if resp.SessionID != 0 || s.partitions != 0 {
 		t.Errorf("at first: session %d, %d partitions", resp.SessionID, s.partitions)
 	}
 	req.SessionID, req.SessionEpoch = s.open(c, 1), 1
-	if _, err := s.enter(c, req); err != kerr.FetchSessionIDNotFound || s.partitions != 0 {
+	if _, err := s.begin(c, req); err != kerr.FetchSessionIDNotFound || s.partitions != 0 {
 		t.Errorf("later: %v, %d partitions", err, s.partitions)
 	}
 }
@@ -155,7 +155,7 @@ func TestFetchSessionsKeepNoLongNames(t *testing.T) {
 // TestFetchSessionsEpochs: only 0 and -1 stand for all partitions. An epoch below them
 // ended the session, and was answered in full.
 func TestFetchSessionsEpochs(t *testing.T) {
-	b := &Broker{decodeMemory: newMemory(1<<20, time.Second)}
+	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	id := s.open(c, 1)
 	for _, epoch := range []int32{-2, math.MinInt32} {
@@ -173,7 +173,7 @@ func TestFetchSessionsEpochs(t *testing.T) {
 			t.Fatalf("epoch %d: %v", epoch, err)
 		}
 		_, resp := fullFetch(1)
-		s.leave(fs, "User:a", &kmsg.FetchRequest{}, resp)
+		s.finish(fs, "User:a", &kmsg.FetchRequest{}, resp)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestFetchSessionsEpochs(t *testing.T) {
 // comes back and ends its session, while the node still works on its last request. That
 // session stayed, and took somebody's place.
 func TestFetchSessionsEndWhileBusy(t *testing.T) {
-	b := &Broker{decodeMemory: newMemory(1<<20, time.Second)}
+	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	for _, answered := range []bool{true, false} {
 		id := s.open(c, 3)
@@ -197,7 +197,7 @@ func TestFetchSessionsEndWhileBusy(t *testing.T) {
 		}
 		_, resp := fullFetch(3)
 		if answered {
-			s.leave(fs, "User:a", &kmsg.FetchRequest{}, resp)
+			s.finish(fs, "User:a", &kmsg.FetchRequest{}, resp)
 		} else {
 			s.abandon(fs)
 		}

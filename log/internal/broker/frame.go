@@ -10,89 +10,89 @@ import (
 )
 
 const (
-	keyProduce     = 0
-	keyFetch       = 1
-	keyApiVersions = 18
+	KeyProduce     = 0
+	KeyFetch       = 1
+	KeyApiVersions = 18
 
 	// prefixBytes is what is read of a frame before its body is paid for: the
 	// length, then key, version and correlation id.
 	prefixBytes = 4 + 8
 
-	maxUnauthenticated = 64 << 10 // before authentication, and an ApiVersions that we cannot parse
+	maxUnauthenticatedBytes = 64 << 10 // before authentication, and an ApiVersions that we cannot parse
 )
 
-// prefix is the part of every request that never changed.
+// Prefix is the part of every request that never changed.
 //
 //	length i32 | key i16 | version i16 | correlation i32 | client id i16+bytes | tags (flexible) | body
 //	           '------------- counted by length ------------------------------------------------'
-type prefix struct {
-	size        int // of the frame, without the length itself
-	key         int16
-	version     int16
-	correlation int32
+type Prefix struct {
+	Size        int // of the frame, without the length itself
+	Key         int16
+	Version     int16
+	Correlation int32
 }
 
-// readPrefix reads the first twelve bytes. io.EOF means that the peer closed
+// ReadPrefix reads the first twelve bytes. io.EOF means that the peer closed
 // between two frames.
-func readPrefix(r io.Reader) (prefix, error) {
+func ReadPrefix(r io.Reader) (Prefix, error) {
 	var b [prefixBytes]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return prefix{}, err
+		return Prefix{}, err
 	}
-	return prefix{
-		size:        int(int32(binary.BigEndian.Uint32(b[:]))),
-		key:         int16(binary.BigEndian.Uint16(b[4:])),
-		version:     int16(binary.BigEndian.Uint16(b[6:])),
-		correlation: int32(binary.BigEndian.Uint32(b[8:])),
+	return Prefix{
+		Size:        int(int32(binary.BigEndian.Uint32(b[:]))),
+		Key:         int16(binary.BigEndian.Uint16(b[4:])),
+		Version:     int16(binary.BigEndian.Uint16(b[6:])),
+		Correlation: int32(binary.BigEndian.Uint32(b[8:])),
 	}, nil
 }
 
 // readTokenPrefix reads the length of a frame that is a SASL token.
-func readTokenPrefix(r io.Reader) (prefix, error) {
+func readTokenPrefix(r io.Reader) (Prefix, error) {
 	var b [4]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return prefix{}, err
+		return Prefix{}, err
 	}
-	p := prefix{size: int(int32(binary.BigEndian.Uint32(b[:]))), key: keySaslAuthenticate}
-	if p.size < 0 || p.size > maxUnauthenticated {
-		return prefix{}, fmt.Errorf("a SASL token of %d bytes is beyond the limit of %d", p.size, maxUnauthenticated)
+	p := Prefix{Size: int(int32(binary.BigEndian.Uint32(b[:]))), Key: KeySaslAuthenticate}
+	if p.Size < 0 || p.Size > maxUnauthenticatedBytes {
+		return Prefix{}, fmt.Errorf("a SASL token of %d bytes is beyond the limit of %d", p.Size, maxUnauthenticatedBytes)
 	}
 	return p, nil
 }
 
-// rest is the number of bytes that follow the prefix.
-func (p prefix) rest() int { return p.size - (prefixBytes - 4) }
+// Remaining is the number of bytes that follow the prefix.
+func (p Prefix) Remaining() int { return p.Size - (prefixBytes - 4) }
 
 // check refuses what is not worth reading; a stranger is who is not authenticated
 // and has to be. Kafka answers an unknown key or version by closing the connection;
 // only ApiVersions may be asked in a version that we do not have.
-func (p prefix) check(level int16, l *Limits, stranger bool) error {
-	if err := speaksOther(p); err != nil {
+func (p Prefix) check(level int16, l *Limits, unauthenticated bool) error {
+	if err := wrongProtocol(p); err != nil {
 		return err
 	}
-	h := registered[p.key]
+	h := registered[p.Key]
 	if h == nil {
-		return fmt.Errorf("unknown API key %d", p.key)
+		return fmt.Errorf("unknown API key %d", p.Key)
 	}
 	limit := l.FrameBytes
-	if p.key == keyProduce {
+	if p.Key == KeyProduce {
 		limit = l.ProduceBytes
 	}
-	if stranger {
-		limit = maxUnauthenticated
-		if !early(p.key) {
-			return errStranger(p.key)
+	if unauthenticated {
+		limit = maxUnauthenticatedBytes
+		if !allowedBeforeAuth(p.Key) {
+			return errUnauthenticated(p.Key)
 		}
 	}
 	r, ok := h.at(level)
-	if !ok || p.version < max(r.min, h.served) || p.version > r.max {
-		if p.key != keyApiVersions {
-			return fmt.Errorf("%s version %d is not served", kmsg.NameForKey(p.key), p.version)
+	if !ok || p.Version < max(r.min, h.served) || p.Version > r.max {
+		if p.Key != KeyApiVersions {
+			return fmt.Errorf("%s version %d is not served", kmsg.NameForKey(p.Key), p.Version)
 		}
-		limit = maxUnauthenticated
+		limit = maxUnauthenticatedBytes
 	}
-	if p.rest() < 0 || p.size > limit {
-		return fmt.Errorf("a %s request of %d bytes is beyond the limit of %d", kmsg.NameForKey(p.key), p.size, limit)
+	if p.Remaining() < 0 || p.Size > limit {
+		return fmt.Errorf("a %s request of %d bytes is beyond the limit of %d", kmsg.NameForKey(p.Key), p.Size, limit)
 	}
 	return nil
 }
@@ -115,30 +115,30 @@ func splitHeader(rest []byte, flexible bool) (clientID string, body []byte, err 
 	return clientID, w.src, nil
 }
 
-// request is a frame that was walked but not decoded.
-type request struct {
-	prefix
-	clientID string
+// Walked is a frame that was walked but not decoded.
+type Walked struct {
+	Prefix
+	ClientID string
 	body     []byte
-	weight
+	Weight
 }
 
-// walk checks the layout of what follows the prefix, and weighs it.
-func (p prefix) walk(rest []byte) (request, error) {
-	kind := kmsg.RequestForKey(p.key)
-	kind.SetVersion(p.version)
+// Walk checks the layout of what follows the prefix, and weighs it.
+func (p Prefix) Walk(rest []byte) (Walked, error) {
+	kind := kmsg.RequestForKey(p.Key)
+	kind.SetVersion(p.Version)
 	clientID, body, err := splitHeader(rest, kind.IsFlexible())
 	if err != nil {
-		return request{}, err
+		return Walked{}, err
 	}
-	weight, err := shapeOf(p.key, p.version).walk(body)
-	return request{p, clientID, body, weight}, err
+	weight, err := shapeOf(p.Key, p.Version).walk(body)
+	return Walked{p, clientID, body, weight}, err
 }
 
-// decode makes the request. Its byte fields alias the frame.
-func (r request) decode() (kmsg.Request, error) {
-	req := kmsg.RequestForKey(r.key)
-	req.SetVersion(r.version)
+// Decode makes the request. Its byte fields alias the frame.
+func (r Walked) Decode() (kmsg.Request, error) {
+	req := kmsg.RequestForKey(r.Key)
+	req.SetVersion(r.Version)
 	if err := req.ReadFrom(r.body); err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
@@ -155,7 +155,7 @@ func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlation))
-	if resp.IsFlexible() && resp.Key() != keyApiVersions {
+	if resp.IsFlexible() && resp.Key() != KeyApiVersions {
 		dst = append(dst, 0)
 	}
 	dst = resp.AppendTo(dst)

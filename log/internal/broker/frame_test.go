@@ -19,30 +19,30 @@ func FuzzFrame(f *testing.F) {
 		}
 	}
 	var limits Limits
-	limits.setDefaults()
+	limits.SetDefaults()
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := readPrefix(bytes.NewReader(b))
+		p, err := ReadPrefix(bytes.NewReader(b))
 		if err != nil || p.check(1, &limits, false) != nil {
 			return
 		}
 		rest := b[prefixBytes:]
-		if p.rest() > len(rest) {
+		if p.Remaining() > len(rest) {
 			return // a connection waits for more
 		}
-		rest = rest[:p.rest()]
-		if p.key == keyApiVersions && p.version > maxVersion(1, keyApiVersions) {
+		rest = rest[:p.Remaining()]
+		if p.Key == KeyApiVersions && p.Version > maxVersion(1, KeyApiVersions) {
 			return
 		}
-		r, err := p.walk(rest)
+		r, err := p.Walk(rest)
 		if err != nil {
 			return
 		}
-		got := allocated(r.cost, func() { _, err = r.decode() })
-		if got > r.cost+1024 && !raceDetector {
-			t.Errorf("%s v%d: decoding %d bytes allocated %d, %d were reserved", kmsg.NameForKey(p.key), p.version, len(b), got, r.cost)
+		got := allocated(r.Cost, func() { _, err = r.Decode() })
+		if got > r.Cost+1024 && !raceDetector {
+			t.Errorf("%s v%d: decoding %d bytes allocated %d, %d were reserved", kmsg.NameForKey(p.Key), p.Version, len(b), got, r.Cost)
 		}
 		if err != nil {
-			t.Errorf("%s v%d: walked but not decoded: %v", kmsg.NameForKey(p.key), p.version, err)
+			t.Errorf("%s v%d: walked but not decoded: %v", kmsg.NameForKey(p.Key), p.Version, err)
 		}
 	})
 }
@@ -54,7 +54,7 @@ func TestResponseFrames(t *testing.T) {
 	for _, resp := range []kmsg.Response{api, cluster} {
 		b := appendResponse(nil, 9, resp)
 		header := 8
-		if resp.Key() != keyApiVersions {
+		if resp.Key() != KeyApiVersions {
 			header++ // the tags of a flexible header
 		}
 		again := resp.RequestKind().ResponseKind()

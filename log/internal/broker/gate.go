@@ -6,7 +6,7 @@ import "sync"
 // used concurrently.
 type gate struct {
 	mu     sync.Mutex
-	inside int
+	active int
 	closed bool
 	empty  chan struct{} // made by closeAndWait, closed when the last one leaves
 }
@@ -16,17 +16,17 @@ type gate struct {
 func (g *gate) enter(limit int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed || limit > 0 && g.inside >= limit {
+	if g.closed || limit > 0 && g.active >= limit {
 		return false
 	}
-	g.inside++
+	g.active++
 	return true
 }
 
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.inside--; g.inside == 0 && g.empty != nil {
+	if g.active--; g.active == 0 && g.empty != nil {
 		close(g.empty)
 		g.empty = nil
 	}
@@ -37,7 +37,7 @@ func (g *gate) leave() {
 func (g *gate) closeAndWait() {
 	g.mu.Lock()
 	g.closed = true
-	if g.inside == 0 {
+	if g.active == 0 {
 		g.mu.Unlock()
 		return
 	}

@@ -29,11 +29,11 @@ func (c *call) groupEntries(name string) []configEntry {
 	}
 	var entries []configEntry
 	for _, def := range meta.GroupConfigs() {
-		var places []synonym
+		var synonyms []synonym
 		if v, ok := c.image().GroupConfig(name, def.Key); ok {
-			places = append(places, synonym{def.Key, v, kmsg.ConfigSourceGroupConfig})
+			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceGroupConfig})
 		}
-		entries = append(entries, entryOf(def, append(places, node[groupKeys[def.Key]].places()...), false))
+		entries = append(entries, entryOf(def, append(synonyms, node[groupKeys[def.Key]].sources()...), false))
 	}
 	return entries
 }
@@ -42,18 +42,18 @@ func (c *call) groupEntries(name string) []configEntry {
 // and fills in their outcome.
 func (c *call) alterGroups(ctx context.Context, alters []*alterResource, validateOnly bool) {
 	req := meta.AlterGroupConfigs{ValidateOnly: validateOnly}
-	var of []*alterResource
+	var pending []*alterResource
 	for _, a := range alters {
 		if a.err = c.checkGroup(a); a.err == nil {
 			req.Groups = append(req.Groups, meta.GroupConfigChanges{Group: a.name, Replace: a.replace, Changes: a.changes})
-			of = append(of, a)
+			pending = append(pending, a)
 		}
 	}
-	if len(of) == 0 {
+	if len(pending) == 0 {
 		return
 	}
 	results, err := c.opts.Meta.AlterGroupConfigs(ctx, req)
-	for i, a := range of {
+	for i, a := range pending {
 		if a.err = err; err == nil {
 			a.err = results[i]
 		}
@@ -64,7 +64,7 @@ func (c *call) alterGroups(ctx context.Context, alters []*alterResource, validat
 // wrong with the change itself, whoever makes it, the metadata says.
 func (c *call) checkGroup(a *alterResource) error {
 	if a.name == "" {
-		return refused(kerr.InvalidRequest, "configs belong to one group: name it; what holds for all is given to nodes at their start (group.consumer.session.timeout.ms)")
+		return newError(kerr.InvalidRequest, "configs belong to one group: name it; what holds for all is given to nodes at their start (group.consumer.session.timeout.ms)")
 	}
 	values := map[string]string{}
 	if !a.replace {
@@ -84,7 +84,7 @@ func (c *call) checkGroup(a *alterResource) error {
 		return nil // the way back is always open
 	}
 	if err := c.opts.Groups.Config().Check(TimesOf(func(key string) string { return values[key] })); err != nil {
-		return refused(kerr.InvalidConfig, fmt.Sprintf("group %s: %v", a.name, err))
+		return newError(kerr.InvalidConfig, fmt.Sprintf("group %s: %v", a.name, err))
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// guesses slows down who tries passwords over many connections. Each connection waits
+// loginLimiter slows down who tries passwords over many connections. Each connection waits
 // after a failed login already, but an address can have a thousand of them.
 //
 // An address may fail freeGuesses times at once and guessesPerSecond after that. Beyond
@@ -14,53 +14,53 @@ import (
 // an address with somebody who guesses waits too, maxGuessWait at most.
 //
 // The zero value is ready; it may be used concurrently.
-type guesses struct {
+type loginLimiter struct {
 	mu sync.Mutex
-	// free is when an address will have no failures left that count, by neighbourhood.
-	free map[string]time.Time // guarded by mu
+	// clearAt is when an address will have no failures left that count, by neighbourhood.
+	clearAt map[string]time.Time // guarded by mu
 }
 
 const (
-	freeGuesses      = 50
-	guessesPerSecond = 10
-	// maxGuessWait leaves time for the login itself before its connection is closed.
-	maxGuessWait = 10 * time.Second
-	// maxGuessers bounds the addresses that are remembered. Those beyond it are not
+	loginFailureBurst      = 50
+	loginFailuresPerSecond = 10
+	// maxLoginDelay leaves time for the login itself before its connection is closed.
+	maxLoginDelay = 10 * time.Second
+	// maxTrackedSubnets bounds the addresses that are remembered. Those beyond it are not
 	// slowed down: to have so many, one need not guess over few.
-	maxGuessers = 10_000
+	maxTrackedSubnets = 10_000
 )
 
 // wait is how long the next login of an address has to wait.
-func (g *guesses) wait(address string, now time.Time) time.Duration {
+func (g *loginLimiter) wait(address string, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	free, known := g.free[address]
+	free, known := g.clearAt[address]
 	if !known {
 		return 0
 	}
-	return min(max(free.Sub(now)-freeGuesses*time.Second/guessesPerSecond, 0), maxGuessWait)
+	return min(max(free.Sub(now)-loginFailureBurst*time.Second/loginFailuresPerSecond, 0), maxLoginDelay)
 }
 
 // failed counts a failure.
-func (g *guesses) failed(address string, now time.Time) {
+func (g *loginLimiter) failed(address string, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	free, known := g.free[address]
-	if !known && len(g.free) >= maxGuessers {
-		for other, at := range g.free {
+	free, known := g.clearAt[address]
+	if !known && len(g.clearAt) >= maxTrackedSubnets {
+		for other, at := range g.clearAt {
 			if at.Before(now) {
-				delete(g.free, other)
+				delete(g.clearAt, other)
 			}
 		}
-		if len(g.free) >= maxGuessers {
+		if len(g.clearAt) >= maxTrackedSubnets {
 			return
 		}
 	}
 	if free.Before(now) {
 		free = now
 	}
-	if g.free == nil {
-		g.free = map[string]time.Time{}
+	if g.clearAt == nil {
+		g.clearAt = map[string]time.Time{}
 	}
-	g.free[address] = free.Add(time.Second / guessesPerSecond)
+	g.clearAt[address] = free.Add(time.Second / loginFailuresPerSecond)
 }

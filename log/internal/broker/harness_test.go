@@ -20,13 +20,13 @@ import (
 // testBroker is a broker with metadata but without partitions and coordinators:
 // enough for everything that happens on a connection. Requests that need more are
 // tested through a whole node, in package log.
-func testBroker(t testing.TB, limits Limits, stand ...standIn) (*Broker, string) {
+func testBroker(t testing.TB, limits Limits, stand ...stub) (*Broker, string) {
 	t.Helper()
 	return testBrokerLogging(t, testLogger(t), limits, stand...)
 }
 
 // testBrokerLogging is testBroker for tests that read the broker's log.
-func testBrokerLogging(t testing.TB, logger *slog.Logger, limits Limits, stand ...standIn) (*Broker, string) {
+func testBrokerLogging(t testing.TB, logger *slog.Logger, limits Limits, stand ...stub) (*Broker, string) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
 	directory := meta.NewID(rng)
@@ -77,19 +77,19 @@ func (l testLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// standIn handles a key instead of its handler.
-type standIn struct {
+// stub handles a key instead of its handler.
+type stub struct {
 	key    int16
-	handle func(context.Context, *call, kmsg.Request) (answer, error)
+	handle func(context.Context, *call, kmsg.Request) (result, error)
 }
 
-// wire is a client that sends bytes as it likes.
-type wire struct {
+// rawClient is a client that sends bytes as it likes.
+type rawClient struct {
 	t testing.TB
 	net.Conn
 }
 
-func dial(t testing.TB, addr string) *wire {
+func dial(t testing.TB, addr string) *rawClient {
 	t.Helper()
 	nc, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -97,7 +97,7 @@ func dial(t testing.TB, addr string) *wire {
 	}
 	t.Cleanup(func() { _ = nc.Close() })
 	_ = nc.SetDeadline(time.Now().Add(30 * time.Second)) // a broken broker must not hang the test
-	return &wire{t, nc}
+	return &rawClient{t, nc}
 }
 
 // frameOf is a request as a client would send it.
@@ -105,7 +105,7 @@ func frameOf(req kmsg.Request, correlation int32) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire")).AppendRequest(nil, req, correlation)
 }
 
-func (w *wire) send(b []byte) {
+func (w *rawClient) send(b []byte) {
 	w.t.Helper()
 	if _, err := w.Write(b); err != nil {
 		w.t.Fatal(err)
@@ -113,7 +113,7 @@ func (w *wire) send(b []byte) {
 }
 
 // receive reads one response's frame: the correlation id and what follows it.
-func (w *wire) receive() (correlation int32, rest []byte) {
+func (w *rawClient) receive() (correlation int32, rest []byte) {
 	w.t.Helper()
 	var head [8]byte
 	if _, err := io.ReadFull(w, head[:]); err != nil {
@@ -127,7 +127,7 @@ func (w *wire) receive() (correlation int32, rest []byte) {
 }
 
 // ask sends a request and decodes the response.
-func ask[R kmsg.Response](w *wire, req kmsg.Request) R {
+func ask[R kmsg.Response](w *rawClient, req kmsg.Request) R {
 	w.t.Helper()
 	w.send(frameOf(req, 7))
 	correlation, rest := w.receive()
@@ -135,7 +135,7 @@ func ask[R kmsg.Response](w *wire, req kmsg.Request) R {
 		w.t.Fatalf("the response is for request %d", correlation)
 	}
 	resp := req.ResponseKind()
-	if resp.IsFlexible() && resp.Key() != keyApiVersions {
+	if resp.IsFlexible() && resp.Key() != KeyApiVersions {
 		if rest[0] != 0 {
 			w.t.Fatalf("the header of a flexible response begins with %x", rest[0])
 		}
@@ -149,7 +149,7 @@ func ask[R kmsg.Response](w *wire, req kmsg.Request) R {
 
 // closed waits for the broker to close the connection and fails if it sends
 // something instead.
-func (w *wire) closed() {
+func (w *rawClient) closed() {
 	w.t.Helper()
 	n, err := w.Read(make([]byte, 1))
 	var timeout net.Error

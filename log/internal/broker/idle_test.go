@@ -25,7 +25,7 @@ func TestIdleConnectionsTakeLittle(t *testing.T) {
 		return s[0].Value.Uint64() + s[1].Value.Uint64()
 	}
 	before := used()
-	open := make([]*wire, connections)
+	open := make([]*rawClient, connections)
 	for i := range open {
 		open[i] = dial(t, addr)
 		ask[*kmsg.ApiVersionsResponse](open[i], kmsg.NewPtrApiVersionsRequest())

@@ -42,25 +42,25 @@ type Limits struct {
 	// ConnectionsOfAddress are the bounds of addresses that have another one, by their
 	// IP; 0 is none.
 	ConnectionsOfAddress map[string]int
-	// Strangers bounds the connections whose client has not done yet what its listener
+	// Unauthenticated bounds the connections whose client has not done yet what its listener
 	// demands before it is let in; 0 means an eighth of Connections, at least 64 and at
 	// most 1024, but never more than half of them. The others are for who is inside.
-	Strangers int
+	Unauthenticated int
 	// Idle closes a connection that has asked nothing for so long; 0 means 10 min.
 	Idle time.Duration
-	// Arrival is the time in which a client must have done its TLS handshake and its
+	// AuthTimeout is the time in which a client must have done its TLS handshake and its
 	// authentication, where there are such; 0 means 15 s.
-	Arrival time.Duration
-	// ArrivalBytes is the budget for the requests of clients that are not yet
+	AuthTimeout time.Duration
+	// AuthBytes is the budget for the requests of clients that are not yet
 	// authenticated, on all connections together, and another of that size for what
 	// they decode to; 0 means 8 MiB. Who is, never waits for who is not.
-	ArrivalBytes int64
-	// FrameTime is the time in which each 256 KiB of a response must be taken. While others
+	AuthBytes int64
+	// FrameTimeout is the time in which each 256 KiB of a response must be taken. While others
 	// wait for memory, a whole response must be taken in it, and a whole request arrive;
 	// 0 means 30 s.
-	FrameTime time.Duration
-	// ChunkTime is the time in which each 256 KiB of a request must arrive; 0 means 5 s.
-	ChunkTime time.Duration
+	FrameTimeout time.Duration
+	// ChunkTimeout is the time in which each 256 KiB of a request must arrive; 0 means 5 s.
+	ChunkTimeout time.Duration
 	// Wait bounds a Fetch's long poll, whatever the client asks; 0 means 1 min.
 	Wait time.Duration
 }
@@ -68,7 +68,7 @@ type Limits struct {
 // idleConnectionBytes is what an open connection takes while it asks nothing.
 const idleConnectionBytes = 20 << 10
 
-func (l *Limits) setDefaults() {
+func (l *Limits) SetDefaults() {
 	setDefault(&l.FrameBytes, 1<<20)
 	setDefault(&l.ProduceBytes, 100<<20)
 	setDefault(&l.RequestBytes, 112<<20)
@@ -77,12 +77,12 @@ func (l *Limits) setDefaults() {
 	setDefault(&l.FetchBytes, 16<<20)
 	setDefault(&l.Pipelined, 64)
 	setDefault(&l.Connections, 4096)
-	setDefault(&l.Strangers, max(min(max(l.Connections/8, 64), 1024, l.Connections/2), 1))
+	setDefault(&l.Unauthenticated, max(min(max(l.Connections/8, 64), 1024, l.Connections/2), 1))
 	setDefault(&l.Idle, 10*time.Minute)
-	setDefault(&l.Arrival, 15*time.Second)
-	setDefault(&l.ArrivalBytes, 8<<20)
-	setDefault(&l.FrameTime, 30*time.Second)
-	setDefault(&l.ChunkTime, 5*time.Second)
+	setDefault(&l.AuthTimeout, 15*time.Second)
+	setDefault(&l.AuthBytes, 8<<20)
+	setDefault(&l.FrameTimeout, 30*time.Second)
+	setDefault(&l.ChunkTimeout, 5*time.Second)
 	setDefault(&l.Wait, time.Minute)
 }
 

@@ -34,13 +34,13 @@ import (
 //  3. Who is inside stays who it is: renewing by another user or mechanism fails.
 //  4. While it is renewed, nothing but SASL is served.
 type login struct {
-	b   *Broker
-	how *Listener
+	b        *Broker
+	listener *Listener
 
 	state    loginState
 	raw      bool // tokens come without a header
 	exchange *sasl.Exchange
-	address  string      // whose failures count together
+	subnet   string      // whose failures count together
 	before   *meta.Image // as it was before the exchange looked at credentials
 
 	// What follows is of the last login that succeeded.
@@ -49,70 +49,70 @@ type login struct {
 	mechanism sasl.Mechanism
 	since     time.Time
 	expires   time.Time   // zero is never
-	image     *meta.Image // in which user was last seen to exist
+	checked   *meta.Image // in which user was last seen to exist
 }
 
 type loginState uint8
 
 const (
-	outside loginState = iota
-	choosing
-	inside
+	loginInitial loginState = iota
+	loginExchanging
+	loginDone
 )
 
 // The delay before a failed login is answered, Kafka's default for
 // connection.failed.authentication.delay.ms, and the shortest time between renewals,
 // as in Kafka. Both slow down guessing and nobody else.
 const (
-	failureDelay    = 100 * time.Millisecond
-	shortestSession = time.Second
+	failureDelay      = 100 * time.Millisecond
+	minReauthInterval = time.Second
 )
 
 var (
-	errSessionOver = errors.New("the authentication has expired and the client did not renew it")
-	errUserGone    = errors.New("the user was deleted")
-	errRenewing    = errors.New("a request in the middle of an authentication")
+	errSessionExpired = errors.New("the authentication has expired and the client did not renew it")
+	errUserDeleted    = errors.New("the user was deleted")
+	errAuthInProgress = errors.New("a request in the middle of an authentication")
 )
 
 // newLogin is a login of a connection, or nil if the listener has no SASL.
-func (b *Broker) newLogin(how *Listener) *login {
-	if len(how.Mechanisms) == 0 {
+func (b *Broker) newLogin(listener *Listener) *login {
+	if len(listener.Mechanisms) == 0 {
 		return nil
 	}
-	return &login{b: b, how: how}
+	return &login{b: b, listener: listener}
 }
 
 // check refuses requests of who is not, or no longer, inside.
 func (l *login) check(key int16, now time.Time) error {
-	if key == keySaslHandshake || key == keySaslAuthenticate || key == keyApiVersions {
+	if key == KeySaslHandshake || key == KeySaslAuthenticate || key == KeyApiVersions {
 		return nil
 	}
 	switch {
-	case l.state != inside:
-		return errRenewing
+	case l.state != loginDone:
+		return errAuthInProgress
 	case !l.expires.IsZero() && now.After(l.expires):
-		return errSessionOver
+		return errSessionExpired
 	}
-	if im := l.b.image(); im != l.image {
+	if im := l.b.image(); im != l.checked {
 		if im.UserSince(l.user) != l.created {
-			return fmt.Errorf("%w: %q", errUserGone, l.user)
+			return fmt.Errorf("%w: %q", errUserDeleted, l.user)
 		}
-		l.image = im
+		l.checked = im
 	}
 	return nil
 }
 
 // handshake takes the choice of a mechanism.
-func (l *login) handshake(version int16, name, address string, now time.Time) *kerr.Error {
-	if l.state == choosing || l.state == inside && (version == 0 || now.Sub(l.since) < shortestSession) {
+func (l *login) handshake(version int16, name, host string, now time.Time) *kerr.Error {
+	if l.state == loginExchanging || l.state == loginDone && (version == 0 || now.Sub(l.since) < minReauthInterval) {
 		return kerr.IllegalSaslState // only frames with a header can renew
 	}
 	m, err := sasl.ParseMechanism(name)
-	if err != nil || !slices.Contains(l.how.Mechanisms, m) || l.user != "" && m != l.mechanism {
+	if err != nil || !slices.Contains(l.listener.Mechanisms, m) || l.user != "" && m != l.mechanism {
 		return kerr.UnsupportedSaslMechanism
 	}
-	l.state, l.raw, l.exchange = choosing, version == 0, l.b.sasl.BeginFrom(address, m)
-	l.address, l.before = neighbourhood(address), nil
+	l.state, l.raw, l.exchange = loginExchanging, version == 0, l.b.sasl.BeginFrom(host, m)
+	l.subnet, l.before = subnetOf(host), nil
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (l *login) handshake(version int16, name, address string, now time.Time) *k
 // inside now. An error is the end of the connection.
 func (l *login) step(ctx context.Context, token []byte, now time.Time) (challenge []byte, done bool, err error) {
 	if l.before == nil {
-		if wait := l.b.guesses.wait(l.address, now); wait > 0 {
+		if wait := l.b.loginLimiter.wait(l.subnet, now); wait > 0 {
 			sleep(wait, ctx.Done(), nil)
 			if ctx.Err() != nil {
 				return nil, false, context.Cause(ctx)
@@ -135,12 +135,12 @@ func (l *login) step(ctx context.Context, token []byte, now time.Time) (challeng
 	if l.user != "" && l.user != l.exchange.User() {
 		return nil, false, fmt.Errorf("%w: user %q cannot become %q on one connection", sasl.ErrRefused, l.user, l.exchange.User())
 	}
-	l.state, l.since = inside, now
+	l.state, l.since = loginDone, now
 	l.user, l.mechanism = l.exchange.User(), l.exchange.Mechanism()
 	l.created = l.before.UserSince(l.user)
-	l.exchange, l.before, l.image, l.expires = nil, nil, nil, time.Time{}
-	if l.how.Session > 0 {
-		l.expires = now.Add(l.how.Session)
+	l.exchange, l.before, l.checked, l.expires = nil, nil, nil, time.Time{}
+	if l.listener.Session > 0 {
+		l.expires = now.Add(l.listener.Session)
 	}
 	return challenge, true, nil
 }
@@ -153,8 +153,8 @@ func (l *login) principal() string { return "User:" + l.user }
 // when the password was looked at, and how long that took depends on the user.
 func (l *login) failed(ctx context.Context, caller *Caller, err error) string {
 	user, m := l.exchange.User(), l.exchange.Mechanism()
-	l.b.noteLogin(caller, err, "user", short(user), "by", m.String())
-	l.b.guesses.failed(l.address, time.Now())
+	l.b.logLogin(caller, err, "user", Shorten(user), "by", m.String())
+	l.b.loginLimiter.failed(l.subnet, time.Now())
 	pause := time.NewTimer(failureDelay - time.Since(l.exchange.Looked())%failureDelay)
 	defer pause.Stop()
 	select {
@@ -171,15 +171,15 @@ func (l *login) failed(ctx context.Context, caller *Caller, err error) string {
 // a failure by the end of the connection.
 func (w *worker) rawToken(ctx context.Context, token []byte) (*reply, error) {
 	challenge, done, err := w.login.step(ctx, token, time.Now())
-	if unanswered := gaveUp(ctx, err); unanswered != nil {
+	if unanswered := inconclusive(ctx, err); unanswered != nil {
 		return nil, unanswered
 	}
 	if err != nil {
 		w.login.failed(ctx, w.caller.Load(), err)
-		return nil, errRawRefused
+		return nil, errRawAuthFailed
 	}
 	if done {
-		w.entered(w.caller.Load().ClientID)
+		w.loggedIn(w.caller.Load().ClientID)
 	}
 	if challenge == nil {
 		challenge = []byte{}
@@ -187,37 +187,37 @@ func (w *worker) rawToken(ctx context.Context, token []byte) (*reply, error) {
 	return &reply{token: challenge}, nil
 }
 
-// gaveUp is why nobody knows whether a token was right: the client was gone, or its time
+// inconclusive is why nobody knows whether a token was right: the client was gone, or its time
 // was over, or there were too many others before it was looked at. It gets no answer
 // then, because it would take that for a wrong password and not try again.
-func gaveUp(ctx context.Context, err error) error {
+func inconclusive(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	switch {
 	case errors.Is(err, sasl.ErrBusy):
 		return err
 	case cause == nil || !errors.Is(err, cause):
 		return nil
-	case cause == errArrival:
-		return errNotInTime
+	case cause == errAuthTimeout:
+		return errPasswordUnchecked
 	}
 	return cause
 }
 
-var errNotInTime = errors.New("the time was over before the password could be checked: many clients authenticate with PLAIN at once " +
+var errPasswordUnchecked = errors.New("the time was over before the password could be checked: many clients authenticate with PLAIN at once " +
 	"(SCRAM leaves the work to them), or many logins of this address have failed")
 
-var errRawRefused = errors.New("authentication failed")
+var errRawAuthFailed = errors.New("authentication failed")
 
-// entered says who the client is now; clientID is for the log.
-func (w *worker) entered(clientID string) {
-	w.b.places.settle(w.place, w.login.user, w.login.created)
+// loggedIn says who the client is now; clientID is for the log.
+func (w *worker) loggedIn(clientID string) {
+	w.b.slots.authenticate(w.slot, w.login.user, w.login.created)
 	if w.caller.Load().Principal == w.login.principal() {
 		return // renewed
 	}
-	w.become(w.login.principal())
+	w.setPrincipal(w.login.principal())
 	caller := *w.caller.Load()
 	caller.ClientID = clientID
-	w.b.noteLogin(&caller, nil, "by", w.login.mechanism.String())
+	w.b.logLogin(&caller, nil, "by", w.login.mechanism.String())
 }
 
 // credential finds a user's credential in the metadata.
@@ -240,23 +240,23 @@ func (b *Broker) decoySecret() []byte {
 }
 
 // loginProgress is what the reader must know of a login after each frame.
-type loginProgress struct{ inside, raw bool }
+type loginProgress struct{ authenticated, raw bool }
 
 // mechanismNames lists what a listener offers.
 func (l *login) mechanismNames() []string {
 	var names []string
-	for _, m := range l.how.Mechanisms {
+	for _, m := range l.listener.Mechanisms {
 		names = append(names, m.String())
 	}
 	return names
 }
 
-// early reports whether a key may be asked before the client is inside.
-func early(key int16) bool {
-	return key == keyApiVersions || key == keySaslHandshake || key == keySaslAuthenticate
+// allowedBeforeAuth reports whether a key may be asked before the client is inside.
+func allowedBeforeAuth(key int16) bool {
+	return key == KeyApiVersions || key == KeySaslHandshake || key == KeySaslAuthenticate
 }
 
-// errStranger refuses everything else.
-func errStranger(key int16) error {
+// errUnauthenticated refuses everything else.
+func errUnauthenticated(key int16) error {
 	return fmt.Errorf("a %s request before authentication: the listener demands SASL", kmsg.NameForKey(key))
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// doors serves a broker on one more listener, with PLAIN and users anna and bob, whose
+// serveSASL serves a broker on one more listener, with PLAIN and users anna and bob, whose
 // passwords are their names.
-func doors(t *testing.T, b *Broker, how *Listener) string {
+func serveSASL(t *testing.T, b *Broker, listener *Listener) string {
 	t.Helper()
 	for _, user := range []string{"anna", "bob"} {
 		c, err := sasl.NewCredential(sasl.ScramSHA256, user, sasl.MinIterations)
@@ -34,7 +34,7 @@ func doors(t *testing.T, b *Broker, how *Listener) string {
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- b.Serve(l, how) }()
+	go func() { served <- b.Serve(l, listener) }()
 	t.Cleanup(func() {
 		_ = l.Close()
 		if err := <-served; err != nil {
@@ -47,7 +47,7 @@ func doors(t *testing.T, b *Broker, how *Listener) string {
 var plainOnly = &Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain}}
 
 // logIn authenticates by PLAIN and returns the error code.
-func logIn(w *wire, user, password string) int16 {
+func logIn(w *rawClient, user, password string) int16 {
 	w.t.Helper()
 	handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 	handshake.Version, handshake.Mechanism = 1, "PLAIN"
@@ -62,18 +62,18 @@ func logIn(w *wire, user, password string) int16 {
 // more hold a budget of their own. Whoever is inside goes on as if they were not there,
 // also with a request that needs all of the others' memory.
 func TestStrangersShareALittle(t *testing.T) {
-	b, _ := testBroker(t, Limits{ArrivalBytes: 256 << 10, RequestBytes: 1 << 20, ProduceBytes: 1 << 20})
-	addr := doors(t, b, plainOnly)
-	inside := dial(t, addr)
-	if code := logIn(inside, "anna", "anna"); code != 0 {
+	b, _ := testBroker(t, Limits{AuthBytes: 256 << 10, RequestBytes: 1 << 20, ProduceBytes: 1 << 20})
+	addr := serveSASL(t, b, plainOnly)
+	authenticated := dial(t, addr)
+	if code := logIn(authenticated, "anna", "anna"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
 	for range 50 {
 		w := dial(t, addr)
-		head := binary.BigEndian.AppendUint32(nil, maxUnauthenticated)
+		head := binary.BigEndian.AppendUint32(nil, maxUnauthenticatedBytes)
 		w.send(append(head, 0, 36, 0, 2, 0, 0, 0, 7))
 	}
-	for b.arrivalMemory.budget("").Waiting == 0 { // until all of it is taken
+	for b.authMemory.budget("").Waiting == 0 { // until all of it is taken
 		if t.Context().Err() != nil {
 			t.Fatal("the budget is never used up")
 		}
@@ -81,17 +81,17 @@ func TestStrangersShareALittle(t *testing.T) {
 	if used := b.requestBudget().Used; used != 0 {
 		t.Errorf("strangers hold %d bytes of requests' memory", used)
 	}
-	if used := b.arrivalMemory.budget("").Used; used > 256<<10 {
+	if used := b.authMemory.budget("").Used; used > 256<<10 {
 		t.Errorf("strangers hold %d bytes", used)
 	}
-	ask[*kmsg.MetadataResponse](inside, kmsg.NewPtrMetadataRequest())
+	ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
 }
 
 // TestStrangersAreOnTime: the time to come in is one, however it is cut: a client that
 // sends a byte now and then, or asks for versions again and again, is not kept.
 func TestStrangersAreOnTime(t *testing.T) {
-	b, _ := testBroker(t, Limits{Arrival: 100 * time.Millisecond})
-	addr := doors(t, b, plainOnly)
+	b, _ := testBroker(t, Limits{AuthTimeout: 100 * time.Millisecond})
+	addr := serveSASL(t, b, plainOnly)
 	asking, dripping := dial(t, addr), dial(t, addr)
 	frame := frameOf(kmsg.NewPtrApiVersionsRequest(), 1)
 	for i := 0; ; i++ {
@@ -109,10 +109,10 @@ func TestStrangersAreOnTime(t *testing.T) {
 // TestLoginKeepsItsTime with the clock of the test.
 func TestLoginKeepsItsTime(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	how := *plainOnly
-	how.Session = time.Minute
-	doors(t, b, &how)
-	l := b.newLogin(&how)
+	listener := *plainOnly
+	listener.Session = time.Minute
+	serveSASL(t, b, &listener)
+	l := b.newLogin(&listener)
 	now := time.Now()
 	step := func(user string) error {
 		t.Helper()
@@ -122,7 +122,7 @@ func TestLoginKeepsItsTime(t *testing.T) {
 		}
 		return err
 	}
-	if err := l.check(keyProduce, now); !errors.Is(err, errRenewing) {
+	if err := l.check(KeyProduce, now); !errors.Is(err, errAuthInProgress) {
 		t.Errorf("a stranger produces: %v", err)
 	}
 	if err := l.handshake(1, "PLAIN", "", now); err != nil {
@@ -134,16 +134,16 @@ func TestLoginKeepsItsTime(t *testing.T) {
 	if err := step("anna"); err != nil || l.principal() != "User:anna" {
 		t.Fatal(err)
 	}
-	if err := l.check(keyProduce, now.Add(time.Minute)); err != nil {
+	if err := l.check(KeyProduce, now.Add(time.Minute)); err != nil {
 		t.Errorf("inside: %v", err)
 	}
-	if err := l.check(keyProduce, now.Add(time.Minute+1)); !errors.Is(err, errSessionOver) {
+	if err := l.check(KeyProduce, now.Add(time.Minute+1)); !errors.Is(err, errSessionExpired) {
 		t.Errorf("behind the session: %v", err)
 	}
-	if err := l.check(keySaslHandshake, now.Add(time.Hour)); err != nil {
+	if err := l.check(KeySaslHandshake, now.Add(time.Hour)); err != nil {
 		t.Errorf("renewing late: %v", err)
 	}
-	if err := l.handshake(1, "PLAIN", "", now.Add(shortestSession-1)); err != kerr.IllegalSaslState {
+	if err := l.handshake(1, "PLAIN", "", now.Add(minReauthInterval-1)); err != kerr.IllegalSaslState {
 		t.Errorf("renewing at once: %v", err)
 	}
 	now = now.Add(50 * time.Second)
@@ -153,13 +153,13 @@ func TestLoginKeepsItsTime(t *testing.T) {
 	if err := l.handshake(1, "PLAIN", "", now); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.check(keyProduce, now); !errors.Is(err, errRenewing) {
+	if err := l.check(KeyProduce, now); !errors.Is(err, errAuthInProgress) {
 		t.Errorf("in the middle: %v", err)
 	}
 	if err := step("anna"); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.check(keyProduce, now.Add(time.Minute)); err != nil {
+	if err := l.check(KeyProduce, now.Add(time.Minute)); err != nil {
 		t.Errorf("renewed: %v", err)
 	}
 
@@ -177,7 +177,7 @@ func TestLoginKeepsItsTime(t *testing.T) {
 // the metadata has changed, and only then.
 func TestDeletedUsersAreNotServed(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	w := dial(t, doors(t, b, plainOnly))
+	w := dial(t, serveSASL(t, b, plainOnly))
 	if code := logIn(w, "bob", "bob"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
@@ -195,15 +195,15 @@ func TestDeletedUsersAreNotServed(t *testing.T) {
 // connections that asked nothing stayed for ten minutes.
 func TestDeletedUsersAreCutOff(t *testing.T) {
 	waiting, ended := make(chan struct{}), make(chan struct{})
-	b, _ := testBroker(t, Limits{}, standIn{12, func(ctx context.Context, _ *call, _ kmsg.Request) (answer, error) {
+	b, _ := testBroker(t, Limits{}, stub{12, func(ctx context.Context, _ *call, _ kmsg.Request) (result, error) {
 		close(waiting)
 		<-ctx.Done()
 		close(ended)
-		return answer{}, ctx.Err()
+		return result{}, ctx.Err()
 	}})
-	addr := doors(t, b, plainOnly)
+	addr := serveSASL(t, b, plainOnly)
 	asks, silent, anna := dial(t, addr), dial(t, addr), dial(t, addr)
-	for w, user := range map[*wire]string{asks: "bob", silent: "bob", anna: "anna"} {
+	for w, user := range map[*rawClient]string{asks: "bob", silent: "bob", anna: "anna"} {
 		if code := logIn(w, user, user); code != 0 {
 			t.Fatalf("%s: error %d", user, code)
 		}
@@ -224,7 +224,7 @@ func TestDeletedUsersAreCutOff(t *testing.T) {
 // deleted and created again, also if both happen before anybody looks.
 func TestUsersWhoAreCreatedAgain(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	w := dial(t, doors(t, b, plainOnly))
+	w := dial(t, serveSASL(t, b, plainOnly))
 	if code := logIn(w, "bob", "bob"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
@@ -241,7 +241,7 @@ func TestUsersWhoAreCreatedAgain(t *testing.T) {
 // SCRAM-SHA-256 from nobody.
 func TestFailuresTakeTheSameTime(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	doors(t, b, plainOnly)
+	serveSASL(t, b, plainOnly)
 	synctest.Test(t, func(t *testing.T) {
 		for _, hashing := range []time.Duration{0, 6 * time.Millisecond, 23 * time.Millisecond} {
 			l := b.newLogin(plainOnly)
@@ -259,7 +259,7 @@ func TestFailuresTakeTheSameTime(t *testing.T) {
 // for it.
 func TestFailuresTakeTime(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	doors(t, b, plainOnly)
+	serveSASL(t, b, plainOnly)
 	synctest.Test(t, func(t *testing.T) {
 		l := b.newLogin(plainOnly)
 		l.exchange = b.sasl.Begin(sasl.Plain)
@@ -287,13 +287,13 @@ func FuzzStranger(f *testing.F) {
 	f.Add(append(frameOf(handshake, 1), 0, 0, 0, 3, 0, 'a', 0))
 	f.Add(append(frameOf(handshake, 1), frameOf(kmsg.NewPtrMetadataRequest(), 2)...))
 	var limits Limits
-	limits.setDefaults()
+	limits.SetDefaults()
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p := prefix{}
+		p := Prefix{}
 		if len(b) >= prefixBytes {
-			p = prefix{size: int(int32(binary.BigEndian.Uint32(b))), key: int16(binary.BigEndian.Uint16(b[4:])), version: int16(binary.BigEndian.Uint16(b[6:]))}
+			p = Prefix{Size: int(int32(binary.BigEndian.Uint32(b))), Key: int16(binary.BigEndian.Uint16(b[4:])), Version: int16(binary.BigEndian.Uint16(b[6:]))}
 		}
-		if p.check(1, &limits, true) == nil && (!early(p.key) || p.size > maxUnauthenticated) {
+		if p.check(1, &limits, true) == nil && (!allowedBeforeAuth(p.Key) || p.Size > maxUnauthenticatedBytes) {
 			t.Fatalf("%+v is read", p)
 		}
 	})

@@ -21,38 +21,38 @@ import (
 // then read a gigabyte for it. So each partition goes on where it stopped, and only
 // those are read that have something new. No goroutine waits: partitions call back,
 // and the connection's own goroutine sleeps on one channel.
-func (f *fetching) collect(ctx context.Context) error {
+func (f *fetchState) collect(ctx context.Context) error {
 	limit := min(int(max(f.req.MaxBytes, 0)), f.c.fetchLimit(f.c.opts.Limits.FetchBytes))
-	l, err := f.c.responseMemory.reserveUpTo(ctx, int64(max(limit, chunkBytes)))
+	l, err := f.c.responseMemory.ReserveUpTo(ctx, int64(max(limit, ChunkBytes)))
 	if err != nil {
 		return err
 	}
-	f.room = int(l.size)
+	f.available = int(l.size)
 	for i := range f.parts {
-		f.read(&f.parts[i], min(limit, f.room))
+		f.read(&f.parts[i], min(limit, f.available))
 	}
-	l.shrink(l.size - int64(f.room))
+	l.Shrink(l.size - int64(f.available))
 	f.c.reserved = append(f.c.reserved, l)
 
 	wait := min(time.Duration(max(f.req.MaxWaitMillis, 0))*time.Millisecond, f.c.opts.Limits.Wait)
 	if f.enough() || wait == 0 {
 		return nil
 	}
-	f.c.waits(func() { err = f.wait(ctx, wait, limit) })
+	f.c.uncharged(func() { err = f.wait(ctx, wait, limit) })
 	return err
 }
 
 // enough tells whether the answer should leave now.
-func (f *fetching) enough() bool {
-	return f.settled || f.bytes+f.spare >= int(f.req.MinBytes) || len(f.parts) == 0
+func (f *fetchState) enough() bool {
+	return f.complete || f.bytes+f.spare >= int(f.req.MinBytes) || len(f.parts) == 0
 }
 
 // wait sleeps until enough has been read, or for so long.
-func (f *fetching) wait(ctx context.Context, d time.Duration, limit int) error {
+func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	wake := make(chan struct{}, 1)
-	w := make([]watched, len(f.parts))
+	w := make([]partitionWatch, len(f.parts))
 	defer func() {
 		for i := range w {
 			w[i].stop()
@@ -74,43 +74,43 @@ func (f *fetching) wait(ctx context.Context, d time.Duration, limit int) error {
 		}
 		// What more is read is lent if it can be had at once; if not, the client gets
 		// what there is, and asks again.
-		l, ok := f.c.responseMemory.tryReserve(int64(max(limit-f.bytes, chunkBytes)), 0)
+		l, ok := f.c.responseMemory.TryReserve(int64(max(limit-f.bytes, ChunkBytes)), 0)
 		if !ok {
 			return nil
 		}
-		f.room = int(l.size)
+		f.available = int(l.size)
 		for i := range f.parts {
 			if w[i].fired.Load() {
 				f.read(&f.parts[i], limit)
 				w[i].start(&f.parts[i], f.isolation)
 			}
 		}
-		l.shrink(l.size - int64(f.room))
+		l.Shrink(l.size - int64(f.available))
 		f.c.reserved = append(f.c.reserved, l)
 	}
 	return nil
 }
 
-// watched is a partition that calls back when it has something new.
-type watched struct {
+// partitionWatch is a partition that calls back when it has something new.
+type partitionWatch struct {
 	watch replica.Watch
 	fired atomic.Bool
 	wake  chan<- struct{}
 }
 
-func (w *watched) start(part *fetchPart, isolation replica.Isolation) {
+func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
 	w.stop()
 	w.fired.Store(false)
-	if part.led == nil || part.full {
+	if part.leader == nil || part.full {
 		return
 	}
-	w.watch.Start(part.led, part.next, isolation, w)
+	w.watch.Start(part.leader, part.next, isolation, w)
 }
 
-func (w *watched) stop() { w.watch.Stop() }
+func (w *partitionWatch) stop() { w.watch.Stop() }
 
 // Wake implements replica.Waker.
-func (w *watched) Wake() {
+func (w *partitionWatch) Wake() {
 	w.fired.Store(true)
 	select {
 	case w.wake <- struct{}{}:
@@ -120,12 +120,12 @@ func (w *watched) Wake() {
 
 // read adds what a partition has to the response, at least one batch if that is
 // still empty (KIP-74).
-func (f *fetching) read(part *fetchPart, limit int) {
-	if part.led == nil {
+func (f *fetchState) read(part *fetchPart, limit int) {
+	if part.leader == nil {
 		return
 	}
 	have := len(part.resp.RecordBatches)
-	own, all := max(int(part.req.PartitionMaxBytes)-have, 0), max(min(limit-f.bytes, f.room), 0)
+	own, all := max(int(part.req.PartitionMaxBytes)-have, 0), max(min(limit-f.bytes, f.available), 0)
 	first := f.bytes == 0
 	r, err := f.fetch(part, min(own, all), first)
 	if err != nil {
@@ -138,7 +138,7 @@ func (f *fetching) read(part *fetchPart, limit int) {
 		resp.AbortedTransactions = addAborted(resp.AbortedTransactions, r.Aborted)
 	}
 	if r.Large != nil {
-		f.leave(part, r.Large)
+		f.stream(part, r.Large)
 		return
 	}
 	if len(r.Batches) == 0 {
@@ -147,12 +147,12 @@ func (f *fetching) read(part *fetchPart, limit int) {
 		case first: // compaction has left nothing up to there
 			part.next = end
 		default:
-			f.fill(part, own, all)
+			f.markFull(part, own, all)
 		}
 		return
 	}
 	f.bytes += len(r.Batches)
-	f.room -= cap(r.Batches)
+	f.available -= cap(r.Batches)
 	part.next = endOf(r.Batches)
 	if have == 0 {
 		resp.RecordBatches = r.Batches
@@ -162,22 +162,22 @@ func (f *fetching) read(part *fetchPart, limit int) {
 }
 
 // fetch reads from a partition, over a connection into its buffers.
-func (f *fetching) fetch(part *fetchPart, maxBytes int, first bool) (replica.FetchResult, error) {
-	out := f.c.outgoing
+func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.FetchResult, error) {
+	out := f.c.buffers
 	if out == nil {
-		return part.led.Fetch(part.next, maxBytes, f.isolation, first)
+		return part.leader.Fetch(part.next, maxBytes, f.isolation, first)
 	}
-	out.resp, out.most = f.resp, maxBytes
+	out.resp, out.limit = f.resp, maxBytes
 	if first {
-		out.most = f.room
+		out.limit = f.available
 	}
-	return part.led.FetchInto(out, part.next, maxBytes, f.isolation, first)
+	return part.leader.FetchInto(out, part.next, maxBytes, f.isolation, first)
 }
 
-// leave puts a batch into the response that stays in its file until the response leaves.
+// stream puts a batch into the response that stays in its file until the response leaves.
 // What is read of it then takes a buffer of chunkBytes.
-func (f *fetching) leave(part *fetchPart, large *storage.Stored) {
-	begin, err := f.c.outgoing.leave(large)
+func (f *fetchState) stream(part *fetchPart, large *storage.Stored) {
+	begin, err := f.c.buffers.stream(large)
 	if err != nil {
 		f.fail(part, err)
 		return
@@ -185,37 +185,37 @@ func (f *fetching) leave(part *fetchPart, large *storage.Stored) {
 	part.resp.RecordBatches = begin
 	part.next = large.Header.LastOffset() + 1
 	f.bytes += large.Header.Size()
-	f.room -= chunkBytes
-	f.settled = true // there is no room for more
+	f.available -= ChunkBytes
+	f.complete = true // there is no room for more
 }
 
 // join puts together what two reads have found.
-func (f *fetching) join(first, second []byte) []byte {
-	if f.c.outgoing == nil {
+func (f *fetchState) join(first, second []byte) []byte {
+	if f.c.buffers == nil {
 		return slices.Concat(first, second)
 	}
-	both := append(append(takeBuffer(len(first) + len(second))[:0], first...), second...)
-	giveBuffer(first, f.c.opts.Strict)
-	giveBuffer(second, f.c.opts.Strict)
+	both := append(append(GetBuffer(len(first) + len(second))[:0], first...), second...)
+	PutBuffer(first, f.c.opts.Strict)
+	PutBuffer(second, f.c.opts.Strict)
 	return both
 }
 
 // end is where what the client may see ends.
-func (f *fetching) end(r *replica.FetchResult) int64 {
+func (f *fetchState) end(r *replica.FetchResult) int64 {
 	if f.isolation == replica.ReadCommitted {
 		return r.LastStable
 	}
 	return r.HighWatermark
 }
 
-// fill notes that a partition has more, and that it does not fit: of its own share so
+// markFull notes that a partition has more, and that it does not fit: of its own share so
 // many bytes are left, and so many of the answer. Nobody need wait for it then. If the
 // answer is full it leaves. If the partition's share is, that counts as a whole, as in
 // Kafka, which cuts the last batch off: a client that wants at least as much as it wants
 // at most has got it.
-func (f *fetching) fill(part *fetchPart, own, all int) {
+func (f *fetchState) markFull(part *fetchPart, own, all int) {
 	if all <= own {
-		f.settled = true
+		f.complete = true
 	} else if !part.full {
 		f.spare += own
 	}

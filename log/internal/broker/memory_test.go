@@ -13,7 +13,7 @@ import (
 
 func TestMemoryServesInOrderOfArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(100, time.Second)
+		m := NewMemory(100, time.Second)
 		first, err := m.reserve(t.Context(), 80)
 		if err != nil {
 			t.Fatal(err)
@@ -29,19 +29,19 @@ func TestMemoryServesInOrderOfArrival(t *testing.T) {
 					t.Error(err)
 				}
 				order = append(order, w.name)
-				l.release()
+				l.Release()
 			}()
 			synctest.Wait() // the next one queues behind
 		}
 		if len(order) != 0 {
 			t.Fatalf("%v went ahead of a full budget", order)
 		}
-		first.shrink(50) // 50 free: too little for the large one, and the small one waits its turn
+		first.Shrink(50) // 50 free: too little for the large one, and the small one waits its turn
 		synctest.Wait()
 		if len(order) != 0 {
 			t.Fatalf("%v overtook the large one", order)
 		}
-		first.release()
+		first.Release()
 		synctest.Wait()
 		if len(order) != 2 || order[0] != "large" || m.free != 100 {
 			t.Fatalf("served %v, %d bytes free; want both and 100", order, m.free)
@@ -51,7 +51,7 @@ func TestMemoryServesInOrderOfArrival(t *testing.T) {
 
 func TestMemoryAbandonedWaitLetsTheNextOneThrough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(100, time.Second)
+		m := NewMemory(100, time.Second)
 		held, _ := m.reserve(t.Context(), 80)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
@@ -64,7 +64,7 @@ func TestMemoryAbandonedWaitLetsTheNextOneThrough(t *testing.T) {
 		go func() {
 			l, err := m.reserve(t.Context(), 15)
 			served = err == nil
-			l.release()
+			l.Release()
 		}()
 		synctest.Wait()
 		cancel()
@@ -72,8 +72,8 @@ func TestMemoryAbandonedWaitLetsTheNextOneThrough(t *testing.T) {
 		if !served {
 			t.Fatal("the small one still waits behind an abandoned one")
 		}
-		held.release()
-		held.release() // twice is harmless
+		held.Release()
+		held.Release() // twice is harmless
 		if m.free != 100 {
 			t.Fatalf("%d bytes free, want 100", m.free)
 		}
@@ -81,7 +81,7 @@ func TestMemoryAbandonedWaitLetsTheNextOneThrough(t *testing.T) {
 }
 
 func TestMemoryRefusesMoreThanThereIs(t *testing.T) {
-	m := newMemory(100, time.Second)
+	m := NewMemory(100, time.Second)
 	if _, err := m.reserve(t.Context(), 101); err == nil {
 		t.Fatal("a reservation beyond the budget was accepted")
 	}
@@ -91,33 +91,33 @@ func TestMemoryRefusesMoreThanThereIs(t *testing.T) {
 // hardly any.
 func TestMemoryReserveUpTo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(8<<20, time.Second)
-		whole, err := m.reserveUpTo(t.Context(), 6<<20)
+		m := NewMemory(8<<20, time.Second)
+		whole, err := m.ReserveUpTo(t.Context(), 6<<20)
 		if err != nil || whole.size != 6<<20 {
 			t.Fatalf("%d bytes, %v", whole.size, err)
 		}
-		less, err := m.reserveUpTo(t.Context(), 6<<20)
+		less, err := m.ReserveUpTo(t.Context(), 6<<20)
 		if err != nil || less.size != 3<<19 {
 			t.Fatalf("with 2 MiB free: %d bytes, %v", less.size, err)
 		}
-		rest, _ := m.tryReserve(m.free, 0)
+		rest, _ := m.TryReserve(m.free, 0)
 		waited := false
 		go func() {
-			l, err := m.reserveUpTo(t.Context(), 6<<20)
+			l, err := m.ReserveUpTo(t.Context(), 6<<20)
 			waited = err == nil && l.size == smallReservation
-			l.release()
+			l.Release()
 		}()
 		synctest.Wait()
 		if waited {
 			t.Fatal("got memory that is not there")
 		}
-		whole.release()
+		whole.Release()
 		synctest.Wait()
 		if !waited {
 			t.Fatal("still waits")
 		}
-		less.release()
-		rest.release()
+		less.Release()
+		rest.Release()
 		if m.free != 8<<20 {
 			t.Fatalf("%d bytes are free at the end", m.free)
 		}
@@ -130,7 +130,7 @@ func TestMemoryFinishesWhatArrives(t *testing.T) {
 	rng := seeded(t)
 	for range 50 {
 		synctest.Test(t, func(t *testing.T) {
-			m := newMemory(1000, 24*time.Hour)
+			m := NewMemory(1000, 24*time.Hour)
 			var ended atomic.Int64
 			requests, clients := 1+rng.IntN(60), 1+4*rng.IntN(2)
 			for range requests {
@@ -150,14 +150,14 @@ func TestMemoryFinishesWhatArrives(t *testing.T) {
 					}
 					r := tr.finish()
 					time.Sleep(pause) // it is handled
-					r.release()
+					r.Release()
 					ended.Add(1)
 				}()
 			}
 			time.Sleep(2 * time.Hour)
 			synctest.Wait()
-			if int(ended.Load()) != requests || m.free != m.capacity || m.unpaid != 0 || len(m.transfers)+len(m.shares) != 0 {
-				t.Errorf("%d of %d requests ended, %d bytes are free, %d unpaid", ended.Load(), requests, m.free, m.unpaid)
+			if int(ended.Load()) != requests || m.free != m.capacity || m.remaining != 0 || len(m.transfers)+len(m.shares) != 0 {
+				t.Errorf("%d of %d requests ended, %d bytes are free, %d unpaid", ended.Load(), requests, m.free, m.remaining)
 			}
 		})
 	}
@@ -167,14 +167,14 @@ func TestMemoryFinishesWhatArrives(t *testing.T) {
 // the one that has done so for longest first, and no more of them than needed.
 func TestMemoryCutsOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(100, time.Second)
+		m := NewMemory(100, time.Second)
 		var cut []int
 		for i := range 4 {
-			r, _ := m.tryReserve(25, 0)
+			r, _ := m.TryReserve(25, 0)
 			var tr *transfer
 			tr = m.start(client{}, 25, 25, 0, func() {
 				cut = append(cut, i)
-				go func() { tr.finish(); r.release() }()
+				go func() { tr.finish(); r.Release() }()
 			})
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -186,7 +186,7 @@ func TestMemoryCutsOneAfterTheOther(t *testing.T) {
 		if err != nil || len(cut) != 2 || cut[0] != 0 || cut[1] != 1 {
 			t.Errorf("%v were cut for somebody who wants as much as two have; %v", cut, err)
 		}
-		r.release()
+		r.Release()
 	})
 }
 
@@ -194,7 +194,7 @@ func TestMemoryCutsOneAfterTheOther(t *testing.T) {
 // the first of them return goes to another client, not to the rest.
 func TestMemoryIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(1000, 24*time.Hour)
+		m := NewMemory(1000, 24*time.Hour)
 		var mu sync.Mutex
 		var order []string // guarded by mu
 		request := func(host string, size int64, pause time.Duration) {
@@ -210,7 +210,7 @@ func TestMemoryIsShared(t *testing.T) {
 			order = append(order, host)
 			mu.Unlock()
 			r := tr.finish()
-			r.release()
+			r.Release()
 		}
 		for i := range 50 {
 			go request("crowd", 100, time.Duration(10+i)*time.Millisecond)
@@ -235,7 +235,7 @@ func TestMemoryIsShared(t *testing.T) {
 // another one needs for its share.
 func TestMemoryIsTakenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, cuts := newMemory(1000, time.Hour), 0
+		m, cuts := NewMemory(1000, time.Hour), 0
 		for range 20 {
 			ctx, cancel := context.WithCancel(t.Context())
 			tr := m.start(client{host: "crowd"}, 100, 0, 100, func() { cuts++; cancel() })
@@ -246,7 +246,7 @@ func TestMemoryIsTakenBack(t *testing.T) {
 				}
 				sleep(time.Minute, ctx.Done(), nil)
 				r := tr.finish()
-				r.release()
+				r.Release()
 			}()
 		}
 		time.Sleep(time.Minute) // until the crowd has nearly all
@@ -258,8 +258,8 @@ func TestMemoryIsTakenBack(t *testing.T) {
 			}
 		}
 		r := tr.finish()
-		r.release()
-		if took := time.Since(began); took >= watchTime || cuts == 0 || cuts > 10 {
+		r.Release()
+		if took := time.Since(began); took >= gracePeriod || cuts == 0 || cuts > 10 {
 			t.Errorf("it took %v and %d requests of the crowd", took, cuts)
 		}
 		time.Sleep(time.Hour)

@@ -42,11 +42,11 @@ func (c *call) addedBy(more meta.MorePartitions) int {
 	return 0
 }
 
-// mutating has do make those of a request's changes that the caller has the right to
+// withMutationQuota has do make those of a request's changes that the caller has the right to
 // by its quota, and returns the results of all in their order. What comes to nothing is
 // not charged, nor is what is only validated (dry).
-func mutating[T any](c *call, all []T, strict, dry bool, count func(T) int, do func([]T) ([]meta.TopicResult, error)) ([]meta.TopicResult, error) {
-	if dry || c.image().Quotas() == nil {
+func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count func(T) int, do func([]T) ([]meta.TopicResult, error)) ([]meta.TopicResult, error) {
+	if validateOnly || c.image().Quotas() == nil {
 		return do(all)
 	}
 	results := make([]meta.TopicResult, len(all))
@@ -54,7 +54,7 @@ func mutating[T any](c *call, all []T, strict, dry bool, count func(T) int, do f
 	var at, charged []int
 	for i, change := range all {
 		n := count(change) // before the change: a topic that is deleted has none after it
-		if results[i].Err = c.mutate(n, strict); results[i].Err == nil {
+		if results[i].Err = c.chargeMutation(n, strict); results[i].Err == nil {
 			granted, at, charged = append(granted, change), append(at, i), append(charged, n)
 		}
 	}
@@ -67,7 +67,7 @@ func mutating[T any](c *call, all []T, strict, dry bool, count func(T) int, do f
 			results[i] = made[j]
 		}
 		if err != nil || results[i].Err != nil {
-			c.unmutate(charged[j])
+			c.refundMutation(charged[j])
 		}
 	}
 	return results, err

@@ -25,10 +25,10 @@ type nullableKey struct {
 	path     string
 }
 
-// checkNulls returns an error that names the first field of resp that would be
+// CheckNulls returns an error that names the first field of resp that would be
 // sent as null although clients cannot read that. It is slow; tests run it on
 // every response.
-func checkNulls(resp kmsg.Response) error {
+func CheckNulls(resp kmsg.Response) error {
 	root := reflect.ValueOf(resp).Elem()
 	return walkNulls(resp, root, root.Type().Name(), nil)
 }

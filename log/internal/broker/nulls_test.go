@@ -21,20 +21,20 @@ func TestNullsThatClientsCannotReadAreFound(t *testing.T) {
 	create.Topics = append(create.Topics, kmsg.NewCreateTopicsResponseTopic())
 
 	for field, resp := range map[string]kmsg.Response{"RecordBatches": fetch, "Configs": create} {
-		if err := checkNulls(resp); err == nil || !strings.Contains(err.Error(), field) {
+		if err := CheckNulls(resp); err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%T: %v", resp, err)
 		}
 	}
 	fetch.Topics[0].Partitions[0].RecordBatches = []byte{}
 	create.Topics[0].Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 	for _, resp := range []kmsg.Response{fetch, create} {
-		if err := checkNulls(resp); err != nil {
+		if err := CheckNulls(resp); err != nil {
 			t.Error(err)
 		}
 	}
 	// What a version does not send cannot be null in it.
 	create.Version, create.Topics[0].Configs = 4, nil
-	if err := checkNulls(create); err != nil {
+	if err := CheckNulls(create); err != nil {
 		t.Error(err)
 	}
 }

@@ -54,8 +54,8 @@ var withTopicIDs = map[int16]int16{0: 13, 1: 13, 3: 12, 8: 10, 9: 10, 20: 6, 28:
 // withMemberEpochs are the versions that members of the consumer protocol speak.
 var withMemberEpochs = map[int16]int16{8: 9, 9: 9, 68: 0}
 
-// codeFor is an error code as clients know it that speak a version of a key.
-func codeFor(key, version, code int16) int16 {
+// CodeFor is an error code as clients know it that speak a version of a key.
+func CodeFor(key, version, code int16) int16 {
 	o := olderCodes[code]
 	if o == nil {
 		return code
@@ -67,14 +67,14 @@ func codeFor(key, version, code int16) int16 {
 	if version >= since {
 		return code
 	}
-	return codeFor(key, version, o.older.Code)
+	return CodeFor(key, version, o.older.Code)
 }
 
-// useOldCodes gives a response the error codes that its version knows. Every response
+// DowngradeCodes gives a response the error codes that its version knows. Every response
 // passes here, so handlers and coordinators need not care.
-func useOldCodes(resp kmsg.Response) {
+func DowngradeCodes(resp kmsg.Response) {
 	v := reflect.ValueOf(resp).Elem()
 	if c := codesOf(v.Type()); !c.clean(v) {
-		c.replace(v, func(code int16) int16 { return codeFor(resp.Key(), resp.GetVersion(), code) })
+		c.replace(v, func(code int16) int16 { return CodeFor(resp.Key(), resp.GetVersion(), code) })
 	}
 }

@@ -122,7 +122,7 @@ func TestClientsKnowTheirErrorCodes(t *testing.T) {
 						continue
 					}
 				}
-				if got := codeFor(h.key, v, err.Code); got > knows && !ends[got] {
+				if got := CodeFor(h.key, v, err.Code); got > knows && !ends[got] {
 					t.Errorf("%s v%d: %s is told as %s, which clients of that version do not know", kmsg.NameForKey(h.key), v, err.Message, errorName(got))
 				}
 			}
@@ -153,14 +153,14 @@ func TestOldVersionsGetCodesThatTheyKnow(t *testing.T) {
 		{28, 1, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable},
 		{8, 8, kerr.StaleMemberEpoch, kerr.IllegalGeneration},
 	} {
-		if got := codeFor(c.key, c.version, c.code.Code); got != c.want.Code {
+		if got := CodeFor(c.key, c.version, c.code.Code); got != c.want.Code {
 			t.Errorf("%s v%d: %s is told as %s, want %s", kmsg.NameForKey(c.key), c.version, c.code.Message, errorName(got), c.want.Message)
 		}
 	}
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(11)
 	resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{}, {ErrorCode: kerr.UnknownTopicID.Code}}}}
-	useOldCodes(resp)
+	DowngradeCodes(resp)
 	if got := resp.Topics[0].Partitions[1].ErrorCode; got != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("inside of a response: error %d", got)
 	}

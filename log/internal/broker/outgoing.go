@@ -10,30 +10,30 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// outgoing is the records of a Fetch response that leaves over a connection. They are in
+// fetchBuffers is the records of a Fetch response that leaves over a connection. They are in
 // buffers of the pool, within the memory that the request has reserved. Only a first batch
 // that is larger than that stays in its file, and is read while it is sent: so many
 // clients that ask for large batches take no more memory than others.
 //
 // A caller in this process keeps the records that it gets, and has no outgoing.
-type outgoing struct {
+type fetchBuffers struct {
 	resp  *kmsg.FetchResponse // whose records are in buffers
 	large *storage.Stored     // nil if there is none
 	begin []byte              // of large: its header, which stands for it in resp
-	most  int                 // bytes of the next buffer
+	limit int                 // bytes of the next buffer
 }
 
-// Buffer implements storage.Allocator.
-func (o *outgoing) Buffer(size int) []byte {
-	if size > o.most {
+// Buffer implements storage.Room.
+func (o *fetchBuffers) Buffer(size int) []byte {
+	if size > o.limit {
 		return nil
 	}
-	return takeBuffer(size)
+	return GetBuffer(size)
 }
 
-// leave notes the batch that stays in its file, and returns what stands for it in the
+// stream notes the batch that stays in its file, and returns what stands for it in the
 // response.
-func (o *outgoing) leave(large *storage.Stored) ([]byte, error) {
+func (o *fetchBuffers) stream(large *storage.Stored) ([]byte, error) {
 	o.large, o.begin = large, make([]byte, record.HeaderSize)
 	if _, err := large.ReadAt(o.begin, 0); err != nil {
 		return nil, fmt.Errorf("read a batch's header: %w", err)
@@ -42,13 +42,13 @@ func (o *outgoing) leave(large *storage.Stored) ([]byte, error) {
 }
 
 // isLarge tells whether a partition's records are the beginning of the large batch.
-func (o *outgoing) isLarge(records []byte) bool {
+func (o *fetchBuffers) isLarge(records []byte) bool {
 	return o != nil && o.large != nil && len(records) > 0 && &records[0] == &o.begin[0]
 }
 
 // split divides a frame behind the beginning of the large batch. after is nil if there is
 // no such batch.
-func (o *outgoing) split(f net.Buffers) (before, after net.Buffers) {
+func (o *fetchBuffers) split(f net.Buffers) (before, after net.Buffers) {
 	for i, b := range f {
 		if o.isLarge(b) {
 			return f[:i+1], f[i+1:]
@@ -58,7 +58,7 @@ func (o *outgoing) split(f net.Buffers) (before, after net.Buffers) {
 }
 
 // release gives back the buffers and the file. Nothing may refer to the records then.
-func (o *outgoing) release(strict bool) {
+func (o *fetchBuffers) release(strict bool) {
 	if o == nil {
 		return
 	}
@@ -69,10 +69,10 @@ func (o *outgoing) release(strict bool) {
 		for i := range o.resp.Topics {
 			for j := range o.resp.Topics[i].Partitions {
 				p := &o.resp.Topics[i].Partitions[j]
-				giveBuffer(p.RecordBatches, strict)
+				PutBuffer(p.RecordBatches, strict)
 				p.RecordBatches = nil
 			}
 		}
 	}
-	*o = outgoing{}
+	*o = fetchBuffers{}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
-// find is the topic that a request names by id where its version has ids, else by
+// topic is the topic that a request names by id where its version has ids, else by
 // name.
-func (c *call) find(byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
+func (c *call) topic(byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
 	if byID {
 		if t := c.image().Topic(id); t != nil {
 			return t, nil
@@ -25,9 +25,9 @@ func (c *call) find(byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Err
 // noEpoch is a leader epoch that the client does not know.
 const noEpoch = -1
 
-// led is a partition that this node leads, in the leader epoch that the client
+// leader is a partition that this node leads, in the leader epoch that the client
 // believes in (KIP-320) if it names one.
-func (c *call) led(t *meta.Topic, index, epoch int32) (*replica.Partition, error) {
+func (c *call) leader(t *meta.Topic, index, epoch int32) (*replica.Partition, error) {
 	if index < 0 || int(index) >= len(t.Partitions) {
 		return nil, kerr.UnknownTopicOrPartition
 	}

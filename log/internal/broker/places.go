@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// places are the connections that a broker has room for, on all listeners together.
+// slots are the connections that a broker has room for, on all listeners together.
 //
 // One bound for all, and closing what comes beyond it, is not enough: whoever opens that
 // many and says nothing keeps everybody out for as long as a client has to authenticate,
@@ -28,72 +28,72 @@ import (
 //  4. Who waits for the broker, say for a password to be checked, is not silent.
 //
 // The same holds when all places are taken and some of them by strangers.
-type places struct {
+type slots struct {
 	limits *Limits
 
-	mu        sync.Mutex
-	open      int
-	ofHost    map[string]int // by address
-	strangers []*place       // in the order in which they came
-	near      map[string]int // strangers by neighbourhood
-	ofUser    map[string]map[*place]struct{}
+	mu              sync.Mutex
+	open            int
+	byHost          map[string]int // by address
+	unauthenticated []*slot        // in the order in which they came
+	bySubnet        map[string]int // strangers by neighbourhood
+	byUser          map[string]map[*slot]struct{}
 }
 
-// silenceBeforeGivingWay is longer than a client needs from one step of its handshake
+// minIdleToEvict is longer than a client needs from one step of its handshake
 // to the next, over any distance.
-const silenceBeforeGivingWay = time.Second
+const minIdleToEvict = time.Second
 
-// place is one connection's.
-type place struct {
+// slot is one connection's.
+type slot struct {
 	host   string
-	near   string // its neighbourhood
+	subnet string // its neighbourhood
 	counts *listenerStats
-	// shove ends the connection. It does not wait.
-	shove func()
-	// silent is since when the broker waits for the client, in Unix nanoseconds; 0 while
+	// evict ends the connection. It does not wait.
+	evict func()
+	// idleSince is since when the broker waits for the client, in Unix nanoseconds; 0 while
 	// the client waits for the broker.
-	silent atomic.Int64
+	idleSince atomic.Int64
 
-	open     bool   // guarded by places.mu, as what follows
-	stranger bool   // has not done what its listener demands
-	user     string // who has authenticated by SASL, "" if nobody
-	created  uint64 // the metadata entry that created the user
+	open            bool   // guarded by places.mu, as what follows
+	unauthenticated bool   // has not done what its listener demands
+	user            string // who has authenticated by SASL, "" if nobody
+	created         uint64 // the metadata entry that created the user
 }
 
-// clientsTurn notes whether the broker waits for the client, or the client for it.
-func (p *place) clientsTurn(yes bool) {
+// setIdle notes whether the broker waits for the client, or the client for it.
+func (p *slot) setIdle(yes bool) {
 	if yes {
-		p.silent.Store(time.Now().UnixNano())
+		p.idleSince.Store(time.Now().UnixNano())
 	} else {
-		p.silent.Store(0)
+		p.idleSince.Store(0)
 	}
 }
 
-// enter gives a connection its place. gaveWay is whose it was, if somebody's; its
+// acquire gives a connection its place. gaveWay is whose it was, if somebody's; its
 // connection is to be shoved. An error says which bound is in the way.
-func (s *places) enter(p *place, now time.Time) (gaveWay *place, err error) {
+func (s *slots) acquire(p *slot, now time.Time) (evicted *slot, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if limit := s.limits.perAddress(p.host); limit > 0 && s.ofHost[p.host] >= limit {
-		return nil, errTooManyOfAddress
+	if limit := s.limits.perAddress(p.host); limit > 0 && s.byHost[p.host] >= limit {
+		return nil, errTooManyFromAddress
 	}
-	if crowded := p.stranger && len(s.strangers) >= s.limits.Strangers; crowded || s.open >= s.limits.Connections {
-		if gaveWay = s.leastUse(p, now); gaveWay != nil {
-			s.remove(gaveWay)
-		} else if crowded {
-			return nil, errTooManyStrangers
+	if flooded := p.unauthenticated && len(s.unauthenticated) >= s.limits.Unauthenticated; flooded || s.open >= s.limits.Connections {
+		if evicted = s.victim(p, now); evicted != nil {
+			s.remove(evicted)
+		} else if flooded {
+			return nil, errTooManyUnauthenticated
 		} else {
 			return nil, errTooManyConnections
 		}
 	}
 	s.add(p)
-	p.silent.Store(now.UnixNano())
-	return gaveWay, nil
+	p.idleSince.Store(now.UnixNano())
+	return evicted, nil
 }
 
-// settle notes that a client has come in, as a user if it has authenticated by SASL.
+// authenticate notes that a client has come in, as a user if it has authenticated by SASL.
 // created is the metadata entry that created the user.
-func (s *places) settle(p *place, user string, created uint64) {
+func (s *slots) authenticate(p *slot, user string, created uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeStranger(p)
@@ -102,23 +102,23 @@ func (s *places) settle(p *place, user string, created uint64) {
 		return
 	}
 	p.user = user
-	if s.ofUser == nil {
-		s.ofUser = map[string]map[*place]struct{}{}
+	if s.byUser == nil {
+		s.byUser = map[string]map[*slot]struct{}{}
 	}
-	if s.ofUser[user] == nil {
-		s.ofUser[user] = map[*place]struct{}{}
+	if s.byUser[user] == nil {
+		s.byUser[user] = map[*slot]struct{}{}
 	}
-	s.ofUser[user][p] = struct{}{}
+	s.byUser[user][p] = struct{}{}
 }
 
-// clear takes their places from all users who were deleted, also if they were created
+// releaseDeleted takes their places from all users who were deleted, also if they were created
 // again, and returns them by user. Their connections are to be shoved. since is the
 // metadata entry that created a user, 0 if there is none.
-func (s *places) clear(since func(user string) uint64) map[string][]*place {
+func (s *slots) releaseDeleted(since func(user string) uint64) map[string][]*slot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	gone := map[string][]*place{}
-	for user, all := range s.ofUser {
+	gone := map[string][]*slot{}
+	for user, all := range s.byUser {
 		now := since(user)
 		for p := range all {
 			if p.created != now {
@@ -134,109 +134,109 @@ func (s *places) clear(since func(user string) uint64) map[string][]*place {
 	return gone
 }
 
-// leave gives the place back, unless somebody else has it already.
-func (s *places) leave(p *place) {
+// release gives the place back, unless somebody else has it already.
+func (s *slots) release(p *slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(p)
 }
 
-// crowd is the neighbourhood that has most strangers.
-func (s *places) crowd() (near string, strangers int) {
+// busiestSubnet is the neighbourhood that has most strangers.
+func (s *slots) busiestSubnet() (subnet string, count int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range s.strangers {
-		if n := s.near[p.near]; n > strangers {
-			near, strangers = p.near, n
+	for _, p := range s.unauthenticated {
+		if n := s.bySubnet[p.subnet]; n > count {
+			subnet, count = p.subnet, n
 		}
 	}
-	return near, strangers
+	return subnet, count
 }
 
-// leastUse is the stranger who gives way to a newcomer, nil if nobody does.
-func (s *places) leastUse(newcomer *place, now time.Time) *place {
+// victim is the stranger who gives way to a newcomer, nil if nobody does.
+func (s *slots) victim(newcomer *slot, now time.Time) *slot {
 	var most int
-	var ofMost, ofAll *place
-	for _, p := range s.strangers {
-		if n := s.near[p.near]; n > most {
+	var ofMost, ofAll *slot
+	for _, p := range s.unauthenticated {
+		if n := s.bySubnet[p.subnet]; n > most {
 			most, ofMost = n, p
 		} else if n == most {
-			ofMost = longerSilent(ofMost, p)
+			ofMost = longerIdle(ofMost, p)
 		}
-		ofAll = longerSilent(ofAll, p)
+		ofAll = longerIdle(ofAll, p)
 	}
 	switch {
-	case most >= s.near[newcomer.near]+2:
+	case most >= s.bySubnet[newcomer.subnet]+2:
 		return ofMost
-	case ofAll == nil || ofAll.silent.Load() == 0:
+	case ofAll == nil || ofAll.idleSince.Load() == 0:
 		return nil
-	case now.UnixNano()-ofAll.silent.Load() >= int64(silenceBeforeGivingWay):
+	case now.UnixNano()-ofAll.idleSince.Load() >= int64(minIdleToEvict):
 		return ofAll
 	}
 	return nil
 }
 
-// longerSilent is the one of two that has been silent for longer; of two that wait for
+// longerIdle is the one of two that has been silent for longer; of two that wait for
 // the broker the one that came later, who has waited less.
-func longerSilent(earlier, later *place) *place {
+func longerIdle(earlier, later *slot) *slot {
 	if earlier == nil {
 		return later
 	}
-	a, b := earlier.silent.Load(), later.silent.Load()
+	a, b := earlier.idleSince.Load(), later.idleSince.Load()
 	if a == 0 || b != 0 && b < a {
 		return later
 	}
 	return earlier
 }
 
-func (s *places) add(p *place) {
-	if s.ofHost == nil {
-		s.ofHost, s.near = map[string]int{}, map[string]int{}
+func (s *slots) add(p *slot) {
+	if s.byHost == nil {
+		s.byHost, s.bySubnet = map[string]int{}, map[string]int{}
 	}
 	s.open++
-	s.ofHost[p.host]++
+	s.byHost[p.host]++
 	p.open = true
-	if p.stranger {
-		s.strangers = append(s.strangers, p)
-		s.near[p.near]++
-		p.counts.strangers.Add(1)
+	if p.unauthenticated {
+		s.unauthenticated = append(s.unauthenticated, p)
+		s.bySubnet[p.subnet]++
+		p.counts.unauthenticated.Add(1)
 	}
 }
 
-func (s *places) remove(p *place) {
+func (s *slots) remove(p *slot) {
 	if !p.open {
 		return
 	}
 	s.removeStranger(p)
 	if p.user != "" {
-		if delete(s.ofUser[p.user], p); len(s.ofUser[p.user]) == 0 {
-			delete(s.ofUser, p.user)
+		if delete(s.byUser[p.user], p); len(s.byUser[p.user]) == 0 {
+			delete(s.byUser, p.user)
 		}
 	}
 	p.open = false
 	s.open--
-	less(s.ofHost, p.host)
+	decrement(s.byHost, p.host)
 }
 
-func (s *places) removeStranger(p *place) {
-	if !p.open || !p.stranger {
+func (s *slots) removeStranger(p *slot) {
+	if !p.open || !p.unauthenticated {
 		return
 	}
-	p.stranger = false
-	i := slices.Index(s.strangers, p)
-	s.strangers = slices.Delete(s.strangers, i, i+1)
-	less(s.near, p.near)
-	p.counts.strangers.Add(-1)
+	p.unauthenticated = false
+	i := slices.Index(s.unauthenticated, p)
+	s.unauthenticated = slices.Delete(s.unauthenticated, i, i+1)
+	decrement(s.bySubnet, p.subnet)
+	p.counts.unauthenticated.Add(-1)
 }
 
-func less(counts map[string]int, key string) {
+func decrement(counts map[string]int, key string) {
 	if counts[key]--; counts[key] == 0 {
 		delete(counts, key)
 	}
 }
 
-// neighbourhood is what counts as one address of strangers.
-func neighbourhood(host string) string {
+// subnetOf is what counts as one address of strangers.
+func subnetOf(host string) string {
 	ip, err := netip.ParseAddr(host)
 	if err != nil || ip.Unmap().Is4() || ip.IsLoopback() {
 		return host

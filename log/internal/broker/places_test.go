@@ -17,9 +17,9 @@ import (
 // in, while who was inside already noticed nothing, so that no old check saw it.
 func TestAFloodOfStrangersKeepsNobodyOut(t *testing.T) {
 	b, _ := testBroker(t, Limits{Connections: 64})
-	addr := doors(t, b, plainOnly)
-	inside := dial(t, addr)
-	if code := logIn(inside, "anna", "anna"); code != 0 {
+	addr := serveSASL(t, b, plainOnly)
+	authenticated := dial(t, addr)
+	if code := logIn(authenticated, "anna", "anna"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
 	for range 16 {
@@ -37,7 +37,7 @@ func TestAFloodOfStrangersKeepsNobodyOut(t *testing.T) {
 		t.Fatalf("error %d", code)
 	}
 	ask[*kmsg.MetadataResponse](late, kmsg.NewPtrMetadataRequest())
-	ask[*kmsg.MetadataResponse](inside, kmsg.NewPtrMetadataRequest())
+	ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
 }
 
 // TestPlaces has strangers come at moments of the test's clock, and says who gives way
@@ -49,7 +49,7 @@ func TestPlaces(t *testing.T) {
 		inside bool
 		waits  bool // for the broker
 	}
-	crowd := func(n int, host string, at time.Duration) (all []arrival) {
+	flood := func(n int, host string, at time.Duration) (all []arrival) {
 		for i := range n {
 			all = append(all, arrival{host: host, at: at + time.Duration(i)*time.Millisecond})
 		}
@@ -76,63 +76,63 @@ func TestPlaces(t *testing.T) {
 		want   int // who gives way
 		err    error
 	}{
-		"there is room":                        {crowd(3, "10.0.0.1", 0), "10.0.0.1", false, 0, none, nil},
-		"of a crowd the longest silent":        {crowd(4, "10.0.0.1", 0), "10.0.0.2", false, 10 * time.Millisecond, 0, nil},
-		"who has just spoken stays":            {append(crowd(1, "10.0.0.1", 5), crowd(3, "10.0.0.1", 0)...), "10.0.0.2", false, 10, 1, nil},
-		"a network is one of the crowd":        {append(crowd(2, "2001:db8::1", 0), crowd(2, "2001:db8::2", 9)...), "2001:db8:0:1::1", false, 10 * time.Millisecond, 0, nil},
-		"between equals the newest turns back": {spread(4, 0), "10.0.0.9", false, 500 * time.Millisecond, none, errTooManyStrangers},
+		"there is room":                        {flood(3, "10.0.0.1", 0), "10.0.0.1", false, 0, none, nil},
+		"of a crowd the longest silent":        {flood(4, "10.0.0.1", 0), "10.0.0.2", false, 10 * time.Millisecond, 0, nil},
+		"who has just spoken stays":            {append(flood(1, "10.0.0.1", 5), flood(3, "10.0.0.1", 0)...), "10.0.0.2", false, 10, 1, nil},
+		"a network is one of the crowd":        {append(flood(2, "2001:db8::1", 0), flood(2, "2001:db8::2", 9)...), "2001:db8:0:1::1", false, 10 * time.Millisecond, 0, nil},
+		"between equals the newest turns back": {spread(4, 0), "10.0.0.9", false, 500 * time.Millisecond, none, errTooManyUnauthenticated},
 		"of equals the silent gives way":       {spread(4, 0), "10.0.0.9", false, time.Second, 0, nil},
-		"a crowd does not push itself":         {crowd(4, "10.0.0.1", 0), "10.0.0.1", false, 500 * time.Millisecond, none, errTooManyStrangers},
-		"but for who is silent":                {crowd(4, "10.0.0.1", 0), "10.0.0.1", false, time.Second, 0, nil},
-		"who waits for us is not silent":       {waiting(spread(4, 0)), "10.0.0.9", false, time.Hour, none, errTooManyStrangers},
-		"of a crowd that waits the last":       {waiting(crowd(4, "10.0.0.1", 0)), "10.0.0.2", false, time.Hour, 3, nil},
-		"those inside are no strangers":        {append([]arrival{{host: "10.0.0.1", inside: true}}, crowd(3, "10.0.0.1", 0)...), "10.0.0.1", false, 0, none, nil},
+		"a crowd does not push itself":         {flood(4, "10.0.0.1", 0), "10.0.0.1", false, 500 * time.Millisecond, none, errTooManyUnauthenticated},
+		"but for who is silent":                {flood(4, "10.0.0.1", 0), "10.0.0.1", false, time.Second, 0, nil},
+		"who waits for us is not silent":       {waiting(spread(4, 0)), "10.0.0.9", false, time.Hour, none, errTooManyUnauthenticated},
+		"of a crowd that waits the last":       {waiting(flood(4, "10.0.0.1", 0)), "10.0.0.2", false, time.Hour, 3, nil},
+		"those inside are no strangers":        {append([]arrival{{host: "10.0.0.1", inside: true}}, flood(3, "10.0.0.1", 0)...), "10.0.0.1", false, 0, none, nil},
 		"all places are taken": {
 			append([]arrival{{host: "a", inside: true}, {host: "b", inside: true}, {host: "c", inside: true}, {host: "d", inside: true}, {host: "e", inside: true}, {host: "f", inside: true}},
-				crowd(2, "10.0.0.1", 0)...), "10.0.0.9", true, 0, 6, nil,
+				flood(2, "10.0.0.1", 0)...), "10.0.0.9", true, 0, 6, nil,
 		},
 		"all places are taken by those inside": {
 			[]arrival{{host: "a", inside: true}, {host: "b", inside: true}, {host: "c", inside: true}, {host: "d", inside: true}, {host: "e", inside: true}, {host: "f", inside: true},
 				{host: "g", inside: true}, {host: "h", inside: true}}, "10.0.0.9", true, time.Hour, none, errTooManyConnections,
 		},
-		"an address has a bound": {append([]arrival{{host: "x", inside: true}}, crowd(3, "x", 0)...), "x", false, time.Hour, none, errTooManyOfAddress},
+		"an address has a bound": {append([]arrival{{host: "x", inside: true}}, flood(3, "x", 0)...), "x", false, time.Hour, none, errTooManyFromAddress},
 	} {
 		t.Run(name, func(t *testing.T) {
 			start := time.Unix(1_000_000, 0)
-			s := &places{limits: &Limits{Connections: 8, Strangers: 4, ConnectionsPerAddress: 8, ConnectionsOfAddress: map[string]int{"x": 4}}}
+			s := &slots{limits: &Limits{Connections: 8, Unauthenticated: 4, ConnectionsPerAddress: 8, ConnectionsOfAddress: map[string]int{"x": 4}}}
 			counts := &listenerStats{}
-			var there []*place
+			var there []*slot
 			for _, a := range c.there {
-				p := &place{host: a.host, near: neighbourhood(a.host), counts: counts, stranger: true}
-				if _, err := s.enter(p, start.Add(a.at)); err != nil {
+				p := &slot{host: a.host, subnet: subnetOf(a.host), counts: counts, unauthenticated: true}
+				if _, err := s.acquire(p, start.Add(a.at)); err != nil {
 					t.Fatal(err)
 				}
 				if a.inside {
-					s.settle(p, a.host, 1)
+					s.authenticate(p, a.host, 1)
 				}
 				if a.waits {
-					p.clientsTurn(false)
+					p.setIdle(false)
 				}
 				there = append(there, p)
 			}
-			newcomer := &place{host: c.host, near: neighbourhood(c.host), counts: counts, stranger: !c.anyone}
-			gaveWay, err := s.enter(newcomer, start.Add(c.now))
+			newcomer := &slot{host: c.host, subnet: subnetOf(c.host), counts: counts, unauthenticated: !c.anyone}
+			evicted, err := s.acquire(newcomer, start.Add(c.now))
 			if err != c.err {
 				t.Errorf("error %v, not %v", err, c.err)
 			}
 			for i, p := range there {
-				if (i == c.want) != (p == gaveWay) {
-					t.Errorf("number %d gives way: %v", i, p == gaveWay)
+				if (i == c.want) != (p == evicted) {
+					t.Errorf("number %d gives way: %v", i, p == evicted)
 				}
 			}
-			if s.open > 8 || len(s.strangers) > 4 || int(counts.strangers.Load()) != len(s.strangers) {
-				t.Errorf("%d open, %d strangers, counted %d", s.open, len(s.strangers), counts.strangers.Load())
+			if s.open > 8 || len(s.unauthenticated) > 4 || int(counts.unauthenticated.Load()) != len(s.unauthenticated) {
+				t.Errorf("%d open, %d strangers, counted %d", s.open, len(s.unauthenticated), counts.unauthenticated.Load())
 			}
 			for _, p := range append(there, newcomer) {
-				s.leave(p)
-				s.leave(p)
+				s.release(p)
+				s.release(p)
 			}
-			if s.open != 0 || len(s.strangers)+len(s.ofHost)+len(s.near)+len(s.ofUser) != 0 || counts.strangers.Load() != 0 {
+			if s.open != 0 || len(s.unauthenticated)+len(s.byHost)+len(s.bySubnet)+len(s.byUser) != 0 || counts.unauthenticated.Load() != 0 {
 				t.Errorf("all have left: %+v", s)
 			}
 		})
@@ -143,12 +143,12 @@ func TestPlaces(t *testing.T) {
 // one line and not in thousands.
 func TestACrowdIsSaidOnce(t *testing.T) {
 	var written lines
-	b, _ := testBrokerLogging(t, written.logger(slog.LevelInfo), Limits{Strangers: 2})
-	addr := doors(t, b, plainOnly)
+	b, _ := testBrokerLogging(t, written.logger(slog.LevelInfo), Limits{Unauthenticated: 2})
+	addr := serveSASL(t, b, plainOnly)
 	for range 20 {
 		dial(t, addr)
 	}
-	for l := b.stats.listener(plainOnly.Name); l.tooManyStrangers.Load()+l.gaveWay.Load() < 18; {
+	for l := b.stats.listener(plainOnly.Name); l.tooManyUnauthenticated.Load()+l.evicted.Load() < 18; {
 		if time.Sleep(time.Millisecond); t.Context().Err() != nil {
 			t.Fatal("nobody is turned away")
 		}

@@ -12,11 +12,11 @@ import (
 // or partitions are to work in every request that names such.
 func TestTenThousandTopicsInEveryRequest(t *testing.T) {
 	var l Limits
-	l.setDefaults()
+	l.SetDefaults()
 	for _, h := range handlers() {
 		req := kmsg.RequestForKey(h.key)
 		req.SetVersion(maxVersion(1, h.key))
-		if !lengthen(reflect.ValueOf(req).Elem(), 10_000) || h.key == keyProduce {
+		if !lengthen(reflect.ValueOf(req).Elem(), 10_000) || h.key == KeyProduce {
 			continue
 		}
 		body := req.AppendTo(nil)

@@ -6,14 +6,14 @@ import (
 )
 
 func TestQuietThinsOutAndCounts(t *testing.T) {
-	var q quiet
+	var q LogLimiter
 	now := time.Unix(100, 0)
 	for i := range 25 {
-		if _, ok := q.allow(now); ok != (i < maxReports) {
+		if _, ok := q.Allow(now); ok != (i < maxLinesPerSecond) {
 			t.Fatalf("line %d allowed: %v", i, ok)
 		}
 	}
-	if suppressed, ok := q.allow(now.Add(time.Second)); !ok || suppressed != 25-maxReports {
+	if suppressed, ok := q.Allow(now.Add(time.Second)); !ok || suppressed != 25-maxLinesPerSecond {
 		t.Fatalf("a second later: %d suppressed, %v", suppressed, ok)
 	}
 }

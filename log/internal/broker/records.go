@@ -25,30 +25,30 @@ func (b *badRecords) Error() string { return b.reason }
 func (b *badRecords) Unwrap() error { return b.code }
 
 // add complains about a record, by its number in the batch.
-func (b *badRecords) add(code *kerr.Error, index int32, why string) {
+func (b *badRecords) add(code *kerr.Error, index int32, reason string) {
 	// One bad timestamp makes the whole batch's error that of timestamps, as in Kafka.
 	if b.code != kerr.InvalidTimestamp {
-		b.code, b.reason = code, why
+		b.code, b.reason = code, reason
 	}
 	if len(b.records) < maxReportedRecords {
 		e := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-		e.RelativeOffset, e.ErrorMessage = index, &why
+		e.RelativeOffset, e.ErrorMessage = index, &reason
 		b.records = append(b.records, e)
 	}
 }
 
-// bounds are the timestamps that a topic takes from producers (KIP-937), and noTime
+// timestampRange are the timestamps that a topic takes from producers (KIP-937), and noTime
 // one that says nothing.
-type bounds struct{ earliest, latest int64 }
+type timestampRange struct{ earliest, latest int64 }
 
 const noTime = -1
 
-func timeBounds(t *meta.Topic, nowMs int64) bounds {
+func timeBounds(t *meta.Topic, nowMs int64) timestampRange {
 	if t.LogAppendTime() {
-		return bounds{math.MinInt64, math.MaxInt64}
+		return timestampRange{math.MinInt64, math.MaxInt64}
 	}
 	before, after := t.Number("message.timestamp.before.max.ms"), t.Number("message.timestamp.after.max.ms")
-	b := bounds{nowMs - before, math.MaxInt64} // nowMs is positive: this cannot overflow
+	b := timestampRange{nowMs - before, math.MaxInt64} // nowMs is positive: this cannot overflow
 	if after < math.MaxInt64-nowMs {
 		b.latest = nowMs + after
 	}
@@ -56,9 +56,9 @@ func timeBounds(t *meta.Topic, nowMs int64) bounds {
 }
 
 // limited reports whether there is an earliest timestamp: by default there is none.
-func (b bounds) limited() bool { return b.earliest > 0 }
+func (b timestampRange) limited() bool { return b.earliest > 0 }
 
-func (b bounds) admit(ms int64) bool {
+func (b timestampRange) admit(ms int64) bool {
 	return ms == noTime || b.earliest <= ms && ms <= b.latest
 }
 
@@ -67,7 +67,7 @@ func (b bounds) admit(ms int64) bool {
 // by; and whether their timestamps are within the topic's bounds. Kafka decompresses
 // every batch for more checks. Here that is done only if the topic has one of these
 // rules that the header does not settle, which by default it has not.
-func checkRecords(b []byte, h *record.Header, topic *rules) error {
+func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
 	times, compacted := topic.times, topic.compacted
 	if !compacted && !times.limited() && times.admit(h.MaxTimestamp) {
 		return nil
@@ -86,11 +86,11 @@ func checkRecords(b []byte, h *record.Header, topic *rules) error {
 	})
 	switch {
 	case err != nil:
-		return refused(kerr.InvalidRecord, err.Error())
+		return newError(kerr.InvalidRecord, err.Error())
 	case bad.code != nil:
 		return &bad
 	case !times.admit(h.MaxTimestamp):
-		return refused(kerr.InvalidTimestamp, fmt.Sprintf("the batch says that its latest timestamp is %d, which none of its records has", h.MaxTimestamp))
+		return newError(kerr.InvalidTimestamp, fmt.Sprintf("the batch says that its latest timestamp is %d, which none of its records has", h.MaxTimestamp))
 	}
 	return nil
 }

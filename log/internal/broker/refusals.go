@@ -46,7 +46,7 @@ func levelOf(key, code int16) slog.Level {
 	switch {
 	case code == kerr.SaslAuthenticationFailed.Code:
 		return slog.LevelDebug // the login has said it, with the name of the user
-	case expected[code] || key == keyApiVersions && code == kerr.UnsupportedVersion.Code:
+	case expected[code] || key == KeyApiVersions && code == kerr.UnsupportedVersion.Code:
 		return slog.LevelDebug
 	case alarming[code]:
 		return slog.LevelWarn
@@ -62,104 +62,104 @@ func errorName(code int16) string {
 	return "NONE"
 }
 
-// refusals thins out what is said of refused requests: one line per client, key and
+// errorLog thins out what is said of refused requests: one line per client, key and
 // error in refusalPause, and of all together what quiet allows. The zero value is
 // ready; it may be used concurrently.
-type refusals struct {
-	all quiet
+type errorLog struct {
+	all LogLimiter
 
 	mu   sync.Mutex
-	seen map[refusalKey]*refusalSeen // guarded by mu
+	seen map[errorLogKey]*errorLogEntry // guarded by mu
 }
 
-// refusalPause is how long the same refusal of the same client is not repeated.
-const refusalPause = 10 * time.Second
+// errorLogInterval is how long the same refusal of the same client is not repeated.
+const errorLogInterval = 10 * time.Second
 
-// maxRefusals bounds what is remembered.
-const maxRefusals = 1024
+// maxErrorLogKeys bounds what is remembered.
+const maxErrorLogKeys = 1024
 
-type refusalKey struct {
+type errorLogKey struct {
 	host, clientID, principal string
 	key, code                 int16
 }
 
-type refusalSeen struct {
-	said       time.Time
+type errorLogEntry struct {
+	logged     time.Time
 	suppressed int
 }
 
 // allow tells whether a line may be written, and how many like it were not since the
 // last.
-func (r *refusals) allow(k refusalKey, now time.Time) (suppressed int, ok bool) {
+func (r *errorLog) allow(k errorLogKey, now time.Time) (suppressed int, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.seen[k]
-	if s != nil && now.Sub(s.said) < refusalPause {
+	if s != nil && now.Sub(s.logged) < errorLogInterval {
 		s.suppressed++
 		return 0, false
 	}
 	if s == nil {
-		r.forget(now)
-		s = &refusalSeen{}
-		if len(r.seen) < maxRefusals {
+		r.prune(now)
+		s = &errorLogEntry{}
+		if len(r.seen) < maxErrorLogKeys {
 			r.seen[k] = s
 		}
 	}
-	others, ok := r.all.allow(now)
+	others, ok := r.all.Allow(now)
 	if !ok {
 		s.suppressed++
 		return 0, false
 	}
 	suppressed = s.suppressed + others
-	s.said, s.suppressed = now, 0
+	s.logged, s.suppressed = now, 0
 	return suppressed, true
 }
 
-// forget makes room; with mu held.
-func (r *refusals) forget(now time.Time) {
+// prune makes room; with mu held.
+func (r *errorLog) prune(now time.Time) {
 	if r.seen == nil {
-		r.seen = map[refusalKey]*refusalSeen{}
+		r.seen = map[errorLogKey]*errorLogEntry{}
 	}
-	if len(r.seen) < maxRefusals {
+	if len(r.seen) < maxErrorLogKeys {
 		return
 	}
 	for k, s := range r.seen {
-		if now.Sub(s.said) >= refusalPause {
+		if now.Sub(s.logged) >= errorLogInterval {
 			delete(r.seen, k)
 		}
 	}
 }
 
-// refuse writes down that a request got an error: what, and from whom.
-func (c *call) refuse(resp kmsg.Response, f fault) {
-	level := levelOf(resp.Key(), f.code)
+// logError writes down that a request got an error: what, and from whom.
+func (c *call) logError(resp kmsg.Response, f ResponseError) {
+	level := levelOf(resp.Key(), f.Code)
 	if !c.opts.Logger.Enabled(context.Background(), level) {
 		return
 	}
-	who := c.caller
-	clientID := short(who.ClientID)
-	suppressed, ok := c.refusals.allow(refusalKey{who.Host, clientID, short(who.Principal), resp.Key(), f.code}, time.Now())
+	caller := c.caller
+	clientID := Shorten(caller.ClientID)
+	suppressed, ok := c.errorLog.allow(errorLogKey{caller.Host, clientID, Shorten(caller.Principal), resp.Key(), f.Code}, time.Now())
 	if !ok {
 		return
 	}
-	args := []any{"api", kmsg.NameForKey(resp.Key()), "version", resp.GetVersion(), "error", errorName(f.code)}
+	args := []any{"api", kmsg.NameForKey(resp.Key()), "version", resp.GetVersion(), "error", errorName(f.Code)}
 	add := func(key, value string) {
 		if value != "" {
 			args = append(args, key, value)
 		}
 	}
-	about := f.about
+	about := f.About
 	if about == "" {
-		about = subjectOf(c.req)
+		about = SubjectOf(c.req)
 	}
 	add("about", about)
-	add("reason", f.reason)
-	add("principal", who.Principal)
+	add("reason", f.Reason)
+	add("principal", caller.Principal)
 	add("client_id", clientID)
-	add("client", who.Host)
-	add("listener", who.Listener)
-	if f.count > 1 {
-		args = append(args, "times", f.count)
+	add("client", caller.Host)
+	add("listener", caller.Listener)
+	if f.Count > 1 {
+		args = append(args, "times", f.Count)
 	}
 	if suppressed > 0 {
 		args = append(args, "suppressed", suppressed)

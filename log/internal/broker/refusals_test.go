@@ -46,18 +46,18 @@ func (l *lines) logger(level slog.Level) *slog.Logger {
 
 // TestRefusalsAreWrittenDown is refused over a connection and reads the line.
 func TestRefusalsAreWrittenDown(t *testing.T) {
-	refuse := standIn{keyProduce, func(context.Context, *call, kmsg.Request) (answer, error) {
+	refuse := stub{KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
 		resp := kmsg.NewPtrProduceResponse()
 		p := kmsg.ProduceResponseTopicPartition{Partition: 3, ErrorCode: kerr.MessageTooLarge.Code, ErrorMessage: new("it has 9 bytes")}
 		p.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{}
 		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "orders", Partitions: []kmsg.ProduceResponseTopicPartition{p}}}
-		return answer{now: resp}, nil
+		return result{now: resp}, nil
 	}}
-	expected := standIn{keyFetch, func(context.Context, *call, kmsg.Request) (answer, error) {
+	expected := stub{KeyFetch, func(context.Context, *call, kmsg.Request) (result, error) {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Topics = []kmsg.FetchResponseTopic{}
 		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
-		return answer{now: resp}, nil
+		return result{now: resp}, nil
 	}}
 	var log lines
 	b, addr := testBrokerLogging(t, log.logger(slog.LevelInfo), Limits{}, refuse, expected)
@@ -83,7 +83,7 @@ func TestRefusalsAreWrittenDown(t *testing.T) {
 		}
 	}
 	for _, k := range b.Stats().Keys {
-		if k.Key == keyProduce && (len(k.Errors) != 1 || k.Errors[0] != ErrorCount{"MESSAGE_TOO_LARGE", 3}) {
+		if k.Key == KeyProduce && (len(k.Errors) != 1 || k.Errors[0] != ErrorCount{"MESSAGE_TOO_LARGE", 3}) {
 			t.Errorf("errors of Produce: %+v", k.Errors)
 		}
 	}
@@ -91,34 +91,34 @@ func TestRefusalsAreWrittenDown(t *testing.T) {
 
 // TestRefusalsAreThinnedOut has one client refused again and again, and then very many.
 func TestRefusalsAreThinnedOut(t *testing.T) {
-	var r refusals
+	var r errorLog
 	now := time.Unix(1000, 0)
-	one := refusalKey{clientID: "one", code: 3}
+	one := errorLogKey{clientID: "one", code: 3}
 	if n, ok := r.allow(one, now); !ok || n != 0 {
 		t.Fatal("the first line is not written")
 	}
 	for range 5 {
-		if _, ok := r.allow(one, now.Add(refusalPause-1)); ok {
+		if _, ok := r.allow(one, now.Add(errorLogInterval-1)); ok {
 			t.Fatal("a repetition is written")
 		}
 	}
-	if _, ok := r.allow(refusalKey{clientID: "one", code: 4}, now); !ok {
+	if _, ok := r.allow(errorLogKey{clientID: "one", code: 4}, now); !ok {
 		t.Error("another error of the client is not written")
 	}
-	if n, ok := r.allow(one, now.Add(refusalPause)); !ok || n != 5 {
+	if n, ok := r.allow(one, now.Add(errorLogInterval)); !ok || n != 5 {
 		t.Errorf("after the pause: written %v, %d suppressed", ok, n)
 	}
 	now = now.Add(time.Hour)
 	written := 0
-	for i := range 10 * maxRefusals {
-		if _, ok := r.allow(refusalKey{clientID: fmt.Sprint(i)}, now); ok {
+	for i := range 10 * maxErrorLogKeys {
+		if _, ok := r.allow(errorLogKey{clientID: fmt.Sprint(i)}, now); ok {
 			written++
 		}
 	}
-	if written != maxReports || len(r.seen) > maxRefusals {
+	if written != maxLinesPerSecond || len(r.seen) > maxErrorLogKeys {
 		t.Errorf("%d lines in a moment, %d clients remembered", written, len(r.seen))
 	}
-	if n, ok := r.allow(one, now.Add(refusalPause)); !ok || n < 10*maxRefusals-maxReports {
+	if n, ok := r.allow(one, now.Add(errorLogInterval)); !ok || n < 10*maxErrorLogKeys-maxLinesPerSecond {
 		t.Errorf("afterwards: written %v, %d suppressed", ok, n)
 	}
 }
@@ -129,10 +129,10 @@ func TestLevels(t *testing.T) {
 		err  *kerr.Error
 		want slog.Level
 	}{
-		{keyProduce, kerr.NotLeaderForPartition, slog.LevelDebug}, {11, kerr.MemberIDRequired, slog.LevelDebug},
-		{keyProduce, kerr.TopicAuthorizationFailed, slog.LevelWarn}, {keyProduce, kerr.KafkaStorageError, slog.LevelWarn},
+		{KeyProduce, kerr.NotLeaderForPartition, slog.LevelDebug}, {11, kerr.MemberIDRequired, slog.LevelDebug},
+		{KeyProduce, kerr.TopicAuthorizationFailed, slog.LevelWarn}, {KeyProduce, kerr.KafkaStorageError, slog.LevelWarn},
 		{19, kerr.TopicAlreadyExists, slog.LevelInfo}, {19, kerr.ThrottlingQuotaExceeded, slog.LevelInfo},
-		{keyApiVersions, kerr.UnsupportedVersion, slog.LevelDebug}, {19, kerr.UnsupportedVersion, slog.LevelInfo},
+		{KeyApiVersions, kerr.UnsupportedVersion, slog.LevelDebug}, {19, kerr.UnsupportedVersion, slog.LevelInfo},
 	} {
 		if got := levelOf(c.key, c.err.Code); got != c.want {
 			t.Errorf("%s: %v, want %v", c.err.Message, got, c.want)

@@ -23,10 +23,10 @@ type spec struct {
 	// clients is the highest version that clients use, where those above are for
 	// brokers; 0 means that all are for clients.
 	clients int16
-	// answerBytes is what answering one element of the request's own arrays takes at most:
+	// elementBytes is what answering one element of the request's own arrays takes at most:
 	// what the handler and the response allocate for it. innerBytes is that for elements of
 	// the arrays inside of those. 0 means defaultAnswerBytes.
-	answerBytes, innerBytes int64
+	elementBytes, innerBytes int64
 	// changes says what each version brought, lowest first.
 	changes []change
 	// deviations are differences from Apache Kafka that a client could notice.
@@ -39,15 +39,15 @@ type levelRange struct {
 	min, max int16
 }
 
-// defaultAnswerBytes is generous for a few numbers and a name, their encoding, and
+// defaultElementBytes is generous for a few numbers and a name, their encoding, and
 // what a handler has to remember.
-const defaultAnswerBytes = 1 << 10
+const defaultElementBytes = 1 << 10
 
 // price is what a request takes besides its frame, from its decoding until its
 // answer has left.
-func (s *spec) price(w weight) int64 {
-	each, inner := cmp.Or(s.answerBytes, defaultAnswerBytes), cmp.Or(s.innerBytes, defaultAnswerBytes)
-	return w.cost + w.elements*each + w.inner*inner
+func (s *spec) price(w Weight) int64 {
+	each, inner := cmp.Or(s.elementBytes, defaultElementBytes), cmp.Or(s.innerBytes, defaultElementBytes)
+	return w.Cost + w.Elements*each + w.Inner*inner
 }
 
 type change struct {
@@ -60,12 +60,12 @@ type handler struct {
 	spec
 	// keepsFrame is that decoded requests refer to the frame's bytes.
 	keepsFrame bool
-	handle     func(context.Context, *call, kmsg.Request) (answer, error)
+	handle     func(context.Context, *call, kmsg.Request) (result, error)
 }
 
-// answer is what a handler has to say: now, later, or nothing at all (a Produce
+// result is what a handler has to say: now, later, or nothing at all (a Produce
 // with acks=0).
-type answer struct {
+type result struct {
 	now kmsg.Response
 	// later waits for what the answer depends on. It is called once, and never
 	// before the answers of the connection's earlier requests are given. When its
@@ -81,19 +81,19 @@ var registered = map[int16]*handler{}
 // error closes the connection; errors that the protocol has a code for belong
 // into the response.
 func register[R kmsg.Request](s spec, handle func(context.Context, *call, R) (kmsg.Response, error)) {
-	registerLater(s, func(ctx context.Context, c *call, req R) (answer, error) {
+	registerLater(s, func(ctx context.Context, c *call, req R) (result, error) {
 		resp, err := handle(ctx, c, req)
-		return answer{now: resp}, err
+		return result{now: resp}, err
 	})
 }
 
 // registerLater adds a key whose answers may come after the handler has returned,
 // so that the connection's next request is handled meanwhile.
-func registerLater[R kmsg.Request](s spec, handle func(context.Context, *call, R) (answer, error)) {
+func registerLater[R kmsg.Request](s spec, handle func(context.Context, *call, R) (result, error)) {
 	if registered[s.key] != nil {
 		panic(fmt.Sprintf("broker: key %d is registered twice", s.key))
 	}
-	registered[s.key] = &handler{s, hasBytes(reflect.TypeFor[R]().Elem()), func(ctx context.Context, c *call, req kmsg.Request) (answer, error) {
+	registered[s.key] = &handler{s, hasBytes(reflect.TypeFor[R]().Elem()), func(ctx context.Context, c *call, req kmsg.Request) (result, error) {
 		return handle(ctx, c, req.(R))
 	}}
 }

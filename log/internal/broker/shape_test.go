@@ -116,7 +116,7 @@ func TestShapeWalksWhatKmsgEncodes(t *testing.T) {
 		for range 30 {
 			body := randomRequest(rng, key, version).AppendTo(nil)
 			w, err := s.walk(body)
-			cost := w.cost
+			cost := w.Cost
 			if err != nil {
 				t.Fatalf("v%d: %v\n%x", version, err, body)
 			}
@@ -215,7 +215,7 @@ func TestWorstFrameStaysWithinItsReservation(t *testing.T) {
 		accepted := 0
 		for name, body := range worstBodies(key, version, size) {
 			w, err := shapeOf(key, version).walk(body)
-			cost := w.cost
+			cost := w.Cost
 			if err != nil {
 				continue // refused before it is decoded
 			}

@@ -25,10 +25,10 @@ func produceOf(bytes int) *kmsg.ProduceRequest {
 }
 
 // answering answers every Produce at once.
-var answering = standIn{keyProduce, func(_ context.Context, _ *call, req kmsg.Request) (answer, error) {
+var answering = stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	resp.Topics = []kmsg.ProduceResponseTopic{}
-	return answer{now: resp}, nil
+	return result{now: resp}, nil
 }}
 
 // sendAt sends at so many bytes a second.
@@ -62,14 +62,14 @@ func takeAnswer(client net.Conn) error {
 // answered as if those were not there, and whoever sends at an honest pace gets through.
 func TestSlowClientsHoldNobodyUp(t *testing.T) {
 	rng := seeded(t)
-	outside, _ := testBroker(t, Limits{RequestBytes: 4500 << 10, ProduceBytes: 4 << 20, DecodeBytes: 256 << 10}, answering)
-	outside.opts.Strict = false // it would write all of it once more
+	original, _ := testBroker(t, Limits{RequestBytes: 4500 << 10, ProduceBytes: 4 << 20, DecodeBytes: 256 << 10}, answering)
+	original.opts.Strict = false // it would write all of it once more
 	for range 5 {
-		synctest.Test(t, func(t *testing.T) { crowd(t, again(outside), rand.New(rand.NewPCG(rng.Uint64(), 0))) })
+		synctest.Test(t, func(t *testing.T) { flood(t, cloneBroker(original), rand.New(rand.NewPCG(rng.Uint64(), 0))) })
 	}
 }
 
-func crowd(t *testing.T, b *Broker, rng *rand.Rand) {
+func flood(t *testing.T, b *Broker, rng *rand.Rand) {
 	over := make(chan struct{})
 	var liars sync.WaitGroup
 	honest, finished := 0, make(chan int, 1000)

@@ -38,9 +38,9 @@ type errorCounts [256]atomic.Int64
 type listenerStats struct {
 	open                                atomic.Int64
 	accepted, failed                    atomic.Int64
-	tooMany, tooManyOfAddress, tooOften atomic.Int64
-	strangers                           atomic.Int64
-	gaveWay, tooManyStrangers           atomic.Int64
+	tooMany, tooManyOfAddress, overRate atomic.Int64
+	unauthenticated                     atomic.Int64
+	evicted, tooManyUnauthenticated     atomic.Int64
 }
 
 func newStats(handlers map[int16]*handler) *stats {
@@ -63,17 +63,17 @@ func (s *stats) listener(name string) *listenerStats {
 	return l
 }
 
-func (k *keyStats) fault(f fault) {
+func (k *keyStats) countError(f ResponseError) {
 	counts := k.errors.Load()
 	if counts == nil {
 		k.errors.CompareAndSwap(nil, new(errorCounts))
 		counts = k.errors.Load()
 	}
-	i := int(f.code) + 1
+	i := int(f.Code) + 1
 	if i < 0 || i >= len(counts) {
 		i = 0
 	}
-	counts[i].Add(int64(f.count))
+	counts[i].Add(int64(f.Count))
 }
 
 // observe counts a request that was answered, with a response of so many bytes or
@@ -90,9 +90,9 @@ func (c *call) observe(key int16, resp kmsg.Response, bytesOut int) {
 	if resp == nil {
 		return
 	}
-	for _, f := range faultsOf(resp) {
-		k.fault(f)
-		c.refuse(resp, f)
+	for _, f := range ResponseErrors(resp) {
+		k.countError(f)
+		c.logError(resp, f)
 	}
 }
 
@@ -140,11 +140,11 @@ type ListenerStats struct {
 	Accepted, Failed int64
 	// TooMany, TooManyOfAddress and TooOften were closed unserved: beyond the number
 	// of connections of the node or of the address, or beyond the address's quota.
-	TooMany, TooManyOfAddress, TooOften int64
-	// Strangers is how many of the open connections have not come in yet. GaveWay were
+	TooMany, TooManyOfAddress, OverRate int64
+	// Unauthenticated is how many of the open connections have not come in yet. GaveWay were
 	// closed before they had, to make room for others, and TooManyStrangers unserved,
 	// because nobody gave way to them.
-	Strangers, GaveWay, TooManyStrangers int64
+	Unauthenticated, Evicted, TooManyUnauthenticated int64
 }
 
 // Budget is a memory that requests share.
@@ -169,8 +169,8 @@ func (b *Broker) Stats() Stats {
 		l := b.stats.listeners[name]
 		s.Listeners = append(s.Listeners, ListenerStats{
 			Name: name, Open: l.open.Load(), Accepted: l.accepted.Load(), Failed: l.failed.Load(),
-			TooMany: l.tooMany.Load(), TooManyOfAddress: l.tooManyOfAddress.Load(), TooOften: l.tooOften.Load(),
-			Strangers: l.strangers.Load(), GaveWay: l.gaveWay.Load(), TooManyStrangers: l.tooManyStrangers.Load(),
+			TooMany: l.tooMany.Load(), TooManyOfAddress: l.tooManyOfAddress.Load(), OverRate: l.overRate.Load(),
+			Unauthenticated: l.unauthenticated.Load(), Evicted: l.evicted.Load(), TooManyUnauthenticated: l.tooManyUnauthenticated.Load(),
 		})
 	}
 	s.Budgets = []Budget{b.requestBudget(), b.decodeMemory.budget("decode"), b.responseMemory.budget("response")}
@@ -199,7 +199,7 @@ func (b *Broker) requestBudget() Budget {
 	return all
 }
 
-func (m *memory) budget(name string) Budget {
+func (m *Memory) budget(name string) Budget {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Budget{name, m.capacity - m.free, m.capacity, len(m.waiting)}

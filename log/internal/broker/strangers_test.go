@@ -21,7 +21,7 @@ import (
 // everybody's memory, so ten such connections made all others wait.
 func TestStrangersDecodeOnTheirOwn(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	w := dial(t, doors(t, b, plainOnly))
+	w := dial(t, serveSASL(t, b, plainOnly))
 	all, err := b.decodeMemory.reserve(t.Context(), b.opts.Limits.DecodeBytes)
 	if err != nil {
 		t.Fatal(err)
@@ -29,13 +29,13 @@ func TestStrangersDecodeOnTheirOwn(t *testing.T) {
 	if code := logIn(w, "anna", "anna"); code != 0 {
 		t.Errorf("a client comes in only when others leave it memory: error %d", code)
 	}
-	all.release()
-	all, err = b.arrivalDecodeMemory.reserve(t.Context(), b.opts.Limits.ArrivalBytes)
+	all.Release()
+	all, err = b.authDecodeMemory.reserve(t.Context(), b.opts.Limits.AuthBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ask[*kmsg.MetadataResponse](w, kmsg.NewPtrMetadataRequest())
-	all.release()
+	all.Release()
 }
 
 // TestLargeTokensKeepNobodyWaiting: a hundred strangers who announced a token of 64 KiB
@@ -43,14 +43,14 @@ func TestStrangersDecodeOnTheirOwn(t *testing.T) {
 // them until his time was over.
 func TestLargeTokensKeepNobodyWaiting(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	for _, m := range []*memory{b.arrivalMemory, b.arrivalDecodeMemory} {
-		all, err := m.reserve(t.Context(), b.opts.Limits.ArrivalBytes)
+	for _, m := range []*Memory{b.authMemory, b.authDecodeMemory} {
+		all, err := m.reserve(t.Context(), b.opts.Limits.AuthBytes)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer all.release()
+		defer all.Release()
 	}
-	if code := logIn(dial(t, doors(t, b, plainOnly)), "anna", "anna"); code != 0 {
+	if code := logIn(dial(t, serveSASL(t, b, plainOnly)), "anna", "anna"); code != 0 {
 		t.Errorf("error %d", code)
 	}
 }
@@ -59,21 +59,21 @@ func TestLargeTokensKeepNobodyWaiting(t *testing.T) {
 // answer, which it may do as slowly as it likes.
 func TestStrangersHoldOneAnswer(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	doors(t, b, plainOnly)
-	client, server := net.Pipe() // a write waits for its reader
+	serveSASL(t, b, plainOnly)
+	client, nc := net.Pipe() // a write waits for its reader
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		b.newConn(server, plainOnly).serve()
+		b.newConn(nc, plainOnly).serve()
 	}()
-	w := &wire{t, client}
+	w := &rawClient{t, client}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName = 3, strings.Repeat("x", 60_000)
 	w.send(frameOf(req, 1))
 	if _, err := io.ReadFull(w, make([]byte, 1)); err != nil { // the answer is on its way
 		t.Fatal(err)
 	}
-	if used := b.arrivalDecodeMemory.budget("").Used; used > defaultAnswerBytes {
+	if used := b.authDecodeMemory.budget("").Used; used > defaultElementBytes {
 		t.Errorf("one stranger holds %d bytes", used)
 	}
 	_ = client.Close()
@@ -85,7 +85,7 @@ func TestStrangersHoldOneAnswer(t *testing.T) {
 // the rest.
 func TestRefusalBeforeTheRest(t *testing.T) {
 	b, _ := testBroker(t, Limits{})
-	w := dial(t, doors(t, b, plainOnly))
+	w := dial(t, serveSASL(t, b, plainOnly))
 	handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 	handshake.Version, handshake.Mechanism = 1, "PLAIN"
 	token.Version, token.SASLAuthBytes = 1, []byte("\x00anna\x00wrong")
@@ -102,7 +102,7 @@ func TestRefusalBeforeTheRest(t *testing.T) {
 // TestNobodyLooked: whose time is over while he waits for others has no wrong password,
 // and a client must not be told so.
 func TestNobodyLooked(t *testing.T) {
-	late, cancel := context.WithDeadlineCause(t.Context(), time.Unix(1, 0), errArrival)
+	late, cancel := context.WithDeadlineCause(t.Context(), time.Unix(1, 0), errAuthTimeout)
 	defer cancel()
 	gone, leave := context.WithCancel(t.Context())
 	leave()
@@ -113,11 +113,11 @@ func TestNobodyLooked(t *testing.T) {
 		{t.Context(), nil, nil},
 		{t.Context(), sasl.ErrRefused, nil},
 		{late, sasl.ErrRefused, nil}, // it was looked at in time
-		{late, errArrival, errNotInTime},
+		{late, errAuthTimeout, errPasswordUnchecked},
 		{t.Context(), sasl.ErrBusy, sasl.ErrBusy},
 		{gone, context.Canceled, context.Canceled},
 	} {
-		if got := gaveUp(c.ctx, c.err); !errors.Is(got, c.want) {
+		if got := inconclusive(c.ctx, c.err); !errors.Is(got, c.want) {
 			t.Errorf("%v after %v: %v, not %v", c.err, context.Cause(c.ctx), got, c.want)
 		}
 	}
@@ -129,8 +129,8 @@ func TestNobodyLooked(t *testing.T) {
 func TestStrangersWriteShortLines(t *testing.T) {
 	var written lines
 	b, _ := testBrokerLogging(t, written.logger(slog.LevelInfo), Limits{})
-	how := &Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain, sasl.ScramSHA256}}
-	addr := doors(t, b, how)
+	listener := &Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain, sasl.ScramSHA256}}
+	addr := serveSASL(t, b, listener)
 	long := strings.Repeat("u", 60_000)
 	for mechanism, bytes := range map[string]string{"PLAIN": "\x00" + long + "\x00x", "SCRAM-SHA-256": long + ",,n=x,r=y"} {
 		w := dial(t, addr)

@@ -31,16 +31,16 @@ func setQuota(t testing.TB, b *Broker, key quota.Key, value float64) {
 }
 
 // producing answers a Produce as if so many bytes had been appended, and notes when.
-func producing(bytes int64, at *[]time.Time) standIn {
-	return standIn{keyProduce, func(_ context.Context, c *call, req kmsg.Request) (answer, error) {
+func producing(bytes int64, at *[]time.Time) stub {
+	return stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		*at = append(*at, time.Now())
 		c.produced += bytes
 		if req.(*kmsg.ProduceRequest).Acks == 0 {
-			return answer{}, nil
+			return result{}, nil
 		}
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = []kmsg.ProduceResponseTopic{}
-		return answer{later: func(context.Context) kmsg.Response { return resp }}, nil
+		return result{later: func(context.Context) kmsg.Response { return resp }}, nil
 	}}
 }
 
@@ -50,21 +50,21 @@ func produceAcks(acks int16) *kmsg.ProduceRequest {
 	return req
 }
 
-// again is a broker like b whose clock is that of the bubble it is made in.
-func again(b *Broker) *Broker {
-	inside := New(b.opts)
-	inside.handlers = b.handlers
-	return inside
+// cloneBroker is a broker like b whose clock is that of the bubble it is made in.
+func cloneBroker(b *Broker) *Broker {
+	clone := New(b.opts)
+	clone.handlers = b.handlers
+	return clone
 }
 
 // serveOne serves a connection of which the test has the other end. served is closed when
 // the broker is done with it.
 func serveOne(b *Broker) (client net.Conn, served chan struct{}) {
-	client, server := net.Pipe()
+	client, nc := net.Pipe()
 	served = make(chan struct{})
 	go func() {
 		defer close(served)
-		b.newConn(server, &Listener{Name: "TEST"}).serve()
+		b.newConn(nc, &Listener{Name: "TEST"}).serve()
 	}()
 	return client, served
 }
@@ -74,14 +74,14 @@ func serveOne(b *Broker) (client net.Conn, served chan struct{}) {
 // already, is handled when the time is over. Without acknowledgements it is the same.
 func TestThrottledConnectionsAreMuted(t *testing.T) {
 	var at []time.Time
-	outside, _ := testBroker(t, Limits{}, producing(12_000, &at))
-	setQuota(t, outside, quota.ProducerByteRate, 1000) // 10 000 at once, then 1 000 a second
+	original, _ := testBroker(t, Limits{}, producing(12_000, &at))
+	setQuota(t, original, quota.ProducerByteRate, 1000) // 10 000 at once, then 1 000 a second
 	for _, acks := range []int16{1, 0} {
 		at = nil
 		synctest.Test(t, func(t *testing.T) {
-			b := again(outside)
+			b := cloneBroker(original)
 			client, served := serveOne(b)
-			w := &wire{t, client}
+			w := &rawClient{t, client}
 			began := time.Now()
 			go func() {
 				for range 3 {
@@ -121,18 +121,18 @@ func TestThrottledConnectionsAreMuted(t *testing.T) {
 // long as the client has to wait.
 func TestThrottledClientsHoldLittle(t *testing.T) {
 	var handled atomic.Int32
-	outside, _ := testBroker(t, Limits{}, standIn{keyProduce, func(_ context.Context, c *call, req kmsg.Request) (answer, error) {
+	original, _ := testBroker(t, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		handled.Add(1)
 		c.produced += 12_000
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = []kmsg.ProduceResponseTopic{}
-		return answer{now: resp}, nil
+		return result{now: resp}, nil
 	}})
-	setQuota(t, outside, quota.ProducerByteRate, 1000)
+	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
-		b := again(outside)
+		b := cloneBroker(original)
 		client, served := serveOne(b)
-		w := &wire{t, client}
+		w := &rawClient{t, client}
 		go func() { _, _ = io.Copy(io.Discard, w) }()
 		w.send(frameOf(produceAcks(1), 0))
 		synctest.Wait() // it is throttled
@@ -166,17 +166,17 @@ func TestThrottledClientsHoldLittle(t *testing.T) {
 // a minute in memory that nearly all others' requests had to share with it.
 func TestMuteConnectionsHoldNothing(t *testing.T) {
 	first := make(chan struct{})
-	outside, _ := testBroker(t, Limits{}, standIn{keyProduce, func(_ context.Context, c *call, req kmsg.Request) (answer, error) {
+	original, _ := testBroker(t, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		<-first
 		c.produced += 1 << 30
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = []kmsg.ProduceResponseTopic{}
-		return answer{now: resp}, nil
+		return result{now: resp}, nil
 	}})
-	setQuota(t, outside, quota.ProducerByteRate, 1000)
+	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
 		first = make(chan struct{})
-		b := again(outside)
+		b := cloneBroker(original)
 		client, served := serveOne(b)
 		go func() { _, _ = io.Copy(io.Discard, client) }()
 		large := produceRequest()
@@ -204,12 +204,12 @@ func TestMuteConnectionsHoldNothing(t *testing.T) {
 // once, not when its wait is over.
 func TestMuteConnectionsNoticeTheEnd(t *testing.T) {
 	var at []time.Time
-	outside, _ := testBroker(t, Limits{}, producing(1<<30, &at))
-	setQuota(t, outside, quota.ProducerByteRate, 1000)
+	original, _ := testBroker(t, Limits{}, producing(1<<30, &at))
+	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
-		b := again(outside)
+		b := cloneBroker(original)
 		client, served := serveOne(b)
-		w := &wire{t, client}
+		w := &rawClient{t, client}
 		w.send(frameOf(produceAcks(1), 1))
 		w.receive()
 		left := time.Now()
@@ -225,12 +225,12 @@ func TestMuteConnectionsNoticeTheEnd(t *testing.T) {
 // was closed for its silence, where silent connections are kept for a shorter time.
 func TestMuteConnectionsAreNotIdle(t *testing.T) {
 	var at []time.Time
-	outside, _ := testBroker(t, Limits{Idle: 10 * time.Second}, producing(1<<30, &at))
-	setQuota(t, outside, quota.ProducerByteRate, 1000)
+	original, _ := testBroker(t, Limits{Idle: 10 * time.Second}, producing(1<<30, &at))
+	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
-		b := again(outside)
+		b := cloneBroker(original)
 		client, served := serveOne(b)
-		w := &wire{t, client}
+		w := &rawClient{t, client}
 		w.send(frameOf(produceAcks(1), 1))
 		w.receive()
 		time.Sleep(quota.MaxThrottle)
@@ -245,10 +245,10 @@ func TestMuteConnectionsAreNotIdle(t *testing.T) {
 // over, and tells nobody to wait once more.
 func TestThrottledSessionsWait(t *testing.T) {
 	var at []time.Time
-	outside, _ := testBroker(t, Limits{}, producing(15_000, &at))
-	setQuota(t, outside, quota.ProducerByteRate, 1000)
+	original, _ := testBroker(t, Limits{}, producing(15_000, &at))
+	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
-		b := again(outside)
+		b := cloneBroker(original)
 		began := time.Now()
 		resp, err := b.Do(t.Context(), &Caller{Principal: anonymous}, produceAcks(1))
 		if err != nil {
@@ -272,16 +272,16 @@ func TestThrottledSessionsWait(t *testing.T) {
 // used at once, and the wait is none. One throttle time is a second at most.
 func TestRequestTimeIsCharged(t *testing.T) {
 	work := time.Duration(0)
-	outside, _ := testBroker(t, Limits{}, standIn{keyProduce, func(_ context.Context, c *call, req kmsg.Request) (answer, error) {
-		c.waits(func() { time.Sleep(10 * time.Second) })
+	original, _ := testBroker(t, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
+		c.uncharged(func() { time.Sleep(10 * time.Second) })
 		time.Sleep(work)
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = []kmsg.ProduceResponseTopic{}
-		return answer{now: resp}, nil
+		return result{now: resp}, nil
 	}})
-	setQuota(t, outside, quota.RequestPercentage, 10)
+	setQuota(t, original, quota.RequestPercentage, 10)
 	synctest.Test(t, func(t *testing.T) {
-		b := again(outside)
+		b := cloneBroker(original)
 		for _, c := range []struct{ work, throttled time.Duration }{{0, 0}, {2 * time.Second, time.Second}} {
 			work = c.work
 			began := time.Now()
@@ -342,7 +342,7 @@ func TestConnectionRate(t *testing.T) {
 	w := dial(t, addr)
 	w.send(frameOf(kmsg.NewPtrApiVersionsRequest(), 1))
 	w.closed()
-	if l := b.Stats().Listeners[0]; l.TooOften != 1 || l.Accepted != 0 {
+	if l := b.Stats().Listeners[0]; l.OverRate != 1 || l.Accepted != 0 {
 		t.Errorf("%+v", l)
 	}
 }
@@ -352,21 +352,21 @@ func TestConnectionRate(t *testing.T) {
 func BenchmarkDo(b *testing.B) {
 	for name, rate := range map[string]float64{"without": 0, "with": 1e15} {
 		b.Run(name, func(b *testing.B) {
-			broker, _ := testBroker(b, Limits{}, standIn{keyProduce, func(_ context.Context, c *call, req kmsg.Request) (answer, error) {
+			br, _ := testBroker(b, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 				c.produced += 1000
 				resp := req.ResponseKind().(*kmsg.ProduceResponse)
 				resp.Topics = []kmsg.ProduceResponseTopic{}
-				return answer{now: resp}, nil
+				return result{now: resp}, nil
 			}})
 			if rate > 0 {
-				setQuota(b, broker, quota.ProducerByteRate, rate)
+				setQuota(b, br, quota.ProducerByteRate, rate)
 			}
-			broker.opts.Strict = false // its checks cost more than all the rest
+			br.opts.Strict = false // its checks cost more than all the rest
 			caller := &Caller{Principal: anonymous, ClientID: "bench"}
 			req := produceAcks(1)
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := broker.Do(b.Context(), caller, req); err != nil {
+				if _, err := br.Do(b.Context(), caller, req); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -102,8 +102,8 @@ func (c *call) countFetched(t *meta.Topic, batches []byte) {
 		return
 	}
 	s := c.stats.topics.of(t)
-	if c.outgoing.isLarge(batches) {
-		h := &c.outgoing.large.Header
+	if c.buffers.isLarge(batches) {
+		h := &c.buffers.large.Header
 		c.fetched += int64(h.Size())
 		s.bytesRead.Add(int64(h.Size()))
 		s.recordsRead.Add(int64(h.Count))

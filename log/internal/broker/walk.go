@@ -8,8 +8,8 @@ import (
 // Limits of a request's unknown tagged fields. No client sends any today; they
 // exist so that a newer client can talk to an older broker.
 const (
-	maxUnknownTags     = 64
-	maxUnknownTagBytes = 4 << 10
+	MaxUnknownTags     = 64
+	MaxUnknownTagBytes = 4 << 10
 )
 
 // Rough costs of decoding, each at or above what the runtime takes.
@@ -26,31 +26,31 @@ var errMalformed = errors.New("malformed request")
 // walker walks one frame.
 type walker struct {
 	src []byte
-	weight
+	Weight
 	tags     int
 	tagBytes int
 	depth    int // of the arrays around what is looked at
 }
 
-// weight is what a request puts on the broker.
-type weight struct {
-	// cost is what decoding it allocates at most, in bytes.
-	cost int64
-	// elements is the number of elements of the request's own arrays, inner that of arrays
+// Weight is what a request puts on the broker.
+type Weight struct {
+	// Cost is what decoding it allocates at most, in bytes.
+	Cost int64
+	// Elements is the number of elements of the request's own arrays, inner that of arrays
 	// inside of those; each gets its part of the answer.
-	elements, inner int64
+	Elements, Inner int64
 }
 
 // walk checks that body begins as s says and weighs it. Array lengths are compared
 // with the bytes that are left and unknown tags with their limits. What follows the
 // last field is ignored, as in Kafka: librdkafka up to 2.16 leaves three bytes behind
 // a Metadata request for all topics. The decoder does not look at it either.
-func (s *shape) walk(body []byte) (weight, error) {
-	w := walker{src: body, weight: weight{cost: s.goSize*9/8 + costString + costDecoder}}
+func (s *shape) walk(body []byte) (Weight, error) {
+	w := walker{src: body, Weight: Weight{Cost: s.goSize*9/8 + costString + costDecoder}}
 	if !w.structure(s) {
-		return weight{}, errMalformed
+		return Weight{}, errMalformed
 	}
-	return w.weight, nil
+	return w.Weight, nil
 }
 
 func (w *walker) structure(s *shape) bool {
@@ -73,7 +73,7 @@ func (w *walker) field(f *shapeField, flexible bool) bool {
 	case kindString:
 		n, ok := w.stringLen(flexible)
 		if f.pointer {
-			w.cost += costPointer
+			w.Cost += costPointer
 		}
 		return ok && (n >= 0 || f.pointer) && w.text(n)
 	case kindBytes:
@@ -94,7 +94,7 @@ func (w *walker) nullable(s *shape) bool {
 	if !there {
 		return true
 	}
-	w.cost += s.goSize*9/8 + costPointer
+	w.Cost += s.goSize*9/8 + costPointer
 	return w.structure(s)
 }
 
@@ -116,11 +116,11 @@ func (w *walker) array(f *shapeField, flexible bool) bool {
 		return false
 	}
 	if w.depth == 0 {
-		w.elements += int64(n)
+		w.Elements += int64(n)
 	} else {
-		w.inner += int64(n)
+		w.Inner += int64(n)
 	}
-	w.cost += int64(n)*f.elemSize*9/8 + costString // size classes waste up to an eighth
+	w.Cost += int64(n)*f.elemSize*9/8 + costString // size classes waste up to an eighth
 	if f.elem == nil && f.kind == kindArray {
 		return w.skip(n * f.width)
 	}
@@ -159,26 +159,26 @@ func (w *walker) tagSection(known uint32) bool {
 		last = int64(tag)
 		w.src = w.src[size:]
 		if tag < known {
-			w.cost += int64(size)*8 + 64
+			w.Cost += int64(size)*8 + 64
 			continue
 		}
 		unknown++
 		w.tags++
 		w.tagBytes += int(size)
-		w.cost += costTag
-		if w.tags > maxUnknownTags || w.tagBytes > maxUnknownTagBytes {
+		w.Cost += costTag
+		if w.tags > MaxUnknownTags || w.tagBytes > MaxUnknownTagBytes {
 			return false
 		}
 	}
 	if unknown > 0 {
-		w.cost += costTagMap
+		w.Cost += costTagMap
 	}
 	return true
 }
 
 func (w *walker) text(n int) bool {
 	if n > 0 {
-		w.cost += int64(n)*9/8 + costString
+		w.Cost += int64(n)*9/8 + costString
 	}
 	return w.skip(max(n, 0))
 }
