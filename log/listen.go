@@ -10,14 +10,14 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 // Listener is a bound address, or two where a name stands for two.
 type Listener struct {
 	node      *Node
-	how       *broker.Listener
+	how       *server.Listener
 	listeners []net.Listener
 }
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/acl"
-	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/sasl"
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 // ListenerOptions say how clients come in at an address. Only Address is needed: the
@@ -186,8 +186,8 @@ func (o *ListenerOptions) authenticates() bool {
 }
 
 // serving is what the broker needs to know of a listener. It reads the files.
-func (o *ListenerOptions) serving(logger *slog.Logger) (*broker.Listener, *certificates, error) {
-	l := &broker.Listener{Name: o.Name}
+func (o *ListenerOptions) serving(logger *slog.Logger) (*server.Listener, *certificates, error) {
+	l := &server.Listener{Name: o.Name}
 	if l.Name == "" {
 		l.Name = o.Protocol()
 	}

@@ -25,13 +25,14 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
 var (
 	// ErrClosed is what requests get from a node that is closed or closing.
-	ErrClosed = broker.ErrClosed
+	ErrClosed = server.ErrClosed
 	// ErrFailed is what Close returns of a node whose disk, or metadata, had failed in its
 	// life: what Options.Fatal was told is in the error. What was acknowledged is as safe
 	// as the sync policy makes it; what was not is in doubt. Only another process may open

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/txn"
 )
@@ -152,8 +153,8 @@ func (n *Node) openBroker() error {
 }
 
 // limits are those of Options that are the broker's.
-func (n *Node) limits() broker.Limits {
-	l := broker.Limits{AuthTimeout: n.opts.arrival, Idle: n.opts.MaxIdle,
+func (n *Node) limits() server.Limits {
+	l := server.Limits{AuthTimeout: n.opts.arrival, Idle: n.opts.MaxIdle,
 		Connections: n.opts.MaxConnections, ConnectionsPerAddress: n.opts.MaxConnectionsPerAddress,
 		ConnectionsOfAddress: map[string]int{}, Unauthenticated: n.opts.MaxConnectionsUnauthenticated,
 	}
@@ -190,9 +191,9 @@ func (n *Node) followMetadata(ctx context.Context) error {
 }
 
 // endpoint is where clients of this process would reach the node from outside.
-func (n *Node) endpoint() broker.Endpoint {
+func (n *Node) endpoint() server.Endpoint {
 	if a := n.reached.Load(); a != nil {
-		return broker.Endpoint{Host: a.IP.String(), Port: int32(a.Port)}
+		return server.Endpoint{Host: a.IP.String(), Port: int32(a.Port)}
 	}
-	return broker.Endpoint{Host: "localhost"}
+	return server.Endpoint{Host: "localhost"}
 }

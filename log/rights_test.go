@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/broker"
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 var update = flag.Bool("update", false, "rewrite generated parts of documents")
@@ -85,7 +86,7 @@ func (r *rights) ask(principal string, req kmsg.Request) kmsg.Response {
 	if req.GetVersion() == 0 {
 		req.SetVersion(r.node.broker.MaxVersion(req.Key()))
 	}
-	caller := broker.Caller{ClientID: "test", Principal: principal, Host: "10.1.2.3", Listener: "test"}
+	caller := server.Caller{ClientID: "test", Principal: principal, Host: "10.1.2.3", Listener: "test"}
 	resp, err := r.node.broker.Do(within(r.t), &caller, req)
 	if err != nil {
 		r.t.Fatalf("%s as %s: %v", kmsg.NameForKey(req.Key()), principal, err)

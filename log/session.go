@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/internal/broker"
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 // SessionOptions says who stands behind a Session. The zero value is an
@@ -35,7 +35,7 @@ type SessionOptions struct {
 // ErrClosed.
 type Session struct {
 	node   *Node
-	caller broker.Caller
+	caller server.Caller
 }
 
 // Session returns a new Session.
@@ -46,7 +46,7 @@ func (n *Node) Session(o SessionOptions) *Session {
 	if o.Listener == "" {
 		o.Listener = "session"
 	}
-	return &Session{node: n, caller: broker.Caller{
+	return &Session{node: n, caller: server.Caller{
 		ClientID: o.ClientID, Principal: o.Principal, Host: inProcess, Listener: o.Listener,
 	}}
 }

@@ -57,6 +57,8 @@ var House = []Room{
 	{"log/internal/sim", 21},
 	{"log/internal/storage/journal", 20},
 	{"log/internal/storage/segment", 19},
+	{"log/internal/server", 21}, // below meta, so that connections between nodes can use it
+	{"log/internal/wire", 20},
 	{"log/internal/core", 20},
 	{"log/internal/acl", 20},
 	{"log/internal/sasl", 20},

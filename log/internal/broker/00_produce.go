@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/txn"
+	"github.com/millrace/millrace/log/internal/wire"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -23,7 +24,7 @@ import (
 // does not list them (KAFKA-18659).
 func init() {
 	registerLater(spec{
-		key:    KeyProduce,
+		key:    wire.KeyProduce,
 		served: 3,
 		levels: []levelRange{{level: 1, min: 0, max: 13}},
 		changes: []change{

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,13 +10,14 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // Fetch (key 1): whole record batches from an offset on, as they were stored. If
 // there are fewer bytes than the client wants, it waits.
 func init() {
 	register(spec{
-		key:    KeyFetch,
+		key:    wire.KeyFetch,
 		levels: []levelRange{{level: 1, min: 4, max: 18}},
 		changes: []change{
 			{4, "isolation level, last stable offset, aborted transactions; a total maximum"},
@@ -40,6 +42,12 @@ func init() {
 	}, fetch)
 }
 
+// Limits of a Fetch, whatever the client asks for. A single larger batch is still sent.
+const (
+	maxFetchBytes = 16 << 20
+	maxFetchWait  = time.Minute
+)
+
 func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	resp.Topics = []kmsg.FetchResponseTopic{}
@@ -49,12 +57,15 @@ func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response,
 		return resp, nil
 	}
 	defer func() { c.fetchSessions.abandon(session) }()
+	if !c.InProcess {
+		c.buffers = new(fetchBuffers)
+	}
 	f := newFetchState(c, req, resp)
 	if err := f.collect(ctx); err != nil {
 		return nil, err
 	}
 	f.finish()
-	c.fetchSessions.finish(session, c.caller.Principal, req, resp)
+	c.fetchSessions.finish(session, c.Caller.Principal, req, resp)
 	session = nil
 	return resp, nil
 }

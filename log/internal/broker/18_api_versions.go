@@ -5,13 +5,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // ApiVersions (key 18): what may be asked, in which versions. The first request
 // of every connection.
 func init() {
 	register(spec{
-		key:    KeyApiVersions,
+		key:    wire.KeyApiVersions,
 		levels: []levelRange{{level: 1, min: 0, max: 5}},
 		changes: []change{
 			{0, "the ranges"},

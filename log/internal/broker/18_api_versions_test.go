@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 func askApiVersions(w *rawClient, version int16) *kmsg.ApiVersionsResponse {
@@ -18,7 +20,7 @@ func askApiVersions(w *rawClient, version int16) *kmsg.ApiVersionsResponse {
 // A client that speaks a newer ApiVersions than we do is answered in the oldest
 // form with error 35 and our range, and asks again in a version of it.
 func TestApiVersionsFallsBackToVersion0(t *testing.T) {
-	_, addr := testBroker(t, Limits{})
+	_, addr := testBroker(t, server.Limits{})
 	w := dial(t, addr)
 	// Version 99's request cannot be known: any bytes may follow.
 	w.send([]byte{0, 0, 0, 20, 0, 18, 0, 99, 0, 0, 0, 42, 0, 2, 'm', 'e', 9, 9, 9, 9, 9, 9, 9, 9})
@@ -39,7 +41,7 @@ func TestApiVersionsFallsBackToVersion0(t *testing.T) {
 // The response's header has no tags although versions from 3 on are flexible: a
 // client cannot know before it has the answer. (ask checks it.)
 func TestApiVersionsInEveryVersion(t *testing.T) {
-	_, addr := testBroker(t, Limits{})
+	_, addr := testBroker(t, server.Limits{})
 	w := dial(t, addr)
 	for v := range int16(6) {
 		resp := askApiVersions(w, v)
@@ -79,7 +81,7 @@ func TestApiVersionsMinimums(t *testing.T) {
 }
 
 func TestApiVersionsOfAnotherCluster(t *testing.T) {
-	_, addr := testBroker(t, Limits{})
+	_, addr := testBroker(t, server.Limits{})
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 5, "wire", "1.0"
 	req.ClusterID, req.NodeID = new("another"), 1

@@ -107,7 +107,7 @@ func (c *call) quorumListeners(b *meta.Broker) []kmsg.DescribeQuorumResponseNode
 	listeners := []kmsg.DescribeQuorumResponseNodeListener{}
 	if e, ok := c.endpoint(b); ok {
 		l := kmsg.NewDescribeQuorumResponseNodeListener()
-		l.Name, l.Host, l.Port = c.caller.Listener, e.Host, uint16(e.Port)
+		l.Name, l.Host, l.Port = c.Caller.Listener, e.Host, uint16(e.Port)
 		listeners = append(listeners, l)
 	}
 	return listeners

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // Authorization: what every handler asks before it does anything, also before it says
@@ -74,7 +75,7 @@ func (c *call) clusterOperations() int32 {
 }
 
 func (c *call) subject() acl.Subject {
-	return acl.Subject{Principal: c.caller.Principal, Host: c.caller.Host}
+	return acl.Subject{Principal: c.Caller.Principal, Host: c.Caller.Host}
 }
 
 // audit says who was let or not let do what. Denials are thinned out: a client that is
@@ -94,9 +95,9 @@ func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name stri
 		}
 	}
 	attrs := []slog.Attr{
-		slog.String("principal", c.caller.Principal), slog.String("host", c.caller.Host),
-		slog.String("operation", op.String()), slog.String("resource", kind.String()), slog.String("name", Shorten(name)),
-		slog.String("request", kmsg.NameForKey(c.req.Key())), slog.String("listener", c.caller.Listener),
+		slog.String("principal", c.Caller.Principal), slog.String("host", c.Caller.Host),
+		slog.String("operation", op.String()), slog.String("resource", kind.String()), slog.String("name", wire.Shorten(name)),
+		slog.String("request", kmsg.NameForKey(c.Body.Key())), slog.String("listener", c.Caller.Listener),
 	}
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Int("suppressed", suppressed))

@@ -1,13 +1,18 @@
 package broker
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
@@ -39,7 +44,7 @@ func staticConfig(key string, t meta.ConfigType, value, def, effect string) conf
 // configs.
 func (b *Broker) brokerConfigs() []configEntry {
 	o := &b.opts
-	var d Limits
+	var d server.Limits
 	d.SetDefaults()
 	number := func(n int) string { return strconv.Itoa(n) }
 	id := number(int(o.NodeID))
@@ -47,11 +52,11 @@ func (b *Broker) brokerConfigs() []configEntry {
 		staticConfig("auto.create.topics.enable", meta.ConfigBoolean, strconv.FormatBool(o.AutoCreate), "true", "whether Metadata requests create topics"),
 		staticConfig("connections.max.idle.ms", meta.ConfigLong, milliseconds(o.Limits.Idle), milliseconds(d.Idle), "when a silent connection is closed"),
 		staticConfig("default.replication.factor", meta.ConfigInt, "1", "1", "copies of a topic that does not say"),
-		staticConfig("fetch.max.bytes", meta.ConfigInt, number(o.Limits.FetchBytes), number(d.FetchBytes), "the largest Fetch response"),
+		staticConfig("fetch.max.bytes", meta.ConfigInt, number(maxFetchBytes), number(maxFetchBytes), "the largest Fetch response"),
 		staticConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes that compaction may use to tell keys apart"),
 		staticConfig("max.connections", meta.ConfigInt, number(o.Limits.Connections), number(d.Connections), "open connections of all listeners"),
 		perAddress(o.Limits),
-		staticConfig("max.connections.per.ip.overrides", meta.ConfigString, o.Limits.overrides(), "", "addresses with another bound"),
+		staticConfig("max.connections.per.ip.overrides", meta.ConfigString, overrides(o.Limits), "", "addresses with another bound"),
 		{TopicConfig: meta.TopicConfig{Key: "node.id", Type: meta.ConfigInt, Effect: "this node"}, value: id, source: kmsg.ConfigSourceStaticBrokerConfig, readOnly: true},
 		staticConfig("num.partitions", meta.ConfigInt, number(int(o.DefaultPartitions)), "1", "partitions of a topic that does not say"),
 		staticConfig("offsets.topic.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.ConsumerOffsets),
@@ -73,7 +78,7 @@ func (b *Broker) brokerConfigs() []configEntry {
 
 // perAddress is the bound of one address's connections, which follows that of all
 // unless it was given.
-func perAddress(l Limits) configEntry {
+func perAddress(l server.Limits) configEntry {
 	follows := strconv.Itoa(max(l.Connections/4, 1))
 	value := follows
 	if l.ConnectionsPerAddress != 0 {
@@ -91,3 +96,12 @@ func transactionConfigs(c txn.Config) []configEntry {
 }
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// overrides are the bounds of single addresses as Kafka writes them.
+func overrides(l server.Limits) string {
+	var parts []string
+	for _, ip := range slices.Sorted(maps.Keys(l.ConnectionsOfAddress)) {
+		parts = append(parts, fmt.Sprintf("%s:%d", ip, l.ConnectionsOfAddress[ip]))
+	}
+	return strings.Join(parts, ",")
+}

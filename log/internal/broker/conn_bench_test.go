@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // What a request costs on its way from the socket to its handler and back: one at a
@@ -18,11 +21,10 @@ func BenchmarkConnection(b *testing.B) {
 		"one-1k": {1 << 10, 1}, "pipelined-1k": {1 << 10, 32}, "pipelined-1m": {1 << 20, 8},
 	} {
 		b.Run(name, func(b *testing.B) {
-			br, addr := testBroker(b, Limits{}, stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+			_, addr := testBroker(b, server.Limits{}, stub{wire.KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 				resp := req.ResponseKind().(*kmsg.ProduceResponse)
 				return result{later: func(context.Context) kmsg.Response { return resp }}, nil
 			}})
-			br.opts.Strict = false // its checks cost more than all the rest
 			nc, err := net.Dial("tcp", addr)
 			if err != nil {
 				b.Fatal(err)

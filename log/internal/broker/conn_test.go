@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 func produceRequest() *kmsg.ProduceRequest {
@@ -27,7 +30,7 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 	started := make(chan int, 8)
 	commit := []chan struct{}{make(chan struct{}), make(chan struct{}), make(chan struct{})}
 	n := 0
-	handle := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+	handle := stub{wire.KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		i := n
 		n++
 		started <- i
@@ -39,7 +42,7 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 			return resp
 		}}, nil
 	}}
-	_, addr := testBroker(t, Limits{}, handle)
+	_, addr := testBroker(t, server.Limits{}, handle)
 	w := dial(t, addr)
 	for i := range int32(3) {
 		w.send(frameOf(produceRequest(), i))
@@ -62,10 +65,10 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 
 func TestAPanickingHandlerClosesItsConnectionOnly(t *testing.T) {
 	now := stub{12, func(context.Context, *call, kmsg.Request) (result, error) { panic("a fault of ours") }}
-	later := stub{KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
+	later := stub{wire.KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
 		return result{later: func(context.Context) kmsg.Response { panic("another") }}, nil
 	}}
-	_, addr := testBroker(t, Limits{}, now, later)
+	_, addr := testBroker(t, server.Limits{}, now, later)
 	other := dial(t, addr)
 	for _, req := range []kmsg.Request{heartbeatRequest(), produceRequest()} {
 		w := dial(t, addr)
@@ -85,7 +88,7 @@ func TestAWaitingHandlerEndsWhenThePeerIsGone(t *testing.T) {
 		ended <- ctx.Err()
 		return result{}, ctx.Err()
 	}}
-	_, addr := testBroker(t, Limits{}, handle)
+	_, addr := testBroker(t, server.Limits{}, handle)
 	w := dial(t, addr)
 	w.send(frameOf(heartbeatRequest(), 1))
 	<-waiting
@@ -100,12 +103,12 @@ func TestAWaitingHandlerEndsWhenThePeerIsGone(t *testing.T) {
 func TestRequestsThatWereReadAreHandledAfterThePeerCloses(t *testing.T) {
 	handled := make(chan struct{}, 5)
 	first := make(chan struct{})
-	handle := stub{KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
+	handle := stub{wire.KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
 		<-first
 		handled <- struct{}{}
 		return result{}, nil
 	}}
-	_, addr := testBroker(t, Limits{}, handle)
+	_, addr := testBroker(t, server.Limits{}, handle)
 	w := dial(t, addr)
 	for i := range int32(5) {
 		w.send(frameOf(produceRequest(), i))
@@ -119,7 +122,7 @@ func TestRequestsThatWereReadAreHandledAfterThePeerCloses(t *testing.T) {
 
 func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 	handling, commit := make(chan struct{}), make(chan struct{})
-	handle := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+	handle := stub{wire.KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		close(handling)
 		return result{later: func(context.Context) kmsg.Response {
 			<-commit
@@ -128,7 +131,7 @@ func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 			return resp
 		}}, nil
 	}}
-	b, addr := testBroker(t, Limits{}, handle)
+	b, addr := testBroker(t, server.Limits{}, handle)
 	idle := dial(t, addr)
 	w := dial(t, addr)
 	w.send(frameOf(produceRequest(), 4))
@@ -145,7 +148,7 @@ func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 	}
 	w.closed()
 	<-drained
-	if _, err := b.Do(t.Context(), &Caller{}, kmsg.NewPtrApiVersionsRequest()); err != ErrClosed {
+	if _, err := b.Do(t.Context(), &server.Caller{}, kmsg.NewPtrApiVersionsRequest()); err != server.ErrClosed {
 		t.Fatalf("a drained broker answers: %v", err)
 	}
 }
@@ -154,7 +157,7 @@ func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 // on the connection has one all the same.
 func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 	joining, commit := make(chan struct{}), make(chan struct{})
-	first := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+	first := stub{wire.KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		return result{later: func(context.Context) kmsg.Response {
 			<-commit
 			resp := req.ResponseKind().(*kmsg.ProduceResponse)
@@ -167,7 +170,7 @@ func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 		<-ctx.Done()
 		return result{}, ctx.Err()
 	}}
-	b, addr := testBroker(t, Limits{}, first, waits)
+	b, addr := testBroker(t, server.Limits{}, first, waits)
 	w := dial(t, addr)
 	w.send(frameOf(produceRequest(), 1))
 	w.send(frameOf(heartbeatRequest(), 2))
@@ -177,7 +180,7 @@ func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 		b.Drain(context.Background())
 		close(drained)
 	}()
-	<-b.open.Done()
+	<-b.server.Closing()
 	close(commit)
 	if got, _ := w.receive(); got != 1 {
 		t.Fatalf("answer %d", got)
@@ -187,7 +190,7 @@ func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 }
 
 func TestConnectionsAreCounted(t *testing.T) {
-	_, addr := testBroker(t, Limits{Connections: 2})
+	_, addr := testBroker(t, server.Limits{Connections: 2})
 	first, second := dial(t, addr), dial(t, addr)
 	ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest())
 	ask[*kmsg.ApiVersionsResponse](second, kmsg.NewPtrApiVersionsRequest())
@@ -196,7 +199,7 @@ func TestConnectionsAreCounted(t *testing.T) {
 
 // What a broker must not do with any of these is answer, hang or end.
 func TestBadFramesCloseTheConnection(t *testing.T) {
-	_, addr := testBroker(t, Limits{})
+	_, addr := testBroker(t, server.Limits{})
 	head := func(size int, key, version int16) []byte {
 		b := binary.BigEndian.AppendUint32(nil, uint32(size))
 		b = binary.BigEndian.AppendUint16(b, uint16(key))
@@ -235,13 +238,13 @@ func TestBadFramesCloseTheConnection(t *testing.T) {
 
 func TestStrictOverwritesBuffersThatWereHandled(t *testing.T) {
 	kept := make(chan []byte, 1)
-	handle := stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+	handle := stub{wire.KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 		kept <- req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = []kmsg.ProduceResponseTopic{}
 		return result{now: resp}, nil
 	}}
-	b, addr := testBroker(t, Limits{}, handle)
+	b, addr := testBroker(t, server.Limits{}, handle)
 	req := produceRequest()
 	rt := kmsg.NewProduceRequestTopic()
 	rp := kmsg.NewProduceRequestTopicPartition()
@@ -259,10 +262,10 @@ func TestStrictOverwritesBuffersThatWereHandled(t *testing.T) {
 // Whoever announces a large request and sends nothing must not hold the memory that
 // others need.
 func TestASilentSenderDoesNotKeepOthersOut(t *testing.T) {
-	_, addr := testBroker(t, Limits{RequestBytes: 100 << 20, ChunkTimeout: 20 * time.Millisecond})
+	_, addr := testBroker(t, server.Limits{RequestBytes: 100 << 20, ChunkTimeout: 20 * time.Millisecond})
 	silent := dial(t, addr)
 	head := binary.BigEndian.AppendUint32(nil, 100<<20)
-	head = append(head, 0, KeyProduce, 0, 9, 0, 0, 0, 1)
+	head = append(head, 0, wire.KeyProduce, 0, 9, 0, 0, 0, 1)
 	silent.send(head) // all of the budget
 	alive(t, addr)
 	silent.closed()
@@ -270,7 +273,7 @@ func TestASilentSenderDoesNotKeepOthersOut(t *testing.T) {
 
 // What alone decodes to more than there is for all is refused, not waited for.
 func TestARequestBeyondTheDecodeBudgetIsRefused(t *testing.T) {
-	_, addr := testBroker(t, Limits{DecodeBytes: 10_000})
+	_, addr := testBroker(t, server.Limits{DecodeBytes: 10_000})
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 9
 	req.Topics = make([]kmsg.MetadataRequestTopic, 2000)

@@ -33,8 +33,8 @@ func (c *call) transactions(ctx context.Context, req kmsg.Request) (resp kmsg.Re
 
 func (c *call) sender() coord.Meta {
 	m := coord.Meta{
-		ClientID:   c.caller.ClientID,
-		ClientHost: "/" + c.caller.Host, // as Java prints an address, which tools expect
+		ClientID:   c.Caller.ClientID,
+		ClientHost: "/" + c.Caller.Host, // as Java prints an address, which tools expect
 	}
 	if c.opts.Authorizer != nil {
 		m.Visible = func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) }

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // WriteDocs is docs/protocol.md: what is served, from the handlers that serve it.
@@ -81,24 +84,24 @@ const docsDeviations = `
 
 // docsLimits is the table of the default limits.
 func docsLimits() string {
-	var l Limits
+	var l server.Limits
 	l.SetDefaults()
 	rows := [][2]string{
 		{"a request", fmt.Sprintf("%s; a Produce %s", size(l.FrameBytes), size(l.ProduceBytes))},
 		{"requests being read and handled, all connections", size(int(l.RequestBytes))},
 		{"what they decode to and their answers take, all connections", size(int(l.DecodeBytes))},
 		{"fetched records on their way out, all connections", size(int(l.ResponseBytes))},
-		{"one Fetch answer", size(l.FetchBytes) + ", or one batch if that is larger"},
-		{"unknown tagged fields of a request", fmt.Sprintf("%d, with %s", MaxUnknownTags, size(MaxUnknownTagBytes))},
+		{"one Fetch answer", size(maxFetchBytes) + ", or one batch if that is larger"},
+		{"unknown tagged fields of a request", fmt.Sprintf("%d, with %s", wire.MaxUnknownTags, size(wire.MaxUnknownTagBytes))},
 		{"requests of a connection read ahead or waiting for their answer", fmt.Sprint(l.Pipelined)},
 		{"connections", fmt.Sprint(l.Connections)},
 		{"memory of an idle connection", size(idleConnectionBytes)},
 		{"connections that have not authenticated", fmt.Sprint(l.Unauthenticated)},
 		{"silence before a connection is closed", l.Idle.String()},
-		{"arrival of each " + size(ChunkBytes) + " of a request", l.ChunkTimeout.String()},
-		{"departure of each " + size(ChunkBytes) + " of a response", l.FrameTimeout.String()},
+		{"arrival of each " + size(server.ChunkBytes) + " of a request", l.ChunkTimeout.String()},
+		{"departure of each " + size(server.ChunkBytes) + " of a response", l.FrameTimeout.String()},
 		{"arrival of a request, departure of a response, while others wait for memory", l.FrameTimeout.String()},
-		{"a Fetch's wait", l.Wait.String()},
+		{"a Fetch's wait", maxFetchWait.String()},
 		{"a Produce's wait for its commit", (maxProduceMillis * time.Millisecond).String()},
 	}
 	var b strings.Builder

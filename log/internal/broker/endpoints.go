@@ -1,20 +1,23 @@
 package broker
 
-import "github.com/millrace/millrace/log/internal/meta"
+import (
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/server"
+)
 
 // endpoint is where the caller reaches a node. Of this node it is the address that it
 // came to, unless its listener advertises one: most trouble with brokers that nobody
 // can connect to is an advertised address that was right for somebody else.
-func (c *call) endpoint(b *meta.Broker) (Endpoint, bool) {
+func (c *call) endpoint(b *meta.Broker) (server.Endpoint, bool) {
 	if b.NodeID == c.opts.NodeID {
-		return c.caller.Advertised, true
+		return c.Caller.Advertised, true
 	}
 	for _, l := range b.Listeners {
-		if l.Name == c.caller.Listener {
-			return Endpoint{l.Host, l.Port}, true
+		if l.Name == c.Caller.Listener {
+			return server.Endpoint{Host: l.Host, Port: l.Port}, true
 		}
 	}
-	return Endpoint{}, false
+	return server.Endpoint{}, false
 }
 
 // controller is the node that clients send their admin requests to. Every node

@@ -84,7 +84,7 @@ func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *
 	if req.Version < 7 || req.SessionID == 0 && isFull(req) {
 		return nil, nil
 	}
-	fs, err := s.acquire(c.caller.Principal, req)
+	fs, err := s.acquire(c.Caller.Principal, req)
 	if fs == nil || err != nil {
 		return nil, err
 	}
@@ -93,13 +93,13 @@ func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *
 	fits := s.resize(len(fs.parts)-before) && validNames
 	// Nobody waits for memory with some in his hands: without it the client has to
 	// come again and pay for all partitions at once.
-	l, reserved := c.decodeMemory.TryReserve(int64(len(fs.parts))*sessionResponseBytes, 0)
+	l, reserved := c.server.DecodeMemory.TryReserve(int64(len(fs.parts))*sessionResponseBytes, 0)
 	if !fits || !reserved {
 		l.Release()
 		s.abandon(fs)
 		return nil, kerr.FetchSessionIDNotFound
 	}
-	c.reserved = append(c.reserved, l)
+	c.Hold(l)
 	if req.Topics = fs.topics(); len(fs.parts) == 0 {
 		s.abandon(fs)
 		return nil, nil

@@ -13,11 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 // sessionCall is a caller with so much memory to decode requests.
 func sessionCall(b *Broker, principal string) *call {
-	return &call{Broker: b, caller: &Caller{Principal: principal}}
+	return &call{Broker: b, Request: &server.Request{Caller: server.Caller{Principal: principal}, InProcess: true}}
 }
 
 // fullFetch asks for the first partitions of a topic, and for a session.
@@ -39,7 +40,7 @@ func fullFetch(partitions int) (*kmsg.FetchRequest, *kmsg.FetchResponse) {
 // open has a client ask in full; it is the session's id, or 0.
 func (s *fetchSessions) open(c *call, partitions int) int32 {
 	req, resp := fullFetch(partitions)
-	s.finish(nil, c.caller.Principal, req, resp)
+	s.finish(nil, c.Caller.Principal, req, resp)
 	return resp.SessionID
 }
 
@@ -54,7 +55,7 @@ func (s *fetchSessions) next(c *call, id, epoch int32) (*fetchSession, *kerr.Err
 // one that rests long enough gives way, and one that is busy does not.
 func TestFetchSessionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &Broker{decodeMemory: NewMemory(1<<30, time.Second)}
+		b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 30}})}
 		c, s := sessionCall(b, "User:a"), &b.fetchSessions
 		first := s.open(c, 1)
 		for range maxFetchSessions - 1 {
@@ -89,7 +90,7 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 
 // TestFetchSessionsOwner: nobody goes on with, or ends, another's session.
 func TestFetchSessionsOwner(t *testing.T) {
-	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
+	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	alice, bob := sessionCall(b, "User:alice"), sessionCall(b, "User:bob")
 	s := &b.fetchSessions
 	id := s.open(alice, 3)
@@ -115,7 +116,7 @@ func TestFetchSessionsOwner(t *testing.T) {
 // TestFetchSessionsPayForTheirAnswers: a small request of a large session takes memory as
 // the answer does, and does not wait for it.
 func TestFetchSessionsPayForTheirAnswers(t *testing.T) {
-	b := &Broker{decodeMemory: NewMemory(100*sessionResponseBytes, time.Second)}
+	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 100 * sessionResponseBytes}})}
 	c := sessionCall(b, "User:a")
 	s := &b.fetchSessions
 	small, large := s.open(c, 60), s.open(c, 60)
@@ -128,9 +129,9 @@ func TestFetchSessionsPayForTheirAnswers(t *testing.T) {
 	if s.partitions != 60 || len(s.byID) != 1 {
 		t.Errorf("%d sessions with %d partitions", len(s.byID), s.partitions)
 	}
-	c.releaseMemory()
-	if free := b.decodeMemory.free; free != b.decodeMemory.capacity {
-		t.Errorf("%d of %d bytes are free", free, b.decodeMemory.capacity)
+	c.Request.Release()
+	if used := b.server.Budgets()[1].Used; used != 0 {
+		t.Errorf("%d bytes are still reserved", used)
 	}
 }
 
@@ -138,7 +139,7 @@ func TestFetchSessionsPayForTheirAnswers(t *testing.T) {
 // have a name of 32 KiB that no topic has: with a few requests a client had the node keep
 // gigabytes for good.
 func TestFetchSessionsKeepNoLongNames(t *testing.T) {
-	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
+	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	req, resp := fullFetch(1)
 	req.Topics[0].Topic = strings.Repeat("x", topicname.MaxLength+1)
@@ -155,7 +156,7 @@ func TestFetchSessionsKeepNoLongNames(t *testing.T) {
 // TestFetchSessionsEpochs: only 0 and -1 stand for all partitions. An epoch below them
 // ended the session, and was answered in full.
 func TestFetchSessionsEpochs(t *testing.T) {
-	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
+	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	id := s.open(c, 1)
 	for _, epoch := range []int32{-2, math.MinInt32} {
@@ -181,7 +182,7 @@ func TestFetchSessionsEpochs(t *testing.T) {
 // comes back and ends its session, while the node still works on its last request. That
 // session stayed, and took somebody's place.
 func TestFetchSessionsEndWhileBusy(t *testing.T) {
-	b := &Broker{decodeMemory: NewMemory(1<<20, time.Second)}
+	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
 	for _, answered := range []bool{true, false} {
 		id := s.open(c, 3)
@@ -211,7 +212,7 @@ func TestFetchSessionsEndWhileBusy(t *testing.T) {
 // next request of a session on another connection. The end of the first request's handler
 // took the session from the second one, which was working with it.
 func TestFetchSessionsFromHandToHand(t *testing.T) {
-	b, _ := testBroker(t, Limits{})
+	b, _ := testBroker(t, server.Limits{})
 	s := &b.fetchSessions
 	id := s.open(sessionCall(b, "User:a"), 1)
 	var wg sync.WaitGroup
@@ -222,7 +223,7 @@ func TestFetchSessionsFromHandToHand(t *testing.T) {
 				c, req := sessionCall(b, "User:a"), kmsg.NewPtrFetchRequest()
 				req.Version, req.SessionID, req.SessionEpoch = 12, id, epoch
 				resp, err := fetch(t.Context(), c, req)
-				c.releaseMemory()
+				c.Request.Release()
 				switch code := resp.(*kmsg.FetchResponse).ErrorCode; {
 				case err == nil && code == 0:
 					epoch += 2

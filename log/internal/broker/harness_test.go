@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -15,18 +16,20 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // testBroker is a broker with metadata but without partitions and coordinators:
 // enough for everything that happens on a connection. Requests that need more are
 // tested through a whole node, in package log.
-func testBroker(t testing.TB, limits Limits, stand ...stub) (*Broker, string) {
+func testBroker(t testing.TB, limits server.Limits, stand ...stub) (*Broker, string) {
 	t.Helper()
 	return testBrokerLogging(t, testLogger(t), limits, stand...)
 }
 
 // testBrokerLogging is testBroker for tests that read the broker's log.
-func testBrokerLogging(t testing.TB, logger *slog.Logger, limits Limits, stand ...stub) (*Broker, string) {
+func testBrokerLogging(t testing.TB, logger *slog.Logger, limits server.Limits, stand ...stub) (*Broker, string) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
 	directory := meta.NewID(rng)
@@ -42,7 +45,8 @@ func testBrokerLogging(t testing.TB, logger *slog.Logger, limits Limits, stand .
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := New(Options{NodeID: 1, Meta: m, Logger: logger, AutoCreate: true, DefaultPartitions: 1, Limits: limits, Strict: true})
+	_, bench := t.(*testing.B) // the strict checks cost more than all the rest
+	b := New(Options{NodeID: 1, Meta: m, Logger: logger, AutoCreate: true, DefaultPartitions: 1, Limits: limits, Strict: !bench})
 	for _, s := range stand {
 		h := *b.handlers[s.key]
 		h.handle = s.handle
@@ -53,7 +57,7 @@ func testBrokerLogging(t testing.TB, logger *slog.Logger, limits Limits, stand .
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- b.Serve(l, &Listener{Name: "TEST"}) }()
+	go func() { served <- b.Serve(l, &server.Listener{Name: "TEST"}) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -135,7 +139,7 @@ func ask[R kmsg.Response](w *rawClient, req kmsg.Request) R {
 		w.t.Fatalf("the response is for request %d", correlation)
 	}
 	resp := req.ResponseKind()
-	if resp.IsFlexible() && resp.Key() != KeyApiVersions {
+	if resp.IsFlexible() && resp.Key() != wire.KeyApiVersions {
 		if rest[0] != 0 {
 			w.t.Fatalf("the header of a flexible response begins with %x", rest[0])
 		}
@@ -168,3 +172,21 @@ func alive(t testing.TB, addr string) {
 	}
 	_ = w.Close()
 }
+
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+
+// seeded is a random source whose seed is printed when the test fails.
+func seeded(t testing.TB) *rand.Rand {
+	seed := *seedFlag
+	if seed == 0 {
+		seed = uint64(time.Now().UnixNano())
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("repeat with -seed=%d", seed)
+		}
+	})
+	return rand.New(rand.NewPCG(seed, seed))
+}
+
+var update = flag.Bool("update", false, "rewrite golden files")

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 // TestIdleConnectionsTakeLittle: docs/running.md says what an open connection takes. It
@@ -15,7 +17,7 @@ func TestIdleConnectionsTakeLittle(t *testing.T) {
 		t.Skip("the race detector takes memory of its own")
 	}
 	const connections = 1000
-	_, addr := testBroker(t, Limits{})
+	_, addr := testBroker(t, server.Limits{})
 	used := func() uint64 {
 		for range 8 { // each collection halves stacks that are too large
 			runtime.GC()
@@ -37,3 +39,6 @@ func TestIdleConnectionsTakeLittle(t *testing.T) {
 	}
 	runtime.KeepAlive(open)
 }
+
+// idleConnectionBytes is what an open connection takes while it asks nothing.
+const idleConnectionBytes = 20 << 10

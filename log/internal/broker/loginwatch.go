@@ -2,9 +2,10 @@ package broker
 
 import (
 	"context"
-	"maps"
-	"slices"
+	"crypto/rand"
 	"sync"
+
+	"github.com/millrace/millrace/log/internal/sasl"
 )
 
 // watchUsers cuts off users who are deleted, on all their connections and at once, until
@@ -16,7 +17,7 @@ import (
 // whoever has deleted a user believes him gone.
 func (b *Broker) watchUsers() (stop func()) {
 	changed, stopWatching := b.opts.Meta.Watch()
-	ctx, cancel := context.WithCancel(b.open)
+	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer stopWatching()
@@ -29,7 +30,7 @@ func (b *Broker) watchUsers() (stop func()) {
 			}
 			if im := b.image(); !im.SameUsers(seen) {
 				seen = im
-				b.cutOff(b.slots.releaseDeleted(im.UserSince))
+				b.server.EvictDeleted(im)
 			}
 		}
 	})
@@ -39,13 +40,21 @@ func (b *Broker) watchUsers() (stop func()) {
 	}
 }
 
-// cutOff ends the connections of users who were deleted.
-func (b *Broker) cutOff(gone map[string][]*slot) {
-	for _, user := range slices.Sorted(maps.Keys(gone)) {
-		for _, p := range gone[user] {
-			p.counts.failed.Add(1)
-			p.evict()
-		}
-		b.opts.Logger.Info("the user was deleted: his connections are closed", "user", Shorten(user), "connections", len(gone[user]))
+// credential finds a user's credential in the metadata.
+func (b *Broker) credential(user string, m sasl.Mechanism) (sasl.Credential, bool) {
+	r := b.image().ScramCredential(user, m)
+	if r == nil {
+		return sasl.Credential{}, false
 	}
+	return r.Credential, true
+}
+
+// decoySecret is what the salts of users who do not exist are made of.
+func (b *Broker) decoySecret() []byte {
+	if secret := b.image().DecoySecret(); secret != nil {
+		return secret
+	}
+	secret := make([]byte, 16)
+	_, _ = rand.Read(secret)
+	return secret
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/internal/wire"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -22,19 +25,19 @@ import (
 // those are read that have something new. No goroutine waits: partitions call back,
 // and the connection's own goroutine sleeps on one channel.
 func (f *fetchState) collect(ctx context.Context) error {
-	limit := min(int(max(f.req.MaxBytes, 0)), f.c.fetchLimit(f.c.opts.Limits.FetchBytes))
-	l, err := f.c.responseMemory.ReserveUpTo(ctx, int64(max(limit, ChunkBytes)))
+	limit := min(int(max(f.req.MaxBytes, 0)), f.c.fetchLimit(maxFetchBytes))
+	l, err := f.c.server.ResponseMemory.ReserveUpTo(ctx, int64(max(limit, server.ChunkBytes)))
 	if err != nil {
 		return err
 	}
-	f.available = int(l.size)
+	f.available = int(l.Size())
 	for i := range f.parts {
 		f.read(&f.parts[i], min(limit, f.available))
 	}
-	l.Shrink(l.size - int64(f.available))
-	f.c.reserved = append(f.c.reserved, l)
+	l.Shrink(l.Size() - int64(f.available))
+	f.c.Hold(l)
 
-	wait := min(time.Duration(max(f.req.MaxWaitMillis, 0))*time.Millisecond, f.c.opts.Limits.Wait)
+	wait := min(time.Duration(max(f.req.MaxWaitMillis, 0))*time.Millisecond, maxFetchWait)
 	if f.enough() || wait == 0 {
 		return nil
 	}
@@ -67,26 +70,26 @@ func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error
 		case <-wake:
 		case <-timer.C:
 			return nil
-		case <-f.c.open.Done():
+		case <-f.c.server.Closing():
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		// What more is read is lent if it can be had at once; if not, the client gets
 		// what there is, and asks again.
-		l, ok := f.c.responseMemory.TryReserve(int64(max(limit-f.bytes, ChunkBytes)), 0)
+		l, ok := f.c.server.ResponseMemory.TryReserve(int64(max(limit-f.bytes, server.ChunkBytes)), 0)
 		if !ok {
 			return nil
 		}
-		f.available = int(l.size)
+		f.available = int(l.Size())
 		for i := range f.parts {
 			if w[i].fired.Load() {
 				f.read(&f.parts[i], limit)
 				w[i].start(&f.parts[i], f.isolation)
 			}
 		}
-		l.Shrink(l.size - int64(f.available))
-		f.c.reserved = append(f.c.reserved, l)
+		l.Shrink(l.Size() - int64(f.available))
+		f.c.Hold(l)
 	}
 	return nil
 }
@@ -177,15 +180,17 @@ func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.F
 // stream puts a batch into the response that stays in its file until the response leaves.
 // What is read of it then takes a buffer of chunkBytes.
 func (f *fetchState) stream(part *fetchPart, large *storage.Stored) {
-	begin, err := f.c.buffers.stream(large)
-	if err != nil {
-		f.fail(part, err)
+	f.c.buffers.large = large
+	head := make([]byte, record.HeaderSize)
+	if _, err := large.ReadAt(head, 0); err != nil {
+		f.fail(part, fmt.Errorf("read a batch's header: %w", err))
 		return
 	}
-	part.resp.RecordBatches = begin
+	f.c.Streamed = &wire.Streamed{Head: head, Size: large.Header.Size(), Source: large}
+	part.resp.RecordBatches = head
 	part.next = large.Header.LastOffset() + 1
 	f.bytes += large.Header.Size()
-	f.available -= ChunkBytes
+	f.available -= server.ChunkBytes
 	f.complete = true // there is no room for more
 }
 
@@ -194,9 +199,9 @@ func (f *fetchState) join(first, second []byte) []byte {
 	if f.c.buffers == nil {
 		return slices.Concat(first, second)
 	}
-	both := append(append(GetBuffer(len(first) + len(second))[:0], first...), second...)
-	PutBuffer(first, f.c.opts.Strict)
-	PutBuffer(second, f.c.opts.Strict)
+	both := append(append(server.GetBuffer(len(first) + len(second))[:0], first...), second...)
+	server.PutBuffer(first, f.c.opts.Strict)
+	server.PutBuffer(second, f.c.opts.Strict)
 	return both
 }
 

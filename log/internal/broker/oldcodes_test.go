@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // kafkas are the releases of Apache Kafka in order, as far back as served versions go.
@@ -82,7 +84,7 @@ func codesInSources(t *testing.T) []*kerr.Error {
 	found := map[*kerr.Error]bool{}
 	name := regexp.MustCompile(`\bkerr\.([A-Z]\w+)`)
 	functions := []string{"Error", "ErrorForCode", "TypedErrorForCode"}
-	only := []string{"broker/oldcodes.go", "broker/refusals.go"} // what they list is told elsewhere, or not at all
+	only := []string{"wire/oldcodes.go", "broker/refusals.go"} // what they list is told elsewhere, or not at all
 	sources := os.DirFS("..")
 	err := fs.WalkDir(sources, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || slices.Contains(only, path) {
@@ -122,7 +124,7 @@ func TestClientsKnowTheirErrorCodes(t *testing.T) {
 						continue
 					}
 				}
-				if got := CodeFor(h.key, v, err.Code); got > knows && !ends[got] {
+				if got := wire.CodeFor(h.key, v, err.Code); got > knows && !ends[got] {
 					t.Errorf("%s v%d: %s is told as %s, which clients of that version do not know", kmsg.NameForKey(h.key), v, err.Message, errorName(got))
 				}
 			}
@@ -153,14 +155,14 @@ func TestOldVersionsGetCodesThatTheyKnow(t *testing.T) {
 		{28, 1, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable},
 		{8, 8, kerr.StaleMemberEpoch, kerr.IllegalGeneration},
 	} {
-		if got := CodeFor(c.key, c.version, c.code.Code); got != c.want.Code {
+		if got := wire.CodeFor(c.key, c.version, c.code.Code); got != c.want.Code {
 			t.Errorf("%s v%d: %s is told as %s, want %s", kmsg.NameForKey(c.key), c.version, c.code.Message, errorName(got), c.want.Message)
 		}
 	}
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(11)
 	resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{}, {ErrorCode: kerr.UnknownTopicID.Code}}}}
-	DowngradeCodes(resp)
+	wire.DowngradeCodes(resp)
 	if got := resp.Topics[0].Partitions[1].ErrorCode; got != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("inside of a response: error %d", got)
 	}

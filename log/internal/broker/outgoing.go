@@ -1,13 +1,10 @@
 package broker
 
 import (
-	"fmt"
-	"net"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/millrace/millrace/log/record"
 )
 
 // fetchBuffers is the records of a Fetch response that leaves over a connection. They are in
@@ -19,7 +16,6 @@ import (
 type fetchBuffers struct {
 	resp  *kmsg.FetchResponse // whose records are in buffers
 	large *storage.Stored     // nil if there is none
-	begin []byte              // of large: its header, which stands for it in resp
 	limit int                 // bytes of the next buffer
 }
 
@@ -28,33 +24,7 @@ func (o *fetchBuffers) Buffer(size int) []byte {
 	if size > o.limit {
 		return nil
 	}
-	return GetBuffer(size)
-}
-
-// stream notes the batch that stays in its file, and returns what stands for it in the
-// response.
-func (o *fetchBuffers) stream(large *storage.Stored) ([]byte, error) {
-	o.large, o.begin = large, make([]byte, record.HeaderSize)
-	if _, err := large.ReadAt(o.begin, 0); err != nil {
-		return nil, fmt.Errorf("read a batch's header: %w", err)
-	}
-	return o.begin, nil
-}
-
-// isLarge tells whether a partition's records are the beginning of the large batch.
-func (o *fetchBuffers) isLarge(records []byte) bool {
-	return o != nil && o.large != nil && len(records) > 0 && &records[0] == &o.begin[0]
-}
-
-// split divides a frame behind the beginning of the large batch. after is nil if there is
-// no such batch.
-func (o *fetchBuffers) split(f net.Buffers) (before, after net.Buffers) {
-	for i, b := range f {
-		if o.isLarge(b) {
-			return f[:i+1], f[i+1:]
-		}
-	}
-	return f, nil
+	return server.GetBuffer(size)
 }
 
 // release gives back the buffers and the file. Nothing may refer to the records then.
@@ -69,7 +39,7 @@ func (o *fetchBuffers) release(strict bool) {
 		for i := range o.resp.Topics {
 			for j := range o.resp.Topics[i].Partitions {
 				p := &o.resp.Topics[i].Partitions[j]
-				PutBuffer(p.RecordBatches, strict)
+				server.PutBuffer(p.RecordBatches, strict)
 				p.RecordBatches = nil
 			}
 		}

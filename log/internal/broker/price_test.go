@@ -5,26 +5,30 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // A member that subscribed to 4057 topics had its connection closed at every full
 // heartbeat: its answer was expected to take more memory than there is. Ten thousand topics
 // or partitions are to work in every request that names such.
 func TestTenThousandTopicsInEveryRequest(t *testing.T) {
-	var l Limits
-	l.SetDefaults()
+	b, _ := testBroker(t, server.Limits{})
+	l := b.opts.Limits
 	for _, h := range handlers() {
 		req := kmsg.RequestForKey(h.key)
 		req.SetVersion(maxVersion(1, h.key))
-		if !lengthen(reflect.ValueOf(req).Elem(), 10_000) || h.key == KeyProduce {
+		if !lengthen(reflect.ValueOf(req).Elem(), 10_000) || h.key == wire.KeyProduce {
 			continue
 		}
-		body := req.AppendTo(nil)
-		w, err := shapeOf(h.key, req.GetVersion()).walk(body)
+		body := frameOf(req, 1)[12:] // after the prefix
+		w, err := wire.Prefix{Key: h.key, Version: req.GetVersion()}.Walk(body)
 		if err != nil {
 			t.Fatalf("%s: %v", kmsg.NameForKey(h.key), err)
 		}
-		if price := h.price(w); len(body) > l.FrameBytes || price > l.DecodeBytes {
+		api, _ := b.API(h.key)
+		if price := api.Cost(w.Weight); len(body) > l.FrameBytes || price > l.DecodeBytes {
 			t.Errorf("%s: %d KiB, answering it takes %d MiB", kmsg.NameForKey(h.key), len(body)>>10, price>>20)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // expected are the errors by which clients find their way: who leads, whether to
@@ -46,7 +49,7 @@ func levelOf(key, code int16) slog.Level {
 	switch {
 	case code == kerr.SaslAuthenticationFailed.Code:
 		return slog.LevelDebug // the login has said it, with the name of the user
-	case expected[code] || key == KeyApiVersions && code == kerr.UnsupportedVersion.Code:
+	case expected[code] || key == wire.KeyApiVersions && code == kerr.UnsupportedVersion.Code:
 		return slog.LevelDebug
 	case alarming[code]:
 		return slog.LevelWarn
@@ -66,7 +69,7 @@ func errorName(code int16) string {
 // error in refusalPause, and of all together what quiet allows. The zero value is
 // ready; it may be used concurrently.
 type errorLog struct {
-	all LogLimiter
+	all server.LogLimiter
 
 	mu   sync.Mutex
 	seen map[errorLogKey]*errorLogEntry // guarded by mu
@@ -131,14 +134,14 @@ func (r *errorLog) prune(now time.Time) {
 }
 
 // logError writes down that a request got an error: what, and from whom.
-func (c *call) logError(resp kmsg.Response, f ResponseError) {
+func (c *call) logError(resp kmsg.Response, f wire.ResponseError) {
 	level := levelOf(resp.Key(), f.Code)
 	if !c.opts.Logger.Enabled(context.Background(), level) {
 		return
 	}
-	caller := c.caller
-	clientID := Shorten(caller.ClientID)
-	suppressed, ok := c.errorLog.allow(errorLogKey{caller.Host, clientID, Shorten(caller.Principal), resp.Key(), f.Code}, time.Now())
+	caller := c.Caller
+	clientID := wire.Shorten(caller.ClientID)
+	suppressed, ok := c.errorLog.allow(errorLogKey{caller.Host, clientID, wire.Shorten(caller.Principal), resp.Key(), f.Code}, time.Now())
 	if !ok {
 		return
 	}
@@ -150,7 +153,7 @@ func (c *call) logError(resp kmsg.Response, f ResponseError) {
 	}
 	about := f.About
 	if about == "" {
-		about = SubjectOf(c.req)
+		about = wire.SubjectOf(c.Body)
 	}
 	add("about", about)
 	add("reason", f.Reason)

@@ -12,6 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // lines is a log that a test reads.
@@ -46,21 +49,21 @@ func (l *lines) logger(level slog.Level) *slog.Logger {
 
 // TestRefusalsAreWrittenDown is refused over a connection and reads the line.
 func TestRefusalsAreWrittenDown(t *testing.T) {
-	refuse := stub{KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
+	refuse := stub{wire.KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
 		resp := kmsg.NewPtrProduceResponse()
 		p := kmsg.ProduceResponseTopicPartition{Partition: 3, ErrorCode: kerr.MessageTooLarge.Code, ErrorMessage: new("it has 9 bytes")}
 		p.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{}
 		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "orders", Partitions: []kmsg.ProduceResponseTopicPartition{p}}}
 		return result{now: resp}, nil
 	}}
-	expected := stub{KeyFetch, func(context.Context, *call, kmsg.Request) (result, error) {
+	expected := stub{wire.KeyFetch, func(context.Context, *call, kmsg.Request) (result, error) {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Topics = []kmsg.FetchResponseTopic{}
 		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return result{now: resp}, nil
 	}}
 	var log lines
-	b, addr := testBrokerLogging(t, log.logger(slog.LevelInfo), Limits{}, refuse, expected)
+	b, addr := testBrokerLogging(t, log.logger(slog.LevelInfo), server.Limits{}, refuse, expected)
 	w := dial(t, addr)
 	for range 3 {
 		req := kmsg.NewPtrProduceRequest()
@@ -83,7 +86,7 @@ func TestRefusalsAreWrittenDown(t *testing.T) {
 		}
 	}
 	for _, k := range b.Stats().Keys {
-		if k.Key == KeyProduce && (len(k.Errors) != 1 || k.Errors[0] != ErrorCount{"MESSAGE_TOO_LARGE", 3}) {
+		if k.Key == wire.KeyProduce && (len(k.Errors) != 1 || k.Errors[0] != ErrorCount{"MESSAGE_TOO_LARGE", 3}) {
 			t.Errorf("errors of Produce: %+v", k.Errors)
 		}
 	}
@@ -91,6 +94,7 @@ func TestRefusalsAreWrittenDown(t *testing.T) {
 
 // TestRefusalsAreThinnedOut has one client refused again and again, and then very many.
 func TestRefusalsAreThinnedOut(t *testing.T) {
+	const maxLinesPerSecond = 10 // of server.LogLimiter
 	var r errorLog
 	now := time.Unix(1000, 0)
 	one := errorLogKey{clientID: "one", code: 3}
@@ -129,10 +133,10 @@ func TestLevels(t *testing.T) {
 		err  *kerr.Error
 		want slog.Level
 	}{
-		{KeyProduce, kerr.NotLeaderForPartition, slog.LevelDebug}, {11, kerr.MemberIDRequired, slog.LevelDebug},
-		{KeyProduce, kerr.TopicAuthorizationFailed, slog.LevelWarn}, {KeyProduce, kerr.KafkaStorageError, slog.LevelWarn},
+		{wire.KeyProduce, kerr.NotLeaderForPartition, slog.LevelDebug}, {11, kerr.MemberIDRequired, slog.LevelDebug},
+		{wire.KeyProduce, kerr.TopicAuthorizationFailed, slog.LevelWarn}, {wire.KeyProduce, kerr.KafkaStorageError, slog.LevelWarn},
 		{19, kerr.TopicAlreadyExists, slog.LevelInfo}, {19, kerr.ThrottlingQuotaExceeded, slog.LevelInfo},
-		{KeyApiVersions, kerr.UnsupportedVersion, slog.LevelDebug}, {19, kerr.UnsupportedVersion, slog.LevelInfo},
+		{wire.KeyApiVersions, kerr.UnsupportedVersion, slog.LevelDebug}, {19, kerr.UnsupportedVersion, slog.LevelInfo},
 	} {
 		if got := levelOf(c.key, c.err.Code); got != c.want {
 			t.Errorf("%s: %v, want %v", c.err.Message, got, c.want)

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,6 +8,9 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // spec describes one API key. Each key has a file of its own that registers it;
@@ -39,17 +41,6 @@ type levelRange struct {
 	min, max int16
 }
 
-// defaultElementBytes is generous for a few numbers and a name, their encoding, and
-// what a handler has to remember.
-const defaultElementBytes = 1 << 10
-
-// price is what a request takes besides its frame, from its decoding until its
-// answer has left.
-func (s *spec) price(w Weight) int64 {
-	each, inner := cmp.Or(s.elementBytes, defaultElementBytes), cmp.Or(s.innerBytes, defaultElementBytes)
-	return w.Cost + w.Elements*each + w.Inner*inner
-}
-
 type change struct {
 	version int16
 	text    string
@@ -71,8 +62,6 @@ type result struct {
 	// before the answers of the connection's earlier requests are given. When its
 	// context ends it returns at once, with an error code in the response.
 	later func(context.Context) kmsg.Response
-	// last is that the connection is closed behind this answer.
-	last bool
 }
 
 var registered = map[int16]*handler{}
@@ -168,4 +157,20 @@ func maxVersion(level, key int16) int16 {
 		return min(r.max, h.clients)
 	}
 	return r.max
+}
+
+// API implements server.Handler.
+func (b *Broker) API(key int16) (server.API, bool) {
+	h := b.handlers[key]
+	if h == nil {
+		return server.API{}, false
+	}
+	r, ok := h.at(b.level())
+	if !ok {
+		r.max = -1
+	}
+	return server.API{
+		MinVersion: max(r.min, h.served), MaxVersion: r.max, Bulk: key == wire.KeyProduce,
+		KeepsFrame: h.keepsFrame, ElementBytes: h.elementBytes, InnerBytes: h.innerBytes,
+	}, true
 }

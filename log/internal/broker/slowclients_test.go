@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // produceOf is a Produce whose frame has about so many bytes.
@@ -25,7 +28,7 @@ func produceOf(bytes int) *kmsg.ProduceRequest {
 }
 
 // answering answers every Produce at once.
-var answering = stub{KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
+var answering = stub{wire.KeyProduce, func(_ context.Context, _ *call, req kmsg.Request) (result, error) {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	resp.Topics = []kmsg.ProduceResponseTopic{}
 	return result{now: resp}, nil
@@ -62,7 +65,7 @@ func takeAnswer(client net.Conn) error {
 // answered as if those were not there, and whoever sends at an honest pace gets through.
 func TestSlowClientsHoldNobodyUp(t *testing.T) {
 	rng := seeded(t)
-	original, _ := testBroker(t, Limits{RequestBytes: 4500 << 10, ProduceBytes: 4 << 20, DecodeBytes: 256 << 10}, answering)
+	original, _ := testBroker(t, server.Limits{RequestBytes: 4500 << 10, ProduceBytes: 4 << 20, DecodeBytes: 256 << 10}, answering)
 	original.opts.Strict = false // it would write all of it once more
 	for range 5 {
 		synctest.Test(t, func(t *testing.T) { flood(t, cloneBroker(original), rand.New(rand.NewPCG(rng.Uint64(), 0))) })
@@ -126,7 +129,7 @@ func flood(t *testing.T, b *Broker, rng *rand.Rand) {
 	b.Drain(t.Context())
 	liars.Wait()
 	synctest.Wait()
-	if used := b.requestBudget().Used + b.decodeMemory.budget("").Used; used != 0 {
+	if used := b.server.Budgets()[0].Used + b.server.Budgets()[1].Used; used != 0 {
 		t.Errorf("%d bytes are reserved when all have gone", used)
 	}
 }

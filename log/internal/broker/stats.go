@@ -3,13 +3,14 @@ package broker
 import (
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/metrics"
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // stats is what the broker has counted since it was made. Nothing of it is allocated
@@ -18,9 +19,6 @@ import (
 type stats struct {
 	keys   map[int16]*keyStats // by API key; never changed
 	topics topicTable
-
-	mu        sync.Mutex
-	listeners map[string]*listenerStats // guarded by mu; by name
 }
 
 // keyStats is what was counted of one API key.
@@ -34,36 +32,15 @@ type keyStats struct {
 // errorCounts are counters by error code, from -1 on. Codes beyond are counted as -1.
 type errorCounts [256]atomic.Int64
 
-// listenerStats is what was counted of one listener.
-type listenerStats struct {
-	open                                atomic.Int64
-	accepted, failed                    atomic.Int64
-	tooMany, tooManyOfAddress, overRate atomic.Int64
-	unauthenticated                     atomic.Int64
-	evicted, tooManyUnauthenticated     atomic.Int64
-}
-
 func newStats(handlers map[int16]*handler) *stats {
-	s := &stats{keys: map[int16]*keyStats{}, listeners: map[string]*listenerStats{}}
+	s := &stats{keys: map[int16]*keyStats{}}
 	for key := range handlers {
 		s.keys[key] = &keyStats{}
 	}
 	return s
 }
 
-// listener is the counters of a listener; who asks keeps them.
-func (s *stats) listener(name string) *listenerStats {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.listeners[name]
-	if l == nil {
-		l = &listenerStats{}
-		s.listeners[name] = l
-	}
-	return l
-}
-
-func (k *keyStats) countError(f ResponseError) {
+func (k *keyStats) countError(f wire.ResponseError) {
 	counts := k.errors.Load()
 	if counts == nil {
 		k.errors.CompareAndSwap(nil, new(errorCounts))
@@ -76,21 +53,21 @@ func (k *keyStats) countError(f ResponseError) {
 	counts[i].Add(int64(f.Count))
 }
 
-// observe counts a request that was answered, with a response of so many bytes or
+// Observe counts a request that was answered, with a response of so many bytes or
 // with none, and writes down what it was refused.
-func (c *call) observe(key int16, resp kmsg.Response, bytesOut int) {
-	k := c.stats.keys[key]
-	k.took.Observe(time.Since(c.began))
-	k.bytesIn.Add(int64(c.bytesIn))
+func (c *call) Observe(resp kmsg.Response, bytesOut int) {
+	k := c.stats.keys[c.key]
+	k.took.Observe(time.Since(c.Received))
+	k.bytesIn.Add(int64(c.Size))
 	k.bytesOut.Add(int64(bytesOut))
-	if c.delay > 0 {
+	if c.Throttle > 0 {
 		k.throttled.Add(1)
-		k.throttledNanos.Add(int64(c.delay))
+		k.throttledNanos.Add(int64(c.Throttle))
 	}
 	if resp == nil {
 		return
 	}
-	for _, f := range ResponseErrors(resp) {
+	for _, f := range wire.ResponseErrors(resp) {
 		k.countError(f)
 		c.logError(resp, f)
 	}
@@ -101,12 +78,12 @@ type Stats struct {
 	// Keys are the API keys that were asked, by number.
 	Keys []KeyStats
 	// Listeners are those that connections came to, by name.
-	Listeners []ListenerStats
+	Listeners []server.ListenerStats
 	// Topics are the topics that were written or read, the busiest that there was room
 	// for by name, and the rest as one.
 	Topics []TopicStats
 	// Budgets are the memories that requests share.
-	Budgets []Budget
+	Budgets []server.Budget
 	// QuotaEntities is how many entities have quotas.
 	QuotaEntities int
 }
@@ -130,30 +107,6 @@ type ErrorCount struct {
 	Count int64
 }
 
-// ListenerStats is what was counted of one listener.
-type ListenerStats struct {
-	Name string
-	// Open is how many connections are open now.
-	Open int64
-	// Accepted is how many were served, Failed how many of them ended by a fault of
-	// the client or the network.
-	Accepted, Failed int64
-	// TooMany, TooManyOfAddress and TooOften were closed unserved: beyond the number
-	// of connections of the node or of the address, or beyond the address's quota.
-	TooMany, TooManyOfAddress, OverRate int64
-	// Unauthenticated is how many of the open connections have not come in yet. GaveWay were
-	// closed before they had, to make room for others, and TooManyStrangers unserved,
-	// because nobody gave way to them.
-	Unauthenticated, Evicted, TooManyUnauthenticated int64
-}
-
-// Budget is a memory that requests share.
-type Budget struct {
-	Name           string
-	Used, Capacity int64
-	Waiting        int
-}
-
 // Stats reads what was counted. It takes no lock that requests hold for longer than
 // an addition.
 func (b *Broker) Stats() Stats {
@@ -163,17 +116,7 @@ func (b *Broker) Stats() Stats {
 			s.Keys = append(s.Keys, k)
 		}
 	}
-	b.stats.mu.Lock()
-	defer b.stats.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(b.stats.listeners)) {
-		l := b.stats.listeners[name]
-		s.Listeners = append(s.Listeners, ListenerStats{
-			Name: name, Open: l.open.Load(), Accepted: l.accepted.Load(), Failed: l.failed.Load(),
-			TooMany: l.tooMany.Load(), TooManyOfAddress: l.tooManyOfAddress.Load(), OverRate: l.overRate.Load(),
-			Unauthenticated: l.unauthenticated.Load(), Evicted: l.evicted.Load(), TooManyUnauthenticated: l.tooManyUnauthenticated.Load(),
-		})
-	}
-	s.Budgets = []Budget{b.requestBudget(), b.decodeMemory.budget("decode"), b.responseMemory.budget("response")}
+	s.Listeners, s.Budgets = b.server.ListenerStats(), b.server.Budgets()
 	return s
 }
 
@@ -190,17 +133,4 @@ func (k *keyStats) read(key int16) KeyStats {
 		}
 	}
 	return s
-}
-
-// requestBudget is the memory for requests of all sizes.
-func (b *Broker) requestBudget() Budget {
-	all, small := b.requestMemory.budget("request"), b.smallRequestMemory.budget("")
-	all.Used, all.Capacity, all.Waiting = all.Used+small.Used, all.Capacity+small.Capacity, all.Waiting+small.Waiting
-	return all
-}
-
-func (m *Memory) budget(name string) Budget {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return Budget{name, m.capacity - m.free, m.capacity, len(m.waiting)}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/quota"
+	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire"
 )
 
 // setQuota sets a quota of every client.
@@ -32,7 +35,7 @@ func setQuota(t testing.TB, b *Broker, key quota.Key, value float64) {
 
 // producing answers a Produce as if so many bytes had been appended, and notes when.
 func producing(bytes int64, at *[]time.Time) stub {
-	return stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
+	return stub{wire.KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		*at = append(*at, time.Now())
 		c.produced += bytes
 		if req.(*kmsg.ProduceRequest).Acks == 0 {
@@ -57,15 +60,38 @@ func cloneBroker(b *Broker) *Broker {
 	return clone
 }
 
+// oneConn is a listener that accepts one connection and is then closed.
+type oneConn struct {
+	net.Listener
+	nc net.Conn
+}
+
+func (l *oneConn) Accept() (nc net.Conn, err error) {
+	if nc, l.nc = l.nc, nil; nc == nil {
+		return nil, net.ErrClosed
+	}
+	return nc, nil
+}
+
+func (l *oneConn) Close() error { return nil }
+
+// watchedConn calls closed when it is closed.
+type watchedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c *watchedConn) Close() error {
+	defer c.closed()
+	return c.Conn.Close()
+}
+
 // serveOne serves a connection of which the test has the other end. served is closed when
 // the broker is done with it.
 func serveOne(b *Broker) (client net.Conn, served chan struct{}) {
 	client, nc := net.Pipe()
 	served = make(chan struct{})
-	go func() {
-		defer close(served)
-		b.newConn(nc, &Listener{Name: "TEST"}).serve()
-	}()
+	_ = b.Serve(&oneConn{nc: &watchedConn{nc, sync.OnceFunc(func() { close(served) })}}, &server.Listener{Name: "TEST"})
 	return client, served
 }
 
@@ -74,7 +100,7 @@ func serveOne(b *Broker) (client net.Conn, served chan struct{}) {
 // already, is handled when the time is over. Without acknowledgements it is the same.
 func TestThrottledConnectionsAreMuted(t *testing.T) {
 	var at []time.Time
-	original, _ := testBroker(t, Limits{}, producing(12_000, &at))
+	original, _ := testBroker(t, server.Limits{}, producing(12_000, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000) // 10 000 at once, then 1 000 a second
 	for _, acks := range []int16{1, 0} {
 		at = nil
@@ -121,7 +147,7 @@ func TestThrottledConnectionsAreMuted(t *testing.T) {
 // long as the client has to wait.
 func TestThrottledClientsHoldLittle(t *testing.T) {
 	var handled atomic.Int32
-	original, _ := testBroker(t, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
+	original, _ := testBroker(t, server.Limits{}, stub{wire.KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		handled.Add(1)
 		c.produced += 12_000
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
@@ -166,7 +192,7 @@ func TestThrottledClientsHoldLittle(t *testing.T) {
 // a minute in memory that nearly all others' requests had to share with it.
 func TestMuteConnectionsHoldNothing(t *testing.T) {
 	first := make(chan struct{})
-	original, _ := testBroker(t, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
+	original, _ := testBroker(t, server.Limits{}, stub{wire.KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		<-first
 		c.produced += 1 << 30
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
@@ -191,7 +217,7 @@ func TestMuteConnectionsHoldNothing(t *testing.T) {
 		synctest.Wait()
 		close(first)
 		synctest.Wait()
-		if used := b.requestBudget().Used; used != 0 {
+		if used := b.server.Budgets()[0].Used; used != 0 {
 			t.Errorf("a mute connection holds %d bytes", used)
 		}
 		_ = client.Close()
@@ -204,7 +230,7 @@ func TestMuteConnectionsHoldNothing(t *testing.T) {
 // once, not when its wait is over.
 func TestMuteConnectionsNoticeTheEnd(t *testing.T) {
 	var at []time.Time
-	original, _ := testBroker(t, Limits{}, producing(1<<30, &at))
+	original, _ := testBroker(t, server.Limits{}, producing(1<<30, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
 		b := cloneBroker(original)
@@ -225,7 +251,7 @@ func TestMuteConnectionsNoticeTheEnd(t *testing.T) {
 // was closed for its silence, where silent connections are kept for a shorter time.
 func TestMuteConnectionsAreNotIdle(t *testing.T) {
 	var at []time.Time
-	original, _ := testBroker(t, Limits{Idle: 10 * time.Second}, producing(1<<30, &at))
+	original, _ := testBroker(t, server.Limits{Idle: 10 * time.Second}, producing(1<<30, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
 		b := cloneBroker(original)
@@ -245,12 +271,12 @@ func TestMuteConnectionsAreNotIdle(t *testing.T) {
 // over, and tells nobody to wait once more.
 func TestThrottledSessionsWait(t *testing.T) {
 	var at []time.Time
-	original, _ := testBroker(t, Limits{}, producing(15_000, &at))
+	original, _ := testBroker(t, server.Limits{}, producing(15_000, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000)
 	synctest.Test(t, func(t *testing.T) {
 		b := cloneBroker(original)
 		began := time.Now()
-		resp, err := b.Do(t.Context(), &Caller{Principal: anonymous}, produceAcks(1))
+		resp, err := b.Do(t.Context(), &server.Caller{Principal: "User:ANONYMOUS"}, produceAcks(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -260,7 +286,7 @@ func TestThrottledSessionsWait(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began = time.Now()
-		if _, err := b.Do(ctx, &Caller{Principal: anonymous}, produceAcks(1)); err != nil || time.Since(began) != time.Second {
+		if _, err := b.Do(ctx, &server.Caller{Principal: "User:ANONYMOUS"}, produceAcks(1)); err != nil || time.Since(began) != time.Second {
 			t.Errorf("a call that has a second took %v: %v", time.Since(began), err)
 		}
 		b.Drain(t.Context())
@@ -272,7 +298,7 @@ func TestThrottledSessionsWait(t *testing.T) {
 // used at once, and the wait is none. One throttle time is a second at most.
 func TestRequestTimeIsCharged(t *testing.T) {
 	work := time.Duration(0)
-	original, _ := testBroker(t, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
+	original, _ := testBroker(t, server.Limits{}, stub{wire.KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		c.uncharged(func() { time.Sleep(10 * time.Second) })
 		time.Sleep(work)
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
@@ -285,7 +311,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 		for _, c := range []struct{ work, throttled time.Duration }{{0, 0}, {2 * time.Second, time.Second}} {
 			work = c.work
 			began := time.Now()
-			if _, err := b.Do(t.Context(), &Caller{Principal: anonymous}, produceAcks(1)); err != nil {
+			if _, err := b.Do(t.Context(), &server.Caller{Principal: "User:ANONYMOUS"}, produceAcks(1)); err != nil {
 				t.Fatal(err)
 			}
 			if got := time.Since(began) - 10*time.Second - c.work; got != c.throttled {
@@ -298,7 +324,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 
 // TestConnectionsPerAddress opens one connection more than an address may have.
 func TestConnectionsPerAddress(t *testing.T) {
-	b, addr := testBroker(t, Limits{ConnectionsPerAddress: 2})
+	b, addr := testBroker(t, server.Limits{ConnectionsPerAddress: 2})
 	first, second := dial(t, addr), dial(t, addr)
 	ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest())
 	ask[*kmsg.ApiVersionsResponse](second, kmsg.NewPtrApiVersionsRequest())
@@ -316,28 +342,10 @@ func TestConnectionsPerAddress(t *testing.T) {
 	}
 }
 
-func TestPerAddress(t *testing.T) {
-	own := map[string]int{"10.0.0.1": 7, "10.0.0.2": 0}
-	for _, c := range []struct {
-		limits Limits
-		host   string
-		want   int
-	}{
-		{Limits{Connections: 100}, "10.0.0.9", 25}, {Limits{Connections: 100}, "127.0.0.1", 0}, {Limits{Connections: 100}, "::1", 0},
-		{Limits{Connections: 100, ConnectionsPerAddress: 3}, "127.0.0.1", 3},
-		{Limits{Connections: 100, ConnectionsOfAddress: own}, "10.0.0.1", 7}, {Limits{Connections: 100, ConnectionsOfAddress: own}, "10.0.0.2", 0},
-		{Limits{Connections: 2}, "pipe", 1},
-	} {
-		if got := c.limits.perAddress(c.host); got != c.want {
-			t.Errorf("%s of %+v: %d, want %d", c.host, c.limits, got, c.want)
-		}
-	}
-}
-
 // TestConnectionRate uses up what an address may connect in a while: the next
 // connection is not served, and closed.
 func TestConnectionRate(t *testing.T) {
-	b, addr := testBroker(t, Limits{})
+	b, addr := testBroker(t, server.Limits{})
 	setQuota(t, b, quota.ConnectionCreationRate, 0)
 	w := dial(t, addr)
 	w.send(frameOf(kmsg.NewPtrApiVersionsRequest(), 1))
@@ -352,7 +360,7 @@ func TestConnectionRate(t *testing.T) {
 func BenchmarkDo(b *testing.B) {
 	for name, rate := range map[string]float64{"without": 0, "with": 1e15} {
 		b.Run(name, func(b *testing.B) {
-			br, _ := testBroker(b, Limits{}, stub{KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
+			br, _ := testBroker(b, server.Limits{}, stub{wire.KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 				c.produced += 1000
 				resp := req.ResponseKind().(*kmsg.ProduceResponse)
 				resp.Topics = []kmsg.ProduceResponseTopic{}
@@ -361,8 +369,7 @@ func BenchmarkDo(b *testing.B) {
 			if rate > 0 {
 				setQuota(b, br, quota.ProducerByteRate, rate)
 			}
-			br.opts.Strict = false // its checks cost more than all the rest
-			caller := &Caller{Principal: anonymous, ClientID: "bench"}
+			caller := &server.Caller{Principal: "User:ANONYMOUS", ClientID: "bench"}
 			req := produceAcks(1)
 			b.ReportAllocs()
 			for b.Loop() {

@@ -102,7 +102,7 @@ func (c *call) countFetched(t *meta.Topic, batches []byte) {
 		return
 	}
 	s := c.stats.topics.of(t)
-	if c.buffers.isLarge(batches) {
+	if c.Streamed.IsHead(batches) {
 		h := &c.buffers.large.Header
 		c.fetched += int64(h.Size())
 		s.bytesRead.Add(int64(h.Size()))

@@ -1,0 +1,146 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/quota"
+)
+
+// Why a connection is closed before it is served.
+var (
+	errTooManyConnections     = errors.New("too many connections")
+	errTooManyFromAddress     = errors.New("too many connections of this address")
+	errTooManyUnauthenticated = errors.New("too many connections that have not authenticated")
+	errConnectionRate         = errors.New("the address makes more connections than its quota connection_creation_rate allows")
+)
+
+// Serve accepts connections on l until l is closed, which Drain does too.
+func (s *Server) Serve(l net.Listener, listener *Listener) error {
+	defer context.AfterFunc(s.open, func() { _ = l.Close() })()
+	w := acceptBackoff{logger: s.opts.Logger.With("listener", listener.Name)}
+	for {
+		nc, err := l.Accept()
+		switch {
+		case err == nil:
+			w.accepted()
+			s.admit(nc, listener)
+		case s.open.Err() != nil || errors.Is(err, net.ErrClosed):
+			return nil
+		case isTemporary(err):
+			w.failed(err)
+			sleep(w.pause, s.open.Done(), nil)
+		default:
+			return err
+		}
+	}
+}
+
+// isTemporary reports whether a later accept may succeed: the process or the system has
+// no descriptor or memory left, or the client's network failed before it was accepted.
+func isTemporary(err error) bool {
+	var t interface{ Temporary() bool }
+	return errors.As(err, &t) && t.Temporary() || slices.ContainsFunc([]error{
+		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EPROTO, syscall.EPERM,
+		syscall.ENETDOWN, syscall.ENETUNREACH, syscall.EHOSTDOWN, syscall.EHOSTUNREACH,
+	}, func(e error) bool { return errors.Is(err, e) })
+}
+
+// acceptBackoff is the waiting of a listener that cannot accept connections for a while.
+type acceptBackoff struct {
+	logger *slog.Logger
+	pause  time.Duration // before the next attempt
+	since  time.Time     // of the first failure in a row; zero if there is none
+	logged time.Time     // the last warning
+}
+
+func (w *acceptBackoff) failed(err error) {
+	w.pause = min(max(2*w.pause, 5*time.Millisecond), time.Second)
+	now := time.Now()
+	if w.since.IsZero() {
+		w.since = now
+	}
+	if now.Sub(w.logged) < floodLogInterval {
+		return
+	}
+	w.logged = now
+	if errors.Is(err, syscall.EMFILE) {
+		w.logger.Warn("new connections wait: this process is at its limit of open files; raise it (ulimit -n, or LimitNOFILE of systemd) or close connections", "error", err)
+	} else {
+		w.logger.Warn("new connections wait: none can be accepted now", "error", err)
+	}
+}
+
+func (w *acceptBackoff) accepted() {
+	if w.since.IsZero() {
+		return
+	}
+	if w.logged.After(w.since) || w.logged.Equal(w.since) {
+		w.logger.Warn("connections are accepted again", "after", time.Since(w.since).Round(time.Millisecond))
+	}
+	w.pause, w.since = 0, time.Time{}
+}
+
+// admit serves a connection on a goroutine of its own, or closes it when there is no
+// place for it.
+func (s *Server) admit(nc net.Conn, listener *Listener) {
+	if !s.connections.enter() {
+		_ = nc.Close() // the node closes
+		return
+	}
+	c := s.newConn(nc, listener)
+	evicted, err := s.slots.acquire(c.slot, time.Now())
+	if err != nil {
+		c.abort()
+		s.reject(c, err)
+		s.connections.leave()
+		return
+	}
+	if evicted != nil {
+		evicted.counts.evicted.Add(1)
+		evicted.evict()
+		s.logFlood(listener, false)
+	}
+	go func() {
+		defer s.connections.leave()
+		defer s.slots.release(c.slot)
+		if wait := s.opts.Limiter.Admit(s.opts.Quotas(), quota.ConnectionCreationRate, c.caller.Load().QuotaClient(), 1); wait > 0 {
+			s.rejectSlowly(c, wait)
+			return
+		}
+		c.counts.accepted.Add(1)
+		c.counts.open.Add(1)
+		defer c.counts.open.Add(-1)
+		c.serve()
+	}()
+}
+
+// reject counts a connection for which there was no place, and writes it down.
+func (s *Server) reject(c *conn, reason error) {
+	switch reason {
+	case errTooManyUnauthenticated:
+		c.counts.tooManyUnauthenticated.Add(1)
+		s.logFlood(c.listener, true)
+		return
+	case errTooManyFromAddress:
+		c.counts.tooManyOfAddress.Add(1)
+	default:
+		c.counts.tooMany.Add(1)
+	}
+	s.logClose(c.caller.Load(), reason)
+}
+
+// rejectSlowly closes a connection after a while without reading it (KIP-612): a client
+// that connects in a loop is slowed down, and a connection that was closed at once
+// would only have it come back sooner.
+func (s *Server) rejectSlowly(c *conn, wait time.Duration) {
+	c.counts.overRate.Add(1)
+	s.logClose(c.caller.Load(), errConnectionRate)
+	sleep(wait, c.replying.Done(), s.open.Done())
+	c.abort()
+}

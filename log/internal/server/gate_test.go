@@ -1,0 +1,30 @@
+package server
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+func TestGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g gate
+		if !g.enter() {
+			t.Fatal("a new gate is closed")
+		}
+		done := false
+		go func() {
+			g.closeAndWait()
+			done = true
+		}()
+		synctest.Wait()
+		if done || g.enter() {
+			t.Fatal("a closed gate lets nobody in and waits for who is inside")
+		}
+		g.leave()
+		synctest.Wait()
+		if !done {
+			t.Fatal("the wait goes on although nobody is inside")
+		}
+		g.closeAndWait()
+	})
+}

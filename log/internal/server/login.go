@@ -1,0 +1,287 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/sasl"
+	"github.com/millrace/millrace/log/internal/wire"
+)
+
+// login is where a connection stands with SASL:
+//
+//	outside --SaslHandshake--> choosing --SaslAuthenticate...--> inside
+//	                              ^                                 |
+//	                              '----SaslHandshake (KIP-368)------'
+//
+// After version 0 of the handshake the tokens come in frames of their own, without
+// a request's header, as they did before Kafka 1.0.
+//
+// Invariants:
+//
+//  1. The worker alone changes a login.
+//  2. Until it was inside once, the reader takes the next frame only when the answer to
+//     the one before has left. So what a stranger can make the broker hold is one
+//     request or one answer, and the reader knows in time whether a frame is a request
+//     or a token.
+//  3. Who is inside stays who it is: renewing by another user or mechanism fails.
+//  4. While it is renewed, nothing but SASL is served.
+type login struct {
+	srv      *Server
+	listener *Listener
+
+	state    loginState
+	raw      bool // tokens come without a header
+	exchange *sasl.Exchange
+	subnet   string // whose failures count together
+	before   Users  // as it was before the exchange looked at credentials
+
+	// What follows is of the last login that succeeded.
+	user      string
+	created   uint64 // the metadata entry that created the user
+	mechanism sasl.Mechanism
+	since     time.Time
+	expires   time.Time // zero is never
+	checked   Users     // in which user was last seen to exist
+}
+
+type loginState uint8
+
+const (
+	loginInitial loginState = iota
+	loginExchanging
+	loginDone
+)
+
+// The delay before a failed login is answered, Kafka's default for
+// connection.failed.authentication.delay.ms, and the shortest time between renewals,
+// as in Kafka. Both slow down guessing and nobody else.
+const (
+	failureDelay      = 100 * time.Millisecond
+	minReauthInterval = time.Second
+)
+
+var (
+	errSessionExpired = errors.New("the authentication has expired and the client did not renew it")
+	errUserDeleted    = errors.New("the user was deleted")
+	errAuthInProgress = errors.New("a request in the middle of an authentication")
+)
+
+// Users is an immutable, comparable snapshot of the users that can authenticate.
+type Users interface {
+	// UserSince identifies the creation of a user: the value changes when the user is
+	// recreated, and is 0 if the user does not exist.
+	UserSince(user string) uint64
+}
+
+// EvictDeleted closes the connections of users that were deleted since they logged in.
+func (s *Server) EvictDeleted(users Users) {
+	deleted := s.slots.releaseDeleted(users.UserSince)
+	for _, user := range slices.Sorted(maps.Keys(deleted)) {
+		for _, p := range deleted[user] {
+			p.counts.failed.Add(1)
+			p.evict()
+		}
+		s.opts.Logger.Info("the user was deleted: his connections are closed", "user", wire.Shorten(user), "connections", len(deleted[user]))
+	}
+}
+
+// SASLHandshake handles a SaslHandshake on the request's connection. The response lists
+// the mechanisms even on success, because kafkajs looks for its own there.
+func (r *Request) SASLHandshake(req *kmsg.SASLHandshakeRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
+	resp.SupportedMechanisms = []string{}
+	if r.login == nil {
+		resp.ErrorCode = kerr.IllegalSaslState.Code
+		return resp
+	}
+	for _, m := range r.login.listener.Mechanisms {
+		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.String())
+	}
+	if err := r.login.handshake(req.Version, req.Mechanism, r.Caller.Host, time.Now()); err != nil {
+		resp.ErrorCode = err.Code
+	}
+	return resp
+}
+
+// SASLAuthenticate handles a SaslAuthenticate on the request's connection. If the login
+// fails, the server closes the connection after the response.
+func (r *Request) SASLAuthenticate(ctx context.Context, req *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
+	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
+	resp.SASLAuthBytes = []byte{}
+	if r.login == nil || r.login.state != loginExchanging || r.login.raw {
+		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, new("SaslAuthenticate follows a SaslHandshake, on a listener with SASL")
+		r.last = r.login != nil
+		return resp, nil
+	}
+	challenge, done, err := r.login.step(ctx, req.SASLAuthBytes, time.Now())
+	if cause := inconclusive(ctx, err); cause != nil {
+		return nil, cause
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(r.login.failed(ctx, &r.Caller, err))
+		r.last = true
+		return resp, nil
+	}
+	resp.SASLAuthBytes = append(resp.SASLAuthBytes, challenge...)
+	if done && req.Version >= 1 {
+		resp.SessionLifetimeMillis = r.login.listener.Session.Milliseconds()
+	}
+	return resp, nil
+}
+
+// newLogin is a login of a connection, or nil if the listener has no SASL.
+func (s *Server) newLogin(listener *Listener) *login {
+	if len(listener.Mechanisms) == 0 {
+		return nil
+	}
+	return &login{srv: s, listener: listener}
+}
+
+// check refuses requests of who is not, or no longer, inside.
+func (l *login) check(key int16, now time.Time) error {
+	if allowedBeforeAuth(key) {
+		return nil
+	}
+	switch {
+	case l.state != loginDone:
+		return errAuthInProgress
+	case !l.expires.IsZero() && now.After(l.expires):
+		return errSessionExpired
+	}
+	if users := l.srv.opts.Users(); users != l.checked {
+		if users.UserSince(l.user) != l.created {
+			return fmt.Errorf("%w: %q", errUserDeleted, l.user)
+		}
+		l.checked = users
+	}
+	return nil
+}
+
+// handshake takes the choice of a mechanism.
+func (l *login) handshake(version int16, name, host string, now time.Time) *kerr.Error {
+	if l.state == loginExchanging || l.state == loginDone && (version == 0 || now.Sub(l.since) < minReauthInterval) {
+		return kerr.IllegalSaslState // only frames with a header can renew
+	}
+	m, err := sasl.ParseMechanism(name)
+	if err != nil || !slices.Contains(l.listener.Mechanisms, m) || l.user != "" && m != l.mechanism {
+		return kerr.UnsupportedSaslMechanism
+	}
+	l.state, l.raw, l.exchange = loginExchanging, version == 0, l.srv.opts.SASL.BeginFrom(host, m)
+	l.subnet, l.before = subnetOf(host), nil
+	return nil
+}
+
+// step takes a token and returns what to answer to it. done is that the client is
+// inside now. An error is the end of the connection.
+func (l *login) step(ctx context.Context, token []byte, now time.Time) (challenge []byte, done bool, err error) {
+	if l.before == nil {
+		if wait := l.srv.loginLimiter.wait(l.subnet, now); wait > 0 {
+			sleep(wait, ctx.Done(), nil)
+			if ctx.Err() != nil {
+				return nil, false, context.Cause(ctx)
+			}
+		}
+		l.before = l.srv.opts.Users()
+	}
+	challenge, err = l.exchange.Step(ctx, token)
+	if err != nil || !l.exchange.Done() {
+		return challenge, false, err
+	}
+	if l.user != "" && l.user != l.exchange.User() {
+		return nil, false, fmt.Errorf("%w: user %q cannot become %q on one connection", sasl.ErrRefused, l.user, l.exchange.User())
+	}
+	l.state, l.since = loginDone, now
+	l.user, l.mechanism = l.exchange.User(), l.exchange.Mechanism()
+	l.created = l.before.UserSince(l.user)
+	l.exchange, l.before, l.checked, l.expires = nil, nil, nil, time.Time{}
+	if l.listener.Session > 0 {
+		l.expires = now.Add(l.listener.Session)
+	}
+	return challenge, true, nil
+}
+
+// principal is who is inside.
+func (l *login) principal() string { return "User:" + l.user }
+
+// failed writes down that a login failed and takes its time. What a client is told
+// never says whether it was the user or the password, nor does the time: it counts from
+// when the password was looked at, and how long that took depends on the user.
+func (l *login) failed(ctx context.Context, caller *Caller, err error) string {
+	user, m := l.exchange.User(), l.exchange.Mechanism()
+	l.srv.logLogin(caller, err, "user", wire.Shorten(user), "by", m.String())
+	l.srv.loginLimiter.failed(l.subnet, time.Now())
+	sleep(failureDelay-time.Since(l.exchange.Looked())%failureDelay, ctx.Done(), nil)
+	if errors.Is(err, sasl.ErrMalformed) {
+		return err.Error()
+	}
+	return "Authentication failed: invalid credentials for mechanism " + m.String()
+}
+
+// rawToken handles a frame that is a token and nothing else. Such a client learns of
+// a failure by the end of the connection.
+func (w *worker) rawToken(ctx context.Context, token []byte) (*reply, error) {
+	challenge, done, err := w.login.step(ctx, token, time.Now())
+	if unanswered := inconclusive(ctx, err); unanswered != nil {
+		return nil, unanswered
+	}
+	if err != nil {
+		w.login.failed(ctx, w.caller.Load(), err)
+		return nil, errRawAuthFailed
+	}
+	if done {
+		w.loggedIn(w.caller.Load().ClientID)
+	}
+	if challenge == nil {
+		challenge = []byte{}
+	}
+	return &reply{token: challenge}, nil
+}
+
+// inconclusive is why nobody knows whether a token was right: the client was gone, or its time
+// was over, or there were too many others before it was looked at. It gets no answer
+// then, because it would take that for a wrong password and not try again.
+func inconclusive(ctx context.Context, err error) error {
+	cause := context.Cause(ctx)
+	switch {
+	case errors.Is(err, sasl.ErrBusy):
+		return err
+	case cause == nil || !errors.Is(err, cause):
+		return nil
+	case cause == errAuthTimeout:
+		return errPasswordUnchecked
+	}
+	return cause
+}
+
+var errPasswordUnchecked = errors.New("the time was over before the password could be checked: many clients authenticate with PLAIN at once " +
+	"(SCRAM leaves the work to them), or many logins of this address have failed")
+
+var errRawAuthFailed = errors.New("authentication failed")
+
+// loggedIn says who the client is now; clientID is for the log.
+func (w *worker) loggedIn(clientID string) {
+	w.srv.slots.authenticate(w.slot, w.login.user, w.login.created)
+	if w.caller.Load().Principal == w.login.principal() {
+		return // renewed
+	}
+	w.setPrincipal(w.login.principal())
+	caller := *w.caller.Load()
+	caller.ClientID = clientID
+	w.srv.logLogin(&caller, nil, "by", w.login.mechanism.String())
+}
+
+// loginProgress is what the reader must know of a login after each frame.
+type loginProgress struct{ authenticated, raw bool }
+
+// allowedBeforeAuth reports whether a key may be asked before the client is inside.
+func allowedBeforeAuth(key int16) bool {
+	return key == wire.KeyApiVersions || key == wire.KeySaslHandshake || key == wire.KeySaslAuthenticate
+}

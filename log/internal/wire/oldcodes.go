@@ -1,0 +1,80 @@
+package wire
+
+import (
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// olderCode is an error that clients know only from a version of a request on. A client
+// that meets a code it does not know gives up on what it could have tried again: a
+// kafkajs consumer stops for good, with all its topics. So a client of an older version
+// is told what was nearest at its time.
+type olderCode struct {
+	code *kerr.Error
+	// older is the code for older versions.
+	older *kerr.Error
+	// since has the first version of each key whose clients know the code.
+	since map[int16]int16
+	// others is that version for all other keys: 0, or never.
+	others int16
+}
+
+// never is a version that no key has.
+const never = 1<<15 - 1
+
+// olderCodes are all of them, by code. A code that only ends what the client asked for
+// needs none: an unknown code does the same.
+var olderCodes = func() map[int16]*olderCode {
+	codes := map[int16]*olderCode{}
+	for _, o := range []olderCode{
+		{code: kerr.CoordinatorLoadInProgress, older: kerr.CoordinatorNotAvailable, since: map[int16]int16{28: 2}}, // KAFKA-7296
+		{code: kerr.KafkaStorageError, older: kerr.NotLeaderForPartition, // KIP-112, Kafka 1.0
+			since: map[int16]int16{0: 4, 1: 6, 2: 3, 3: 5, 21: 1, 23: 2, 35: 1}},
+		{code: kerr.ProducerFenced, older: kerr.InvalidProducerEpoch, // KIP-588, Kafka 2.7
+			since: map[int16]int16{0: never, 22: 4, 24: 2, 25: 2, 26: 2, 28: never}},
+		// KIP-516: a client knows these where its requests have topic ids.
+		{code: kerr.UnknownTopicID, older: kerr.UnknownTopicOrPartition, since: withTopicIDs, others: never},
+		{code: kerr.InconsistentTopicID, older: kerr.UnknownTopicOrPartition, since: withTopicIDs, others: never},
+		// KIP-848: members of the older protocol have generations.
+		{code: kerr.FencedMemberEpoch, older: kerr.IllegalGeneration, since: withMemberEpochs, others: never},
+		{code: kerr.StaleMemberEpoch, older: kerr.IllegalGeneration, since: withMemberEpochs, others: never},
+		{code: kerr.TransactionAbortable, older: kerr.InvalidTxnState, // KIP-890, Kafka 3.8
+			since: map[int16]int16{0: 11, 10: 5, 22: 5, 24: 5, 25: 4, 26: 4, 28: 4}},
+	} {
+		codes[o.code.Code] = &o
+	}
+	return codes
+}()
+
+// withTopicIDs are the versions from which on requests name topics by id.
+var withTopicIDs = map[int16]int16{0: 13, 1: 13, 3: 12, 8: 10, 9: 10, 20: 6, 28: 6}
+
+// withMemberEpochs are the versions that members of the consumer protocol speak.
+var withMemberEpochs = map[int16]int16{8: 9, 9: 9, 68: 0}
+
+// CodeFor is an error code as clients know it that speak a version of a key.
+func CodeFor(key, version, code int16) int16 {
+	o := olderCodes[code]
+	if o == nil {
+		return code
+	}
+	since, ok := o.since[key]
+	if !ok {
+		since = o.others
+	}
+	if version >= since {
+		return code
+	}
+	return CodeFor(key, version, o.older.Code)
+}
+
+// DowngradeCodes gives a response the error codes that its version knows. Every response
+// passes here, so handlers and coordinators need not care.
+func DowngradeCodes(resp kmsg.Response) {
+	v := reflect.ValueOf(resp).Elem()
+	if c := codesOf(v.Type()); !c.clean(v) {
+		c.replace(v, func(code int16) int16 { return CodeFor(resp.Key(), resp.GetVersion(), code) })
+	}
+}
