@@ -84,7 +84,7 @@ func codesInSources(t *testing.T) []*kerr.Error {
 	found := map[*kerr.Error]bool{}
 	name := regexp.MustCompile(`\bkerr\.([A-Z]\w+)`)
 	functions := []string{"Error", "ErrorForCode", "TypedErrorForCode"}
-	only := []string{"wire/oldcodes.go", "broker/refusals.go"} // what they list is told elsewhere, or not at all
+	only := []string{"wire/oldcodes.go", "broker/errors.go"} // what they list is told elsewhere, or not at all
 	sources := os.DirFS("..")
 	err := fs.WalkDir(sources, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || slices.Contains(only, path) {
