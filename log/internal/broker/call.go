@@ -4,8 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/coord"
+	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
 )
@@ -86,4 +90,58 @@ func (c *call) finalize(resp kmsg.Response) {
 // withTimeout bounds ctx by a request's timeout, which is between a millisecond and a minute.
 func withTimeout(ctx context.Context, timeoutMillis int32) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Duration(min(max(timeoutMillis, 1), 60_000))*time.Millisecond)
+}
+
+// groups hands a request to the group coordinator of this node.
+func (c *call) groups(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	c.uncharged(func() { resp, err = c.opts.Groups.Handle(ctx, c.sender(), req) })
+	return resp, err
+}
+
+// groupsFor is groups for a request about one group that takes the right to do op to it.
+func (c *call) groupsFor(ctx context.Context, op acl.Operation, id string, req kmsg.Request) (kmsg.Response, error) {
+	if !c.allowed(op, acl.Group, id) {
+		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+	}
+	return c.groups(ctx, req)
+}
+
+// transactions hands a request to the transaction coordinator of this node.
+func (c *call) transactions(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	c.uncharged(func() { resp, err = c.opts.Transactions.Handle(ctx, c.sender(), req) })
+	return resp, err
+}
+
+func (c *call) sender() coord.Meta {
+	m := coord.Meta{
+		ClientID:   c.Caller.ClientID,
+		ClientHost: "/" + c.Caller.Host, // as Java prints an address, which tools expect
+	}
+	if c.opts.Authorizer != nil {
+		m.Visible = func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) }
+	}
+	return m
+}
+
+// waitApplied waits until the partitions of this node are as the metadata says: a client
+// that was told of a topic may use it at once. Where the time is up before, the
+// client is told NOT_LEADER_OR_FOLLOWER for a while.
+func (c *call) waitApplied(ctx context.Context) {
+	_ = c.opts.Replicas.Sync(ctx, c.image().Index())
+}
+
+// duplicates are the names that occur more than once. Kafka refuses them, all of
+// their occurrences as one.
+func duplicates(names []string) map[string]bool {
+	count := map[string]int{}
+	for _, n := range names {
+		count[n]++
+	}
+	twice := map[string]bool{}
+	for n, c := range count {
+		if c > 1 {
+			twice[n] = true
+		}
+	}
+	return twice
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
 )
@@ -168,4 +170,26 @@ func (c *call) logError(resp kmsg.Response, f wire.ResponseError) {
 		args = append(args, "suppressed", suppressed)
 	}
 	c.opts.Logger.Log(context.Background(), level, "request refused", args...)
+}
+
+// errorCode is the error code and message of a change that the metadata quorum did
+// not make; 0 and nil if it made it. Errors that are nobody's decision (the time is
+// up, the quorum has no leader) get the code after which clients try again.
+func errorCode(err error) (code int16, message *string) {
+	if err == nil {
+		return 0, nil
+	}
+	text := err.Error()
+	var failed *meta.Error
+	var known *kerr.Error
+	switch {
+	case errors.As(err, &failed):
+		return failed.Code.Code, &text
+	case errors.As(err, &known):
+		return known.Code, &text
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		text = "the change was not confirmed in time; it may still happen"
+		return kerr.RequestTimedOut.Code, &text
+	}
+	return kerr.UnknownServerError.Code, &text
 }
