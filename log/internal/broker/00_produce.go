@@ -60,8 +60,8 @@ type appended struct {
 func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, error) {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	resp.Topics = []kmsg.ProduceResponseTopic{}
-	if !c.mayWriteTransactions(req) {
-		return c.denyProduce(req, resp)
+	if !mayWriteTransactions(c, req) {
+		return denyProduce(c, req, resp)
 	}
 	now := time.Now()
 	deadline := now.Add(time.Duration(min(max(req.TimeoutMillis, 0), maxProduceMillis)) * time.Millisecond)
@@ -87,7 +87,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 			a := appended{resp: pp, topic: t}
 			var err error = unknown
 			if unknown == nil {
-				a.pending, err = c.appendBatch(appendCtx, req, t, &rules, &rt.Partitions[j], pp)
+				a.pending, err = appendBatch(appendCtx, c, req, t, &rules, &rt.Partitions[j], pp)
 			}
 			if err != nil {
 				a.pending = nil
@@ -106,14 +106,14 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 		for i := range all {
 			all[i].acknowledge(ctx)
 		}
-		c.hintLeaders(resp, all)
+		hintLeaders(c, resp, all)
 		return resp
 	}}, nil
 }
 
 // mayWriteTransactions tells whether the caller may write in the request's transaction,
 // if there are transactional records in it.
-func (c *call) mayWriteTransactions(req *kmsg.ProduceRequest) bool {
+func mayWriteTransactions(c *call, req *kmsg.ProduceRequest) bool {
 	if c.opts.Authorizer == nil {
 		return true
 	}
@@ -128,8 +128,8 @@ func (c *call) mayWriteTransactions(req *kmsg.ProduceRequest) bool {
 }
 
 // denyProduce answers every partition that the transactional id is another's.
-func (c *call) denyProduce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
-	err := newError(kerr.TransactionalIDAuthorizationFailed, "no right to write as this transactional id")
+func denyProduce(c *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
+	err := meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "no right to write as this transactional id")
 	for _, rt := range req.Topics {
 		pt := kmsg.NewProduceResponseTopic()
 		pt.Topic, pt.TopicID, pt.Partitions = rt.Topic, rt.TopicID, []kmsg.ProduceResponseTopicPartition{}
@@ -155,17 +155,17 @@ func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition
 }
 
 // appendBatch checks one partition's batch and orders it.
-func (c *call) appendBatch(ctx context.Context, req *kmsg.ProduceRequest, t *meta.Topic, rules *batchRules,
+func appendBatch(ctx context.Context, c *call, req *kmsg.ProduceRequest, t *meta.Topic, rules *batchRules,
 	rp *kmsg.ProduceRequestTopicPartition, pp *kmsg.ProduceResponseTopicPartition,
 ) (*replica.Pending, error) {
 	if rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	if req.Acks < -1 || req.Acks > 1 {
-		return nil, newError(kerr.InvalidRequiredAcks, fmt.Sprintf("acks is %d: use 0, 1 or -1", req.Acks))
+		return nil, meta.Errorf(kerr.InvalidRequiredAcks, "acks is %d: use 0, 1 or -1", req.Acks)
 	}
 	if t.Internal {
-		return nil, newError(kerr.InvalidTopicException, "clients cannot write to the log's own topics")
+		return nil, meta.Errorf(kerr.InvalidTopicException, "clients cannot write to the log's own topics")
 	}
 	p, err := c.leader(t, rp.Partition, noEpoch)
 	if err != nil {
@@ -178,7 +178,7 @@ func (c *call) appendBatch(ctx context.Context, req *kmsg.ProduceRequest, t *met
 	}
 	if batch.Transactional() {
 		if req.TransactionID == nil {
-			return nil, newError(kerr.TransactionalIDAuthorizationFailed, "transactional records without a transactional id")
+			return nil, meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "transactional records without a transactional id")
 		}
 		write := txn.Write{
 			TransactionalID: *req.TransactionID, ProducerID: batch.ProducerID, ProducerEpoch: batch.ProducerEpoch,
@@ -216,10 +216,10 @@ func producerError(err error, version int16) error {
 	case kerr.ProducerFenced:
 		return kerr.InvalidProducerEpoch
 	case kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator:
-		return newError(kerr.NotEnoughReplicas, "the transaction coordinator cannot be asked now: "+code.Message)
+		return meta.Errorf(kerr.NotEnoughReplicas, "the transaction coordinator cannot be asked now: %s", code.Message)
 	case kerr.ConcurrentTransactions:
 		if version < 2 {
-			return newError(kerr.NotEnoughReplicas, "the transaction before is still being ended")
+			return meta.Errorf(kerr.NotEnoughReplicas, "the transaction before is still being ended")
 		}
 	}
 	return err
@@ -259,7 +259,7 @@ func firstFailure(all []appended) error {
 }
 
 // hintLeaders names the leaders of partitions that were asked of the wrong node.
-func (c *call) hintLeaders(resp *kmsg.ProduceResponse, all []appended) {
+func hintLeaders(c *call, resp *kmsg.ProduceResponse, all []appended) {
 	if resp.Version < 10 {
 		return
 	}

@@ -66,11 +66,9 @@ func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg
 			case !knownTime(rp.Timestamp, req.Version):
 				err = kerr.UnsupportedVersion
 			case unknown == nil:
-				err = c.listOffset(req, t, rp, &pp)
+				err = listOffset(c, req, t, rp, &pp)
 			}
-			if err != nil {
-				pp.ErrorCode, _ = errorCode(err)
-			}
+			pp.ErrorCode, _ = errorCode(err)
 			pt.Partitions = append(pt.Partitions, pp)
 		}
 		resp.Topics = append(resp.Topics, pt)
@@ -112,7 +110,7 @@ func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	return twice
 }
 
-func (c *call) listOffset(req *kmsg.ListOffsetsRequest, t *meta.Topic,
+func listOffset(c *call, req *kmsg.ListOffsetsRequest, t *meta.Topic,
 	rp kmsg.ListOffsetsRequestTopicPartition, pp *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
 	epoch := int32(noEpoch)

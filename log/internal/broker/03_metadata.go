@@ -46,14 +46,14 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 	mayCreate := c.opts.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation) && !invalid
 	var failed map[string]int16
 	if mayCreate {
-		failed = c.createMissing(ctx, req.Topics)
+		failed = createMissing(ctx, c, req.Topics)
 	}
 	im := c.image()
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	clusterID := im.ClusterID().String()
 	resp.ClusterID = &clusterID
 	resp.ControllerID = c.controller()
-	resp.Brokers = c.metadataBrokers(im)
+	resp.Brokers = metadataBrokers(c, im)
 	resp.AuthorizedOperations = noOperations
 	if req.Version >= 8 && req.Version <= 10 && req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = c.clusterOperations()
@@ -76,7 +76,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 			seen[ref] = true
 			mt := invalidTopic(req.Version, rt) // one of them makes the whole request unclear, as in Kafka
 			if !invalid {
-				mt = c.lookUpTopic(im, req.Version, rt, failed)
+				mt = lookUpTopic(c, im, req.Version, rt, failed)
 			}
 			resp.Topics = append(resp.Topics, mt)
 		}
@@ -100,7 +100,7 @@ type topicRef struct {
 
 // createMissing creates the topics that a request names and nobody has, and
 // returns the error codes of those that could not be.
-func (c *call) createMissing(ctx context.Context, topics []kmsg.MetadataRequestTopic) map[string]int16 {
+func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTopic) map[string]int16 {
 	var change meta.CreateTopics
 	im := c.image()
 	asked, failed := map[string]bool{}, map[string]int16{}
@@ -111,7 +111,7 @@ func (c *call) createMissing(ctx context.Context, topics []kmsg.MetadataRequestT
 		if !c.allowedSilently(acl.Describe, acl.Topic, *rt.Topic) {
 			continue // the caller is told nothing of it
 		}
-		if !c.mayCreate(*rt.Topic) {
+		if !mayCreate(c, *rt.Topic) {
 			failed[*rt.Topic] = kerr.TopicAuthorizationFailed.Code
 			continue
 		}
@@ -152,13 +152,13 @@ const maxAutoCreated = 500
 const autoCreateMillis = 10_000
 
 // mayCreate tells whether the caller may create a topic: any, or this one.
-func (c *call) mayCreate(topic string) bool {
+func mayCreate(c *call, topic string) bool {
 	return c.allowedSilently(acl.Create, acl.Cluster, acl.ClusterName) || c.allowed(acl.Create, acl.Topic, topic)
 }
 
 // lookUpTopic answers for one topic of the request. Without the right to describe it
 // nobody learns whether a name is there; ids are no secrets, as in Kafka.
-func (c *call) lookUpTopic(im *meta.Image, version int16, rt kmsg.MetadataRequestTopic, failed map[string]int16) kmsg.MetadataResponseTopic {
+func lookUpTopic(c *call, im *meta.Image, version int16, rt kmsg.MetadataRequestTopic, failed map[string]int16) kmsg.MetadataResponseTopic {
 	byID := rt.TopicID != [16]byte{}
 	var t *meta.Topic
 	var code int16
@@ -218,7 +218,7 @@ func describeTopic(t *meta.Topic) kmsg.MetadataResponseTopic {
 	return mt
 }
 
-func (c *call) metadataBrokers(im *meta.Image) []kmsg.MetadataResponseBroker {
+func metadataBrokers(c *call, im *meta.Image) []kmsg.MetadataResponseBroker {
 	brokers := []kmsg.MetadataResponseBroker{}
 	for b := range im.Brokers() {
 		e, ok := c.endpoint(b)

@@ -33,14 +33,14 @@ func init() {
 
 func offsetFetch(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	if req.Version < 8 {
-		return c.fetchOffsets(ctx, req, req.Group)
+		return fetchOffsets(ctx, c, req, req.Group)
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	resp.Groups = []kmsg.OffsetFetchResponseGroup{}
 	for _, g := range req.Groups {
 		one := *req
 		one.Groups = []kmsg.OffsetFetchRequestGroup{g}
-		r, err := c.fetchOffsets(ctx, &one, g.Group)
+		r, err := fetchOffsets(ctx, c, &one, g.Group)
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +51,7 @@ func offsetFetch(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (km
 
 // fetchOffsets answers for one group. Of topics that the caller may not describe it
 // says so where they are named, and nothing where all are asked for.
-func (c *call) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequest, id string) (kmsg.Response, error) {
+func fetchOffsets(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest, id string) (kmsg.Response, error) {
 	if !c.allowed(acl.Describe, acl.Group, id) {
 		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
 	}
@@ -59,13 +59,13 @@ func (c *call) fetchOffsets(ctx context.Context, req *kmsg.OffsetFetchRequest, i
 		return c.groups(ctx, req)
 	}
 	if req.Version < 8 {
-		return c.fetchOffsetsV1(ctx, req)
+		return fetchOffsetsV1(ctx, c, req)
 	}
-	return c.fetchOffsetsV8(ctx, req)
+	return fetchOffsetsV8(ctx, c, req)
 }
 
 // fetchOffsetsV1 is versions up to 7.
-func (c *call) fetchOffsetsV1(ctx context.Context, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
+func fetchOffsetsV1(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	allowed, denied := splitAuthorized(c, acl.Describe, req.Topics, func(t kmsg.OffsetFetchRequestTopic) (string, bool) { return t.Topic, true })
 	part := *req
 	if part.Topics = allowed; req.Topics != nil && allowed == nil {
@@ -97,7 +97,7 @@ func (c *call) fetchOffsetsV1(ctx context.Context, req *kmsg.OffsetFetchRequest)
 }
 
 // fetchOffsetsV8 is versions from 8 on, for the one group of the request.
-func (c *call) fetchOffsetsV8(ctx context.Context, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
+func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	byID := req.Version >= 10
 	g := req.Groups[0]
 	all := g.Topics == nil

@@ -39,19 +39,19 @@ func findCoordinator(_ context.Context, c *call, req *kmsg.FindCoordinatorReques
 		kind = coordinatorGroup
 	}
 	if req.Version < 4 {
-		f := c.coordinatorOf(kind, req.CoordinatorKey)
+		f := coordinatorOf(c, kind, req.CoordinatorKey)
 		resp.ErrorCode, resp.ErrorMessage = f.ErrorCode, f.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = f.NodeID, f.Host, f.Port
 		return resp, nil
 	}
 	resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{}
 	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, c.coordinatorOf(kind, key))
+		resp.Coordinators = append(resp.Coordinators, coordinatorOf(c, kind, key))
 	}
 	return resp, nil
 }
 
-func (c *call) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
+func coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	f := kmsg.NewFindCoordinatorResponseCoordinator()
 	f.Key, f.NodeID, f.Port = key, -1, -1
 	fail := func(err *kerr.Error, reason string) kmsg.FindCoordinatorResponseCoordinator {

@@ -49,7 +49,7 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 	for _, t := range req.Topics {
 		switch {
 		case twice[t.Topic]:
-		case !c.mayCreate(t.Topic):
+		case !mayCreate(c, t.Topic):
 			denied = append(denied, t.Topic)
 		default:
 			change.Topics = append(change.Topics, newTopic(t))
@@ -80,7 +80,7 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 		if err != nil {
 			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
 		} else if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
-			c.describeCreated(&rt, results[i].Topic)
+			describeCreated(c, &rt, results[i].Topic)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
@@ -117,7 +117,7 @@ func newCreateTopicsResponseTopic(name string) kmsg.CreateTopicsResponseTopic {
 }
 
 // describeCreated fills in what was made, as far as the caller may see it.
-func (c *call) describeCreated(rt *kmsg.CreateTopicsResponseTopic, t *meta.Topic) {
+func describeCreated(c *call, rt *kmsg.CreateTopicsResponseTopic, t *meta.Topic) {
 	rt.TopicID = t.ID
 	if !c.allowedSilently(acl.DescribeConfigs, acl.Topic, t.Name) {
 		rt.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code

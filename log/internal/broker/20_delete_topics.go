@@ -43,9 +43,9 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 				resp.Topics = append(resp.Topics, rt)
 			}
 			count[ref] = 0
-		} else if rt, denied := c.denyDeletion(ref); denied {
+		} else if rt, denied := denyDeletion(c, ref); denied {
 			resp.Topics = append(resp.Topics, rt)
-		} else if rt, twice := c.namedBothWays(ref, count); twice {
+		} else if rt, twice := namedBothWays(c, ref, count); twice {
 			if rt.Topic != nil { // one answer is enough
 				resp.Topics = append(resp.Topics, rt)
 			}
@@ -60,7 +60,7 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 			return c.opts.Meta.DeleteTopics(ctx, meta.DeleteTopics{Topics: granted})
 		})
 	c.waitApplied(ctx)
-	c.deleteOffsets(ctx, results)
+	deleteOffsets(ctx, c, results)
 	for i, ref := range change.Topics {
 		rt := kmsg.NewDeleteTopicsResponseTopic()
 		rt.TopicID = ref.ID
@@ -79,7 +79,7 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 
 // denyDeletion is the answer about a topic that the caller may not delete. Without
 // the right to describe it nobody learns whether a name is there, nor the name of an id.
-func (c *call) denyDeletion(ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic, denied bool) {
+func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic, denied bool) {
 	rt = kmsg.NewDeleteTopicsResponseTopic()
 	if c.allowedSilently(acl.Delete, acl.Cluster, acl.ClusterName) {
 		return rt, false
@@ -124,15 +124,12 @@ func invalidTopicRef(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.De
 
 // namedBothWays refuses a topic that a request names by its name and by its id. The
 // answer is to the name; to the id there is none.
-func (c *call) namedBothWays(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.DeleteTopicsResponseTopic, twice bool) {
-	t := c.image().Topic(ref.ID)
-	if ref.ID.IsZero() {
-		t = c.image().TopicByName(ref.Name)
-	}
+func namedBothWays(c *call, ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.DeleteTopicsResponseTopic, twice bool) {
+	t, _ := c.topic(!ref.ID.IsZero(), ref.ID, ref.Name)
 	if t == nil || count[meta.TopicRef{Name: t.Name}] != 1 || count[meta.TopicRef{ID: t.ID}] != 1 {
 		return rt, false
 	}
-	if _, denied := c.denyDeletion(meta.TopicRef{Name: t.Name}); denied {
+	if _, denied := denyDeletion(c, meta.TopicRef{Name: t.Name}); denied {
 		return rt, false
 	}
 	rt = kmsg.NewDeleteTopicsResponseTopic()
@@ -169,7 +166,7 @@ const deleteOffsetsTimeout = 5 * time.Second
 // deleteOffsets drops what groups have committed for deleted topics before the client
 // is told: whoever creates a topic of the same name after that, and commits, has
 // another topic, and must neither find the old offsets nor lose the new ones.
-func (c *call) deleteOffsets(ctx context.Context, results []meta.TopicResult) {
+func deleteOffsets(ctx context.Context, c *call, results []meta.TopicResult) {
 	var names []string
 	for _, r := range results {
 		if r.Err == nil {

@@ -37,7 +37,7 @@ func deleteRecords(_ context.Context, c *call, req *kmsg.DeleteRecordsRequest) (
 			pp.Partition, pp.LowWatermark = rp.Partition, -1
 			var err error = unknown
 			if unknown == nil {
-				pp.LowWatermark, err = c.deleteBefore(t, rp.Partition, rp.Offset)
+				pp.LowWatermark, err = deleteBefore(c, t, rp.Partition, rp.Offset)
 			}
 			if err != nil {
 				pp.LowWatermark = -1
@@ -50,7 +50,7 @@ func deleteRecords(_ context.Context, c *call, req *kmsg.DeleteRecordsRequest) (
 	return resp, nil
 }
 
-func (c *call) deleteBefore(t *meta.Topic, index int32, offset int64) (int64, error) {
+func deleteBefore(c *call, t *meta.Topic, index int32, offset int64) (int64, error) {
 	if t.Internal {
 		return 0, kerr.InvalidTopicException
 	}

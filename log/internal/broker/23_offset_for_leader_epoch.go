@@ -44,11 +44,9 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 			pp.Partition, pp.LeaderEpoch, pp.EndOffset = rp.Partition, noEpoch, offsetUnknown
 			var err error = unknown
 			if unknown == nil {
-				err = c.epochEnd(t, rp, &pp)
+				err = epochEnd(c, t, rp, &pp)
 			}
-			if err != nil {
-				pp.ErrorCode, _ = errorCode(err)
-			}
+			pp.ErrorCode, _ = errorCode(err)
 			pt.Partitions = append(pt.Partitions, pp)
 		}
 		resp.Topics = append(resp.Topics, pt)
@@ -56,7 +54,7 @@ func offsetForLeaderEpoch(_ context.Context, c *call, req *kmsg.OffsetForLeaderE
 	return resp, nil
 }
 
-func (c *call) epochEnd(t *meta.Topic, rp kmsg.OffsetForLeaderEpochRequestTopicPartition,
+func epochEnd(c *call, t *meta.Topic, rp kmsg.OffsetForLeaderEpochRequestTopicPartition,
 	pp *kmsg.OffsetForLeaderEpochResponseTopicPartition,
 ) error {
 	p, err := c.leader(t, rp.Partition, rp.CurrentLeaderEpoch)

@@ -41,7 +41,7 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 		return c.topicName(req.Version >= 6, t.TopicID, t.Topic)
 	})
 	if len(denied) == 0 {
-		return c.commitInTxn(ctx, req)
+		return commitInTxn(ctx, c, req)
 	}
 	part := *req
 	part.Topics = denied
@@ -50,7 +50,7 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 		return failed, nil
 	}
 	part.Topics = allowed
-	resp, err := c.commitInTxn(ctx, &part)
+	resp, err := commitInTxn(ctx, c, &part)
 	if err == nil {
 		answer := resp.(*kmsg.TxnOffsetCommitResponse)
 		answer.Topics = append(answer.Topics, failed.Topics...)
@@ -61,9 +61,9 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 // commitInTxn has the transaction coordinator admit the group's partition, and the
 // group coordinator take the offsets. A commit for partitions of which none exists
 // begins no transaction.
-func (c *call) commitInTxn(ctx context.Context, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
-	if !c.anyExists(req) {
-		return c.failUnknownPartitions(req), nil
+func commitInTxn(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
+	if !anyExists(c, req) {
+		return failUnknownPartitions(c, req), nil
 	}
 	write := txn.Write{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
@@ -85,7 +85,7 @@ func (c *call) commitInTxn(ctx context.Context, req *kmsg.TxnOffsetCommitRequest
 }
 
 // anyExists reports whether the commit names a partition that exists.
-func (c *call) anyExists(req *kmsg.TxnOffsetCommitRequest) bool {
+func anyExists(c *call, req *kmsg.TxnOffsetCommitRequest) bool {
 	for _, rt := range req.Topics {
 		t, unknown := c.topic(req.Version >= 6, rt.TopicID, rt.Topic)
 		if unknown != nil {
@@ -101,7 +101,7 @@ func (c *call) anyExists(req *kmsg.TxnOffsetCommitRequest) bool {
 }
 
 // failUnknownPartitions answers a commit for partitions that do not exist.
-func (c *call) failUnknownPartitions(req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+func failUnknownPartitions(c *call, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	resp := group.Refuse(req, kerr.UnknownTopicOrPartition).(*kmsg.TxnOffsetCommitResponse)
 	for i, rt := range resp.Topics {
 		if _, unknown := c.topic(req.Version >= 6, rt.TopicID, rt.Topic); unknown == kerr.UnknownTopicID {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/meta"
 )
 
 // DescribeAcls (key 29): the access control entries that a filter selects.
@@ -24,14 +25,14 @@ func init() {
 }
 
 // errSecurityDisabled is the answer of a node that gives rights to everybody.
-var errSecurityDisabled = newError(kerr.SecurityDisabled, "authorization is off: start the node with --authorize")
+var errSecurityDisabled = meta.Errorf(kerr.SecurityDisabled, "authorization is off: start the node with --authorize")
 
 // authorizeACLs is why the caller may not see or change access control entries; nil if it
 // may.
-func (c *call) authorizeACLs(op acl.Operation) error {
+func authorizeACLs(c *call, op acl.Operation) error {
 	switch {
 	case !c.allowedOnCluster(op):
-		return newError(kerr.ClusterAuthorizationFailed, "no right to "+op.String()+" the cluster")
+		return meta.Errorf(kerr.ClusterAuthorizationFailed, "no right to %s the cluster", op)
 	case c.opts.Authorizer == nil:
 		return errSecurityDisabled
 	}
@@ -45,10 +46,10 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (km
 		Resource: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Pattern: acl.PatternType(req.ResourcePatternType),
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
-	err := c.authorizeACLs(acl.Describe)
+	err := authorizeACLs(c, acl.Describe)
 	if err == nil {
 		if fault := filter.Check(); fault != nil {
-			err = newError(kerr.InvalidRequest, fault.Error())
+			err = meta.Errorf(kerr.InvalidRequest, "%v", fault)
 		}
 	}
 	if err != nil {

@@ -33,7 +33,7 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (kmsg
 		}
 	}
 	var faults []error
-	err := c.authorizeACLs(acl.Alter)
+	err := authorizeACLs(c, acl.Alter)
 	if err == nil && len(entries) > 0 {
 		faults, err = c.opts.Meta.CreateACLs(ctx, meta.CreateACLs{Entries: entries})
 	}

@@ -32,7 +32,7 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (kmsg
 		}
 	}
 	var deletions []meta.ACLDeletion
-	err := c.authorizeACLs(acl.Alter)
+	err := authorizeACLs(c, acl.Alter)
 	if err == nil && len(filters) > 0 {
 		deletions, err = c.opts.Meta.DeleteACLs(ctx, meta.DeleteACLs{Filters: filters})
 	}

@@ -53,7 +53,7 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 		seen[resource{rr.ResourceType, rr.ResourceName}] = true
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = rr.ResourceType, rr.ResourceName
-		entries, err, reason := c.configsOf(rr.ResourceType, rr.ResourceName)
+		entries, err, reason := configsOf(c, rr.ResourceType, rr.ResourceName)
 		if explain && len(seen) > maxExplained {
 			entries, err, reason = nil, kerr.InvalidRequest, fmt.Sprintf("a request has synonyms or documentation for %d resources at most: ask for fewer at once", maxExplained)
 		}
@@ -81,7 +81,7 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 }
 
 // configsOf are the configs of a resource, or why there are none.
-func (c *call) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEntry, *kerr.Error, string) {
+func configsOf(c *call, kind kmsg.ConfigResourceType, name string) ([]configEntry, *kerr.Error, string) {
 	if err := c.authorizeConfigs(acl.DescribeConfigs, kind, name); err != nil {
 		return nil, err, "no right to describe these configs"
 	}
@@ -106,7 +106,7 @@ func (c *call) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEnt
 		if name == "" {
 			return nil, kerr.InvalidRequest, "configs belong to one group: name it"
 		}
-		return c.groupEntries(name), nil, ""
+		return groupEntries(c, name), nil, ""
 	}
 	return nil, kerr.InvalidRequest, "only topics, brokers and groups have configs"
 }

@@ -36,7 +36,7 @@ func alterConfigs(ctx context.Context, c *call, req *kmsg.AlterConfigsRequest) (
 			alters[i].changes = append(alters[i].changes, ch)
 		}
 	}
-	c.applyConfigChanges(ctx, alters, req.ValidateOnly)
+	applyConfigChanges(ctx, c, alters, req.ValidateOnly)
 
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	resp.Resources = []kmsg.AlterConfigsResponseResource{}

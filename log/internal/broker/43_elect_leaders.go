@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,15 +83,15 @@ func electAll(im *meta.Image, kind int8) []kmsg.ElectLeadersResponseTopic {
 func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
 	t := im.TopicByName(topic)
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
-		return &meta.Error{Code: kerr.UnknownTopicOrPartition, Reason: fmt.Sprintf("there is no partition %s-%d", topic, index)}
+		return meta.Errorf(kerr.UnknownTopicOrPartition, "there is no partition %s-%d", topic, index)
 	}
 	switch p := t.Partitions[index]; {
 	case kind == electPreferred && p.Leader == p.Replicas[0].NodeID, kind == electUnclean && p.Leader >= 0:
-		return &meta.Error{Code: kerr.ElectionNotNeeded, Reason: fmt.Sprintf("node %d leads the partition already", p.Leader)}
+		return meta.Errorf(kerr.ElectionNotNeeded, "node %d leads the partition already", p.Leader)
 	case kind == electPreferred:
-		return &meta.Error{Code: kerr.PreferredLeaderNotAvailable, Reason: fmt.Sprintf("node %d is not in sync", p.Replicas[0].NodeID)}
+		return meta.Errorf(kerr.PreferredLeaderNotAvailable, "node %d is not in sync", p.Replicas[0].NodeID)
 	}
-	return &meta.Error{Code: kerr.EligibleLeadersNotAvailable, Reason: "no replica is there to lead"}
+	return meta.Errorf(kerr.EligibleLeadersNotAvailable, "no replica is there to lead")
 }
 
 func election(index int32, err *meta.Error) kmsg.ElectLeadersResponseTopicPartition {

@@ -40,7 +40,7 @@ func incrementalAlterConfigs(ctx context.Context, c *call, req *kmsg.Incremental
 			alters[i].changes = append(alters[i].changes, ch)
 		}
 	}
-	c.applyConfigChanges(ctx, alters, req.ValidateOnly)
+	applyConfigChanges(ctx, c, alters, req.ValidateOnly)
 
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	resp.Resources = []kmsg.IncrementalAlterConfigsResponseResource{}
@@ -67,7 +67,7 @@ type alterResource struct {
 const alterConfigsMillis = 10_000
 
 // applyConfigChanges makes the changes and fills in their outcome.
-func (c *call) applyConfigChanges(ctx context.Context, alters []alterResource, validateOnly bool) {
+func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
@@ -81,24 +81,24 @@ func (c *call) applyConfigChanges(ctx context.Context, alters []alterResource, v
 	for i := range alters {
 		a := &alters[i]
 		if count[resource{a.kind, a.name}] > 1 {
-			a.err = newError(kerr.InvalidRequest, "the resource is named more than once")
+			a.err = meta.Errorf(kerr.InvalidRequest, "the resource is named more than once")
 			continue
 		}
 		if reason := a.validate(); reason != "" {
-			a.err = newError(kerr.InvalidRequest, reason)
+			a.err = meta.Errorf(kerr.InvalidRequest, "%s", reason)
 			continue
 		}
 		if code := c.authorizeConfigs(acl.AlterConfigs, a.kind, a.name); code != nil {
-			a.err = newError(code, "no right to alter these configs")
+			a.err = meta.Errorf(code, "no right to alter these configs")
 			continue
 		}
 		switch {
 		case a.kind == kmsg.ConfigResourceTypeBroker:
-			a.err = c.alterBroker(ctx, a, validateOnly)
+			a.err = alterBroker(ctx, c, a, validateOnly)
 		case a.kind == kmsg.ConfigResourceTypeGroupConfig:
 			groups = append(groups, a)
 		case a.kind != kmsg.ConfigResourceTypeTopic:
-			a.err = newError(kerr.InvalidRequest, "only the configs of topics, brokers and groups can be changed")
+			a.err = meta.Errorf(kerr.InvalidRequest, "only the configs of topics, brokers and groups can be changed")
 		default:
 			change.Topics = append(change.Topics, meta.ConfigChanges{
 				Topic: meta.TopicRef{Name: a.name}, Replace: a.replace, Changes: a.changes,
@@ -106,7 +106,7 @@ func (c *call) applyConfigChanges(ctx context.Context, alters []alterResource, v
 			pending = append(pending, a)
 		}
 	}
-	c.alterGroups(ctx, groups, validateOnly)
+	alterGroups(ctx, c, groups, validateOnly)
 	ctx, cancel := withTimeout(ctx, alterConfigsMillis)
 	defer cancel()
 	defer c.waitApplied(ctx)
@@ -135,5 +135,3 @@ func (a *alterResource) validate() string {
 	}
 	return ""
 }
-
-func newError(code *kerr.Error, reason string) error { return &meta.Error{Code: code, Reason: reason} }

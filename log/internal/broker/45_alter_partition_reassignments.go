@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,28 +52,28 @@ func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPart
 func reassign(im *meta.Image, topic string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayChangeFactor bool) error {
 	t := im.TopicByName(topic)
 	if t == nil || rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
-		return newError(kerr.UnknownTopicOrPartition, fmt.Sprintf("there is no partition %s-%d", topic, rp.Partition))
+		return meta.Errorf(kerr.UnknownTopicOrPartition, "there is no partition %s-%d", topic, rp.Partition)
 	}
 	have := t.Partitions[rp.Partition].Replicas
 	switch {
 	case rp.Replicas == nil:
-		return newError(kerr.NoReassignmentInProgress, "the partition is not being moved")
+		return meta.Errorf(kerr.NoReassignmentInProgress, "the partition is not being moved")
 	case len(rp.Replicas) == 0:
-		return newError(kerr.InvalidReplicaAssignment, "a partition needs a replica")
+		return meta.Errorf(kerr.InvalidReplicaAssignment, "a partition needs a replica")
 	}
 	for i, node := range rp.Replicas {
 		switch {
 		case im.Broker(node) == nil:
-			return newError(kerr.InvalidReplicaAssignment, fmt.Sprintf("node %d is not registered", node))
+			return meta.Errorf(kerr.InvalidReplicaAssignment, "node %d is not registered", node)
 		case slices.Contains(rp.Replicas[:i], node):
-			return newError(kerr.InvalidReplicaAssignment, fmt.Sprintf("node %d is given twice", node))
+			return meta.Errorf(kerr.InvalidReplicaAssignment, "node %d is given twice", node)
 		}
 	}
 	if !mayChangeFactor && len(rp.Replicas) != len(have) {
-		return newError(kerr.InvalidReplicationFactor, fmt.Sprintf("the partition has %d replicas, not %d", len(have), len(rp.Replicas)))
+		return meta.Errorf(kerr.InvalidReplicationFactor, "the partition has %d replicas, not %d", len(have), len(rp.Replicas))
 	}
 	if !slices.EqualFunc(rp.Replicas, have, func(node int32, r meta.Replica) bool { return node == r.NodeID }) {
-		return newError(kerr.InvalidReplicaAssignment, "a partition stays on the nodes where it was created")
+		return meta.Errorf(kerr.InvalidReplicaAssignment, "a partition stays on the nodes where it was created")
 	}
 	return nil
 }

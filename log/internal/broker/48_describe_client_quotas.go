@@ -2,12 +2,12 @@ package broker
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -30,7 +30,7 @@ func describeClientQuotas(_ context.Context, c *call, req *kmsg.DescribeClientQu
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 		return resp, nil
 	}
-	if !c.allowed(acl.DescribeConfigs, acl.Cluster, acl.ClusterName) {
+	if !c.allowedOnCluster(acl.DescribeConfigs) {
 		return fail(kerr.ClusterAuthorizationFailed)
 	}
 	filter, err := newQuotaFilter(req)
@@ -75,11 +75,11 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 		at := f.exact.Part(part.EntityType)
 		switch {
 		case part.EntityType == "":
-			return nil, newError(kerr.InvalidRequest, "a filter's entity type is empty")
+			return nil, meta.Errorf(kerr.InvalidRequest, "a filter's entity type is empty")
 		case at == nil:
-			return nil, newError(kerr.UnsupportedVersion, fmt.Sprintf("there is no entity type %q: use user, client-id or ip", part.EntityType))
+			return nil, meta.Errorf(kerr.UnsupportedVersion, "there is no entity type %q: use user, client-id or ip", part.EntityType)
 		case at.IsSet() || f.any[part.EntityType]:
-			return nil, newError(kerr.InvalidRequest, fmt.Sprintf("the entity type %s is in the filter twice", part.EntityType))
+			return nil, meta.Errorf(kerr.InvalidRequest, "the entity type %s is in the filter twice", part.EntityType)
 		case part.MatchType == kmsg.QuotasMatchTypeExact && part.Match != nil:
 			*at = quota.Named(quotaName(part.EntityType, *part.Match))
 		case part.MatchType == kmsg.QuotasMatchTypeDefault && part.Match == nil:
@@ -87,11 +87,11 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 		case part.MatchType == kmsg.QuotasMatchTypeAny && part.Match == nil:
 			f.any[part.EntityType] = true
 		default:
-			return nil, newError(kerr.InvalidRequest, fmt.Sprintf("match type %d with or without a name: exact (0) needs one, default (1) and any (2) have none", part.MatchType))
+			return nil, meta.Errorf(kerr.InvalidRequest, "match type %d with or without a name: exact (0) needs one, default (1) and any (2) have none", part.MatchType)
 		}
 	}
 	if (f.exact.IP.IsSet() || f.any[quota.TypeIP]) && f.parts > 1 {
-		return nil, newError(kerr.InvalidRequest, "an ip cannot be combined with a user or a client-id")
+		return nil, meta.Errorf(kerr.InvalidRequest, "an ip cannot be combined with a user or a client-id")
 	}
 	return f, nil
 }

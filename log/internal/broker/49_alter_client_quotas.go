@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,7 +37,7 @@ func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotas
 	resp.Entries = make([]kmsg.AlterClientQuotasResponseEntry, len(req.Entries))
 	change := meta.AlterClientQuotas{ValidateOnly: req.ValidateOnly}
 	var asked []int // entry of each of change.Entities
-	allowed := c.allowed(acl.AlterConfigs, acl.Cluster, acl.ClusterName)
+	allowed := c.allowedOnCluster(acl.AlterConfigs)
 	for i, entry := range req.Entries {
 		out := &resp.Entries[i]
 		*out = kmsg.NewAlterClientQuotasResponseEntry()
@@ -80,9 +79,9 @@ func quotaChanges(entry kmsg.AlterClientQuotasRequestEntry) (meta.QuotaChanges, 
 		at := changes.Entity.Part(part.Type)
 		switch {
 		case at == nil:
-			return changes, newError(kerr.InvalidRequest, fmt.Sprintf("there is no entity type %q: use user, client-id or ip", part.Type))
+			return changes, meta.Errorf(kerr.InvalidRequest, "there is no entity type %q: use user, client-id or ip", part.Type)
 		case at.IsSet():
-			return changes, newError(kerr.InvalidRequest, fmt.Sprintf("the entity type %s is given twice", part.Type))
+			return changes, meta.Errorf(kerr.InvalidRequest, "the entity type %s is given twice", part.Type)
 		case part.Name == nil:
 			*at = quota.Default
 		default:

@@ -24,7 +24,7 @@ func init() {
 func describeUserScramCredentials(_ context.Context, c *call, req *kmsg.DescribeUserSCRAMCredentialsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	resp.Results = []kmsg.DescribeUserSCRAMCredentialsResponseResult{}
-	if !c.allowed(acl.Describe, acl.Cluster, acl.ClusterName) {
+	if !c.allowedOnCluster(acl.Describe) {
 		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, new("no right to DESCRIBE the cluster")
 		return resp, nil
 	}

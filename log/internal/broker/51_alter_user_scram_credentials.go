@@ -32,10 +32,10 @@ func alterUserScramCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 	resp.Results = []kmsg.AlterUserSCRAMCredentialsResponseResult{}
 	change := scramChange(req)
 	results, err := []meta.UserResult(nil), error(nil)
-	if c.allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
+	if c.allowedOnCluster(acl.Alter) {
 		results, err = c.opts.Meta.AlterUserScramCredentials(ctx, change)
 	} else {
-		err = newError(kerr.ClusterAuthorizationFailed, "no right to ALTER the cluster")
+		err = meta.Errorf(kerr.ClusterAuthorizationFailed, "no right to ALTER the cluster")
 	}
 	if err != nil {
 		results = everyUser(change, err)

@@ -44,7 +44,7 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 		for _, rp := range rt.Partitions {
 			qp := newQuorumPartition(rp.Partition)
 			if metadata {
-				c.fillQuorum(&qp)
+				fillQuorum(c, &qp)
 			} else {
 				qp.ErrorCode, qp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new("only partition 0 of "+topicname.ClusterMetadata+" has a quorum")
 			}
@@ -53,7 +53,7 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 		resp.Topics = append(resp.Topics, qt)
 	}
 	if metadata {
-		resp.Nodes = c.quorumNodes()
+		resp.Nodes = quorumNodes(c)
 	}
 	return resp, nil
 }
@@ -68,7 +68,7 @@ func newQuorumPartition(index int32) kmsg.DescribeQuorumResponseTopicPartition {
 
 // fillQuorum describes raft in Kafka's words: an end is the offset after the last
 // entry, and so is the high watermark.
-func (c *call) fillQuorum(p *kmsg.DescribeQuorumResponseTopicPartition) {
+func fillQuorum(c *call, p *kmsg.DescribeQuorumResponseTopicPartition) {
 	q, im := c.opts.Meta.Quorum(), c.image()
 	p.LeaderEpoch, p.HighWatermark = int32(min(q.Term, 1<<31-1)), int64(q.Committed)+1
 	now := time.Now().UnixMilli()
@@ -89,7 +89,7 @@ func (c *call) fillQuorum(p *kmsg.DescribeQuorumResponseTopicPartition) {
 }
 
 // quorumNodes are the voters with the addresses where the caller reaches them.
-func (c *call) quorumNodes() []kmsg.DescribeQuorumResponseNode {
+func quorumNodes(c *call) []kmsg.DescribeQuorumResponseNode {
 	nodes := []kmsg.DescribeQuorumResponseNode{}
 	for _, id := range c.opts.Meta.Quorum().Voters {
 		b, known := c.image().NodeOf(id)
@@ -97,13 +97,13 @@ func (c *call) quorumNodes() []kmsg.DescribeQuorumResponseNode {
 			continue
 		}
 		n := kmsg.NewDescribeQuorumResponseNode()
-		n.NodeID, n.Listeners = b.NodeID, c.quorumListeners(b)
+		n.NodeID, n.Listeners = b.NodeID, quorumListeners(c, b)
 		nodes = append(nodes, n)
 	}
 	return nodes
 }
 
-func (c *call) quorumListeners(b *meta.Broker) []kmsg.DescribeQuorumResponseNodeListener {
+func quorumListeners(c *call, b *meta.Broker) []kmsg.DescribeQuorumResponseNodeListener {
 	listeners := []kmsg.DescribeQuorumResponseNodeListener{}
 	if e, ok := c.endpoint(b); ok {
 		l := kmsg.NewDescribeQuorumResponseNodeListener()

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,7 +38,7 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	if err := c.applyFeatureUpdates(ctx, req); err != nil {
+	if err := applyFeatureUpdates(ctx, c, req); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 		return resp, nil
 	}
@@ -55,15 +54,15 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 
 // applyFeatureUpdates makes all updates or none. All but one only have to name what is so
 // already, so they are checked first.
-func (c *call) applyFeatureUpdates(ctx context.Context, req *kmsg.UpdateFeaturesRequest) error {
+func applyFeatureUpdates(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest) error {
 	var own *kmsg.UpdateFeaturesRequestFeatureUpdate
 	for i := range req.FeatureUpdates {
 		u := &req.FeatureUpdates[i]
 		if slices.ContainsFunc(req.FeatureUpdates[:i], func(o kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return o.Feature == u.Feature }) {
-			return newError(kerr.InvalidRequest, "feature "+u.Feature+" is named more than once")
+			return meta.Errorf(kerr.InvalidRequest, "feature %s is named more than once", u.Feature)
 		}
-		if err := c.checkUpdate(req.Version, u); err != nil {
-			return newError(kerr.InvalidUpdateVersion, fmt.Sprintf("no feature was changed: %s %d: %s", u.Feature, u.MaxVersionLevel, err.Reason))
+		if err := checkUpdate(c, req.Version, u); err != nil {
+			return meta.Errorf(kerr.InvalidUpdateVersion, "no feature was changed: %s %d: %s", u.Feature, u.MaxVersionLevel, err.Reason)
 		}
 		if u.Feature == meta.FeatureVersion {
 			own = u
@@ -77,11 +76,11 @@ func (c *call) applyFeatureUpdates(ctx context.Context, req *kmsg.UpdateFeatures
 }
 
 // checkUpdate says why a feature cannot get the level that it is to have.
-func (c *call) checkUpdate(version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) *meta.Error {
+func checkUpdate(c *call, version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) *meta.Error {
 	no := func(format string, args ...any) *meta.Error {
-		return &meta.Error{Code: kerr.InvalidUpdateVersion, Reason: fmt.Sprintf(format, args...)}
+		return meta.Errorf(kerr.InvalidUpdateVersion, format, args...)
 	}
-	finalized, supported := c.finalizedLevel(u.Feature)
+	finalized, supported := finalizedLevel(c, u.Feature)
 	kind := u.UpgradeType
 	if version == 0 {
 		kind = upgrade
@@ -102,7 +101,7 @@ func (c *call) checkUpdate(version int16, u *kmsg.UpdateFeaturesRequestFeatureUp
 }
 
 // finalizedLevel is the level at which a feature is finalized; false if there is none.
-func (c *call) finalizedLevel(name string) (int16, bool) {
+func finalizedLevel(c *call, name string) (int16, bool) {
 	for _, f := range publicFeatures(c.level()) {
 		if f.Name == name {
 			return f.finalized, true

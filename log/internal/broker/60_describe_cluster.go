@@ -45,7 +45,7 @@ func describeCluster(_ context.Context, c *call, req *kmsg.DescribeClusterReques
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = c.clusterOperations()
 	}
-	for _, b := range c.metadataBrokers(im) {
+	for _, b := range metadataBrokers(c, im) {
 		db := kmsg.NewDescribeClusterResponseBroker()
 		db.NodeID, db.Host, db.Port, db.Rack = b.NodeID, b.Host, b.Port, b.Rack
 		resp.Brokers = append(resp.Brokers, db)

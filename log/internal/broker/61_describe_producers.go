@@ -34,7 +34,7 @@ func describeProducers(_ context.Context, c *call, req *kmsg.DescribeProducersRe
 		for _, index := range rt.Partitions {
 			if id := (partition{rt.Topic, index}); !seen[id] {
 				seen[id] = true
-				pt.Partitions = append(pt.Partitions, c.producersOf(rt.Topic, index))
+				pt.Partitions = append(pt.Partitions, producersOf(c, rt.Topic, index))
 			}
 		}
 		resp.Topics = append(resp.Topics, pt)
@@ -42,7 +42,7 @@ func describeProducers(_ context.Context, c *call, req *kmsg.DescribeProducersRe
 	return resp, nil
 }
 
-func (c *call) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
+func producersOf(c *call, topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
 	pp := kmsg.NewDescribeProducersResponseTopicPartition()
 	pp.Partition, pp.ActiveProducers = index, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 	if !topicname.Valid(topic) {

@@ -42,7 +42,7 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 	}
 	resp := answer.(*kmsg.DescribeTransactionsResponse)
 	for i := range resp.TransactionStates {
-		c.hideTopics(&resp.TransactionStates[i])
+		hideTopics(c, &resp.TransactionStates[i])
 	}
 	for _, id := range forbidden {
 		d := kmsg.NewDescribeTransactionsResponseTransactionState()
@@ -55,7 +55,7 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 }
 
 // hideTopics leaves out the topics that the caller may not know of.
-func (c *call) hideTopics(d *kmsg.DescribeTransactionsResponseTransactionState) {
+func hideTopics(c *call, d *kmsg.DescribeTransactionsResponseTransactionState) {
 	d.Topics = slices.DeleteFunc(slices.Clone(d.Topics), func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 		return !c.allowedSilently(acl.Describe, acl.Topic, t.Topic)
 	})

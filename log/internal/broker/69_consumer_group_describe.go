@@ -34,7 +34,7 @@ func consumerGroupDescribe(ctx context.Context, c *call, req *kmsg.ConsumerGroup
 			return nil, err
 		}
 		g := r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
-		if g.ErrorCode == 0 && !c.mayDescribeAssigned(g.Members) {
+		if g.ErrorCode == 0 && !mayDescribeAssigned(c, g.Members) {
 			g = hiddenConsumers(id)
 		}
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
@@ -47,7 +47,7 @@ func consumerGroupDescribe(ctx context.Context, c *call, req *kmsg.ConsumerGroup
 
 // mayDescribeAssigned tells whether the caller may know of all topics that a description
 // names.
-func (c *call) mayDescribeAssigned(members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+func mayDescribeAssigned(c *call, members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 	seen := map[string]bool{}
 	sees := func(topic string) bool {
 		if !seen[topic] {

@@ -53,13 +53,13 @@ func listConfigResources(_ context.Context, c *call, req *kmsg.ListConfigResourc
 	}
 	for _, kind := range all {
 		if slices.Contains(kinds, kind) {
-			resp.ConfigResources = append(resp.ConfigResources, c.resourcesOf(kind)...)
+			resp.ConfigResources = append(resp.ConfigResources, resourcesOf(c, kind)...)
 		}
 	}
 	return resp, nil
 }
 
-func (c *call) resourcesOf(kind int8) []kmsg.ListConfigResourcesResponseConfigResource {
+func resourcesOf(c *call, kind int8) []kmsg.ListConfigResourcesResponseConfigResource {
 	var resources []kmsg.ListConfigResourcesResponseConfigResource
 	add := func(name string) {
 		r := kmsg.NewListConfigResourcesResponseConfigResource()

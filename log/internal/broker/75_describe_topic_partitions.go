@@ -37,7 +37,7 @@ func describeTopicPartitions(_ context.Context, c *call, req *kmsg.DescribeTopic
 		return resp, nil
 	}
 	p := page{call: c, resp: resp, left: min(max(int(req.ResponsePartitionLimit), 1), maxDescribedPartitions)}
-	for _, name := range c.topicsFrom(req) {
+	for _, name := range topicsFrom(c, req) {
 		first := int32(0)
 		if req.Cursor != nil && req.Cursor.Topic == name {
 			first = req.Cursor.Partition
@@ -60,7 +60,7 @@ func coversCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 // topicsFrom are the names that a request wants described, in order, from its cursor
 // on: those that it names, or all that the caller may see, since the cursor of the answer
 // names the next.
-func (c *call) topicsFrom(req *kmsg.DescribeTopicPartitionsRequest) []string {
+func topicsFrom(c *call, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	for _, rt := range req.Topics {
 		names = append(names, rt.Topic)

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,22 +30,22 @@ func rulesOf(t *meta.Topic, now time.Time) batchRules {
 // appended.
 func checkBatch(b []byte, r *batchRules, version int16) (record.Header, error) {
 	if len(b) > r.maxBytes {
-		return record.Header{}, newError(kerr.MessageTooLarge,
-			fmt.Sprintf("the batch has %d bytes, topic %q takes %d (max.message.bytes)", len(b), r.topic, r.maxBytes))
+		return record.Header{}, meta.Errorf(kerr.MessageTooLarge,
+			"the batch has %d bytes, topic %q takes %d (max.message.bytes)", len(b), r.topic, r.maxBytes)
 	}
 	h, err := record.ParseHeader(b)
 	switch {
 	case errors.Is(err, record.ErrMagic):
-		return h, newError(kerr.UnsupportedForMessageFormat, err.Error())
+		return h, meta.Errorf(kerr.UnsupportedForMessageFormat, "%v", err)
 	case err != nil:
-		return h, newError(kerr.CorruptMessage, err.Error())
+		return h, meta.Errorf(kerr.CorruptMessage, "%v", err)
 	case h.Size() != len(b):
-		return h, newError(kerr.InvalidRecord, fmt.Sprintf("there must be exactly one record batch for each partition; this one says %d bytes of %d", h.Size(), len(b)))
+		return h, meta.Errorf(kerr.InvalidRecord, "there must be exactly one record batch for each partition; this one says %d bytes of %d", h.Size(), len(b))
 	case h.Codec() == record.Zstd && version < 7:
-		return h, newError(kerr.UnsupportedCompressionType, fmt.Sprintf("zstd in Produce version %d; it came with 7", version))
+		return h, meta.Errorf(kerr.UnsupportedCompressionType, "zstd in Produce version %d; it came with 7", version)
 	}
 	if err := storage.CheckClientHeader(&h); err != nil {
-		return h, newError(kerr.InvalidRecord, err.Error())
+		return h, meta.Errorf(kerr.InvalidRecord, "%v", err)
 	}
 	return h, checkRecords(b, &h, r)
 }
@@ -57,7 +56,7 @@ func checkBatch(b []byte, r *batchRules, version int16) (record.Header, error) {
 // client tries again, for the other.
 func inconsistent(b []byte, h record.Header, err error) error {
 	if errors.Is(err, record.ErrCorrupt) && record.Checksum(b) == h.CRC {
-		return newError(kerr.InvalidRecord, err.Error())
+		return meta.Errorf(kerr.InvalidRecord, "%v", err)
 	}
 	return err
 }

@@ -136,10 +136,7 @@ func topicConfigs(t *meta.Topic) []configEntry {
 
 // defaultConfigs are the configs of nodes that are the defaults of topics'.
 func defaultConfigs(im *meta.Image) []configEntry {
-	set := map[string]string{}
-	for key, value := range im.Defaults() {
-		set[key] = value
-	}
+	set := maps.Collect(im.Defaults())
 	var entries []configEntry
 	for _, def := range meta.TopicConfigs() {
 		key := def.BrokerKey()
@@ -200,15 +197,15 @@ func clusterDefaults(im *meta.Image) []configEntry {
 }
 
 // alterBroker changes the configs of all nodes, which have no name, or of this one.
-func (c *call) alterBroker(ctx context.Context, a *alterResource, validateOnly bool) error {
+func alterBroker(ctx context.Context, c *call, a *alterResource, validateOnly bool) error {
 	change := meta.AlterDefaults{Replace: a.replace, Changes: a.changes, ValidateOnly: validateOnly}
 	if a.name != "" {
 		id, err := strconv.Atoi(a.name)
 		switch {
 		case err != nil:
-			return newError(kerr.InvalidRequest, fmt.Sprintf("%q is no node id", a.name))
+			return meta.Errorf(kerr.InvalidRequest, "%q is no node id", a.name)
 		case int32(id) != c.opts.NodeID:
-			return newError(kerr.InvalidRequest, fmt.Sprintf("this is node %d, not %d", c.opts.NodeID, id))
+			return meta.Errorf(kerr.InvalidRequest, "this is node %d, not %d", c.opts.NodeID, id)
 		}
 		change.Node = c.opts.NodeID
 	}

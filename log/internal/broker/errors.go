@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
 )
@@ -180,11 +179,8 @@ func errorCode(err error) (code int16, message *string) {
 		return 0, nil
 	}
 	text := err.Error()
-	var failed *meta.Error
 	var known *kerr.Error
 	switch {
-	case errors.As(err, &failed):
-		return failed.Code.Code, &text
 	case errors.As(err, &known):
 		return known.Code, &text
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

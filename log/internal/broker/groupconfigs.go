@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -62,7 +61,7 @@ var groupKeys = map[string]string{
 
 // groupEntries are all configs of a group, set or the node's. There need not be such a
 // group.
-func (c *call) groupEntries(name string) []configEntry {
+func groupEntries(c *call, name string) []configEntry {
 	node := map[string]configEntry{}
 	for _, e := range groupConfigs(c.opts.Groups.Config()) {
 		node[e.Key] = e
@@ -80,11 +79,11 @@ func (c *call) groupEntries(name string) []configEntry {
 
 // alterGroups makes the changes of groups, each of which the node's bounds must allow,
 // and fills in their outcome.
-func (c *call) alterGroups(ctx context.Context, alters []*alterResource, validateOnly bool) {
+func alterGroups(ctx context.Context, c *call, alters []*alterResource, validateOnly bool) {
 	req := meta.AlterGroupConfigs{ValidateOnly: validateOnly}
 	var pending []*alterResource
 	for _, a := range alters {
-		if a.err = c.checkGroup(a); a.err == nil {
+		if a.err = checkGroup(c, a); a.err == nil {
 			req.Groups = append(req.Groups, meta.GroupConfigChanges{Group: a.name, Replace: a.replace, Changes: a.changes})
 			pending = append(pending, a)
 		}
@@ -102,9 +101,9 @@ func (c *call) alterGroups(ctx context.Context, alters []*alterResource, validat
 
 // checkGroup says why what a group would have is not within the node's bounds. What is
 // wrong with the change itself, whoever makes it, the metadata says.
-func (c *call) checkGroup(a *alterResource) error {
+func checkGroup(c *call, a *alterResource) error {
 	if a.name == "" {
-		return newError(kerr.InvalidRequest, "configs belong to one group: name it; what holds for all is given to nodes at their start (group.consumer.session.timeout.ms)")
+		return meta.Errorf(kerr.InvalidRequest, "configs belong to one group: name it; what holds for all is given to nodes at their start (group.consumer.session.timeout.ms)")
 	}
 	values := map[string]string{}
 	if !a.replace {
@@ -124,7 +123,7 @@ func (c *call) checkGroup(a *alterResource) error {
 		return nil // the way back is always open
 	}
 	if err := c.opts.Groups.Config().Check(TimesOf(func(key string) string { return values[key] })); err != nil {
-		return newError(kerr.InvalidConfig, fmt.Sprintf("group %s: %v", a.name, err))
+		return meta.Errorf(kerr.InvalidConfig, "group %s: %v", a.name, err)
 	}
 	return nil
 }

@@ -86,11 +86,11 @@ func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
 	})
 	switch {
 	case err != nil:
-		return newError(kerr.InvalidRecord, err.Error())
+		return meta.Errorf(kerr.InvalidRecord, "%v", err)
 	case bad.code != nil:
 		return &bad
 	case !times.admit(h.MaxTimestamp):
-		return newError(kerr.InvalidTimestamp, fmt.Sprintf("the batch says that its latest timestamp is %d, which none of its records has", h.MaxTimestamp))
+		return meta.Errorf(kerr.InvalidTimestamp, "the batch says that its latest timestamp is %d, which none of its records has", h.MaxTimestamp)
 	}
 	return nil
 }

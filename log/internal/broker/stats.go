@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -200,12 +201,7 @@ func (t *topicTable) read(im *meta.Image) []TopicStats {
 		t.count--
 		t.mu.Unlock()
 	}
-	slices.SortFunc(all, func(a, b TopicStats) int {
-		if a.Name < b.Name {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(all, func(a, b TopicStats) int { return cmp.Compare(a.Name, b.Name) })
 	if other := t.other.read(); other != (TopicStats{}) {
 		all = append(all, other)
 	}

@@ -61,7 +61,7 @@ func (c *call) chargeMutation(partitions int, strict bool) error {
 	}
 	if wait := c.quotas.Admit(t, quota.ControllerMutationRate, c.Caller.QuotaClient(), float64(partitions)); wait > 0 {
 		c.Throttle = max(c.Throttle, wait)
-		return newError(kerr.ThrottlingQuotaExceeded, "the quota controller_mutation_rate is used up: try again in "+wait.String())
+		return meta.Errorf(kerr.ThrottlingQuotaExceeded, "the quota controller_mutation_rate is used up: try again in %s", wait)
 	}
 	return nil
 }
@@ -93,10 +93,7 @@ func (c *call) partitionsOf(t meta.NewTopic) int {
 
 // deletedBy is how many partitions go with a topic.
 func (c *call) deletedBy(ref meta.TopicRef) int {
-	t := c.image().Topic(ref.ID)
-	if ref.ID.IsZero() {
-		t = c.image().TopicByName(ref.Name)
-	}
+	t, _ := c.topic(!ref.ID.IsZero(), ref.ID, ref.Name)
 	if t == nil {
 		return 0
 	}
