@@ -23,7 +23,7 @@ func (o *Options) policy() acl.Policy {
 	}
 }
 
-var errNobodyAdministrates = errors.New("authorization is on, but nobody could give rights to anybody: " +
+var errNoAdministrator = errors.New("authorization is on, but nobody could give rights to anybody: " +
 	"there is no super user, and no ACL allows ALTER on the cluster; name a super user (Options.SuperUsers, --super-user User:NAME)")
 
 // authorizer decides who may do what; nil lets everybody do everything.
@@ -33,7 +33,7 @@ func (n *Node) authorizer() (*acl.Authorizer, error) {
 	}
 	a := acl.NewAuthorizer(n.opts.policy())
 	if !a.Administrable(n.meta.Image().ACLs()) {
-		return nil, errNobodyAdministrates
+		return nil, errNoAdministrator
 	}
 	return a, nil
 }

@@ -27,21 +27,21 @@ type certificates struct {
 	files  TLSOptions
 	logger *slog.Logger
 
-	config  atomic.Pointer[tls.Config]
-	looked  atomic.Int64 // Unix nanoseconds
-	looking atomic.Bool
-	seen    [3]stamp  // of who has set looking
-	warned  time.Time // likewise; when the log was last told that the certificate expires
+	config    atomic.Pointer[tls.Config]
+	lastCheck atomic.Int64 // Unix nanoseconds
+	checking  atomic.Bool
+	seen      [3]fileVersion // of who has set looking
+	warned    time.Time      // likewise; when the log was last told that the certificate expires
 }
 
-// lookEvery is the time in which a change is noticed.
-const lookEvery = time.Second
+// reloadInterval is the time in which a change is noticed.
+const reloadInterval = time.Second
 
 // expirySoon is when an operator is told that a certificate is about to end.
 const expirySoon = 14 * 24 * time.Hour
 
-// stamp tells versions of a file apart.
-type stamp struct {
+// fileVersion tells versions of a file apart.
+type fileVersion struct {
 	modified time.Time
 	size     int64
 }
@@ -49,35 +49,35 @@ type stamp struct {
 // loadCertificates reads the files for the first time.
 func loadCertificates(files TLSOptions, logger *slog.Logger) (*certificates, error) {
 	c := &certificates{files: files, logger: logger}
-	c.seen = c.stamps()
+	c.seen = c.versions()
 	config, err := c.load()
 	if err != nil {
 		return nil, err
 	}
 	c.config.Store(config)
-	c.warn(time.Now())
-	c.looked.Store(time.Now().UnixNano())
+	c.warnOfExpiry(time.Now())
+	c.lastCheck.Store(time.Now().UnixNano())
 	return c, nil
 }
 
 // current is the configuration for a handshake now.
 func (c *certificates) current(now time.Time) *tls.Config {
-	if now.UnixNano()-c.looked.Load() >= int64(lookEvery) && c.looking.CompareAndSwap(false, true) {
-		c.look(now)
-		c.looked.Store(now.UnixNano())
-		c.looking.Store(false)
+	if now.UnixNano()-c.lastCheck.Load() >= int64(reloadInterval) && c.checking.CompareAndSwap(false, true) {
+		c.reload(now)
+		c.lastCheck.Store(now.UnixNano())
+		c.checking.Store(false)
 	}
 	return c.config.Load()
 }
 
-// look reads the files again if one has changed.
-func (c *certificates) look(now time.Time) {
-	defer c.warn(now)
-	stamps := c.stamps()
-	if stamps == c.seen {
+// reload reads the files again if one has changed.
+func (c *certificates) reload(now time.Time) {
+	defer c.warnOfExpiry(now)
+	versions := c.versions()
+	if versions == c.seen {
 		return
 	}
-	c.seen = stamps
+	c.seen = versions
 	config, err := c.load()
 	if err != nil {
 		c.logger.Error("the TLS files have changed and cannot be used: the node goes on with what it had", "error", err)
@@ -88,15 +88,15 @@ func (c *certificates) look(now time.Time) {
 	c.logger.Info("TLS files read again", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)
 }
 
-// stamps of the files; that of a file that is not there is zero.
-func (c *certificates) stamps() [3]stamp {
-	var all [3]stamp
+// versions of the files; that of a file that is not there is zero.
+func (c *certificates) versions() [3]fileVersion {
+	var all [3]fileVersion
 	for i, name := range []string{c.files.CertFile, c.files.KeyFile, c.files.ClientCAFile} {
 		if name == "" {
 			continue
 		}
 		if info, err := os.Stat(name); err == nil {
-			all[i] = stamp{info.ModTime(), info.Size()}
+			all[i] = fileVersion{info.ModTime(), info.Size()}
 		}
 	}
 	return all
@@ -110,7 +110,7 @@ func (c *certificates) load() (*tls.Config, error) {
 		return nil, fmt.Errorf("TLS certificate %s with key %s: %w", c.files.CertFile, c.files.KeyFile, err)
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
-	if !c.files.asks() {
+	if !c.files.wantsClientCerts() {
 		return config, nil
 	}
 	config.ClientAuth = tls.VerifyClientCertIfGiven
@@ -128,8 +128,8 @@ func (c *certificates) load() (*tls.Config, error) {
 	return config, nil
 }
 
-// warn tells the log once a day that the certificate is about to end.
-func (c *certificates) warn(now time.Time) {
+// warnOfExpiry tells the log once a day that the certificate is about to end.
+func (c *certificates) warnOfExpiry(now time.Time) {
 	if c.leaf().NotAfter.Sub(now) < expirySoon && now.Sub(c.warned) >= 24*time.Hour {
 		c.warned = now
 		c.logger.Warn("the TLS certificate expires soon, or has expired", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)

@@ -51,7 +51,7 @@ func TestABrokenCertificateIsNotServed(t *testing.T) {
 	if got := look(); got == first || len(newKey) == 0 {
 		t.Error("the good files are not served")
 	}
-	if got := c.current(now.Add(lookEvery / 2)); got != c.config.Load() {
+	if got := c.current(now.Add(reloadInterval / 2)); got != c.config.Load() {
 		t.Error("not the newest")
 	}
 }

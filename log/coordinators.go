@@ -34,23 +34,23 @@ type leadership struct {
 	node     int32
 	meta     *meta.Meta
 	replicas *replica.Manager
-	topics   []coordinated
+	topics   []coordinatorTopic
 	groups   *group.Coordinator
 	logger   *slog.Logger
 }
 
-// coordinated is an internal topic and who keeps its state in it.
-type coordinated struct {
-	topic string
-	by    coordinator
-	led   map[int32]int32 // partition -> leader epoch that was told
+// coordinatorTopic is an internal topic and who keeps its state in it.
+type coordinatorTopic struct {
+	topic       string
+	coordinator coordinator
+	epochs      map[int32]int32 // partition -> leader epoch that was told
 }
 
 // run follows until ctx ends. The first image has been taken with update before.
 func (l *leadership) run(ctx context.Context) {
 	changed, stop := l.meta.Watch()
 	defer stop()
-	if err := l.forgetStrangers(ctx); err != nil && ctx.Err() == nil {
+	if err := l.deleteOrphanedOffsets(ctx); err != nil && ctx.Err() == nil {
 		l.logger.Error("drop offsets of topics that are gone", "error", err)
 	}
 	for {
@@ -79,48 +79,48 @@ func (l *leadership) update(ctx context.Context) error {
 }
 
 // elect compares who leads a coordinator's partitions with what it was told.
-func (l *leadership) elect(im *meta.Image, c *coordinated) error {
+func (l *leadership) elect(im *meta.Image, c *coordinatorTopic) error {
 	t := im.TopicByName(c.topic)
 	if t == nil {
 		return nil
 	}
 	var errs []error
 	for _, p := range t.Partitions {
-		told, leads := c.led[p.Index]
+		epoch, leads := c.epochs[p.Index]
 		if p.Leader != l.node {
 			if leads {
-				c.by.Resigned(p.Index)
-				delete(c.led, p.Index)
+				c.coordinator.Resigned(p.Index)
+				delete(c.epochs, p.Index)
 			}
 			continue
 		}
-		if leads && told == p.LeaderEpoch {
+		if leads && epoch == p.LeaderEpoch {
 			continue
 		}
-		led, err := l.replicas.Partition(t.ID, p.Index)
+		leader, err := l.replicas.Partition(t.ID, p.Index)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		if leads {
-			c.by.Resigned(p.Index)
+			c.coordinator.Resigned(p.Index)
 		}
-		c.by.Elected(p.Index, p.LeaderEpoch, &coordinatorLog{led, p.LeaderEpoch})
-		c.led[p.Index] = p.LeaderEpoch
+		c.coordinator.Elected(p.Index, p.LeaderEpoch, &coordinatorLog{leader, p.LeaderEpoch})
+		c.epochs[p.Index] = p.LeaderEpoch
 	}
 	return errors.Join(errs...)
 }
 
-// forgetStrangers drops the committed offsets of topics that are not there. Who
+// deleteOrphanedOffsets drops the committed offsets of topics that are not there. Who
 // deletes a topic drops them too, but the life before may have ended in between, and
 // a topic that gets the name one day must start without a past.
-func (l *leadership) forgetStrangers(ctx context.Context) error {
+func (l *leadership) deleteOrphanedOffsets(ctx context.Context) error {
 	groups, err := l.listGroups(ctx)
 	if err != nil {
 		return err
 	}
 	im := l.meta.Image()
-	strangers := map[string]bool{}
+	deleted := map[string]bool{}
 	for _, g := range groups {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group = 7, g // of all topics
@@ -130,14 +130,14 @@ func (l *leadership) forgetStrangers(ctx context.Context) error {
 		}
 		for _, t := range resp.(*kmsg.OffsetFetchResponse).Topics {
 			if im.TopicByName(t.Topic) == nil {
-				strangers[t.Topic] = true
+				deleted[t.Topic] = true
 			}
 		}
 	}
-	if len(strangers) == 0 {
+	if len(deleted) == 0 {
 		return nil
 	}
-	return l.groups.TopicsDeleted(ctx, slices.Sorted(maps.Keys(strangers)))
+	return l.groups.TopicsDeleted(ctx, slices.Sorted(maps.Keys(deleted)))
 }
 
 // listGroups are the groups of this node, once the coordinators have read their logs.

@@ -17,7 +17,7 @@ import (
 // Listener is a bound address, or two where a name stands for two.
 type Listener struct {
 	node      *Node
-	how       *server.Listener
+	config    *server.Listener
 	listeners []net.Listener
 }
 
@@ -47,44 +47,44 @@ func (n *Node) ListenOn(o ListenerOptions) (*Listener, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	how, served, err := o.serving(n.opts.Logger)
+	config, certs, err := o.serverConfig(n.opts.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", o.Address, err)
 	}
-	l := &Listener{node: n, how: how}
+	l := &Listener{node: n, config: config}
 	if err := l.bind(&o); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	if err := n.announce(l.registration(&o)); err != nil {
+	if err := n.registerListener(l.registration(&o)); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen on %s: register the listener: %w", o.Address, err), l.Close())
 	}
-	n.reached.CompareAndSwap(nil, l.listeners[0].Addr().(*net.TCPAddr))
-	if served != nil {
-		n.certificates.Store(how.Name, served)
+	n.firstAddr.CompareAndSwap(nil, l.listeners[0].Addr().(*net.TCPAddr))
+	if certs != nil {
+		n.certificates.Store(config.Name, certs)
 	}
 	if o.SASL != nil && !n.hasUsers() {
 		n.opts.Logger.Warn("nobody can authenticate yet, because there is no user: start with --first-user, or make one over a listener without SASL (millrace user create)",
-			"listener", how.Name, "address", l.Addr())
+			"listener", config.Name, "address", l.Addr())
 	}
-	n.warnOfOpenDoor(l.Addr(), o.authenticates())
+	n.warnOfAnonymousAccess(l.Addr(), o.authenticates())
 	return l, nil
 }
 
-// warnOfOpenDoor speaks up when a login guards nothing: without authorization whoever
+// warnOfAnonymousAccess speaks up when a login guards nothing: without authorization whoever
 // comes in at a listener for anybody may do everything, and so set the password that
 // another listener asks for.
-func (n *Node) warnOfOpenDoor(addr string, guarded bool) {
-	at := &n.openTo
-	if guarded {
-		at = &n.guarded
+func (n *Node) warnOfAnonymousAccess(addr string, authenticated bool) {
+	at := &n.anonymousAddr
+	if authenticated {
+		at = &n.authenticatedAddr
 	}
 	first := at.CompareAndSwap(nil, &addr)
-	anybody, login := n.openTo.Load(), n.guarded.Load()
-	if !first || anybody == nil || login == nil || n.opts.Authorize {
+	anonymous, login := n.anonymousAddr.Load(), n.authenticatedAddr.Load()
+	if !first || anonymous == nil || login == nil || n.opts.Authorize {
 		return
 	}
 	n.opts.Logger.Warn("authorization is off, so whoever reaches the listener for anybody may do everything, also set the passwords of users: "+
-		"start with --authorize --super-user User:NAME, or have every listener ask for a login", "anybody", *anybody, "login", *login)
+		"start with --authorize --super-user User:NAME, or have every listener ask for a login", "anybody", *anonymous, "login", *login)
 }
 
 // bind binds the addresses that the listener's stands for.
@@ -113,7 +113,7 @@ func (l *Listener) bind(o *ListenerOptions) error {
 
 // mayListen refuses what other machines could connect to and should not.
 func (n *Node) mayListen(host string, o *ListenerOptions) error {
-	why := o.exposed()
+	why := o.insecureReason()
 	if n.opts.Insecure || why == "" {
 		return nil
 	}
@@ -140,7 +140,7 @@ var ErrInsecure = errors.New("listen on localhost, with TLS and authentication, 
 
 // registration is what the metadata says of the listener.
 func (l *Listener) registration(o *ListenerOptions) meta.Listener {
-	r := meta.Listener{Name: l.how.Name, Protocol: o.Protocol(), Host: l.how.Advertised.Host, Port: l.how.Advertised.Port}
+	r := meta.Listener{Name: l.config.Name, Protocol: o.Protocol(), Host: l.config.Advertised.Host, Port: l.config.Advertised.Port}
 	if r.Host != "" {
 		return r
 	}
@@ -154,11 +154,11 @@ func (l *Listener) registration(o *ListenerOptions) meta.Listener {
 	return r
 }
 
-// announce adds a listener to this node's registration, or replaces the one of its
+// registerListener adds a listener to this node's registration, or replaces the one of its
 // name. Broker epoch and incarnation stay: it is the same life of the same process.
-func (n *Node) announce(l meta.Listener) error {
-	n.announcing <- struct{}{}
-	defer func() { <-n.announcing }()
+func (n *Node) registerListener(l meta.Listener) error {
+	n.registering <- struct{}{}
+	defer func() { <-n.registering }()
 	self := *n.meta.Image().Broker(n.opts.NodeID)
 	self.Listeners = slices.DeleteFunc(slices.Clone(self.Listeners), func(old meta.Listener) bool { return old.Name == l.Name })
 	self.Listeners = append(self.Listeners, l)
@@ -185,12 +185,12 @@ func (l *Listener) Serve(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	ended := make(chan error)
 	for _, nl := range l.listeners {
-		go func() { ended <- l.node.broker.Serve(nl, l.how) }()
+		go func() { ended <- l.node.broker.Serve(nl, l.config) }()
 	}
 	var errs []error
 	for range l.listeners {
 		if err := <-ended; err != nil {
-			l.node.lost.Store(new(l.Addr()))
+			l.node.failedAddr.Store(new(l.Addr()))
 			errs = append(errs, fmt.Errorf("serve %s: %w", l.Addr(), err), l.Close())
 		}
 	}

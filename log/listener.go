@@ -130,7 +130,7 @@ func (t *TLSOptions) validate(fault func(string, ...any)) {
 	if !slices.Contains(policies, t.ClientCertificates) {
 		fault("clients' certificates are %q: use %q, %q or %q", t.ClientCertificates, CertificatesNone, CertificatesRequest, CertificatesRequire)
 	}
-	if asks := t.asks(); asks != (t.ClientCAFile != "") {
+	if asks := t.wantsClientCerts(); asks != (t.ClientCAFile != "") {
 		if asks {
 			fault("certificates of clients are asked for: name the authorities that sign them")
 		} else {
@@ -142,8 +142,8 @@ func (t *TLSOptions) validate(fault func(string, ...any)) {
 	}
 }
 
-// asks reports whether clients are asked for certificates.
-func (t *TLSOptions) asks() bool {
+// wantsClientCerts reports whether clients are asked for certificates.
+func (t *TLSOptions) wantsClientCerts() bool {
 	return t.ClientCertificates == CertificatesRequest || t.ClientCertificates == CertificatesRequire
 }
 
@@ -166,8 +166,8 @@ func (s *SASLOptions) mechanisms(encrypted bool) ([]sasl.Mechanism, error) {
 	return all, nil
 }
 
-// exposed says why other machines should not reach the listener, or nothing.
-func (o *ListenerOptions) exposed() string {
+// insecureReason says why other machines should not reach the listener, or nothing.
+func (o *ListenerOptions) insecureReason() string {
 	encrypted, known := o.TLS != nil, o.authenticates()
 	switch {
 	case !encrypted && !known:
@@ -185,8 +185,8 @@ func (o *ListenerOptions) authenticates() bool {
 	return o.SASL != nil || o.TLS != nil && o.TLS.ClientCertificates == CertificatesRequire
 }
 
-// serving is what the broker needs to know of a listener. It reads the files.
-func (o *ListenerOptions) serving(logger *slog.Logger) (*server.Listener, *certificates, error) {
+// serverConfig is what the broker needs to know of a listener. It reads the files.
+func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *certificates, error) {
 	l := &server.Listener{Name: o.Name}
 	if l.Name == "" {
 		l.Name = o.Protocol()

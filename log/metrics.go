@@ -30,8 +30,8 @@ func (n *Node) Metrics() prometheus.Collector { return &collector{n} }
 //     name up to a limit, error codes and API keys are Kafka's.
 type collector struct{ n *Node }
 
-// scrapeTime bounds how long a scrape waits for the coordinators.
-const scrapeTime = 5 * time.Second
+// scrapeTimeout bounds how long a scrape waits for the coordinators.
+const scrapeTimeout = 5 * time.Second
 
 // families are the metrics of this package; each file adds its own.
 var families metrics.Families
@@ -41,13 +41,13 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) { families.Describe(ch)
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), scrapeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	e := metrics.Emitter(ch)
 	im := c.n.meta.Image()
 	collectRequests(e, c.n.broker.Stats())
 	collectNode(e, c.n, im)
 	collectStorage(e, c.n.disk.Stats())
-	led := collectPartitions(e, c.n, im)
-	collectGroups(ctx, e, c.n, im, led)
+	leaders := collectPartitions(e, c.n, im)
+	collectGroups(ctx, e, c.n, im, leaders)
 }

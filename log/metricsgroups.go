@@ -29,7 +29,7 @@ var (
 )
 
 // collectGroups says how far groups are behind in the partitions of this node.
-func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Image, places map[partitionKey]place) {
+func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Image, leaders map[partitionKey]partitionOffsets) {
 	// Partitions that are loading are missing; their groups come with the next scrape.
 	groups, _ := n.groups.Snapshot(ctx)
 	states := map[string]int{}
@@ -44,7 +44,7 @@ func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Ima
 				end++
 			}
 			if t := im.TopicByName(topic); t != nil {
-				collectLag(e, g.ID, t, offsets[:end], places)
+				collectLag(e, g.ID, t, offsets[:end], leaders)
 			}
 			offsets = offsets[end:]
 		}
@@ -56,15 +56,15 @@ func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Ima
 
 // collectLag goes through the partitions of a topic of which the group has committed
 // some, as kafka_exporter does by default.
-func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Offset, places map[partitionKey]place) {
+func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Offset, leaders map[partitionKey]partitionOffsets) {
 	committed := make(map[int32]int64, len(offsets))
 	for _, o := range offsets {
 		committed[o.Partition] = o.Offset
 	}
 	var offsetSum, lagSum int64
 	for _, p := range t.Partitions {
-		at, led := places[partitionKey{t.Name, p.Index}]
-		if !led {
+		at, isLeader := leaders[partitionKey{t.Name, p.Index}]
+		if !isLeader {
 			continue
 		}
 		labels := metrics.Label("consumergroup", id, "topic", t.Name, "partition", strconv.Itoa(int(p.Index)))

@@ -41,8 +41,8 @@ var (
 		"Partitions that have no leader, or that this node should lead and cannot open.")
 )
 
-// place is where a partition is in the log's offsets.
-type place struct{ oldest, high, stable int64 }
+// partitionOffsets is where a partition is in the log's offsets.
+type partitionOffsets struct{ oldest, high, stable int64 }
 
 type partitionKey struct {
 	topic string
@@ -50,13 +50,13 @@ type partitionKey struct {
 }
 
 // collectPartitions returns the places of the partitions that this node leads.
-func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partitionKey]place {
+func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partitionKey]partitionOffsets {
 	led := n.replicas.Partitions()
 	open := make(map[partitionKey]*replica.Partition, len(led))
 	for _, p := range led {
 		open[partitionKey{p.Topic(), p.Index()}] = p
 	}
-	places := make(map[partitionKey]place, len(led))
+	leaders := make(map[partitionKey]partitionOffsets, len(led))
 	offline := 0
 	for t := range im.Topics() {
 		e.Value(kafkaTopicPartitions, float64(len(t.Partitions)), metrics.Label("topic", t.Name))
@@ -67,7 +67,7 @@ func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partition
 			at := open[key]
 			switch {
 			case at != nil && at.TopicID() == t.ID:
-				places[key] = collectOffsets(e, at, labels)
+				leaders[key] = collectOffsets(e, at, labels)
 			case p.Leader < 0 || p.Leader == n.opts.NodeID:
 				offline++
 			}
@@ -78,9 +78,9 @@ func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partition
 		brokers++
 	}
 	e.Value(kafkaBrokers, float64(brokers), nil)
-	e.Value(partitionsLed, float64(len(places)), nil)
+	e.Value(partitionsLed, float64(len(leaders)), nil)
 	e.Value(partitionsOffline, float64(offline), nil)
-	return places
+	return leaders
 }
 
 func collectReplicas(e metrics.Emitter, p *meta.Partition, labels metrics.Labels) {
@@ -93,8 +93,8 @@ func collectReplicas(e metrics.Emitter, p *meta.Partition, labels metrics.Labels
 
 // collectOffsets reads the stable offset before the high watermark, so that it is not
 // seen above it.
-func collectOffsets(e metrics.Emitter, p *replica.Partition, labels metrics.Labels) place {
-	at := place{oldest: p.LogStart(), stable: p.LastStable()}
+func collectOffsets(e metrics.Emitter, p *replica.Partition, labels metrics.Labels) partitionOffsets {
+	at := partitionOffsets{oldest: p.LogStart(), stable: p.LastStable()}
 	at.high = p.HighWatermark()
 	e.Value(kafkaCurrentOffset, float64(at.high), labels)
 	e.Value(kafkaOldestOffset, float64(at.oldest), labels)

@@ -35,7 +35,7 @@ var (
 		"listener", "reason")
 	connectionsUnauthenticated = families.New(metrics.Gauge, "millrace_connections_unauthenticated",
 		"Connections that have not done yet what their listener demands: a TLS handshake or an authentication.", "listener")
-	connectionsGaveWay = families.New(metrics.Counter, "millrace_connections_gave_way_total",
+	connectionsEvicted = families.New(metrics.Counter, "millrace_connections_gave_way_total",
 		"Connections that were closed before they had authenticated, to make room for others.", "listener")
 
 	memoryUsed = families.New(metrics.Gauge, "millrace_request_memory_bytes",
@@ -87,7 +87,7 @@ func collectRequests(e metrics.Emitter, s broker.Stats) {
 		e.Value(connectionsAccepted, float64(l.Accepted), labels)
 		e.Value(connectionsFailed, float64(l.Failed), labels)
 		e.Value(connectionsUnauthenticated, float64(l.Unauthenticated), labels)
-		e.Value(connectionsGaveWay, float64(l.Evicted), labels)
+		e.Value(connectionsEvicted, float64(l.Evicted), labels)
 		for _, r := range []struct {
 			reason string
 			count  int64

@@ -58,18 +58,18 @@ type Node struct {
 	txns     *txn.Coordinator
 	broker   *broker.Broker
 
-	failure    chan error            // gets the first failure of the disk, once
-	failed     atomic.Pointer[error] // that failure
-	follow     sync.WaitGroup        // the goroutines that follow the metadata and the failure
-	stopFollow context.CancelFunc
-	reached    atomic.Pointer[net.TCPAddr] // of the first listener
-	openTo     atomic.Pointer[string]      // address of a listener for anybody
-	guarded    atomic.Pointer[string]      // address of one that wants to know who comes
-	lost       atomic.Pointer[string]      // address of a listener that has failed
+	failure           chan error            // gets the first failure of the disk, once
+	failed            atomic.Pointer[error] // that failure
+	follow            sync.WaitGroup        // the goroutines that follow the metadata and the failure
+	stopFollow        context.CancelFunc
+	firstAddr         atomic.Pointer[net.TCPAddr] // of the first listener
+	anonymousAddr     atomic.Pointer[string]      // address of a listener for anybody
+	authenticatedAddr atomic.Pointer[string]      // address of one that wants to know who comes
+	failedAddr        atomic.Pointer[string]      // address of a listener that has failed
 	// certificates are those of TLS listeners, by the listener's name: *certificates.
 	certificates sync.Map
 	closing      atomic.Bool
-	announcing   chan struct{} // has an element while a listener is registered
+	registering  chan struct{} // has an element while a listener is registered
 	closeOnce    sync.Once
 	closeErr     error
 }

@@ -37,7 +37,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	}
 	given := opts.NodeID
 	opts.setDefaults()
-	n := &Node{opts: opts, failure: make(chan error, 1), announcing: make(chan struct{}, 1)}
+	n := &Node{opts: opts, failure: make(chan error, 1), registering: make(chan struct{}, 1)}
 	if err := n.open(ctx, given); err != nil {
 		closeErr := n.Close(ctx)
 		if errors.Is(closeErr, ErrFailed) { // which is why it is not open, in other words
@@ -65,7 +65,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 		Policy: policy, SyncInterval: n.opts.SyncInterval, Journal: journal, JournalFileBytes: n.opts.journalFileBytes,
 		CleanerBytesPerSecond: n.opts.CompactionBytesPerSecond, CleanerMemory: n.opts.CompactionMemory, Fatal: fatal, Logger: n.opts.Logger,
 	}
-	shareFiles(vfs.MaxOpenFiles(), &n.opts, &disk)
+	budgetOpenFiles(vfs.MaxOpenFiles(), &n.opts, &disk)
 	n.disk, err = storage.Open(disk)
 	if err != nil {
 		return fmt.Errorf("open data directory %s: %w", n.opts.DataDir, err)
@@ -154,7 +154,7 @@ func (n *Node) openBroker() error {
 
 // limits are those of Options that are the broker's.
 func (n *Node) limits() server.Limits {
-	l := server.Limits{AuthTimeout: n.opts.arrival, Idle: n.opts.MaxIdle,
+	l := server.Limits{AuthTimeout: n.opts.authTimeout, Idle: n.opts.MaxIdle,
 		Connections: n.opts.MaxConnections, ConnectionsPerAddress: n.opts.MaxConnectionsPerAddress,
 		ConnectionsOfAddress: map[string]int{}, Unauthenticated: n.opts.MaxConnectionsUnauthenticated,
 	}
@@ -169,7 +169,7 @@ func (n *Node) limits() server.Limits {
 func (n *Node) followMetadata(ctx context.Context) error {
 	l := &leadership{
 		node: n.opts.NodeID, meta: n.meta, replicas: n.replicas, groups: n.groups, logger: n.opts.Logger,
-		topics: []coordinated{
+		topics: []coordinatorTopic{
 			{topicname.ConsumerOffsets, n.groups, map[int32]int32{}},
 			{topicname.TransactionState, n.txns, map[int32]int32{}},
 		},
@@ -192,7 +192,7 @@ func (n *Node) followMetadata(ctx context.Context) error {
 
 // endpoint is where clients of this process would reach the node from outside.
 func (n *Node) endpoint() server.Endpoint {
-	if a := n.reached.Load(); a != nil {
+	if a := n.firstAddr.Load(); a != nil {
 		return server.Endpoint{Host: a.IP.String(), Port: int32(a.Port)}
 	}
 	return server.Endpoint{Host: "localhost"}

@@ -25,7 +25,7 @@ func TestConnectionsLeaveFilesForTheDisk(t *testing.T) {
 		o := Options{DataDir: "data", FS: vfs.NewMem(), Logger: out.logger(), MaxConnections: c.given}
 		o.setDefaults()
 		var disk storage.Options
-		shareFiles(c.limit, &o, &disk)
+		budgetOpenFiles(c.limit, &o, &disk)
 		if o.MaxConnections != c.connections || disk.MaxOpenWriters != c.writers || disk.MaxOpenSegments != c.readers {
 			t.Errorf("of %d files %d are for connections, %d for writing, %d for reading; want %+v", c.limit,
 				o.MaxConnections, disk.MaxOpenWriters, disk.MaxOpenSegments, c)

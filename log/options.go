@@ -129,9 +129,9 @@ type Options struct {
 	// groups is how groups behave where Groups and OffsetsRetention say nothing. Tests
 	// set it.
 	groups group.Config
-	// arrival is how long clients may take to come in; 0 is the broker's default. Tests
+	// authTimeout is how long clients may take to come in; 0 is the broker's default. Tests
 	// set it.
-	arrival time.Duration
+	authTimeout time.Duration
 	// strict makes every response pass the check for nulls that clients cannot
 	// read, and released request buffers be overwritten. Tests set it.
 	strict bool

@@ -25,7 +25,7 @@ func (n *Node) Ready() error {
 			faults = append(faults, fmt.Errorf("%d of %d %s coordinators are reading their logs", loading, led, c.name))
 		}
 	}
-	if addr := n.lost.Load(); addr != nil {
+	if addr := n.failedAddr.Load(); addr != nil {
 		faults = append(faults, fmt.Errorf("the listener at %s has failed", *addr))
 	}
 	return errors.Join(faults...)

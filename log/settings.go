@@ -54,63 +54,63 @@ func (o *Options) Set(key, value string) error {
 // settings are in the order of their keys.
 var settings = []Setting{
 	{"auto.create.topics.enable", "true", "topics that clients ask for are created", func(o *Options, v string) error {
-		on, err := truth(v)
+		on, err := parseBool(v)
 		o.NoAutoCreate = !on
 		return err
 	}},
-	{"connections.max.idle.ms", "600000", "a connection that asks nothing for so long is closed", span(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
-	{"group.consumer.heartbeat.interval.ms", "5000", "how often members of consumer groups are heard of", span(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerHeartbeat })},
-	{"group.consumer.max.heartbeat.interval.ms", "15000", "the longest interval that a single consumer group can be given", span(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxHeartbeat })},
-	{"group.consumer.max.session.timeout.ms", "60000", "the longest session that a single consumer group can be given", span(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxSession })},
-	{"group.consumer.min.heartbeat.interval.ms", "5000", "the shortest interval that a single consumer group can be given", span(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMinHeartbeat })},
-	{"group.consumer.min.session.timeout.ms", "45000", "the shortest session that a single consumer group can be given", span(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMinSession })},
-	{"group.consumer.session.timeout.ms", "45000", "silence after which a member of a consumer group is removed", span(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerSession })},
+	{"connections.max.idle.ms", "600000", "a connection that asks nothing for so long is closed", durationSetting(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
+	{"group.consumer.heartbeat.interval.ms", "5000", "how often members of consumer groups are heard of", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerHeartbeat })},
+	{"group.consumer.max.heartbeat.interval.ms", "15000", "the longest interval that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxHeartbeat })},
+	{"group.consumer.max.session.timeout.ms", "60000", "the longest session that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxSession })},
+	{"group.consumer.min.heartbeat.interval.ms", "5000", "the shortest interval that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMinHeartbeat })},
+	{"group.consumer.min.session.timeout.ms", "45000", "the shortest session that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMinSession })},
+	{"group.consumer.session.timeout.ms", "45000", "silence after which a member of a consumer group is removed", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerSession })},
 	{"group.initial.rebalance.delay.ms", "100", "quiet time before the first rebalance of an empty classic group; 0 for none", func(o *Options, v string) error {
-		err := span(0, func(o *Options) *time.Duration { return &o.Groups.InitialDelay })(o, v)
+		err := durationSetting(0, func(o *Options) *time.Duration { return &o.Groups.InitialDelay })(o, v)
 		if err == nil && o.Groups.InitialDelay == 0 {
 			o.Groups.InitialDelay = -1
 		}
 		return err
 	}},
-	{"group.max.session.timeout.ms", "1800000", "longest session of a member of a classic group", span(1, func(o *Options) *time.Duration { return &o.Groups.MaxSession })},
-	{"group.max.size", "10000", "members of a group, of either kind", count(1, func(o *Options) *int { return &o.Groups.MaxSize })},
-	{"group.min.session.timeout.ms", "6000", "shortest session of a member of a classic group", span(1, func(o *Options) *time.Duration { return &o.Groups.MinSession })},
+	{"group.max.session.timeout.ms", "1800000", "longest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MaxSession })},
+	{"group.max.size", "10000", "members of a group, of either kind", intSetting(1, func(o *Options) *int { return &o.Groups.MaxSize })},
+	{"group.min.session.timeout.ms", "6000", "shortest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MinSession })},
 	{"log.cleaner.dedupe.buffer.size", "134217728", "bytes that compaction may use to tell keys apart, 24 a key", func(o *Options, v string) error {
-		n, err := whole(v, 1<<20, 1<<40)
+		n, err := parseInt(v, 1<<20, 1<<40)
 		o.CompactionMemory = n
 		return err
 	}},
-	{"max.connections", "4096", "connections of all listeners together", count(1, func(o *Options) *int { return &o.MaxConnections })},
-	{"max.connections.per.ip", "", "connections of one address: a quarter of all, and those of this machine may have them all, unless it is given", count(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
-	{"max.connections.per.ip.overrides", "", "bounds of single addresses, ADDRESS:N,...; 0 is no bound of its own", overrides},
+	{"max.connections", "4096", "connections of all listeners together", intSetting(1, func(o *Options) *int { return &o.MaxConnections })},
+	{"max.connections.per.ip", "", "connections of one address: a quarter of all, and those of this machine may have them all, unless it is given", intSetting(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
+	{"max.connections.per.ip.overrides", "", "bounds of single addresses, ADDRESS:N,...; 0 is no bound of its own", setOverrides},
 	{"num.partitions", "1", "partitions of a topic that does not say", func(o *Options, v string) error {
 		n := 0
-		err := count(1, func(*Options) *int { return &n })(o, v)
+		err := intSetting(1, func(*Options) *int { return &n })(o, v)
 		o.DefaultPartitions = int32(n)
 		return err
 	}},
-	{"offset.metadata.max.bytes", "4096", "metadata of a committed offset", count(1, func(o *Options) *int { return &o.Groups.MaxMetadataBytes })},
-	{"offsets.retention.check.interval.ms", "600000", "how often to look for expired offsets", span(1, func(o *Options) *time.Duration { return &o.Groups.OffsetsCheck })},
+	{"offset.metadata.max.bytes", "4096", "metadata of a committed offset", intSetting(1, func(o *Options) *int { return &o.Groups.MaxMetadataBytes })},
+	{"offsets.retention.check.interval.ms", "600000", "how often to look for expired offsets", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.OffsetsCheck })},
 	{"offsets.retention.minutes", "10080", "how long offsets are kept that nobody uses; -1 for ever", func(o *Options, v string) error {
 		if v == "-1" {
 			o.OffsetsRetention = -1
 			return nil
 		}
-		n, err := whole(v, 1, 100*366*24*60)
+		n, err := parseInt(v, 1, 100*366*24*60)
 		o.OffsetsRetention = time.Duration(n) * time.Minute
 		return err
 	}},
-	{"transaction.max.timeout.ms", "900000", "the longest timeout that a transactional producer may ask for", span(1, func(o *Options) *time.Duration { return &o.Transactions.MaxTimeout })},
-	{"transactional.id.expiration.ms", "604800000", "how long a transactional id is remembered that nobody uses", span(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},
+	{"transaction.max.timeout.ms", "900000", "the longest timeout that a transactional producer may ask for", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.MaxTimeout })},
+	{"transactional.id.expiration.ms", "604800000", "how long a transactional id is remembered that nobody uses", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},
 }
 
-// maxSpan is the longest time of a setting in milliseconds, Kafka's for an int.
-const maxSpan = (1<<31 - 1) * time.Millisecond
+// maxDuration is the longest time of a setting in milliseconds, Kafka's for an int.
+const maxDuration = (1<<31 - 1) * time.Millisecond
 
-// span takes a time in milliseconds, from least on.
-func span(least int64, field func(*Options) *time.Duration) func(*Options, string) error {
+// durationSetting takes a time in milliseconds, from least on.
+func durationSetting(least int64, field func(*Options) *time.Duration) func(*Options, string) error {
 	return func(o *Options, v string) error {
-		n, err := whole(v, least, int64(maxSpan/time.Millisecond))
+		n, err := parseInt(v, least, int64(maxDuration/time.Millisecond))
 		if err == nil {
 			*field(o) = time.Duration(n) * time.Millisecond
 		}
@@ -118,10 +118,10 @@ func span(least int64, field func(*Options) *time.Duration) func(*Options, strin
 	}
 }
 
-// count takes a number from least on.
-func count(least int64, field func(*Options) *int) func(*Options, string) error {
+// intSetting takes a number from least on.
+func intSetting(least int64, field func(*Options) *int) func(*Options, string) error {
 	return func(o *Options, v string) error {
-		n, err := whole(v, least, 1<<31-1)
+		n, err := parseInt(v, least, 1<<31-1)
 		if err == nil {
 			*field(o) = int(n)
 		}
@@ -129,7 +129,7 @@ func count(least int64, field func(*Options) *int) func(*Options, string) error 
 	}
 }
 
-func whole(v string, least, most int64) (int64, error) {
+func parseInt(v string, least, most int64) (int64, error) {
 	n, err := strconv.ParseInt(v, 10, 64)
 	if err != nil || n < least || n > most {
 		return 0, fmt.Errorf("write a whole number from %d to %d", least, most)
@@ -137,7 +137,7 @@ func whole(v string, least, most int64) (int64, error) {
 	return n, nil
 }
 
-func truth(v string) (bool, error) {
+func parseBool(v string) (bool, error) {
 	switch strings.ToLower(v) {
 	case "true":
 		return true, nil
@@ -147,9 +147,9 @@ func truth(v string) (bool, error) {
 	return false, fmt.Errorf("write true or false")
 }
 
-// overrides takes Kafka's list of addresses with their bounds; the last colon divides,
+// setOverrides takes Kafka's list of addresses with their bounds; the last colon divides,
 // since addresses may have some.
-func overrides(o *Options, v string) error {
+func setOverrides(o *Options, v string) error {
 	bounds := map[string]int{}
 	for part := range strings.SplitSeq(v, ",") {
 		part = strings.TrimSpace(part)
@@ -160,7 +160,7 @@ func overrides(o *Options, v string) error {
 		if at < 0 {
 			return fmt.Errorf("write ADDRESS:N,..., not %q", part)
 		}
-		n, err := whole(part[at+1:], 0, 1<<31-1)
+		n, err := parseInt(part[at+1:], 0, 1<<31-1)
 		if err != nil {
 			return fmt.Errorf("%q: %w", part, err)
 		}

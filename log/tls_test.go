@@ -165,7 +165,7 @@ func TestCertificatesAreReplaced(t *testing.T) {
 // stay.
 func TestHandshakesEnd(t *testing.T) {
 	a := newAuthority(t)
-	n := openNode(t, vfs.NewMem(), func(o *Options) { o.arrival = 50 * time.Millisecond })
+	n := openNode(t, vfs.NewMem(), func(o *Options) { o.authTimeout = 50 * time.Millisecond })
 	for _, o := range []ListenerOptions{{TLS: a.server()}, {SASL: &SASLOptions{}}} {
 		addr := serveOn(t, n, o)
 		dial(t, addr).closed()

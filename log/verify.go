@@ -32,19 +32,19 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 		}
 		r.Bytes += found.Bytes
 		r.MetadataEntries = found.Entries
-		whole := true
+		intact := true
 		for _, f := range found.Faults {
 			finding := metadataFinding(f)
-			whole = whole && finding.Kind != storage.Damaged
+			intact = intact && finding.Kind != storage.Damaged
 			r.Add(finding)
 		}
 		switch {
 		case found.Image != nil:
 			compareMetadata(r, found.Image)
-		case whole && (r.Clean || len(r.Held) > 0):
+		case intact && (r.Clean || len(r.Held) > 0):
 			r.Add(Finding{Kind: storage.Damaged, File: metadataDir, What: "the metadata is missing",
 				Do: "restore that directory as a whole from a backup made while the node was stopped"})
-		case whole:
+		case intact:
 			r.Add(Finding{Kind: storage.Unfinished, File: metadataDir, What: "there is no metadata yet", Do: "nothing: the next start makes it"})
 		}
 		return nil
@@ -85,7 +85,7 @@ func compareMetadata(r *VerifyReport, im *meta.Image) {
 	}
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
-			if tp := (storage.TopicPartition{TopicID: t.ID, Partition: p.Index}); !held[tp] && livesHere(r, p) {
+			if tp := (storage.TopicPartition{TopicID: t.ID, Partition: p.Index}); !held[tp] && hasLocalReplica(r, p) {
 				r.Add(missingPartition(t.Name, tp, p.Opened()))
 			}
 		}
@@ -94,8 +94,8 @@ func compareMetadata(r *VerifyReport, im *meta.Image) {
 
 func partitionDir(tp storage.TopicPartition) string { return path.Join("topics", tp.String()) }
 
-// livesHere reports whether this directory is to hold a replica of the partition.
-func livesHere(r *VerifyReport, p *meta.Partition) bool {
+// hasLocalReplica reports whether this directory is to hold a replica of the partition.
+func hasLocalReplica(r *VerifyReport, p *meta.Partition) bool {
 	for _, replica := range p.Replicas {
 		if replica.Directory == r.Identity.DirectoryID {
 			return true
