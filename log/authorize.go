@@ -6,15 +6,14 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// EnginePrincipal is who an engine in the same process acts as. With authorization on
-// it may do everything, if it really is in this process: a client of that name that
-// comes over the network has no rights but those that ACLs give it.
+// EnginePrincipal is the principal of an engine in the node's process, where it is allowed
+// everything. A network client of that name gets only what ACLs grant it.
 const EnginePrincipal = "User:millrace-engine"
 
-// inProcess is the host of Sessions. No address looks like it.
+// inProcess is the host of Sessions. It cannot collide with an address.
 const inProcess = "in-process"
 
-// policy is what holds beside ACLs.
+// policy returns the authorization rules that apply in addition to ACLs.
 func (o *Options) policy() acl.Policy {
 	return acl.Policy{
 		SuperUsers:     o.SuperUsers,
@@ -26,7 +25,7 @@ func (o *Options) policy() acl.Policy {
 var errNoAdministrator = errors.New("authorization is on, but nobody could give rights to anybody: " +
 	"there is no super user, and no ACL allows ALTER on the cluster; name a super user (Options.SuperUsers, --super-user User:NAME)")
 
-// authorizer decides who may do what; nil lets everybody do everything.
+// authorizer returns the node's authorizer, or nil if authorization is off.
 func (n *Node) authorizer() (*acl.Authorizer, error) {
 	if !n.opts.Authorize {
 		return nil, nil

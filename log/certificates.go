@@ -11,18 +11,16 @@ import (
 	"time"
 )
 
-// certificates are the files of a listener's TLS, as they were when they were last
-// good.
+// certificates holds the last valid TLS configuration of a listener.
 //
-// Certificates are replaced while the node runs: by a person, by certbot, by a
-// Kubernetes secret that swaps a symbolic link. Watching for that with the system's
-// help breaks in as many ways as there are to replace a file. So the files are looked
-// at when a client comes, at most once in lookEvery:
+// Operators, certbot and Kubernetes (by swapping a symlink) replace certificates while the
+// node runs, and file notifications do not catch every way of doing so. So the files are
+// polled when a client connects, at most once per reloadInterval:
 //
-//  1. What is served is always a certificate and a key that fit.
-//  2. A change that cannot be read, a half-written file or one of a pair, leaves what
-//     is served as it is and is said once; the next change is tried again.
-//  3. One client at a time looks; the others take what there is and do not wait.
+//  1. The served certificate and key always match.
+//  2. An unusable change, such as a half-written file, is logged once and ignored; the next
+//     change is tried again.
+//  3. One handshake at a time checks the files; the others do not wait for it.
 type certificates struct {
 	files  TLSOptions
 	logger *slog.Logger
@@ -30,17 +28,17 @@ type certificates struct {
 	config    atomic.Pointer[tls.Config]
 	lastCheck atomic.Int64 // Unix nanoseconds
 	checking  atomic.Bool
-	seen      [3]fileVersion // of who has set looking
-	warned    time.Time      // likewise; when the log was last told that the certificate expires
+	seen      [3]fileVersion // owned by the goroutine that set checking
+	warned    time.Time      // likewise; time of the last expiry warning
 }
 
-// reloadInterval is the time in which a change is noticed.
+// reloadInterval is the minimum time between checks of the files.
 const reloadInterval = time.Second
 
-// expirySoon is when an operator is told that a certificate is about to end.
+// expirySoon is how long before a certificate's expiry the warnings begin.
 const expirySoon = 14 * 24 * time.Hour
 
-// fileVersion tells versions of a file apart.
+// fileVersion detects changes of a file.
 type fileVersion struct {
 	modified time.Time
 	size     int64
@@ -60,7 +58,7 @@ func loadCertificates(files TLSOptions, logger *slog.Logger) (*certificates, err
 	return c, nil
 }
 
-// current is the configuration for a handshake now.
+// current returns the configuration for a handshake, reloading it if due.
 func (c *certificates) current(now time.Time) *tls.Config {
 	if now.UnixNano()-c.lastCheck.Load() >= int64(reloadInterval) && c.checking.CompareAndSwap(false, true) {
 		c.reload(now)
@@ -88,7 +86,7 @@ func (c *certificates) reload(now time.Time) {
 	c.logger.Info("TLS files read again", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)
 }
 
-// versions of the files; that of a file that is not there is zero.
+// versions returns the files' versions; a missing file's is zero.
 func (c *certificates) versions() [3]fileVersion {
 	var all [3]fileVersion
 	for i, name := range []string{c.files.CertFile, c.files.KeyFile, c.files.ClientCAFile} {
@@ -102,8 +100,8 @@ func (c *certificates) versions() [3]fileVersion {
 	return all
 }
 
-// load makes a configuration of the files. Sessions are resumed only under the
-// configuration that they began with, so a new authority is asked about everybody.
+// load builds a configuration from the files. TLS sessions do not resume across
+// configurations, so every client is verified against a new CA.
 func (c *certificates) load() (*tls.Config, error) {
 	pair, err := tls.LoadX509KeyPair(c.files.CertFile, c.files.KeyFile)
 	if err != nil {
@@ -128,7 +126,7 @@ func (c *certificates) load() (*tls.Config, error) {
 	return config, nil
 }
 
-// warnOfExpiry tells the log once a day that the certificate is about to end.
+// warnOfExpiry logs once a day that the certificate is about to expire.
 func (c *certificates) warnOfExpiry(now time.Time) {
 	if c.leaf().NotAfter.Sub(now) < expirySoon && now.Sub(c.warned) >= 24*time.Hour {
 		c.warned = now
@@ -136,5 +134,5 @@ func (c *certificates) warnOfExpiry(now time.Time) {
 	}
 }
 
-// leaf is the certificate that is served.
+// leaf returns the served certificate.
 func (c *certificates) leaf() *x509.Certificate { return c.config.Load().Certificates[0].Leaf }

@@ -18,8 +18,7 @@ import (
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
-// coordinator is what the group and the transaction coordinator have in common for
-// those who tell them what they lead.
+// coordinator is the group or transaction coordinator, as a receiver of leader changes.
 type coordinator interface {
 	Elected(partition int32, epoch int32, log coord.Log)
 	Resigned(partition int32)
@@ -28,8 +27,7 @@ type coordinator interface {
 // leadership follows the metadata and tells the coordinators which partitions of
 // their topics this node leads.
 //
-// Images come one after the other and some may be skipped, so what to tell is the
-// difference between the image and what was told before, never a single change.
+// Images can be skipped, so it diffs each image against what it last reported.
 type leadership struct {
 	node     int32
 	meta     *meta.Meta
@@ -39,14 +37,14 @@ type leadership struct {
 	logger   *slog.Logger
 }
 
-// coordinatorTopic is an internal topic and who keeps its state in it.
+// coordinatorTopic is an internal topic and its coordinator.
 type coordinatorTopic struct {
 	topic       string
 	coordinator coordinator
-	epochs      map[int32]int32 // partition -> leader epoch that was told
+	epochs      map[int32]int32 // last reported leader epoch, by partition
 }
 
-// run follows until ctx ends. The first image has been taken with update before.
+// run follows the metadata until ctx ends. The caller has already called update once.
 func (l *leadership) run(ctx context.Context) {
 	changed, stop := l.meta.Watch()
 	defer stop()
@@ -78,7 +76,7 @@ func (l *leadership) update(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// elect compares who leads a coordinator's partitions with what it was told.
+// elect reports the leader changes of c's partitions to its coordinator.
 func (l *leadership) elect(im *meta.Image, c *coordinatorTopic) error {
 	t := im.TopicByName(c.topic)
 	if t == nil {
@@ -111,9 +109,8 @@ func (l *leadership) elect(im *meta.Image, c *coordinatorTopic) error {
 	return errors.Join(errs...)
 }
 
-// deleteOrphanedOffsets drops the committed offsets of topics that are not there. Who
-// deletes a topic drops them too, but the life before may have ended in between, and
-// a topic that gets the name one day must start without a past.
+// deleteOrphanedOffsets drops the committed offsets of deleted topics, so that a recreated
+// topic starts without any. DeleteTopics does this too, but a crash can interrupt it.
 func (l *leadership) deleteOrphanedOffsets(ctx context.Context) error {
 	groups, err := l.listGroups(ctx)
 	if err != nil {
@@ -140,7 +137,7 @@ func (l *leadership) deleteOrphanedOffsets(ctx context.Context) error {
 	return l.groups.TopicsDeleted(ctx, slices.Sorted(maps.Keys(deleted)))
 }
 
-// listGroups are the groups of this node, once the coordinators have read their logs.
+// listGroups returns this node's groups, waiting until the coordinator has loaded them.
 func (l *leadership) listGroups(ctx context.Context) ([]string, error) {
 	for {
 		req := kmsg.NewPtrListGroupsRequest()
@@ -164,11 +161,10 @@ func (l *leadership) listGroups(ctx context.Context) ([]string, error) {
 	}
 }
 
-// loadingPause is how long to wait for coordinators that are reading their logs.
+// loadingPause is the retry interval while a coordinator is loading.
 const loadingPause = 20 * time.Millisecond
 
-// coordinatorLog is a partition of an internal topic as a coordinator sees it, in
-// one leader epoch.
+// coordinatorLog adapts a partition, in one leader epoch, to coord.Log.
 type coordinatorLog struct {
 	partition *replica.Partition
 	epoch     int32
@@ -176,17 +172,17 @@ type coordinatorLog struct {
 
 var _ coord.Log = (*coordinatorLog)(nil)
 
-// Append is refused once the partition is in another leader epoch.
+// Append fails once the leader epoch has changed.
 func (l *coordinatorLog) Append(batch []byte, committed func(baseOffset int64, err error)) {
 	l.partition.Enqueue(batch,
 		replica.AppendOptions{Origin: replica.FromCoordinator, Acks: replica.AcksAll, LeaderEpoch: l.epoch},
 		func(r replica.Result, err error) { committed(r.BaseOffset, err) })
 }
 
-// Start is the first offset.
+// Start returns the log start offset.
 func (l *coordinatorLog) Start() int64 { return l.partition.LogStart() }
 
-// End is the offset after the last that was appended.
+// End returns the log end offset.
 func (l *coordinatorLog) End() int64 { return l.partition.LogEnd() }
 
 // WaitCommitted returns when the high watermark has reached offset.
@@ -194,7 +190,7 @@ func (l *coordinatorLog) WaitCommitted(ctx context.Context, offset int64) error 
 	return l.partition.WaitCommitted(ctx, offset)
 }
 
-// Read gives whole record batches, at least one.
+// Read returns whole record batches, at least one.
 func (l *coordinatorLog) Read(_ context.Context, offset int64, maxBytes int) ([]byte, error) {
 	r, err := l.partition.Fetch(offset, maxBytes, replica.ReadUncommitted, true)
 	return r.Batches, err
@@ -208,7 +204,7 @@ var (
 	_ group.Settings = topicsView{}
 )
 
-// GroupTimes is what was set for the members of a group.
+// GroupTimes returns the session timeout and heartbeat interval configured for a group.
 func (v topicsView) GroupTimes(id string) group.Times {
 	return broker.TimesOf(func(key string) string {
 		value, _ := v.Image.GroupConfig(id, key)
@@ -216,7 +212,7 @@ func (v topicsView) GroupTimes(id string) group.Times {
 	})
 }
 
-// Name is the name of a topic id.
+// Name resolves a topic id.
 func (v topicsView) Name(id [16]byte) (string, bool) {
 	if t := v.Image.Topic(id); t != nil {
 		return t.Name, true
@@ -224,7 +220,7 @@ func (v topicsView) Name(id [16]byte) (string, bool) {
 	return "", false
 }
 
-// Topic is the id and the number of partitions of a name.
+// Topic returns a topic's id and partition count.
 func (v topicsView) Topic(name string) (id [16]byte, partitions int32, ok bool) {
 	t := v.TopicByName(name)
 	if t == nil {
@@ -233,7 +229,7 @@ func (v topicsView) Topic(name string) (id [16]byte, partitions int32, ok bool) 
 	return t.ID, int32(len(t.Partitions)), true
 }
 
-// Names are the names of all topics.
+// Names iterates over all topic names.
 func (v topicsView) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for t := range v.Topics() {
@@ -244,5 +240,5 @@ func (v topicsView) Names() iter.Seq[string] {
 	}
 }
 
-// Version is the index of the newest change that the image has.
+// Version increases with every metadata change.
 func (v topicsView) Version() uint64 { return v.Index() + 1 }

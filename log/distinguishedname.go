@@ -11,14 +11,13 @@ import (
 	"unicode/utf8"
 )
 
-// attributeNames are the attributes that RFC 2253 has names for. Others are written
-// as numbers.
+// attributeNames are the attributes that RFC 2253 names. Others are written as OIDs.
 var attributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
 }
 
-// attribute is one part of a name, its value as it stands in the certificate.
+// attribute is one component of a distinguished name, with its raw value.
 type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
@@ -60,7 +59,7 @@ func (a attribute) text() string {
 	return name + "=" + escapeName(value)
 }
 
-// textOf is the value of a string; false if it is none.
+// textOf decodes an ASN.1 string. It returns false for any other value.
 func textOf(v asn1.RawValue) (string, bool) {
 	switch v.Tag {
 	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String, asn1.TagT61String, asn1.TagGeneralString:
@@ -75,8 +74,7 @@ func textOf(v asn1.RawValue) (string, bool) {
 	return "", false
 }
 
-// escapeName puts a backslash before what means something in a name, and before
-// spaces at its ends.
+// escapeName escapes special characters, and leading and trailing spaces.
 func escapeName(s string) string {
 	var b strings.Builder
 	inner := strings.Trim(s, " ")

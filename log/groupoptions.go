@@ -7,31 +7,29 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// GroupOptions is how groups of consumers behave. The zero value means the defaults.
-// What a node uses is among the configs of its broker, by Kafka's names.
+// GroupOptions configures the group coordinator. The zero value means the defaults.
+// DescribeConfigs shows the effective values under Kafka's names.
 type GroupOptions struct {
-	// MaxSize is the number of members that a group takes, of either protocol; one more
-	// is answered GROUP_MAX_SIZE_REACHED (Kafka's group.max.size and
-	// group.consumer.max.size). 0 means 10 000; Kafka has no bound unless it is set.
+	// MaxSize bounds the members of a group of either protocol; further ones get
+	// GROUP_MAX_SIZE_REACHED (group.max.size, group.consumer.max.size). 0 means 10 000;
+	// Kafka has no limit by default.
 	MaxSize int
-	// ConsumerSession is how long a member of the consumer protocol (KIP-848) may be
-	// silent until it is removed (group.consumer.session.timeout.ms); 0 means 45 s.
+	// ConsumerSession is the session timeout in the consumer protocol of KIP-848
+	// (group.consumer.session.timeout.ms); 0 means 45 s.
 	ConsumerSession time.Duration
-	// ConsumerHeartbeat is how often such a member is told to be heard of
-	// (group.consumer.heartbeat.interval.ms); 0 means 5 s. A rebalance takes a few of
-	// these intervals, since members learn what to give up and get by their heartbeats.
+	// ConsumerHeartbeat is its heartbeat interval (group.consumer.heartbeat.interval.ms); 0
+	// means 5 s. A rebalance takes a few intervals, since heartbeats carry the assignments.
 	ConsumerHeartbeat time.Duration
-	// ConsumerMinSession to ConsumerMaxHeartbeat bound what clients may set for a single
-	// group of that protocol (group.consumer.min.session.timeout.ms and so on); 0 means
-	// 45 s, 60 s, 5 s and 15 s, or what all groups have if that is outside of it.
+	// ConsumerMinSession to ConsumerMaxHeartbeat bound the per-group overrides of those two
+	// (group.consumer.min.session.timeout.ms and so on); 0 means 45 s, 60 s, 5 s and 15 s,
+	// widened to include the node's own values.
 	ConsumerMinSession, ConsumerMaxSession     time.Duration
 	ConsumerMinHeartbeat, ConsumerMaxHeartbeat time.Duration
 	// InitialDelay is the quiet time that the first rebalance of an empty classic group
 	// waits for (group.initial.rebalance.delay.ms); 0 means 100 ms, negative none.
 	InitialDelay time.Duration
-	// MinSession and MaxSession bound the sessions that members of classic groups may ask
-	// for (group.min.session.timeout.ms, group.max.session.timeout.ms); 0 means 6 s and
-	// 30 min.
+	// MinSession and MaxSession bound the session timeouts in classic groups
+	// (group.min.session.timeout.ms, group.max.session.timeout.ms); 0 means 6 s and 30 min.
 	MinSession, MaxSession time.Duration
 	// MaxMetadataBytes bounds the metadata of a committed offset
 	// (offset.metadata.max.bytes); 0 means 4096.
@@ -41,8 +39,8 @@ type GroupOptions struct {
 	OffsetsCheck time.Duration
 }
 
-// check reports what cannot be, or cannot work: members that are heard of less often
-// than they must be.
+// check rejects invalid values and combinations, such as a session shorter than a
+// heartbeat.
 func (g *GroupOptions) check() error {
 	c := g.config(group.Config{}).WithDefaults()
 	switch {
@@ -65,7 +63,7 @@ func (g *GroupOptions) check() error {
 	return nil
 }
 
-// config is base with what is set here.
+// config returns base overridden by the nonzero fields of g.
 func (g *GroupOptions) config(base group.Config) group.Config {
 	for _, d := range []struct {
 		field *time.Duration

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/log/internal/server"
 )
 
-// Listener is a bound address, or two where a name stands for two.
+// Listener is a bound address; for localhost, both the IPv4 and the IPv6 one.
 type Listener struct {
 	node      *Node
 	config    *server.Listener
@@ -32,16 +32,15 @@ func (n *Node) Serve(ctx context.Context, addr string) error {
 	return l.Serve(ctx)
 }
 
-// Listen is ListenOn with plaintext for anybody.
+// Listen is like ListenOn, without TLS or authentication.
 func (n *Node) Listen(addr string) (*Listener, error) {
 	return n.ListenOn(ListenerOptions{Address: addr, Advertised: n.opts.Advertised})
 }
 
 // ListenOn binds an address and registers the listener in the metadata.
 //
-// Addresses that other machines can reach are refused, with an error that wraps
-// ErrInsecure, unless connections are encrypted and authenticated or Options.Insecure
-// is set. An address that is taken fails with an error that wraps
+// A non-loopback address fails with ErrInsecure unless the listener is encrypted and
+// authenticated or Options.Insecure is set. An address in use fails with
 // syscall.EADDRINUSE.
 func (n *Node) ListenOn(o ListenerOptions) (*Listener, error) {
 	if err := o.Validate(); err != nil {
@@ -70,9 +69,8 @@ func (n *Node) ListenOn(o ListenerOptions) (*Listener, error) {
 	return l, nil
 }
 
-// warnOfAnonymousAccess speaks up when a login guards nothing: without authorization whoever
-// comes in at a listener for anybody may do everything, and so set the password that
-// another listener asks for.
+// warnOfAnonymousAccess warns once if the node has anonymous and authenticated listeners
+// but no authorization: anonymous clients could then set any user's password.
 func (n *Node) warnOfAnonymousAccess(addr string, authenticated bool) {
 	at := &n.anonymousAddr
 	if authenticated {
@@ -87,7 +85,7 @@ func (n *Node) warnOfAnonymousAccess(addr string, authenticated bool) {
 		"start with --authorize --super-user User:NAME, or have every listener ask for a login", "anybody", *anonymous, "login", *login)
 }
 
-// bind binds the addresses that the listener's stands for.
+// bind binds the listener's address, or both addresses of localhost.
 func (l *Listener) bind(o *ListenerOptions) error {
 	host, port, _ := net.SplitHostPort(o.Address) // validated
 	hosts := []string{host}
@@ -111,7 +109,7 @@ func (l *Listener) bind(o *ListenerOptions) error {
 	return nil
 }
 
-// mayListen refuses what other machines could connect to and should not.
+// mayListen rejects an insecure listener on a non-loopback host.
 func (n *Node) mayListen(host string, o *ListenerOptions) error {
 	why := o.insecureReason()
 	if n.opts.Insecure || why == "" {
@@ -134,11 +132,10 @@ func (n *Node) mayListen(host string, o *ListenerOptions) error {
 	return nil
 }
 
-// ErrInsecure refuses a listener that other machines can reach, and that is not both
-// encrypted and authenticated.
+// ErrInsecure is returned for a non-loopback listener that lacks TLS or authentication.
 var ErrInsecure = errors.New("listen on localhost, with TLS and authentication, or say that it is meant (--insecure, Options.Insecure)")
 
-// registration is what the metadata says of the listener.
+// registration returns the listener's entry in the metadata.
 func (l *Listener) registration(o *ListenerOptions) meta.Listener {
 	r := meta.Listener{Name: l.config.Name, Protocol: o.Protocol(), Host: l.config.Advertised.Host, Port: l.config.Advertised.Port}
 	if r.Host != "" {
@@ -154,8 +151,8 @@ func (l *Listener) registration(o *ListenerOptions) meta.Listener {
 	return r
 }
 
-// registerListener adds a listener to this node's registration, or replaces the one of its
-// name. Broker epoch and incarnation stay: it is the same life of the same process.
+// registerListener adds or replaces a listener in this node's registration. The broker
+// epoch and incarnation stay, since the process has not restarted.
 func (n *Node) registerListener(l meta.Listener) error {
 	n.registering <- struct{}{}
 	defer func() { <-n.registering }()
@@ -165,7 +162,7 @@ func (n *Node) registerListener(l meta.Listener) error {
 	return n.meta.Propose(context.Background(), &self)
 }
 
-// listenError says which address is taken and what can be done.
+// listenError adds the address and advice to a bind error.
 func listenError(addr string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -176,7 +173,7 @@ func listenError(addr string, err error) error {
 	return fmt.Errorf("listen on %s: %w", addr, err)
 }
 
-// Addr is the address that clients on this machine connect to.
+// Addr returns the address that local clients connect to.
 func (l *Listener) Addr() string { return l.listeners[0].Addr().String() }
 
 // Serve serves clients until ctx ends or the node or the listener is closed; then

@@ -16,68 +16,61 @@ import (
 	"github.com/millrace/millrace/log/internal/server"
 )
 
-// ListenerOptions say how clients come in at an address. Only Address is needed: the
-// rest is plaintext for anybody, which is refused beyond loopback.
+// ListenerOptions configures a listener. Only Address is required. The default is
+// unauthenticated plaintext, which is allowed only on loopback.
 type ListenerOptions struct {
-	// Name tells listeners apart in logs, metrics and between nodes; "" means
-	// Protocol().
+	// Name identifies the listener in logs, metrics and metadata; "" means Protocol().
 	Name string
 	// Address is host:port, where port 0 means any free one. "localhost" means its
 	// IPv4 and its IPv6 address, because clients resolve it to either.
 	Address string
-	// Advertised is the host:port that clients which came in here are told to connect
-	// to. "" means the address that each came to, which is right unless an address is
-	// translated on the way.
+	// Advertised is the host:port given to this listener's clients. "" means the address
+	// that each connected to, which is right unless there is NAT in between.
 	Advertised string
-	// TLS encrypts; nil is plaintext.
+	// TLS enables encryption; nil means plaintext.
 	TLS *TLSOptions
-	// SASL demands a user and a password; nil does not.
+	// SASL, if not nil, requires a user name and password.
 	SASL *SASLOptions
 }
 
-// ClientCertificates says whether clients show certificates.
+// ClientCertificates is a listener's policy for TLS client authentication.
 type ClientCertificates string
 
-// What is done about certificates of clients. The zero value means CertificatesNone.
+// The client certificate policies. The zero value means CertificatesNone.
 const (
-	// CertificatesNone does not ask for any.
+	// CertificatesNone requests no certificate.
 	CertificatesNone ClientCertificates = "none"
-	// CertificatesRequest checks those that are shown; who shows none is anonymous.
+	// CertificatesRequest verifies a certificate if given; other clients are anonymous.
 	CertificatesRequest ClientCertificates = "request"
-	// CertificatesRequire lets nobody in without (mutual TLS).
+	// CertificatesRequire rejects clients without a certificate (mutual TLS).
 	CertificatesRequire ClientCertificates = "require"
 )
 
-// TLSOptions are a listener's. All files are PEM; they are read again when they
-// change, for the connections that come then.
+// TLSOptions configures a listener's TLS. The PEM files are reloaded when they change; open
+// connections are not affected.
 type TLSOptions struct {
-	// CertFile is the node's certificate, followed by those that lead to its
-	// authority. KeyFile is the certificate's key.
+	// CertFile holds the node's certificate chain, leaf first, and KeyFile its key.
 	CertFile, KeyFile string
 	// ClientCertificates is the policy; "" means CertificatesNone.
 	ClientCertificates ClientCertificates
-	// ClientCAFile holds the authorities that sign the clients' certificates. It is
-	// needed where certificates are asked for.
+	// ClientCAFile holds the CAs of client certificates. It is required to request them.
 	ClientCAFile string
-	// PrincipalRules turn the distinguished name of a client's certificate into the
-	// name of a user, as Kafka's ssl.principal.mapping.rules; "" means the whole name.
-	// They have no effect with SASL, which says who the client is.
+	// PrincipalRules maps a certificate's distinguished name to a user, like Kafka's
+	// ssl.principal.mapping.rules; "" means the whole name. It is ignored with SASL.
 	PrincipalRules string
 }
 
-// SASLOptions are a listener's.
+// SASLOptions configures a listener's SASL.
 type SASLOptions struct {
-	// Mechanisms are of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; empty means both SCRAM
-	// and, with TLS, PLAIN, which sends the password.
+	// Mechanisms is a subset of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512. Empty means both
+	// SCRAM mechanisms and, with TLS, PLAIN, which sends the password.
 	Mechanisms []string
-	// Session is how long an authentication holds before the client must renew it on
-	// the same connection (KIP-368; Kafka's connections.max.reauth.ms); 0 means as long
-	// as the connection.
+	// Session is the time until a client must reauthenticate (KIP-368,
+	// connections.max.reauth.ms); 0 means never.
 	Session time.Duration
 }
 
-// Protocol is Kafka's name of what is spoken: PLAINTEXT, SSL, SASL_PLAINTEXT or
-// SASL_SSL.
+// Protocol returns Kafka's security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
 func (o *ListenerOptions) Protocol() string {
 	switch {
 	case o.SASL != nil && o.TLS != nil:
@@ -90,7 +83,7 @@ func (o *ListenerOptions) Protocol() string {
 	return "PLAINTEXT"
 }
 
-// Validate reports every fault at once. It reads no files.
+// Validate reports all invalid options at once. It reads no files.
 func (o *ListenerOptions) Validate() error {
 	var faults []error
 	fault := func(format string, args ...any) {
@@ -118,8 +111,8 @@ func (o *ListenerOptions) Validate() error {
 	return errors.Join(faults...)
 }
 
-// minSession leaves clients time to renew: they do so a second or two before the end,
-// and may not more often than once a second.
+// minSession leaves clients time to reauthenticate: they do so a second or two early, and
+// are allowed to at most once a second.
 const minSession = 3 * time.Second
 
 func (t *TLSOptions) validate(fault func(string, ...any)) {
@@ -166,7 +159,7 @@ func (s *SASLOptions) mechanisms(encrypted bool) ([]sasl.Mechanism, error) {
 	return all, nil
 }
 
-// insecureReason says why other machines should not reach the listener, or nothing.
+// insecureReason explains why the listener is unsafe beyond loopback, or returns "".
 func (o *ListenerOptions) insecureReason() string {
 	encrypted, known := o.TLS != nil, o.authenticates()
 	switch {
@@ -180,12 +173,12 @@ func (o *ListenerOptions) insecureReason() string {
 	return ""
 }
 
-// authenticates says whether it is known of every client who it is.
+// authenticates reports whether every client must authenticate.
 func (o *ListenerOptions) authenticates() bool {
 	return o.SASL != nil || o.TLS != nil && o.TLS.ClientCertificates == CertificatesRequire
 }
 
-// serverConfig is what the broker needs to know of a listener. It reads the files.
+// serverConfig converts the options for the server and loads the TLS files.
 func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *certificates, error) {
 	l := &server.Listener{Name: o.Name}
 	if l.Name == "" {
@@ -216,7 +209,7 @@ func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *
 	return l, c, nil
 }
 
-// certificatePrincipal is who shows a certificate.
+// certificatePrincipal maps a client certificate to a principal.
 func certificatePrincipal(rules *acl.PrincipalRules, cert *x509.Certificate) (string, error) {
 	name, err := distinguishedName(cert.RawSubject)
 	if err != nil {

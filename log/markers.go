@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// markerWriter ends transactions in the partitions of this node. All markers of a
-// call are under way at once, so that they share a sync.
+// markerWriter writes transaction markers to local partitions. The markers of one call are
+// written concurrently, so that they share a sync.
 type markerWriter struct {
 	replicas *replica.Manager
 	groups   *group.Coordinator
@@ -24,7 +24,7 @@ type markerWriter struct {
 
 var _ coord.MarkerWriter = (*markerWriter)(nil)
 
-// WriteMarkers is as coord.MarkerWriter says.
+// WriteMarkers implements coord.MarkerWriter.
 func (w *markerWriter) WriteMarkers(ctx context.Context, markers []coord.Marker) []error {
 	errs := make([]error, len(markers))
 	done := make(chan struct{}, len(markers))
@@ -40,12 +40,12 @@ func (w *markerWriter) WriteMarkers(ctx context.Context, markers []coord.Marker)
 		w.write(m, finish)
 	}
 	for range markers {
-		<-done // a partition that closes ends what waits in it
+		<-done // a closing partition fails its pending appends
 	}
 	return errs
 }
 
-// write appends a marker to a partition of records.
+// write appends a marker to a data partition.
 func (w *markerWriter) write(m coord.Marker, finish func(error)) {
 	p, err := w.replicas.PartitionByName(m.Topic, m.Partition)
 	if err != nil {
@@ -61,7 +61,7 @@ func (w *markerWriter) write(m coord.Marker, finish func(error)) {
 		func(_ replica.Result, err error) { finish(markerOutcome(m, err)) })
 }
 
-// markerOutcome tells what needs no other try from what does.
+// markerOutcome maps final errors to coord's sentinels; the coordinator retries others.
 func markerOutcome(m coord.Marker, err error) error {
 	switch {
 	case err == nil:

@@ -9,25 +9,22 @@ import (
 	"github.com/millrace/millrace/log/internal/metrics"
 )
 
-// Metrics is everything that the node can say of itself in numbers, for a Prometheus
-// registry: what docs/operations.md lists, and the names of kafka_exporter for offsets
-// and lag, so that dashboards that were made for Kafka work. It may be collected
-// concurrently, also while the node closes.
+// Metrics returns a Prometheus collector of the metrics in docs/operations.md. Offsets and
+// lag use kafka_exporter's names, so Kafka dashboards work. It may be collected
+// concurrently, even while the node closes.
 func (n *Node) Metrics() prometheus.Collector { return &collector{n} }
 
 // collector reads the node when it is scraped.
 //
-// The usual way is to have every request update the metrics of a registry, which
-// looks up label values and takes a lock. Here requests add to atomic counters that
-// are there already, and who pays for metrics is who asks for them:
+// Updating a registry on every request would cost a label lookup and a lock. Requests only
+// increment atomic counters, and the scrape does the rest:
 //
-//  1. Collect copies numbers; it allocates in proportion to what it returns and holds
-//     no lock that a request waits for while it does.
-//  2. Coordinators are asked for a few groups at a time, between their other work, and
-//     only for so long (scrapeTime). What could not be asked is missing from the answer,
-//     never wrong in it.
-//  3. What is labelled with what clients can make up is bounded: topics are counted by
-//     name up to a limit, error codes and API keys are Kafka's.
+//  1. Collect allocates in proportion to its output, and never under a lock that requests
+//     need.
+//  2. Coordinators report a few groups at a time between their other work, for up to
+//     scrapeTimeout. Groups not reached are missing, never wrong.
+//  3. Label values that clients control are bounded: topics are counted by name up to a
+//     limit, and error codes and API keys are Kafka's.
 type collector struct{ n *Node }
 
 // scrapeTimeout bounds how long a scrape waits for the coordinators.

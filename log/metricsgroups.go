@@ -28,7 +28,7 @@ var (
 		"Groups that this node coordinates, by state.", "state")
 )
 
-// collectGroups says how far groups are behind in the partitions of this node.
+// collectGroups emits group metrics, with the lag on partitions that this node leads.
 func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Image, leaders map[partitionKey]partitionOffsets) {
 	// Partitions that are loading are missing; their groups come with the next scrape.
 	groups, _ := n.groups.Snapshot(ctx)
@@ -54,8 +54,8 @@ func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Ima
 	}
 }
 
-// collectLag goes through the partitions of a topic of which the group has committed
-// some, as kafka_exporter does by default.
+// collectLag emits the lag on every partition of a topic for which the group has any
+// offset, as kafka_exporter does by default.
 func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Offset, leaders map[partitionKey]partitionOffsets) {
 	committed := make(map[int32]int64, len(offsets))
 	for _, o := range offsets {

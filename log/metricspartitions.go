@@ -41,7 +41,7 @@ var (
 		"Partitions that have no leader, or that this node should lead and cannot open.")
 )
 
-// partitionOffsets is where a partition is in the log's offsets.
+// partitionOffsets holds the log start offset, high watermark and last stable offset.
 type partitionOffsets struct{ oldest, high, stable int64 }
 
 type partitionKey struct {
@@ -49,7 +49,7 @@ type partitionKey struct {
 	index int32
 }
 
-// collectPartitions returns the places of the partitions that this node leads.
+// collectPartitions emits partition metrics and returns the offsets of local leaders.
 func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partitionKey]partitionOffsets {
 	led := n.replicas.Partitions()
 	open := make(map[partitionKey]*replica.Partition, len(led))
@@ -91,8 +91,8 @@ func collectReplicas(e metrics.Emitter, p *meta.Partition, labels metrics.Labels
 	e.Bool(kafkaUnderReplicated, len(p.ISR) < len(p.Replicas), labels)
 }
 
-// collectOffsets reads the stable offset before the high watermark, so that it is not
-// seen above it.
+// collectOffsets reads the last stable offset first, so it never exceeds the high
+// watermark.
 func collectOffsets(e metrics.Emitter, p *replica.Partition, labels metrics.Labels) partitionOffsets {
 	at := partitionOffsets{oldest: p.LogStart(), stable: p.LastStable()}
 	at.high = p.HighWatermark()

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/log/internal/metrics"
 )
 
-// What clients ask and get.
+// Requests, connections and memory budgets.
 var (
 	requestDuration = families.New(metrics.HistogramKind, "millrace_request_duration_seconds",
 		"Time from when a request was there until its answer had left, waits of Fetch and JoinGroup included.", "api")
@@ -58,8 +58,7 @@ var (
 		"Users, client ids and addresses that have quotas.")
 )
 
-// otherTopics stands for the topics that are not counted by name. No topic is called
-// so: parentheses are not in names.
+// otherTopics labels the topics not counted by name. It is not a valid topic name.
 const otherTopics = "(other)"
 
 func collectRequests(e metrics.Emitter, s broker.Stats) {

@@ -5,7 +5,7 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// What storage has done and holds.
+// Storage.
 var (
 	storageLogs = families.New(metrics.Gauge, "millrace_storage_logs",
 		"Partitions whose files are open.")

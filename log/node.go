@@ -1,15 +1,13 @@
-// Package log is the face of Millrace's log: a partitioned, durable log of record
-// batches that any Kafka client can use, in one process.
+// Package log embeds a Kafka-compatible broker in a Go program: a durable, partitioned log
+// that serves Kafka clients over the network and in-process.
 //
 //	node, err := log.Open(ctx, log.Options{DataDir: "data"})
 //	defer node.Close(ctx)
 //	go node.Serve(ctx, "localhost:9092")                     // clients of the network
 //	session := node.Session(log.SessionOptions{ClientID: "me"}) // and of this process
 //
-// A Node is one broker. Its metadata is a raft group, from the first start on; a
-// single node is a cluster of one. What goes on inside is in log/internal; nothing
-// above the log imports anything of it, nor this package, but for the program that
-// wires them.
+// A Node is one broker. Its metadata is always a raft group; a single node is a cluster of
+// one. The engine does not import this package: it reaches any log through log/client.
 package log
 
 import (
@@ -31,23 +29,23 @@ import (
 )
 
 var (
-	// ErrClosed is what requests get from a node that is closed or closing.
+	// ErrClosed is returned for requests to a node that is closed or closing.
 	ErrClosed = server.ErrClosed
-	// ErrFailed is what Close returns of a node whose disk, or metadata, had failed in its
-	// life: what Options.Fatal was told is in the error. What was acknowledged is as safe
-	// as the sync policy makes it; what was not is in doubt. Only another process may open
-	// the directory, after somebody has looked at the disk.
+	// ErrFailed is returned by Close if the disk or the metadata failed; it wraps the error
+	// passed to Options.Fatal. Acknowledged writes are as safe as the sync policy makes
+	// them; others are in doubt. Check the disk, then reopen the directory in a new
+	// process.
 	ErrFailed = errors.New("node has failed")
-	// ErrMetadataDamaged is Open's refusal of metadata that is not what was written. Nothing
-	// of it was changed; Verify says what else is damaged.
+	// ErrMetadataDamaged is returned by Open for corrupt metadata, which it leaves
+	// untouched. Verify reports any further damage.
 	ErrMetadataDamaged = meta.ErrCorrupt
 )
 
 // Node is an open node: a broker, the coordinators and a voter of the metadata
 // quorum over one data directory. It may be used concurrently.
 //
-// Nothing in a node ends the process. When the disk fails it stops acknowledging
-// and calls Options.Fatal; what then happens is its owner's decision.
+// A node never exits the process. If the disk fails, it stops acknowledging writes and
+// calls Options.Fatal; the caller decides what happens next.
 type Node struct {
 	opts     Options
 	disk     *storage.Disk
@@ -63,45 +61,43 @@ type Node struct {
 	follow            sync.WaitGroup        // the goroutines that follow the metadata and the failure
 	stopFollow        context.CancelFunc
 	firstAddr         atomic.Pointer[net.TCPAddr] // of the first listener
-	anonymousAddr     atomic.Pointer[string]      // address of a listener for anybody
-	authenticatedAddr atomic.Pointer[string]      // address of one that wants to know who comes
+	anonymousAddr     atomic.Pointer[string]      // of a listener without authentication
+	authenticatedAddr atomic.Pointer[string]      // of a listener with authentication
 	failedAddr        atomic.Pointer[string]      // address of a listener that has failed
-	// certificates are those of TLS listeners, by the listener's name: *certificates.
+	// certificates maps the names of TLS listeners to their *certificates.
 	certificates sync.Map
 	closing      atomic.Bool
-	registering  chan struct{} // has an element while a listener is registered
+	registering  chan struct{} // serializes registerListener
 	closeOnce    sync.Once
 	closeErr     error
 }
 
-// NodeID is this node's id in the cluster.
+// NodeID returns this node's id in the cluster.
 func (n *Node) NodeID() int32 { return n.opts.NodeID }
 
-// ClusterID is the id of the cluster, as Kafka's tools print it.
+// ClusterID returns the cluster id as Kafka's tools print it.
 func (n *Node) ClusterID() string { return n.meta.Image().ClusterID().String() }
 
-// Close ends the node in order and leaves the mark of a clean shutdown, so that the
-// next start need not read what it has. Requests under way get their answers if
-// they come before ctx ends; afterwards every call fails with ErrClosed. It may be
-// called more than once, with the same result, and after an Open that failed half way.
-// A node that has failed is taken down as far as that goes, and Close returns ErrFailed.
+// Close shuts the node down and marks the shutdown as clean, so that the next start skips
+// recovery. Requests in flight may finish until ctx ends; later calls fail with ErrClosed.
+// Close is idempotent and safe after a partial Open. A failed node is closed as far as
+// possible, and Close returns ErrFailed.
 func (n *Node) Close(ctx context.Context) error {
 	n.closing.Store(true)
 	n.closeOnce.Do(func() { n.closeErr = n.close(ctx) })
 	return n.closeErr
 }
 
-// close takes down in the reverse order of open. Each step needs what is below it:
+// close stops the components in the reverse order of open. Each needs the later ones:
 //
-//  1. The broker takes no connection and no request any more, answers what it has
-//     read, and cuts who is left when ctx ends.
-//  2. Nobody tells the coordinators of new leadership.
-//  3. The transaction coordinator writes no more markers, the groups no offsets.
+//  1. The broker drains, and aborts the remaining connections when ctx ends.
+//  2. Leader changes stop reaching the coordinators.
+//  3. The transaction coordinator closes, then the group coordinator.
 //  4. The driver of their cores stops.
 //  5. The partitions sync and close.
 //  6. The metadata log closes.
-//  7. The disk gets its mark, that of a clean shutdown only if its partitions were
-//     opened, and the directory is free for another process.
+//  7. The disk records the shutdown, as clean only if its partitions were opened, and
+//     unlocks the directory.
 func (n *Node) close(ctx context.Context) error {
 	var errs []error
 	if n.broker != nil {
@@ -126,13 +122,13 @@ func (n *Node) close(ctx context.Context) error {
 	}
 	switch {
 	case n.disk == nil:
-	case n.replicas == nil: // its partitions are as they were found
+	case n.replicas == nil: // the partitions were never opened
 		errs = append(errs, n.disk.CloseUnused())
 	default:
 		errs = append(errs, n.disk.Close(brokerEpoch))
 	}
 	if cause := n.failed.Load(); cause != nil {
-		// What the rooms say of it now, partition by partition, is what it has led to.
+		// The errors in errs are only consequences of this one.
 		return fmt.Errorf("close node: %w: %w", ErrFailed, *cause)
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -24,13 +24,11 @@ import (
 // metadataDir is where the metadata log lives in the data directory.
 const metadataDir = "metadata"
 
-// Open takes hold of the data directory, which it makes if it is missing, recovers
-// what is in it and returns a node that is ready for Sessions; it listens nowhere
-// until Listen or Serve. ctx bounds the opening alone.
+// Open creates or recovers the data directory, locks it, and returns a node ready for
+// Sessions. Call Listen or Serve to accept connections. ctx bounds only Open itself.
 //
-// It refuses, in one sentence each, a directory that another process holds, that is
-// of a newer format or of another cluster or node, or that holds what nobody knows;
-// and metadata that is damaged, which is ErrMetadataDamaged.
+// It fails if the directory is locked, has a newer format, belongs to another cluster or
+// node, or contains unknown files, and with ErrMetadataDamaged if the metadata is corrupt.
 func Open(ctx context.Context, opts Options) (*Node, error) {
 	if err := opts.validate(); err != nil {
 		return nil, fmt.Errorf("log options: %w", err)
@@ -40,7 +38,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n := &Node{opts: opts, failure: make(chan error, 1), registering: make(chan struct{}, 1)}
 	if err := n.open(ctx, given); err != nil {
 		closeErr := n.Close(ctx)
-		if errors.Is(closeErr, ErrFailed) { // which is why it is not open, in other words
+		if errors.Is(closeErr, ErrFailed) { // err already has the cause
 			closeErr = nil
 		}
 		return nil, errors.Join(err, closeErr)
@@ -48,8 +46,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	return n, nil
 }
 
-// open brings up the rooms of the log from the bottom. Close takes down whatever
-// of them is there.
+// open starts the components from the bottom up. Close stops those that were started.
 func (n *Node) open(ctx context.Context, nodeID int32) error {
 	fatal := n.fatalOnce()
 	policy, err := storage.ParseSyncPolicy(string(n.opts.Sync))
@@ -98,9 +95,8 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	return n.followMetadata(ctx)
 }
 
-// fatalOnce passes on the first failure of the disk: to Options.Fatal, and to the
-// goroutine that takes the partitions out of service, since the one that it is
-// called on may be what they wait for.
+// fatalOnce returns a callback that reports the first disk failure to Options.Fatal.
+// Another goroutine takes the partitions offline, since they may be waiting for the caller.
 func (n *Node) fatalOnce() func(error) {
 	var once sync.Once
 	return func(err error) {
@@ -152,7 +148,7 @@ func (n *Node) openBroker() error {
 	return nil
 }
 
-// limits are those of Options that are the broker's.
+// limits returns the connection limits from Options.
 func (n *Node) limits() server.Limits {
 	l := server.Limits{AuthTimeout: n.opts.authTimeout, Idle: n.opts.MaxIdle,
 		Connections: n.opts.MaxConnections, ConnectionsPerAddress: n.opts.MaxConnectionsPerAddress,
@@ -164,8 +160,8 @@ func (n *Node) limits() server.Limits {
 	return l
 }
 
-// followMetadata tells the coordinators what they lead, now and from now on, and
-// takes the partitions down when the disk fails.
+// followMetadata starts reporting leader changes to the coordinators, and takes the
+// partitions offline if the disk fails.
 func (n *Node) followMetadata(ctx context.Context) error {
 	l := &leadership{
 		node: n.opts.NodeID, meta: n.meta, replicas: n.replicas, groups: n.groups, logger: n.opts.Logger,
@@ -190,7 +186,7 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	return nil
 }
 
-// endpoint is where clients of this process would reach the node from outside.
+// endpoint returns the address advertised to in-process clients.
 func (n *Node) endpoint() server.Endpoint {
 	if a := n.firstAddr.Load(); a != nil {
 		return server.Endpoint{Host: a.IP.String(), Port: int32(a.Port)}

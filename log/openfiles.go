@@ -2,10 +2,9 @@ package log
 
 import "github.com/millrace/millrace/log/internal/storage"
 
-// budgetOpenFiles divides the files that the process can have open, so that connections cannot
-// take those that the disk needs: at most half of them are connections, a quarter segments
-// that are written to, an eighth segments that are read. The rest is for metadata, the
-// journal and whatever else runs in the process.
+// budgetOpenFiles divides the open file limit so that connections cannot starve storage: at
+// most half for connections, a quarter for active segments and an eighth for segments being
+// read. The rest is for metadata, the journal and other code in the process.
 func budgetOpenFiles(limit int, o *Options, disk *storage.Options) {
 	disk.MaxOpenWriters = max(min(4096, limit/4), 1)
 	disk.MaxOpenSegments = max(min(256, limit/8), 1)

@@ -15,8 +15,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// Sync says when an appended record counts as durable, and so when it is
-// acknowledged and shown to readers.
+// Sync determines when a record counts as durable, and thus is acknowledged and visible.
 type Sync string
 
 // The sync policies. The zero value means SyncAlways.
@@ -31,12 +30,10 @@ const (
 	SyncOS Sync = "os"
 )
 
-// Journal says which writes go to the disk's journal under SyncAlways. See
-// docs/durability.md.
+// Journal determines which writes use the journal under SyncAlways; see docs/durability.md.
 type Journal string
 
-// The uses of the journal. The zero value means JournalAuto. What is acknowledged is
-// as durable with each of them.
+// The journal modes, all equally durable. The zero value means JournalAuto.
 const (
 	// JournalAuto syncs segments while few partitions are written to, and the journal
 	// when many are.
@@ -47,19 +44,17 @@ const (
 	JournalOn Journal = "on"
 )
 
-// Options says how a node is opened. Only DataDir is needed.
+// Options configures a Node. Only DataDir is required.
 type Options struct {
-	// DataDir is the directory that holds everything of this node. It is made if it
-	// is not there.
+	// DataDir holds all the node's data. It is created if missing.
 	DataDir string
 	// FS is the file system under DataDir; nil means the operating system's.
 	FS vfs.FS
-	// Logger receives what the node has to say; nil means slog.Default().
+	// Logger receives the node's log; nil means slog.Default().
 	Logger *slog.Logger
-	// Fatal is called once, from a goroutine of the node, when the disk has failed
-	// in a way after which nothing more may be acknowledged (the first failed sync).
-	// The process should end soon after. nil means that the error is only logged.
-	// The node answers no write after it either way.
+	// Fatal is called once, on one of the node's goroutines, after an unrecoverable disk
+	// failure (the first failed sync). The process should exit soon. If nil, the error is
+	// only logged. Either way the node acknowledges no further writes.
 	Fatal func(error)
 	// Sync is the durability of an acknowledgement; "" means SyncAlways.
 	Sync Sync
@@ -67,22 +62,18 @@ type Options struct {
 	SyncInterval time.Duration
 	// Journal is when the disk's journal is used; "" means JournalAuto.
 	Journal Journal
-	// CompactionBytesPerSecond bounds what compaction of topics reads and writes; 0
-	// means 64 MiB, and below 0 there is no bound.
+	// CompactionBytesPerSecond limits compaction I/O; 0 means 64 MiB, negative no limit.
 	CompactionBytesPerSecond int64
-	// CompactionMemory bounds the map of keys that compaction has, 24 bytes each (Kafka's
-	// log.cleaner.dedupe.buffer.size); 0 means 128 MiB, for 4.8 million keys. A topic with
-	// more of them since its last compaction is read several times. The memory is used only
-	// while a topic with so many keys is compacted.
+	// CompactionMemory bounds compaction's key map, at 24 bytes per key (Kafka's
+	// log.cleaner.dedupe.buffer.size); 0 means 128 MiB, for 4.8 million keys. More dirty
+	// keys take several passes. The memory is used only while a compaction needs it.
 	CompactionMemory int64
-	// NodeID is this node's id in the cluster, from 1; 0 means the directory's own,
-	// and 1 for a new directory. A directory refuses another id than its own.
+	// NodeID is this node's id, starting at 1. It must match the directory's; 0 means the
+	// directory's id, or 1 for a new directory.
 	NodeID int32
-	// NoAutoCreate turns off the creation of topics that a client asks metadata of
-	// (Kafka's auto.create.topics.enable=false).
+	// NoAutoCreate is Kafka's auto.create.topics.enable=false.
 	NoAutoCreate bool
-	// DefaultPartitions is the number of partitions of a topic that is created
-	// without saying how many; 0 means 1.
+	// DefaultPartitions is the default partition count of new topics; 0 means 1.
 	DefaultPartitions int32
 	// MaxPartitions bounds the partitions of all topics together, so that no client
 	// can fill the node with empty ones; 0 means 20 000.
@@ -90,50 +81,41 @@ type Options struct {
 	// MaxConnections bounds the connections over all listeners; 0 means 4096. One
 	// more is closed as soon as it is accepted.
 	MaxConnections int
-	// MaxConnectionsPerAddress bounds those of one address; 0 means a quarter of
-	// MaxConnections, and no bound of its own for this machine's addresses.
+	// MaxConnectionsPerAddress bounds the connections from one address; 0 means a quarter
+	// of MaxConnections, and no separate limit for loopback.
 	MaxConnectionsPerAddress int
-	// MaxConnectionsOfAddress are the bounds of single addresses, by their IP, where
-	// the one above is not right; 0 is no bound but MaxConnections.
+	// MaxConnectionsOfAddress overrides that limit by IP; 0 leaves only MaxConnections.
 	MaxConnectionsOfAddress map[string]int
-	// MaxIdle closes a connection that has asked nothing for so long; 0 means 10 min.
+	// MaxIdle is how long a connection may send no request; 0 means 10 min.
 	MaxIdle time.Duration
-	// MaxConnectionsUnauthenticated bounds the connections that have not done yet what
-	// their listener demands, a TLS handshake or an authentication; 0 means an eighth of
-	// MaxConnections, at least 64 and at most 1024, but never more than half of them.
+	// MaxConnectionsUnauthenticated bounds the connections that have not completed TLS and
+	// SASL; 0 means an eighth of MaxConnections, clamped to 64..1024 and to half of it.
 	MaxConnectionsUnauthenticated int
-	// Advertised is ListenerOptions.Advertised of what Listen and Serve listen on.
+	// Advertised is the ListenerOptions.Advertised that Listen and Serve use.
 	Advertised string
-	// OffsetsRetention is how long committed offsets are kept that nobody uses, by
-	// Kafka's rules: after a group of consumers has lost its last member, after the last
-	// commit of a client that manages itself (Kafka's offsets.retention.minutes). 0 means
-	// 7 days, negative for ever.
+	// OffsetsRetention is how long offsets are kept after a group becomes empty or, for a
+	// standalone consumer, after the last commit (Kafka's offsets.retention.minutes). 0
+	// means 7 days, negative no expiry.
 	OffsetsRetention time.Duration
-	// Groups is how groups of consumers behave.
+	// Groups configures the group coordinator.
 	Groups GroupOptions
-	// Transactions is how transactions behave.
+	// Transactions configures the transaction coordinator.
 	Transactions TransactionOptions
-	// Insecure allows listeners on addresses other than loopback although they lack
-	// encryption or authentication.
+	// Insecure allows non-loopback listeners without encryption or authentication.
 	Insecure bool
-	// Authorize asks every request for rights: what no ACL allows is denied, but to
-	// SuperUsers. Off, everybody may do everything.
+	// Authorize enables ACLs: whatever none allows is denied, except to SuperUsers.
 	Authorize bool
-	// SuperUsers are principals such as User:admin who may do everything, whatever ACLs
-	// say. With Authorize there must be one, or an ACL that allows ALTER on the cluster.
+	// SuperUsers are principals, such as User:admin, that bypass ACLs. Authorize requires
+	// one, or an ACL that allows ALTER on the cluster.
 	SuperUsers []string
-	// AllowIfNoACL lets everybody do everything to a resource that no ACL is about
-	// (Kafka's allow.everyone.if.no.acl.found).
+	// AllowIfNoACL opens resources without ACLs to all (allow.everyone.if.no.acl.found).
 	AllowIfNoACL bool
 
-	// groups is how groups behave where Groups and OffsetsRetention say nothing. Tests
-	// set it.
+	// groups is the base that Groups and OffsetsRetention override. Tests set it.
 	groups group.Config
-	// authTimeout is how long clients may take to come in; 0 is the broker's default. Tests
-	// set it.
+	// authTimeout is server.Limits.AuthTimeout. Tests set it.
 	authTimeout time.Duration
-	// strict makes every response pass the check for nulls that clients cannot
-	// read, and released request buffers be overwritten. Tests set it.
+	// strict is broker.Options.Strict. Tests set it.
 	strict bool
 	// journalFileBytes is the size of a file of the disk's journal; 0 means storage's
 	// own. Tests make it small: their disks are in memory.
@@ -173,7 +155,7 @@ func (o *Options) setDefaults() {
 	}
 }
 
-// validate reports every fault at once.
+// validate reports all invalid options at once.
 func (o *Options) validate() error {
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }

@@ -5,10 +5,9 @@ import (
 	"fmt"
 )
 
-// Ready is nil while the node can serve every request, and else says everything that
-// is in the way: a disk that failed, metadata without a leader, coordinators that are
-// reading their logs, listeners that are not open. A node that is not ready may answer
-// much of what it is asked.
+// Ready returns nil if the node can serve every request. Otherwise it lists all obstacles:
+// a failed disk or listener, metadata without a leader, loading coordinators. A node that
+// is not ready may still serve many requests.
 func (n *Node) Ready() error {
 	var faults []error
 	if n.closing.Load() {
@@ -31,7 +30,7 @@ func (n *Node) Ready() error {
 	return errors.Join(faults...)
 }
 
-// loader is a kind of coordinator, as far as readiness goes.
+// loader is a named coordinator that reports its loading progress.
 type loader struct {
 	name string
 	loads

@@ -9,20 +9,18 @@ import (
 	"github.com/millrace/millrace/log/internal/server"
 )
 
-// SessionOptions says who stands behind a Session. The zero value is an
-// anonymous client of this process.
+// SessionOptions identifies a Session's client. The zero value is anonymous.
 type SessionOptions struct {
 	// ClientID is what a client would send in every request header.
 	ClientID string
-	// Principal is who the session acts as; "" means User:ANONYMOUS.
+	// Principal is the session's identity; "" means User:ANONYMOUS.
 	Principal string
 	// Listener names the listener in logs; "" means "session".
 	Listener string
 }
 
-// Session stands where a client's connection stands, in the process of the node:
-// no socket, no encoding, no copy. It satisfies log/client's Cluster, and no
-// handler can tell it from a connection.
+// Session is an in-process client connection, without a socket, encoding or copying. It
+// implements log/client's Cluster and runs the same handlers as a network connection.
 //
 // A Session may be used concurrently and promises no order between concurrent
 // calls. Calls block as they would over the wire (Fetch, JoinGroup). Request
@@ -31,8 +29,7 @@ type SessionOptions struct {
 // request's version to the highest that this node serves; callers fill topic
 // names and topic ids alike.
 //
-// A Session needs no Close; after the node's Close every call fails with
-// ErrClosed.
+// A Session needs no Close. Once the node is closed, calls fail with ErrClosed.
 type Session struct {
 	node   *Node
 	caller server.Caller
@@ -51,9 +48,8 @@ func (n *Node) Session(o SessionOptions) *Session {
 	}}
 }
 
-// Request answers req as the controller, the coordinator or any broker would. On
-// a node that is a cluster of one, that is always this node. Produce and Fetch
-// concern one broker and are refused here: use Broker.
+// Request sends req to the controller, the coordinator or any broker; in a cluster of one,
+// always this node. Produce and Fetch are rejected: use Broker.
 func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	switch req.(type) {
 	case *kmsg.ProduceRequest, *kmsg.FetchRequest:
@@ -62,8 +58,7 @@ func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return s.do(ctx, req)
 }
 
-// Broker is the broker with that id. Requests to one that is not in the cluster
-// fail.
+// Broker returns a requestor for one broker. Its requests fail if the id is unknown.
 func (s *Session) Broker(id int32) kmsg.Requestor { return sessionBroker{s, id} }
 
 // sessionBroker is one broker as a Session sees it.
@@ -72,7 +67,7 @@ type sessionBroker struct {
 	id      int32
 }
 
-// Request asks the broker once.
+// Request sends req once, without retries.
 func (b sessionBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if b.id != b.session.node.opts.NodeID {
 		return nil, fmt.Errorf("%s: there is no broker %d in this cluster", kmsg.NameForKey(req.Key()), b.id)

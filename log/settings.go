@@ -11,30 +11,27 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// ErrUnknownSetting is that of Options.Set for a name that it does not know.
+// ErrUnknownSetting is returned by Options.Set for an unknown key.
 var ErrUnknownSetting = errors.New("a node is given no setting of this name")
 
-// Setting is what a node can be given at its start by the name of Kafka's broker
-// config: see Options.Set. Clients are shown what a node uses by DescribeConfigs.
+// Setting describes a static broker config that Options.Set accepts under Kafka's name.
+// DescribeConfigs shows the effective values.
 type Setting struct {
 	Key string
-	// Default is what the node uses where nothing is said; "" means that it follows from
-	// something else, as Effect tells, or is nothing.
+	// Default is "" if the default is empty or is derived as Effect describes.
 	Default string
-	// Effect says in a few words what it does.
+	// Effect is a short description.
 	Effect string
 
 	set func(o *Options, value string) error
 }
 
-// Settings are all that Options.Set takes, by key. What topics take their configs from
-// where they have none (log.retention.ms and the like) is none of a node's: the cluster
-// keeps it, and clients change it while nodes run.
+// Settings returns the settings that Options.Set accepts, sorted by key. Topic defaults
+// such as log.retention.ms are not among them: they are dynamic, cluster-wide configs.
 func Settings() []Setting { return slices.Clone(settings) }
 
-// Set gives a setting by the name of Kafka's broker config, for example
-// group.max.session.timeout.ms, and says what is wrong with it if it cannot be. What it
-// changes is the field of Options that is about the same.
+// Set parses value into the field that corresponds to a Kafka broker config, such as
+// group.max.session.timeout.ms.
 func (o *Options) Set(key, value string) error {
 	i, found := slices.BinarySearchFunc(settings, key, func(s Setting, key string) int { return strings.Compare(s.Key, key) })
 	if !found {
@@ -51,7 +48,7 @@ func (o *Options) Set(key, value string) error {
 	return nil
 }
 
-// settings are in the order of their keys.
+// settings is sorted by key.
 var settings = []Setting{
 	{"auto.create.topics.enable", "true", "topics that clients ask for are created", func(o *Options, v string) error {
 		on, err := parseBool(v)
@@ -104,10 +101,10 @@ var settings = []Setting{
 	{"transactional.id.expiration.ms", "604800000", "how long a transactional id is remembered that nobody uses", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},
 }
 
-// maxDuration is the longest time of a setting in milliseconds, Kafka's for an int.
+// maxDuration is the largest duration that fits Kafka's int configs in milliseconds.
 const maxDuration = (1<<31 - 1) * time.Millisecond
 
-// durationSetting takes a time in milliseconds, from least on.
+// durationSetting returns a setter that parses milliseconds, with minimum least.
 func durationSetting(least int64, field func(*Options) *time.Duration) func(*Options, string) error {
 	return func(o *Options, v string) error {
 		n, err := parseInt(v, least, int64(maxDuration/time.Millisecond))
@@ -118,7 +115,7 @@ func durationSetting(least int64, field func(*Options) *time.Duration) func(*Opt
 	}
 }
 
-// intSetting takes a number from least on.
+// intSetting returns a setter that parses an integer, with minimum least.
 func intSetting(least int64, field func(*Options) *int) func(*Options, string) error {
 	return func(o *Options, v string) error {
 		n, err := parseInt(v, least, 1<<31-1)
@@ -147,8 +144,7 @@ func parseBool(v string) (bool, error) {
 	return false, fmt.Errorf("write true or false")
 }
 
-// setOverrides takes Kafka's list of addresses with their bounds; the last colon divides,
-// since addresses may have some.
+// setOverrides parses ADDRESS:N,..., splitting at the last colon because of IPv6.
 func setOverrides(o *Options, v string) error {
 	bounds := map[string]int{}
 	for part := range strings.SplitSeq(v, ",") {

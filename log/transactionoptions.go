@@ -7,14 +7,13 @@ import (
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
-// TransactionOptions is how transactions behave. The zero value means the defaults.
-// What a node uses is among the configs of its broker, by Kafka's names.
+// TransactionOptions configures the transaction coordinator. The zero value means the
+// defaults. DescribeConfigs shows the effective values under Kafka's names.
 type TransactionOptions struct {
-	// MaxTimeout is the longest timeout that a transactional producer may ask for; one
-	// that asks for more is answered INVALID_TRANSACTION_TIMEOUT (Kafka's
-	// transaction.max.timeout.ms). 0 means 15 min.
+	// MaxTimeout bounds a producer's transaction timeout (transaction.max.timeout.ms); a
+	// longer one gets INVALID_TRANSACTION_TIMEOUT. 0 means 15 min.
 	MaxTimeout time.Duration
-	// Expiry is how long a transactional id is remembered that nobody uses
+	// Expiry is how long an unused transactional id is kept
 	// (transactional.id.expiration.ms); 0 means 7 days.
 	Expiry time.Duration
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// HasUser reports whether there is a user who can authenticate by that name.
+// HasUser reports whether the named user has a credential.
 func (n *Node) HasUser(name string) bool { return n.meta.Image().HasUser(name) }
 
-// hasUsers reports whether there is anybody who can authenticate.
+// hasUsers reports whether any user has a credential.
 func (n *Node) hasUsers() bool {
 	for range n.meta.Image().ScramCredentials() {
 		return true
@@ -19,12 +19,11 @@ func (n *Node) hasUsers() bool {
 	return false
 }
 
-// AddUser makes a user who can authenticate with the password by every mechanism, if
-// there is no user of that name; added tells whether there was none. The password of
-// a user who is there stays what it is.
+// AddUser creates a user with a password for every mechanism. If the user exists, it
+// changes nothing and returns false.
 //
-// It is how the first user of a cluster comes to be: whoever can call it has the node
-// in his hands anyway. Later ones are made by AlterUserScramCredentials requests.
+// It bootstraps a cluster's first user and is not authorized, since its caller controls the
+// node anyway. Create later users with AlterUserScramCredentials requests.
 func (n *Node) AddUser(ctx context.Context, name, password string) (added bool, err error) {
 	if err := sasl.CheckUser(name); err != nil {
 		return false, fmt.Errorf("add user %q: %w", name, err)

@@ -10,16 +10,15 @@ import (
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// VerifyReport is what Verify has read and found, and Finding one thing in it. Both
-// have JSON names.
+// VerifyReport is the result of Verify, and Finding one of its entries. Both marshal to
+// JSON.
 type (
 	VerifyReport = storage.VerifyReport
 	Finding      = storage.Finding
 )
 
-// Verify reads everything that a data directory holds, topics and metadata, and
-// changes nothing. No node may be running on it: that is refused in one sentence, as is
-// a directory that is none. Damage is in the report and no error.
+// Verify checks all topics and metadata in a data directory without changing it. It fails
+// if dir is in use or is not a data directory. Damage is a finding, not an error.
 func Verify(ctx context.Context, dir string) (VerifyReport, error) {
 	return verify(ctx, vfs.OS(), dir)
 }
@@ -51,7 +50,7 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 	})
 }
 
-// metadataFinding tells a fault in the words of the report.
+// metadataFinding converts a metadata fault to a Finding.
 func metadataFinding(f meta.Fault) Finding {
 	kinds := map[meta.Kind]string{
 		meta.Damaged: storage.Damaged, meta.Newer: storage.Damaged,
@@ -60,9 +59,8 @@ func metadataFinding(f meta.Fault) Finding {
 	return Finding{Kind: kinds[f.Kind], File: path.Join(metadataDir, f.File), Position: f.Position, What: f.What, Do: f.Do}
 }
 
-// compareMetadata tells where the metadata and the directories of partitions differ.
-// Some of it is what a crash leaves, or what the order of things allows: a topic is
-// made in the metadata first, and deleted there first.
+// compareMetadata reports differences between the metadata and the partition directories.
+// Some are normal after a crash: topics are created and deleted in the metadata first.
 func compareMetadata(r *VerifyReport, im *meta.Image) {
 	r.Topics = im.TopicCount()
 	if id := r.Identity.ClusterID; id != [16]byte{} && im.ClusterID() != id && !im.ClusterID().IsZero() {
@@ -94,7 +92,7 @@ func compareMetadata(r *VerifyReport, im *meta.Image) {
 
 func partitionDir(tp storage.TopicPartition) string { return path.Join("topics", tp.String()) }
 
-// hasLocalReplica reports whether this directory is to hold a replica of the partition.
+// hasLocalReplica reports whether a replica of p is assigned to this directory.
 func hasLocalReplica(r *VerifyReport, p *meta.Partition) bool {
 	for _, replica := range p.Replicas {
 		if replica.Directory == r.Identity.DirectoryID {
@@ -104,8 +102,7 @@ func hasLocalReplica(r *VerifyReport, p *meta.Partition) bool {
 	return false
 }
 
-// missingPartition is a partition without a directory. A new one may have had no time to
-// get it; later it was there.
+// missingPartition reports a missing directory, which is damage if it was ever opened.
 func missingPartition(topic string, tp storage.TopicPartition, opened bool) Finding {
 	f := Finding{Kind: storage.Unfinished, Partition: tp.String(), File: partitionDir(tp),
 		What: fmt.Sprintf("topic %q has no directory for its partition %d, which is new", topic, tp.Partition),

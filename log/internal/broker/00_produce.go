@@ -17,11 +17,10 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// Produce (key 0): record batches are appended, verbatim.
+// Produce (key 0) appends record batches verbatim.
 //
-// Versions 0 to 2 carry formats that are not stored any more. They are advertised
-// nevertheless: librdkafka before 2.11 sends uncompressed data to a broker that
-// does not list them (KAFKA-18659).
+// Versions 0 to 2 carry obsolete formats. They are advertised anyway: librdkafka before
+// 2.11 sends uncompressed data to a broker that does not list them (KAFKA-18659).
 func init() {
 	registerLater(spec{
 		key:    wire.KeyProduce,
@@ -50,7 +49,7 @@ func init() {
 // maxProduceMillis bounds how long a Produce may wait for its commit.
 const maxProduceMillis = 5 * 60_000
 
-// appended is one partition of a Produce on its way to its acknowledgement.
+// appended is one partition of a Produce that awaits its acknowledgement.
 type appended struct {
 	resp    *kmsg.ProduceResponseTopicPartition
 	topic   *meta.Topic
@@ -111,8 +110,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 	}}, nil
 }
 
-// mayWriteTransactions tells whether the caller may write in the request's transaction,
-// if there are transactional records in it.
+// mayWriteTransactions authorizes the transactional id if any batch is transactional.
 func mayWriteTransactions(c *call, req *kmsg.ProduceRequest) bool {
 	if c.opts.Authorizer == nil {
 		return true
@@ -127,7 +125,7 @@ func mayWriteTransactions(c *call, req *kmsg.ProduceRequest) bool {
 	return true
 }
 
-// denyProduce answers every partition that the transactional id is another's.
+// denyProduce fails every partition with TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
 func denyProduce(c *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
 	err := meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "no right to write as this transactional id")
 	for _, rt := range req.Topics {
@@ -146,7 +144,7 @@ func denyProduce(c *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) 
 	return result{now: resp}, nil
 }
 
-// newProduceResponsePartition says that nothing happened.
+// newProduceResponsePartition returns a result without offsets or an error.
 func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition {
 	p := kmsg.NewProduceResponseTopicPartition()
 	p.Partition, p.BaseOffset, p.LogAppendTime, p.LogStartOffset = index, -1, -1, -1
@@ -154,7 +152,7 @@ func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition
 	return p
 }
 
-// appendBatch checks one partition's batch and orders it.
+// appendBatch validates one partition's batch and starts its append.
 func appendBatch(ctx context.Context, c *call, req *kmsg.ProduceRequest, t *meta.Topic, rules *batchRules,
 	rp *kmsg.ProduceRequestTopicPartition, pp *kmsg.ProduceResponseTopicPartition,
 ) (*replica.Pending, error) {
@@ -204,9 +202,8 @@ func appendBatch(ctx context.Context, c *call, req *kmsg.ProduceRequest, t *meta
 	return pending, nil
 }
 
-// producerError translates what the transaction coordinator says into what a producer
-// understands, as Kafka does: troubles with the coordinator are worth a retry, and a
-// fenced producer is told so by its epoch.
+// producerError maps an error of the transaction coordinator to a Produce error, as Kafka
+// does: an unavailable coordinator is retriable, and fencing is an invalid epoch.
 func producerError(err error, version int16) error {
 	var code *kerr.Error
 	if !errors.As(err, &code) {
@@ -248,7 +245,7 @@ func failProduce(pp *kmsg.ProduceResponseTopicPartition, err error) {
 	pp.ErrorCode, pp.ErrorMessage = errorCode(err)
 }
 
-// firstFailure is the error of a Produce that nobody waits for.
+// firstFailure returns the first partition error of a Produce with acks=0.
 func firstFailure(all []appended) error {
 	for _, a := range all {
 		if a.resp.ErrorCode != 0 {
@@ -258,7 +255,7 @@ func firstFailure(all []appended) error {
 	return nil
 }
 
-// hintLeaders names the leaders of partitions that were asked of the wrong node.
+// hintLeaders adds the current leader to partitions sent to the wrong node (KIP-951).
 func hintLeaders(c *call, resp *kmsg.ProduceResponse, all []appended) {
 	if resp.Version < 10 {
 		return

@@ -13,8 +13,7 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// Fetch (key 1): whole record batches from an offset on, as they were stored. If
-// there are fewer bytes than the client wants, it waits.
+// Fetch (key 1) returns whole record batches as stored, waiting for MinBytes of them.
 func init() {
 	register(spec{
 		key:    wire.KeyFetch,
@@ -70,27 +69,27 @@ func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response,
 	return resp, nil
 }
 
-// fetchState is a Fetch request under way.
+// fetchState is a Fetch in progress.
 type fetchState struct {
 	c         *call
 	req       *kmsg.FetchRequest
 	resp      *kmsg.FetchResponse
 	isolation replica.Isolation
 	parts     []fetchPart
-	bytes     int  // of records collected
-	available int  // left of the memory that is reserved for records
-	spare     int  // left of the shares of partitions that are full
-	complete  bool // there is something that the client should know at once
+	bytes     int  // record bytes collected
+	available int  // unused bytes of the memory reserved for records
+	spare     int  // unused PartitionMaxBytes of full partitions
+	complete  bool // respond without waiting for MinBytes
 }
 
-// fetchPart is one partition of it.
+// fetchPart is one partition of a Fetch.
 type fetchPart struct {
 	req    *kmsg.FetchRequestTopicPartition
 	resp   *kmsg.FetchResponseTopicPartition
 	topic  *meta.Topic
 	leader *replica.Partition // nil if it has failed
-	next   int64              // the offset to go on from
-	full   bool               // there is more, which does not fit
+	next   int64              // the next offset to read
+	full   bool               // the next batch does not fit
 }
 
 func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
@@ -132,7 +131,7 @@ func newFetchResponsePartition(index int32) kmsg.FetchResponseTopicPartition {
 	return p
 }
 
-// open finds the partition's leader here, and where the client's log leaves ours.
+// open looks up the local leader and checks whether the client's log has diverged.
 func (f *fetchState) open(part *fetchPart) {
 	epoch := int32(noEpoch)
 	if f.req.Version >= 9 {
@@ -160,7 +159,7 @@ func (f *fetchState) open(part *fetchPart) {
 	}
 }
 
-// fail fills in a partition's error, which ends the request's waiting.
+// fail sets a partition's error, which ends the long poll.
 func (f *fetchState) fail(part *fetchPart, err error) {
 	r := part.resp
 	f.bytes -= len(r.RecordBatches)
@@ -170,7 +169,7 @@ func (f *fetchState) fail(part *fetchPart, err error) {
 	f.complete = true
 }
 
-// finish adds what concerns the response as a whole.
+// finish counts the fetched records and adds leader hints.
 func (f *fetchState) finish() {
 	for _, part := range f.parts {
 		if part.topic != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
-// ListOffsets (key 2): the offset of a time, or of the beginning or end.
+// ListOffsets (key 2) returns the offset for a timestamp, or the log's start or end.
 func init() {
 	register(spec{
 		key:    2,
@@ -33,7 +33,7 @@ func init() {
 	}, listOffsets)
 }
 
-// Timestamps with a meaning of their own.
+// Sentinel timestamps.
 const (
 	timeLatest         = -1
 	timeEarliest       = -2
@@ -76,7 +76,7 @@ func listOffsets(_ context.Context, c *call, req *kmsg.ListOffsetsRequest) (kmsg
 	return resp, nil
 }
 
-// knownTime tells whether a version has a time, which all from 0 on are.
+// knownTime reports whether ts is a real timestamp or a sentinel of this version.
 func knownTime(ts int64, version int16) bool {
 	switch {
 	case ts == timeLatest, ts == timeEarliest, ts >= 0:
@@ -96,8 +96,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// duplicatePartitions are the partitions that a request names more than once: a client could not
-// tell which answer is to which of its questions.
+// duplicatePartitions returns the partitions that a request lists more than once. The
+// client could not tell their results apart.
 func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	twice := map[topicPartition]bool{}
 	for _, rt := range req.Topics {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// Metadata (key 3): the brokers, and where each partition's leader is. It creates
-// what it is asked about, if both sides want that.
+// Metadata (key 3) lists brokers and partition leaders. It creates missing topics if both
+// the client and the node allow it.
 func init() {
 	register(spec{
 		key:    3,
@@ -74,7 +74,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 		}
 		if !seen[ref] {
 			seen[ref] = true
-			mt := invalidTopic(req.Version, rt) // one of them makes the whole request unclear, as in Kafka
+			mt := invalidTopic(req.Version, rt) // one invalid topic fails them all, as in Kafka
 			if !invalid {
 				mt = lookUpTopic(c, im, req.Version, rt, failed)
 			}
@@ -98,8 +98,7 @@ type topicRef struct {
 	name string
 }
 
-// createMissing creates the topics that a request names and nobody has, and
-// returns the error codes of those that could not be.
+// createMissing auto-creates the requested topics and returns the codes of failures.
 func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTopic) map[string]int16 {
 	var change meta.CreateTopics
 	im := c.image()
@@ -109,14 +108,14 @@ func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTo
 			continue
 		}
 		if !c.allowedSilently(acl.Describe, acl.Topic, *rt.Topic) {
-			continue // the caller is told nothing of it
+			continue // do not reveal whether it exists
 		}
 		if !mayCreate(c, *rt.Topic) {
 			failed[*rt.Topic] = kerr.TopicAuthorizationFailed.Code
 			continue
 		}
 		if len(change.Topics) == maxAutoCreated {
-			break // the client asks again for what is not there yet
+			break // the client retries for the rest
 		}
 		asked[*rt.Topic] = true
 		change.Topics = append(change.Topics, meta.NewTopic{Name: *rt.Topic, Partitions: -1, ReplicationFactor: -1})
@@ -137,7 +136,7 @@ func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTo
 		}
 		switch code, _ := errorCode(reason); code {
 		case 0, kerr.TopicAlreadyExists.Code:
-		case kerr.ThrottlingQuotaExceeded.Code: // the topic is not there yet, and the client asks again
+		case kerr.ThrottlingQuotaExceeded.Code: // reported as unknown, so the client retries
 		default:
 			failed[t.Name] = code
 		}
@@ -151,13 +150,13 @@ const maxAutoCreated = 500
 // autoCreateMillis is how long a Metadata request waits for the topics it creates.
 const autoCreateMillis = 10_000
 
-// mayCreate tells whether the caller may create a topic: any, or this one.
+// mayCreate reports whether the caller has CREATE on the cluster or on the topic.
 func mayCreate(c *call, topic string) bool {
 	return c.allowedSilently(acl.Create, acl.Cluster, acl.ClusterName) || c.allowed(acl.Create, acl.Topic, topic)
 }
 
-// lookUpTopic answers for one topic of the request. Without the right to describe it
-// nobody learns whether a name is there; ids are no secrets, as in Kafka.
+// lookUpTopic returns the metadata of one requested topic. Without DESCRIBE the caller does
+// not learn whether a name exists; as in Kafka, ids are not secret.
 func lookUpTopic(c *call, im *meta.Image, version int16, rt kmsg.MetadataRequestTopic, failed map[string]int16) kmsg.MetadataResponseTopic {
 	byID := rt.TopicID != [16]byte{}
 	var t *meta.Topic
@@ -186,7 +185,7 @@ func lookUpTopic(c *call, im *meta.Image, version int16, rt kmsg.MetadataRequest
 	return mt
 }
 
-// invalidTopic is the answer about a topic that cannot be told from the request.
+// invalidTopic returns INVALID_REQUEST for a topic that the request does not identify.
 func invalidTopic(version int16, rt kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
 	mt.ErrorCode, mt.Topic, mt.TopicID = kerr.InvalidRequest.Code, rt.Topic, rt.TopicID

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// OffsetCommit (key 8): a group remembers how far it has read.
+// OffsetCommit (key 8) stores a group's offsets.
 func init() {
 	register(spec{
 		key:    8,

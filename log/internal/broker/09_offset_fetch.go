@@ -11,8 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// OffsetFetch (key 9): how far a group has read. A group that was never seen has
-// read nothing, which is offset -1 and no error.
+// OffsetFetch (key 9) returns committed offsets. An unknown group gets -1 and no error.
 func init() {
 	register(spec{
 		key:    9,
@@ -49,8 +48,8 @@ func offsetFetch(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (km
 	return resp, nil
 }
 
-// fetchOffsets answers for one group. Of topics that the caller may not describe it
-// says so where they are named, and nothing where all are asked for.
+// fetchOffsets returns one group's offsets. Unauthorized topics get an error if the request
+// names them, and are omitted if it asks for all topics.
 func fetchOffsets(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest, id string) (kmsg.Response, error) {
 	if !c.allowed(acl.Describe, acl.Group, id) {
 		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
@@ -64,12 +63,12 @@ func fetchOffsets(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest, id
 	return fetchOffsetsV8(ctx, c, req)
 }
 
-// fetchOffsetsV1 is versions up to 7.
+// fetchOffsetsV1 handles versions 1 to 7.
 func fetchOffsetsV1(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	allowed, denied := splitAuthorized(c, acl.Describe, req.Topics, func(t kmsg.OffsetFetchRequestTopic) (string, bool) { return t.Topic, true })
 	part := *req
 	if part.Topics = allowed; req.Topics != nil && allowed == nil {
-		part.Topics = []kmsg.OffsetFetchRequestTopic{} // null would be everything
+		part.Topics = []kmsg.OffsetFetchRequestTopic{} // null means all topics
 	}
 	r, err := c.groups(ctx, &part)
 	if err != nil {
@@ -96,7 +95,7 @@ func fetchOffsetsV1(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 	return resp, nil
 }
 
-// fetchOffsetsV8 is versions from 8 on, for the one group of the request.
+// fetchOffsetsV8 handles versions 8 and later, for a request with one group.
 func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (kmsg.Response, error) {
 	byID := req.Version >= 10
 	g := req.Groups[0]
@@ -105,7 +104,7 @@ func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 		return c.topicName(byID, t.TopicID, t.Topic)
 	})
 	if g.Topics = allowed; !all && allowed == nil {
-		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{} // null would be everything
+		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{} // null means all topics
 	}
 	part := *req
 	part.Groups = []kmsg.OffsetFetchRequestGroup{g}

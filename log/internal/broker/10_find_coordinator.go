@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// FindCoordinator (key 10): which node keeps a group or a transactional id. That
-// is the leader of the partition of the internal topic that its hash chooses.
+// FindCoordinator (key 10) returns the coordinator of a group or transactional id: the
+// leader of the internal topic's partition that the key hashes to.
 func init() {
 	register(spec{
 		key:    10,

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// JoinGroup (key 11): a member joins and waits until the group is complete.
+// JoinGroup (key 11) adds a member to a classic group and waits for the others.
 func init() {
 	register(spec{
 		key:    11,

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// Heartbeat (key 12): a group member is alive.
+// Heartbeat (key 12) keeps a classic group member's session alive.
 func init() {
 	register(spec{
 		key:    12,

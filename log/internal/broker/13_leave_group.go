@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// LeaveGroup (key 13): members leave, so that the group need not wait for them.
+// LeaveGroup (key 13) removes members without waiting for their sessions to expire.
 func init() {
 	register(spec{
 		key:    13,

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// SyncGroup (key 14): the leader hands in the assignment, everyone gets theirs.
+// SyncGroup (key 14) distributes the leader's assignment to the members.
 func init() {
 	register(spec{
 		key:    14,

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// DescribeGroups (key 15): state and members of groups.
+// DescribeGroups (key 15) returns the state and members of groups.
 func init() {
 	register(spec{
 		key:    15,

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// ListGroups (key 16): the groups that this node coordinates.
+// ListGroups (key 16) lists the groups that this node coordinates.
 func init() {
 	register(spec{
 		key:    16,

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// SaslHandshake (key 17): which SASL mechanism the client will use.
+// SaslHandshake (key 17) selects the SASL mechanism.
 func init() {
 	register(spec{
 		key:    wire.KeySaslHandshake,

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// ApiVersions (key 18): what may be asked, in which versions. The first request
-// of every connection.
+// ApiVersions (key 18) lists the supported versions. It is every client's first request.
 func init() {
 	register(spec{
 		key:    wire.KeyApiVersions,
@@ -64,9 +63,8 @@ func apiKeys(level int16) []kmsg.ApiVersionsResponseApiKey {
 	return keys
 }
 
-// unsupportedApiVersions answers a version that we do not know: in the oldest
-// form, which every client can read, with the ranges, so that it asks again in one
-// that we do.
+// unsupportedApiVersions returns the response to an unknown version. It uses version 0,
+// which every client can read, and lists the ranges so that the client can retry.
 func unsupportedApiVersions(level int16) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
@@ -74,7 +72,7 @@ func unsupportedApiVersions(level int16) *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// validSoftware is KIP-511's rule: letters and digits, inside also dots and dashes.
+// validSoftware checks KIP-511's rule: letters and digits, with inner dots and dashes.
 func validSoftware(s string) bool {
 	for i := range len(s) {
 		c := s[i]
@@ -88,12 +86,12 @@ func validSoftware(s string) bool {
 
 // feature is a feature as ApiVersions shows it to clients.
 type feature struct {
-	meta.FeatureRange       // what this node can run at
-	finalized         int16 // what the cluster runs at
+	meta.FeatureRange       // supported by this node
+	finalized         int16 // the cluster's level
 }
 
-// publicFeatures are the features at a level: those of Kafka that follow from it, and
-// the level itself, so that tools for features can show and raise it.
+// publicFeatures returns the Kafka features that a level implies, plus the level itself so
+// that Kafka's tools can show and raise it.
 func publicFeatures(level int16) []feature {
 	table, _ := meta.LevelOf(level)
 	var features []feature

@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// CreateTopics (key 19).
+// CreateTopics (key 19) creates topics.
 func init() {
 	register(spec{
 		key:          19,
-		elementBytes: 3840, // the configs in the answer, and the records of the metadata
+		elementBytes: 3840, // the response's configs and the metadata records
 		innerBytes:   256,
 		levels:       []levelRange{{level: 1, min: 0, max: 7}},
 		changes: []change{
@@ -93,7 +93,7 @@ func newTopic(t kmsg.CreateTopicsRequestTopic) meta.NewTopic {
 		n.Assignments = make([][]int32, len(t.ReplicaAssignment))
 		for _, a := range t.ReplicaAssignment {
 			if a.Partition >= 0 && int(a.Partition) < len(n.Assignments) {
-				n.Assignments[a.Partition] = a.Replicas // one that is missing is refused as empty
+				n.Assignments[a.Partition] = a.Replicas // a missing partition is rejected as empty
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func newTopic(t kmsg.CreateTopicsRequestTopic) meta.NewTopic {
 	return n
 }
 
-// newCreateTopicsResponseTopic has no null where the Java client cannot read one.
+// newCreateTopicsResponseTopic avoids nulls that the Java client cannot read.
 func newCreateTopicsResponseTopic(name string) kmsg.CreateTopicsResponseTopic {
 	rt := kmsg.NewCreateTopicsResponseTopic()
 	rt.Topic = name
@@ -116,7 +116,7 @@ func newCreateTopicsResponseTopic(name string) kmsg.CreateTopicsResponseTopic {
 	return rt
 }
 
-// describeCreated fills in what was made, as far as the caller may see it.
+// describeCreated fills in the details of a new topic that the caller may see.
 func describeCreated(c *call, rt *kmsg.CreateTopicsResponseTopic, t *meta.Topic) {
 	rt.TopicID = t.ID
 	if !c.allowedSilently(acl.DescribeConfigs, acl.Topic, t.Name) {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DeleteTopics (key 20). The records and what groups committed for them are gone
-// when the answer is there; the files follow.
+// DeleteTopics (key 20) deletes topics and their committed offsets before it responds. The
+// files are removed later.
 func init() {
 	register(spec{
 		key:          20,
@@ -39,14 +39,14 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 	}
 	for _, ref := range refs {
 		if rt, bad := invalidTopicRef(ref, count); bad {
-			if count[ref] > 0 { // one answer is enough
+			if count[ref] > 0 { // report it once
 				resp.Topics = append(resp.Topics, rt)
 			}
 			count[ref] = 0
 		} else if rt, denied := denyDeletion(c, ref); denied {
 			resp.Topics = append(resp.Topics, rt)
 		} else if rt, twice := namedBothWays(c, ref, count); twice {
-			if rt.Topic != nil { // one answer is enough
+			if rt.Topic != nil { // report it once
 				resp.Topics = append(resp.Topics, rt)
 			}
 		} else {
@@ -77,8 +77,8 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 	return resp, nil
 }
 
-// denyDeletion is the answer about a topic that the caller may not delete. Without
-// the right to describe it nobody learns whether a name is there, nor the name of an id.
+// denyDeletion returns the result for a topic that the caller may not delete. Without
+// DESCRIBE the caller learns neither whether a name exists nor the name of an id.
 func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic, denied bool) {
 	rt = kmsg.NewDeleteTopicsResponseTopic()
 	if c.allowedSilently(acl.Delete, acl.Cluster, acl.ClusterName) {
@@ -100,8 +100,8 @@ func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic
 	return rt, true
 }
 
-// invalidTopicRef refuses a reference that names a topic in two ways, or in none, or that is
-// there more than once; count is how often each is.
+// invalidTopicRef rejects a reference that has both name and id, has neither, or is a
+// duplicate according to count.
 func invalidTopicRef(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.DeleteTopicsResponseTopic, bad bool) {
 	var reason string
 	switch {
@@ -122,8 +122,7 @@ func invalidTopicRef(ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.De
 	return rt, true
 }
 
-// namedBothWays refuses a topic that a request names by its name and by its id. The
-// answer is to the name; to the id there is none.
+// namedBothWays rejects a topic listed both by name and by id. Only the name gets a result.
 func namedBothWays(c *call, ref meta.TopicRef, count map[meta.TopicRef]int) (rt kmsg.DeleteTopicsResponseTopic, twice bool) {
 	t, _ := c.topic(!ref.ID.IsZero(), ref.ID, ref.Name)
 	if t == nil || count[meta.TopicRef{Name: t.Name}] != 1 || count[meta.TopicRef{ID: t.ID}] != 1 {
@@ -140,8 +139,7 @@ func namedBothWays(c *call, ref meta.TopicRef, count map[meta.TopicRef]int) (rt 
 	return rt, true
 }
 
-// topicRefs is what a request of its version names: a caller in this process may
-// fill the lists of all versions.
+// topicRefs reads the list of the request's version; in-process callers may fill both.
 func topicRefs(req *kmsg.DeleteTopicsRequest) []meta.TopicRef {
 	var refs []meta.TopicRef
 	if req.Version < 6 {
@@ -160,12 +158,11 @@ func topicRefs(req *kmsg.DeleteTopicsRequest) []meta.TopicRef {
 	return refs
 }
 
-// deleteOffsetsTimeout bounds how long an answer waits for the groups.
+// deleteOffsetsTimeout bounds the wait for the group coordinator.
 const deleteOffsetsTimeout = 5 * time.Second
 
-// deleteOffsets drops what groups have committed for deleted topics before the client
-// is told: whoever creates a topic of the same name after that, and commits, has
-// another topic, and must neither find the old offsets nor lose the new ones.
+// deleteOffsets drops the committed offsets of deleted topics before the response, so that
+// a recreated topic neither inherits old offsets nor loses new ones.
 func deleteOffsets(ctx context.Context, c *call, results []meta.TopicResult) {
 	var names []string
 	for _, r := range results {

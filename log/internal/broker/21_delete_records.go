@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DeleteRecords (key 21): the log start moves up. Kafka Streams and our engine
-// trim their repartition topics with it.
+// DeleteRecords (key 21) advances the log start offset. Kafka Streams and our engine trim
+// their repartition topics with it.
 func init() {
 	register(spec{
 		key:    21,

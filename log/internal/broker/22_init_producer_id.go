@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// InitProducerId (key 22): the identity of an idempotent or transactional producer.
+// InitProducerId (key 22) assigns a producer id and epoch.
 func init() {
 	register(spec{
 		key:    22,
@@ -35,7 +35,7 @@ func initProducerID(ctx context.Context, c *call, req *kmsg.InitProducerIDReques
 	case id != nil && !c.allowed(acl.Write, acl.TransactionalID, *id):
 		denied = kerr.TransactionalIDAuthorizationFailed
 	case id == nil && !c.allowedSilently(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) && !c.allowedOnAny(acl.Write, acl.Topic):
-		// Whoever may write to a topic may do so idempotently (KIP-679).
+		// WRITE on any topic implies idempotent writes (KIP-679).
 		denied = kerr.ClusterAuthorizationFailed
 	default:
 		return c.transactions(ctx, req)

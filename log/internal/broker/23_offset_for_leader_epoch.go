@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// OffsetForLeaderEpoch (key 23): where a leader epoch ends, so that a client finds
-// out whether what it has read was truncated (KIP-320).
+// OffsetForLeaderEpoch (key 23) returns the end offset of a leader epoch, by which clients
+// detect truncation (KIP-320).
 func init() {
 	register(spec{
 		key:    23,

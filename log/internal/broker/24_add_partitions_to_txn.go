@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// AddPartitionsToTxn (key 24): a transaction of version 1 announces the partitions
-// that it will write to.
+// AddPartitionsToTxn (key 24) adds partitions to a transaction of version 1.
 func init() {
 	register(spec{
 		key:     24,
@@ -45,7 +44,7 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 	for _, t := range forbidden {
 		denied[t.Topic] = true
 	}
-	for _, rt := range req.Topics { // nobody writes to the log's own topics
+	for _, rt := range req.Topics { // clients never write to internal topics
 		if t := im.TopicByName(rt.Topic); t != nil && t.Internal {
 			denied[rt.Topic] = true
 		}
@@ -53,7 +52,7 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 	if len(denied) == 0 {
 		return c.transactions(ctx, req)
 	}
-	// One that fails fails all: the others are told that they were not tried.
+	// One denied topic fails the request; the others get OPERATION_NOT_ATTEMPTED.
 	return failPartitions(req, func(topic string, partition int32) *kerr.Error {
 		t := im.TopicByName(topic)
 		switch {

@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// AddOffsetsToTxn (key 25): a transaction of version 1 announces that it will
-// commit a group's offsets.
+// AddOffsetsToTxn (key 25) adds a group's offsets partition to a transaction of version 1.
 func init() {
 	register(spec{
 		key:    25,

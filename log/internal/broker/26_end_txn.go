@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// EndTxn (key 26): a transaction commits or aborts.
+// EndTxn (key 26) commits or aborts a transaction.
 func init() {
 	register(spec{
 		key:    26,

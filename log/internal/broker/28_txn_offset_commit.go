@@ -13,8 +13,7 @@ import (
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
-// TxnOffsetCommit (key 28): a transaction commits a group's offsets. They count
-// when the transaction commits.
+// TxnOffsetCommit (key 28) stores offsets that take effect when the transaction commits.
 func init() {
 	register(spec{
 		key:    28,
@@ -58,9 +57,8 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 	return resp, err
 }
 
-// commitInTxn has the transaction coordinator admit the group's partition, and the
-// group coordinator take the offsets. A commit for partitions of which none exists
-// begins no transaction.
+// commitInTxn admits the group's offsets partition to the transaction, then passes the
+// offsets to the group coordinator. If no listed partition exists, no transaction begins.
 func commitInTxn(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
 	if !anyExists(c, req) {
 		return failUnknownPartitions(c, req), nil

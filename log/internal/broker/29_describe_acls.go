@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DescribeAcls (key 29): the access control entries that a filter selects.
+// DescribeAcls (key 29) lists the ACLs that match a filter.
 func init() {
 	register(spec{
 		key:    29,
@@ -24,11 +24,10 @@ func init() {
 	}, describeACLs)
 }
 
-// errSecurityDisabled is the answer of a node that gives rights to everybody.
+// errSecurityDisabled is returned when the node has no authorizer.
 var errSecurityDisabled = meta.Errorf(kerr.SecurityDisabled, "authorization is off: start the node with --authorize")
 
-// authorizeACLs is why the caller may not see or change access control entries; nil if it
-// may.
+// authorizeACLs returns an error unless the caller may perform op on ACLs.
 func authorizeACLs(c *call, op acl.Operation) error {
 	switch {
 	case !c.allowedOnCluster(op):
@@ -57,7 +56,7 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (km
 		return resp, nil
 	}
 	var last acl.Entry
-	for e := range c.image().ACLs().Select(&filter) { // those of one pattern stand together
+	for e := range c.image().ACLs().Select(&filter) { // grouped by resource pattern
 		if n := len(resp.Resources); n == 0 || last.Resource != e.Resource || last.Name != e.Name || last.Pattern != e.Pattern {
 			r := kmsg.NewDescribeACLsResponseResource()
 			r.ResourceType, r.ResourceName = kmsg.ACLResourceType(e.Resource), e.Name

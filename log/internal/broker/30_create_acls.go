@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// CreateAcls (key 30): access control entries are added, each for itself. One that is
-// there already is no error. They count when the answer is there.
+// CreateAcls (key 30) adds ACLs, each independently. A duplicate is not an error. They are
+// in effect when the response is sent.
 func init() {
 	register(spec{
 		key:    30,

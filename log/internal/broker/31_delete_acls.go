@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DeleteAcls (key 31): the access control entries that filters select are removed, and
-// named in the answer.
+// DeleteAcls (key 31) removes and returns the ACLs that match the filters.
 func init() {
 	register(spec{
 		key:    31,

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// DescribeConfigs (key 32): configs of topics, of this node and of groups.
+// DescribeConfigs (key 32) returns the configs of topics, groups and this node.
 func init() {
 	register(spec{
 		key:          32,
@@ -44,7 +44,7 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 	}
 	seen := map[resource]bool{}
 	explain := req.IncludeSynonyms || req.Version >= 3 && req.IncludeDocumentation
-	// What topics have by default is the same for all of them, and there may be thousands.
+	// Default entries are shared between topics, of which there may be thousands.
 	defaults := map[string]kmsg.DescribeConfigsResponseResourceConfig{}
 	for _, rr := range req.Resources {
 		if seen[resource{rr.ResourceType, rr.ResourceName}] {
@@ -80,7 +80,7 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 	return resp, nil
 }
 
-// configsOf are the configs of a resource, or why there are none.
+// configsOf returns the configs of a resource, or an error code and message.
 func configsOf(c *call, kind kmsg.ConfigResourceType, name string) ([]configEntry, *kerr.Error, string) {
 	if err := c.authorizeConfigs(acl.DescribeConfigs, kind, name); err != nil {
 		return nil, err, "no right to describe these configs"
@@ -130,7 +130,7 @@ func (e configEntry) describe(synonyms, documentation bool) kmsg.DescribeConfigs
 	return r
 }
 
-// sources are where the value may come from.
+// sources returns the entry's synonyms in order of precedence.
 func (e configEntry) sources() []synonym {
 	if e.synonyms == nil {
 		return []synonym{{e.Key, e.value, e.source}}

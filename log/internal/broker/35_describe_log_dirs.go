@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
-// DescribeLogDirs (key 35): how much of this node's disk each partition takes.
+// DescribeLogDirs (key 35) returns the size of each partition on this node.
 func init() {
 	register(spec{
 		key:    35,
@@ -51,7 +51,7 @@ func describeLogDirs(_ context.Context, c *call, req *kmsg.DescribeLogDirsReques
 	return resp, nil
 }
 
-// partitionFilter tells which partitions a request wants to know about. Null means all.
+// partitionFilter returns a predicate for the requested partitions. Null means all.
 func partitionFilter(req *kmsg.DescribeLogDirsRequest) func(topic string, partition int32) bool {
 	if req.Topics == nil {
 		return func(string, int32) bool { return true }
@@ -69,7 +69,7 @@ func partitionFilter(req *kmsg.DescribeLogDirsRequest) func(topic string, partit
 	}
 }
 
-// sizesOf are the sizes of the chosen of partitions that are ordered by topic.
+// sizesOf returns the sizes of the chosen partitions, which must be ordered by topic.
 func sizesOf(partitions []*replica.Partition, chosen func(string, int32) bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	topics := []kmsg.DescribeLogDirsResponseDirTopic{}
 	for _, p := range partitions {

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// SaslAuthenticate (key 36): a token of the mechanism that SaslHandshake has chosen.
+// SaslAuthenticate (key 36) exchanges one token of the selected SASL mechanism.
 func init() {
 	register(spec{
 		key:    wire.KeySaslAuthenticate,

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// CreatePartitions (key 37): topics grow.
+// CreatePartitions (key 37) adds partitions to topics.
 func init() {
 	register(spec{
 		key:          37,

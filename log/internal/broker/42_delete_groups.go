@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// DeleteGroups (key 42): empty groups and their offsets go.
+// DeleteGroups (key 42) deletes empty groups and their offsets.
 func init() {
 	register(spec{
 		key:    42,

@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// ElectLeaders (key 43): partitions go back to the leader that they prefer, or get
-// one although none is in sync (KIP-460).
+// ElectLeaders (key 43) requests preferred or unclean leader elections (KIP-460).
 func init() {
 	register(spec{
 		key:    43,
@@ -54,7 +53,7 @@ func electLeaders(_ context.Context, c *call, req *kmsg.ElectLeadersRequest) (km
 			resp.Topics = append(resp.Topics, et)
 		}
 	}
-	if resp.ErrorCode != 0 && req.Version == 0 { // which has no place for it but the partitions
+	if resp.ErrorCode != 0 && req.Version == 0 { // version 0 has no top-level error code
 		resp.Topics = failElections(req, resp.ErrorCode)
 	}
 	return resp, nil
@@ -78,8 +77,7 @@ func electAll(im *meta.Image, kind int8) []kmsg.ElectLeadersResponseTopic {
 	return topics
 }
 
-// elect says why a partition keeps the leader that it has. No other can be elected:
-// the only node that can be in sync is this one.
+// elect returns why a partition keeps its leader: no other node can be in sync.
 func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
 	t := im.TopicByName(topic)
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// IncrementalAlterConfigs (key 44): configs of topics, of groups or of all nodes are
-// set, removed, appended to or subtracted from (KIP-339).
+// IncrementalAlterConfigs (key 44) sets, deletes, appends to or subtracts from configs of
+// topics, groups and brokers (KIP-339).
 func init() {
 	register(spec{
 		key:    44,
@@ -53,11 +53,11 @@ func incrementalAlterConfigs(ctx context.Context, c *call, req *kmsg.Incremental
 	return resp, nil
 }
 
-// alterResource is one resource whose configs change, and what became of it.
+// alterResource holds the config changes of one resource and their result.
 type alterResource struct {
 	kind      kmsg.ConfigResourceType
 	name      string
-	replace   bool // what is not named goes back to its default
+	replace   bool // reset unlisted configs to their defaults
 	changes   []meta.ConfigChange
 	nullValue string // a config that would be set to null
 	err       error
@@ -66,7 +66,7 @@ type alterResource struct {
 // alterConfigsMillis is how long a request waits until its changes have an effect.
 const alterConfigsMillis = 10_000
 
-// applyConfigChanges makes the changes and fills in their outcome.
+// applyConfigChanges applies the changes and sets each resource's err.
 func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
@@ -121,7 +121,7 @@ func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, va
 	}
 }
 
-// validate says what is wrong with the changes, whatever they are of.
+// validate describes a duplicate or null config, or returns "".
 func (a *alterResource) validate() string {
 	named := map[string]bool{}
 	for _, ch := range a.changes {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// AlterPartitionReassignments (key 45): partitions move to other nodes (KIP-455).
+// AlterPartitionReassignments (key 45) asks to move partitions between nodes (KIP-455).
 func init() {
 	register(spec{
 		key:    45,
@@ -47,8 +47,7 @@ func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPart
 	return resp, nil
 }
 
-// reassign says why a partition cannot have the replicas that it is to have; nil if
-// it has them.
+// reassign returns an error unless the partition already has the requested replicas.
 func reassign(im *meta.Image, topic string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayChangeFactor bool) error {
 	t := im.TopicByName(topic)
 	if t == nil || rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {

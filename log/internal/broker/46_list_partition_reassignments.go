@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// ListPartitionReassignments (key 46): the partitions that are being moved
-// (KIP-455). There are none, as AlterPartitionReassignments moves none.
+// ListPartitionReassignments (key 46) lists reassignments (KIP-455); there never are any.
 func init() {
 	register(spec{
 		key:     46,

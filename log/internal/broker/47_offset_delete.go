@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// OffsetDelete (key 47): a group forgets how far it has read of topics that no member
-// reads (KIP-496).
+// OffsetDelete (key 47) deletes a group's offsets of unsubscribed topics (KIP-496).
 func init() {
 	register(spec{
 		key:    47,

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// DescribeClientQuotas (key 48): the quotas of the entities that a filter picks.
+// DescribeClientQuotas (key 48) lists the quotas of the entities that match a filter.
 func init() {
 	register(spec{
 		key:    48,
@@ -61,9 +61,9 @@ func describeClientQuotas(_ context.Context, c *call, req *kmsg.DescribeClientQu
 	return resp, nil
 }
 
-// quotaFilter picks entities by their parts.
+// quotaFilter selects entities by their components.
 type quotaFilter struct {
-	exact  quota.Entity // the parts that must be just so
+	exact  quota.Entity // components that must match exactly
 	any    map[string]bool
 	parts  int
 	strict bool
@@ -96,8 +96,7 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 	return f, nil
 }
 
-// matches tells whether an entity has all the parts of the filter and, if that is
-// strict, no other.
+// matches reports whether e has all the filter's components and, if strict, no others.
 func (f *quotaFilter) matches(e quota.Entity) bool {
 	for _, kind := range []string{quota.TypeUser, quota.TypeClientID, quota.TypeIP} {
 		want, have := *f.exact.Part(kind), *e.Part(kind)

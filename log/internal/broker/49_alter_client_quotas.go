@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// AlterClientQuotas (key 49): sets and removes quotas, the entities each for itself.
-// They hold from the next request of a client on.
+// AlterClientQuotas (key 49) sets and removes quotas, independently for each entity. They
+// apply from a client's next request.
 func init() {
 	register(spec{
 		key:    49,
@@ -36,7 +36,7 @@ func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotas
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	resp.Entries = make([]kmsg.AlterClientQuotasResponseEntry, len(req.Entries))
 	change := meta.AlterClientQuotas{ValidateOnly: req.ValidateOnly}
-	var asked []int // entry of each of change.Entities
+	var asked []int // index in req.Entries of each of change.Entities
 	allowed := c.allowedOnCluster(acl.AlterConfigs)
 	for i, entry := range req.Entries {
 		out := &resp.Entries[i]
@@ -94,8 +94,7 @@ func quotaChanges(entry kmsg.AlterClientQuotasRequestEntry) (meta.QuotaChanges, 
 	return changes, nil
 }
 
-// quotaName is a name as it is kept: of an address, the way in which connections are
-// compared with it.
+// quotaName normalizes an IP address to the form in which connections are matched.
 func quotaName(kind, name string) string {
 	if ip, err := netip.ParseAddr(name); kind == quota.TypeIP && err == nil {
 		return ip.Unmap().String()

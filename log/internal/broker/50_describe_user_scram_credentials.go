@@ -11,8 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// DescribeUserScramCredentials (key 50): which users there are, and by which
-// mechanisms they authenticate (KIP-554). No key is shown to anybody.
+// DescribeUserScramCredentials (key 50) lists users and mechanisms, never keys (KIP-554).
 func init() {
 	register(spec{
 		key:     50,
@@ -46,7 +45,7 @@ func describeUserScramCredentials(_ context.Context, c *call, req *kmsg.Describe
 	return resp, nil
 }
 
-// describeUser answers for a user that was named so many times.
+// describeUser returns the result for a user; named is how often the request lists it.
 func describeUser(im *meta.Image, user string, named int) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 	r := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 	r.User, r.CredentialInfos = user, []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{}

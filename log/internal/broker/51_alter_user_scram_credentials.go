@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// AlterUserScramCredentials (key 51): users come, go and change their passwords
-// (KIP-554). The password does not come along: the client salts and hashes it.
+// AlterUserScramCredentials (key 51) upserts and deletes credentials (KIP-554). The client
+// salts and hashes the password, so the broker never sees it.
 func init() {
 	register(spec{
 		key:     51,
@@ -54,7 +54,7 @@ func scramChange(req *kmsg.AlterUserSCRAMCredentialsRequest) meta.AlterUserScram
 	for _, d := range req.Deletions {
 		change.Deletions = append(change.Deletions, meta.ScramDeletion{User: d.Name, Mechanism: sasl.Mechanism(d.Mechanism)})
 	}
-	for _, u := range req.Upsertions { // the request's bytes are gone when its caller is
+	for _, u := range req.Upsertions { // clone: the change may outlive the request's frame
 		change.Upsertions = append(change.Upsertions, meta.ScramUpsertion{
 			User: u.Name, Mechanism: sasl.Mechanism(u.Mechanism), Iterations: int(u.Iterations),
 			Salt: bytes.Clone(u.Salt), SaltedPassword: bytes.Clone(u.SaltedPassword),
@@ -63,7 +63,7 @@ func scramChange(req *kmsg.AlterUserSCRAMCredentialsRequest) meta.AlterUserScram
 	return change
 }
 
-// everyUser is the same result for all users of a request.
+// everyUser returns err as the result of every user in change.
 func everyUser(change meta.AlterUserScramCredentials, err error) []meta.UserResult {
 	var results []meta.UserResult
 	seen := map[string]bool{}

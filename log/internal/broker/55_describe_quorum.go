@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DescribeQuorum (key 55): who keeps the metadata, and how far each has got
-// (KIP-595). The metadata log is raft's, not a topic; it is described as tools know
-// it: partition 0 of a topic with a name of Kafka's.
+// DescribeQuorum (key 55) returns the metadata voters and their progress (KIP-595). The
+// raft log is presented as partition 0 of Kafka's metadata topic, which tools expect.
 func init() {
 	register(spec{
 		key:    55,
@@ -66,8 +65,7 @@ func newQuorumPartition(index int32) kmsg.DescribeQuorumResponseTopicPartition {
 	return p
 }
 
-// fillQuorum describes raft in Kafka's words: an end is the offset after the last
-// entry, and so is the high watermark.
+// fillQuorum maps raft indexes to Kafka's exclusive log end offset and high watermark.
 func fillQuorum(c *call, p *kmsg.DescribeQuorumResponseTopicPartition) {
 	q, im := c.opts.Meta.Quorum(), c.image()
 	p.LeaderEpoch, p.HighWatermark = int32(min(q.Term, 1<<31-1)), int64(q.Committed)+1
@@ -81,14 +79,14 @@ func fillQuorum(c *call, p *kmsg.DescribeQuorumResponseTopicPartition) {
 		}
 		if id == q.Leader {
 			p.LeaderID = v.ReplicaID
-			// Only the leader knows how far the others are, and that is this node or nobody.
+			// Only the leader tracks progress, and only this node can be the leader.
 			v.LogEndOffset, v.LastFetchTimestamp, v.LastCaughtUpTimestamp = int64(q.Last)+1, now, now
 		}
 		p.CurrentVoters = append(p.CurrentVoters, v)
 	}
 }
 
-// quorumNodes are the voters with the addresses where the caller reaches them.
+// quorumNodes returns the voters with their endpoints on the caller's listener.
 func quorumNodes(c *call) []kmsg.DescribeQuorumResponseNode {
 	nodes := []kmsg.DescribeQuorumResponseNode{}
 	for _, id := range c.opts.Meta.Quorum().Voters {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// UpdateFeatures (key 57): what the cluster is finalized at (KIP-584). There is one
-// feature to change, millrace.version; Kafka's own follow from it.
+// UpdateFeatures (key 57) finalizes feature levels (KIP-584). Only millrace.version can
+// change; Kafka's features are derived from it.
 func init() {
 	register(spec{
 		key:    57,
@@ -26,7 +26,7 @@ func init() {
 	}, updateFeatures)
 }
 
-// upgrade is the type of an update that goes up. The others are downgrades.
+// upgrade is the UpgradeType of an upgrade. The others are downgrades.
 const upgrade = 1
 
 func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest) (kmsg.Response, error) {
@@ -52,8 +52,8 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 	return resp, nil
 }
 
-// applyFeatureUpdates makes all updates or none. All but one only have to name what is so
-// already, so they are checked first.
+// applyFeatureUpdates applies all updates or none. Only that of millrace.version can change
+// anything, so it is enough to validate them all first.
 func applyFeatureUpdates(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest) error {
 	var own *kmsg.UpdateFeaturesRequestFeatureUpdate
 	for i := range req.FeatureUpdates {
@@ -75,7 +75,7 @@ func applyFeatureUpdates(ctx context.Context, c *call, req *kmsg.UpdateFeaturesR
 		Name: meta.FeatureVersion, Level: own.MaxVersionLevel, ValidateOnly: req.Version >= 1 && req.ValidateOnly})
 }
 
-// checkUpdate says why a feature cannot get the level that it is to have.
+// checkUpdate returns an error if the feature cannot move to the requested level.
 func checkUpdate(c *call, version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) *meta.Error {
 	no := func(format string, args ...any) *meta.Error {
 		return meta.Errorf(kerr.InvalidUpdateVersion, format, args...)
@@ -100,7 +100,7 @@ func checkUpdate(c *call, version int16, u *kmsg.UpdateFeaturesRequestFeatureUpd
 	return nil
 }
 
-// finalizedLevel is the level at which a feature is finalized; false if there is none.
+// finalizedLevel returns a feature's finalized level, or false for an unknown feature.
 func finalizedLevel(c *call, name string) (int16, bool) {
 	for _, f := range publicFeatures(c.level()) {
 		if f.Name == name {

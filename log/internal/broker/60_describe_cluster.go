@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeCluster (key 60): the brokers without topics (KIP-700).
+// DescribeCluster (key 60) lists the brokers (KIP-700).
 func init() {
 	register(spec{
 		key:    60,

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// DescribeProducers (key 61): who writes to a partition, and whose open transaction
-// holds back its last stable offset (KIP-664).
+// DescribeProducers (key 61) lists a partition's producers and the open transactions that
+// hold back its last stable offset (KIP-664).
 func init() {
 	register(spec{
 		key:     61,
@@ -27,7 +27,7 @@ func describeProducers(_ context.Context, c *call, req *kmsg.DescribeProducersRe
 		topic string
 		index int32
 	}
-	seen := map[partition]bool{} // one that is named again is not described again
+	seen := map[partition]bool{} // duplicates are described once
 	for _, rt := range req.Topics {
 		pt := kmsg.NewDescribeProducersResponseTopic()
 		pt.Topic, pt.Partitions = rt.Topic, []kmsg.DescribeProducersResponseTopicPartition{}

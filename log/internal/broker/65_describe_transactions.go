@@ -10,8 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// DescribeTransactions (key 65): where transactional ids stand, and which partitions
-// are in their transactions (KIP-664).
+// DescribeTransactions (key 65) returns the state and partitions of transactions (KIP-664).
 func init() {
 	register(spec{
 		key:          65,
@@ -25,7 +24,7 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 	ask := *req
 	ask.TransactionalIDs = nil
 	var forbidden []string
-	seen := map[string]bool{} // one that is named again is not described again
+	seen := map[string]bool{} // duplicates are described once
 	for _, id := range req.TransactionalIDs {
 		switch {
 		case seen[id]:
@@ -54,7 +53,7 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 	return resp, nil
 }
 
-// hideTopics leaves out the topics that the caller may not know of.
+// hideTopics removes the topics that the caller may not describe.
 func hideTopics(c *call, d *kmsg.DescribeTransactionsResponseTransactionState) {
 	d.Topics = slices.DeleteFunc(slices.Clone(d.Topics), func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 		return !c.allowedSilently(acl.Describe, acl.Topic, t.Topic)

@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// ListTransactions (key 66): the transactional ids that this node coordinates
-// (KIP-664).
+// ListTransactions (key 66) lists the transactional ids of this coordinator (KIP-664).
 func init() {
 	register(spec{
 		key:    66,

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 )
 
-// ConsumerGroupHeartbeat (key 68): a member of the consumer protocol joins, stays,
-// gives partitions up, gets others and leaves (KIP-848).
+// ConsumerGroupHeartbeat (key 68) joins and leaves a consumer group, keeps the session
+// alive and reconciles the member's assignment (KIP-848).
 func init() {
 	register(spec{
 		key:    68,

@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// ConsumerGroupDescribe (key 69): epochs, members and assignments of groups of the
-// consumer protocol (KIP-848).
+// ConsumerGroupDescribe (key 69) returns epochs, members and assignments (KIP-848).
 func init() {
 	register(spec{
 		key:          69,
@@ -45,8 +44,7 @@ func consumerGroupDescribe(ctx context.Context, c *call, req *kmsg.ConsumerGroup
 	return resp, nil
 }
 
-// mayDescribeAssigned tells whether the caller may know of all topics that a description
-// names.
+// mayDescribeAssigned reports whether the caller may describe all the members' topics.
 func mayDescribeAssigned(c *call, members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 	seen := map[string]bool{}
 	sees := func(topic string) bool {
@@ -72,8 +70,7 @@ func mayDescribeAssigned(c *call, members []kmsg.ConsumerGroupDescribeResponseGr
 	return true
 }
 
-// hiddenConsumers is the description of a group that reads what the caller may not
-// know of: all or nothing, as in Kafka.
+// hiddenConsumers hides a whole group because of an unauthorized topic, as Kafka does.
 func hiddenConsumers(id string) kmsg.ConsumerGroupDescribeResponseGroup {
 	g := kmsg.NewConsumerGroupDescribeResponseGroup()
 	g.Group, g.ErrorCode = id, kerr.TopicAuthorizationFailed.Code

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
-// ListConfigResources (key 74): what has configs (KIP-1142).
+// ListConfigResources (key 74) lists the resources that have configs (KIP-1142).
 func init() {
 	register(spec{
 		key:    74,

@@ -12,8 +12,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DescribeTopicPartitions (key 75): the partitions of topics, page by page, with the
-// replicas that may lead although they are not in sync (KIP-966).
+// DescribeTopicPartitions (key 75) pages through partitions, with their ELR (KIP-966).
 func init() {
 	register(spec{
 		key:          75,
@@ -23,8 +22,7 @@ func init() {
 	}, describeTopicPartitions)
 }
 
-// maxDescribedPartitions bounds the partitions of one answer, as Kafka's default of
-// max.request.partition.size.limit does.
+// maxDescribedPartitions is Kafka's default for max.request.partition.size.limit.
 const maxDescribedPartitions = 2000
 
 func describeTopicPartitions(_ context.Context, c *call, req *kmsg.DescribeTopicPartitionsRequest) (kmsg.Response, error) {
@@ -49,17 +47,15 @@ func describeTopicPartitions(_ context.Context, c *call, req *kmsg.DescribeTopic
 	return resp, nil
 }
 
-// coversCursor tells whether the topic at which a request goes on is among those that it
-// names, if it names any.
+// coversCursor reports whether the cursor's topic is among the requested topics.
 func coversCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	return len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool {
 		return t.Topic == req.Cursor.Topic
 	})
 }
 
-// topicsFrom are the names that a request wants described, in order, from its cursor
-// on: those that it names, or all that the caller may see, since the cursor of the answer
-// names the next.
+// topicsFrom returns the sorted names to describe, starting at the cursor. A request for
+// all topics gets only authorized ones, since the next cursor would reveal a name.
 func topicsFrom(c *call, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	for _, rt := range req.Topics {
@@ -81,14 +77,14 @@ func topicsFrom(c *call, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	return names
 }
 
-// page is an answer in the making.
+// page builds one response.
 type page struct {
 	*call
 	resp *kmsg.DescribeTopicPartitionsResponse
-	left int // partitions that it still takes
+	left int // partitions that still fit
 }
 
-// add describes a topic from a partition on. It reports false once the page is full.
+// add describes a topic starting at partition first. It returns false if the page is full.
 func (p *page) add(name string, first int32) bool {
 	if p.left == 0 {
 		p.next(name, 0)
@@ -126,7 +122,7 @@ func (p *page) add(name string, first int32) bool {
 	return true
 }
 
-// next says where the next page begins.
+// next sets the cursor of the next page.
 func (p *page) next(topic string, partition int32) {
 	cursor := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
 	cursor.Topic, cursor.Partition = topic, partition
@@ -140,7 +136,7 @@ func failedTopic(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsRespo
 	return dt
 }
 
-// describePartition has no null: the Java client cannot read one here.
+// describePartition avoids nulls, which the Java client cannot read here.
 func describePartition(p *meta.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	dp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	dp.Partition, dp.LeaderID, dp.LeaderEpoch = p.Index, p.Leader, p.LeaderEpoch

@@ -13,14 +13,12 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// Authorization: what every handler asks before it does anything, also before it says
-// whether something exists. docs/security.md lists what each key asks; the list is held
-// by a test.
+// Every handler authorizes a request before it acts or reveals whether a resource exists.
+// docs/security.md lists the ACLs that each key needs, and a test checks the list.
 //
-// Without an Authorizer everybody may do everything.
+// Without an Authorizer everything is allowed.
 
-// allowed tells whether the caller may do op to the resource of that kind and name.
-// The answer is audited: a denial at level info, everything else at debug.
+// allowed reports whether the caller may perform op on a resource, and audits the decision.
 func (c *call) allowed(op acl.Operation, kind acl.ResourceType, name string) bool {
 	ok := c.allowedSilently(op, kind, name)
 	if c.opts.Authorizer != nil {
@@ -29,20 +27,19 @@ func (c *call) allowed(op acl.Operation, kind acl.ResourceType, name string) boo
 	return ok
 }
 
-// allowedOnCluster is allowed for the cluster as a whole.
+// allowedOnCluster is like allowed, for the cluster resource.
 func (c *call) allowedOnCluster(op acl.Operation) bool {
 	return c.allowed(op, acl.Cluster, acl.ClusterName)
 }
 
-// allowedSilently is allowed where a denial is no attempt at anything, and so is not audited: to
-// leave something out of a list, or where another right does as well.
+// allowedSilently is like allowed without the audit. It is for filtering lists, and for
+// checks where another permission would also do.
 func (c *call) allowedSilently(op acl.Operation, kind acl.ResourceType, name string) bool {
 	a := c.opts.Authorizer
 	return a == nil || a.Allowed(c.image().ACLs(), c.subject(), op, kind, name)
 }
 
-// allowedOnAny tells whether the caller may do op to at least one resource of a kind
-// (KIP-679).
+// allowedOnAny reports whether op is allowed on any resource of a kind (KIP-679).
 func (c *call) allowedOnAny(op acl.Operation, kind acl.ResourceType) bool {
 	a := c.opts.Authorizer
 	if a == nil {
@@ -53,7 +50,7 @@ func (c *call) allowedOnAny(op acl.Operation, kind acl.ResourceType) bool {
 	return ok
 }
 
-// authorizedOperations are the caller's rights as clients are shown them.
+// authorizedOperations returns the caller's permissions as the protocol's bit field.
 func (c *call) authorizedOperations(kind acl.ResourceType, name string) int32 {
 	rights := acl.Meaningful(kind)
 	if a := c.opts.Authorizer; a != nil {
@@ -62,11 +59,11 @@ func (c *call) authorizedOperations(kind acl.ResourceType, name string) int32 {
 	return int32(rights)
 }
 
-// noOperations says that they were not asked for.
+// noOperations means that authorized operations were not requested.
 const noOperations = -1 << 31
 
-// clusterOperations are the caller's rights on the cluster: none for whom may not
-// describe it.
+// clusterOperations returns the authorized operations on the cluster; none without
+// DESCRIBE.
 func (c *call) clusterOperations() int32 {
 	if !c.allowedOnCluster(acl.Describe) {
 		return 0
@@ -78,8 +75,7 @@ func (c *call) subject() acl.Subject {
 	return acl.Subject{Principal: c.Caller.Principal, Host: c.Caller.Host}
 }
 
-// audit says who was let or not let do what. Denials are thinned out: a client that is
-// denied asks again and again.
+// audit logs grants at debug and denials at info, rate-limited because clients retry.
 func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name string) {
 	level, text, suppressed := slog.LevelDebug, "access allowed", 0
 	if !ok {
@@ -105,9 +101,8 @@ func (c *call) audit(ok bool, op acl.Operation, kind acl.ResourceType, name stri
 	c.opts.Logger.LogAttrs(context.Background(), level, text, attrs...)
 }
 
-// authorizedTopic is the topic that a request names by id where its version has ids, else by
-// name, if the caller may do op to it. Of a name nobody learns whether there is such a
-// topic without the right; ids are no secrets, as in Kafka.
+// authorizedTopic is like topic, but also authorizes op. An unauthorized caller does not
+// learn whether a name exists; as in Kafka, ids are not secret.
 func (c *call) authorizedTopic(op acl.Operation, byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
 	if !byID {
 		if !c.allowed(op, acl.Topic, name) {
@@ -122,8 +117,8 @@ func (c *call) authorizedTopic(op acl.Operation, byID bool, id [16]byte, name st
 	return t, unknown
 }
 
-// splitAuthorized divides what a request lists into what the caller may do op to and what not.
-// name gives the topic's name; what has none (an unknown id) is left to the handler.
+// splitAuthorized partitions a request's topics by whether op is allowed. Topics for which
+// name returns false (unknown ids) count as allowed and are left to the handler.
 func splitAuthorized[T any](c *call, op acl.Operation, list []T, name func(T) (string, bool)) (allowed, denied []T) {
 	if c.opts.Authorizer == nil {
 		return list, nil
@@ -138,7 +133,7 @@ func splitAuthorized[T any](c *call, op acl.Operation, list []T, name func(T) (s
 	return allowed, denied
 }
 
-// topicName is the name of a topic that a request names by id or by name.
+// topicName resolves a topic reference to a name. It returns false for an unknown id.
 func (c *call) topicName(byID bool, id [16]byte, name string) (string, bool) {
 	if !byID {
 		return name, true
@@ -149,9 +144,8 @@ func (c *call) topicName(byID bool, id [16]byte, name string) (string, bool) {
 	return "", false
 }
 
-// authorizeConfigs is nil if the caller may do op to the configs of a resource, or if there
-// is no such kind of resource, which the handler says itself. Those of brokers are the
-// cluster's.
+// authorizeConfigs authorizes op on a resource's configs; broker configs belong to the
+// cluster resource. Unknown resource types pass, and the handler rejects them.
 func (c *call) authorizeConfigs(op acl.Operation, kind kmsg.ConfigResourceType, name string) *kerr.Error {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:

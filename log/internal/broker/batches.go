@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// batchRules are what a topic takes from producers, read once for all batches of a request.
+// batchRules are a topic's constraints on produced batches, read once per request.
 type batchRules struct {
 	topic     string
 	maxBytes  int
@@ -23,11 +23,9 @@ func rulesOf(t *meta.Topic, now time.Time) batchRules {
 	return batchRules{t.Name, int(t.Number("max.message.bytes")), t.Cleans("compact"), timeBounds(t, now.UnixMilli())}
 }
 
-// checkBatch checks what can be told of a producer's batch from its header and the
-// topic: exactly one record batch of format 2, not too large, nothing that is not a
-// client's to send; and of its records what checkRecords needs to look at. Its bytes
-// (checksum, counts) and its place in the producer's sequence are checked where it is
-// appended.
+// checkBatch verifies that b is exactly one batch of format 2, within the topic's size
+// limit and legal for a client, then calls checkRecords. The append verifies the checksum,
+// the counts and the producer's sequence.
 func checkBatch(b []byte, r *batchRules, version int16) (record.Header, error) {
 	if len(b) > r.maxBytes {
 		return record.Header{}, meta.Errorf(kerr.MessageTooLarge,
@@ -50,10 +48,9 @@ func checkBatch(b []byte, r *batchRules, version int16) (record.Header, error) {
 	return h, checkRecords(b, &h, r)
 }
 
-// inconsistent tells a batch that contradicts itself, which its producer will send
-// again as it is, from one that was damaged on the way: only that has a wrong
-// checksum. Kafka gives INVALID_RECORD for the one and CORRUPT_MESSAGE, after which a
-// client tries again, for the other.
+// inconsistent maps a corrupt batch with a valid checksum to INVALID_RECORD, because a
+// retry would send the same bytes. As in Kafka, only a batch damaged in transit gets the
+// retriable CORRUPT_MESSAGE.
 func inconsistent(b []byte, h record.Header, err error) error {
 	if errors.Is(err, record.ErrCorrupt) && record.Checksum(b) == h.CRC {
 		return meta.Errorf(kerr.InvalidRecord, "%v", err)

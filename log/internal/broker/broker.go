@@ -1,14 +1,15 @@
-// Package broker serves Kafka's wire protocol: it reads frames that may be
-// hostile, checks size, version and rights, and hands requests to the rooms that
-// keep the promises: replica (records), group, txn and meta.
+// Package broker implements the request handlers of the Kafka API. They authorize a request
+// and pass it to replica, group, txn or meta; package server owns the connections. The
+// broker keeps no durable state.
 //
-// Every API key is one file, headed by the versions it serves and what each of
-// them changed. It registers its handler; no central list knows it. A request is
-// a kmsg.Request whether it came over TCP (Serve) or from the same process (Do),
-// and no handler can tell.
+// Each API key has one file, which registers its handler, its versions and what each
+// version changed. The same handler serves connections (Serve) and this process (Do).
 //
-// The package keeps no state of its own but for connections. It does not know
-// disks, and it decides nothing that must survive.
+// # Locks
+//
+// Handlers run under no lock and read metadata from an immutable image. Three mutexes guard
+// one table each and are never held across I/O: fetchSessions.mu, topicTable.mu and
+// errorLog.mu. Only the last nests: it is held while calling a server.LogLimiter.
 package broker
 
 import (
@@ -29,9 +30,9 @@ import (
 	"github.com/millrace/millrace/log/internal/txn"
 )
 
-// Options say what a Broker stands on. All fields down to Logger must be set.
+// Options configures a Broker. The fields up to Logger are required.
 type Options struct {
-	// NodeID is this node.
+	// NodeID identifies this node.
 	NodeID int32
 	// Meta is the cluster's metadata.
 	Meta *meta.Meta
@@ -42,19 +43,18 @@ type Options struct {
 	Transactions *txn.Coordinator
 	Logger       *slog.Logger
 
-	// Authorizer decides who may do what; nil lets everybody do everything.
+	// Authorizer checks ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
 	// AutoCreate lets a Metadata request create the topics that it names.
 	AutoCreate bool
-	// DefaultPartitions is the number of partitions of a topic that is created
-	// without one.
+	// DefaultPartitions is Kafka's num.partitions.
 	DefaultPartitions int32
-	// CompactionMemory bounds the map of keys that compaction has; clients can ask for it.
+	// CompactionMemory is reported to clients as log.cleaner.dedupe.buffer.size.
 	CompactionMemory int64
-	// Limits bound what connections may hold.
+	// Limits bounds the resources of connections.
 	Limits server.Limits
-	// Strict makes the broker panic where it would send a null that clients cannot
-	// read, and overwrite the buffers of requests that were handled. For tests.
+	// Strict, for tests, panics on nulls that clients cannot read and overwrites released
+	// buffers.
 	Strict bool
 }
 
@@ -101,11 +101,10 @@ func (b *Broker) Do(ctx context.Context, caller *server.Caller, req kmsg.Request
 // Drain shuts the broker down; see server.Server.Drain.
 func (b *Broker) Drain(ctx context.Context) { b.server.Drain(ctx) }
 
-// MaxVersion is the highest version of a key that a client would use now, or -1 if
-// the key is not served.
+// MaxVersion returns the highest client version of a key, or -1 if it is not served.
 func (b *Broker) MaxVersion(key int16) int16 { return maxVersion(b.level(), key) }
 
-// level is the finalized feature level; before the cluster is made it is 1.
+// level returns the finalized feature level, or 1 before the cluster is bootstrapped.
 func (b *Broker) level() int16 { return max(b.image().Feature(meta.FeatureVersion), 1) }
 
 func (b *Broker) image() *meta.Image { return b.opts.Meta.Image() }

@@ -69,9 +69,8 @@ func (c *call) Response(ctx context.Context) kmsg.Response {
 // Release frees the records of a Fetch.
 func (c *call) Release() { c.buffers.release(c.opts.Strict) }
 
-// finalize gives a response the request's version (ApiVersions alone may choose its own),
-// the error codes of that version, and the throttle time, if the caller is to wait. In
-// tests it panics if a client could not read the response.
+// finalize sets the response's version (ApiVersions chooses its own), that version's error
+// codes and the throttle time. Under Strict it panics on a null that clients cannot read.
 func (c *call) finalize(resp kmsg.Response) {
 	if resp.Key() != wire.KeyApiVersions {
 		resp.SetVersion(c.version)
@@ -87,7 +86,7 @@ func (c *call) finalize(resp kmsg.Response) {
 	}
 }
 
-// withTimeout bounds ctx by a request's timeout, which is between a millisecond and a minute.
+// withTimeout applies a request's timeout, clamped between a millisecond and a minute.
 func withTimeout(ctx context.Context, timeoutMillis int32) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Duration(min(max(timeoutMillis, 1), 60_000))*time.Millisecond)
 }
@@ -98,7 +97,7 @@ func (c *call) groups(ctx context.Context, req kmsg.Request) (resp kmsg.Response
 	return resp, err
 }
 
-// groupsFor is groups for a request about one group that takes the right to do op to it.
+// groupsFor authorizes op on one group, then calls groups.
 func (c *call) groupsFor(ctx context.Context, op acl.Operation, id string, req kmsg.Request) (kmsg.Response, error) {
 	if !c.allowed(op, acl.Group, id) {
 		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
@@ -123,15 +122,13 @@ func (c *call) sender() coord.Meta {
 	return m
 }
 
-// waitApplied waits until the partitions of this node are as the metadata says: a client
-// that was told of a topic may use it at once. Where the time is up before, the
-// client is told NOT_LEADER_OR_FOLLOWER for a while.
+// waitApplied waits until the local partitions match the metadata, so that a client can use
+// a new topic immediately. After a timeout it briefly gets NOT_LEADER_OR_FOLLOWER.
 func (c *call) waitApplied(ctx context.Context) {
 	_ = c.opts.Replicas.Sync(ctx, c.image().Index())
 }
 
-// duplicates are the names that occur more than once. Kafka refuses them, all of
-// their occurrences as one.
+// duplicates returns the names that occur more than once. Kafka gives each one error.
 func duplicates(names []string) map[string]bool {
 	count := map[string]int{}
 	for _, n := range names {

@@ -24,11 +24,10 @@ type configEntry struct {
 	value    string
 	source   kmsg.ConfigSource
 	readOnly bool
-	synonyms []synonym // none for what is given at the start
+	synonyms []synonym // nil for a static config that is its own only source
 }
 
-// staticConfig is a config that a node was given at its start, or has by default: it is
-// read by clients and never changed. A value that is the default is told as that.
+// staticConfig returns a read-only config set at startup, shown as default if value is def.
 func staticConfig(key string, t meta.ConfigType, value, def, effect string) configEntry {
 	e := configEntry{
 		TopicConfig: meta.TopicConfig{Key: key, Type: t, Effect: effect},
@@ -41,9 +40,8 @@ func staticConfig(key string, t meta.ConfigType, value, def, effect string) conf
 	return e
 }
 
-// brokerConfigs are what this node runs with, by Kafka's names, by key. They are
-// given at its start and cannot be changed by a client, but for the defaults of topics'
-// configs.
+// brokerConfigs returns this node's configs under Kafka's names, sorted by key. Clients can
+// change only the topic defaults and throttle rates.
 func (b *Broker) brokerConfigs() []configEntry {
 	o := &b.opts
 	var d server.Limits
@@ -78,8 +76,7 @@ func (b *Broker) brokerConfigs() []configEntry {
 	return entries
 }
 
-// perAddress is the bound of one address's connections, which follows that of all
-// unless it was given.
+// perAddress returns max.connections.per.ip, whose default depends on max.connections.
 func perAddress(l server.Limits) configEntry {
 	follows := strconv.Itoa(max(l.Connections/4, 1))
 	value := follows
@@ -99,7 +96,7 @@ func transactionConfigs(c txn.Config) []configEntry {
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// overrides are the bounds of single addresses as Kafka writes them.
+// overrides formats max.connections.per.ip.overrides.
 func overrides(l server.Limits) string {
 	var parts []string
 	for _, ip := range slices.Sorted(maps.Keys(l.ConnectionsOfAddress)) {
@@ -108,14 +105,13 @@ func overrides(l server.Limits) string {
 	return strings.Join(parts, ",")
 }
 
-// synonym is one of the places that a value may come from, the first that has one
-// being the one that counts.
+// synonym is one source of a config value. The first in a list takes precedence.
 type synonym struct {
 	key, value string
 	source     kmsg.ConfigSource
 }
 
-// topicConfigs are all configs of a topic, set or default, by key.
+// topicConfigs returns all configs of a topic, including defaults, sorted by key.
 func topicConfigs(t *meta.Topic) []configEntry {
 	var entries []configEntry
 	for _, def := range meta.TopicConfigs() {
@@ -134,7 +130,7 @@ func topicConfigs(t *meta.Topic) []configEntry {
 	return entries
 }
 
-// defaultConfigs are the configs of nodes that are the defaults of topics'.
+// defaultConfigs returns the broker configs that are defaults for topic configs.
 func defaultConfigs(im *meta.Image) []configEntry {
 	set := maps.Collect(im.Defaults())
 	var entries []configEntry
@@ -155,9 +151,9 @@ func defaultConfigs(im *meta.Image) []configEntry {
 	return entries
 }
 
-// throttleRates are the rates of replication throttles that were set on a node or on all
-// nodes; of node 0, only the latter. As in Kafka, the others are not listed: Cruise
-// Control waits until a rate that it removed has gone.
+// throttleRates returns the replication throttle rates set on a node or cluster-wide; for
+// node 0, only the latter. As in Kafka, unset rates are omitted: Cruise Control waits until
+// a rate that it removed disappears.
 func throttleRates(im *meta.Image, node int32) []configEntry {
 	one, all := maps.Collect(im.NodeConfigs(node)), maps.Collect(im.Defaults())
 	var entries []configEntry
@@ -184,7 +180,7 @@ func entryOf(def meta.TopicConfig, synonyms []synonym, readOnly bool) configEntr
 	return e
 }
 
-// clusterDefaults are the configs that were set for all nodes.
+// clusterDefaults returns the broker configs that were set cluster-wide.
 func clusterDefaults(im *meta.Image) []configEntry {
 	var set []configEntry
 	for _, e := range append(defaultConfigs(im), throttleRates(im, 0)...) {
@@ -196,7 +192,7 @@ func clusterDefaults(im *meta.Image) []configEntry {
 	return set
 }
 
-// alterBroker changes the configs of all nodes, which have no name, or of this one.
+// alterBroker changes this node's configs or, for an empty name, the cluster-wide ones.
 func alterBroker(ctx context.Context, c *call, a *alterResource, validateOnly bool) error {
 	change := meta.AlterDefaults{Replace: a.replace, Changes: a.changes, ValidateOnly: validateOnly}
 	if a.name != "" {

@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// expected are the errors by which clients find their way: who leads, whether to
-// rejoin, where the log ends. They are told to whoever looks for them.
+// expected are routine errors, such as a moved leader or a rebalance. They log at debug.
 var expected = codes(
 	kerr.OffsetOutOfRange, kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.ReplicaNotAvailable,
 	kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.NotController,
@@ -26,8 +25,8 @@ var expected = codes(
 	kerr.ElectionNotNeeded, kerr.NoReassignmentInProgress,
 )
 
-// alarming are the errors that whoever runs the node should know of: somebody without
-// the right to, records that are damaged or too large, a disk or a program that fails.
+// alarming are the errors that an operator should see: denied access, corrupt or oversized
+// records, and disk or internal failures.
 var alarming = codes(
 	kerr.UnknownServerError, kerr.CorruptMessage, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp,
 	kerr.KafkaStorageError, kerr.LogDirNotFound,
@@ -45,11 +44,11 @@ func codes(errs ...*kerr.Error) map[int16]bool {
 	return m
 }
 
-// levelOf is how loud a refusal is.
+// levelOf returns the log level of an error code.
 func levelOf(key, code int16) slog.Level {
 	switch {
 	case code == kerr.SaslAuthenticationFailed.Code:
-		return slog.LevelDebug // the login has said it, with the name of the user
+		return slog.LevelDebug // the server has logged it with the user's name
 	case expected[code] || key == wire.KeyApiVersions && code == kerr.UnsupportedVersion.Code:
 		return slog.LevelDebug
 	case alarming[code]:
@@ -58,7 +57,7 @@ func levelOf(key, code int16) slog.Level {
 	return slog.LevelInfo
 }
 
-// errorName is Kafka's name of a code.
+// errorName returns Kafka's name for a code.
 func errorName(code int16) string {
 	if err := kerr.TypedErrorForCode(code); err != nil {
 		return err.Message
@@ -66,9 +65,9 @@ func errorName(code int16) string {
 	return "NONE"
 }
 
-// errorLog thins out what is said of refused requests: one line per client, key and
-// error in refusalPause, and of all together what quiet allows. The zero value is
-// ready; it may be used concurrently.
+// errorLog limits the logging of failed requests to one line per client, key and code in
+// errorLogInterval, under an overall rate limit. The zero value is ready for concurrent
+// use.
 type errorLog struct {
 	all server.LogLimiter
 
@@ -76,10 +75,10 @@ type errorLog struct {
 	seen map[errorLogKey]*errorLogEntry // guarded by mu
 }
 
-// errorLogInterval is how long the same refusal of the same client is not repeated.
+// errorLogInterval is how long repeats of a line are suppressed.
 const errorLogInterval = 10 * time.Second
 
-// maxErrorLogKeys bounds what is remembered.
+// maxErrorLogKeys bounds errorLog.seen.
 const maxErrorLogKeys = 1024
 
 type errorLogKey struct {
@@ -92,8 +91,7 @@ type errorLogEntry struct {
 	suppressed int
 }
 
-// allow tells whether a line may be written, and how many like it were not since the
-// last.
+// allow reports whether to log a line, and how many were suppressed since the last.
 func (r *errorLog) allow(k errorLogKey, now time.Time) (suppressed int, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -119,7 +117,7 @@ func (r *errorLog) allow(k errorLogKey, now time.Time) (suppressed int, ok bool)
 	return suppressed, true
 }
 
-// prune makes room; with mu held.
+// prune drops expired entries if the map is full. The caller holds mu.
 func (r *errorLog) prune(now time.Time) {
 	if r.seen == nil {
 		r.seen = map[errorLogKey]*errorLogEntry{}
@@ -134,7 +132,7 @@ func (r *errorLog) prune(now time.Time) {
 	}
 }
 
-// logError writes down that a request got an error: what, and from whom.
+// logError logs an error code of a response, with its subject and the caller.
 func (c *call) logError(resp kmsg.Response, f wire.ResponseError) {
 	level := levelOf(resp.Key(), f.Code)
 	if !c.opts.Logger.Enabled(context.Background(), level) {
@@ -171,9 +169,9 @@ func (c *call) logError(resp kmsg.Response, f wire.ResponseError) {
 	c.opts.Logger.Log(context.Background(), level, "request refused", args...)
 }
 
-// errorCode is the error code and message of a change that the metadata quorum did
-// not make; 0 and nil if it made it. Errors that are nobody's decision (the time is
-// up, the quorum has no leader) get the code after which clients try again.
+// errorCode maps any error to a response's code and message; nil maps to 0 and nil. A
+// meta.Error unwraps to its code. Timeouts, as when the quorum has no leader, are
+// retriable.
 func errorCode(err error) (code int16, message *string) {
 	if err == nil {
 		return 0, nil

@@ -12,40 +12,37 @@ import (
 	"github.com/millrace/millrace/internal/topicname"
 )
 
-// fetchSessions are the fetch sessions of all clients (KIP-227). It may be used
-// concurrently.
+// fetchSessions caches incremental fetch sessions (KIP-227). It is safe for concurrent use.
 //
-// A consumer of a thousand partitions asks for all of them in every Fetch and is told
-// of all of them, although hardly any has something new: naming them costs both sides
-// more than what is fetched. In a session the node remembers what the client asks for.
-// A request then names only what has changed, at least the offsets of what came last,
-// and so does its answer.
+// Without a session, every Fetch and response lists all of a consumer's partitions, which
+// for a thousand mostly idle ones costs more than the records. With one, the broker
+// remembers the partitions, and both sides send only changes.
 //
-//  1. A session belongs to who has opened it, and serves one request at a time: two
-//     would have different ideas of what the client knows.
-//  2. Every request raises its epoch. Who comes with another one has missed an answer,
-//     is told so, and begins anew with all partitions.
-//  3. A session is a convenience and holds nobody's place: rights and leaders are
-//     looked at in every request, and a client may lose its session at any time.
-//  4. They are bounded by number and by partitions. Where there is no room, one that was
-//     not used for long makes some; else the client gets none and asks in full.
+//  1. A session belongs to the principal that opened it and serves one request at a time;
+//     two would disagree on what the client has seen.
+//  2. Every request increments the epoch. A client with the wrong epoch has missed a
+//     response, gets an error and restarts with a full Fetch.
+//  3. A session is only a cache: every request checks ACLs and leadership, and a client can
+//     lose its session at any time.
+//  4. Sessions and their partitions are bounded. A full cache evicts long-unused sessions;
+//     failing that, the client gets none and sends full requests.
 type fetchSessions struct {
 	mu         sync.Mutex
 	byID       map[int32]*fetchSession // guarded by mu
-	partitions int                     // guarded by mu: of all
+	partitions int                     // guarded by mu; total over all sessions
 }
 
-// Bounds, the first and the last as in Kafka (max.incremental.fetch.session.cache.slots,
-// min.incremental.fetch.session.eviction.ms). A partition of a session takes some 250
-// bytes, and a topic its name, of which a request may have ones that no topic can have.
+// The session count and eviction age are Kafka's
+// (max.incremental.fetch.session.cache.slots, min.incremental.fetch.session.eviction.ms). A
+// cached partition takes about 250 bytes plus its topic's name, so sessions reject overlong
+// names.
 const (
 	maxFetchSessions     = 1000
 	maxSessionPartitions = 100_000
 	sessionEvictionAge   = 2 * time.Minute
 )
 
-// sessionResponseBytes is what a partition that a request does not name takes while the
-// request is under way.
+// sessionResponseBytes is the memory that each cached partition needs during a request.
 const sessionResponseBytes = 512
 
 // fetchSession is one session.
@@ -57,7 +54,7 @@ type fetchSession struct {
 	// Guarded by fetchSessions.mu.
 	epoch int32 // of the next request
 	used  time.Time
-	busy  bool // a request is under way, to which the rest belongs
+	busy  bool // a request in flight owns the fields below
 
 	parts []*sessionPartition // in the order in which they are read
 	index map[sessionKey]*sessionPartition
@@ -69,17 +66,16 @@ type sessionKey struct {
 	partition int32
 }
 
-// sessionPartition is a partition that a session's client wants, and what it was told
-// of it.
+// sessionPartition holds a partition's fetch parameters and the offsets last sent for it.
 type sessionPartition struct {
 	key                 sessionKey
 	want                kmsg.FetchRequestTopicPartition
 	high, stable, start int64
-	hadRecords          bool // records were in the last answer
+	hadRecords          bool // in the last response
 }
 
-// begin finds the session of a request and has the request ask for all of its
-// partitions; nil if it has none. Who got one gives it to leave, or else to abandon.
+// begin acquires the request's session, if any, and expands req to all its partitions. The
+// caller must pass the session to either finish or abandon.
 func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *kerr.Error) {
 	if req.Version < 7 || req.SessionID == 0 && isFull(req) {
 		return nil, nil
@@ -91,8 +87,8 @@ func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *
 	before := len(fs.parts)
 	validNames := fs.update(req)
 	fits := s.resize(len(fs.parts)-before) && validNames
-	// Nobody waits for memory with some in his hands: without it the client has to
-	// come again and pay for all partitions at once.
+	// Waiting while holding a reservation could deadlock. On failure the client falls back
+	// to a full Fetch, which reserves everything at once.
 	l, reserved := c.server.DecodeMemory.TryReserve(int64(len(fs.parts))*sessionResponseBytes, 0)
 	if !fits || !reserved {
 		l.Release()
@@ -107,8 +103,8 @@ func (s *fetchSessions) begin(c *call, req *kmsg.FetchRequest) (*fetchSession, *
 	return fs, nil
 }
 
-// acquire is the session that a request goes on with, which is busy then; none if it
-// wants no more of it.
+// acquire marks the request's session busy and returns it. A full request closes it
+// instead.
 func (s *fetchSessions) acquire(owner string, req *kmsg.FetchRequest) (*fetchSession, *kerr.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,10 +113,10 @@ func (s *fetchSessions) acquire(owner string, req *kmsg.FetchRequest) (*fetchSes
 		fs = nil
 	}
 	switch {
-	case isFull(req): // the end of the one, and with 0 perhaps the beginning of another
+	case isFull(req): // closes the session; epoch 0 may open another
 		switch {
 		case fs == nil:
-		case fs.busy: // whoever asked has gone, most likely, and that is not known yet
+		case fs.busy: // probably held for a connection that was lost
 			delete(s.byID, fs.id)
 		default:
 			s.remove(fs)
@@ -137,8 +133,7 @@ func (s *fetchSessions) acquire(owner string, req *kmsg.FetchRequest) (*fetchSes
 	return fs, nil
 }
 
-// isFull tells whether a request names all that it wants: the first of a session (0), or
-// one of none (-1).
+// isFull reports whether req is a full Fetch, with a new session (0) or without one (-1).
 func isFull(req *kmsg.FetchRequest) bool { return req.SessionEpoch == 0 || req.SessionEpoch == -1 }
 
 func nextSessionEpoch(epoch int32) int32 {
@@ -148,7 +143,7 @@ func nextSessionEpoch(epoch int32) int32 {
 	return epoch + 1
 }
 
-// resize accounts for partitions that came or went; false if they are too many.
+// resize adjusts the partition count and reports whether it is within the limit.
 func (s *fetchSessions) resize(more int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,9 +151,8 @@ func (s *fetchSessions) resize(more int) bool {
 	return s.partitions <= maxSessionPartitions
 }
 
-// abandon ends the session of a request that does not come to leave: its client has no
-// answer. Of nil it ends none. Who has left must not come here: the session may be in the
-// hands of the next request.
+// abandon closes the session, which may be nil, of a request that got no response. It must
+// not follow finish: the next request may already own the session.
 func (s *fetchSessions) abandon(fs *fetchSession) {
 	if fs == nil {
 		return
@@ -170,7 +164,7 @@ func (s *fetchSessions) abandon(fs *fetchSession) {
 	}
 }
 
-// remove needs mu. The session may have lost its id before, and that be another's.
+// remove deletes a session, whose id may have been reused already. The caller holds mu.
 func (s *fetchSessions) remove(fs *fetchSession) {
 	if s.byID[fs.id] == fs {
 		delete(s.byID, fs.id)
@@ -178,15 +172,15 @@ func (s *fetchSessions) remove(fs *fetchSession) {
 	s.partitions -= len(fs.parts)
 }
 
-// finish ends a request. Of a session's answer it takes out what the client knows; who
-// has none and wants one gets it, if there is room.
+// finish drops unchanged partitions from resp and releases the session. If fs is nil and
+// the client asked for a session, it opens one if the cache has space.
 func (s *fetchSessions) finish(fs *fetchSession, owner string, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	if fs != nil {
 		fs.dropUnchanged(resp)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		fs.busy, fs.used = false, time.Now()
-		if s.byID[fs.id] != fs { // it was ended meanwhile
+		if s.byID[fs.id] != fs { // closed in the meantime
 			s.remove(fs)
 			return
 		}
@@ -201,7 +195,7 @@ func (s *fetchSessions) finish(fs *fetchSession, owner string, req *kmsg.FetchRe
 	for i := range req.Topics {
 		asked += len(req.Topics[i].Partitions)
 	}
-	if validNames := fs.update(req); !validNames || len(fs.parts) != asked { // some of them twice
+	if validNames := fs.update(req); !validNames || len(fs.parts) != asked { // duplicate partitions
 		return
 	}
 	fs.record(resp)
@@ -212,7 +206,7 @@ func (s *fetchSessions) finish(fs *fetchSession, owner string, req *kmsg.FetchRe
 	}
 }
 
-// admit gives a session its id, if there is room for it. Needs mu.
+// admit caches a session under a new id, if there is space. The caller holds mu.
 func (s *fetchSessions) admit(fs *fetchSession) bool {
 	for len(s.byID) >= maxFetchSessions || s.partitions+len(fs.parts) > maxSessionPartitions {
 		var oldest *fetchSession
@@ -237,8 +231,8 @@ func (s *fetchSessions) admit(fs *fetchSession) bool {
 	return true
 }
 
-// update takes what a request names into the session, and what it forgets out of it. It
-// is false if a name is none that a session keeps.
+// update applies a request's changed and forgotten partitions to the session. It returns
+// false if a topic name is too long to cache.
 func (fs *fetchSession) update(req *kmsg.FetchRequest) (validNames bool) {
 	validNames = true
 	for i := range req.Topics {
@@ -279,7 +273,7 @@ func (fs *fetchSession) key(topic string, id [16]byte, partition int32) sessionK
 	return sessionKey{topic: topic, partition: partition}
 }
 
-// sort puts those that are first before the others, or drops those.
+// sort moves the partitions that satisfy first to the front, and keeps or drops the others.
 func (fs *fetchSession) sort(first func(*sessionPartition) bool, keepOthers bool) {
 	parts := make([]*sessionPartition, 0, len(fs.parts))
 	for _, p := range fs.parts {
@@ -297,7 +291,7 @@ func (fs *fetchSession) sort(first func(*sessionPartition) bool, keepOthers bool
 	fs.parts = parts
 }
 
-// topics are all partitions of the session, as a request would name them.
+// topics returns the session's partitions as a full request would list them.
 func (fs *fetchSession) topics() []kmsg.FetchRequestTopic {
 	topics := []kmsg.FetchRequestTopic{}
 	wants := make([]kmsg.FetchRequestTopicPartition, len(fs.parts))
@@ -314,8 +308,7 @@ func (fs *fetchSession) topics() []kmsg.FetchRequestTopic {
 	return topics
 }
 
-// dropUnchanged takes out of an answer, which has all partitions in the session's order, what
-// the client knows already.
+// dropUnchanged makes a full response, which is in session order, incremental.
 func (fs *fetchSession) dropUnchanged(resp *kmsg.FetchResponse) {
 	changed := fs.record(resp)
 	topics, i := resp.Topics[:0], 0
@@ -334,9 +327,8 @@ func (fs *fetchSession) dropUnchanged(resp *kmsg.FetchResponse) {
 	resp.Topics = topics
 }
 
-// record remembers what an answer says of each partition, and says which of it is new.
-// Those that had records are the last to be read next time, so that each gets its share
-// of a full answer.
+// record remembers a full response and reports which partitions changed. Those that
+// returned records move to the end, so that no partition starves when responses are full.
 func (fs *fetchSession) record(resp *kmsg.FetchResponse) (changed []bool) {
 	changed = make([]bool, 0, len(fs.parts))
 	had := false
@@ -353,7 +345,7 @@ func (fs *fetchSession) record(resp *kmsg.FetchResponse) (changed []bool) {
 	return changed
 }
 
-// record reports whether an answer says something new. Errors are new every time.
+// record remembers r and reports whether it must be sent. Errors always are.
 func (p *sessionPartition) record(r *kmsg.FetchResponseTopicPartition) bool {
 	p.hadRecords = len(r.RecordBatches) > 0
 	changed := p.hadRecords || r.ErrorCode != 0 || r.DivergingEpoch.Epoch != -1 || r.DivergingEpoch.EndOffset != -1 ||

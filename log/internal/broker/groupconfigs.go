@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// groupConfigs are how the group coordinator behaves, by Kafka's names. They are
-// given at the node's start.
+// groupConfigs returns the group coordinator's static configs under Kafka's names.
 func groupConfigs(c group.Config) []configEntry {
 	d := group.Config{}.WithDefaults()
 	number, ms := strconv.Itoa, milliseconds
@@ -40,7 +39,7 @@ func groupConfigs(c group.Config) []configEntry {
 	}
 }
 
-// minutes is a time that may be for ever.
+// minutes formats d in minutes; -1 means unlimited.
 func minutes(d time.Duration) string {
 	if d < 0 {
 		return "-1"
@@ -52,15 +51,13 @@ func sortConfigs(entries []configEntry) {
 	slices.SortFunc(entries, func(a, b configEntry) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// groupKeys are the configs of nodes that hold for groups which have none of their own,
-// by the key of the group's.
+// groupKeys maps each group config to the broker config that is its default.
 var groupKeys = map[string]string{
 	meta.GroupSessionKey:   "group.consumer.session.timeout.ms",
 	meta.GroupHeartbeatKey: "group.consumer.heartbeat.interval.ms",
 }
 
-// groupEntries are all configs of a group, set or the node's. There need not be such a
-// group.
+// groupEntries returns a group's configs, including defaults. The group need not exist.
 func groupEntries(c *call, name string) []configEntry {
 	node := map[string]configEntry{}
 	for _, e := range groupConfigs(c.opts.Groups.Config()) {
@@ -77,8 +74,7 @@ func groupEntries(c *call, name string) []configEntry {
 	return entries
 }
 
-// alterGroups makes the changes of groups, each of which the node's bounds must allow,
-// and fills in their outcome.
+// alterGroups validates and applies changes of group configs, and sets each resource's err.
 func alterGroups(ctx context.Context, c *call, alters []*alterResource, validateOnly bool) {
 	req := meta.AlterGroupConfigs{ValidateOnly: validateOnly}
 	var pending []*alterResource
@@ -99,8 +95,7 @@ func alterGroups(ctx context.Context, c *call, alters []*alterResource, validate
 	}
 }
 
-// checkGroup says why what a group would have is not within the node's bounds. What is
-// wrong with the change itself, whoever makes it, the metadata says.
+// checkGroup checks the resulting configs against this node's limits; meta does the rest.
 func checkGroup(c *call, a *alterResource) error {
 	if a.name == "" {
 		return meta.Errorf(kerr.InvalidRequest, "configs belong to one group: name it; what holds for all is given to nodes at their start (group.consumer.session.timeout.ms)")
@@ -120,7 +115,7 @@ func checkGroup(c *call, a *alterResource) error {
 		values[ch.Key], sets = value, sets || ch.Op == meta.ConfigSet
 	}
 	if !sets {
-		return nil // the way back is always open
+		return nil // reverting to defaults is always allowed
 	}
 	if err := c.opts.Groups.Config().Check(TimesOf(func(key string) string { return values[key] })); err != nil {
 		return meta.Errorf(kerr.InvalidConfig, "group %s: %v", a.name, err)
@@ -128,8 +123,7 @@ func checkGroup(c *call, a *alterResource) error {
 	return nil
 }
 
-// TimesOf are the times that configs of a group say, each of which passed the check or
-// is "".
+// TimesOf parses a group's session and heartbeat configs. Each value is valid or "".
 func TimesOf(value func(key string) string) group.Times {
 	ms := func(key string) time.Duration {
 		n, _ := strconv.ParseInt(value(key), 10, 32)

@@ -16,14 +16,11 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// collect reads until there are enough bytes, the time is up, or there is something
-// else to say.
+// collect reads until it has MinBytes, the wait expires or a partition reports an error.
 //
-// The simple way is to read everything again whenever something was appended, and
-// to throw it away while it is too little; a consumer that wants a megabyte would
-// then read a gigabyte for it. So each partition goes on where it stopped, and only
-// those are read that have something new. No goroutine waits: partitions call back,
-// and the connection's own goroutine sleeps on one channel.
+// Rereading everything after each append could read a gigabyte to collect a megabyte. So
+// each partition continues where it stopped, and is read only if it has new records. No
+// goroutine is started: partitions call back, and the handler sleeps on one channel.
 func (f *fetchState) collect(ctx context.Context) error {
 	limit := min(int(max(f.req.MaxBytes, 0)), f.c.fetchLimit(maxFetchBytes))
 	l, err := f.c.server.ResponseMemory.ReserveUpTo(ctx, int64(max(limit, server.ChunkBytes)))
@@ -45,12 +42,12 @@ func (f *fetchState) collect(ctx context.Context) error {
 	return err
 }
 
-// enough tells whether the answer should leave now.
+// enough reports whether the response should be sent now.
 func (f *fetchState) enough() bool {
 	return f.complete || f.bytes+f.spare >= int(f.req.MinBytes) || len(f.parts) == 0
 }
 
-// wait sleeps until enough has been read, or for so long.
+// wait reads new records as they arrive, until there are enough or d has passed.
 func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -75,8 +72,8 @@ func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		// What more is read is lent if it can be had at once; if not, the client gets
-		// what there is, and asks again.
+		// Never wait for more memory: respond with what was read, and let the client
+		// refetch.
 		l, ok := f.c.server.ResponseMemory.TryReserve(int64(max(limit-f.bytes, server.ChunkBytes)), 0)
 		if !ok {
 			return nil
@@ -94,7 +91,7 @@ func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error
 	return nil
 }
 
-// partitionWatch is a partition that calls back when it has something new.
+// partitionWatch wakes a long poll when its partition has new records.
 type partitionWatch struct {
 	watch replica.Watch
 	fired atomic.Bool
@@ -117,12 +114,11 @@ func (w *partitionWatch) Wake() {
 	w.fired.Store(true)
 	select {
 	case w.wake <- struct{}{}:
-	default: // somebody else has woken it
+	default: // a wake-up is already pending
 	}
 }
 
-// read adds what a partition has to the response, at least one batch if that is
-// still empty (KIP-74).
+// read adds a partition's records. An empty response gets at least one batch (KIP-74).
 func (f *fetchState) read(part *fetchPart, limit int) {
 	if part.leader == nil {
 		return
@@ -147,7 +143,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	if len(r.Batches) == 0 {
 		switch end := f.end(&r); {
 		case part.next >= end:
-		case first: // compaction has left nothing up to there
+		case first: // compaction removed everything up to end
 			part.next = end
 		default:
 			f.markFull(part, own, all)
@@ -164,7 +160,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	}
 }
 
-// fetch reads from a partition, over a connection into its buffers.
+// fetch reads from a partition, into pooled buffers unless the caller is in-process.
 func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.FetchResult, error) {
 	out := f.c.buffers
 	if out == nil {
@@ -177,8 +173,7 @@ func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.F
 	return part.leader.FetchInto(out, part.next, maxBytes, f.isolation, first)
 }
 
-// stream puts a batch into the response that stays in its file until the response leaves.
-// What is read of it then takes a buffer of chunkBytes.
+// stream adds a batch that the server will send from its file, through one chunk buffer.
 func (f *fetchState) stream(part *fetchPart, large *storage.Stored) {
 	f.c.buffers.large = large
 	head := make([]byte, record.HeaderSize)
@@ -191,10 +186,10 @@ func (f *fetchState) stream(part *fetchPart, large *storage.Stored) {
 	part.next = large.Header.LastOffset() + 1
 	f.bytes += large.Header.Size()
 	f.available -= server.ChunkBytes
-	f.complete = true // there is no room for more
+	f.complete = true // the response is full
 }
 
-// join puts together what two reads have found.
+// join concatenates the records of two reads.
 func (f *fetchState) join(first, second []byte) []byte {
 	if f.c.buffers == nil {
 		return slices.Concat(first, second)
@@ -205,7 +200,7 @@ func (f *fetchState) join(first, second []byte) []byte {
 	return both
 }
 
-// end is where what the client may see ends.
+// end returns the last stable offset or the high watermark, by isolation level.
 func (f *fetchState) end(r *replica.FetchResult) int64 {
 	if f.isolation == replica.ReadCommitted {
 		return r.LastStable
@@ -213,11 +208,10 @@ func (f *fetchState) end(r *replica.FetchResult) int64 {
 	return r.HighWatermark
 }
 
-// markFull notes that a partition has more, and that it does not fit: of its own share so
-// many bytes are left, and so many of the answer. Nobody need wait for it then. If the
-// answer is full it leaves. If the partition's share is, that counts as a whole, as in
-// Kafka, which cuts the last batch off: a client that wants at least as much as it wants
-// at most has got it.
+// markFull stops waiting for a partition whose next batch does not fit. own and all are the
+// bytes left in the partition's and the response's limit. A full response is sent. A full
+// partition counts its whole limit towards MinBytes, as in Kafka, which truncates the last
+// batch; otherwise a client whose minimum equals its maximum would always wait.
 func (f *fetchState) markFull(part *fetchPart, own, all int) {
 	if all <= own {
 		f.complete = true
@@ -227,7 +221,7 @@ func (f *fetchState) markFull(part *fetchPart, own, all int) {
 	part.full = true
 }
 
-// addAborted merges the lists of two reads; a transaction may be in both. Not nil.
+// addAborted merges the aborted transactions of two reads. The result is never nil.
 func addAborted(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, more []replica.AbortedTransaction) []kmsg.FetchResponseTopicPartitionAbortedTransaction {
 	if list == nil {
 		list = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, 0, len(more))
@@ -246,7 +240,7 @@ func addAborted(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, more 
 	return list
 }
 
-// endOf is the offset after the last of whole record batches.
+// endOf returns the offset after the last batch.
 func endOf(batches []byte) int64 {
 	var end int64
 	for len(batches) > 0 {
@@ -263,16 +257,15 @@ func endOf(batches []byte) int64 {
 	return end
 }
 
-// fetchBuffers is the records of a Fetch response that leaves over a connection. They are in
-// buffers of the pool, within the memory that the request has reserved. Only a first batch
-// that is larger than that stays in its file, and is read while it is sent: so many
-// clients that ask for large batches take no more memory than others.
+// fetchBuffers owns the records of a Fetch response on a connection. They are in pooled
+// buffers, within the request's reservation. A first batch that exceeds it is streamed from
+// its file, so large batches take no extra memory.
 //
-// A caller in this process keeps the records that it gets, and has no outgoing.
+// In-process callers keep their records and have no fetchBuffers.
 type fetchBuffers struct {
 	resp  *kmsg.FetchResponse // whose records are in buffers
-	large *storage.Stored     // nil if there is none
-	limit int                 // bytes of the next buffer
+	large *storage.Stored     // the streamed batch, or nil
+	limit int                 // maximum size of the next buffer
 }
 
 // Buffer implements storage.Room.
@@ -283,7 +276,7 @@ func (o *fetchBuffers) Buffer(size int) []byte {
 	return server.GetBuffer(size)
 }
 
-// release gives back the buffers and the file. Nothing may refer to the records then.
+// release frees the buffers and closes the file. The records must no longer be used.
 func (o *fetchBuffers) release(strict bool) {
 	if o == nil {
 		return

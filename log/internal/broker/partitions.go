@@ -8,8 +8,7 @@ import (
 	"github.com/millrace/millrace/log/internal/server"
 )
 
-// topic is the topic that a request names by id where its version has ids, else by
-// name.
+// topic looks up a topic by id or by name.
 func (c *call) topic(byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Error) {
 	if byID {
 		if t := c.image().Topic(id); t != nil {
@@ -23,11 +22,10 @@ func (c *call) topic(byID bool, id [16]byte, name string) (*meta.Topic, *kerr.Er
 	return nil, kerr.UnknownTopicOrPartition
 }
 
-// noEpoch is a leader epoch that the client does not know.
+// noEpoch stands for an unknown leader epoch.
 const noEpoch = -1
 
-// leader is a partition that this node leads, in the leader epoch that the client
-// believes in (KIP-320) if it names one.
+// leader returns a partition that this node leads, checking the client's epoch (KIP-320).
 func (c *call) leader(t *meta.Topic, index, epoch int32) (*replica.Partition, error) {
 	if index < 0 || int(index) >= len(t.Partitions) {
 		return nil, kerr.UnknownTopicOrPartition
@@ -44,8 +42,7 @@ func (c *call) leader(t *meta.Topic, index, epoch int32) (*replica.Partition, er
 	return nil, kerr.UnknownLeaderEpoch
 }
 
-// leaderHint tells whether an error means that the client asked the wrong node,
-// and who leads (KIP-951).
+// leaderHint returns the current leader if code means that the client's is stale (KIP-951).
 func leaderHint(t *meta.Topic, index int32, code int16) (leader, epoch int32, ok bool) {
 	wrong := code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
 	if !wrong || t == nil || int(index) >= len(t.Partitions) {
@@ -55,8 +52,7 @@ func leaderHint(t *meta.Topic, index int32, code int16) (leader, epoch int32, ok
 	return p.Leader, p.LeaderEpoch, p.Leader >= 0
 }
 
-// epochAt is the leader epoch of the record at an offset: the smallest epoch that
-// ends above it.
+// epochAt returns the leader epoch of an offset: the smallest epoch that ends above it.
 func epochAt(p *replica.Partition, offset int64) int32 {
 	low, high := int32(0), p.LeaderEpoch()
 	for low < high {
@@ -70,9 +66,8 @@ func epochAt(p *replica.Partition, offset int64) int32 {
 	return high
 }
 
-// endpoint is where the caller reaches a node. Of this node it is the address that it
-// came to, unless its listener advertises one: most trouble with brokers that nobody
-// can connect to is an advertised address that was right for somebody else.
+// endpoint returns a node's address on the caller's listener. For this node it defaults to
+// the address that the caller connected to, which avoids the classic unreachable broker.
 func (c *call) endpoint(b *meta.Broker) (server.Endpoint, bool) {
 	if b.NodeID == c.opts.NodeID {
 		return c.Caller.Advertised, true
@@ -85,6 +80,5 @@ func (c *call) endpoint(b *meta.Broker) (server.Endpoint, bool) {
 	return server.Endpoint{}, false
 }
 
-// controller is the node that clients send their admin requests to. Every node
-// takes them and passes them on, so it is always this one.
+// controller returns the node for admin requests: this one, since every node forwards them.
 func (c *call) controller() int32 { return c.opts.NodeID }

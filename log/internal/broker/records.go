@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// maxReportedRecords bounds the records that one answer complains about.
+// maxReportedRecords bounds the record errors reported for one batch.
 const maxReportedRecords = 100
 
-// badRecords is the refusal of a batch because of some of its records (KIP-467).
+// badRecords is a batch error that lists the offending records (KIP-467).
 type badRecords struct {
 	code    *kerr.Error
 	reason  string
@@ -24,9 +24,9 @@ type badRecords struct {
 func (b *badRecords) Error() string { return b.reason }
 func (b *badRecords) Unwrap() error { return b.code }
 
-// add complains about a record, by its number in the batch.
+// add reports the record at an index of the batch.
 func (b *badRecords) add(code *kerr.Error, index int32, reason string) {
-	// One bad timestamp makes the whole batch's error that of timestamps, as in Kafka.
+	// INVALID_TIMESTAMP takes precedence as the batch's error, as in Kafka.
 	if b.code != kerr.InvalidTimestamp {
 		b.code, b.reason = code, reason
 	}
@@ -37,8 +37,7 @@ func (b *badRecords) add(code *kerr.Error, index int32, reason string) {
 	}
 }
 
-// timestampRange are the timestamps that a topic takes from producers (KIP-937), and noTime
-// one that says nothing.
+// timestampRange holds the timestamps that a topic accepts (KIP-937), besides noTime.
 type timestampRange struct{ earliest, latest int64 }
 
 const noTime = -1
@@ -62,11 +61,9 @@ func (b timestampRange) admit(ms int64) bool {
 	return ms == noTime || b.earliest <= ms && ms <= b.latest
 }
 
-// checkRecords looks at the records themselves where the header cannot tell: whether
-// each has a key, in a compacted topic, since compaction would have nothing to keep it
-// by; and whether their timestamps are within the topic's bounds. Kafka decompresses
-// every batch for more checks. Here that is done only if the topic has one of these
-// rules that the header does not settle, which by default it has not.
+// checkRecords verifies that records have keys if the topic is compacted, and that their
+// timestamps are in range. Unlike Kafka it decompresses a batch only if the header cannot
+// decide; with default configs it can.
 func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
 	times, compacted := topic.times, topic.compacted
 	if !compacted && !times.limited() && times.admit(h.MaxTimestamp) {

@@ -13,29 +13,24 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// spec describes one API key. Each key has a file of its own that registers it;
-// nothing else knows the keys, so that adding one touches no central file.
+// spec describes one API key. Each key registers itself in its own file.
 type spec struct {
 	key int16
-	// levels are the advertised versions from each feature level on, rising.
+	// levels are the advertised versions by feature level, ascending.
 	levels []levelRange
-	// served is the lowest version that is answered, where a lower one has to be
-	// advertised.
+	// served is the lowest version handled, if lower ones must be advertised.
 	served int16
-	// clients is the highest version that clients use, where those above are for
-	// brokers; 0 means that all are for clients.
+	// clients is the highest version for clients if later ones are for brokers, else 0.
 	clients int16
-	// elementBytes is what answering one element of the request's own arrays takes at most:
-	// what the handler and the response allocate for it. innerBytes is that for elements of
-	// the arrays inside of those. 0 means defaultAnswerBytes.
+	// elementBytes and innerBytes estimate the response's memory; see server.API.
 	elementBytes, innerBytes int64
-	// changes says what each version brought, lowest first.
+	// changes lists what each version added, ascending.
 	changes []change
 	// deviations are differences from Apache Kafka that a client could notice.
 	deviations []string
 }
 
-// levelRange is what a key advertises from a feature level on.
+// levelRange holds the versions that a key advertises starting at a feature level.
 type levelRange struct {
 	level    int16
 	min, max int16
@@ -49,26 +44,23 @@ type change struct {
 // handler is a registered key.
 type handler struct {
 	spec
-	// keepsFrame is that decoded requests refer to the frame's bytes.
+	// keepsFrame is set if decoded requests alias the frame.
 	keepsFrame bool
 	handle     func(context.Context, *call, kmsg.Request) (result, error)
 }
 
-// result is what a handler has to say: now, later, or nothing at all (a Produce
-// with acks=0).
+// result is a handler's response: immediate, deferred, or none (Produce with acks=0).
 type result struct {
 	now kmsg.Response
-	// later waits for what the answer depends on. It is called once, and never
-	// before the answers of the connection's earlier requests are given. When its
-	// context ends it returns at once, with an error code in the response.
+	// later waits for the response. It is called once, after the connection's earlier
+	// responses. If its context ends, it returns a response with an error code.
 	later func(context.Context) kmsg.Response
 }
 
 var registered = map[int16]*handler{}
 
-// register adds a key whose requests are answered when the handler returns. An
-// error closes the connection; errors that the protocol has a code for belong
-// into the response.
+// register adds a key whose handler returns the response. An error closes the connection,
+// so errors that have a protocol code belong in the response.
 func register[R kmsg.Request](s spec, handle func(context.Context, *call, R) (kmsg.Response, error)) {
 	registerLater(s, func(ctx context.Context, c *call, req R) (result, error) {
 		resp, err := handle(ctx, c, req)
@@ -76,8 +68,8 @@ func register[R kmsg.Request](s spec, handle func(context.Context, *call, R) (km
 	})
 }
 
-// registerLater adds a key whose answers may come after the handler has returned,
-// so that the connection's next request is handled meanwhile.
+// registerLater adds a key whose handler may defer its response, so that the connection's
+// next request is handled meanwhile.
 func registerLater[R kmsg.Request](s spec, handle func(context.Context, *call, R) (result, error)) {
 	if registered[s.key] != nil {
 		panic(fmt.Sprintf("broker: key %d is registered twice", s.key))
@@ -87,8 +79,8 @@ func registerLater[R kmsg.Request](s spec, handle func(context.Context, *call, R
 	}}
 }
 
-// hasBytes tells whether a request has a field of bytes, which the decoder does not copy.
-// Unknown tags are such too, and nobody reads them.
+// hasBytes reports whether t has a bytes field, which the decoder aliases. Unknown tags are
+// aliased too, but never read.
 func hasBytes(t reflect.Type) bool {
 	switch {
 	case t == reflect.TypeFor[kmsg.Tags]():
@@ -107,7 +99,7 @@ func hasBytes(t reflect.Type) bool {
 	return false
 }
 
-// handlers are the registered keys in order.
+// handlers returns the registered handlers, ordered by key.
 func handlers() []*handler {
 	var hs []*handler
 	for _, k := range slices.Sorted(maps.Keys(registered)) {
@@ -119,9 +111,8 @@ func handlers() []*handler {
 // Range is an API key with the versions that are advertised for it.
 type Range struct{ Key, Min, Max int16 }
 
-// Ranges are the advertised versions at a feature level, ordered by key. They
-// depend on the level alone: clients ask one broker and hold the answer for true
-// on every other.
+// Ranges returns the advertised versions at a feature level, ordered by key. They depend
+// only on the level, because clients apply one broker's ranges to all brokers.
 func Ranges(level int16) []Range {
 	var rs []Range
 	for _, h := range handlers() {
@@ -132,7 +123,7 @@ func Ranges(level int16) []Range {
 	return rs
 }
 
-// at is what the key advertises at a feature level; false if it is not there yet.
+// at returns the versions advertised at a feature level, or false if there are none.
 func (s *spec) at(level int16) (r levelRange, ok bool) {
 	for _, l := range s.levels {
 		if l.level <= level {
@@ -142,8 +133,7 @@ func (s *spec) at(level int16) (r levelRange, ok bool) {
 	return r, ok
 }
 
-// maxVersion is the highest version of a key that clients use at a feature level,
-// or -1 if the key is not served.
+// maxVersion returns the highest client version of a key at a level, or -1 if not served.
 func maxVersion(level, key int16) int16 {
 	h := registered[key]
 	if h == nil {

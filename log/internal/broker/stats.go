@@ -17,15 +17,13 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// stats is what the broker has counted since it was made. Nothing of it is allocated
-// per request: all counters are there from the start or from the first use, and
-// adding to one is an atomic addition.
+// stats holds the broker's counters. They are atomic, and allocated at most on first use.
 type stats struct {
 	keys   map[int16]*keyStats // by API key; never changed
 	topics topicTable
 }
 
-// keyStats is what was counted of one API key.
+// keyStats holds the counters of one API key.
 type keyStats struct {
 	took                      metrics.Histogram
 	bytesIn, bytesOut         atomic.Int64
@@ -33,7 +31,7 @@ type keyStats struct {
 	errors                    atomic.Pointer[errorCounts]
 }
 
-// errorCounts are counters by error code, from -1 on. Codes beyond are counted as -1.
+// errorCounts is indexed by error code + 1. Codes out of range count as -1.
 type errorCounts [256]atomic.Int64
 
 func newStats(handlers map[int16]*handler) *stats {
@@ -57,8 +55,7 @@ func (k *keyStats) countError(f wire.ResponseError) {
 	counts[i].Add(int64(f.Count))
 }
 
-// Observe counts a request that was answered, with a response of so many bytes or
-// with none, and writes down what it was refused.
+// Observe counts a completed request and logs the errors in resp, which may be nil.
 func (c *call) Observe(resp kmsg.Response, bytesOut int) {
 	k := c.stats.keys[c.key]
 	k.took.Observe(time.Since(c.Received))
@@ -77,42 +74,39 @@ func (c *call) Observe(resp kmsg.Response, bytesOut int) {
 	}
 }
 
-// Stats is what a broker has counted since it was made, and what it holds now.
+// Stats is a snapshot of a broker's counters and gauges.
 type Stats struct {
-	// Keys are the API keys that were asked, by number.
+	// Keys are the API keys that had requests, in order.
 	Keys []KeyStats
-	// Listeners are those that connections came to, by name.
+	// Listeners are the listeners that had connections, ordered by name.
 	Listeners []server.ListenerStats
-	// Topics are the topics that were written or read, the busiest that there was room
-	// for by name, and the rest as one.
+	// Topics are the first maxTopicStats topics used, and one entry for the rest.
 	Topics []TopicStats
-	// Budgets are the memories that requests share.
+	// Budgets are the shared memory budgets.
 	Budgets []server.Budget
 	// QuotaEntities is how many entities have quotas.
 	QuotaEntities int
 }
 
-// KeyStats is what was counted of one API key.
+// KeyStats holds the counters of one API key.
 type KeyStats struct {
 	Key               int16
 	Took              metrics.Durations
 	BytesIn, BytesOut int64
-	// Throttled is how many requests were answered with a throttle time, and
-	// ThrottledFor how long those times were together.
+	// Throttled counts throttled responses; ThrottledFor sums their throttle times.
 	Throttled    int64
 	ThrottledFor time.Duration
 	// Errors are the codes in responses.
 	Errors []ErrorCount
 }
 
-// ErrorCount is how often an error was answered, by Kafka's name.
+// ErrorCount counts an error code in responses, under Kafka's name.
 type ErrorCount struct {
 	Name  string
 	Count int64
 }
 
-// Stats reads what was counted. It takes no lock that requests hold for longer than
-// an addition.
+// Stats returns a snapshot. It takes only locks that are held briefly.
 func (b *Broker) Stats() Stats {
 	s := Stats{Topics: b.stats.topics.read(b.image()), QuotaEntities: b.image().Quotas().Len()}
 	for _, key := range slices.Sorted(maps.Keys(b.stats.keys)) {
@@ -139,16 +133,13 @@ func (k *keyStats) read(key int16) KeyStats {
 	return s
 }
 
-// maxTopicStats bounds the topics that are counted by name. What a dashboard cannot
-// show is not worth the memory, and clients make topics.
+// maxTopicStats bounds the topics counted by name, since clients can create any number.
 const maxTopicStats = 1000
 
-// topicTable counts records and bytes by topic. The zero value is ready; it may be
-// used concurrently.
+// topicTable counts records and bytes by topic. The zero value is ready for concurrent use.
 //
-//  1. At most maxTopicStats topics are counted by name, those that were used first;
-//     the others together.
-//  2. A topic's counters go when the topic is gone, at the next read, and make room.
+//  1. The first maxTopicStats topics used are counted by name, the rest together.
+//  2. The next read after a topic's deletion frees its entry.
 type topicTable struct {
 	byID  sync.Map // meta.ID -> *topicStats
 	other topicStats
@@ -162,7 +153,7 @@ type topicStats struct {
 	bytesProduced, recordsProduced, bytesRead, recordsRead atomic.Int64
 }
 
-// of is the counters of a topic.
+// of returns a topic's counters.
 func (t *topicTable) of(topic *meta.Topic) *topicStats {
 	if s, ok := t.byID.Load(topic.ID); ok {
 		return s.(*topicStats)
@@ -181,14 +172,14 @@ func (t *topicTable) of(topic *meta.Topic) *topicStats {
 	return s
 }
 
-// TopicStats is what was written to and read from a topic.
+// TopicStats counts a topic's produced and fetched data.
 type TopicStats struct {
-	// Name is "" for all topics together that are not counted by name.
+	// Name is "" for the sum of the topics not counted by name.
 	Name                                                   string
 	BytesProduced, RecordsProduced, BytesRead, RecordsRead int64
 }
 
-// read is what was counted of the topics of im, by name, and forgets the others.
+// read returns the counters sorted by name, and drops those of topics not in im.
 func (t *topicTable) read(im *meta.Image) []TopicStats {
 	var all []TopicStats
 	for id, v := range t.byID.Range {
@@ -220,8 +211,8 @@ func (c *call) countProduced(t *meta.Topic, h record.Header, bytes int) {
 	s.recordsProduced.Add(int64(h.Count))
 }
 
-// countFetched counts batches that are sent, as they are stored: readers of committed
-// data drop some of the records.
+// countFetched counts batches as stored, including records that read_committed clients
+// drop.
 func (c *call) countFetched(t *meta.Topic, batches []byte) {
 	if len(batches) == 0 {
 		return

@@ -9,14 +9,11 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// Throttling: who has used more than a quota allows is answered at once and told for
-// how long not to ask again (KIP-219), and is made to keep to it: a connection is not
-// read for that long, a Session's call returns that much later. Handlers have nothing
-// to do with it. They say what they have moved (countProduced, countFetched) and what
-// they are about to change (mutate).
+// A client over its quota is answered immediately, with a throttle time (KIP-219) that the
+// server enforces: it stops reading the connection, or delays the return of Do. Handlers
+// only report usage, through countProduced, countFetched and withMutationQuota.
 
-// charge books what the request has used so far, worked being the time that its
-// handler took without what it waited for others.
+// charge records the request's usage. worked is the handler's time, excluding waits.
 func (c *call) charge(t *quota.Table, worked time.Duration) {
 	caller := c.Caller.QuotaClient()
 	book := func(key quota.Key, amount float64) {
@@ -31,15 +28,14 @@ func (c *call) charge(t *quota.Table, worked time.Duration) {
 	}
 }
 
-// uncharged runs f, which waits for others, and does not charge the caller for the time.
+// uncharged runs a blocking f without charging its time to the request quota.
 func (c *call) uncharged(f func()) {
 	began := time.Now()
 	f()
 	c.waited += time.Since(began)
 }
 
-// fetchLimit is how much one Fetch of the caller may return: no more than would be
-// made up for by a wait of some seconds.
+// fetchLimit caps a Fetch so that it incurs at most a few seconds of throttling.
 func (c *call) fetchLimit(limit int) int {
 	if most, ok := c.image().Quotas().Most(quota.ConsumerByteRate, c.Caller.QuotaClient()); ok && most < float64(limit) {
 		return int(most)
@@ -47,9 +43,9 @@ func (c *call) fetchLimit(limit int) int {
 	return limit
 }
 
-// chargeMutation asks for the right to make or delete so many partitions (KIP-599). Versions
-// whose clients know the error are refused while the caller owes something; older ones
-// are never refused, and wait. It must not be called for what is only validated.
+// chargeMutation charges for creating or deleting partitions (KIP-599). Over the quota,
+// strict versions fail and older ones are throttled. Validate-only requests must not call
+// it.
 func (c *call) chargeMutation(partitions int, strict bool) error {
 	t := c.image().Quotas()
 	if t == nil || partitions <= 0 {
@@ -66,7 +62,7 @@ func (c *call) chargeMutation(partitions int, strict bool) error {
 	return nil
 }
 
-// refundMutation takes back what mutate charged for something that did not happen.
+// refundMutation undoes chargeMutation for a change that failed.
 func (c *call) refundMutation(partitions int) {
 	if t := c.image().Quotas(); t != nil && partitions > 0 {
 		c.quotas.Refund(t, quota.ControllerMutationRate, c.Caller.QuotaClient(), float64(partitions))
@@ -80,7 +76,7 @@ const (
 	strictCreatePartitions = 3
 )
 
-// partitionsOf is how many partitions a topic that is to be made would have.
+// partitionsOf returns the number of partitions that creating t adds.
 func (c *call) partitionsOf(t meta.NewTopic) int {
 	switch {
 	case len(t.Assignments) > 0:
@@ -91,7 +87,7 @@ func (c *call) partitionsOf(t meta.NewTopic) int {
 	return int(t.Partitions)
 }
 
-// deletedBy is how many partitions go with a topic.
+// deletedBy returns the number of partitions that deleting a topic removes.
 func (c *call) deletedBy(ref meta.TopicRef) int {
 	t, _ := c.topic(!ref.ID.IsZero(), ref.ID, ref.Name)
 	if t == nil {
@@ -100,7 +96,7 @@ func (c *call) deletedBy(ref meta.TopicRef) int {
 	return len(t.Partitions)
 }
 
-// addedBy is how many partitions a topic would get more.
+// addedBy returns the number of partitions that a CreatePartitions entry adds.
 func (c *call) addedBy(more meta.MorePartitions) int {
 	if t := c.image().TopicByName(more.Name); t != nil {
 		return int(more.Count) - len(t.Partitions)
@@ -108,9 +104,8 @@ func (c *call) addedBy(more meta.MorePartitions) int {
 	return 0
 }
 
-// withMutationQuota has do make those of a request's changes that the caller has the right to
-// by its quota, and returns the results of all in their order. What comes to nothing is
-// not charged, nor is what is only validated (dry).
+// withMutationQuota calls do with the changes that the caller's quota allows, and returns
+// all results in request order. Failed and validate-only changes are not charged.
 func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count func(T) int, do func([]T) ([]meta.TopicResult, error)) ([]meta.TopicResult, error) {
 	if validateOnly || c.image().Quotas() == nil {
 		return do(all)
@@ -119,7 +114,7 @@ func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count
 	var granted []T
 	var at, charged []int
 	for i, change := range all {
-		n := count(change) // before the change: a topic that is deleted has none after it
+		n := count(change) // count first: a deleted topic has no partitions
 		if results[i].Err = c.chargeMutation(n, strict); results[i].Err == nil {
 			granted, at, charged = append(granted, change), append(at, i), append(charged, n)
 		}

@@ -8,13 +8,10 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// watchUsers cuts off users who are deleted, on all their connections and at once, until
-// stop is called, which waits for it.
+// watchUsers closes the connections of deleted users until stop, which waits for it.
 //
-// A connection's next request looks its user up too (see login), and that would do for
-// clients that ask something. But one that waits for records would still be sent those
-// that come within its wait, and one that asks nothing would stay for ten minutes, while
-// whoever has deleted a user believes him gone.
+// The server also checks the user at each request. But a pending Fetch would still deliver
+// records to a deleted user, and an idle connection would stay for ten minutes.
 func (b *Broker) watchUsers() (stop func()) {
 	changed, stopWatching := b.opts.Meta.Watch()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -49,7 +46,7 @@ func (b *Broker) credential(user string, m sasl.Mechanism) (sasl.Credential, boo
 	return r.Credential, true
 }
 
-// decoySecret is what the salts of users who do not exist are made of.
+// decoySecret returns the secret from which the salts of nonexistent users are derived.
 func (b *Broker) decoySecret() []byte {
 	if secret := b.image().DecoySecret(); secret != nil {
 		return secret

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// Why a connection is closed before it is served.
+// Reasons to reject a connection.
 var (
 	errTooManyConnections     = errors.New("too many connections")
 	errTooManyFromAddress     = errors.New("too many connections of this address")
@@ -20,7 +20,7 @@ var (
 	errConnectionRate         = errors.New("the address makes more connections than its quota connection_creation_rate allows")
 )
 
-// Serve accepts connections on l until l is closed, which Drain does too.
+// Serve accepts connections on l until l is closed. Drain closes l.
 func (s *Server) Serve(l net.Listener, listener *Listener) error {
 	defer context.AfterFunc(s.open, func() { _ = l.Close() })()
 	w := acceptBackoff{logger: s.opts.Logger.With("listener", listener.Name)}
@@ -51,7 +51,7 @@ func isTemporary(err error) bool {
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
-// acceptBackoff is the waiting of a listener that cannot accept connections for a while.
+// acceptBackoff paces and logs a listener's retries after temporary errors.
 type acceptBackoff struct {
 	logger *slog.Logger
 	pause  time.Duration // before the next attempt
@@ -86,11 +86,10 @@ func (w *acceptBackoff) accepted() {
 	w.pause, w.since = 0, time.Time{}
 }
 
-// admit serves a connection on a goroutine of its own, or closes it when there is no
-// place for it.
+// admit serves a connection on a new goroutine, or closes it if no slot is free.
 func (s *Server) admit(nc net.Conn, listener *Listener) {
 	if !s.connections.enter() {
-		_ = nc.Close() // the node closes
+		_ = nc.Close() // shutting down
 		return
 	}
 	c := s.newConn(nc, listener)
@@ -120,7 +119,7 @@ func (s *Server) admit(nc net.Conn, listener *Listener) {
 	}()
 }
 
-// reject counts a connection for which there was no place, and writes it down.
+// reject counts and logs a connection that got no slot.
 func (s *Server) reject(c *conn, reason error) {
 	switch reason {
 	case errTooManyUnauthenticated:
@@ -135,9 +134,8 @@ func (s *Server) reject(c *conn, reason error) {
 	s.logClose(c.caller.Load(), reason)
 }
 
-// rejectSlowly closes a connection after a while without reading it (KIP-612): a client
-// that connects in a loop is slowed down, and a connection that was closed at once
-// would only have it come back sooner.
+// rejectSlowly closes a connection after a delay, without reading it (KIP-612). Closing it
+// immediately would only make a client in a reconnect loop return sooner.
 func (s *Server) rejectSlowly(c *conn, wait time.Duration) {
 	c.counts.overRate.Add(1)
 	s.logClose(c.caller.Load(), errConnectionRate)

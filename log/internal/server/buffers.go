@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// Buffers between these sizes are reused. Smaller ones are cheap to make, larger
-// ones too expensive to keep. The usual Produce of a busy client has a batch of 1 MiB
-// for each of a few partitions.
+// Buffers between these sizes are pooled. Smaller ones are cheap to allocate, larger ones
+// too expensive to keep. A busy client's Produce typically has a few batches of 1 MiB.
 const (
 	minKeptBuffer = 4 << 10
 	maxKeptBuffer = 4 << 20
@@ -16,19 +15,18 @@ const (
 // maxKeptReply bounds a buffer that is kept for encoding other responses.
 const maxKeptReply = 256 << 10
 
-// buffers holds those that wait for their next use, one pool for each size. A buffer that
-// is new has to be cleared, which costs more than reading records into it.
+// buffers has one pool per size class. Zeroing a new buffer costs more than filling it.
 var buffers [4 * 20]sync.Pool // of *[]byte
 
-// bufferSize is the capacity of buffers for n bytes, at most a quarter more, and the index
-// of their pool. There are four sizes between a power of two and the next.
+// bufferSize returns the size class for n bytes and the index of its pool. There are four
+// classes per power of two, so at most a quarter is wasted.
 func bufferSize(n int) (size, pool int) {
 	shift := max(bits.Len(uint(n-1))-3, 0)
 	quarters := (n-1)>>shift + 1 // 5 to 8
 	return quarters << shift, 4*shift + quarters - 5
 }
 
-// GetBuffer returns a buffer of n bytes with any content.
+// GetBuffer returns a buffer of n bytes with arbitrary content.
 func GetBuffer(n int) []byte {
 	if n < minKeptBuffer || n > maxKeptBuffer {
 		return make([]byte, n)
@@ -40,9 +38,8 @@ func GetBuffer(n int) []byte {
 	return make([]byte, n, size)
 }
 
-// PutBuffer ends the life of a buffer from takeBuffer. Under Strict it is overwritten
-// first: what still refers to it is found out by its checksum or its garbage. (A buffer
-// given back while in flight once put one client's records into another's topic.)
+// PutBuffer recycles a buffer from GetBuffer. If strict, it overwrites the buffer first to
+// expose use after release, which could put one client's records into another's topic.
 func PutBuffer(buf []byte, strict bool) {
 	if strict {
 		overwrite(buf)
@@ -60,7 +57,7 @@ func overwrite(buf []byte) {
 	}
 }
 
-// release ends the life of a frame's bytes and returns its memory. It may be called twice.
+// release frees the frame's bytes and reservation. It may be called twice.
 func (f *frame) release(strict bool) {
 	switch {
 	case !f.mapped:

@@ -14,46 +14,41 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// conn is one client connection: a TLS handshake, if the listener has one, and then
-// requests, of which the first are SASL's where the listener demands that (see login).
+// conn is one client connection: an optional TLS handshake, an optional SASL login, and
+// then requests.
 //
-// Kafka promises that the requests of a connection are handled, and answered, in
-// order. One goroutine that reads, handles and writes would be enough for that, but
-// then a producer waits a disk sync for each batch, and nobody notices that a
-// client has gone while its JoinGroup waits for minutes. So there are three:
+// Kafka handles and answers a connection's requests in order. One goroutine could do that,
+// but a producer would then wait one disk sync per batch, and a disconnect would go
+// unnoticed while a JoinGroup waits for minutes. So there are three:
 //
 //	reader --requests--> worker --replies--> writer
 //	   ^                                       |
-//	   '--------------- progress --------------'   of who is not inside yet
+//	   '--------------- progress --------------'   until the login completes
 //
-// The reader pays for frames and reads them; it notices when the peer is gone. The
-// worker decodes and handles, one request at a time; for a Produce it hands on a
-// promise instead of a response. The writer waits for the promises in order and
-// writes. Each has a file and what only it may touch in a type of its own; conn is
-// what they share.
+// The reader reserves memory for frames, reads them and detects disconnects. The worker
+// decodes and handles one request at a time; the response to a Produce stays pending. The
+// writer waits for the responses in order and writes them. Each has its own type and file
+// for its private state; conn is what they share.
 //
 // Invariants:
 //
-//  1. Requests take effect in the order in which they came, and responses leave in it.
-//  2. Memory for a frame's bytes, but for readAhead of them, is reserved before they are
-//     read, until the request is decoded or, if that refers to them, handled; nothing
-//     refers to them after that. Memory for what it decodes to and for its answer is
-//     reserved before it is decoded, until the answer has left.
-//  3. Both queues are bounded, and so is the time a peer may take over a frame or
-//     a response.
-//  4. All three goroutines end when serve returns.
+//  1. Requests take effect, and responses are written, in order of arrival.
+//  2. Memory for a frame, except readAhead bytes, is reserved before it is read and held
+//     until the request is decoded or, if it aliases the frame, handled. Memory for the
+//     decoded request and its response is held from before decoding until after the write.
+//  3. Both queues are bounded, and so is the time a peer may take for a frame or response.
+//  4. All three goroutines have ended when serve returns.
 //
-// A connection ends in one of three ways. The reader finds that the peer has closed or
-// broken a rule, or that the node closes: it reads no more, what it has read is still
-// answered, and handlers that wait give up. Or the worker or the writer fails: nothing
-// can be answered any more, and everything stops (fail). Or a node that waits no longer
-// cuts it.
+// A connection ends in one of three ways. If the peer closes it or the server drains, the
+// reader stops, requests already read are answered, and waiting handlers are canceled.
+// After a protocol error or a failure of the worker or writer, everything stops (fail). An
+// eviction or the end of Drain's context aborts it.
 type conn struct {
 	srv       *Server
 	listener  *Listener
 	raw       net.Conn // as it was accepted
 	nc        net.Conn // raw, or TLS over it
-	encrypted bool     // it is TLS
+	encrypted bool     // nc is TLS
 	slot      *slot
 	caller    atomic.Pointer[Caller]
 	counts    *listenerStats
@@ -61,15 +56,14 @@ type conn struct {
 	requests     chan *frame
 	replies      chan *reply
 	progress     chan loginProgress // see reader.awaitLogin
-	authDeadline time.Time          // who is not inside by then is cut
+	authDeadline time.Time          // for TLS and SASL together
 	flow         flowControl
-	answered     counter // replies that the writer is through with
+	answered     counter // replies that the writer has finished
 
-	// handling ends when nobody can want an answer any more: the peer is gone or the
-	// node closes. Handlers that wait give up then.
+	// handling cancels waiting handlers when the peer disconnects or the server drains.
 	handling     context.Context
 	stopHandling context.CancelFunc
-	// replying ends when an answer cannot be sent any more.
+	// replying ends when responses can no longer be written.
 	replying     context.Context
 	stopReplying context.CancelFunc
 
@@ -80,9 +74,9 @@ type conn struct {
 type frame struct {
 	wire.Prefix
 	api      API
-	rest     []byte // of the frame, from the client id on
+	rest     []byte // the frame, starting at the client id
 	mapped   bool   // rest is from mapBuffer
-	raw      bool   // rest is a SASL token and all there is
+	raw      bool   // rest is a bare SASL token
 	received time.Time
 	reserved Reservation
 }
@@ -95,7 +89,7 @@ type reply struct {
 	progress    *loginProgress // passed to the reader after the write; nil if it is not waiting
 }
 
-// newConn is a connection that was accepted. It is either served or cut.
+// newConn wraps an accepted connection. The caller must call serve or abort.
 func (s *Server) newConn(nc net.Conn, listener *Listener) *conn {
 	caller := Caller{Principal: anonymous, Host: host(nc.RemoteAddr()), Listener: listener.Name, Advertised: listener.advertised(nc)}
 	limits := &s.opts.Limits
@@ -106,21 +100,20 @@ func (s *Server) newConn(nc net.Conn, listener *Listener) *conn {
 	}
 	c.caller.Store(&caller)
 	c.flow.handled, c.answered = newCounter(), newCounter()
-	c.flow.hasQuota.Store(s.opts.Quotas() != nil) // until it is known of whom
+	c.flow.hasQuota.Store(s.opts.Quotas() != nil) // assumed until the client is known
 	c.slot = &slot{host: caller.Host, subnet: subnetOf(caller.Host), counts: c.counts, evict: c.abort, unauthenticated: listener.needsHandshake()}
 	c.handling, c.stopHandling = context.WithCancel(s.open)
 	c.replying, c.stopReplying = context.WithCancel(s.flushing)
 	return c
 }
 
-// serve serves the connection until the peer closes it, breaks a rule or the broker
-// drains, and closes it.
+// serve runs the connection until it ends, and closes it.
 func (c *conn) serve() {
 	defer c.stopReplying()
 	defer c.stopHandling()
-	// A closing node stops reading here; what was read is still answered.
+	// Draining interrupts the reader; requests already read are still answered.
 	defer context.AfterFunc(c.srv.open, func() { _ = c.raw.SetReadDeadline(time.Unix(1, 0)) })()
-	// A node that waits no longer cuts the connection.
+	// A drain that times out aborts the connection.
 	defer context.AfterFunc(c.srv.flushing, c.abort)()
 
 	if err := c.handshakeTLS(); err != nil {
@@ -141,14 +134,14 @@ func (c *conn) serve() {
 	_ = c.nc.Close()
 }
 
-// abort ends the connection at once and says nothing of it. Any goroutine may call it.
+// abort closes the connection immediately, without logging. Any goroutine may call it.
 func (c *conn) abort() {
 	c.stopHandling()
 	c.stopReplying()
 	_ = c.raw.Close()
 }
 
-// evict ends the connection at once in favour of others, and says why.
+// evict aborts the connection to free its resources, and logs the reason.
 func (c *conn) evict(reason error) {
 	c.failOnce.Do(func() {
 		c.counts.failed.Add(1)
@@ -171,20 +164,18 @@ func (c *conn) fail(err error) {
 }
 
 var (
-	// errIdle ends a connection that has asked nothing for long.
+	// errIdle closes a connection after Limits.Idle.
 	errIdle = errors.New("idle")
-	// errLastResponse ends a connection behind an answer that says why.
+	// errLastResponse closes a connection after a response that carries the reason.
 	errLastResponse = errors.New("last answer")
-	// errAuthTimeout ends a connection that is not inside in time.
+	// errAuthTimeout closes a connection after Limits.AuthTimeout.
 	errAuthTimeout = errors.New("the client has not authenticated in time")
-	// errSlowRequest and errSlowAnswer end a connection in favour of those who wait for
-	// its memory.
+	// errSlowRequest and errSlowResponse evict a client whose memory others wait for.
 	errSlowRequest  = errors.New("the client sends a request too slowly while others wait for the memory that it takes")
 	errSlowResponse = errors.New("the client takes an answer too slowly while others wait for the memory that it takes")
 )
 
-// isNormalEnd tells whether an error is a connection's normal end: the peer has closed or
-// been idle, or the node is closing.
+// isNormalEnd reports whether err stems from a disconnect, idleness or shutdown.
 func (c *conn) isNormalEnd(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errIdle) || errors.Is(err, errLastResponse) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||

@@ -7,41 +7,35 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
-// flowControl keeps a connection within its quotas: who owes something is not read.
+// flowControl decides when a connection may be read. It enforces throttle times.
 //
-// The simple way is to have the worker wait before it handles the next request. But the
-// reader is ahead of it, and then frames wait for half a minute each in memory that
-// everybody's requests share, while nobody notices that their client has gone. So:
+// The worker could simply sleep before the next request. But the reader runs ahead, so
+// frames would hold shared memory for half a minute each, and a disconnect would go
+// unnoticed. Instead:
 //
-//  1. Only the reader waits, between the first bytes of a frame and the rest. A mute
-//     connection holds those (readAhead at most) and its place, and no budget of any memory.
-//     It waits for the first bytes as it always does, so it notices at once that the
-//     peer has gone, if that has sent nothing more. If it has, its requests count (a
-//     Produce without acknowledgement is done although nobody waits for it), and are
-//     handled when their time has come.
-//  2. The rest of a frame is read ahead of the worker only if the client has no quota,
-//     so that what one request has used up is known before the next one is paid for.
-//     As in Kafka, which reads one request of a connection at a time.
-//  3. What was read is handled without a wait.
-//  4. What a connection has read ahead of its worker is bounded (mayRead), so that no
-//     client takes the memory of all.
+//  1. Only the reader waits, between a frame's prefix and its body. A throttled connection
+//     holds its slot and at most readAhead bytes, but no reservation. If the peer
+//     disconnects without sending more, the reader notices immediately. Otherwise its
+//     requests (such as a Produce with acks=0) are handled when the throttle ends.
+//  2. The reader runs ahead of the worker only for clients without a quota, so a request is
+//     charged before the next reserves memory. Kafka also reads one request at a time.
+//  3. A request that was read is handled without delay.
+//  4. Read-ahead is bounded (mayRead), so one connection cannot take all the memory.
 //
-// A connection that waits for room in a shared memory holds nothing either, but for its
-// place in the line. Who holds that room gives it back in a bounded time (Limits), and
-// a peer that has gone meanwhile is noticed when the turn has come.
+// A connection that waits for a budget holds nothing either. Limits bounds that wait, and a
+// disconnect in the meantime is noticed when it ends.
 type flowControl struct {
 	throttled    throttle
 	hasQuota     atomic.Bool // the client has a quota, as far as is known
 	handled      counter     // frames that the worker is done with
 	handledBytes atomic.Int64
 
-	// What the reader has read, for itself alone.
+	// Owned by the reader.
 	read, readBytes int64
-	lastBlocking    int64 // read up to the last request whose handler may wait for others
+	lastBlocking    int64 // value of read at the last request whose handler may block
 }
 
-// maxAhead bounds the bytes of a connection's requests that wait for their handler, if
-// they are more than one.
+// maxAhead bounds the bytes of a connection's queued requests, unless there is only one.
 const maxAhead = 1 << 20
 
 // countRead counts a frame that was read.
@@ -53,21 +47,20 @@ func (p *flowControl) countRead(f *frame) {
 	}
 }
 
-// countHandled notes that the worker is through with a frame.
+// countHandled counts a frame that the worker has finished.
 func (p *flowControl) countHandled(f *frame) {
 	p.handledBytes.Add(int64(f.Size))
 	p.handled.add()
 }
 
-// wait returns when the rest of a frame of so many bytes may be read, or when one of the
-// channels is closed.
+// wait blocks until a frame of size bytes may be read or one of the channels is closed.
 func (p *flowControl) wait(size int, either, or <-chan struct{}) {
 	p.handled.wait(func(handled int64) bool { return p.mayRead(size, handled) }, either, or)
 	p.throttled.wait(either, or)
 }
 
-// mayRead tells whether the next frame may be read when so many are handled. Behind a
-// request that may wait for minutes, such as a Fetch or a JoinGroup, only small ones are.
+// mayRead reports whether the next frame may be read, given the number handled. Only small
+// frames are read past a request that may block for minutes, such as Fetch or JoinGroup.
 func (p *flowControl) mayRead(size int, handled int64) bool {
 	switch {
 	case handled == p.read:
@@ -82,11 +75,10 @@ func (p *flowControl) mayRead(size int, handled int64) bool {
 	return handled == p.read-1 || p.readBytes-p.handledBytes.Load()+int64(size) <= maxAhead
 }
 
-// counter counts what a connection is through with. One goroutine counts and another one
-// waits.
+// counter is incremented by one goroutine and awaited by another.
 type counter struct {
 	n    atomic.Int64
-	wake chan struct{} // of capacity 1: n has risen
+	wake chan struct{} // capacity 1; signals an increment
 }
 
 func newCounter() counter { return counter{wake: make(chan struct{}, 1)} }
@@ -99,7 +91,7 @@ func (t *counter) add() {
 	}
 }
 
-// wait returns when enough agrees, or when one of the channels is closed.
+// wait blocks until enough returns true or one of the channels is closed.
 func (t *counter) wait(enough func(n int64) bool, either, or <-chan struct{}) {
 	for !enough(t.n.Load()) {
 		select {
@@ -112,8 +104,7 @@ func (t *counter) wait(enough func(n int64) bool, either, or <-chan struct{}) {
 	}
 }
 
-// idleTimeout is how long a silent connection is kept: a client may have been told to be
-// silent.
+// idleTimeout extends idle by the longest throttle time if the client has a quota.
 func (p *flowControl) idleTimeout(idle time.Duration) time.Duration {
 	if p.hasQuota.Load() {
 		return idle + quota.MaxThrottle
@@ -121,7 +112,7 @@ func (p *flowControl) idleTimeout(idle time.Duration) time.Duration {
 	return idle
 }
 
-// sleep waits for so long, or until one of the channels is closed.
+// sleep blocks for d or until one of the channels is closed.
 func sleep(d time.Duration, either, or <-chan struct{}) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -132,11 +123,11 @@ func sleep(d time.Duration, either, or <-chan struct{}) {
 	}
 }
 
-// throttle keeps a connection from being read until a moment. The zero value is not mute;
-// it may be used concurrently.
+// throttle is the time before which a connection is not read. It is safe for concurrent
+// use.
 type throttle struct{ until atomic.Int64 } // Unix nanoseconds
 
-// add makes it mute for d from now, unless it is for longer already.
+// add extends the throttle to at least d from now.
 func (m *throttle) add(d time.Duration) {
 	if d <= 0 {
 		return
@@ -150,7 +141,7 @@ func (m *throttle) add(d time.Duration) {
 	}
 }
 
-// wait returns when it is mute no more, or one of the channels is closed.
+// wait blocks until the throttle ends or one of the channels is closed.
 func (m *throttle) wait(either, or <-chan struct{}) {
 	for until := m.until.Load(); until != 0; until = m.until.Load() {
 		if d := time.Until(time.Unix(0, until)); d > 0 {
@@ -168,14 +159,14 @@ func (m *throttle) wait(either, or <-chan struct{}) {
 	}
 }
 
-// quotaCache remembers whether a client has a quota on what it uses with each request.
+// quotaCache remembers whether a client has a byte-rate or request quota.
 type quotaCache struct {
 	table  *quota.Table
 	client quota.Client
 	found  bool
 }
 
-// hasQuota looks it up when the quotas or the client are others than the last time.
+// hasQuota repeats the lookup only if the table or the client has changed.
 func (l *quotaCache) hasQuota(t *quota.Table, caller *Caller) bool {
 	if t == nil {
 		return false

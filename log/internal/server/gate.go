@@ -2,17 +2,15 @@ package server
 
 import "sync"
 
-// gate counts who is inside and can be closed. The zero value is open; it may be
-// used concurrently.
+// gate is a wait group that can be closed to new entries. The zero value is open.
 type gate struct {
 	mu     sync.Mutex
 	active int
 	closed bool
-	empty  chan struct{} // made by closeAndWait, closed when the last one leaves
+	empty  chan struct{} // created by closeAndWait, closed by the last leave
 }
 
-// enter is false if the gate is closed or limit are inside already; a limit of 0 is
-// none. Who entered leaves.
+// enter returns false if the gate is closed. Otherwise the caller must call leave.
 func (g *gate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -32,8 +30,7 @@ func (g *gate) leave() {
 	}
 }
 
-// closeAndWait lets nobody in any more and returns when nobody is inside. Only one
-// goroutine at a time may wait.
+// closeAndWait closes the gate and waits until it is empty. Calls must not overlap.
 func (g *gate) closeAndWait() {
 	g.mu.Lock()
 	g.closed = true

@@ -5,57 +5,47 @@ import (
 	"time"
 )
 
-// Limits bounds what connections may make the broker hold. The zero value of a
-// field means its default.
+// Limits bounds the resources of connections. Budgets are shared by all of them.
 type Limits struct {
-	// FrameBytes is the largest request but a Produce; 0 means 1 MiB.
+	// FrameBytes bounds every request except Produce; 0 means 1 MiB.
 	FrameBytes int
-	// ProduceBytes is the largest Produce; 0 means 100 MiB, what Kafka takes and what
-	// clients are configured for.
+	// ProduceBytes bounds a Produce (see API.Bulk); 0 means 100 MiB, as in Kafka.
 	ProduceBytes int
-	// RequestBytes is the budget for the requests that are being read or handled, on all
-	// connections together; 0 means 112 MiB. A tenth is kept for those of up to 256 KiB,
-	// and the rest must hold the largest Produce.
+	// RequestBytes is the budget for frames being read or handled; 0 means 112 MiB. A tenth
+	// is set aside for frames of up to 256 KiB; the rest must fit the largest Produce.
 	RequestBytes int64
-	// DecodeBytes is the budget for what requests decode to and what their answers
-	// take, but for records, on all connections together; 0 means 48 MiB. A request
-	// that alone needs more is refused.
+	// DecodeBytes is the budget for decoded requests and their responses, except records; 0
+	// means 48 MiB. A request that alone needs more is rejected.
 	DecodeBytes int64
-	// ResponseBytes is the budget for fetched records on their way out, on all
-	// connections together; 0 means 48 MiB.
+	// ResponseBytes is the budget for fetched records being sent; 0 means 48 MiB.
 	ResponseBytes int64
-	// Pipelined is the number of requests of one connection that may be read ahead
-	// or be waiting for their answer; 0 means 64.
+	// Pipelined bounds a connection's queues of requests and responses; 0 means 64.
 	Pipelined int
 	// Connections bounds the open connections of all listeners; 0 means 4096.
 	Connections int
-	// ConnectionsPerAddress bounds those of one address; 0 means a quarter of
-	// Connections, and no bound for this machine's own.
+	// ConnectionsPerAddress bounds the connections from one address; 0 means a quarter of
+	// Connections, and no limit for loopback.
 	ConnectionsPerAddress int
-	// ConnectionsOfAddress are the bounds of addresses that have another one, by their
-	// IP; 0 is none.
+	// ConnectionsOfAddress overrides ConnectionsPerAddress by IP; 0 means no limit.
 	ConnectionsOfAddress map[string]int
-	// Unauthenticated bounds the connections whose client has not done yet what its listener
-	// demands before it is let in; 0 means an eighth of Connections, at least 64 and at
-	// most 1024, but never more than half of them. The others are for who is inside.
+	// Unauthenticated bounds the connections that have not completed TLS and SASL; 0 means
+	// an eighth of Connections, clamped to 64..1024 and to half of Connections.
 	Unauthenticated int
-	// Idle closes a connection that has asked nothing for so long; 0 means 10 min.
+	// Idle is how long a connection may send no request; 0 means 10 min.
 	Idle time.Duration
-	// AuthTimeout is the time in which a client must have done its TLS handshake and its
-	// authentication, where there are such; 0 means 15 s.
+	// AuthTimeout bounds the TLS handshake and SASL login together; 0 means 15 s.
 	AuthTimeout time.Duration
-	// AuthBytes is the budget for the requests of clients that are not yet
-	// authenticated, on all connections together, and another of that size for what
-	// they decode to; 0 means 8 MiB. Who is, never waits for who is not.
+	// AuthBytes sizes two budgets for unauthenticated clients, one for frames and one for
+	// decoding, so that authenticated clients never wait for them; 0 means 8 MiB.
 	AuthBytes int64
-	// FrameTimeout is the time in which each 256 KiB of a response must be taken. While others
-	// wait for memory, a whole response must be taken in it, and a whole request arrive;
-	// 0 means 30 s.
+	// FrameTimeout bounds the write of each 256 KiB of a response and, while others wait
+	// for memory, the transfer of a whole request or response; 0 means 30 s.
 	FrameTimeout time.Duration
-	// ChunkTimeout is the time in which each 256 KiB of a request must arrive; 0 means 5 s.
+	// ChunkTimeout bounds the read of each 256 KiB of a request; 0 means 5 s.
 	ChunkTimeout time.Duration
 }
 
+// SetDefaults replaces zero fields with their defaults.
 func (l *Limits) SetDefaults() {
 	setDefault(&l.FrameBytes, 1<<20)
 	setDefault(&l.ProduceBytes, 100<<20)
@@ -84,8 +74,8 @@ func (l *Limits) largeRequestBytes() int64 {
 	return max(l.RequestBytes-l.smallRequestBytes(), int64(l.ProduceBytes))
 }
 
-// perAddress is how many connections a host may have. Without a limit that was given,
-// the clients of this machine, which all come from one address, may have them all.
+// perAddress returns a host's connection limit, or 0 for none. Loopback has none by
+// default, because all local clients share that address.
 func (l *Limits) perAddress(host string) int {
 	if n, ok := l.ConnectionsOfAddress[host]; ok {
 		return n

@@ -14,36 +14,31 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// Listener is how clients come in at an address. It is not changed while it is
-// served.
+// Listener configures how connections are accepted. It must not change while it is served.
 type Listener struct {
-	// Name tells the listeners of a node apart, in logs and between nodes.
+	// Name identifies the listener in logs and between nodes.
 	Name string
-	// Advertised is where clients that came in here are told to connect; zero means
-	// the address that each came to.
+	// Advertised is the address given to clients; zero means the one each connected to.
 	Advertised Endpoint
-	// TLS gives the configuration of the next handshake; nil means no TLS. The
-	// configuration says whether clients show certificates.
+	// TLS returns the configuration for the next handshake; nil means plaintext.
 	TLS func() *tls.Config
-	// Principal says who has shown a certificate, as User:name. It is needed where
-	// TLS asks for certificates, and not asked where there are Mechanisms.
+	// Principal maps a client certificate to User:name. It is required if TLS requests
+	// certificates, and unused with SASL.
 	Principal func(*x509.Certificate) (string, error)
-	// Mechanisms are what clients authenticate with before anything else; none means
-	// that they do not.
+	// Mechanisms are the enabled SASL mechanisms; none means no SASL.
 	Mechanisms []sasl.Mechanism
-	// Session is how long an authentication holds before the client must renew it on
-	// the same connection (KIP-368); 0 means as long as the connection.
+	// Session is the time until a client must reauthenticate (KIP-368); 0 means never.
 	Session time.Duration
 }
 
-// anonymous is who has not authenticated.
+// anonymous is the principal of a client that has not authenticated.
 const anonymous = "User:ANONYMOUS"
 
-// needsHandshake reports whether a client has to do something before it is let in.
+// needsHandshake reports whether the listener uses TLS or SASL.
 func (l *Listener) needsHandshake() bool { return l.TLS != nil || len(l.Mechanisms) > 0 }
 
-// handshakeTLS does the TLS handshake, if the listener has one, and learns from it who the
-// client is.
+// handshakeTLS performs the TLS handshake, if any. Without SASL, the client's certificate
+// sets the principal.
 func (c *conn) handshakeTLS() error {
 	if c.listener.TLS == nil {
 		return nil
@@ -68,14 +63,14 @@ func (c *conn) handshakeTLS() error {
 	return nil
 }
 
-// setPrincipal says who the client is from now on.
+// setPrincipal sets the principal of later requests.
 func (c *conn) setPrincipal(principal string) {
 	caller := *c.caller.Load()
 	caller.Principal = principal
 	c.caller.Store(&caller)
 }
 
-// handshakeError says in words what went wrong in a handshake.
+// handshakeError explains a failed TLS handshake to the operator.
 func handshakeError(ctx context.Context, err error) error {
 	var header tls.RecordHeaderError
 	var alert *net.OpError
@@ -90,14 +85,13 @@ func handshakeError(ctx context.Context, err error) error {
 	return fmt.Errorf("TLS handshake: %w", err)
 }
 
-// isCertificateAlert tells the client's alerts that are about a certificate (RFC 8446,
-// section 6.2). crypto/tls gives them no type of their own.
+// isCertificateAlert reports whether the client sent an alert about a certificate (RFC
+// 8446, section 6.2). crypto/tls has no type for these.
 func isCertificateAlert(e *net.OpError) bool {
 	return e.Op == "remote error" && strings.Contains(e.Err.Error(), "certificate")
 }
 
-// wrongProtocol guesses at what a client speaks whose first four bytes are no length of
-// a request; nil if there is nothing to guess.
+// wrongProtocol returns an error if the frame's length looks like the start of TLS or HTTP.
 func wrongProtocol(p wire.Prefix) error {
 	switch uint32(p.Size) >> 8 {
 	case 0x160301, 0x160303:
@@ -108,7 +102,7 @@ func wrongProtocol(p wire.Prefix) error {
 	return nil
 }
 
-// advertised is the address that a connection came to.
+// advertised returns this node's address for the client of nc.
 func (l *Listener) advertised(nc net.Conn) Endpoint {
 	if l.Advertised != (Endpoint{}) {
 		return l.Advertised

@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// maxLinesPerSecond is the number of lines about clients in a second.
+// maxLinesPerSecond is the rate of a LogLimiter.
 const maxLinesPerSecond = 10
 
-// LogLimiter thins out log lines that clients can cause. The zero value is ready; it
-// may be used concurrently.
+// LogLimiter rate-limits log lines that clients can trigger. The zero value is ready for
+// concurrent use.
 type LogLimiter struct {
 	mu         sync.Mutex
 	window     time.Time // start of the second that is counted
@@ -22,7 +22,7 @@ type LogLimiter struct {
 	suppressed int
 }
 
-// Allow tells whether a line may be written, and how many were not since the last.
+// Allow reports whether to log a line, and how many were suppressed since the last.
 func (q *LogLimiter) Allow(now time.Time) (suppressed int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -37,8 +37,7 @@ func (q *LogLimiter) Allow(now time.Time) (suppressed int, ok bool) {
 	return suppressed, true
 }
 
-// logClose logs why a connection is closed. A client that floods the node with bad
-// requests does not flood the log.
+// logClose logs why a connection is closed, rate-limited against floods of bad requests.
 func (s *Server) logClose(caller *Caller, err error) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) {
 		return
@@ -59,8 +58,8 @@ func (s *Server) logClose(caller *Caller, err error) {
 	s.opts.Logger.Warn("connection closed", args...)
 }
 
-// logLogin writes down who came in or, with a cause, was refused; of a flood only
-// some, and no flood of the one hides the other.
+// logLogin logs a login, which failed if cause is not nil. Successes and failures have
+// separate rate limits, so that a flood of one does not hide the other.
 func (s *Server) logLogin(caller *Caller, cause error, args ...any) {
 	lines, level, what := &s.loginLog, slog.LevelInfo, "client authenticated"
 	if cause != nil {
@@ -78,20 +77,18 @@ func (s *Server) logLogin(caller *Caller, cause error, args ...any) {
 	s.opts.Logger.Log(context.Background(), level, what, args...)
 }
 
-// floodLog is what there is to say of strangers who crowd the node. The zero value is
-// ready.
+// floodLog aggregates evictions and rejections of unauthenticated connections.
 type floodLog struct {
 	mu                sync.Mutex
 	logged            time.Time
-	evicted, rejected int // since then
+	evicted, rejected int // since the last log line
 }
 
-// floodLogInterval is how long a condition that thousands of connections a second can bring
-// about is not logged again.
+// floodLogInterval spaces out warnings that every new connection could trigger.
 const floodLogInterval = 10 * time.Second
 
-// logFlood notes that a stranger gave way, or that a newcomer was turned away, and now
-// and then writes down how many and who has most of them.
+// logFlood counts an eviction or rejection. At most once per floodLogInterval it logs the
+// totals and the subnet with the most unauthenticated connections.
 func (s *Server) logFlood(listener *Listener, rejected bool) {
 	n := &s.floodLog
 	n.mu.Lock()

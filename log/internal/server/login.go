@@ -15,24 +15,22 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// login is where a connection stands with SASL:
+// login is the SASL state of a connection:
 //
-//	outside --SaslHandshake--> choosing --SaslAuthenticate...--> inside
-//	                              ^                                 |
-//	                              '----SaslHandshake (KIP-368)------'
+//	initial --SaslHandshake--> exchanging --SaslAuthenticate...--> done
+//	                               ^                                 |
+//	                               '-----SaslHandshake (KIP-368)-----'
 //
-// After version 0 of the handshake the tokens come in frames of their own, without
-// a request's header, as they did before Kafka 1.0.
+// After SaslHandshake version 0, tokens are bare frames, as they were before Kafka 1.0.
 //
 // Invariants:
 //
-//  1. The worker alone changes a login.
-//  2. Until it was inside once, the reader takes the next frame only when the answer to
-//     the one before has left. So what a stranger can make the broker hold is one
-//     request or one answer, and the reader knows in time whether a frame is a request
-//     or a token.
-//  3. Who is inside stays who it is: renewing by another user or mechanism fails.
-//  4. While it is renewed, nothing but SASL is served.
+//  1. Only the worker changes a login.
+//  2. Until the first login completes, the reader reads a frame only after the previous
+//     response is written. An unauthenticated client thus holds one request or response,
+//     and the reader knows in time whether the next frame is a request or a token.
+//  3. Reauthentication cannot change the user or the mechanism.
+//  4. During reauthentication only SASL and ApiVersions are served.
 type login struct {
 	srv      *Server
 	listener *Listener
@@ -40,16 +38,16 @@ type login struct {
 	state    loginState
 	raw      bool // tokens come without a header
 	exchange *sasl.Exchange
-	subnet   string // whose failures count together
-	before   Users  // as it was before the exchange looked at credentials
+	subnet   string // the key in loginLimiter
+	before   Users  // snapshot from before the exchange read any credential
 
-	// What follows is of the last login that succeeded.
+	// The last successful login.
 	user      string
-	created   uint64 // the metadata entry that created the user
+	created   uint64 // see Users.UserSince
 	mechanism sasl.Mechanism
 	since     time.Time
 	expires   time.Time // zero is never
-	checked   Users     // in which user was last seen to exist
+	checked   Users     // the last snapshot in which user existed
 }
 
 type loginState uint8
@@ -60,9 +58,8 @@ const (
 	loginDone
 )
 
-// The delay before a failed login is answered, Kafka's default for
-// connection.failed.authentication.delay.ms, and the shortest time between renewals,
-// as in Kafka. Both slow down guessing and nobody else.
+// Both slow down password guessing and have Kafka's values; failureDelay is its
+// connection.failed.authentication.delay.ms.
 const (
 	failureDelay      = 100 * time.Millisecond
 	minReauthInterval = time.Second
@@ -137,7 +134,7 @@ func (r *Request) SASLAuthenticate(ctx context.Context, req *kmsg.SASLAuthentica
 	return resp, nil
 }
 
-// newLogin is a login of a connection, or nil if the listener has no SASL.
+// newLogin returns the login of a new connection, or nil if the listener has no SASL.
 func (s *Server) newLogin(listener *Listener) *login {
 	if len(listener.Mechanisms) == 0 {
 		return nil
@@ -145,7 +142,7 @@ func (s *Server) newLogin(listener *Listener) *login {
 	return &login{srv: s, listener: listener}
 }
 
-// check refuses requests of who is not, or no longer, inside.
+// check rejects a request if the client is not, or is no longer, authenticated.
 func (l *login) check(key int16, now time.Time) error {
 	if allowedBeforeAuth(key) {
 		return nil
@@ -165,10 +162,10 @@ func (l *login) check(key int16, now time.Time) error {
 	return nil
 }
 
-// handshake takes the choice of a mechanism.
+// handshake starts an exchange with the named mechanism.
 func (l *login) handshake(version int16, name, host string, now time.Time) *kerr.Error {
 	if l.state == loginExchanging || l.state == loginDone && (version == 0 || now.Sub(l.since) < minReauthInterval) {
-		return kerr.IllegalSaslState // only frames with a header can renew
+		return kerr.IllegalSaslState // bare tokens cannot reauthenticate
 	}
 	m, err := sasl.ParseMechanism(name)
 	if err != nil || !slices.Contains(l.listener.Mechanisms, m) || l.user != "" && m != l.mechanism {
@@ -179,8 +176,8 @@ func (l *login) handshake(version int16, name, host string, now time.Time) *kerr
 	return nil
 }
 
-// step takes a token and returns what to answer to it. done is that the client is
-// inside now. An error is the end of the connection.
+// step processes a token and returns the challenge. done reports that the client is
+// authenticated. An error must close the connection.
 func (l *login) step(ctx context.Context, token []byte, now time.Time) (challenge []byte, done bool, err error) {
 	if l.before == nil {
 		if wait := l.srv.loginLimiter.wait(l.subnet, now); wait > 0 {
@@ -208,12 +205,12 @@ func (l *login) step(ctx context.Context, token []byte, now time.Time) (challeng
 	return challenge, true, nil
 }
 
-// principal is who is inside.
+// principal returns the authenticated user as User:name.
 func (l *login) principal() string { return "User:" + l.user }
 
-// failed writes down that a login failed and takes its time. What a client is told
-// never says whether it was the user or the password, nor does the time: it counts from
-// when the password was looked at, and how long that took depends on the user.
+// failed logs a failed login, waits, and returns the message for the client. Neither the
+// message nor the timing reveals whether the user exists: the delay counts from the start
+// of the password check, whose duration depends on the user.
 func (l *login) failed(ctx context.Context, caller *Caller, err error) string {
 	user, m := l.exchange.User(), l.exchange.Mechanism()
 	l.srv.logLogin(caller, err, "user", wire.Shorten(user), "by", m.String())
@@ -225,8 +222,7 @@ func (l *login) failed(ctx context.Context, caller *Caller, err error) string {
 	return "Authentication failed: invalid credentials for mechanism " + m.String()
 }
 
-// rawToken handles a frame that is a token and nothing else. Such a client learns of
-// a failure by the end of the connection.
+// rawToken handles a bare token. A failure is reported by closing the connection.
 func (w *worker) rawToken(ctx context.Context, token []byte) (*reply, error) {
 	challenge, done, err := w.login.step(ctx, token, time.Now())
 	if unanswered := inconclusive(ctx, err); unanswered != nil {
@@ -245,9 +241,9 @@ func (w *worker) rawToken(ctx context.Context, token []byte) (*reply, error) {
 	return &reply{token: challenge}, nil
 }
 
-// inconclusive is why nobody knows whether a token was right: the client was gone, or its time
-// was over, or there were too many others before it was looked at. It gets no answer
-// then, because it would take that for a wrong password and not try again.
+// inconclusive returns an error if the token was never checked, because of a disconnect, a
+// timeout or overload. The client then gets no response, since it would take an error for a
+// wrong password and not retry.
 func inconclusive(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	switch {
@@ -266,11 +262,11 @@ var errPasswordUnchecked = errors.New("the time was over before the password cou
 
 var errRawAuthFailed = errors.New("authentication failed")
 
-// loggedIn says who the client is now; clientID is for the log.
+// loggedIn records a completed login; clientID is for the log.
 func (w *worker) loggedIn(clientID string) {
 	w.srv.slots.authenticate(w.slot, w.login.user, w.login.created)
 	if w.caller.Load().Principal == w.login.principal() {
-		return // renewed
+		return // reauthenticated
 	}
 	w.setPrincipal(w.login.principal())
 	caller := *w.caller.Load()
@@ -278,10 +274,10 @@ func (w *worker) loggedIn(clientID string) {
 	w.srv.logLogin(&caller, nil, "by", w.login.mechanism.String())
 }
 
-// loginProgress is what the reader must know of a login after each frame.
+// loginProgress is the login state that the reader needs after each frame.
 type loginProgress struct{ authenticated, raw bool }
 
-// allowedBeforeAuth reports whether a key may be asked before the client is inside.
+// allowedBeforeAuth reports whether an unauthenticated client may send key.
 func allowedBeforeAuth(key int16) bool {
 	return key == wire.KeyApiVersions || key == wire.KeySaslHandshake || key == wire.KeySaslAuthenticate
 }

@@ -5,18 +5,17 @@ import (
 	"time"
 )
 
-// loginLimiter slows down who tries passwords over many connections. Each connection waits
-// after a failed login already, but an address can have a thousand of them.
+// loginLimiter slows down password guessing across connections. The delay after a failed
+// login is not enough, because one address can have a thousand connections.
 //
-// An address may fail freeGuesses times at once and guessesPerSecond after that. Beyond
-// it its next logins wait before their password is looked at, right or wrong: were only
-// wrong ones to wait, an answer that does not come would tell as much. So whoever shares
-// an address with somebody who guesses waits too, maxGuessWait at most.
+// A subnet may fail loginFailureBurst times, then loginFailuresPerSecond. Beyond that all
+// its logins wait before the password is checked; delaying only wrong ones would reveal the
+// result. Legitimate clients in that subnet therefore wait too, up to maxLoginDelay.
 //
-// The zero value is ready; it may be used concurrently.
+// The zero value is ready for concurrent use.
 type loginLimiter struct {
 	mu sync.Mutex
-	// clearAt is when an address will have no failures left that count, by neighbourhood.
+	// clearAt is the time at which each subnet's failures have expired.
 	clearAt map[string]time.Time // guarded by mu
 }
 
@@ -25,12 +24,12 @@ const (
 	loginFailuresPerSecond = 10
 	// maxLoginDelay leaves time for the login itself before its connection is closed.
 	maxLoginDelay = 10 * time.Second
-	// maxTrackedSubnets bounds the addresses that are remembered. Those beyond it are not
-	// slowed down: to have so many, one need not guess over few.
+	// maxTrackedSubnets bounds the map. Further subnets are not delayed: an attacker with
+	// that many evades a limit per subnet anyway.
 	maxTrackedSubnets = 10_000
 )
 
-// wait is how long the next login of an address has to wait.
+// wait returns the delay for the next login from address.
 func (g *loginLimiter) wait(address string, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -9,28 +9,24 @@ import (
 	"time"
 )
 
-// Memory is a budget of bytes that all connections share. It may be used concurrently.
+// Memory is a budget of bytes shared by all connections. It is safe for concurrent use.
 //
-// The simple way is a semaphore: a request reserves its announced size, and who finds
-// too little left waits in a queue. But a request takes as long to arrive, and an answer
-// as long to leave, as the client's line allows. Two clients that announce 100 MiB and
-// send them slowly then stop everybody. So a large request reserves memory as its bytes
-// arrive, and a slow line gives way to those who wait.
+// A semaphore over announced request sizes is not enough, because clients control how long
+// a transfer takes: two that announce 100 MiB and send slowly would block all others. So a
+// large request reserves memory as it arrives, and contention evicts slow clients.
 //
 // Invariants:
 //
 //  1. The sum of all reservations never exceeds capacity.
-//  2. The requests that are arriving can always be finished one after the other, each
-//     with what is free and what those before it have returned (the banker's algorithm).
-//     So they never wait for each other in a circle, and none has to be dropped for it.
-//  3. Whoever holds another reservation returns it without waiting for this memory. It
-//     may shrink; it does not grow.
-//  4. Each client has an equal share. Who wants more than that waits for all who do not, so
-//     a client with many connections keeps nobody else waiting.
-//  5. While somebody waits, transfers that at their pace take longer than patience are
-//     cut, one after the other; than watchTime, if their client has more than its share and
-//     the one that waits has not. So nobody waits for long for somebody's slow line.
-//  6. Requests and answers of up to ownBytes do not depend on any of this: see there.
+//  2. Arriving requests can always finish in some order, each with the free memory plus
+//     what its predecessors release (the banker's algorithm). So they never deadlock.
+//  3. Every other reservation is released without waiting for this budget. It can shrink
+//     but not grow.
+//  4. Clients have equal shares. One that wants more waits for all that do not, so opening
+//     many connections delays no other client.
+//  5. While there are waiters, transfers projected to exceed timeout are evicted one at a
+//     time. The limit is gracePeriod if their client is over its share and a waiter is not.
+//  6. Requests and responses of up to privateBytes never wait for other connections.
 type Memory struct {
 	capacity int64
 	timeout  time.Duration
@@ -41,55 +37,53 @@ type Memory struct {
 	transfers []*transfer
 	shares    map[client]int64 // what each client's transfers hold
 	remaining int64            // what all transfers still have to reserve
-	evicting  bool             // cutSlow will run
+	evicting  bool             // evictSlow is scheduled
 }
 
 // waiter is a goroutine that waits for memory.
 type waiter struct {
 	want     int64
-	transfer *transfer     // for which it is; nil for a reservation of its own
+	transfer *transfer     // the transfer to grow; nil for a plain reservation
 	ready    chan struct{} // closed when the bytes are reserved
 }
 
-// Reservation is a part of a memory's bytes. It belongs to one goroutine at a time. The
-// zero value is one of nothing.
+// Reservation is a part of a Memory, owned by one goroutine at a time. The zero value is
+// empty.
 type Reservation struct {
 	from *Memory
 	size int64
 }
 
-// client is whose connections have one share: the programs of a user on a machine that
-// call themselves the same.
+// client identifies the connections that count towards one share.
 type client struct{ principal, host, id string }
 
-// transfer is a request that arrives or an answer that leaves over a client's line.
+// transfer is a request being read or a response being written.
 type transfer struct {
 	client  client
 	memory  *Memory
-	evict   func() // ends the connection; it does not wait
+	evict   func() // closes the connection without blocking
 	partial bool   // memory is reserved for it as bytes arrive
 
-	// Guarded by memory.mu.
+	// Guarded by Memory.mu.
 	at        int // in memory.transfers
 	size      int64
-	moved     int64 // of size
+	moved     int64 // bytes read or written
 	held      int64 // reserved
 	remaining int64 // still to be reserved
 	began     time.Time
-	paused    time.Time // since when it waits for memory; zero while it does not
-	evicted   bool      // it was cut
+	paused    time.Time // start of the current wait for memory, or zero
+	evicted   bool
 }
 
 const (
-	// privateBytes is what each connection has for itself beside the shared memories, for
-	// one request and for one answer at a time. A heartbeat, a commit or a small append
-	// that finds no room in them waits for the connection's own earlier requests alone.
+	// privateBytes is what a connection may use outside the budgets, for one request and
+	// one response at a time. When the budgets are exhausted, a heartbeat, commit or small
+	// Produce waits only for the connection's own earlier requests.
 	privateBytes = 8 << 10
 
-	// gracePeriod is how long a transfer is watched before its pace counts.
+	// gracePeriod is how long a transfer runs before its speed is judged.
 	gracePeriod = time.Second
-	// evictInterval is the time from one cut to the next, in which what the first has freed
-	// is returned.
+	// evictInterval lets an evicted transfer release its memory before the next eviction.
 	evictInterval = 10 * time.Millisecond
 )
 
@@ -97,8 +91,7 @@ func newMemory(capacity int64, timeout time.Duration) *Memory {
 	return &Memory{capacity: capacity, free: capacity, timeout: timeout, shares: map[client]int64{}}
 }
 
-// reserve reserves size bytes, waiting for them if need be. It fails if ctx ends first
-// or if size is beyond the whole budget.
+// reserve waits for size bytes. It fails if ctx ends or size exceeds the capacity.
 func (m *Memory) reserve(ctx context.Context, size int64) (Reservation, error) {
 	if size > m.capacity {
 		return Reservation{}, fmt.Errorf("%d bytes are beyond the whole budget of %d", size, m.capacity)
@@ -109,7 +102,7 @@ func (m *Memory) reserve(ctx context.Context, size int64) (Reservation, error) {
 	return Reservation{m, size}, nil
 }
 
-// TryReserve reserves size bytes if, beyond them, spare are free and nobody waits.
+// TryReserve reserves size bytes if spare bytes stay free and there are no waiters.
 func (m *Memory) TryReserve(size, spare int64) (Reservation, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -120,8 +113,8 @@ func (m *Memory) TryReserve(size, spare int64) (Reservation, bool) {
 	return Reservation{m, size}, true
 }
 
-// ReserveUpTo reserves size bytes, less if less is free, and waits only if hardly
-// anything is: then for smallReservation.
+// ReserveUpTo reserves size bytes, or fewer if memory is short. It blocks only when even
+// smallReservation bytes are unavailable.
 func (m *Memory) ReserveUpTo(ctx context.Context, size int64) (Reservation, error) {
 	for s := size; s > smallReservation; s /= 2 {
 		if r, ok := m.TryReserve(s, 0); ok {
@@ -163,9 +156,9 @@ func (m *Memory) wait(ctx context.Context, w *waiter) error {
 	return ctx.Err()
 }
 
-// grant serves waiters: first the transfer that misses least, which is always safe and
-// lets the others follow, then the rest in the order of next. One that does not fit stops
-// those behind it; one that would break invariant 2 stops only larger ones. It needs mu.
+// grant serves waiters: first the transfer nearest to completion, which is always safe,
+// then the rest in the order of next. A waiter that does not fit blocks later ones; one
+// that would break invariant 2 blocks only larger ones. The caller holds mu.
 func (m *Memory) grant() {
 	if i := m.nearest(); i >= 0 && m.waiting[i].want <= m.free {
 		m.serve(i)
@@ -188,8 +181,8 @@ func (m *Memory) grant() {
 // maxSkipped bounds the work of one grant.
 const maxSkipped = 8
 
-// nearest is the index of the waiter whose transfer misses least of all that have begun,
-// or -1 if that does not wait. It needs mu.
+// nearest returns the waiter index of the started transfer with the fewest remaining bytes,
+// or -1 if that transfer is not waiting. The caller holds mu.
 func (m *Memory) nearest() int {
 	var first *transfer
 	for _, t := range m.transfers {
@@ -200,10 +193,9 @@ func (m *Memory) nearest() int {
 	return slices.IndexFunc(m.waiting, func(w *waiter) bool { return first != nil && w.transfer == first })
 }
 
-// next is the index of the waiter to serve next, or -1. Those that stay within their
-// client's share come first, of these the transfer that has begun and misses least, then
-// the others in order of arrival. Transfers that miss as much as unsafe are left out. It
-// needs mu.
+// next returns the index of the waiter to serve, or -1. It prefers clients within their
+// share, then started transfers by fewest remaining bytes, then order of arrival. It skips
+// transfers with unsafe or more bytes remaining. The caller holds mu.
 func (m *Memory) next(unsafe int64) int {
 	found, foundOver, foundRemaining := -1, false, int64(0)
 	for i, w := range m.waiting {
@@ -224,7 +216,7 @@ func (m *Memory) next(unsafe int64) int {
 	return found
 }
 
-// serve gives a waiter what it wants. It needs mu.
+// serve grants waiter i its bytes. The caller holds mu.
 func (m *Memory) serve(i int) {
 	w := m.waiting[i]
 	m.waiting = slices.Delete(m.waiting, i, i+1)
@@ -237,32 +229,31 @@ func (m *Memory) serve(i int) {
 	close(w.ready)
 }
 
-// hold notes that more is reserved for a transfer. It needs mu.
+// hold adds bytes to a transfer's reservation. The caller holds mu.
 func (m *Memory) hold(t *transfer, more int64) {
 	t.held, t.remaining, m.remaining = t.held+more, t.remaining-more, m.remaining-more
 	m.count(t.client, more)
 }
 
-// share is the part of the memory that each client has. It needs mu.
+// share returns each client's fair share. The caller holds mu.
 func (m *Memory) share() int64 { return m.capacity / int64(len(m.shares)+1) }
 
-// count notes that a client's transfers hold more. It needs mu.
+// count adds bytes to a client's usage. The caller holds mu.
 func (m *Memory) count(c client, more int64) {
 	if m.shares[c] += more; m.shares[c] == 0 {
 		delete(m.shares, c)
 	}
 }
 
-// safe tells whether invariant 2 still holds when a transfer gets more bytes. A
-// reservation of its own, for which t is nil, changes nothing: it is returned whatever
-// happens to the others. It needs mu.
+// safe reports whether invariant 2 holds after t gets more bytes. A plain reservation (nil
+// t) is always safe, by invariant 3. The caller holds mu.
 func (m *Memory) safe(t *transfer, more int64) bool {
 	if t == nil || t.remaining == more || m.remaining <= m.free-more {
-		return true // nothing is missing then, of this one or of all
+		return true // t completes, or all transfers fit
 	}
 	type need struct{ held, unpaid int64 }
 	needs := make([]need, 0, 64)
-	free := m.capacity // less what the unfinished hold: all others return theirs
+	free := m.capacity // minus unfinished transfers; everything else will be released
 	for _, o := range m.transfers {
 		if o.remaining == 0 || o.evicted {
 			continue
@@ -287,7 +278,7 @@ func (m *Memory) safe(t *transfer, more int64) bool {
 // Size returns the number of bytes reserved.
 func (r *Reservation) Size() int64 { return r.size }
 
-// Shrink gives back what is above size.
+// Shrink releases the bytes above size.
 func (r *Reservation) Shrink(size int64) {
 	if r.from == nil || size >= r.size {
 		return
@@ -299,11 +290,11 @@ func (r *Reservation) Shrink(size int64) {
 	r.from.grant()
 }
 
-// Release gives everything back. It may be called more than once.
+// Release releases all bytes. It may be called more than once.
 func (r *Reservation) Release() { r.Shrink(0) }
 
-// start begins a client's transfer of size bytes, for which held are reserved and unpaid
-// are not yet. It must be finished.
+// start registers a transfer of size bytes, with held bytes reserved and remaining bytes
+// still to reserve. The caller must call finish.
 func (m *Memory) start(c client, size, held, remaining int64, evict func()) *transfer {
 	t := &transfer{client: c, memory: m, evict: evict, size: size, held: held, remaining: remaining, partial: remaining > 0, began: time.Now()}
 	m.mu.Lock()
@@ -315,7 +306,7 @@ func (m *Memory) start(c client, size, held, remaining int64, evict func()) *tra
 	return t
 }
 
-// reserve reserves more bytes for a request that arrives, waiting for them if need be.
+// reserve waits for more bytes for an arriving request.
 func (t *transfer) reserve(ctx context.Context, more int64) error {
 	t.memory.mu.Lock()
 	t.paused = time.Now()
@@ -323,14 +314,14 @@ func (t *transfer) reserve(ctx context.Context, more int64) error {
 	return t.memory.wait(ctx, &waiter{want: more, transfer: t})
 }
 
-// progress notes how many bytes have been moved.
+// progress records the total bytes transferred.
 func (t *transfer) progress(moved int64) {
 	t.memory.mu.Lock()
 	defer t.memory.mu.Unlock()
 	t.moved = moved
 }
 
-// finish ends a transfer, whole or not, and returns what is reserved for it.
+// finish unregisters a transfer, complete or not, and returns its reservation.
 func (t *transfer) finish() Reservation {
 	m := t.memory
 	m.mu.Lock()
@@ -342,13 +333,13 @@ func (t *transfer) finish() Reservation {
 	m.remaining -= t.remaining
 	m.count(t.client, -t.held)
 	if t.remaining > 0 {
-		m.grant() // nobody need leave room for the rest any more
+		m.grant() // its remaining bytes no longer block others
 	}
 	return Reservation{m, t.held}
 }
 
-// evictSlow keeps invariant 5: as long as somebody waits, it cuts now and then the transfer
-// that has been slow for longest.
+// evictSlow maintains invariant 5. While there are waiters, it evicts the oldest slow
+// transfer every evictInterval.
 func (m *Memory) evictSlow() {
 	m.mu.Lock()
 	if m.evicting = len(m.waiting) > 0; !m.evicting {
@@ -377,8 +368,8 @@ func (m *Memory) evictSlow() {
 	}
 }
 
-// slow reports whether a transfer takes too long if it goes on as it has begun. One of a
-// greedy client, which has what another one deserves, may not even wait for memory.
+// slow reports whether t will exceed its timeout at its average speed. If its client is
+// greedy (holds another's share), time spent waiting for memory counts as well.
 func (t *transfer) slow(now time.Time, greedy bool) bool {
 	timeout := t.memory.timeout
 	if greedy {

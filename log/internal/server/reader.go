@@ -13,13 +13,12 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// reader is the reading side of a connection. It looks at the first bytes of a frame,
-// refuses what is not worth reading, reserves memory for the rest and reads it.
+// reader checks each frame's prefix, reserves memory for the body and reads it.
 type reader struct {
 	*conn
 	in              *bufio.Reader
-	unauthenticated bool // the client is not inside
-	quick           bool // its last large request came within watchTime
+	unauthenticated bool // the first SASL login is not complete
+	quick           bool // the last large request arrived within gracePeriod
 	rawNext         bool // the next frame is a token
 }
 
@@ -51,9 +50,8 @@ func (r *reader) read() {
 	}
 }
 
-// awaitLogin waits until the frame of a client that is not inside is answered; false if
-// there is nothing more to read. Until the client is inside, or is too late, the reader
-// asks for every frame how it went; it is told by the writer, when the answer has left.
+// awaitLogin blocks until the writer has answered an unauthenticated client's frame, and
+// adopts the login's new state. It returns false if the connection is ending.
 func (r *reader) awaitLogin() bool {
 	select {
 	case p := <-r.progress:
@@ -127,8 +125,7 @@ func (s *Server) checkPrefix(p wire.Prefix, unauthenticated bool) (API, error) {
 	return api, nil
 }
 
-// receive reserves memory for the rest of a frame and reads it. If it fails, the frame is
-// still to be dropped.
+// receive reserves memory for a frame's body and reads it. On error the caller releases f.
 func (r *reader) receive(f *frame) (err error) {
 	n := f.Prefix.Remaining()
 	if f.raw {
@@ -160,8 +157,8 @@ func (r *reader) receive(f *frame) (err error) {
 	return r.readBody(f.rest, t)
 }
 
-// reserveSmall reserves memory for a request of up to chunkBytes. It takes that of large
-// ones if its own is full, and waits only for its own, where slow clients give way sooner.
+// reserveSmall reserves memory for a request of up to ChunkBytes. It tries both budgets,
+// but waits only for the small one, which evicts slow clients sooner.
 func (r *reader) reserveSmall(size int64) (Reservation, error) {
 	for _, m := range []*Memory{r.srv.smallRequestMemory, r.srv.requestMemory} {
 		if l, ok := m.TryReserve(size, 0); ok {
@@ -171,9 +168,8 @@ func (r *reader) reserveSmall(size int64) (Reservation, error) {
 	return r.srv.smallRequestMemory.reserve(r.handling, size)
 }
 
-// receiveLarge reads the n bytes that are left of a frame. If there is much room, all of
-// its memory is reserved at once, which spares a busy producer's batches the making of a
-// buffer; else as they arrive.
+// receiveLarge reads the remaining n bytes of a frame. With ample memory it reserves them
+// all at once and uses a pooled buffer; otherwise it reserves them as they arrive.
 func (r *reader) receiveLarge(f *frame, n int) (err error) {
 	held, m := r.reserveWhole(int64(n))
 	if held.size > 0 {
@@ -188,9 +184,8 @@ func (r *reader) receiveLarge(f *frame, n int) (err error) {
 	return err
 }
 
-// reserveWhole reserves memory for all of a large request if there is much room, and
-// returns in which memory the request belongs. A quick client may use that of small
-// requests, so that it does not wait for slow ones.
+// reserveWhole reserves a whole large request if half the budget stays free, and returns
+// the budget to use. A quick client may use the small budget to bypass slow clients.
 func (r *reader) reserveWhole(size int64) (Reservation, *Memory) {
 	large, small := r.srv.requestMemory, r.srv.smallRequestMemory
 	if size > maxKeptBuffer {
@@ -207,8 +202,7 @@ func (r *reader) reserveWhole(size int64) (Reservation, *Memory) {
 	return Reservation{}, large
 }
 
-// client is whose request begins to arrive. Its client id comes with the first bytes, and
-// is left out if it does not.
+// client identifies the sender of the arriving request, with its client id if buffered.
 func (r *reader) client() client {
 	caller := r.caller.Load()
 	c := client{principal: caller.Principal, host: caller.Host}
@@ -220,13 +214,12 @@ func (r *reader) client() client {
 	return c
 }
 
-// tooSlow ends the connection in favour of those who wait for its memory.
+// tooSlow evicts the connection because others are waiting for its memory.
 func (r *reader) tooSlow() { r.evict(errSlowRequest) }
 
-// reserveUnauthenticated reserves memory for the frame of a client that is not authenticated,
-// from another budget and for no longer than there is time to authenticate. What is small
-// needs none: there are only so many such clients, and those who announce large tokens
-// and do not send them must not keep the others waiting.
+// reserveUnauthenticated reserves from authMemory, waiting until authDeadline at most.
+// Small frames need no reservation: their number is bounded, and they must not wait for
+// clients that announce large tokens and never send them.
 func (r *reader) reserveUnauthenticated(size int) (Reservation, error) {
 	if size <= unreservedAuthBytes {
 		return Reservation{}, nil
@@ -240,19 +233,18 @@ func (r *reader) reserveUnauthenticated(size int) (Reservation, error) {
 	return l, err
 }
 
-// unreservedAuthBytes is more than any mechanism's token of an honest client, and more
-// than that decodes to.
+// unreservedAuthBytes exceeds any legitimate SASL token, encoded or decoded.
 const unreservedAuthBytes = 4 << 10
 
+// ChunkBytes is the unit in which large frames are read and written.
 const ChunkBytes = 256 << 10
 
-// readAhead is what is read at once of small frames, before anybody has paid for it: a
-// heartbeat costs one call of the system, not two, and five that come together cost one.
-// Of large frames what is not among the first of these bytes is read where it belongs.
+// readAhead is the size of the unreserved read buffer. With it a heartbeat, or five in a
+// row, costs one system call. The rest of a large frame bypasses it.
 const readAhead = 1 << 10
 
-// readBody reads a frame's bytes as long as they keep coming. Of a transfer, which may be
-// nil, it reserves what is not reserved yet, and notes the progress.
+// readBody fills body chunk by chunk, each with its own deadline. If t is not nil, it
+// reserves what t still lacks and reports progress to it.
 func (r *reader) readBody(body []byte, t *transfer) error {
 	in := io.Reader(r.in)
 	if t != nil {
@@ -275,7 +267,7 @@ func (r *reader) readBody(body []byte, t *transfer) error {
 	return nil
 }
 
-// progressReader notes in a transfer how far it is.
+// progressReader reports the bytes read to a transfer.
 type progressReader struct {
 	in       io.Reader
 	transfer *transfer
@@ -289,8 +281,7 @@ func (p *progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// deadline sets the time for the next read. The broker's closing must not be
-// overwritten by it.
+// deadline sets the read deadline without undoing the one that Drain has set.
 func (r *reader) deadline(d time.Duration) {
 	if r.unauthenticated {
 		d = min(d, time.Until(r.authDeadline))

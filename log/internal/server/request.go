@@ -51,8 +51,7 @@ type API struct {
 	ElementBytes, InnerBytes int64
 }
 
-// defaultElementBytes is generous for a few numbers and a name, their encoding, and
-// what a handler has to remember.
+// defaultElementBytes covers a name, a few numbers, their encoding and handler state.
 const defaultElementBytes = 1 << 10
 
 func (a API) serves(version int16) bool { return a.MinVersion <= version && version <= a.MaxVersion }
@@ -63,23 +62,21 @@ func (a API) Cost(w wire.Weight) int64 {
 	return w.Cost + w.Elements*cmp.Or(a.ElementBytes, defaultElementBytes) + w.Inner*cmp.Or(a.InnerBytes, defaultElementBytes)
 }
 
-// Caller is who stands at the other end, over a connection or in this process. No
-// handler asks which of the two it is.
+// Caller identifies the sender of a request, remote or in-process.
 type Caller struct {
-	// ClientID is what the request's header says; it identifies nobody.
+	// ClientID comes from the request header and is not authenticated.
 	ClientID string
-	// Principal is who the caller has proved to be, as User:name.
+	// Principal is the authenticated identity, as User:name.
 	Principal string
-	// Host is the caller's address, which rights may depend on.
+	// Host is the caller's address, which ACLs can match.
 	Host string
-	// Listener is the name of the listener that took the connection.
+	// Listener names the listener that accepted the connection.
 	Listener string
-	// Advertised is where the caller is told to reach this node: the address that it came
-	// to, unless its listener advertises another.
+	// Advertised is this node's address for the caller; see Listener.Advertised.
 	Advertised Endpoint
 }
 
-// QuotaClient is who the caller is to quotas.
+// QuotaClient returns the identity under which the caller's quotas are tracked.
 func (c *Caller) QuotaClient() quota.Client {
 	return quota.NewClient(strings.TrimPrefix(c.Principal, "User:"), c.ClientID, c.Host)
 }
@@ -140,7 +137,7 @@ func (r *Request) startTransfers(size int64, evict func()) (transfers []*transfe
 	return transfers
 }
 
-// panicError is the failure of a handler by a fault of ours.
+// panicError is a recovered panic of a handler.
 type panicError struct {
 	value any
 	stack []byte

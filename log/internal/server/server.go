@@ -154,10 +154,9 @@ func (s *Server) do(ctx context.Context, r *Request) (kmsg.Response, error) {
 // Closing returns a channel that is closed when Drain begins.
 func (s *Server) Closing() <-chan struct{} { return s.open.Done() }
 
-// Drain stops reading: requests that were read are still answered, those that
-// wait for something to happen at once. When ctx ends before all is answered, the
-// remaining connections are cut. When it returns no handler runs any more. It may
-// be called again.
+// Drain stops reading requests and answers those already read, ending their long polls
+// early. If ctx ends first, it aborts the remaining connections. No handler is running when
+// it returns. It may be called again.
 func (s *Server) Drain(ctx context.Context) {
 	s.stopOpen()
 	defer context.AfterFunc(ctx, s.stopFlushing)()

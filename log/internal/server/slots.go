@@ -8,59 +8,53 @@ import (
 	"time"
 )
 
-// slots are the connections that a broker has room for, on all listeners together.
+// slots enforces the connection limits across all listeners.
 //
-// One bound for all, and closing what comes beyond it, is not enough: whoever opens that
-// many and says nothing keeps everybody out for as long as a client has to authenticate,
-// and can do it again. A bound for each address does not help against a few of them. So
-// who has not done yet what its listener demands (a TLS handshake, a certificate, SASL)
-// is a stranger, and of strangers there are only so many at a time; all other places are
-// for those inside. When one more comes, somebody who is no use gives way to it:
+// A single limit is not enough: an attacker could fill it with silent connections again
+// after every authentication timeout, and a few addresses defeat a limit per address. So
+// connections that have not completed TLS and SASL have a lower limit of their own. At that
+// limit a new connection may evict one of them:
 //
-//  1. Who is inside never gives way.
-//  2. A neighbourhood (an address, or a /64 of IPv6, which one machine can have for
-//     itself) that has two more strangers than the newcomer's own gives one up: of the
-//     one that has most, who has been silent for longest. So a flood of few addresses
-//     pushes out itself.
-//  3. Between equals only who has been silent for silenceBeforeGivingWay gives way: in
-//     a crowd of honest clients, all in the middle of their handshakes, the newest is
-//     turned away. Were the oldest pushed out, nobody would ever finish.
-//  4. Who waits for the broker, say for a password to be checked, is not silent.
+//  1. An authenticated connection is never evicted.
+//  2. If the busiest subnet has at least two more unauthenticated connections than the
+//     newcomer's, it loses its longest idle one. A flood from few addresses evicts itself.
+//  3. Otherwise only a connection idle for minIdleToEvict is evicted, or else the newcomer
+//     is rejected. If a burst of legitimate clients evicted the oldest, none would finish.
+//  4. A connection that waits for the server, as for a password check, is not idle.
 //
-// The same holds when all places are taken and some of them by strangers.
+// The same rules apply when all slots are taken and some are unauthenticated.
 type slots struct {
 	limits *Limits
 
 	mu              sync.Mutex
 	open            int
 	byHost          map[string]int // by address
-	unauthenticated []*slot        // in the order in which they came
-	bySubnet        map[string]int // strangers by neighbourhood
+	unauthenticated []*slot        // in order of arrival
+	bySubnet        map[string]int // unauthenticated connections only
 	byUser          map[string]map[*slot]struct{}
 }
 
-// minIdleToEvict is longer than a client needs from one step of its handshake
-// to the next, over any distance.
+// minIdleToEvict exceeds the time between two handshake steps of a client at any distance.
 const minIdleToEvict = time.Second
 
-// slot is one connection's.
+// slot is one connection's entry in slots.
 type slot struct {
 	host   string
-	subnet string // its neighbourhood
+	subnet string
 	counts *listenerStats
-	// evict ends the connection. It does not wait.
+	// evict closes the connection without blocking.
 	evict func()
-	// idleSince is since when the broker waits for the client, in Unix nanoseconds; 0 while
-	// the client waits for the broker.
+	// idleSince is when the server began to wait for the client, in Unix nanoseconds; 0
+	// while the client waits for the server.
 	idleSince atomic.Int64
 
-	open            bool   // guarded by places.mu, as what follows
-	unauthenticated bool   // has not done what its listener demands
-	user            string // who has authenticated by SASL, "" if nobody
-	created         uint64 // the metadata entry that created the user
+	open            bool   // this and the fields below are guarded by slots.mu
+	unauthenticated bool   // has not completed TLS and SASL
+	user            string // the SASL user, or ""
+	created         uint64 // see Users.UserSince
 }
 
-// setIdle notes whether the broker waits for the client, or the client for it.
+// setIdle records whether the server is waiting for the client.
 func (p *slot) setIdle(yes bool) {
 	if yes {
 		p.idleSince.Store(time.Now().UnixNano())
@@ -69,8 +63,8 @@ func (p *slot) setIdle(yes bool) {
 	}
 }
 
-// acquire gives a connection its place. gaveWay is whose it was, if somebody's; its
-// connection is to be shoved. An error says which bound is in the way.
+// acquire admits p, or returns an error that names the limit. If p displaces another
+// connection, acquire returns that slot and the caller must call its evict.
 func (s *slots) acquire(p *slot, now time.Time) (evicted *slot, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,12 +85,11 @@ func (s *slots) acquire(p *slot, now time.Time) (evicted *slot, err error) {
 	return evicted, nil
 }
 
-// authenticate notes that a client has come in, as a user if it has authenticated by SASL.
-// created is the metadata entry that created the user.
+// authenticate marks p as authenticated; user is "" without SASL.
 func (s *slots) authenticate(p *slot, user string, created uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.removeStranger(p)
+	s.removeUnauthenticated(p)
 	p.created = created
 	if !p.open || user == "" || p.user != "" {
 		return
@@ -111,9 +104,8 @@ func (s *slots) authenticate(p *slot, user string, created uint64) {
 	s.byUser[user][p] = struct{}{}
 }
 
-// releaseDeleted takes their places from all users who were deleted, also if they were created
-// again, and returns them by user. Their connections are to be shoved. since is the
-// metadata entry that created a user, 0 if there is none.
+// releaseDeleted frees the slots of deleted or recreated users and returns them by user,
+// for the caller to evict. since is Users.UserSince.
 func (s *slots) releaseDeleted(since func(user string) uint64) map[string][]*slot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,14 +126,14 @@ func (s *slots) releaseDeleted(since func(user string) uint64) map[string][]*slo
 	return gone
 }
 
-// release gives the place back, unless somebody else has it already.
+// release frees p, unless an eviction already has.
 func (s *slots) release(p *slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(p)
 }
 
-// busiestSubnet is the neighbourhood that has most strangers.
+// busiestSubnet returns the subnet with the most unauthenticated connections.
 func (s *slots) busiestSubnet() (subnet string, count int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,7 +145,7 @@ func (s *slots) busiestSubnet() (subnet string, count int) {
 	return subnet, count
 }
 
-// victim is the stranger who gives way to a newcomer, nil if nobody does.
+// victim returns the slot to evict for a newcomer, or nil.
 func (s *slots) victim(newcomer *slot, now time.Time) *slot {
 	var most int
 	var ofMost, ofAll *slot
@@ -176,8 +168,7 @@ func (s *slots) victim(newcomer *slot, now time.Time) *slot {
 	return nil
 }
 
-// longerIdle is the one of two that has been silent for longer; of two that wait for
-// the broker the one that came later, who has waited less.
+// longerIdle returns the slot that has been idle longer or, if neither is idle, the newer.
 func longerIdle(earlier, later *slot) *slot {
 	if earlier == nil {
 		return later
@@ -207,7 +198,7 @@ func (s *slots) remove(p *slot) {
 	if !p.open {
 		return
 	}
-	s.removeStranger(p)
+	s.removeUnauthenticated(p)
 	if p.user != "" {
 		if delete(s.byUser[p.user], p); len(s.byUser[p.user]) == 0 {
 			delete(s.byUser, p.user)
@@ -218,7 +209,7 @@ func (s *slots) remove(p *slot) {
 	decrement(s.byHost, p.host)
 }
 
-func (s *slots) removeStranger(p *slot) {
+func (s *slots) removeUnauthenticated(p *slot) {
 	if !p.open || !p.unauthenticated {
 		return
 	}
@@ -235,7 +226,7 @@ func decrement(counts map[string]int, key string) {
 	}
 }
 
-// subnetOf is what counts as one address of strangers.
+// subnetOf returns an IPv4 address itself and the /64 of IPv6, which one machine can own.
 func subnetOf(host string) string {
 	ip, err := netip.ParseAddr(host)
 	if err != nil || ip.Unmap().Is4() || ip.IsLoopback() {

@@ -7,31 +7,27 @@ import (
 	"sync/atomic"
 )
 
-// ListenerStats is what was counted of one listener.
+// ListenerStats holds the connection counters of one listener.
 type ListenerStats struct {
 	Name string
 	// Open is how many connections are open now.
 	Open int64
-	// Accepted is how many were served, Failed how many of them ended by a fault of
-	// the client or the network.
+	// Accepted counts served connections, Failed those ended by a client or network error.
 	Accepted, Failed int64
-	// TooMany, TooManyOfAddress and TooOften were closed unserved: beyond the number
-	// of connections of the node or of the address, or beyond the address's quota.
+	// Connections rejected by the total limit, the address's limit and its rate quota.
 	TooMany, TooManyOfAddress, OverRate int64
-	// Unauthenticated is how many of the open connections have not come in yet. GaveWay were
-	// closed before they had, to make room for others, and TooManyStrangers unserved,
-	// because nobody gave way to them.
+	// Unauthenticated connections: open now, evicted, and rejected by their limit.
 	Unauthenticated, Evicted, TooManyUnauthenticated int64
 }
 
-// Budget is a memory that requests share.
+// Budget is a snapshot of a Memory's usage.
 type Budget struct {
 	Name           string
 	Used, Capacity int64
 	Waiting        int
 }
 
-// listenerStats is what was counted of one listener.
+// listenerStats holds the counters behind ListenerStats.
 type listenerStats struct {
 	open                                atomic.Int64
 	accepted, failed                    atomic.Int64
@@ -76,7 +72,7 @@ func (s *Server) Budgets() []Budget {
 	return []Budget{s.requestBudget(), s.DecodeMemory.budget("decode"), s.ResponseMemory.budget("response")}
 }
 
-// requestBudget is the memory for requests of all sizes.
+// requestBudget sums the budgets for small and large frames.
 func (s *Server) requestBudget() Budget {
 	all, small := s.requestMemory.budget("request"), s.smallRequestMemory.budget("")
 	all.Used, all.Capacity, all.Waiting = all.Used+small.Used, all.Capacity+small.Capacity, all.Waiting+small.Waiting

@@ -7,16 +7,16 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// worker decodes the requests of a connection and handles them, one after the other.
+// worker decodes and handles a connection's requests in order.
 type worker struct {
 	*conn
 	login         *login // nil if the listener has no SASL
-	authenticated bool   // the reader knows that the client is inside, or need not know
+	authenticated bool   // the reader no longer waits for login progress
 	quota         quotaCache
-	replied       int64 // replies that the writer was given
+	replied       int64 // replies passed to the writer
 }
 
-// work handles what was read. After a request that has no answer it handles no other.
+// work handles frames until one fails or ends the connection, and discards the rest.
 func (w *worker) work() {
 	defer close(w.replies)
 	over := false
@@ -34,15 +34,14 @@ func (w *worker) work() {
 			w.replied++
 			over = r.last
 		case w.srv.open.Err() != nil:
-			over = true // the node closes: what was answered before still leaves
+			over = true // draining: earlier responses are still written
 		default:
 			w.fail(err)
 		}
 	}
 }
 
-// loginProgress is what the reader of a client that was not inside has to know of a
-// request that was handled; nil once it knows that the client is inside.
+// loginProgress returns the state for reader.awaitLogin, or nil after the first login.
 func (w *worker) loginProgress() *loginProgress {
 	if w.authenticated {
 		return nil
@@ -51,8 +50,7 @@ func (w *worker) loginProgress() *loginProgress {
 	return &loginProgress{authenticated: w.authenticated, raw: w.login.raw && w.login.state == loginExchanging}
 }
 
-// requestContext is how long a request of now is worth handling: while somebody wants its
-// answer, and of a client that is not inside while it has time to come in.
+// requestContext returns the handler's context, bounded by authDeadline before login.
 func (w *worker) requestContext() (context.Context, context.CancelFunc) {
 	if !w.authenticated {
 		return context.WithDeadlineCause(w.handling, w.authDeadline, errAuthTimeout)
@@ -60,7 +58,7 @@ func (w *worker) requestContext() (context.Context, context.CancelFunc) {
 	return w.handling, func() {}
 }
 
-// handle decodes and handles one request and ends the frame's life.
+// handle decodes and handles one request, and releases the frame.
 func (w *worker) handle(f *frame) (*reply, error) {
 	defer f.release(w.srv.opts.Strict)
 	ctx, cancel := w.requestContext()
@@ -84,7 +82,7 @@ func (w *worker) handle(f *frame) (*reply, error) {
 		r.Release()
 		return nil, fmt.Errorf("%s version %d: %w", f.Name(), f.Version, err)
 	}
-	if !w.authenticated { // what takes its answer slowly holds little meanwhile
+	if !w.authenticated { // hold little memory in case the client reads slowly
 		r.Body = nil
 		r.reserved[0].Shrink(defaultElementBytes)
 	}
@@ -96,8 +94,7 @@ func (w *worker) handle(f *frame) (*reply, error) {
 	return r, nil
 }
 
-// decodeAndHandle reserves memory for what the frame decodes to and for its answer,
-// decodes it and handles it.
+// decodeAndHandle reserves memory for the decoded request and its response first.
 func (w *worker) decodeAndHandle(ctx context.Context, f *frame, r *Request) error {
 	walked, err := f.Walk(f.rest)
 	if err != nil {
@@ -118,9 +115,8 @@ func (w *worker) decodeAndHandle(ctx context.Context, f *frame, r *Request) erro
 	return r.handle(ctx, w.srv.opts.Handler)
 }
 
-// reserve reserves memory for a request and its answer, of a client that is not
-// authenticated as for its frame. What is small and finds none waits only for the
-// connection's own earlier answers.
+// reserve reserves decode memory, from a separate budget before login. If the budget is
+// exhausted, a small request waits only for the connection's own earlier responses.
 func (w *worker) reserve(ctx context.Context, size int64) (Reservation, error) {
 	if !w.authenticated {
 		if size <= unreservedAuthBytes {
@@ -135,6 +131,6 @@ func (w *worker) reserve(ctx context.Context, size int64) (Reservation, error) {
 		}
 		return r, nil
 	}
-	// A peer that is gone may have sent a Produce without acknowledgement before.
+	// Not ctx: a Produce with acks=0 must be handled even after a disconnect.
 	return w.srv.DecodeMemory.reserve(w.replying, size)
 }

@@ -14,12 +14,11 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// writer is the writing side of a connection. It takes the answers in the order of the
-// requests, waits for each until it is there, and sends it.
+// writer waits for a connection's responses in request order and writes them.
 type writer struct{ *conn }
 
-// write takes every reply, also when it can send none any more: who holds memory for it
-// gets that back, and records were appended whether or not their producer hears of it.
+// write consumes every reply, even after a failure: their memory must be released, and
+// records were appended whether or not the producer gets the acknowledgement.
 func (w *writer) write() {
 	for r := range w.replies {
 		err := w.respond(r)
@@ -36,7 +35,7 @@ func (w *writer) write() {
 	}
 }
 
-// respond waits for one answer, sends it, gives back what it took and counts it.
+// respond waits for one response, writes it, releases its memory and records it.
 func (w *writer) respond(r *reply) error {
 	if r.token != nil {
 		return w.sendToken(r.token)
@@ -55,7 +54,7 @@ func (w *writer) respond(r *reply) error {
 	return err
 }
 
-// tooSlow ends the connection in favour of those who wait for its memory.
+// tooSlow evicts the connection because others are waiting for its memory.
 func (w *writer) tooSlow() { w.evict(errSlowResponse) }
 
 func (w *writer) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
@@ -83,7 +82,7 @@ func (w *writer) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
 // replyBuffers are for encoding responses. An idle connection holds none.
 var replyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// progress is how far a response is.
+// progress reports the bytes written to a response's transfers.
 type progress struct {
 	sent      int64
 	transfers []*transfer
@@ -111,7 +110,7 @@ func (w *writer) sendFrame(f net.Buffers, p *progress) (err error) {
 	return err
 }
 
-// sendStreamed sends a batch from its file, but for the header, which was sent.
+// sendStreamed writes the part of a streamed batch that follows its Head.
 func (w *writer) sendStreamed(s *wire.Streamed, p *progress) error {
 	buf := GetBuffer(ChunkBytes)
 	defer PutBuffer(buf, w.srv.opts.Strict)
@@ -138,7 +137,7 @@ func frameSize(f net.Buffers) (n int64) {
 	return n
 }
 
-// takeFront takes the first bytes, up to n, off a frame.
+// takeFront removes and returns up to n bytes from the front of f.
 func takeFront(f *net.Buffers, n int) net.Buffers {
 	all := *f
 	for i, b := range all {
@@ -154,7 +153,7 @@ func takeFront(f *net.Buffers, n int) net.Buffers {
 	return all
 }
 
-// sendToken answers a token that came without a request's header in the same way.
+// sendToken writes a bare SASL token, without a response header.
 func (w *writer) sendToken(token []byte) error {
 	frame := binary.BigEndian.AppendUint32(nil, uint32(len(token)))
 	if _, err := w.send(net.Buffers{append(frame, token...)}); err != nil {
@@ -163,8 +162,7 @@ func (w *writer) sendToken(token []byte) error {
 	return nil
 }
 
-// send writes a frame or a piece of one. TLS makes a record of each buffer that it is
-// given, so they are gathered for it.
+// send writes f. Over TLS it coalesces the buffers, since each write becomes a record.
 func (w *writer) send(f net.Buffers) (int64, error) {
 	_ = w.nc.SetWriteDeadline(time.Now().Add(w.srv.opts.Limits.FrameTimeout))
 	switch {
@@ -177,20 +175,20 @@ func (w *writer) send(f net.Buffers) (int64, error) {
 	return f.WriteTo(w.nc)
 }
 
-// resumeReader lets the reader go on. The channel has room: the reader takes a value for
-// each frame until it gets one that says inside.
+// resumeReader unblocks reader.awaitLogin. It never blocks: until the login completes, the
+// reader receives one value per frame.
 func (w *writer) resumeReader(p *loginProgress) {
 	if p != nil {
 		w.progress <- *p
 	}
 }
 
-// gatherBytes is a TLS record's largest.
+// gatherBytes is the maximum size of a TLS record.
 const gatherBytes = 16 << 10
 
 var gatherers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, gatherBytes) }}
 
-// gather writes a frame's pieces as if they were one.
+// gather coalesces f into writes of at least gatherBytes, except the last.
 func gather(w io.Writer, f net.Buffers) (sent int64, err error) {
 	b := gatherers.Get().(*bufio.Writer)
 	b.Reset(w)

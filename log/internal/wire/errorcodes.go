@@ -13,16 +13,16 @@ import (
 // ResponseError is an error code that a response carries.
 type ResponseError struct {
 	Code int16
-	// Count is how often the response has it.
+	// Count is the number of occurrences.
 	Count int
-	// About says what the first of them is about, as "topic orders, partition 3".
+	// About locates the first occurrence, as in "topic orders, partition 3".
 	About string
-	// Reason is the first error message that goes with it, if the response has one.
+	// Reason is the error message of the first occurrence, if any.
 	Reason string
 }
 
-// ResponseErrors finds all error codes of a response, whatever its key. It costs some
-// nanoseconds per element of the response's arrays, and allocates only for faults.
+// ResponseErrors returns the error codes in a response of any key. It costs a few
+// nanoseconds per array element and allocates only if there are errors.
 func ResponseErrors(resp kmsg.Response) []ResponseError {
 	v := reflect.ValueOf(resp).Elem()
 	c := codesOf(v.Type())
@@ -32,16 +32,15 @@ func ResponseErrors(resp kmsg.Response) []ResponseError {
 	return c.collect(v, nil, nil)
 }
 
-// codeFields says where the error codes of a struct are. It is found once per type:
-// every response of the protocol calls them ErrorCode.
+// codeFields locates the ErrorCode fields of a struct. It is computed once per type.
 type codeFields struct {
 	codes  []int // fields of the struct itself
 	nested []nestedCodes
-	about  []int // fields that say what an error is about
+	about  []int // fields that identify the subject of an error
 	reason int   // of the error message; -1 if there is none
 }
 
-// nestedCodes is a field, a struct or an array of them, with error codes inside.
+// nestedCodes is a struct or array field that contains error codes.
 type nestedCodes struct {
 	field  int
 	fields *codeFields
@@ -80,15 +79,14 @@ func (c *codeFields) addNested(field int, t reflect.Type, array bool) {
 	}
 }
 
-// subjects are the fields that say what an error is about, and what they are called
-// in a log line.
+// subjects maps the fields that identify an error's subject to their labels in the log.
 var subjects = map[string]string{
 	"Topic": "topic", "TopicID": "topic id", "Partition": "partition",
 	"Group": "group", "TransactionalID": "transactional id", "Key": "key",
 	"ResourceName": "resource", "User": "user", "MemberID": "member",
 }
 
-// clean tells whether there is no error code anywhere.
+// clean reports whether all error codes in v are zero.
 func (c *codeFields) clean(v reflect.Value) bool {
 	for _, i := range c.codes {
 		if v.Field(i).Int() != 0 {
@@ -131,7 +129,7 @@ func (c *codeFields) replace(v reflect.Value, by func(int16) int16) {
 	}
 }
 
-// enclosing is a struct that the one looked at is inside of.
+// enclosing is the chain of structs around an error code.
 type enclosing struct {
 	v      reflect.Value
 	fields *codeFields
@@ -190,7 +188,7 @@ func (a *enclosing) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// SubjectOf is what a request as a whole is about: its group or transactional id.
+// SubjectOf describes the group or transactional id of a request, which may be nil.
 func SubjectOf(req kmsg.Request) string {
 	if req == nil {
 		return ""
@@ -208,11 +206,11 @@ func SubjectOf(req kmsg.Request) string {
 	return ""
 }
 
-// maxText is how much of a client's text a log line repeats.
+// maxText bounds client-supplied text in a log line.
 const maxText = 256
 
-// Shorten is a client's text as far as a log line repeats it, and as far as it is
-// remembered: a name in a request may be as long as the request.
+// Shorten truncates client-supplied text, which can fill a whole request, for logs and
+// caches.
 func Shorten(s string) string {
 	if len(s) <= maxText {
 		return s
@@ -220,7 +218,7 @@ func Shorten(s string) string {
 	return strings.Clone(s[:maxText]) + "..."
 }
 
-// text is a field for people to read; "" where it says nothing.
+// text formats a field for a log line. It returns "" for an unset field.
 func text(v reflect.Value) string {
 	for v.Kind() == reflect.Pointer {
 		if v.IsNil() {

@@ -9,21 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A Fetch response is nearly all record batches, or, of a consumer that waits for a
-// thousand partitions of which one has got something, nearly all partitions without
-// any. kmsg's encoder copies the one, MiB after MiB, out of one cold buffer into
-// another, a quarter of all processor time of a consumer over loopback; and of each of
-// the other it asks by reflection whether three tagged structs have their defaults,
-// which is half of what such a poll costs. So this response alone is encoded here:
-// large batches stay where they are, and the socket gets the pieces in one call. What
-// is sent is what kmsg would send, which a test holds for every version.
+// Fetch responses have their own encoder because kmsg's is slow in both common cases. With
+// many records it copies them all, a quarter of a loopback consumer's CPU time. With many
+// empty partitions it compares three tagged structs of each to their defaults by
+// reflection, half the cost of such a poll. Here large batches stay in place for a vectored
+// write. A test checks that the bytes equal kmsg's in every version.
 
-// spliceBytes of records are a piece of their own; fewer are copied.
+// spliceBytes is the size from which records are referenced instead of copied.
 const spliceBytes = 8 << 10
 
-// Encode makes a response's frame, in pieces. The first is in dst's memory, which
-// is returned for reuse; others may be the response's own bytes. Of a large batch that is
-// still in its file the frame has the beginning, as a piece of its own.
+// Encode returns a response's frame as buffers that alias dst and the response's records,
+// and returns dst, possibly grown, for reuse. A streamed batch contributes only its Head,
+// as a separate buffer.
 func Encode(dst []byte, correlation int32, resp kmsg.Response, streamed *Streamed) (frame net.Buffers, kept []byte) {
 	if f, ok := resp.(*kmsg.FetchResponse); ok {
 		e := fetchFrame{b: dst[:0], flexible: f.IsFlexible(), streamed: streamed}
@@ -34,16 +31,16 @@ func Encode(dst []byte, correlation int32, resp kmsg.Response, streamed *Streame
 	return net.Buffers{dst}, dst
 }
 
-// fetchFrame is a Fetch response's frame that is being made.
+// fetchFrame builds the frame of a Fetch response.
 type fetchFrame struct {
-	b        []byte // all but the records that are pieces of their own
+	b        []byte // everything except spliced records
 	flexible bool
 	streamed *Streamed // nil if all records are in the response
 	splices  []splice
-	size     int // of all in apart
+	size     int // total bytes in splices
 }
 
-// splice is records that stand between the bytes before at and those from there on.
+// splice inserts records at position at of fetchFrame.b.
 type splice struct {
 	at      int
 	records []byte
@@ -115,8 +112,8 @@ func (e *fetchFrame) partition(p *kmsg.FetchResponseTopicPartition, version int1
 	}
 }
 
-// partitionTags are where the client's log diverges, tag 0, and who leads, tag 1. Both
-// say -1 by default, and then are left out.
+// partitionTags encodes DivergingEpoch (tag 0) and CurrentLeader (tag 1) unless they are
+// -1.
 func (e *fetchFrame) partitionTags(p *kmsg.FetchResponseTopicPartition) {
 	d, l := &p.DivergingEpoch, &p.CurrentLeader
 	diverges, moved := d.Epoch != -1 || d.EndOffset != -1, l.LeaderID != -1 || l.LeaderEpoch != -1
@@ -142,7 +139,7 @@ func (e *fetchFrame) partitionTags(p *kmsg.FetchResponseTopicPartition) {
 	}
 }
 
-// brokers are the response's tag 0: where the leaders are that the partitions name.
+// brokers encodes the endpoints of hinted leaders (tag 0 of the response).
 func (e *fetchFrame) brokers(list []kmsg.FetchResponseBroker) {
 	if !e.flexible {
 		return
@@ -159,7 +156,7 @@ func (e *fetchFrame) brokers(list []kmsg.FetchResponseBroker) {
 		in.length(len(b.Host), false)
 		in.b = append(in.b, b.Host...)
 		in.i32(b.Port)
-		in.length(0, true) // the rack, which we do not tell
+		in.length(0, true) // no rack
 		in.noTags()
 	}
 	e.b = append(e.b, 1, 0)
@@ -171,7 +168,7 @@ func (e *fetchFrame) i16(v int16) { e.b = binary.BigEndian.AppendUint16(e.b, uin
 func (e *fetchFrame) i32(v int32) { e.b = binary.BigEndian.AppendUint32(e.b, uint32(v)) }
 func (e *fetchFrame) i64(v int64) { e.b = binary.BigEndian.AppendUint64(e.b, uint64(v)) }
 
-// length is that of an array or of bytes, and in flexible versions of a string.
+// length encodes the length of an array, of bytes or, in flexible versions, of a string.
 func (e *fetchFrame) length(n int, null bool) {
 	switch {
 	case e.flexible && null:
@@ -192,7 +189,7 @@ func (e *fetchFrame) noTags() {
 	}
 }
 
-// pieces are the frame's bytes in order.
+// pieces returns the frame's buffers in order.
 func (e *fetchFrame) pieces() net.Buffers {
 	frame := make(net.Buffers, 0, 2*len(e.splices)+1)
 	from := 0

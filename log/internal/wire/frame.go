@@ -26,7 +26,7 @@ const (
 // prefixBytes is the encoded size of a Prefix.
 const prefixBytes = 4 + 8
 
-// Prefix is the part of every request that never changed.
+// Prefix is the start of a request, which is the same in every version.
 //
 //	length i32 | key i16 | version i16 | correlation i32 | client id i16+bytes | tags (flexible) | body
 //	           '------------- counted by length ------------------------------------------------'
@@ -52,7 +52,7 @@ func ReadPrefix(r io.Reader) (Prefix, error) {
 	}, nil
 }
 
-// Remaining is the number of bytes that follow the prefix.
+// Remaining returns the number of bytes that follow the prefix.
 func (p Prefix) Remaining() int { return p.Size - (prefixBytes - 4) }
 
 // splitHeader cuts the client id and the header's tags from what follows the
@@ -73,7 +73,7 @@ func splitHeader(rest []byte, flexible bool) (clientID string, body []byte, err 
 	return clientID, w.src, nil
 }
 
-// Walked is a frame that was walked but not decoded.
+// Walked is a request whose layout is validated but which is not decoded yet.
 type Walked struct {
 	Prefix
 	ClientID string
@@ -81,7 +81,8 @@ type Walked struct {
 	Weight
 }
 
-// Walk checks the layout of what follows the prefix, and weighs it.
+// Walk validates the bytes after the prefix and computes their Weight. The key must be one
+// that kmsg knows.
 func (p Prefix) Walk(rest []byte) (Walked, error) {
 	kind := kmsg.RequestForKey(p.Key)
 	kind.SetVersion(p.Version)
@@ -93,7 +94,7 @@ func (p Prefix) Walk(rest []byte) (Walked, error) {
 	return Walked{p, clientID, body, weight}, err
 }
 
-// Decode makes the request. Its byte fields alias the frame.
+// Decode returns the request. Its byte fields alias the frame.
 func (r Walked) Decode() (kmsg.Request, error) {
 	req := kmsg.RequestForKey(r.Key)
 	req.SetVersion(r.Version)
@@ -107,8 +108,7 @@ func (r Walked) Decode() (kmsg.Request, error) {
 //
 //	length i32 | correlation i32 | tags (flexible, never ApiVersions) | body
 //
-// The response to ApiVersions always has the oldest header, because the client
-// cannot know yet what we speak.
+// ApiVersions always gets header version 0: the client does not know our versions yet.
 func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
@@ -121,5 +121,5 @@ func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	return dst
 }
 
-// Name is the request's, for errors.
+// Name returns the name of the API key.
 func (p Prefix) Name() string { return kmsg.NameForKey(p.Key) }

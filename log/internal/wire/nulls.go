@@ -9,10 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// mayBeNull lists the array and bytes fields that clients expect to be null now
-// and then. Everything else that kmsg would encode as null is a fault of ours:
-// librdkafka cannot read null Fetch records, the Java admin client throws on null
-// configs, and a nil slice is what a forgotten field looks like.
+// mayBeNull lists the array and bytes fields that clients accept as null. Any other null is
+// a bug, usually a forgotten field: librdkafka cannot read null Fetch records, and the Java
+// admin client throws on null configs.
 var mayBeNull = map[string]bool{
 	"FetchResponse.Topics.Partitions.AbortedTransactions": true, // null under read_uncommitted
 }
@@ -25,9 +24,8 @@ type nullableKey struct {
 	path     string
 }
 
-// CheckNulls returns an error that names the first field of resp that would be
-// sent as null although clients cannot read that. It is slow; tests run it on
-// every response.
+// CheckNulls returns an error naming the first null in resp that clients cannot read. It is
+// slow; tests run it on every response.
 func CheckNulls(resp kmsg.Response) error {
 	root := reflect.ValueOf(resp).Elem()
 	return walkNulls(resp, root, root.Type().Name(), nil)

@@ -7,10 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// olderCode is an error that clients know only from a version of a request on. A client
-// that meets a code it does not know gives up on what it could have tried again: a
-// kafkajs consumer stops for good, with all its topics. So a client of an older version
-// is told what was nearest at its time.
+// olderCode replaces an error code for request versions that predate it. Clients treat
+// unknown codes as fatal: a kafkajs consumer stops permanently, on all its topics.
 type olderCode struct {
 	code *kerr.Error
 	// older is the code for older versions.
@@ -24,8 +22,7 @@ type olderCode struct {
 // never is a version that no key has.
 const never = 1<<15 - 1
 
-// olderCodes are all of them, by code. A code that only ends what the client asked for
-// needs none: an unknown code does the same.
+// olderCodes is indexed by code. Fatal codes need no entry, as unknown ones are fatal too.
 var olderCodes = func() map[int16]*olderCode {
 	codes := map[int16]*olderCode{}
 	for _, o := range []olderCode{
@@ -37,7 +34,7 @@ var olderCodes = func() map[int16]*olderCode {
 		// KIP-516: a client knows these where its requests have topic ids.
 		{code: kerr.UnknownTopicID, older: kerr.UnknownTopicOrPartition, since: withTopicIDs, others: never},
 		{code: kerr.InconsistentTopicID, older: kerr.UnknownTopicOrPartition, since: withTopicIDs, others: never},
-		// KIP-848: members of the older protocol have generations.
+		// KIP-848: members of classic groups have generations.
 		{code: kerr.FencedMemberEpoch, older: kerr.IllegalGeneration, since: withMemberEpochs, others: never},
 		{code: kerr.StaleMemberEpoch, older: kerr.IllegalGeneration, since: withMemberEpochs, others: never},
 		{code: kerr.TransactionAbortable, older: kerr.InvalidTxnState, // KIP-890, Kafka 3.8
@@ -48,13 +45,13 @@ var olderCodes = func() map[int16]*olderCode {
 	return codes
 }()
 
-// withTopicIDs are the versions from which on requests name topics by id.
+// withTopicIDs has the first version of each key that uses topic ids.
 var withTopicIDs = map[int16]int16{0: 13, 1: 13, 3: 12, 8: 10, 9: 10, 20: 6, 28: 6}
 
-// withMemberEpochs are the versions that members of the consumer protocol speak.
+// withMemberEpochs has the first version of each key that uses member epochs.
 var withMemberEpochs = map[int16]int16{8: 9, 9: 9, 68: 0}
 
-// CodeFor is an error code as clients know it that speak a version of a key.
+// CodeFor returns the equivalent of code that clients of a key and version understand.
 func CodeFor(key, version, code int16) int16 {
 	o := olderCodes[code]
 	if o == nil {
@@ -70,8 +67,8 @@ func CodeFor(key, version, code int16) int16 {
 	return CodeFor(key, version, o.older.Code)
 }
 
-// DowngradeCodes gives a response the error codes that its version knows. Every response
-// passes here, so handlers and coordinators need not care.
+// DowngradeCodes applies CodeFor to every error code in resp, so that handlers and
+// coordinators need not consider versions.
 func DowngradeCodes(resp kmsg.Response) {
 	v := reflect.ValueOf(resp).Elem()
 	if c := codesOf(v.Type()); !c.clean(v) {

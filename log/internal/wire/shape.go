@@ -27,12 +27,11 @@ import (
 type shape struct {
 	fields   []shapeField
 	flexible bool
-	// knownTags is the number of tagged fields that kmsg decodes; Kafka numbers them
-	// from 0.
+	// knownTags is the number of tagged fields that kmsg decodes, numbered from 0.
 	knownTags uint32
-	// minBytes is the least that one such struct takes on the wire.
+	// minBytes is the struct's smallest encoded size.
 	minBytes int
-	// goSize is what one such struct takes in memory.
+	// goSize is the struct's size in memory.
 	goSize int64
 }
 
@@ -45,7 +44,7 @@ const (
 	kindStruct                  // elem, inline
 	kindArray                   // of elem if it is set, of strings or of width bytes
 	kindStrings
-	kindNullable // a byte that says whether elem follows
+	kindNullable // a presence byte, then elem
 )
 
 type shapeField struct {
@@ -60,7 +59,7 @@ var shapes sync.Map // shapeKey -> *shape
 
 type shapeKey struct{ key, version int16 }
 
-// shapeOf is the layout of a request's body. The key must be one that kmsg knows.
+// shapeOf returns the layout of a request body. The key must be one that kmsg knows.
 func shapeOf(key, version int16) *shape {
 	k := shapeKey{key, version}
 	if s, ok := shapes.Load(k); ok {
@@ -74,9 +73,8 @@ func shapeOf(key, version int16) *shape {
 // prober finds a request's shape by encoding variations of it.
 type prober struct{ key, version int16 }
 
-// encode makes a request, descends along path (field indexes; every array on the
-// way gets one element, every struct is entered, one that may be null is there),
-// lets change alter the struct found there, and encodes the whole.
+// encode builds a request, descends along path (field indexes, giving each array one
+// element and filling nullable structs), applies change there and encodes the request.
 func (p prober) encode(path []int, change func(reflect.Value)) []byte {
 	req := kmsg.RequestForKey(p.key)
 	req.SetVersion(p.version)
@@ -213,7 +211,7 @@ func (p prober) probeArray(t reflect.Type, path []int, i int, with func(func(ref
 	return f, regular
 }
 
-// probeStruct finds out by the struct's own fields whether it is there.
+// probeStruct detects a struct's presence by changing its fields.
 func (p prober) probeStruct(t reflect.Type, path []int, i int, none []byte) (shapeField, presence) {
 	inner := append(path[:len(path):len(path)], i)
 	for j := range t.NumField() {
@@ -238,8 +236,8 @@ func (p prober) probeStruct(t reflect.Type, path []int, i int, none []byte) (sha
 	return shapeField{}, absent
 }
 
-// probeNullable compares null with a struct of defaults: where a byte stands for the
-// null, the struct adds what its fields take; where a tag does, also the tag.
+// probeNullable compares null with a default struct. A regular field grows by exactly the
+// struct's size; a tagged one also adds its tag.
 func (p prober) probeNullable(t reflect.Type, path []int, i int, null, there []byte) (shapeField, presence) {
 	if bytes.Equal(null, there) {
 		return shapeField{}, absent

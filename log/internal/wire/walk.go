@@ -29,22 +29,20 @@ type walker struct {
 	Weight
 	tags     int
 	tagBytes int
-	depth    int // of the arrays around what is looked at
+	depth    int // array nesting
 }
 
-// Weight is what a request puts on the broker.
+// Weight estimates the memory that a request needs.
 type Weight struct {
-	// Cost is what decoding it allocates at most, in bytes.
+	// Cost is an upper bound on the bytes that decoding allocates.
 	Cost int64
-	// Elements is the number of elements of the request's own arrays, inner that of arrays
-	// inside of those; each gets its part of the answer.
+	// Elements counts the elements of top-level arrays, Inner those of nested arrays.
 	Elements, Inner int64
 }
 
-// walk checks that body begins as s says and weighs it. Array lengths are compared
-// with the bytes that are left and unknown tags with their limits. What follows the
-// last field is ignored, as in Kafka: librdkafka up to 2.16 leaves three bytes behind
-// a Metadata request for all topics. The decoder does not look at it either.
+// walk validates body against s and returns its weight. It checks array lengths against the
+// remaining bytes, and unknown tags against their limits. Like Kafka and the decoder it
+// ignores trailing bytes: librdkafka up to 2.16 sends three in a Metadata for all topics.
 func (s *shape) walk(body []byte) (Weight, error) {
 	w := walker{src: body, Weight: Weight{Cost: s.goSize*9/8 + costString + costDecoder}}
 	if !w.structure(s) {
@@ -83,8 +81,7 @@ func (w *walker) field(f *shapeField, flexible bool) bool {
 	return w.array(f, flexible)
 }
 
-// nullable is a struct behind a byte that is -1 if there is none. The decoder takes
-// every other byte for yes.
+// nullable walks a struct after its presence byte. As in the decoder, only -1 means null.
 func (w *walker) nullable(s *shape) bool {
 	if len(w.src) == 0 {
 		return false
@@ -141,8 +138,7 @@ func (w *walker) array(f *shapeField, flexible bool) bool {
 	return true
 }
 
-// tagSection skips tagged fields. They must rise, as Kafka demands, so that no
-// known one is decoded twice.
+// tagSection skips tagged fields. Tags must ascend, as in Kafka, so none is decoded twice.
 func (w *walker) tagSection(known uint32) bool {
 	n, ok := w.uvarint()
 	if !ok || int64(n) > int64(len(w.src)/2) {
