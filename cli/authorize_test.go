@@ -11,7 +11,7 @@ import (
 func TestRunWithAuthorization(t *testing.T) {
 	path := file(t, "counts.yaml", fmt.Sprintf(countPipeline, 100))
 	args := []string{"run", path, "--data", t.TempDir(), "--listen", "none", "--authorize"}
-	millrace(t, "", args...).want(t, 1, "nobody could give rights", "--super-user")
+	millrace(t, "", args...).want(t, 1, "no principal can create ACLs", "--super-user")
 	millrace(t, "", append(args, "--super-user", "User:admin")...).want(t, 0)
 	millrace(t, "", "run", path, "--data", t.TempDir(), "--listen", "none", "--super-user", "User:admin").want(t, 1, "Authorize is not")
 }

@@ -22,7 +22,7 @@ func (o *Options) policy() acl.Policy {
 	}
 }
 
-var errNoAdministrator = errors.New("authorization is on, but nobody could give rights to anybody: " +
+var errNoAdministrator = errors.New("authorization is on, but no principal can create ACLs: " +
 	"there is no super user, and no ACL allows ALTER on the cluster; name a super user (Options.SuperUsers, --super-user User:NAME)")
 
 // authorizer returns the node's authorizer, or nil if authorization is off.

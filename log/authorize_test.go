@@ -72,7 +72,7 @@ func TestTheEnginesNameIsNotEnough(t *testing.T) {
 // it would get if it were not there.
 func TestNothingIsToldOfForbiddenTopics(t *testing.T) {
 	r := newRights(t)
-	stranger := r.user(onGroup(acl.Read), onTxn(acl.Write))
+	unauthorized := r.user(onGroup(acl.Read), onTxn(acl.Write))
 	for name, request := range map[string]func(topic string) kmsg.Request{
 		"Metadata": func(topic string) kmsg.Request {
 			req := metadataOf(kmsg.MetadataRequestTopic{Topic: &topic})
@@ -132,7 +132,7 @@ func TestNothingIsToldOfForbiddenTopics(t *testing.T) {
 	} {
 		var answers [2]string
 		for i, topic := range []string{"orders", "absent"} { // of one length
-			resp := r.ask(stranger, request(topic))
+			resp := r.ask(unauthorized, request(topic))
 			if got := denied(resp); got != kerr.TopicAuthorizationFailed {
 				t.Errorf("%s of %s: %v", name, topic, got)
 			}
@@ -146,18 +146,18 @@ func TestNothingIsToldOfForbiddenTopics(t *testing.T) {
 		t.Error("the topic was created")
 	}
 	// An id that is known is no secret, the name behind it is.
-	m := r.ask(stranger, metadataOf(kmsg.MetadataRequestTopic{TopicID: r.topic})).(*kmsg.MetadataResponse)
+	m := r.ask(unauthorized, metadataOf(kmsg.MetadataRequestTopic{TopicID: r.topic})).(*kmsg.MetadataResponse)
 	if got := m.Topics[0]; got.Topic != nil || got.ErrorCode != kerr.TopicAuthorizationFailed.Code {
 		t.Errorf("of the id the caller learns %+v", got)
 	}
 	unknown := [16]byte{9}
-	m = r.ask(stranger, metadataOf(kmsg.MetadataRequestTopic{TopicID: unknown})).(*kmsg.MetadataResponse)
+	m = r.ask(unauthorized, metadataOf(kmsg.MetadataRequestTopic{TopicID: unknown})).(*kmsg.MetadataResponse)
 	if got := m.Topics[0]; got.ErrorCode != kerr.UnknownTopicID.Code {
 		t.Errorf("of an unknown id the caller learns %+v", got)
 	}
 	del := kmsg.NewPtrDeleteTopicsRequest()
 	del.Topics = append(del.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: r.topic}, kmsg.DeleteTopicsRequestTopic{TopicID: unknown})
-	d := r.ask(stranger, del).(*kmsg.DeleteTopicsResponse)
+	d := r.ask(unauthorized, del).(*kmsg.DeleteTopicsResponse)
 	if d.Topics[0].Topic != nil || d.Topics[0].ErrorCode != kerr.TopicAuthorizationFailed.Code || d.Topics[1].ErrorCode != kerr.UnknownTopicID.Code {
 		t.Errorf("deleting by id: %+v", d.Topics)
 	}
@@ -291,7 +291,7 @@ func TestAuthorizedOperations(t *testing.T) {
 	}
 	// Of a topic that the caller may not describe, there are none to show.
 	if topic, cluster, _, _ = ask(r.user()); topic != -1<<31 || cluster != 0 {
-		t.Errorf("a stranger has %b, %b", topic, cluster)
+		t.Errorf("a user without ACLs has %b, %b", topic, cluster)
 	}
 }
 

@@ -113,7 +113,7 @@ func TestTwoUsers(t *testing.T) {
 	}
 	produce(t, as(t, addr, "shop"), "shop-orders", "5")
 
-	// Nobody got further than the administrator, and what he did is in the metadata.
+	// Nobody got further than the administrator, and those changes are in the metadata.
 	if got := n.meta.Image().ACLs().Len(); got != 5 {
 		t.Errorf("%d ACLs", got)
 	}

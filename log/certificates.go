@@ -78,12 +78,12 @@ func (c *certificates) reload(now time.Time) {
 	c.seen = versions
 	config, err := c.load()
 	if err != nil {
-		c.logger.Error("the TLS files have changed and cannot be used: the node goes on with what it had", "error", err)
+		c.logger.Error("the TLS files have changed and cannot be used: the node keeps its current certificate", "error", err)
 		return
 	}
 	c.config.Store(config)
 	c.warned = time.Time{}
-	c.logger.Info("TLS files read again", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)
+	c.logger.Info("TLS files reloaded", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)
 }
 
 // versions returns the files' versions; a missing file's is zero.
@@ -117,11 +117,11 @@ func (c *certificates) load() (*tls.Config, error) {
 	}
 	pem, err := os.ReadFile(c.files.ClientCAFile)
 	if err != nil {
-		return nil, fmt.Errorf("authorities of clients' certificates: %w", err)
+		return nil, fmt.Errorf("client CA file: %w", err)
 	}
 	config.ClientCAs = x509.NewCertPool()
 	if !config.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("authorities of clients' certificates: %w", errors.New(c.files.ClientCAFile+" has no certificate in PEM form"))
+		return nil, fmt.Errorf("client CA file: %w", errors.New(c.files.ClientCAFile+" has no certificate in PEM form"))
 	}
 	return config, nil
 }

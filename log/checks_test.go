@@ -217,7 +217,7 @@ func TestTheEndpointsOfControllers(t *testing.T) {
 	}
 }
 
-// Who goes on with another list of topics than he began with would miss some.
+// A client that changes its list of topics between pages would miss some.
 func TestPagesGoOnWithTheTopicsThatTheyBeganWith(t *testing.T) {
 	_, addr := newNode(t)
 	createTopic(t, addr, "a", 1, nil)
@@ -280,7 +280,7 @@ func TestTheGroupWithoutAName(t *testing.T) {
 }
 
 // Versions 10 and 11 have room for ids and take none: who names a topic so is told that
-// of all his topics, and none of them is created on the way.
+// of all its topics, and none of them is created on the way.
 func TestMetadataByIDBeforeItsTime(t *testing.T) {
 	_, addr := newNode(t)
 	w := dial(t, addr)

@@ -71,7 +71,7 @@ func (r *reader) request() *kmsg.FetchRequest {
 	return req
 }
 
-// poll asks, takes the answer in, and returns the places that it was about.
+// poll asks, takes the answer in, and returns the partitions that it was about.
 func (r *reader) poll(t *testing.T, req *kmsg.FetchRequest) map[spot]*kmsg.FetchResponseTopicPartition {
 	t.Helper()
 	resp := ask[*kmsg.FetchResponse](r.w, r.version, req)
@@ -279,7 +279,7 @@ func TestFetchSessionSeesEverything(t *testing.T) {
 			r.want(somewhere(), 0)
 		}
 		if rng.IntN(50) == 0 {
-			r.epoch = 0 // the client has lost its answer and begins anew
+			r.epoch = 0 // the client has lost its answer and starts over
 		}
 		req := r.request()
 		if r.epoch == 0 {

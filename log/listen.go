@@ -62,7 +62,7 @@ func (n *Node) ListenOn(o ListenerOptions) (*Listener, error) {
 		n.certificates.Store(config.Name, certs)
 	}
 	if o.SASL != nil && !n.hasUsers() {
-		n.opts.Logger.Warn("nobody can authenticate yet, because there is no user: start with --first-user, or make one over a listener without SASL (millrace user create)",
+		n.opts.Logger.Warn("nobody can authenticate yet, because there is no user: start with --first-user, or create one over a listener without SASL (millrace user create)",
 			"listener", config.Name, "address", l.Addr())
 	}
 	n.warnOfAnonymousAccess(l.Addr(), o.authenticates())
@@ -81,8 +81,8 @@ func (n *Node) warnOfAnonymousAccess(addr string, authenticated bool) {
 	if !first || anonymous == nil || login == nil || n.opts.Authorize {
 		return
 	}
-	n.opts.Logger.Warn("authorization is off, so whoever reaches the listener for anybody may do everything, also set the passwords of users: "+
-		"start with --authorize --super-user User:NAME, or have every listener ask for a login", "anybody", *anonymous, "login", *login)
+	n.opts.Logger.Warn("authorization is off, so clients of the anonymous listener can do everything, including setting passwords: "+
+		"start with --authorize --super-user User:NAME, or require authentication on every listener", "anybody", *anonymous, "login", *login)
 }
 
 // bind binds the listener's address, or both addresses of localhost.
@@ -133,7 +133,7 @@ func (n *Node) mayListen(host string, o *ListenerOptions) error {
 }
 
 // ErrInsecure is returned for a non-loopback listener that lacks TLS or authentication.
-var ErrInsecure = errors.New("listen on localhost, with TLS and authentication, or say that it is meant (--insecure, Options.Insecure)")
+var ErrInsecure = errors.New("listen on localhost, with TLS and authentication, or allow it explicitly (--insecure, Options.Insecure)")
 
 // registration returns the listener's entry in the metadata.
 func (l *Listener) registration(o *ListenerOptions) meta.Listener {

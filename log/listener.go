@@ -105,7 +105,7 @@ func (o *ListenerOptions) Validate() error {
 			fault("%w", err)
 		}
 		if o.SASL.Session < 0 || o.SASL.Session > 0 && o.SASL.Session < minSession {
-			fault("an authentication cannot hold for %v: at least %v, or 0 for as long as the connection", o.SASL.Session, minSession)
+			fault("a SASL session cannot last %v: use at least %v, or 0 for as long as the connection", o.SASL.Session, minSession)
 		}
 	}
 	return errors.Join(faults...)
@@ -121,13 +121,13 @@ func (t *TLSOptions) validate(fault func(string, ...any)) {
 	}
 	policies := []ClientCertificates{"", CertificatesNone, CertificatesRequest, CertificatesRequire}
 	if !slices.Contains(policies, t.ClientCertificates) {
-		fault("clients' certificates are %q: use %q, %q or %q", t.ClientCertificates, CertificatesNone, CertificatesRequest, CertificatesRequire)
+		fault("the client certificate policy is %q: use %q, %q or %q", t.ClientCertificates, CertificatesNone, CertificatesRequest, CertificatesRequire)
 	}
 	if asks := t.wantsClientCerts(); asks != (t.ClientCAFile != "") {
 		if asks {
-			fault("certificates of clients are asked for: name the authorities that sign them")
+			fault("client certificates are requested: set the client CA file")
 		} else {
-			fault("authorities of clients' certificates are named, but none are asked for")
+			fault("a client CA file is set, but client certificates are not requested")
 		}
 	}
 	if _, err := acl.ParsePrincipalRules(t.PrincipalRules); err != nil {
@@ -168,7 +168,7 @@ func (o *ListenerOptions) insecureReason() string {
 	case !encrypted:
 		return "and connections are not encrypted, so that data can be read and changed on the way: add TLS"
 	case !known:
-		return "and connections are encrypted, but anybody can make one: demand SASL or certificates of clients"
+		return "and connections are encrypted, but not authenticated: require SASL or client certificates"
 	}
 	return ""
 }
@@ -220,7 +220,7 @@ func certificatePrincipal(rules *acl.PrincipalRules, cert *x509.Certificate) (st
 		return "", err
 	}
 	if user == "" {
-		return "", fmt.Errorf("the principal mapping rules make no name of %q", name)
+		return "", fmt.Errorf("the principal mapping rules map %q to an empty name", name)
 	}
 	return "User:" + user, nil
 }

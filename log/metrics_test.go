@@ -326,7 +326,7 @@ func BenchmarkScrape(b *testing.B) {
 }
 
 // TestFailedAuthenticationIsCounted logs in as nobody. The counter moves once the
-// refusal has left, so a scrape may come before it.
+// denial has left, so a scrape may come before it.
 func TestFailedAuthenticationIsCounted(t *testing.T) {
 	n, _ := newNode(t)
 	l, err := n.ListenOn(ListenerOptions{Address: "127.0.0.1:0", SASL: &SASLOptions{Mechanisms: []string{"SCRAM-SHA-256"}}})
@@ -340,8 +340,8 @@ func TestFailedAuthenticationIsCounted(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	stranger := client(t, l.Addr(), kgo.SASL(scram.Auth{User: "nobody", Pass: "x"}.AsSha256Mechanism()))
-	if err := stranger.Ping(within(t)); err == nil {
+	unknownUser := client(t, l.Addr(), kgo.SASL(scram.Auth{User: "nobody", Pass: "x"}.AsSha256Mechanism()))
+	if err := unknownUser.Ping(within(t)); err == nil {
 		t.Fatal("nobody was let in")
 	}
 	for ctx := within(t); value(t, scrape(t, n), "millrace_authentication_failures_total") < 1; {

@@ -10,17 +10,17 @@ import (
 // Requests, connections and memory budgets.
 var (
 	requestDuration = families.New(metrics.HistogramKind, "millrace_request_duration_seconds",
-		"Time from when a request was there until its answer had left, waits of Fetch and JoinGroup included.", "api")
+		"Time from reading a request to writing its response, including the waits of Fetch and JoinGroup.", "api")
 	requestErrors = families.New(metrics.Counter, "millrace_request_errors_total",
-		"Error codes in answers, by Kafka's names. One answer can have many.", "api", "error")
+		"Error codes in responses, by Kafka's names. One response can have many.", "api", "error")
 	requestBytes = families.New(metrics.Counter, "millrace_request_bytes_total",
 		"Bytes of requests that came over connections.", "api")
 	responseBytes = families.New(metrics.Counter, "millrace_response_bytes_total",
-		"Bytes of answers that left over connections.", "api")
+		"Bytes of responses written to connections.", "api")
 	throttledRequests = families.New(metrics.Counter, "millrace_throttled_requests_total",
-		"Answers with a throttle time, because of a quota.", "api")
+		"Responses throttled by a quota.", "api")
 	throttleSeconds = families.New(metrics.Counter, "millrace_throttle_seconds_total",
-		"Throttle times of all answers together.", "api")
+		"Sum of all throttle times.", "api")
 	authenticationFailures = families.New(metrics.Counter, "millrace_authentication_failures_total",
 		"SASL authentications that were refused; failed TLS handshakes are in millrace_connections_failed_total.")
 
@@ -29,21 +29,21 @@ var (
 	connectionsAccepted = families.New(metrics.Counter, "millrace_connections_accepted_total",
 		"Connections that were served.", "listener")
 	connectionsFailed = families.New(metrics.Counter, "millrace_connections_failed_total",
-		"Connections that ended by a fault: bytes that are no request, limits, a peer that stopped in the middle.", "listener")
+		"Connections closed by an error: a malformed or incomplete request, or a limit.", "listener")
 	connectionsRefused = families.New(metrics.Counter, "millrace_connections_refused_total",
 		"Connections that were closed unserved: too many in all (total), too many of one address (address), too many that had not authenticated (unauthenticated), or more often than the quota of the address allows (rate).",
 		"listener", "reason")
 	connectionsUnauthenticated = families.New(metrics.Gauge, "millrace_connections_unauthenticated",
-		"Connections that have not done yet what their listener demands: a TLS handshake or an authentication.", "listener")
+		"Connections that have not completed their TLS handshake or SASL login.", "listener")
 	connectionsEvicted = families.New(metrics.Counter, "millrace_connections_gave_way_total",
-		"Connections that were closed before they had authenticated, to make room for others.", "listener")
+		"Unauthenticated connections evicted for newer ones.", "listener")
 
 	memoryUsed = families.New(metrics.Gauge, "millrace_request_memory_bytes",
-		"What requests hold of a memory that they share: request (frames), decode (what they decode to, and answers), response (fetched records).", "budget")
+		"Bytes reserved from a shared budget: request (frames), decode (decoded requests and responses), response (fetched records).", "budget")
 	memoryLimit = families.New(metrics.Gauge, "millrace_request_memory_limit_bytes",
-		"How large that memory is.", "budget")
+		"Capacity of the budget.", "budget")
 	memoryWaiting = families.New(metrics.Gauge, "millrace_request_memory_waiting",
-		"Requests that wait for room in that memory.", "budget")
+		"Requests waiting for the budget.", "budget")
 
 	topicProducedBytes = families.New(metrics.Counter, "millrace_topic_produced_bytes_total",
 		"Bytes of record batches that clients appended. Topics beyond 1000 are counted as one, named (other).", "topic")

@@ -101,7 +101,7 @@ func (n *Node) fatalOnce() func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
-			n.opts.Logger.Error("the node has failed: no write is acknowledged any more; end the process, see to the disk, start again", "error", err)
+			n.opts.Logger.Error("the node has failed: writes are no longer acknowledged; stop the process, check the disk, then restart", "error", err)
 			n.failed.Store(&err)
 			n.failure <- err
 			if n.opts.Fatal != nil {

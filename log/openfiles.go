@@ -12,7 +12,7 @@ func budgetOpenFiles(limit int, o *Options, disk *storage.Options) {
 	if o.MaxConnections <= most {
 		return
 	}
-	o.Logger.Warn("the process can have too few files open for all connections: fewer are served. Raise its limit (ulimit -n, LimitNOFILE)",
+	o.Logger.Warn("the open file limit is too low for max_connections, so fewer are served; raise it (ulimit -n, LimitNOFILE)",
 		"max_open_files", limit, "max_connections", o.MaxConnections, "served", most)
 	o.MaxConnections = most
 	o.MaxConnectionsPerAddress = min(o.MaxConnectionsPerAddress, most)

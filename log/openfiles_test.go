@@ -30,7 +30,7 @@ func TestConnectionsLeaveFilesForTheDisk(t *testing.T) {
 			t.Errorf("of %d files %d are for connections, %d for writing, %d for reading; want %+v", c.limit,
 				o.MaxConnections, disk.MaxOpenWriters, disk.MaxOpenSegments, c)
 		}
-		if lines := strings.Count(out.String(), "too few files"); lines != c.lines {
+		if lines := strings.Count(out.String(), "open file limit is too low"); lines != c.lines {
 			t.Errorf("%d files: %d lines, want %d", c.limit, lines, c.lines)
 		}
 	}

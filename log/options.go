@@ -203,7 +203,7 @@ func (o *Options) validate() error {
 		fault("%w", policy.Check())
 	}
 	if !o.Authorize && (len(o.SuperUsers) > 0 || o.AllowIfNoACL) {
-		fault("SuperUsers or AllowIfNoACL are set, but Authorize is not: nobody would be asked for rights (--authorize asks everybody)")
+		fault("SuperUsers or AllowIfNoACL are set, but Authorize is not: they would have no effect (enable it with --authorize)")
 	}
 	if o.Advertised != "" {
 		if _, _, err := splitAdvertised(o.Advertised); err != nil {

@@ -39,7 +39,7 @@ var requirements = []requirement{
 	{key: 3, what: "topics by id", needs: []need{{onTopic(acl.Describe)}}, request: func(r *rights) kmsg.Request {
 		return metadataOf(kmsg.MetadataRequestTopic{TopicID: r.topic})
 	}},
-	{key: 3, what: "a topic that is to be created", refusal: kerr.TopicAuthorizationFailed,
+	{key: 3, what: "a topic that is to be created", denial: kerr.TopicAuthorizationFailed,
 		needs: []need{{{acl.Describe, acl.Topic, "new"}}, {{acl.Create, acl.Topic, "new"}, {acl.Create, acl.Cluster, acl.ClusterName}}},
 		request: func(r *rights) kmsg.Request {
 			r.drop("new")

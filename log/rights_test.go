@@ -41,9 +41,9 @@ type requirement struct {
 	needs []need
 	// also is what this row takes for granted, because another row is about it.
 	also []right
-	// refusal is the answer without the right, if it does not follow from the kind of
+	// denial is the answer without the right, if it does not follow from the kind of
 	// the first resource.
-	refusal *kerr.Error
+	denial *kerr.Error
 	// shows tells whether an answer has what a right lets see, where without it nothing
 	// is refused but something left out.
 	shows func(kmsg.Response) bool
@@ -103,8 +103,8 @@ func (r *rights) user(granted ...right) string {
 	return name
 }
 
-// refusalOf is the error for whoever has no right on a resource.
-func refusalOf(kind acl.ResourceType) *kerr.Error {
+// denialOf is the error for whoever has no right on a resource.
+func denialOf(kind acl.ResourceType) *kerr.Error {
 	return map[acl.ResourceType]*kerr.Error{
 		acl.Topic: kerr.TopicAuthorizationFailed, acl.Group: kerr.GroupAuthorizationFailed,
 		acl.Cluster: kerr.ClusterAuthorizationFailed, acl.TransactionalID: kerr.TransactionalIDAuthorizationFailed,
@@ -162,8 +162,8 @@ func (r *rights) check(q *requirement, granted []right, missing need) {
 	}
 	var want *kerr.Error
 	if missing != nil {
-		if want = q.refusal; want == nil {
-			want = refusalOf(missing[0].kind)
+		if want = q.denial; want == nil {
+			want = denialOf(missing[0].kind)
 		}
 	}
 	if got != want {
@@ -248,21 +248,21 @@ func rightsTable() string {
 		if q.what != "" {
 			what += ": " + q.what
 		}
-		var needs, refusals []string
+		var needs, denials []string
 		for _, n := range q.needs {
 			var alternatives []string
 			for _, a := range n {
 				alternatives = append(alternatives, fmt.Sprintf("%s on %s", a.op, a.kind))
 			}
 			needs = append(needs, strings.Join(alternatives, " or "))
-			refusal := q.refusal
-			if refusal == nil {
-				refusal = refusalOf(n[0].kind)
+			denial := q.denial
+			if denial == nil {
+				denial = denialOf(n[0].kind)
 			}
-			refusals = append(refusals, refusal.Message)
+			denials = append(denials, denial.Message)
 		}
 		if without == "" {
-			without = strings.Join(compact(refusals), ", ")
+			without = strings.Join(compact(denials), ", ")
 		}
 		fmt.Fprintf(&b, "| %d | %s | %s | %s |\n", q.key, what, strings.Join(needs, ", and "), without)
 	}

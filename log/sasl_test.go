@@ -126,7 +126,7 @@ func enter(w *wire, version int16, user, password string) *kmsg.SASLAuthenticate
 	return ask[*kmsg.SASLAuthenticateResponse](w, version, req)
 }
 
-// TestNothingBeforeAuthentication: a stranger may ask three keys, in small frames.
+// TestNothingBeforeAuthentication: an unauthenticated client may ask three keys, in small frames.
 func TestNothingBeforeAuthentication(t *testing.T) {
 	n, seen := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: everyMechanism})
@@ -158,7 +158,7 @@ func TestNothingBeforeAuthentication(t *testing.T) {
 	}
 	w.closed()
 
-	// Who is inside sends what it likes, in frames of any size.
+	// An authenticated client sends what it likes, in frames of any size.
 	w = dial(t, addr)
 	if resp := enter(w, 1, "anna", "correct horse"); resp.ErrorCode != 0 || resp.SessionLifetimeMillis != 0 {
 		t.Errorf("%+v", resp)

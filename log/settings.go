@@ -12,7 +12,7 @@ import (
 )
 
 // ErrUnknownSetting is returned by Options.Set for an unknown key.
-var ErrUnknownSetting = errors.New("a node is given no setting of this name")
+var ErrUnknownSetting = errors.New("unknown setting")
 
 // Setting describes a static broker config that Options.Set accepts under Kafka's name.
 // DescribeConfigs shows the effective values.
@@ -55,8 +55,8 @@ var settings = []Setting{
 		o.NoAutoCreate = !on
 		return err
 	}},
-	{"connections.max.idle.ms", "600000", "a connection that asks nothing for so long is closed", durationSetting(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
-	{"group.consumer.heartbeat.interval.ms", "5000", "how often members of consumer groups are heard of", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerHeartbeat })},
+	{"connections.max.idle.ms", "600000", "idle time after which a connection is closed", durationSetting(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
+	{"group.consumer.heartbeat.interval.ms", "5000", "heartbeat interval of consumer group members", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerHeartbeat })},
 	{"group.consumer.max.heartbeat.interval.ms", "15000", "the longest interval that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxHeartbeat })},
 	{"group.consumer.max.session.timeout.ms", "60000", "the longest session that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxSession })},
 	{"group.consumer.min.heartbeat.interval.ms", "5000", "the shortest interval that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMinHeartbeat })},
@@ -72,15 +72,15 @@ var settings = []Setting{
 	{"group.max.session.timeout.ms", "1800000", "longest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MaxSession })},
 	{"group.max.size", "10000", "members of a group, of either kind", intSetting(1, func(o *Options) *int { return &o.Groups.MaxSize })},
 	{"group.min.session.timeout.ms", "6000", "shortest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MinSession })},
-	{"log.cleaner.dedupe.buffer.size", "134217728", "bytes that compaction may use to tell keys apart, 24 a key", func(o *Options, v string) error {
+	{"log.cleaner.dedupe.buffer.size", "134217728", "bytes for compaction's key map, 24 a key", func(o *Options, v string) error {
 		n, err := parseInt(v, 1<<20, 1<<40)
 		o.CompactionMemory = n
 		return err
 	}},
 	{"max.connections", "4096", "connections of all listeners together", intSetting(1, func(o *Options) *int { return &o.MaxConnections })},
-	{"max.connections.per.ip", "", "connections of one address: a quarter of all, and those of this machine may have them all, unless it is given", intSetting(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
+	{"max.connections.per.ip", "", "connections from one address; by default a quarter of all, and no limit for loopback", intSetting(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
 	{"max.connections.per.ip.overrides", "", "bounds of single addresses, ADDRESS:N,...; 0 is no bound of its own", setOverrides},
-	{"num.partitions", "1", "partitions of a topic that does not say", func(o *Options, v string) error {
+	{"num.partitions", "1", "default partition count of new topics", func(o *Options, v string) error {
 		n := 0
 		err := intSetting(1, func(*Options) *int { return &n })(o, v)
 		o.DefaultPartitions = int32(n)
@@ -88,7 +88,7 @@ var settings = []Setting{
 	}},
 	{"offset.metadata.max.bytes", "4096", "metadata of a committed offset", intSetting(1, func(o *Options) *int { return &o.Groups.MaxMetadataBytes })},
 	{"offsets.retention.check.interval.ms", "600000", "how often to look for expired offsets", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.OffsetsCheck })},
-	{"offsets.retention.minutes", "10080", "how long offsets are kept that nobody uses; -1 for ever", func(o *Options, v string) error {
+	{"offsets.retention.minutes", "10080", "how long unused offsets are kept; -1 for no expiry", func(o *Options, v string) error {
 		if v == "-1" {
 			o.OffsetsRetention = -1
 			return nil
@@ -98,7 +98,7 @@ var settings = []Setting{
 		return err
 	}},
 	{"transaction.max.timeout.ms", "900000", "the longest timeout that a transactional producer may ask for", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.MaxTimeout })},
-	{"transactional.id.expiration.ms", "604800000", "how long a transactional id is remembered that nobody uses", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},
+	{"transactional.id.expiration.ms", "604800000", "how long an unused transactional id is kept", durationSetting(1, func(o *Options) *time.Duration { return &o.Transactions.Expiry })},
 }
 
 // maxDuration is the largest duration that fits Kafka's int configs in milliseconds.

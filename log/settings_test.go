@@ -77,7 +77,7 @@ func TestSettingsRefuseWhatCannotBe(t *testing.T) {
 		t.Error("the settings are not in the order of their keys")
 	}
 	for _, c := range [][3]string{
-		{"num.partition", "1", "num.partition: a node is given no setting of this name"},
+		{"num.partition", "1", "num.partition: unknown setting"},
 		{"log.retention.ms", "5", "millrace config set broker log.retention.ms=5"},
 		{"num.partitions", "", "num.partitions=: write a whole number from 1"},
 		{"num.partitions", "0", "from 1 to"},

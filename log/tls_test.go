@@ -50,23 +50,23 @@ func TestTLS(t *testing.T) {
 	t.Errorf("registered are %v", n.meta.Image().Broker(1).Listeners)
 }
 
-// TestTLSRefusals: who is refused learns it, and whoever runs the node why.
+// TestTLSRefusals: the client sees the failure, and the node logs the reason.
 func TestTLSRefusals(t *testing.T) {
-	a, stranger := newAuthority(t), newAuthority(t)
+	a, otherCA := newAuthority(t), newAuthority(t)
 	seen := newLogged()
 	n := openNode(t, vfs.NewMem(), func(o *Options) { o.Logger = seen.logger() })
 	open, mutual := serveOn(t, n, ListenerOptions{TLS: a.server()}), serveOn(t, n, ListenerOptions{TLS: a.mutual(CertificatesRequire)})
 	plain := serve(t, n)
-	expired := stranger.issue("expired", pkix.Name{CommonName: "late"}, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
+	expired := otherCA.issue("expired", pkix.Name{CommonName: "late"}, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 
 	for name, c := range map[string]struct {
 		addr   string
 		config *tls.Config
 		logs   string
 	}{
-		"a client that does not know the authority": {open, stranger.trusting(), "does not accept this node's certificate"},
+		"a client that does not know the authority": {open, otherCA.trusting(), "does not accept this node's certificate"},
 		"no certificate":                     {mutual, a.trusting(), "client didn't provide a certificate"},
-		"a certificate of another authority": {mutual, a.trusting(stranger.issue("x", pkix.Name{CommonName: "x"})), "unknown authority"},
+		"a certificate of another authority": {mutual, a.trusting(otherCA.issue("x", pkix.Name{CommonName: "x"})), "unknown authority"},
 		"an expired certificate":             {mutual, a.trusting(expired), "TLS handshake"},
 		"an old version":                     {open, &tls.Config{RootCAs: a.trusting().RootCAs, MaxVersion: tls.VersionTLS11, MinVersion: tls.VersionTLS10}, "unsupported versions"},
 		"TLS on a listener without":          {plain, a.trusting(), "speaks TLS, which this listener does not"},
@@ -79,7 +79,7 @@ func TestTLSRefusals(t *testing.T) {
 	}
 	w := dial(t, open)
 	w.send(0, kmsg.NewPtrApiVersionsRequest())
-	seen.until(t, "does not speak TLS, which this listener demands")
+	seen.until(t, "does not speak TLS, which this listener requires")
 	w = dial(t, plain)
 	if _, err := w.Write([]byte("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 		t.Fatal(err)

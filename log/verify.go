@@ -44,7 +44,7 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 			r.Add(Finding{Kind: storage.Damaged, File: metadataDir, What: "the metadata is missing",
 				Do: "restore that directory as a whole from a backup made while the node was stopped"})
 		case intact:
-			r.Add(Finding{Kind: storage.Unfinished, File: metadataDir, What: "there is no metadata yet", Do: "nothing: the next start makes it"})
+			r.Add(Finding{Kind: storage.Unfinished, File: metadataDir, What: "there is no metadata yet", Do: "nothing: the next start creates it"})
 		}
 		return nil
 	})
@@ -106,7 +106,7 @@ func hasLocalReplica(r *VerifyReport, p *meta.Partition) bool {
 func missingPartition(topic string, tp storage.TopicPartition, opened bool) Finding {
 	f := Finding{Kind: storage.Unfinished, Partition: tp.String(), File: partitionDir(tp),
 		What: fmt.Sprintf("topic %q has no directory for its partition %d, which is new", topic, tp.Partition),
-		Do:   "nothing: the next start makes it"}
+		Do:   "nothing: the next start creates it"}
 	if opened {
 		f.Kind = storage.Damaged
 		f.What = fmt.Sprintf("the directory of partition %d of topic %q is missing", tp.Partition, topic)

@@ -27,20 +27,20 @@ func init() {
 		served: 3,
 		levels: []levelRange{{level: 1, min: 0, max: 13}},
 		changes: []change{
-			{0, "advertised alone, up to 2: librdkafka before 2.11 sends uncompressed data to a broker that does not list them (KAFKA-18659); refused by closing the connection"},
+			{0, "versions 0 to 2 are only advertised: librdkafka before 2.11 sends uncompressed data to a broker that does not list them (KAFKA-18659); refused by closing the connection"},
 			{3, "record batches of format 2; transactional id"},
 			{5, "log start offset in the answer"},
 			{7, "zstd"},
 			{8, "errors of single records, error messages (KIP-467)"},
 			{9, "flexible"},
-			{10, "the new leader in the answer, if it has moved (KIP-951)"},
+			{10, "the new leader in the response, if it has moved (KIP-951)"},
 			{11, "clients that know TRANSACTION_ABORTABLE (KIP-890)"},
 			{12, "transaction version 2: producing adds the partition to the transaction"},
-			{13, "topics by id alone"},
+			{13, "topic ids instead of names"},
 		},
 		deviations: []string{
-			"Records are not decompressed to be checked, but where the topic is compacted (keys) or bounds its oldest timestamp; a batch's header, checksum and counts always are. What is wrong inside of a batch is found by its readers.",
-			"A batch that is decompressed to be checked, compacted or searched may have 128 MiB then; Kafka has no bound.",
+			"A batch's header, checksum and counts are always validated. Its records are decompressed only if the topic is compacted (keys) or bounds old timestamps; consumers detect other malformed records.",
+			"A batch that is decompressed to be checked, compacted or searched may expand to 128 MiB; Kafka has no limit.",
 			"There is one batch for each partition, as every client sends it.",
 		},
 	}, produce)
@@ -127,7 +127,7 @@ func mayWriteTransactions(c *call, req *kmsg.ProduceRequest) bool {
 
 // denyProduce fails every partition with TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
 func denyProduce(c *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
-	err := meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "no right to write as this transactional id")
+	err := meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "not authorized to use this transactional id")
 	for _, rt := range req.Topics {
 		pt := kmsg.NewProduceResponseTopic()
 		pt.Topic, pt.TopicID, pt.Partitions = rt.Topic, rt.TopicID, []kmsg.ProduceResponseTopicPartition{}
@@ -163,7 +163,7 @@ func appendBatch(ctx context.Context, c *call, req *kmsg.ProduceRequest, t *meta
 		return nil, meta.Errorf(kerr.InvalidRequiredAcks, "acks is %d: use 0, 1 or -1", req.Acks)
 	}
 	if t.Internal {
-		return nil, meta.Errorf(kerr.InvalidTopicException, "clients cannot write to the log's own topics")
+		return nil, meta.Errorf(kerr.InvalidTopicException, "clients cannot write to internal topics")
 	}
 	p, err := c.leader(t, rp.Partition, noEpoch)
 	if err != nil {
@@ -213,10 +213,10 @@ func producerError(err error, version int16) error {
 	case kerr.ProducerFenced:
 		return kerr.InvalidProducerEpoch
 	case kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator:
-		return meta.Errorf(kerr.NotEnoughReplicas, "the transaction coordinator cannot be asked now: %s", code.Message)
+		return meta.Errorf(kerr.NotEnoughReplicas, "the transaction coordinator is unavailable: %s", code.Message)
 	case kerr.ConcurrentTransactions:
 		if version < 2 {
-			return meta.Errorf(kerr.NotEnoughReplicas, "the transaction before is still being ended")
+			return meta.Errorf(kerr.NotEnoughReplicas, "the previous transaction is still completing")
 		}
 	}
 	return err

@@ -23,7 +23,7 @@ func init() {
 			{7, "static members (KIP-345)"},
 			{8, "flexible"},
 			{9, "members of the consumer protocol, with their epoch (KIP-848)"},
-			{10, "topics by id alone"},
+			{10, "topic ids instead of names"},
 		},
 	}, offsetCommit)
 }

@@ -25,7 +25,7 @@ func init() {
 			{7, "require_stable: no offset that an open transaction may replace (KIP-447)"},
 			{8, "many groups at once (KIP-709)"},
 			{9, "member id and epoch in groups of the consumer protocol (KIP-848)"},
-			{10, "topics by id alone"},
+			{10, "topic ids instead of names"},
 		},
 	}, offsetFetch)
 }

@@ -63,12 +63,12 @@ func coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseC
 	switch kind {
 	case coordinatorGroup:
 		if !c.allowed(acl.Describe, acl.Group, key) {
-			return fail(kerr.GroupAuthorizationFailed, "no right to describe the group")
+			return fail(kerr.GroupAuthorizationFailed, "not authorized to describe the group")
 		}
 		topic, partition = topicname.ConsumerOffsets, c.opts.Groups.Partition(key)
 	case coordinatorTransaction:
 		if !c.allowed(acl.Describe, acl.TransactionalID, key) {
-			return fail(kerr.TransactionalIDAuthorizationFailed, "no right to describe the transactional id")
+			return fail(kerr.TransactionalIDAuthorizationFailed, "not authorized to describe the transactional id")
 		}
 		topic, partition = topicname.TransactionState, c.opts.Transactions.Partition(key)
 	default:

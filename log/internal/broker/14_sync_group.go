@@ -23,7 +23,7 @@ func init() {
 			{5, "protocol type and name (KIP-559)"},
 		},
 		deviations: []string{
-			"A generation that a crash took away before its first sync is answered REBALANCE_IN_PROGRESS, " +
+			"A generation lost in a crash before its first sync gets REBALANCE_IN_PROGRESS, " +
 				"so that members join again without an error; Kafka says ILLEGAL_GENERATION.",
 		},
 	}, syncGroup)

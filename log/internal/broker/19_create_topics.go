@@ -72,7 +72,7 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 	}
 	for _, name := range denied {
 		rt := newCreateTopicsResponseTopic(name)
-		rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("no right to create the topic")
+		rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("not authorized to create the topic")
 		resp.Topics = append(resp.Topics, rt)
 	}
 	for i, t := range change.Topics {

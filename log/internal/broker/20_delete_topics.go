@@ -24,7 +24,7 @@ func init() {
 			{5, "error messages; clients that know THROTTLING_QUOTA_EXCEEDED (KIP-599)"},
 			{6, "names or ids"},
 		},
-		deviations: []string{"The log's own topics are not deleted (INVALID_REQUEST), get no more partitions (INVALID_PARTITIONS) and keep their configs (INVALID_REQUEST); Kafka lets who has the right do all of it."},
+		deviations: []string{"Internal topics cannot be deleted (INVALID_REQUEST), expanded (INVALID_PARTITIONS) or reconfigured (INVALID_REQUEST); Kafka allows all three."},
 	}, deleteTopics)
 }
 
@@ -84,7 +84,7 @@ func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic
 	if c.allowedSilently(acl.Delete, acl.Cluster, acl.ClusterName) {
 		return rt, false
 	}
-	rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("no right to delete the topic")
+	rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("not authorized to delete the topic")
 	if ref.ID.IsZero() {
 		rt.Topic = &ref.Name
 		return rt, !c.allowed(acl.Describe, acl.Topic, ref.Name) ||
@@ -177,6 +177,6 @@ func deleteOffsets(ctx context.Context, c *call, results []meta.TopicResult) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteOffsetsTimeout)
 	defer cancel()
 	if err := c.opts.Groups.TopicsDeleted(ctx, names); err != nil {
-		c.opts.Logger.Warn("offsets of deleted topics are still there; the next start drops them", "topics", names, "error", err)
+		c.opts.Logger.Warn("could not drop the offsets of deleted topics; the next start drops them", "topics", names, "error", err)
 	}
 }

@@ -15,7 +15,7 @@ func init() {
 		key:    22,
 		levels: []levelRange{{level: 1, min: 0, max: 5}},
 		changes: []change{
-			{0, "a producer id, and with a transactional id the end of what its last owner left open"},
+			{0, "a producer id, and with a transactional id the end of its open transaction"},
 			{1, "throttle time"},
 			{2, "flexible"},
 			{3, "the producer's own id and epoch, to raise the epoch after an error (KIP-360)"},
@@ -24,7 +24,7 @@ func init() {
 		},
 		deviations: []string{
 			"Where a transaction of the id is still being ended, the request waits for it, 2 s at most, as do Produce and AddPartitionsToTxn; Kafka answers CONCURRENT_TRANSACTIONS at once.",
-			"A producer that says who it was must have the current epoch to end its transaction so; Kafka lets any epoch of its id.",
+			"A producer that sends its previous id and epoch needs the current epoch to end its transaction this way; Kafka accepts any epoch.",
 		},
 	}, initProducerID)
 }

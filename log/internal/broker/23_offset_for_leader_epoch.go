@@ -17,7 +17,7 @@ func init() {
 		key:    23,
 		levels: []levelRange{{level: 1, min: 2, max: 4}},
 		changes: []change{
-			{2, "the leader epoch that the client believes in; throttle time"},
+			{2, "the client's current leader epoch; throttle time"},
 			{3, "replica id"},
 			{4, "flexible"},
 		},

@@ -20,7 +20,7 @@ func init() {
 			{1, "throttle time"},
 			{2, "PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH"},
 			{3, "flexible"},
-			{4, "many transactions, or only asking; for who may act on the cluster, as brokers may (KIP-890)"},
+			{4, "batched transactions and verify-only, for brokers; needs CLUSTER_ACTION (KIP-890)"},
 			{5, "clients that know TRANSACTION_ABORTABLE"},
 		},
 	}, addPartitionsToTxn)

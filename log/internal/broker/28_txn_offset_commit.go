@@ -24,7 +24,7 @@ func init() {
 			{3, "flexible; the group's generation and member fence zombies (KIP-447)"},
 			{4, "clients that know TRANSACTION_ABORTABLE (KIP-890)"},
 			{5, "transaction version 2: committing adds the group's offsets partition to the transaction"},
-			{6, "topics by id alone"},
+			{6, "topic ids instead of names"},
 		},
 	}, txnOffsetCommit)
 }

@@ -31,7 +31,7 @@ var errSecurityDisabled = meta.Errorf(kerr.SecurityDisabled, "authorization is o
 func authorizeACLs(c *call, op acl.Operation) error {
 	switch {
 	case !c.allowedOnCluster(op):
-		return meta.Errorf(kerr.ClusterAuthorizationFailed, "no right to %s the cluster", op)
+		return meta.Errorf(kerr.ClusterAuthorizationFailed, "not authorized to %s the cluster", op)
 	case c.opts.Authorizer == nil:
 		return errSecurityDisabled
 	}

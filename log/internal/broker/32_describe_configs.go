@@ -83,12 +83,12 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 // configsOf returns the configs of a resource, or an error code and message.
 func configsOf(c *call, kind kmsg.ConfigResourceType, name string) ([]configEntry, *kerr.Error, string) {
 	if err := c.authorizeConfigs(acl.DescribeConfigs, kind, name); err != nil {
-		return nil, err, "no right to describe these configs"
+		return nil, err, "not authorized to describe these configs"
 	}
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if !topicname.Valid(name) {
-			return nil, kerr.InvalidTopicException, "no topic can have this name"
+			return nil, kerr.InvalidTopicException, "invalid topic name"
 		}
 		if t := c.image().TopicByName(name); t != nil {
 			return topicConfigs(t), nil, ""
@@ -99,7 +99,7 @@ func configsOf(c *call, kind kmsg.ConfigResourceType, name string) ([]configEntr
 			return clusterDefaults(c.image()), nil, ""
 		}
 		if id, err := strconv.Atoi(name); err != nil || int32(id) != c.opts.NodeID {
-			return nil, kerr.InvalidRequest, "a node describes its own configs alone; ask node " + name
+			return nil, kerr.InvalidRequest, "a node describes only its own configs; ask node " + name
 		}
 		return c.brokerConfigs(), nil, ""
 	case kmsg.ConfigResourceTypeGroupConfig:

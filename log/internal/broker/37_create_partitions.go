@@ -69,7 +69,7 @@ func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRe
 	}
 	for _, name := range denied {
 		rt := kmsg.NewCreatePartitionsResponseTopic()
-		rt.Topic, rt.ErrorCode, rt.ErrorMessage = name, kerr.TopicAuthorizationFailed.Code, new("no right to alter the topic")
+		rt.Topic, rt.ErrorCode, rt.ErrorMessage = name, kerr.TopicAuthorizationFailed.Code, new("not authorized to alter the topic")
 		resp.Topics = append(resp.Topics, rt)
 	}
 	for i, t := range change.Topics {

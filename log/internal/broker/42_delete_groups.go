@@ -14,7 +14,7 @@ func init() {
 		key:    42,
 		levels: []levelRange{{level: 1, min: 0, max: 3}},
 		changes: []change{
-			{0, "empty groups and their offsets go"},
+			{0, "deletes empty groups and their offsets"},
 			{1, "throttle time"},
 			{2, "flexible"},
 			{3, "a message beside the error code"},

@@ -89,7 +89,7 @@ func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
 	case kind == electPreferred:
 		return meta.Errorf(kerr.PreferredLeaderNotAvailable, "node %d is not in sync", p.Replicas[0].NodeID)
 	}
-	return meta.Errorf(kerr.EligibleLeadersNotAvailable, "no replica is there to lead")
+	return meta.Errorf(kerr.EligibleLeadersNotAvailable, "no replica is eligible to lead")
 }
 
 func election(index int32, err *meta.Error) kmsg.ElectLeadersResponseTopicPartition {

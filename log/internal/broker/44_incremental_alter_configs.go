@@ -20,8 +20,8 @@ func init() {
 			{0, "changes of configs"},
 			{1, "flexible"},
 		},
-		deviations: []string{"Of brokers' configs those that are defaults of topic configs can be changed (`log.retention.ms` and the like), for all nodes at once. The rates of replication throttles (`leader.replication.throttled.rate` and the like) are kept and shown, also for one node, and change nothing. Everything else is given at a node's start and refused with INVALID_REQUEST.",
-			"Of groups' configs there are those of the consumer protocol (`consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms`); those of share and streams groups are refused with INVALID_CONFIG, as names that are unknown.",
+		deviations: []string{"Broker configs that are topic defaults can be changed (`log.retention.ms` and the like), for all nodes at once. The rates of replication throttles (`leader.replication.throttled.rate` and the like) are kept and shown, also for one node, and change nothing. All others are static and rejected with INVALID_REQUEST.",
+			"Only the group configs of the consumer protocol exist (`consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms`); those of share and streams groups are refused with INVALID_CONFIG, as names that are unknown.",
 		},
 	}, incrementalAlterConfigs)
 }
@@ -89,7 +89,7 @@ func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, va
 			continue
 		}
 		if code := c.authorizeConfigs(acl.AlterConfigs, a.kind, a.name); code != nil {
-			a.err = meta.Errorf(code, "no right to alter these configs")
+			a.err = meta.Errorf(code, "not authorized to alter these configs")
 			continue
 		}
 		switch {

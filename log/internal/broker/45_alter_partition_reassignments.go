@@ -20,7 +20,7 @@ func init() {
 			{0, "the replicas that partitions are to have, null to stop moving; flexible"},
 			{1, "the caller may forbid another number of replicas (KIP-860)"},
 		},
-		deviations: []string{"There is nowhere to move to: the replicas that a partition has are taken, all others are INVALID_REPLICA_ASSIGNMENT."},
+		deviations: []string{"Partitions cannot move: the current assignment is accepted, any other gets INVALID_REPLICA_ASSIGNMENT."},
 	}, alterPartitionReassignments)
 }
 

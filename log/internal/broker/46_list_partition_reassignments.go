@@ -14,7 +14,7 @@ func init() {
 	register(spec{
 		key:     46,
 		levels:  []levelRange{{level: 1, min: 0, max: 0}},
-		changes: []change{{0, "partitions under way from some nodes to others; flexible"}},
+		changes: []change{{0, "reassignments in progress; flexible"}},
 	}, listPartitionReassignments)
 }
 

@@ -77,7 +77,7 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 		case part.EntityType == "":
 			return nil, meta.Errorf(kerr.InvalidRequest, "a filter's entity type is empty")
 		case at == nil:
-			return nil, meta.Errorf(kerr.UnsupportedVersion, "there is no entity type %q: use user, client-id or ip", part.EntityType)
+			return nil, meta.Errorf(kerr.UnsupportedVersion, "unknown entity type %q: use user, client-id or ip", part.EntityType)
 		case at.IsSet() || f.any[part.EntityType]:
 			return nil, meta.Errorf(kerr.InvalidRequest, "the entity type %s is in the filter twice", part.EntityType)
 		case part.MatchType == kmsg.QuotasMatchTypeExact && part.Match != nil:

@@ -79,7 +79,7 @@ func quotaChanges(entry kmsg.AlterClientQuotasRequestEntry) (meta.QuotaChanges, 
 		at := changes.Entity.Part(part.Type)
 		switch {
 		case at == nil:
-			return changes, meta.Errorf(kerr.InvalidRequest, "there is no entity type %q: use user, client-id or ip", part.Type)
+			return changes, meta.Errorf(kerr.InvalidRequest, "unknown entity type %q: use user, client-id or ip", part.Type)
 		case at.IsSet():
 			return changes, meta.Errorf(kerr.InvalidRequest, "the entity type %s is given twice", part.Type)
 		case part.Name == nil:

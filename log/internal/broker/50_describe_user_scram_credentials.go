@@ -24,7 +24,7 @@ func describeUserScramCredentials(_ context.Context, c *call, req *kmsg.Describe
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	resp.Results = []kmsg.DescribeUserSCRAMCredentialsResponseResult{}
 	if !c.allowedOnCluster(acl.Describe) {
-		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, new("no right to DESCRIBE the cluster")
+		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, new("not authorized to DESCRIBE the cluster")
 		return resp, nil
 	}
 	im := c.image()
@@ -51,7 +51,7 @@ func describeUser(im *meta.Image, user string, named int) kmsg.DescribeUserSCRAM
 	r.User, r.CredentialInfos = user, []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{}
 	switch {
 	case named > 1:
-		r.ErrorCode, r.ErrorMessage = kerr.DuplicateResource.Code, new("the user is asked for twice")
+		r.ErrorCode, r.ErrorMessage = kerr.DuplicateResource.Code, new("the user is listed twice")
 	case !im.HasUser(user):
 		r.ErrorCode, r.ErrorMessage = kerr.ResourceNotFound.Code, new("there is no such user")
 	default:

@@ -20,7 +20,7 @@ func init() {
 		levels:  []levelRange{{level: 1, min: 0, max: 0}},
 		changes: []change{{0, "deletions and upsertions; flexible"}},
 		deviations: []string{
-			"Connections of a user whose last credential was deleted are closed at their next request; " +
+			"Connections of a user whose last credential was deleted are closed immediately; " +
 				"Kafka leaves them open until they authenticate again.",
 			"One request may change the credentials of several mechanisms of a user, each once; Kafka refuses the user with DUPLICATE_RESOURCE.",
 		},
@@ -35,7 +35,7 @@ func alterUserScramCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 	if c.allowedOnCluster(acl.Alter) {
 		results, err = c.opts.Meta.AlterUserScramCredentials(ctx, change)
 	} else {
-		err = meta.Errorf(kerr.ClusterAuthorizationFailed, "no right to ALTER the cluster")
+		err = meta.Errorf(kerr.ClusterAuthorizationFailed, "not authorized to ALTER the cluster")
 	}
 	if err != nil {
 		results = everyUser(change, err)

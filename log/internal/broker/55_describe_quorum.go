@@ -20,7 +20,7 @@ func init() {
 		levels: []levelRange{{level: 1, min: 0, max: 2}},
 		changes: []change{
 			{0, "leader, voters and observers of the metadata log; flexible"},
-			{1, "when each was last heard of (KIP-836)"},
+			{1, "last fetch and caught-up times (KIP-836)"},
 			{2, "directory ids, the nodes' endpoints, error messages (KIP-853)"},
 		},
 		deviations: []string{"The metadata log is a raft log of its own: its term is the leader epoch, its index the offset, and nobody can fetch it as a topic."},

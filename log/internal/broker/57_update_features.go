@@ -87,9 +87,9 @@ func checkUpdate(c *call, version int16, u *kmsg.UpdateFeaturesRequestFeatureUpd
 	}
 	switch {
 	case !supported:
-		return no("there is no such feature")
+		return no("unknown feature")
 	case kind < upgrade || kind > 3:
-		return no("there is no upgrade type %d", kind)
+		return no("unknown upgrade type %d", kind)
 	case u.MaxVersionLevel > finalized && kind != upgrade:
 		return no("it is at %d, and a downgrade was asked for", finalized)
 	case u.MaxVersionLevel < finalized:

@@ -36,7 +36,7 @@ func describeCluster(_ context.Context, c *call, req *kmsg.DescribeClusterReques
 	resp.ClusterAuthorizedOperations = noOperations
 	resp.Brokers = []kmsg.DescribeClusterResponseBroker{}
 	if req.Version >= 1 && req.EndpointType != endpointBrokers {
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, new("there is no such endpoint type")
+		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, new("unknown endpoint type")
 		if req.EndpointType == endpointControllers {
 			resp.ErrorCode, resp.ErrorMessage = kerr.MismatchedEndpointType.Code, new("this is a broker; controllers have no listeners of their own")
 		}

@@ -46,7 +46,7 @@ func producersOf(c *call, topic string, index int32) kmsg.DescribeProducersRespo
 	pp := kmsg.NewDescribeProducersResponseTopicPartition()
 	pp.Partition, pp.ActiveProducers = index, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 	if !topicname.Valid(topic) {
-		pp.ErrorCode, pp.ErrorMessage = kerr.InvalidTopicException.Code, new("no topic can have this name")
+		pp.ErrorCode, pp.ErrorMessage = kerr.InvalidTopicException.Code, new("invalid topic name")
 		return pp
 	}
 	if !c.allowed(acl.Read, acl.Topic, topic) {

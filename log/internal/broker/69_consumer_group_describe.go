@@ -16,7 +16,7 @@ func init() {
 		levels:       []levelRange{{level: 1, min: 0, max: 1}},
 		elementBytes: 4 << 10,
 		changes: []change{
-			{0, "state, epochs, members, what they have and what they shall have (KIP-848)"},
+			{0, "state, epochs, members, current and target assignments (KIP-848)"},
 			{1, "which protocol a member speaks (KIP-1099)"},
 		},
 	}, consumerGroupDescribe)

@@ -51,14 +51,14 @@ func (b *Broker) brokerConfigs() []configEntry {
 	entries := []configEntry{
 		staticConfig("auto.create.topics.enable", meta.ConfigBoolean, strconv.FormatBool(o.AutoCreate), "true", "whether Metadata requests create topics"),
 		staticConfig("connections.max.idle.ms", meta.ConfigLong, milliseconds(o.Limits.Idle), milliseconds(d.Idle), "when a silent connection is closed"),
-		staticConfig("default.replication.factor", meta.ConfigInt, "1", "1", "copies of a topic that does not say"),
+		staticConfig("default.replication.factor", meta.ConfigInt, "1", "1", "default replication factor of new topics"),
 		staticConfig("fetch.max.bytes", meta.ConfigInt, number(maxFetchBytes), number(maxFetchBytes), "the largest Fetch response"),
-		staticConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes that compaction may use to tell keys apart"),
+		staticConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes for compaction's key map"),
 		staticConfig("max.connections", meta.ConfigInt, number(o.Limits.Connections), number(d.Connections), "open connections of all listeners"),
 		perAddress(o.Limits),
 		staticConfig("max.connections.per.ip.overrides", meta.ConfigString, overrides(o.Limits), "", "addresses with another bound"),
 		{TopicConfig: meta.TopicConfig{Key: "node.id", Type: meta.ConfigInt, Effect: "this node"}, value: id, source: kmsg.ConfigSourceStaticBrokerConfig, readOnly: true},
-		staticConfig("num.partitions", meta.ConfigInt, number(int(o.DefaultPartitions)), "1", "partitions of a topic that does not say"),
+		staticConfig("num.partitions", meta.ConfigInt, number(int(o.DefaultPartitions)), "1", "default partition count of new topics"),
 		staticConfig("offsets.topic.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.ConsumerOffsets),
 		staticConfig("queued.max.request.bytes", meta.ConfigLong, strconv.FormatInt(o.Limits.RequestBytes, 10), strconv.FormatInt(d.RequestBytes, 10), "frames of all connections that are being read or handled"),
 		staticConfig("socket.request.max.bytes", meta.ConfigInt, number(o.Limits.ProduceBytes), number(d.ProduceBytes), "the largest request"),
@@ -83,14 +83,14 @@ func perAddress(l server.Limits) configEntry {
 	if l.ConnectionsPerAddress != 0 {
 		value = strconv.Itoa(l.ConnectionsPerAddress)
 	}
-	return staticConfig("max.connections.per.ip", meta.ConfigInt, value, follows, "open connections of one address; those of this machine are not bounded unless it was set")
+	return staticConfig("max.connections.per.ip", meta.ConfigInt, value, follows, "open connections from one address; loopback has no limit unless this is set")
 }
 
 func transactionConfigs(c txn.Config) []configEntry {
 	d := txn.Config{}.WithDefaults()
 	return []configEntry{
 		staticConfig("transaction.max.timeout.ms", meta.ConfigInt, milliseconds(c.MaxTimeout), milliseconds(d.MaxTimeout), "the longest timeout that a transactional producer may ask for"),
-		staticConfig("transactional.id.expiration.ms", meta.ConfigInt, milliseconds(c.Expiry), milliseconds(d.Expiry), "how long a transactional id is remembered that nobody uses"),
+		staticConfig("transactional.id.expiration.ms", meta.ConfigInt, milliseconds(c.Expiry), milliseconds(d.Expiry), "how long an unused transactional id is kept"),
 	}
 }
 
@@ -199,7 +199,7 @@ func alterBroker(ctx context.Context, c *call, a *alterResource, validateOnly bo
 		id, err := strconv.Atoi(a.name)
 		switch {
 		case err != nil:
-			return meta.Errorf(kerr.InvalidRequest, "%q is no node id", a.name)
+			return meta.Errorf(kerr.InvalidRequest, "%q is not a node id", a.name)
 		case int32(id) != c.opts.NodeID:
 			return meta.Errorf(kerr.InvalidRequest, "this is node %d, not %d", c.opts.NodeID, id)
 		}

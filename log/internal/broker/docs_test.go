@@ -79,7 +79,7 @@ const docsDeviations = `
   other leader to elect.
 - The answer tells clients to connect to the address that they came to, unless an
   advertised address is set.
-- Requests that brokers send to each other are not served, but for AddPartitionsToTxn of
+- Requests that brokers send to each other are not served, except AddPartitionsToTxn of
   versions 4 and 5, which takes the right to act on the cluster.
 - A refused request has Kafka's error code for its version: what a version does not know
   yet is told as what was nearest then (PRODUCER_FENCED as INVALID_PRODUCER_EPOCH,

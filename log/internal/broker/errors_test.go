@@ -47,8 +47,8 @@ func (l *lines) logger(level slog.Level) *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: level}))
 }
 
-// TestRefusalsAreWrittenDown is refused over a connection and reads the line.
-func TestRefusalsAreWrittenDown(t *testing.T) {
+// TestErrorsAreLogged gets an error over a connection and reads the line.
+func TestErrorsAreLogged(t *testing.T) {
 	refuse := stub{wire.KeyProduce, func(context.Context, *call, kmsg.Request) (result, error) {
 		resp := kmsg.NewPtrProduceResponse()
 		p := kmsg.ProduceResponseTopicPartition{Partition: 3, ErrorCode: kerr.MessageTooLarge.Code, ErrorMessage: new("it has 9 bytes")}
@@ -92,8 +92,8 @@ func TestRefusalsAreWrittenDown(t *testing.T) {
 	}
 }
 
-// TestRefusalsAreThinnedOut has one client refused again and again, and then very many.
-func TestRefusalsAreThinnedOut(t *testing.T) {
+// TestErrorLogIsRateLimited has one client refused again and again, and then very many.
+func TestErrorLogIsRateLimited(t *testing.T) {
 	const maxLinesPerSecond = 10 // of server.LogLimiter
 	var r errorLog
 	now := time.Unix(1000, 0)

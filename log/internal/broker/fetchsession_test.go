@@ -52,7 +52,7 @@ func (s *fetchSessions) next(c *call, id, epoch int32) (*fetchSession, *kerr.Err
 }
 
 // TestFetchSessionsAreBounded: there are so many sessions and so many partitions in them;
-// one that rests long enough gives way, and one that is busy does not.
+// one that rests long enough is evicted, and one that is busy does not.
 func TestFetchSessionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 30}})}
@@ -72,7 +72,7 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 		}
 		time.Sleep(sessionEvictionAge)
 		if s.open(c, 1) == 0 {
-			t.Fatal("all but one rest, and none gives way")
+			t.Fatal("all but one rest, and none is evicted")
 		}
 		s.finish(busy, "User:a", &kmsg.FetchRequest{}, &kmsg.FetchResponse{})
 		if _, err := s.next(c, first, 2); err != nil {
@@ -137,7 +137,7 @@ func TestFetchSessionsPayForTheirAnswers(t *testing.T) {
 
 // TestFetchSessionsKeepNoLongNames: a session was bounded by partitions, and each could
 // have a name of 32 KiB that no topic has: with a few requests a client had the node keep
-// gigabytes for good.
+// gigabytes permanently.
 func TestFetchSessionsKeepNoLongNames(t *testing.T) {
 	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions
@@ -180,7 +180,7 @@ func TestFetchSessionsEpochs(t *testing.T) {
 
 // TestFetchSessionsEndWhileBusy: a client that was cut off in the middle of a long poll
 // comes back and ends its session, while the node still works on its last request. That
-// session stayed, and took somebody's place.
+// session stayed, and took another's slot.
 func TestFetchSessionsEndWhileBusy(t *testing.T) {
 	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	c, s := sessionCall(b, "User:a"), &b.fetchSessions

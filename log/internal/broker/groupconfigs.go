@@ -19,8 +19,8 @@ func groupConfigs(c group.Config) []configEntry {
 	d := group.Config{}.WithDefaults()
 	number, ms := strconv.Itoa, milliseconds
 	return []configEntry{
-		staticConfig("group.consumer.assignors", meta.ConfigList, group.Assignors(), group.Assignors(), "who can assign partitions in consumer groups, the default first"),
-		staticConfig("group.consumer.heartbeat.interval.ms", meta.ConfigInt, ms(c.ConsumerHeartbeat), ms(d.ConsumerHeartbeat), "how often members of consumer groups are heard of"),
+		staticConfig("group.consumer.assignors", meta.ConfigList, group.Assignors(), group.Assignors(), "server-side assignors of consumer groups, the default first"),
+		staticConfig("group.consumer.heartbeat.interval.ms", meta.ConfigInt, ms(c.ConsumerHeartbeat), ms(d.ConsumerHeartbeat), "heartbeat interval of consumer group members"),
 		staticConfig("group.consumer.max.heartbeat.interval.ms", meta.ConfigInt, ms(c.ConsumerMaxHeartbeat), ms(d.ConsumerMaxHeartbeat), "the longest interval that a single consumer group can be given"),
 		staticConfig("group.consumer.max.session.timeout.ms", meta.ConfigInt, ms(c.ConsumerMaxSession), ms(d.ConsumerMaxSession), "the longest session that a single consumer group can be given"),
 		staticConfig("group.consumer.min.heartbeat.interval.ms", meta.ConfigInt, ms(c.ConsumerMinHeartbeat), ms(d.ConsumerMinHeartbeat), "the shortest interval that a single consumer group can be given"),
@@ -35,7 +35,7 @@ func groupConfigs(c group.Config) []configEntry {
 		staticConfig("group.min.session.timeout.ms", meta.ConfigInt, ms(c.MinSession), ms(d.MinSession), "shortest session of a member of a classic group"),
 		staticConfig("offset.metadata.max.bytes", meta.ConfigInt, number(c.MaxMetadataBytes), number(d.MaxMetadataBytes), "metadata of a committed offset"),
 		staticConfig("offsets.retention.check.interval.ms", meta.ConfigLong, ms(c.OffsetsCheck), ms(d.OffsetsCheck), "how often to look for expired offsets"),
-		staticConfig("offsets.retention.minutes", meta.ConfigInt, minutes(c.OffsetsRetention), minutes(d.OffsetsRetention), "how long offsets are kept that nobody uses; -1 for ever"),
+		staticConfig("offsets.retention.minutes", meta.ConfigInt, minutes(c.OffsetsRetention), minutes(d.OffsetsRetention), "how long unused offsets are kept; -1 for no expiry"),
 	}
 }
 
@@ -98,7 +98,7 @@ func alterGroups(ctx context.Context, c *call, alters []*alterResource, validate
 // checkGroup checks the resulting configs against this node's limits; meta does the rest.
 func checkGroup(c *call, a *alterResource) error {
 	if a.name == "" {
-		return meta.Errorf(kerr.InvalidRequest, "configs belong to one group: name it; what holds for all is given to nodes at their start (group.consumer.session.timeout.ms)")
+		return meta.Errorf(kerr.InvalidRequest, "configs belong to one group: name it; the default for all groups is a static broker config (group.consumer.session.timeout.ms)")
 	}
 	values := map[string]string{}
 	if !a.replace {

@@ -73,7 +73,7 @@ func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
 	i := int32(0)
 	err := record.Each(b, func(rec *record.Record) bool {
 		if compacted && rec.Key == nil {
-			bad.add(kerr.InvalidRecord, i, "a compacted topic takes no record without a key")
+			bad.add(kerr.InvalidRecord, i, "a compacted topic rejects records without a key")
 		}
 		if !times.admit(rec.Timestamp) {
 			bad.add(kerr.InvalidTimestamp, i, fmt.Sprintf("timestamp %d is not between %d and %d", rec.Timestamp, times.earliest, times.latest))
@@ -87,7 +87,7 @@ func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
 	case bad.code != nil:
 		return &bad
 	case !times.admit(h.MaxTimestamp):
-		return meta.Errorf(kerr.InvalidTimestamp, "the batch says that its latest timestamp is %d, which none of its records has", h.MaxTimestamp)
+		return meta.Errorf(kerr.InvalidTimestamp, "the batch's max timestamp %d matches none of its records", h.MaxTimestamp)
 	}
 	return nil
 }

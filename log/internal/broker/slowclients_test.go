@@ -59,7 +59,7 @@ func takeAnswer(client net.Conn) error {
 }
 
 // TestSlowClientsHoldNobodyUp: two clients that announced 100 MiB and sent them slowly
-// stopped everybody for half a minute, heartbeats included, and so did a crowd with a
+// stopped everybody for half a minute, heartbeats included, and so did a flood with a
 // megabyte each. Here clients of all kinds send much more than there is memory: some
 // slowly, some announce a request and send a part of it, or nothing. Small requests are
 // answered as if those were not there, and whoever sends at an honest pace gets through.

@@ -95,10 +95,10 @@ func serveOne(b *Broker) (client net.Conn, served chan struct{}) {
 	return client, served
 }
 
-// TestThrottledConnectionsAreMuted has a client that ignores what it is told: the
+// TestThrottledConnectionsAreNotRead has a client that ignores what it is told: the
 // answer comes at once with the time to wait, and the next request, which was sent
 // already, is handled when the time is over. Without acknowledgements it is the same.
-func TestThrottledConnectionsAreMuted(t *testing.T) {
+func TestThrottledConnectionsAreNotRead(t *testing.T) {
 	var at []time.Time
 	original, _ := testBroker(t, server.Limits{}, producing(12_000, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000) // 10 000 at once, then 1 000 a second
@@ -187,10 +187,10 @@ func TestThrottledClientsHoldLittle(t *testing.T) {
 	})
 }
 
-// TestMuteConnectionsHoldNothing: a client sent its next request, as large as may be,
+// TestThrottledConnectionsHoldNothing: a client sent its next request, as large as may be,
 // before the first was answered. Then that was throttled, and the second waited for half
 // a minute in memory that nearly all others' requests had to share with it.
-func TestMuteConnectionsHoldNothing(t *testing.T) {
+func TestThrottledConnectionsHoldNothing(t *testing.T) {
 	first := make(chan struct{})
 	original, _ := testBroker(t, server.Limits{}, stub{wire.KeyProduce, func(_ context.Context, c *call, req kmsg.Request) (result, error) {
 		<-first
@@ -218,7 +218,7 @@ func TestMuteConnectionsHoldNothing(t *testing.T) {
 		close(first)
 		synctest.Wait()
 		if used := b.server.Budgets()[0].Used; used != 0 {
-			t.Errorf("a mute connection holds %d bytes", used)
+			t.Errorf("a throttled connection holds %d bytes", used)
 		}
 		_ = client.Close()
 		b.Drain(t.Context())
@@ -226,9 +226,9 @@ func TestMuteConnectionsHoldNothing(t *testing.T) {
 	})
 }
 
-// TestMuteConnectionsNoticeTheEnd: the place of a throttled client that leaves is free at
+// TestThrottledConnectionsNoticeTheEnd: the slot of a throttled client that leaves is free at
 // once, not when its wait is over.
-func TestMuteConnectionsNoticeTheEnd(t *testing.T) {
+func TestThrottledConnectionsNoticeTheEnd(t *testing.T) {
 	var at []time.Time
 	original, _ := testBroker(t, server.Limits{}, producing(1<<30, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000)
@@ -247,9 +247,9 @@ func TestMuteConnectionsNoticeTheEnd(t *testing.T) {
 	})
 }
 
-// TestMuteConnectionsAreNotIdle: a client that kept to a wait as long as it was told to
+// TestThrottledConnectionsAreNotIdle: a client that kept to a wait as long as it was told to
 // was closed for its silence, where silent connections are kept for a shorter time.
-func TestMuteConnectionsAreNotIdle(t *testing.T) {
+func TestThrottledConnectionsAreNotIdle(t *testing.T) {
 	var at []time.Time
 	original, _ := testBroker(t, server.Limits{Idle: 10 * time.Second}, producing(1<<30, &at))
 	setQuota(t, original, quota.ProducerByteRate, 1000)

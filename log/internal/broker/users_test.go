@@ -71,8 +71,8 @@ func TestDeletedUsersAreNotServed(t *testing.T) {
 	w.closed()
 }
 
-// TestDeletedUsersAreCutOff: whoever had deleted a user believed him gone. But his
-// consumer that waited for records was sent those that came within its wait, and his
+// TestDeletedUsersAreCutOff: after a user was deleted, the user's
+// consumer that waited for records was sent those that came within its wait, and
 // connections that asked nothing stayed for ten minutes.
 func TestDeletedUsersAreCutOff(t *testing.T) {
 	waiting, ended := make(chan struct{}), make(chan struct{})

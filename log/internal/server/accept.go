@@ -15,9 +15,9 @@ import (
 // Reasons to reject a connection.
 var (
 	errTooManyConnections     = errors.New("too many connections")
-	errTooManyFromAddress     = errors.New("too many connections of this address")
-	errTooManyUnauthenticated = errors.New("too many connections that have not authenticated")
-	errConnectionRate         = errors.New("the address makes more connections than its quota connection_creation_rate allows")
+	errTooManyFromAddress     = errors.New("too many connections from this address")
+	errTooManyUnauthenticated = errors.New("too many unauthenticated connections")
+	errConnectionRate         = errors.New("the address exceeds its connection_creation_rate quota")
 )
 
 // Serve accepts connections on l until l is closed. Drain closes l.

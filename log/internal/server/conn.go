@@ -171,8 +171,8 @@ var (
 	// errAuthTimeout closes a connection after Limits.AuthTimeout.
 	errAuthTimeout = errors.New("the client has not authenticated in time")
 	// errSlowRequest and errSlowResponse evict a client whose memory others wait for.
-	errSlowRequest  = errors.New("the client sends a request too slowly while others wait for the memory that it takes")
-	errSlowResponse = errors.New("the client takes an answer too slowly while others wait for the memory that it takes")
+	errSlowRequest  = errors.New("the client sends a request too slowly while others wait for its memory")
+	errSlowResponse = errors.New("the client reads a response too slowly while others wait for its memory")
 )
 
 // isNormalEnd reports whether err stems from a disconnect, idleness or shutdown.

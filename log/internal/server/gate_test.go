@@ -18,12 +18,12 @@ func TestGate(t *testing.T) {
 		}()
 		synctest.Wait()
 		if done || g.enter() {
-			t.Fatal("a closed gate lets nobody in and waits for who is inside")
+			t.Fatal("a closed gate must reject entries and wait until it is empty")
 		}
 		g.leave()
 		synctest.Wait()
 		if !done {
-			t.Fatal("the wait goes on although nobody is inside")
+			t.Fatal("still waiting for an empty gate")
 		}
 		g.closeAndWait()
 	})

@@ -76,7 +76,7 @@ func handshakeError(ctx context.Context, err error) error {
 	var alert *net.OpError
 	switch {
 	case errors.As(err, &header) && header.Conn != nil:
-		return fmt.Errorf("the client does not speak TLS, which this listener demands (it began with %q)", header.RecordHeader[:])
+		return fmt.Errorf("the client does not speak TLS, which this listener requires (it began with %q)", header.RecordHeader[:])
 	case errors.As(err, &alert) && isCertificateAlert(alert):
 		return fmt.Errorf("TLS handshake: the client does not accept this node's certificate: give it the authority that signed it, and check the name it connects to: %w", err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):

@@ -101,7 +101,7 @@ func (s *Server) logFlood(listener *Listener, rejected bool) {
 	if now := time.Now(); now.Sub(n.logged) >= floodLogInterval {
 		n.logged = now
 		from, count := s.slots.busiestSubnet()
-		s.opts.Logger.Warn("too many connections that have not authenticated: some give way to newer ones, or are turned away",
+		s.opts.Logger.Warn("too many unauthenticated connections: evicting or rejecting some",
 			"listener", listener.Name, "bound", s.opts.Limits.Unauthenticated, "gave_way", n.evicted, "turned_away", n.rejected,
 			"most_from", from, "of_those", count)
 		n.evicted, n.rejected = 0, 0

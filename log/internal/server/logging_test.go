@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestQuietThinsOutAndCounts(t *testing.T) {
+func TestLogLimiter(t *testing.T) {
 	var q LogLimiter
 	now := time.Unix(100, 0)
 	for i := range 25 {

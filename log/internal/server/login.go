@@ -86,7 +86,7 @@ func (s *Server) EvictDeleted(users Users) {
 			p.counts.failed.Add(1)
 			p.evict()
 		}
-		s.opts.Logger.Info("the user was deleted: his connections are closed", "user", wire.Shorten(user), "connections", len(deleted[user]))
+		s.opts.Logger.Info("the user was deleted: closing the user's connections", "user", wire.Shorten(user), "connections", len(deleted[user]))
 	}
 }
 
@@ -114,7 +114,7 @@ func (r *Request) SASLAuthenticate(ctx context.Context, req *kmsg.SASLAuthentica
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	resp.SASLAuthBytes = []byte{}
 	if r.login == nil || r.login.state != loginExchanging || r.login.raw {
-		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, new("SaslAuthenticate follows a SaslHandshake, on a listener with SASL")
+		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, new("SaslAuthenticate must follow a SaslHandshake, on a listener with SASL")
 		r.last = r.login != nil
 		return resp, nil
 	}
@@ -257,8 +257,8 @@ func inconclusive(ctx context.Context, err error) error {
 	return cause
 }
 
-var errPasswordUnchecked = errors.New("the time was over before the password could be checked: many clients authenticate with PLAIN at once " +
-	"(SCRAM leaves the work to them), or many logins of this address have failed")
+var errPasswordUnchecked = errors.New("timed out before the password could be checked: many clients authenticate with PLAIN at once " +
+	"(SCRAM leaves the work to them), or many logins from this address have failed")
 
 var errRawAuthFailed = errors.New("authentication failed")
 

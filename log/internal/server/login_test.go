@@ -29,10 +29,10 @@ func logIn(w *rawClient, user, password string) int16 {
 	return ask[*kmsg.SASLAuthenticateResponse](w, token).ErrorCode
 }
 
-// TestStrangersShareALittle: connections that announce 64 KiB each and send nothing
-// more hold a budget of their own. Whoever is inside goes on as if they were not there,
+// TestUnauthenticatedBudget: connections that announce 64 KiB each and send nothing
+// more hold a budget of their own. An authenticated client continues as if they were not there,
 // also with a request that needs all of the others' memory.
-func TestStrangersShareALittle(t *testing.T) {
+func TestUnauthenticatedBudget(t *testing.T) {
 	s := testServer(t, Limits{AuthBytes: 256 << 10, RequestBytes: 1 << 20, ProduceBytes: 1 << 20})
 	addr := listen(t, s, plainOnly)
 	authenticated := dial(t, addr)
@@ -50,17 +50,17 @@ func TestStrangersShareALittle(t *testing.T) {
 		}
 	}
 	if used := s.requestBudget().Used; used != 0 {
-		t.Errorf("strangers hold %d bytes of requests' memory", used)
+		t.Errorf("unauthenticated clients hold %d bytes of requests' memory", used)
 	}
 	if used := s.authMemory.budget("").Used; used > 256<<10 {
-		t.Errorf("strangers hold %d bytes", used)
+		t.Errorf("unauthenticated clients hold %d bytes", used)
 	}
 	ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
 }
 
-// TestStrangersAreOnTime: the time to come in is one, however it is cut: a client that
+// TestAuthTimeout: one deadline covers the whole login: a client that
 // sends a byte now and then, or asks for versions again and again, is not kept.
-func TestStrangersAreOnTime(t *testing.T) {
+func TestAuthTimeout(t *testing.T) {
 	s := testServer(t, Limits{AuthTimeout: 100 * time.Millisecond})
 	addr := listen(t, s, plainOnly)
 	asking, dripping := dial(t, addr), dial(t, addr)
@@ -93,7 +93,7 @@ func TestLoginKeepsItsTime(t *testing.T) {
 		return err
 	}
 	if err := l.check(wire.KeyProduce, now); !errors.Is(err, errAuthInProgress) {
-		t.Errorf("a stranger produces: %v", err)
+		t.Errorf("an unauthenticated client produces: %v", err)
 	}
 	if err := l.handshake(1, "PLAIN", "", now); err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestLoginKeepsItsTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := l.check(wire.KeyProduce, now.Add(time.Minute)); err != nil {
-		t.Errorf("inside: %v", err)
+		t.Errorf("authenticated: %v", err)
 	}
 	if err := l.check(wire.KeyProduce, now.Add(time.Minute+1)); !errors.Is(err, errSessionExpired) {
 		t.Errorf("behind the session: %v", err)
@@ -181,9 +181,9 @@ func TestFailuresTakeTime(t *testing.T) {
 	})
 }
 
-// FuzzStranger sends any bytes before authentication: nothing is handled but the three
+// FuzzUnauthenticated sends any bytes before authentication: nothing is handled but the three
 // keys, and the connection ends.
-func FuzzStranger(f *testing.F) {
+func FuzzUnauthenticated(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 20})
 	f.Add(frameOf(kmsg.NewPtrApiVersionsRequest(), 1))
 	handshake := kmsg.NewPtrSASLHandshakeRequest()

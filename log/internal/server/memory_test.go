@@ -163,9 +163,9 @@ func TestMemoryFinishesWhatArrives(t *testing.T) {
 	}
 }
 
-// TestMemoryCutsOneAfterTheOther: while somebody waits, those that stand still give way,
+// TestMemoryEvictsOneAfterTheOther: while somebody waits, those that stand still are evicted,
 // the one that has done so for longest first, and no more of them than needed.
-func TestMemoryCutsOneAfterTheOther(t *testing.T) {
+func TestMemoryEvictsOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory(100, time.Second)
 		var cut []int
@@ -213,7 +213,7 @@ func TestMemoryIsShared(t *testing.T) {
 			r.Release()
 		}
 		for i := range 50 {
-			go request("crowd", 100, time.Duration(10+i)*time.Millisecond)
+			go request("flood", 100, time.Duration(10+i)*time.Millisecond)
 		}
 		time.Sleep(time.Millisecond)
 		for range 3 {
@@ -231,14 +231,14 @@ func TestMemoryIsShared(t *testing.T) {
 	})
 }
 
-// TestMemoryIsTakenBack: a client that has all memory and is slow loses as many requests as
+// TestMemoryIsReclaimed: a client that has all memory and is slow loses as many requests as
 // another one needs for its share.
-func TestMemoryIsTakenBack(t *testing.T) {
+func TestMemoryIsReclaimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, cuts := newMemory(1000, time.Hour), 0
 		for range 20 {
 			ctx, cancel := context.WithCancel(t.Context())
-			tr := m.start(client{host: "crowd"}, 100, 0, 100, func() { cuts++; cancel() })
+			tr := m.start(client{host: "flood"}, 100, 0, 100, func() { cuts++; cancel() })
 			go func() {
 				for tr.reserve(ctx, 10) == nil && tr.held < 100 {
 					tr.progress(tr.held - 1)
@@ -249,7 +249,7 @@ func TestMemoryIsTakenBack(t *testing.T) {
 				r.Release()
 			}()
 		}
-		time.Sleep(time.Minute) // until the crowd has nearly all
+		time.Sleep(time.Minute) // until the flood has nearly all
 		began := time.Now()
 		tr := m.start(client{host: "other"}, 300, 0, 300, func() { t.Error("cut") })
 		for range 3 {
@@ -260,7 +260,7 @@ func TestMemoryIsTakenBack(t *testing.T) {
 		r := tr.finish()
 		r.Release()
 		if took := time.Since(began); took >= gracePeriod || cuts == 0 || cuts > 10 {
-			t.Errorf("it took %v and %d requests of the crowd", took, cuts)
+			t.Errorf("it took %v and %d requests of the flood", took, cuts)
 		}
 		time.Sleep(time.Hour)
 	})

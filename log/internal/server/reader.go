@@ -111,7 +111,7 @@ func (s *Server) checkPrefix(p wire.Prefix, unauthenticated bool) (API, error) {
 	case !known:
 		return api, fmt.Errorf("unknown API key %d", p.Key)
 	case unauthenticated && !allowedBeforeAuth(p.Key):
-		return api, fmt.Errorf("a %s request before authentication: the listener demands SASL", p.Name())
+		return api, fmt.Errorf("a %s request before authentication: the listener requires SASL", p.Name())
 	case !api.serves(p.Version) && p.Key != wire.KeyApiVersions:
 		return api, fmt.Errorf("%s version %d is not served", p.Name(), p.Version)
 	case unauthenticated || !api.serves(p.Version):

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestAFloodOfStrangersKeepsNobodyOut: eight addresses opened all the connections that a
+// TestAFloodLocksNoClientOut: eight addresses opened all the connections that a
 // node has, said nothing, and did it again whenever their time to authenticate was over.
 // The bound of one address, a quarter of all, was no help: from four on nobody else got
-// in, while who was inside already noticed nothing, so that no old check saw it.
-func TestAFloodOfStrangersKeepsNobodyOut(t *testing.T) {
+// in, while authenticated clients noticed nothing, so that no old check saw it.
+func TestAFloodLocksNoClientOut(t *testing.T) {
 	s := testServer(t, Limits{Connections: 64})
 	addr := listen(t, s, plainOnly)
 	authenticated := dial(t, addr)
@@ -40,14 +40,13 @@ func TestAFloodOfStrangersKeepsNobodyOut(t *testing.T) {
 	ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
 }
 
-// TestPlaces has strangers come at moments of the test's clock, and says who gives way
-// to one more.
-func TestPlaces(t *testing.T) {
+// TestSlots opens connections at given times and checks which one a newcomer evicts.
+func TestSlots(t *testing.T) {
 	type arrival struct {
-		host   string
-		at     time.Duration // of its last word
-		inside bool
-		waits  bool // for the broker
+		host          string
+		at            time.Duration // of its last word
+		authenticated bool
+		waits         bool // for the broker
 	}
 	flood := func(n int, host string, at time.Duration) (all []arrival) {
 		for i := range n {
@@ -73,29 +72,29 @@ func TestPlaces(t *testing.T) {
 		host   string
 		anyone bool // the newcomer need do nothing to be let in
 		now    time.Duration
-		want   int // who gives way
+		want   int // the evicted slot
 		err    error
 	}{
 		"there is room":                        {flood(3, "10.0.0.1", 0), "10.0.0.1", false, 0, none, nil},
-		"of a crowd the longest silent":        {flood(4, "10.0.0.1", 0), "10.0.0.2", false, 10 * time.Millisecond, 0, nil},
-		"who has just spoken stays":            {append(flood(1, "10.0.0.1", 5), flood(3, "10.0.0.1", 0)...), "10.0.0.2", false, 10, 1, nil},
-		"a network is one of the crowd":        {append(flood(2, "2001:db8::1", 0), flood(2, "2001:db8::2", 9)...), "2001:db8:0:1::1", false, 10 * time.Millisecond, 0, nil},
+		"a flood loses its longest idle":       {flood(4, "10.0.0.1", 0), "10.0.0.2", false, 10 * time.Millisecond, 0, nil},
+		"a recently active one stays":          {append(flood(1, "10.0.0.1", 5), flood(3, "10.0.0.1", 0)...), "10.0.0.2", false, 10, 1, nil},
+		"an IPv6 /64 is one subnet":            {append(flood(2, "2001:db8::1", 0), flood(2, "2001:db8::2", 9)...), "2001:db8:0:1::1", false, 10 * time.Millisecond, 0, nil},
 		"between equals the newest turns back": {spread(4, 0), "10.0.0.9", false, 500 * time.Millisecond, none, errTooManyUnauthenticated},
-		"of equals the silent gives way":       {spread(4, 0), "10.0.0.9", false, time.Second, 0, nil},
-		"a crowd does not push itself":         {flood(4, "10.0.0.1", 0), "10.0.0.1", false, 500 * time.Millisecond, none, errTooManyUnauthenticated},
-		"but for who is silent":                {flood(4, "10.0.0.1", 0), "10.0.0.1", false, time.Second, 0, nil},
-		"who waits for us is not silent":       {waiting(spread(4, 0)), "10.0.0.9", false, time.Hour, none, errTooManyUnauthenticated},
-		"of a crowd that waits the last":       {waiting(flood(4, "10.0.0.1", 0)), "10.0.0.2", false, time.Hour, 3, nil},
-		"those inside are no strangers":        {append([]arrival{{host: "10.0.0.1", inside: true}}, flood(3, "10.0.0.1", 0)...), "10.0.0.1", false, 0, none, nil},
-		"all places are taken": {
-			append([]arrival{{host: "a", inside: true}, {host: "b", inside: true}, {host: "c", inside: true}, {host: "d", inside: true}, {host: "e", inside: true}, {host: "f", inside: true}},
+		"among equals an idle one is evicted":  {spread(4, 0), "10.0.0.9", false, time.Second, 0, nil},
+		"a flood does not push itself":         {flood(4, "10.0.0.1", 0), "10.0.0.1", false, 500 * time.Millisecond, none, errTooManyUnauthenticated},
+		"unless it is idle":                    {flood(4, "10.0.0.1", 0), "10.0.0.1", false, time.Second, 0, nil},
+		"waiting for the server is not idle":   {waiting(spread(4, 0)), "10.0.0.9", false, time.Hour, none, errTooManyUnauthenticated},
+		"a waiting flood loses its newest":     {waiting(flood(4, "10.0.0.1", 0)), "10.0.0.2", false, time.Hour, 3, nil},
+		"authenticated ones do not count":      {append([]arrival{{host: "10.0.0.1", authenticated: true}}, flood(3, "10.0.0.1", 0)...), "10.0.0.1", false, 0, none, nil},
+		"all slots are taken": {
+			append([]arrival{{host: "a", authenticated: true}, {host: "b", authenticated: true}, {host: "c", authenticated: true}, {host: "d", authenticated: true}, {host: "e", authenticated: true}, {host: "f", authenticated: true}},
 				flood(2, "10.0.0.1", 0)...), "10.0.0.9", true, 0, 6, nil,
 		},
-		"all places are taken by those inside": {
-			[]arrival{{host: "a", inside: true}, {host: "b", inside: true}, {host: "c", inside: true}, {host: "d", inside: true}, {host: "e", inside: true}, {host: "f", inside: true},
-				{host: "g", inside: true}, {host: "h", inside: true}}, "10.0.0.9", true, time.Hour, none, errTooManyConnections,
+		"all slots are taken by authenticated clients": {
+			[]arrival{{host: "a", authenticated: true}, {host: "b", authenticated: true}, {host: "c", authenticated: true}, {host: "d", authenticated: true}, {host: "e", authenticated: true}, {host: "f", authenticated: true},
+				{host: "g", authenticated: true}, {host: "h", authenticated: true}}, "10.0.0.9", true, time.Hour, none, errTooManyConnections,
 		},
-		"an address has a bound": {append([]arrival{{host: "x", inside: true}}, flood(3, "x", 0)...), "x", false, time.Hour, none, errTooManyFromAddress},
+		"an address has a bound": {append([]arrival{{host: "x", authenticated: true}}, flood(3, "x", 0)...), "x", false, time.Hour, none, errTooManyFromAddress},
 	} {
 		t.Run(name, func(t *testing.T) {
 			start := time.Unix(1_000_000, 0)
@@ -107,7 +106,7 @@ func TestPlaces(t *testing.T) {
 				if _, err := s.acquire(p, start.Add(a.at)); err != nil {
 					t.Fatal(err)
 				}
-				if a.inside {
+				if a.authenticated {
 					s.authenticate(p, a.host, 1)
 				}
 				if a.waits {
@@ -122,11 +121,11 @@ func TestPlaces(t *testing.T) {
 			}
 			for i, p := range there {
 				if (i == c.want) != (p == evicted) {
-					t.Errorf("number %d gives way: %v", i, p == evicted)
+					t.Errorf("number %d is evicted: %v", i, p == evicted)
 				}
 			}
 			if s.open > 8 || len(s.unauthenticated) > 4 || int(counts.unauthenticated.Load()) != len(s.unauthenticated) {
-				t.Errorf("%d open, %d strangers, counted %d", s.open, len(s.unauthenticated), counts.unauthenticated.Load())
+				t.Errorf("%d open, %d unauthenticated clients, counted %d", s.open, len(s.unauthenticated), counts.unauthenticated.Load())
 			}
 			for _, p := range append(there, newcomer) {
 				s.release(p)
@@ -139,9 +138,9 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// TestACrowdIsSaidOnce: who runs the node learns of a flood, with who and how many, in
+// TestAFloodIsLoggedOnce: the operator learns of a flood, its source and its size, in
 // one line and not in thousands.
-func TestACrowdIsSaidOnce(t *testing.T) {
+func TestAFloodIsLoggedOnce(t *testing.T) {
 	var written lines
 	s := testServerLogging(t, written.logger(slog.LevelInfo), Limits{Unauthenticated: 2})
 	addr := listen(t, s, plainOnly)
@@ -153,7 +152,7 @@ func TestACrowdIsSaidOnce(t *testing.T) {
 			t.Fatal("nobody is turned away")
 		}
 	}
-	said := written.with("too many connections that have not authenticated")
+	said := written.with("too many unauthenticated connections")
 	if len(said) != 1 || !strings.Contains(said[0], "listener=SASL bound=2") || !strings.Contains(said[0], "most_from=127.0.0.1 of_those=2") {
 		t.Errorf("%d lines: %q", len(said), said)
 	}

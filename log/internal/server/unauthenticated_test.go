@@ -16,10 +16,10 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
-// TestStrangersDecodeOnTheirOwn: clients that were not authenticated asked ApiVersions
+// TestUnauthenticatedClientsDecodeOnTheirOwn: clients that were not authenticated asked ApiVersions
 // with 60 KiB of name each, and did not read the answers. What they decoded to was of
 // everybody's memory, so ten such connections made all others wait.
-func TestStrangersDecodeOnTheirOwn(t *testing.T) {
+func TestUnauthenticatedClientsDecodeOnTheirOwn(t *testing.T) {
 	s := testServer(t, Limits{})
 	w := dial(t, listen(t, s, plainOnly))
 	all, err := s.DecodeMemory.reserve(t.Context(), s.opts.Limits.DecodeBytes)
@@ -38,9 +38,9 @@ func TestStrangersDecodeOnTheirOwn(t *testing.T) {
 	all.Release()
 }
 
-// TestLargeTokensKeepNobodyWaiting: a hundred strangers who announced a token of 64 KiB
+// TestLargeTokensKeepNobodyWaiting: a hundred unauthenticated clients who announced a token of 64 KiB
 // each held all of the memory for tokens, in turns, and a user who came waited behind
-// them until his time was over.
+// them until the login timed out.
 func TestLargeTokensKeepNobodyWaiting(t *testing.T) {
 	s := testServer(t, Limits{})
 	for _, m := range []*Memory{s.authMemory, s.authDecodeMemory} {
@@ -55,9 +55,9 @@ func TestLargeTokensKeepNobodyWaiting(t *testing.T) {
 	}
 }
 
-// TestStrangersHoldOneAnswer: what a stranger has asked is paid back before it takes the
+// TestUnauthenticatedClientsHoldOneAnswer: what an unauthenticated client has asked is paid back before it takes the
 // answer, which it may do as slowly as it likes.
-func TestStrangersHoldOneAnswer(t *testing.T) {
+func TestUnauthenticatedClientsHoldOneAnswer(t *testing.T) {
 	s := testServer(t, Limits{})
 	client, nc := net.Pipe() // a write waits for its reader
 	served := make(chan struct{})
@@ -73,16 +73,16 @@ func TestStrangersHoldOneAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	if used := s.authDecodeMemory.budget("").Used; used > defaultElementBytes {
-		t.Errorf("one stranger holds %d bytes", used)
+		t.Errorf("one unauthenticated client holds %d bytes", used)
 	}
 	_ = client.Close()
 	<-served
 }
 
-// TestRefusalBeforeTheRest: a client that sends more behind a wrong password, without
+// TestLoginErrorPrecedesPipelinedRequests: a client that sends more behind a wrong password, without
 // waiting, is told of the password. It used to find its connection closed because of
 // the rest.
-func TestRefusalBeforeTheRest(t *testing.T) {
+func TestLoginErrorPrecedesPipelinedRequests(t *testing.T) {
 	s := testServer(t, Limits{})
 	w := dial(t, listen(t, s, plainOnly))
 	handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
@@ -98,9 +98,9 @@ func TestRefusalBeforeTheRest(t *testing.T) {
 	}
 }
 
-// TestNobodyLooked: whose time is over while he waits for others has no wrong password,
-// and a client must not be told so.
-func TestNobodyLooked(t *testing.T) {
+// TestInconclusiveLogins: a client that times out in the queue must not be told that its
+// password is wrong.
+func TestInconclusiveLogins(t *testing.T) {
 	late, cancel := context.WithDeadlineCause(t.Context(), time.Unix(1, 0), errAuthTimeout)
 	defer cancel()
 	gone, leave := context.WithCancel(t.Context())
@@ -122,10 +122,10 @@ func TestNobodyLooked(t *testing.T) {
 	}
 }
 
-// TestStrangersWriteShortLines: a name of 60 kB, or a token, was repeated in the log as
+// TestUnauthenticatedClientsWriteShortLines: a name of 60 kB, or a token, was repeated in the log as
 // it came, ten times a second: a gigabyte in half an hour from somebody without a
 // password.
-func TestStrangersWriteShortLines(t *testing.T) {
+func TestUnauthenticatedClientsWriteShortLines(t *testing.T) {
 	var written lines
 	s := testServerLogging(t, written.logger(slog.LevelInfo), Limits{})
 	listener := &Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain, sasl.ScramSHA256}}
