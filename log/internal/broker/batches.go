@@ -2,9 +2,12 @@ package broker
 
 import (
 	"errors"
+	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -56,4 +59,85 @@ func inconsistent(b []byte, h record.Header, err error) error {
 		return meta.Errorf(kerr.InvalidRecord, "%v", err)
 	}
 	return err
+}
+
+// maxReportedRecords bounds the record errors reported for one batch.
+const maxReportedRecords = 100
+
+// badRecords is a batch error that lists the offending records (KIP-467).
+type badRecords struct {
+	code    *kerr.Error
+	reason  string
+	records []kmsg.ProduceResponseTopicPartitionErrorRecord
+}
+
+func (b *badRecords) Error() string { return b.reason }
+func (b *badRecords) Unwrap() error { return b.code }
+
+// add reports the record at an index of the batch.
+func (b *badRecords) add(code *kerr.Error, index int32, reason string) {
+	// INVALID_TIMESTAMP takes precedence as the batch's error, as in Kafka.
+	if b.code != kerr.InvalidTimestamp {
+		b.code, b.reason = code, reason
+	}
+	if len(b.records) < maxReportedRecords {
+		e := kmsg.NewProduceResponseTopicPartitionErrorRecord()
+		e.RelativeOffset, e.ErrorMessage = index, &reason
+		b.records = append(b.records, e)
+	}
+}
+
+// timestampRange holds the timestamps that a topic accepts (KIP-937), besides noTime.
+type timestampRange struct{ earliest, latest int64 }
+
+const noTime = -1
+
+func timeBounds(t *meta.Topic, nowMs int64) timestampRange {
+	if t.LogAppendTime() {
+		return timestampRange{math.MinInt64, math.MaxInt64}
+	}
+	before, after := t.Number("message.timestamp.before.max.ms"), t.Number("message.timestamp.after.max.ms")
+	b := timestampRange{nowMs - before, math.MaxInt64} // nowMs is positive: this cannot overflow
+	if after < math.MaxInt64-nowMs {
+		b.latest = nowMs + after
+	}
+	return b
+}
+
+// limited reports whether there is an earliest timestamp: by default there is none.
+func (b timestampRange) limited() bool { return b.earliest > 0 }
+
+func (b timestampRange) admit(ms int64) bool {
+	return ms == noTime || b.earliest <= ms && ms <= b.latest
+}
+
+// checkRecords verifies that records have keys if the topic is compacted, and that their
+// timestamps are in range. Unlike Kafka it decompresses a batch only if the header cannot
+// decide; with default configs it can.
+func checkRecords(b []byte, h *record.Header, topic *batchRules) error {
+	times, compacted := topic.times, topic.compacted
+	if !compacted && !times.limited() && times.admit(h.MaxTimestamp) {
+		return nil
+	}
+	var bad badRecords
+	i := int32(0)
+	err := record.Each(b, func(rec *record.Record) bool {
+		if compacted && rec.Key == nil {
+			bad.add(kerr.InvalidRecord, i, "a compacted topic rejects records without a key")
+		}
+		if !times.admit(rec.Timestamp) {
+			bad.add(kerr.InvalidTimestamp, i, fmt.Sprintf("timestamp %d is not between %d and %d", rec.Timestamp, times.earliest, times.latest))
+		}
+		i++
+		return true
+	})
+	switch {
+	case err != nil:
+		return meta.Errorf(kerr.InvalidRecord, "%v", err)
+	case bad.code != nil:
+		return &bad
+	case !times.admit(h.MaxTimestamp):
+		return meta.Errorf(kerr.InvalidTimestamp, "the batch's max timestamp %d matches none of its records", h.MaxTimestamp)
+	}
+	return nil
 }

@@ -268,7 +268,7 @@ type fetchBuffers struct {
 	limit int                 // maximum size of the next buffer
 }
 
-// Buffer implements storage.Room.
+// Buffer implements storage.Allocator.
 func (o *fetchBuffers) Buffer(size int) []byte {
 	if size > o.limit {
 		return nil
