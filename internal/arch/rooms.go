@@ -40,6 +40,7 @@ var House = []Room{
 	{"operators/expr", 30},
 	{"operators/internal/held", 30},
 	{"operators/internal/unpack", 20},
+	{"operators/internal/testseed", 5},
 
 	// What expressions, formats and windows know of time.
 	{"internal/calendar", 20},

@@ -8,15 +8,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
 // TestAggregateDecimals compares the functions over decimals with rational arithmetic,
 // under everything that operatortest does.
 func TestAggregateDecimals(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 6 {
 		scale := uint8(rng.IntN(columnar.DecimalDigits + 1))
 		typ := fmt.Sprintf("decimal(%d)", scale)

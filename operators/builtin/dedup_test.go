@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -92,9 +93,7 @@ func saleText(r operatortest.Row) string {
 
 // TestDedupAgainstNaiveModel compares dedup with a walk over all accepted rows in order.
 func TestDedupAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20 {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
 		within := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)]

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -190,9 +191,7 @@ func show(v any) string {
 // TestAggregateAgainstNaiveModel compares every function over random rows, windows and
 // lateness with the definition, under everything that operatortest does.
 func TestAggregateAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 8 {
 		n := naive{slide: 1 + rng.Int64N(1_000_000), lateness: []int64{0, 300_000}[rng.IntN(2)], outOfOrder: []int64{0, 700_000, 2_000_000}[rng.IntN(3)]}
 		n.by = [][]string{{"ad", "page"}, {"page"}, {"page", "ad"}, {}}[rng.IntN(4)]

@@ -7,15 +7,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
 // TestEarlyResults: whatever has left before, the table holds in the end what the same windows
 // give once, each row with final true.
 func TestEarlyResults(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for i := range 8 {
 		size := 50_000 + rng.Int64N(1_000_000)
 		window := operatortest.Config{"tumbling": fmt.Sprintf("%dus", size)}

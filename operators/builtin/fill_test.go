@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -14,9 +15,7 @@ import (
 // definition: a key has a result for each window that ends within the time behind its last
 // window with rows, and counts are 0 there.
 func TestFillAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 6 {
 		size := 100_000 + rng.Int64N(500_000)
 		span := size + rng.Int64N(6*size)

@@ -7,8 +7,10 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -49,9 +51,7 @@ func sumOf(t *testing.T, rng *rand.Rand, task *statestore.Task, values []float64
 // borders of the window above all, in several orders, and compares with rational
 // arithmetic.
 func TestFloatSumIsExact(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	store, err := statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 1}})
 	if err != nil {
 		t.Fatal(err)

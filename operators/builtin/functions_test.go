@@ -10,15 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
 // TestFunctionsAgainstNaiveModel compares the functions that look at more than a value
 // each with their definitions, under everything that operatortest does.
 func TestFunctionsAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	price := func(e event) any { return e.price }
 	ad := func(e event) any { return e.ad }
 	share := func(e event) any { return e.share }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -63,9 +64,7 @@ func TestJoinFaults(t *testing.T) {
 
 // TestJoinAgainstNaiveModel compares joins with a loop over all pairs of accepted rows.
 func TestJoinAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	spans := []int64{0, 1000, 700_000, 2_000_000, 9_000_000}
 	for range 20 {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -85,9 +86,7 @@ func TestJoinWithTableFaults(t *testing.T) {
 
 // TestJoinWithTableAgainstNaiveModel compares with a loop over all changes for each row.
 func TestJoinWithTableAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20 {
 		c := clicksAndUsers(t)
 		c.OutOfOrder = []int64{0, 500_000}[rng.IntN(2)]

@@ -9,15 +9,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
 // TestFunctionsOfTables replaces and deletes random rows of a table. Each function then has to
 // give what it gives over a stream of the rows that are left.
 func TestFunctionsOfTables(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	compute := operatortest.Map{
 		{"least", "min(ad)"}, {"most", "max(ad)"}, {"low", "min(price)"}, {"high", "max(share)"}, {"any", "max(ok)"},
 		{"ad_first", "min_by(ad, page)"}, {"ad_last", "max_by(ad, ok)"}, {"latest", "max_by(price, seen)"},

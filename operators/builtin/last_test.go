@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/statestore"
 )
@@ -81,9 +82,7 @@ func TestTrailingFaults(t *testing.T) {
 // TestTrailingAgainstNaiveModel compares each row's results with those that one window of all
 // time gives over the rows that its own window has.
 func TestTrailingAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20 {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
 		size, most := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)], 1+rng.IntN(50)

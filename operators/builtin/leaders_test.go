@@ -8,15 +8,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
 // TestTopOfTables compares top without a window, over random streams and changes of tables, with
 // sorting all rows that there are.
 func TestTopOfTables(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for i := range 10 {
 		c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, saleSchema), NoEventTime: true, Want: []string{}}
 		if i%2 == 0 {

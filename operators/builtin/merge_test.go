@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
@@ -49,9 +50,7 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 // in a random order. Every function must then give what it gives if all rows come into
 // one window.
 func TestMergeIsAdding(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	schema := operatortest.Schema(t, eventSchema)
 	by := schema.Columns[:2]
 	c := everyCall(t, schema, by)

@@ -5,14 +5,14 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/millrace/millrace/operators/internal/testseed"
 )
 
 // TestNearest compares with rational arithmetic, mostly on numbers that lie at or
 // beside the middle between two floats.
 func TestNearest(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 200_000 {
 		words := make([]uint64, 1+rng.IntN(4))
 		for i := range words {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -42,9 +43,7 @@ func floorDiv(a, b int64) int64 {
 // TestSessionsAgainstNaiveModel compares sessions of random rows with their definition,
 // under everything that operatortest does.
 func TestSessionsAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 8 {
 		gap := 50_000 + rng.Int64N(1_500_000)
 		longest := gap * (2 + rng.Int64N(6))

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/statestore"
 )
@@ -19,9 +20,7 @@ import (
 // table each, with every row in all windows that have it. What was open goes on, together
 // with the panes of rows that come later.
 func TestSlidingReadsTablesOfWindows(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	schema := operatortest.Schema(t, eventSchema)
 	for range 60 {
 		const slide = 400_000
@@ -137,9 +136,7 @@ func (r *slidingRun) RowError(_ *columnar.Batch, _ int32, cause error) { r.t.Err
 // been emitted. Its rows are still counted, each once in every window that has it; of a
 // cumulative window in the steps that are left, the last one at least.
 func TestWindowsOpenAgain(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	schema := operatortest.Schema(t, eventSchema)
 	const slide, panes = 400_000, 4
 	for _, window := range []operatortest.Config{

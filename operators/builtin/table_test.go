@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -55,7 +56,7 @@ func TestTableOfLists(t *testing.T) {
 // compares with a loop over the rows that are left.
 func TestTableOfTable(t *testing.T) {
 	schema := operatortest.Schema(t, "name: string|null, v: int64|null, note: string")
-	seed := rand.Uint64()
+	seed := testseed.Get(t)
 	for i := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		held, rows := map[int][]any{}, []operatortest.Row{}
@@ -105,7 +106,7 @@ func TestTableOfTable(t *testing.T) {
 // TestTableAgainstModel compares a table of random changes with a loop over them.
 func TestTableAgainstModel(t *testing.T) {
 	schema := operatortest.Schema(t, "k: int64|null, v: int64, gone: bool")
-	seed := rand.Uint64()
+	seed := testseed.Get(t)
 	for i := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		type held struct {

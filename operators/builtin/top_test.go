@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -85,9 +86,7 @@ func TestTopFaults(t *testing.T) {
 
 // TestTopAgainstNaiveModel compares top with sorting all accepted rows of each window.
 func TestTopAgainstNaiveModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20 {
 		outOfOrder, size := []int64{0, 500_000}[rng.IntN(2)], []int64{1000, 3_000_000, 60_000_000}[rng.IntN(3)]
 		most, turn := 1+rng.IntN(6), 1+rng.IntN(50)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -35,7 +36,7 @@ func TestTotals(t *testing.T) {
 // with a loop over the rows that hold.
 func TestTotalsOfTables(t *testing.T) {
 	schema := operatortest.Schema(t, "status: string|null, worth: int64|null, f: float64")
-	seed := rand.Uint64()
+	seed := testseed.Get(t)
 	for i := range uint64(15) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		held, rows := map[int][]any{}, []operatortest.Row{}

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -75,9 +76,7 @@ func TestWindowLayout(t *testing.T) {
 // TestFirstEnd: monotonic, the end of the first window that contains t, and safe at
 // both ends of time.
 func TestFirstEnd(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for _, window := range []operatortest.Config{
 		{"tumbling": "1us"}, {"tumbling": "1m"}, {"hopping": operatortest.Config{"size": "28us", "slide": "7us"}},
 		{"tumbling": "1mo", "zone": "America/Sao_Paulo"}, {"hopping": operatortest.Config{"size": "1w", "slide": "1d"}, "zone": "Asia/Beirut"},
@@ -103,9 +102,7 @@ func TestFirstEnd(t *testing.T) {
 // TestLocalWindows compares windows of days with a naive model: a day of the zone begins at
 // the first quarter of an hour at which its clocks read midnight or later.
 func TestLocalWindows(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for _, c := range []struct{ zone, near string }{
 		{"America/Sao_Paulo", "2017-10-15"}, {"Asia/Beirut", "2026-03-29"}, {"Pacific/Apia", "2011-12-30"}, {"America/Havana", "2026-11-01"},
 		{"Australia/Lord_Howe", "2026-04-05"}, {"America/St_Johns", "2010-11-07"}, {"Europe/Berlin", "2026-10-25"},

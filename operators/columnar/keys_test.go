@@ -14,6 +14,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal"
+
+	"github.com/millrace/millrace/operators/internal/testseed"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -110,9 +112,7 @@ func randomValue(rng *rand.Rand, k Kind) any {
 // TestKeysOrderAndDecode checks, for random schemas, that bytes order as values do,
 // that equal values have equal bytes, and that decoding gives the values back.
 func TestKeysOrderAndDecode(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	kinds := []Kind{Bool, Int64, Float64, String, Bytes, Timestamp, Decimal}
 	for range 200 {
 		types := make([]Type, 1+rng.IntN(3))

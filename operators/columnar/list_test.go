@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/internal/testseed"
 )
 
 // TestLists drives a column of lists with random appends, gathers and truncations, also by
 // way of its bytes in state, and compares it with the lists as text.
 func TestLists(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	schema, err := ParseSchema("l: [{a: int64|null, s: string, in: {t: [bool]}}]")
 	if err != nil {
 		t.Fatal(err)

@@ -4,14 +4,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/operators/internal/testseed"
 )
 
 // TestOneKeyIsTheSameKey: the short way for one column gives what the general way,
 // which several columns take, gives.
 func TestOneKeyIsTheSameKey(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 300 {
 		kind := []Kind{Int64, String}[rng.IntN(2)]
 		nulls, nuls := rng.IntN(3) == 0, rng.IntN(3) == 0

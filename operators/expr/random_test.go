@@ -1,13 +1,11 @@
 package expr
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"math/rand"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -15,18 +13,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/testseed"
 )
-
-var seedFlag = flag.Int64("seed", 0, "seed of the random tests; 0 means from the clock")
 
 // newRand prints its seed, so that a failure can be repeated with -seed.
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = time.Now().UnixNano()
-	}
-	t.Logf("repeat with -seed=%d", seed)
-	return rand.New(rand.NewSource(seed))
+	return rand.New(rand.NewSource(int64(testseed.Get(t))))
 }
 
 // mustSchema is a schema of columns such as "i int64"; "user/id int64" is an object's
