@@ -39,6 +39,7 @@ var House = []Room{
 	{"connectors/codec", 30},
 	{"operators/expr", 30},
 	{"operators/internal/held", 30},
+	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},
 	{"operators/internal/testseed", 5},
 

@@ -68,18 +68,9 @@ Functions:
 
 `)
 	for _, f := range functions {
-		arg := "x"
-		switch {
-		case f.doc == "":
-			continue
-		case f == countFunction:
-			arg = ""
-		case f.planBy != nil:
-			arg = "x, y"
-		case f.planAt != nil:
-			arg = "x, 99.9"
+		if f.doc != "" {
+			fmt.Fprintf(&doc, "- `%s(%s)`: %s.\n", f.name, f.params(), f.doc)
 		}
-		fmt.Fprintf(&doc, "- `%s(%s)`: %s.\n", f.name, arg, f.doc)
 	}
 	doc.WriteString(`
 With a condition behind it, any function is over the rows for which that is true:
@@ -114,9 +105,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	by, faults := planBy(in.Config.Get("by"), schema)
 	w, err := planWindows(in.Config.Get("window"))
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	if err == nil {
 		if w.fill, err = planFill(in.Config.Get("fill"), w); err != nil {
 			faults = collect(faults, err)
@@ -127,9 +116,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		faults = append(faults, checkEarly(in, w)...)
 	}
 	compute, err := planCompute(in.Config.Get("compute"), schema, by, w)
-	if err != nil {
-		faults = append(faults, all(err)...)
-	}
+	faults = collect(faults, err)
 	if len(faults) > 0 {
 		return nil, faults
 	}
@@ -137,10 +124,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	key := make([]string, len(by))
-	for i, c := range by {
-		key[i] = c.Name
-	}
+	key, _ := keyColumns(by, schema)
 	plan := &operators.Plan{
 		Output:         output,
 		Columns:        [][]string{columnsOf(schema, compute.programs, key...)},
@@ -166,14 +150,6 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Class, plan.KeepsEventTime = operators.Convergent, false
 	}
 	return plan, nil
-}
-
-// all is the faults in an error of this package.
-func all(err error) spec.Errors {
-	if many, ok := err.(spec.Errors); ok {
-		return many
-	}
-	return collect(nil, err)
 }
 
 // planBy checks the key's columns.
@@ -236,7 +212,12 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 
 // stateLayout names everything that the state's meaning hangs on.
 func stateLayout(by []columnar.Column, w windows, c *computation) string {
-	layout := fmt.Sprintf("by {%s} %s compute %s", keyText(by), w, strings.Join(c.notes, ", "))
+	return fmt.Sprintf("by {%s} %s compute %s", keyText(by), w, c.layoutText())
+}
+
+// layoutText describes the calls, and the time zone that they depend on, for a state layout.
+func (c *computation) layoutText() string {
+	layout := strings.Join(c.notes, ", ")
 	for _, p := range c.programs {
 		if p.Zone() != "" {
 			return layout + " in " + p.Zone()

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -133,16 +134,14 @@ func (e *evaluator) rows(b *columnar.Batch) []int32 {
 	if b.Sel != nil {
 		return b.Sel
 	}
-	for i := len(e.all); i < b.Rows; i++ {
-		e.all = append(e.all, int32(i))
-	}
+	e.all = statekey.Iota(e.all, b.Rows)
 	return e.all[:b.Rows]
 }
 
 // stateless is what operators without state and time share.
-type stateless struct{}
+type noHooks struct{}
 
-func (stateless) Open(*operators.Context) error                      { return nil }
-func (stateless) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (stateless) Watermark(int64, operators.Output) error            { return nil }
-func (stateless) Close() error                                       { return nil }
+func (noHooks) Open(*operators.Context) error                      { return nil }
+func (noHooks) Timer(int32, []byte, int64, operators.Output) error { return nil }
+func (noHooks) Watermark(int64, operators.Output) error            { return nil }
+func (noHooks) Close() error                                       { return nil }

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -114,7 +115,7 @@ func (c *chosen) add(p *part, arg arrow.Array) error {
 		return err
 	}
 	pos := p.batch.Pos
-	origin := originOf(pos)
+	origin := statekey.Origin(pos)
 	for j, s := range p.slots {
 		row := p.rows[j]
 		if arg.IsNull(int(row)) || c.by && p.by.IsNull(int(row)) {
@@ -142,14 +143,6 @@ func (c *chosen) add(p *part, arg arrow.Array) error {
 		}
 	}
 	return nil
-}
-
-// originOf orders rows by source and partition; 0 if they have none.
-func originOf(pos *columnar.Positions) uint64 {
-	if pos == nil {
-		return 0
-	}
-	return columnar.HashKey([]byte(pos.Source))<<32 | uint64(uint32(pos.Partition))
 }
 
 // turn makes the rank of a row, which is ordered by time, that of the last one.

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -70,7 +71,7 @@ func (c *collected) add(p *part, arg arrow.Array) error {
 	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.rows}
 	c.encoder.Encode(&c.selected, []int{0}, 1, &c.values)
 	pos := p.batch.Pos
-	origin := originOf(pos)
+	origin := statekey.Origin(pos)
 	for j, s := range p.slots {
 		row := p.rows[j]
 		if arg.IsNull(int(row)) {

@@ -72,6 +72,9 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 
 // collect adds a fault to those found so far.
 func collect(faults spec.Errors, err error) spec.Errors {
+	if many, ok := err.(spec.Errors); ok || err == nil {
+		return append(faults, many...)
+	}
 	var one *spec.Error
 	if !errors.As(err, &one) {
 		panic(fmt.Sprintf("builtin: fault without a place: %v", err))
@@ -124,7 +127,7 @@ func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Not
 
 // rearranger gives batches other columns.
 type rearranger struct {
-	stateless
+	noHooks
 	schema *columnar.Schema
 	from   []int // by column: a column of the input, or -1-i for what the i-th program computes
 	eval   *evaluator

@@ -16,120 +16,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// function is one aggregate function; each lives in a file of its own.
-type function struct {
-	name string
-	doc  string // empty if that of another function says it
-	// plan says what the function is over an argument of the given type; Invalid is
-	// no argument. An error is for the user and does not repeat the call.
-	plan func(arg columnar.Type) (*formula, error)
-	// planBy is plan for a function of two columns, planAt for one of a column and a
-	// number. An error of type second is about the second argument.
-	planBy func(arg, by columnar.Type) (*formula, error)
-	planAt func(arg columnar.Type, number float64) (*formula, error)
-}
-
-// second is an error of a call's second argument.
-type second struct{ error }
-
-// formula is a function over a type of argument: what it keeps per key and how it is
-// made.
-type formula struct {
-	result columnar.Type
-	words  int // of state, zero at first
-	blobs  int
-	// elements: it keeps entries of its own beside the row, in a space of its own.
-	elements bool
-	// counts: the result is a number of rows or values, and 0 where there are none.
-	counts bool
-	// mayFail: a result may not exist although its rows did not fail.
-	mayFail bool
-	// positions: ties are broken by where rows come from.
-	positions bool
-	// takesBack: a row of a table can be taken back (see part.back).
-	takesBack bool
-	// most is the largest float64 that can; 0 is any.
-	most float64
-	// overTable is the function over a table, if it has to keep the values there; see kept.
-	overTable *formula
-	// shared names a state that all calls with the same name and arguments have together.
-	shared string
-	make   func(place) accumulator
-}
-
-// place is where an accumulator has its state.
-type place struct {
-	word    uint32          // index of its first word in a row
-	blob    int             // index of its first blob
-	element int             // index of its table of elements
-	key     []columnar.Kind // of the groups, whose keys elements begin with
-}
-
-// part is the rows of a batch that go into one window.
-type part struct {
-	groups
-	batch *columnar.Batch
-	keys  *columnar.Keys
-	rows  []int32           // physical rows
-	slots []statestore.Slot // where each row's key has its state
-	by    arrow.Array       // the second argument of the call
-	back  bool              // the rows are taken back
-}
-
-// merging is keys that two windows have: the state of src[i] in from is to become part
-// of that of dst[i] in into.
-type merging struct {
-	into, from groups
-	dst, src   []statestore.Slot
-	some       bool // from has more keys, perhaps many
-}
-
-// accumulator is one computed column of a running aggregate. Its state is in the
-// table; it has none of its own. Whatever the order in which values are added, the
-// result is the same, to the last bit.
-type accumulator interface {
-	// add takes in the values of arg, which is nil for count(), at p.rows.
-	add(p *part, arg arrow.Array) error
-	// merge takes states in, as if the rows behind them had been added.
-	merge(m *merging) error
-	// emit appends the results of slots to out; for one that does not exist it appends
-	// null and calls fail with its index.
-	emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(j int, cause error))
-}
-
 // Spaces of an aggregate's state. Behind that of the rows are those of elements.
 const (
 	rowSpace     = 0  // of windows
 	paneSpace    = 64 // of panes
 	elementSpace = 1  // the first one of elements, counted from the rows'
 )
-
-var functions = []*function{countFunction, sumFunction, minFunction, maxFunction, avgFunction, distinctFunction,
-	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, collectFunction,
-	medianFunction, percentileFunction, p50Function, p75Function, p90Function, p95Function, p99Function,
-	stddevFunction, varianceFunction}
-
-func functionNames() []string {
-	names := make([]string, len(functions))
-	for i, f := range functions {
-		names[i] = f.name
-	}
-	slices.Sort(names)
-	return names
-}
-
-// functionHint suggests a replacement for an unknown function. For p80 the nearest name, p50,
-// would be another percentile.
-func functionHint(name string) string {
-	percent, ok := strings.CutPrefix(name, "p")
-	if _, err := strconv.ParseUint(percent, 10, 64); !ok || err != nil {
-		return spec.DidYouMean(name, functionNames())
-	}
-	if len(percent) > 2 && percent != "100" {
-		percent = percent[:2] + "." + percent[2:]
-	}
-	return fmt.Sprintf("write 'percentile(x, %s)'", percent)
-}
 
 // computation is the `compute` mapping, planned.
 type computation struct {
@@ -172,9 +64,7 @@ func planCompute(v spec.Value, schema *columnar.Schema, by []columnar.Column, w 
 	if w.gap > 0 {
 		c.reserved = spanWords
 	}
-	for _, b := range by {
-		c.key = append(c.key, b.Type.Kind)
-	}
+	c.key = kindsOf(by)
 	var faults spec.Errors
 	if len(v.Map) == 0 {
 		return nil, spec.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
@@ -245,43 +135,6 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	return nil
 }
 
-// argument is one of a call's two arguments.
-type argument struct {
-	text    string // as the user wrote it; empty if there is none
-	typ     columnar.Type
-	program int // index into computation.programs; -1 for none
-}
-
-// arguments is how many arguments a function takes at most.
-func (f *function) arguments() int {
-	if f.plan != nil {
-		return 1
-	}
-	return 2
-}
-
-// formula plans the function over its arguments.
-func (f *function) formula(args [2]argument) (*formula, error) {
-	if f.plan != nil {
-		return f.plan(args[0].typ)
-	}
-	if args[1].text == "" {
-		example := "price, at"
-		if f.planAt != nil {
-			example = "price, 99.9"
-		}
-		return nil, fmt.Errorf("%s needs two arguments, for instance %s(%s)", f.name, f.name, example)
-	}
-	if f.planBy != nil {
-		return f.planBy(args[0].typ, args[1].typ)
-	}
-	number, err := strconv.ParseFloat(args[1].text, 64)
-	if err != nil {
-		return nil, second{fmt.Errorf("%s needs a number here, for instance 99.9", f.name)}
-	}
-	return f.planAt(args[0].typ, number)
-}
-
 // arguments compiles the arguments of a call. With a condition they are null where it
 // does not hold, and are not evaluated there; so functions, which all pass nulls over,
 // need not know conditions.
@@ -293,7 +146,7 @@ func (c *computation) arguments(f *function, v spec.Value, parsed *expr.Call, sc
 		}
 	}
 	for i, a := range parsed.Args {
-		if args[i].text = a.Text; i == 1 && f.planAt != nil {
+		if args[i].text = a.Text; i == 1 && f.takesConstant() {
 			break // a number
 		}
 		p, err := compile(v, a.Text, a.From, schema, columnar.Invalid)
@@ -453,35 +306,3 @@ func (c *computation) merge(accs []accumulator, m *merging) error {
 	}
 	return nil
 }
-
-// needsArgument refuses a call without argument.
-func needsArgument(name string, arg columnar.Type) error {
-	if arg.Kind == columnar.Invalid {
-		return fmt.Errorf("%s needs an argument, for instance %s(price)", name, name)
-	}
-	return nil
-}
-
-// numeric refuses arguments that are not numbers.
-func numeric(name string, arg columnar.Type) error {
-	if err := needsArgument(name, arg); err != nil {
-		return err
-	}
-	hint := ""
-	switch arg.Kind {
-	case columnar.Int64, columnar.Float64, columnar.Decimal:
-		return nil
-	case columnar.String, columnar.JSON:
-		hint = "; convert it with float(...)"
-	case columnar.Bool, columnar.Timestamp:
-		hint = "; convert it with int(...)"
-	case columnar.List:
-		hint = "; unnest it first"
-	}
-	return fmt.Errorf("%s is of numbers, and this is %s%s", name, arg, hint)
-}
-
-var (
-	errOverflow        = errors.New("the sum is beyond what int64 can hold")
-	errDecimalOverflow = fmt.Errorf("the sum has more than the %d digits of a decimal", columnar.DecimalDigits)
-)

@@ -56,3 +56,6 @@ func (c count) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.
 		out.AppendInt64(int64(w[s+c.word]))
 	}
 }
+
+// countRows updates the row count that the caller keeps in word 0 of each group.
+func (p *part) countRows() { tally{0}.add(p, nil) }

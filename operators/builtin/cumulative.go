@@ -1,8 +1,6 @@
 package builtin
 
 import (
-	"slices"
-
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -96,8 +94,7 @@ func (c *cumulative) merge(whole, label int64) error {
 		}
 		c.panes.at(pane, &m.from)
 		m.src = m.from.table.Slots(m.src[:0])
-		m.dst = slices.Grow(m.dst[:0], len(m.src))[:len(m.src)]
-		if err := m.into.table.UpsertFrom(m.from.table, m.src, m.dst); err != nil {
+		if err := m.locate(); err != nil {
 			return err
 		}
 		if err := c.compute.merge(c.accs, m); err != nil {

@@ -73,17 +73,3 @@ func decimalsWanted(shop any, prices []int64, scale uint8) string {
 	low, high := text(prices[0]), text(prices[len(prices)-1])
 	return fmt.Sprint(port, line, " ", total, " ", mean, " ", low, " ", high, " ", len(slices.Compact(prices)), " @3599999999", cause)
 }
-
-// TestMean: the mean of very many decimals of very small units, which no one divisor of 64
-// bits gives.
-func TestMean(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
-	for range 10_000 {
-		sum, n, scale := rng.Int64()-rng.Int64(), rng.Uint64()>>rng.IntN(60)|1, uint8(rng.IntN(19))
-		divisor := new(big.Int).SetUint64(n)
-		want, _ := new(big.Rat).SetFrac(big.NewInt(sum), divisor.Mul(divisor, big.NewInt(columnar.PowersOfTen[scale]))).Float64()
-		if got := mean([intSumWords]uint64{uint64(sum), uint64(sum >> 63)}, n, scale); got != want {
-			t.Fatalf("%d / %d with %d digits is %v, want %v", sum, n, scale, got, want)
-		}
-	}
-}

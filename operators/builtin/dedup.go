@@ -56,13 +56,9 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		faults = spec.Errors{spec.Errorf(in.Config.Get("by").Pos, "empty", "dedup needs at least one column")}
 	}
 	within, err := ticks(in.Config.Get("within"))
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	lateness, err := ticks(in.Config.Get("lateness"))
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	if len(faults) > 0 {
 		return nil, faults
 	}
@@ -133,6 +129,7 @@ func passedBy(watermark, lateness int64) int64 {
 // dedup is a running instance. Held rows are in space 0 of its state, what has passed in
 // space 1.
 type dedup struct {
+	noHooks
 	schema   *columnar.Schema
 	by       []string
 	key      []int // where they are
@@ -190,6 +187,9 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 // Settle implements operators.Settler.
 func (d *dedup) Settle(operators.Output) error { return d.rows.Settle() }
 
-func (d *dedup) Timer(int32, []byte, int64, operators.Output) error { return nil }
-
-func (d *dedup) Close() error { return nil }
+func kindsOf(columns []columnar.Column) (kinds []columnar.Kind) {
+	for _, c := range columns {
+		kinds = append(kinds, c.Type.Kind)
+	}
+	return kinds
+}

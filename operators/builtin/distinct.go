@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -44,9 +45,8 @@ type distinct struct {
 	place    place
 	encoder  columnar.KeyEncoder
 	elements columnar.Keys
-	keys     columnar.Keys // group and element
-	from     []int32       // of each key, the index into the part's rows
-	all      []int32       // 0, 1, 2, ...
+	keys     statekey.Builder // group and element
+	from     []int32          // of each key, the index into the part's rows
 	slots    []statestore.Slot
 	at       []int32 // by slot of a group that is merged, its index
 	group    []byte
@@ -55,8 +55,8 @@ type distinct struct {
 	selected columnar.Batch
 }
 
-// slack lets lookups load the last keys whole.
-var slack [16]byte
+// countWord returns the word of a group that holds its number of elements.
+func (d *distinct) countWord() uint32 { return d.count.word }
 
 func (d *distinct) add(p *part, arg arrow.Array) error {
 	d.join(p, arg)
@@ -78,16 +78,9 @@ func (d *distinct) upsert(g *groups, slots []statestore.Slot) error {
 
 // find is the slots of the elements whose keys are in d.keys. Those of new ones are in d.fresh.
 func (d *distinct) find(g *groups) (slots []statestore.Slot, err error) {
-	n := len(d.keys.Hash)
-	for i := len(d.all); i < n; i++ {
-		d.all = append(d.all, int32(i))
-	}
-	d.keys.Data = append(d.keys.Data, slack[:]...)[:len(d.keys.Data)]
-	if cap(d.slots) < n {
-		d.slots = make([]statestore.Slot, n+n/4)
-	}
-	d.fresh, err = g.elements[d.place.element].UpsertNew((*statestore.Keys)(&d.keys), d.all[:n], d.slots[:n], d.fresh[:0])
-	return d.slots[:n], err
+	keys, rows, slots := d.keys.Args()
+	d.fresh, err = g.elements[d.place.element].UpsertNew(keys, rows, slots, d.fresh[:0])
+	return slots, err
 }
 
 // join makes the keys of the elements that are not null, and notes in from which row
@@ -107,18 +100,13 @@ func (d *distinct) join(p *part, arg arrow.Array) {
 
 // element makes the key of an element of the j-th row of a part.
 func (d *distinct) element(p *part, j int, value []byte) {
-	k, row := &d.keys, p.rows[j]
 	d.from = append(d.from, int32(j))
-	from := len(k.Data)
-	k.Data = append(append(k.Data, p.keys.Key(row)...), value...)
-	k.Off = append(k.Off, int32(len(k.Data)))
-	k.Hash = append(k.Hash, columnar.HashKey(k.Data[from:]))
-	k.Partition = append(k.Partition, p.keys.Partition[row])
+	d.keys.Add(p.keys.Partition[p.rows[j]], p.keys.Key(p.rows[j]), value)
 }
 
 func (d *distinct) reset() {
-	k := &d.keys
-	k.Off, k.Data, k.Hash, k.Partition, d.from = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0], d.from[:0]
+	d.keys.Reset()
+	d.from = d.from[:0]
 }
 
 // merge finds the elements of the groups by their keys, which begin with the group's.
@@ -153,13 +141,9 @@ func (d *distinct) merge(m *merging) error {
 
 // take makes an element one of the i-th key of a merge.
 func (d *distinct) take(elements *statestore.Table, e statestore.Slot, i int32) {
-	k := &d.keys
-	from := len(k.Data)
-	k.Data = elements.Key(k.Data, e)
 	d.from = append(d.from, i)
-	k.Off = append(k.Off, int32(len(k.Data)))
-	k.Hash = append(k.Hash, columnar.HashKey(k.Data[from:]))
-	k.Partition = append(k.Partition, elements.Partition(e))
+	d.group = elements.Key(d.group[:0], e)
+	d.keys.Add(elements.Partition(e), d.group, nil)
 }
 
 func (d *distinct) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {

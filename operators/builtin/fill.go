@@ -206,8 +206,7 @@ func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []sta
 		return nil
 	}
 	m.from.table, m.into.table = from, f.silent.At(next)
-	m.dst = slices.Grow(m.dst[:0], len(m.src))[:len(m.src)]
-	if err := m.into.table.UpsertFrom(from, m.src, m.dst); err != nil {
+	if err := m.locate(); err != nil {
 		return err
 	}
 	for i, s := range m.src {

@@ -45,7 +45,7 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 }
 
 type filter struct {
-	stateless
+	noHooks
 	eval *expr.Eval
 	sel  []int32
 }

@@ -36,13 +36,12 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 
 // gather is a running gather: what an epoch changes, and nothing longer.
 type gather struct {
+	noHooks
 	columns []int
 	rows    encoded
 	changes net
 	out     tableChanges
 }
-
-func (g *gather) Open(*operators.Context) error { return nil }
 
 func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	g.rows.of(b, g.columns)
@@ -74,7 +73,3 @@ func (g *gather) Settle(out operators.Output) error {
 	}
 	return g.out.flush(out)
 }
-
-func (*gather) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (*gather) Watermark(int64, operators.Output) error            { return nil }
-func (*gather) Close() error                                       { return nil }

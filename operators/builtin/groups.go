@@ -2,13 +2,6 @@ package builtin
 
 import "github.com/millrace/millrace/statestore"
 
-// groups is the state of one window: a row per key, and for each call that keeps
-// elements a table of them.
-type groups struct {
-	table    *statestore.Table
-	elements []*statestore.Table
-}
-
 // elementLayout: an element has no value. Over a table it has the number of rows with it.
 var (
 	elementLayout = statestore.Layout{}

@@ -108,13 +108,9 @@ func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	on, faults := planOn(in.Config.Get("on"), in.Inputs)
 	before, after, err := planWithin(in.Config)
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	lateness, err := ticks(in.Config.Get("lateness"))
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	if len(faults) > 0 {
 		return nil, faults
 	}

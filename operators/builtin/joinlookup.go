@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -18,6 +19,7 @@ import (
 // state: after a restart the watermark begins at nothing, and a late row must not wait among
 // rows whose time has been.
 type tableJoin struct {
+	noHooks
 	stream int // index of the input
 	schema *columnar.Schema
 	key    []int // columns of the stream that are matched
@@ -33,7 +35,7 @@ type tableJoin struct {
 	before map[int32]int64    // what left had at the start
 	now    []int32            // rows that need not wait
 	wait   []int32
-	one    oneKey
+	one    statekey.Builder
 }
 
 // joinedTable is the table's side of a join.
@@ -185,18 +187,14 @@ func (j *tableJoin) note() error {
 		if j.leftBefore(p) >= j.known {
 			continue
 		}
-		j.one.set(p, nil, nil)
-		if err := left.Upsert((*statestore.Keys)(&j.one.Keys), []int32{0}, j.one.slot[:]); err != nil {
+		slot, err := j.one.UpsertOne(left, p, nil)
+		if err != nil {
 			return err
 		}
-		left.Words()[j.one.slot[0]] = uint64(j.known)
+		left.Words()[slot] = uint64(j.known)
 	}
 	return nil
 }
-
-func (j *tableJoin) Timer(int32, []byte, int64, operators.Output) error { return nil }
-
-func (j *tableJoin) Close() error { return nil }
 
 // matches collects rows of a stream with their partners, and owns the batch that leaves.
 type matches struct {

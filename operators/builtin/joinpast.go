@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -26,9 +27,7 @@ type pastTable struct {
 	later *statestore.Table  // that one
 	by    map[string][]change
 	queue changeQueue
-	keys  statestore.Keys
-	one   oneKey
-	slots []statestore.Slot
+	keys  statekey.Builder
 	now   []int32 // rows of a batch in front of the horizon
 	ahead []int32 // and behind it
 }
@@ -62,8 +61,7 @@ func (p *pastTable) open(v *statestore.View) (err error) {
 	}
 	p.horizon, p.by = operators.SinceEver, map[string][]change{}
 	p.begin()
-	p.slots = p.later.Slots(p.slots[:0])
-	for _, slot := range p.slots {
+	for _, slot := range p.later.Slots(nil) {
 		p.note(p.read(slot))
 	}
 	return nil
@@ -116,26 +114,22 @@ func (p *pastTable) take(b *columnar.Batch) error {
 
 // keep stores changes behind the horizon.
 func (p *pastTable) keep(b *columnar.Batch) error {
-	k := &p.keys
-	k.Off, k.Data, k.Hash, k.Partition = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
-	origin := originOf(b.Pos)
-	for n, i := range p.ahead {
-		k.Data = binary.BigEndian.AppendUint64(k.Data, columnar.OrderedInt64(b.EventTime[i]))
-		k.Data = binary.BigEndian.AppendUint64(k.Data, origin)
-		k.Data = binary.BigEndian.AppendUint64(k.Data, uint64(b.Pos.Offset[i]))
-		k.Data = append(k.Data, b.Keys.Key(i)...)
-		k.Off = append(k.Off, int32(len(k.Data)))
-		k.Hash = append(k.Hash, columnar.HashKey(k.Data[k.Off[n]:]))
-		k.Partition = append(k.Partition, b.Keys.Partition[i])
-		p.now = append(p.now[:n], int32(n))
+	p.keys.Reset()
+	origin := statekey.Origin(b.Pos)
+	var order [changeOrder]byte
+	for _, i := range p.ahead {
+		binary.BigEndian.PutUint64(order[:], columnar.OrderedInt64(b.EventTime[i]))
+		binary.BigEndian.PutUint64(order[8:], origin)
+		binary.BigEndian.PutUint64(order[16:], uint64(b.Pos.Offset[i]))
+		p.keys.Add(b.Keys.Partition[i], order[:], b.Keys.Key(i))
 	}
-	p.slots = slices.Grow(p.slots[:0], len(p.ahead))[:len(p.ahead)]
-	if err := p.later.Upsert(k, p.now, p.slots); err != nil {
+	slots, err := p.keys.Upsert(p.later)
+	if err != nil {
 		return err
 	}
 	p.rows.values.of(b, p.rows.others)
 	for n, i := range p.ahead {
-		slot, row := p.slots[n], p.rows.values.keys.Key(i)
+		slot, row := slots[n], p.rows.values.keys.Key(i)
 		kind := &p.later.Words()[slot]
 		if *kind = holdsRow; b.Back != nil && b.Back[i] {
 			*kind, row = isDeleted, nil
@@ -202,12 +196,12 @@ func (p *pastTable) settle(c change) error {
 		}
 		return p.later.Remove(c.slot)
 	}
-	p.one.set(partition, key, nil)
-	if err := l.rows.Upsert((*statestore.Keys)(&p.one.Keys), []int32{0}, l.one[:]); err != nil {
+	slot, err := p.keys.UpsertOne(l.rows, partition, key)
+	if err != nil {
 		return err
 	}
 	next := latestRow{words: [latestWords]uint64{holdsRow, columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.later.Blob(c.slot, 0)}
-	if err := l.take(l.one[0], &next); err != nil {
+	if err := l.take(slot, &next); err != nil {
 		return err
 	}
 	return p.later.Remove(c.slot)

@@ -37,6 +37,7 @@ func reach(sides [2]joinSide, input int) int64 {
 // Whether a kept row has met somebody is not part of the state: it is found out again after
 // a restart. For that the other side's rows stay as long as any row that they may have met.
 type join struct {
+	noHooks
 	sides    [2]joinSide
 	lateness int64
 	shape    *pairShape
@@ -139,10 +140,6 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 func (j *join) Settle(operators.Output) error {
 	return errors.Join(j.sides[0].rows.Settle(), j.sides[1].rows.Settle())
 }
-
-func (j *join) Timer(int32, []byte, int64, operators.Output) error { return nil }
-
-func (j *join) Close() error { return nil }
 
 // pairs collects what leaves a join, as rows of a pane on each side, and owns the batch.
 type pairs struct {

@@ -34,9 +34,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		faults = append(faults, fault)
 	}
 	lateness, err := ticks(in.Config.Get("lateness"))
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	if len(faults) > 0 {
 		return nil, faults
 	}

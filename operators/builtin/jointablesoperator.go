@@ -28,6 +28,7 @@ type tablesShape struct {
 // At the end of an epoch each row of the many that has changed, or whose partner has, leaves as
 // it was, taken back, and as it is, added.
 type tablesJoin struct {
+	noHooks
 	tablesShape
 	tables  [2]*statestore.Tables // by input
 	changes [2]net
@@ -252,7 +253,3 @@ func (j *tablesJoin) alone(input int, row []byte) error {
 	}
 	return columnar.DecodeKey(row, j.into[input])
 }
-
-func (*tablesJoin) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (*tablesJoin) Watermark(int64, operators.Output) error            { return nil }
-func (*tablesJoin) Close() error                                       { return nil }

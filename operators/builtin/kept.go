@@ -22,6 +22,9 @@ type kept struct {
 	groups  []statestore.Slot // with changed values
 }
 
+// newKept returns a multiset that uses the element table at p.
+func newKept(p place) kept { return kept{distinct: distinct{place: p}} }
+
 // keeper is an accumulator that works out results at the end of an epoch.
 type keeper interface{ settle(g *groups) error }
 
@@ -98,7 +101,7 @@ func (k *keptDistinct) settle(g *groups) error {
 // their own order, or in that of a second argument of the kind by, of equal ones the least.
 func planKeptFirst(result columnar.Type, by columnar.Kind, desc bool) *formula {
 	return &formula{result: result, blobs: 1, elements: true, make: func(p place) accumulator {
-		k := &keptFirst{kept: kept{distinct: distinct{place: p}}, desc: desc}
+		k := &keptFirst{kept: newKept(p), desc: desc}
 		if by != columnar.Invalid {
 			k.by = byWidth
 			if by == columnar.Bool {

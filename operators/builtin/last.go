@@ -78,9 +78,7 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	by, faults := planBy(in.Config.Get("by"), schema)
 	w, err := planTrailingWindow(in.Config.Get("window"))
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	if fill := in.Config.Get("fill"); fill.Set {
 		faults = append(faults, spec.Errorf(fill.Pos, "window", "fill is for tumbling windows; each row has a window of its own here"))
 	}
@@ -89,12 +87,10 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	compute, err := planCompute(in.Config.Get("compute"), schema, by, windows{stretches: 1})
 	if err != nil {
-		return nil, append(faults, all(err)...)
+		return nil, collect(faults, err)
 	}
 	output, err := trailingSchema(in.Config.Get("compute"), schema, compute)
-	if err != nil {
-		faults = append(faults, all(err)...)
-	}
+	faults = collect(faults, err)
 	if len(faults) > 0 {
 		return nil, faults
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -18,7 +19,7 @@ type trailDistinct struct {
 	of    []statestore.Slot // by row of the batch, its element; 0 for null
 	at    []int32           // by row of the batch, its element in distinct.keys; -1 for null
 	has   []statestore.Slot // by row of the trail, its element
-	one   oneKey            // that was stored
+	one   statekey.Builder  // that was stored
 }
 
 // Words of an element: rows that have it, and those of them that are in the window. The
@@ -35,6 +36,12 @@ type elsewhere struct{ count }
 func (elsewhere) add(*part, arrow.Array) error { return nil }
 func (elsewhere) merge(*merging) error         { return nil }
 
+// trailing returns d's form for trailing windows, and an accumulator to use in place
+// of d, which only emits.
+func (d *distinct) trailing(arg int, word uint32) (*trailDistinct, accumulator) {
+	return &trailDistinct{distinct: d, arg: arg, word: word}, elsewhere{d.count}
+}
+
 func (d *trailDistinct) open(scratch *statestore.View, space uint8) error {
 	tables, err := scratch.Tables(space, statestore.Layout{Words: elementWords})
 	if err == nil {
@@ -50,29 +57,26 @@ func (d *trailDistinct) lift(b *columnar.Batch, values []arrow.Array, rows []int
 	for range rows {
 		d.of, d.at = append(d.of, 0), append(d.at, -1)
 	}
-	if cap(d.slots) < len(d.from) {
-		d.slots = make([]statestore.Slot, len(rows))
-	}
-	if err := d.find(&d.keys, d.slots[:len(d.from)]); err != nil {
+	slots, err := d.find(&d.keys)
+	if err != nil {
 		return err
 	}
 	for j, row := range d.from {
-		d.of[row], d.at[row] = d.slots[j], int32(j)
+		d.of[row], d.at[row] = slots[j], int32(j)
 	}
 	return nil
 }
 
 // find looks elements up and counts a row for each.
-func (d *trailDistinct) find(k *columnar.Keys, slots []statestore.Slot) error {
-	d.all = upTo(d.all, len(slots))
-	k.Data = append(k.Data, slack[:]...)[:len(k.Data)]
-	if err := d.table.Upsert((*statestore.Keys)(k), d.all[:len(slots)], slots); err != nil {
-		return err
+func (d *trailDistinct) find(k *statekey.Builder) ([]statestore.Slot, error) {
+	slots, err := k.Upsert(d.table)
+	if err != nil {
+		return slots, err
 	}
 	for _, e := range slots {
 		d.table.Words()[e+elementRows]++
 	}
-	return nil
+	return slots, nil
 }
 
 // element is that of a row of the batch, nil for null, without its key.
@@ -88,9 +92,10 @@ func (d *trailDistinct) restore(partition int32, key, element []byte) (statestor
 	if element == nil {
 		return 0, nil
 	}
-	d.one.set(partition, key, element)
-	err := d.find(&d.one.Keys, d.one.slot[:])
-	return d.one.slot[0], err
+	d.one.Reset()
+	d.one.Add(partition, key, element)
+	slots, err := d.find(&d.one)
+	return slots[0], err
 }
 
 // take notes the element of a row of the trail.

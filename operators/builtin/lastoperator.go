@@ -16,6 +16,7 @@ import (
 // trailing is a running aggregate whose windows end with each row. Rows that wait for the
 // watermark are in space 0 of its state, the past of those that have left in space 1.
 type trailing struct {
+	noHooks
 	waiting, output *columnar.Schema
 	key             []int
 	args            []int // of each program, its column in waiting
@@ -124,8 +125,6 @@ func (w wholeRows) Emit(b *columnar.Batch) error { return emitWhole(b, w.lacking
 func (t *trailing) Settle(operators.Output) error {
 	return errors.Join(t.rows.Settle(), t.past.settle())
 }
-
-func (t *trailing) Timer(int32, []byte, int64, operators.Output) error { return nil }
 
 func (t *trailing) Close() error {
 	t.past.discard()

@@ -2,11 +2,11 @@ package builtin
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/unpack"
 	"github.com/millrace/millrace/statestore"
 )
@@ -19,8 +19,8 @@ type states struct {
 	table   *statestore.Table
 	free    []statestore.Slot // over no rows
 	made    uint64
-	keys    statestore.Keys // of new ones: numbers
-	all     []int32         // 0, 1, 2, ...
+	keys    statekey.Builder // of new ones: numbers
+	all     []int32          // 0, 1, 2, ...
 	part    part
 	pair    merging
 }
@@ -43,27 +43,14 @@ func (s *states) take(n int, dst []statestore.Slot) ([]statestore.Slot, error) {
 	if n -= reused; n == 0 {
 		return dst, nil
 	}
-	k := &s.keys
-	k.Off, k.Data, k.Hash, k.Partition = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
-	for i := range n {
+	s.keys.Reset()
+	var key [8]byte
+	for range n {
 		s.made++
-		k.Data = binary.BigEndian.AppendUint64(k.Data, s.made)
-		k.Off = append(k.Off, int32(len(k.Data)))
-		k.Hash, k.Partition = append(k.Hash, columnar.HashKey(k.Data[8*i:])), append(k.Partition, 0)
+		s.keys.Add(0, binary.BigEndian.AppendUint64(key[:0], s.made), nil)
 	}
-	k.Data = append(k.Data, slack[:]...)[:len(k.Data)]
-	s.all = upTo(s.all, n)
-	have := len(dst)
-	dst = slices.Grow(dst, n)[:have+n]
-	return dst, s.table.Upsert(k, s.all[:n], dst[have:])
-}
-
-// upTo is 0, 1, 2, ..., at least n of them.
-func upTo(all []int32, n int) []int32 {
-	for i := len(all); i < n; i++ {
-		all = append(all, int32(i))
-	}
-	return all
+	slots, err := s.keys.Upsert(s.table)
+	return append(dst, slots...), err
 }
 
 // one is a state over no rows.
@@ -113,7 +100,7 @@ func (s *states) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.
 	if err != nil {
 		return dst, err
 	}
-	s.all = upTo(s.all, b.Rows)
+	s.all = statekey.Iota(s.all, b.Rows)
 	p := &s.part
 	p.table, p.batch, p.keys, p.rows, p.slots = s.table, b, b.Keys, s.all[:b.Rows], dst
 	return dst, s.compute.addTo(s.accs, p, values)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/unpack"
 	"github.com/millrace/millrace/statestore"
 )
@@ -35,7 +36,7 @@ type trailStore struct {
 
 	current int64    // the pane of the rows that wait for the end of the epoch
 	fresh   [][]byte // they, by state partition
-	one     oneKey
+	one     statekey.Builder
 
 	read []trailRecord // rows of panes that have been read and that time has not reached, ascending
 
@@ -133,11 +134,10 @@ func (s *trailStore) add(partition int32, at int64, row []byte) error {
 // put writes the waiting rows of a state partition.
 func (s *trailStore) put(partition int32) error {
 	t := s.tables.At(s.current)
-	s.one.set(partition, binary.BigEndian.AppendUint64(nil, s.next), nil)
+	slot, err := s.one.UpsertOne(t, partition, binary.BigEndian.AppendUint64(nil, s.next))
 	s.next++
-	err := t.Upsert((*statestore.Keys)(&s.one.Keys), []int32{0}, s.one.slot[:])
 	if err == nil {
-		err = t.SetBlob(s.one.slot[0], 0, s.fresh[partition])
+		err = t.SetBlob(slot, 0, s.fresh[partition])
 	}
 	s.fresh[partition] = s.fresh[partition][:0]
 	return err
@@ -259,18 +259,6 @@ func (s *trailStore) positions(rows int) *columnar.Positions {
 		s.pos.Offset = append(s.pos.Offset, next+int64(i))
 	}
 	return &s.pos
-}
-
-// oneKey is a key to look up alone.
-type oneKey struct {
-	columnar.Keys
-	slot [1]statestore.Slot
-}
-
-func (k *oneKey) set(partition int32, key, more []byte) {
-	k.Data = append(append(append(k.Data[:0], key...), more...), slack[:]...)[:len(key)+len(more)]
-	k.Off = append(k.Off[:0], 0, int32(len(k.Data)))
-	k.Hash, k.Partition = append(k.Hash[:0], columnar.HashKey(k.Data)), append(k.Partition[:0], partition)
 }
 
 // appendMaybe appends bytes that may be nil.

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -46,7 +47,7 @@ type trail struct {
 	lifted   []statestore.Slot
 	walk     []int32
 	record   []byte
-	one      oneKey
+	one      statekey.Builder
 	merged   statestore.Slot // the state that follow lends
 }
 
@@ -83,8 +84,8 @@ func newTrail(w trailingWindow, c *computation) trail {
 	t := trail{window: w, states: states{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
 	for i, acc := range t.states.accs {
 		if d, ok := acc.(*distinct); ok {
-			t.states.accs[i] = elsewhere{d.count}
-			t.distinct = append(t.distinct, &trailDistinct{distinct: d, arg: c.calls[i].arg, word: uint32(trailWords + len(t.distinct))})
+			trailing, emitter := d.trailing(c.calls[i].arg, uint32(trailWords+len(t.distinct)))
+			t.distinct, t.states.accs[i] = append(t.distinct, trailing), emitter
 		}
 	}
 	return t
@@ -291,7 +292,7 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 		window = t.merged
 	}
 	for _, d := range t.distinct {
-		t.states.table.Words()[window+d.count.word] = k[d.word]
+		t.states.table.Words()[window+d.countWord()] = k[d.word]
 	}
 	return window, nil
 }
@@ -418,8 +419,8 @@ func (t *trail) reach(now int64) error {
 
 // restore takes a stored row in.
 func (t *trail) restore(r *trailRecord) error {
-	t.one.set(r.partition, r.key, nil)
-	if err := t.keys.Upsert((*statestore.Keys)(&t.one.Keys), []int32{0}, t.one.slot[:]); err != nil {
+	slot, err := t.one.UpsertOne(t.keys, r.partition, r.key)
+	if err != nil {
 		return err
 	}
 	state, err := t.states.one()
@@ -443,7 +444,7 @@ func (t *trail) restore(r *trailRecord) error {
 	if r.rest.Err != nil {
 		return r.rest.Err
 	}
-	return t.enter(t.one.slot[0], row)
+	return t.enter(slot, row)
 }
 
 // settle writes the past to state. It is to be called before an epoch ends.

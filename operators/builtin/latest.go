@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -27,6 +28,7 @@ import (
 // watermark has passed the delete, for from then on every row is later. With `order` that is
 // for good.
 type latest struct {
+	noHooks
 	others []int // columns that are not in the key
 	eval   *evaluator
 	order  int // index of the program; -1 for none
@@ -51,7 +53,7 @@ type latest struct {
 const (
 	latestKind   = iota // holdsRow or isDeleted
 	latestTime          // as columnar.OrderedInt64 has it
-	latestOrigin        // see originOf
+	latestOrigin        // see statekey.Origin
 	latestOffset
 	latestWords // how many there are
 
@@ -130,7 +132,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
 		return err
 	}
-	next := latestRow{words: [latestWords]uint64{latestOrigin: originOf(b.Pos)}, byArrival: b.EventTime == nil && b.Pos == nil}
+	next := latestRow{words: [latestWords]uint64{latestOrigin: statekey.Origin(b.Pos)}, byArrival: b.EventTime == nil && b.Pos == nil}
 	for j, i := range sel {
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.keys.Key(i), nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
@@ -250,7 +252,3 @@ func (l *latest) Watermark(t int64, _ operators.Output) error {
 	}
 	return nil
 }
-
-func (l *latest) Timer(int32, []byte, int64, operators.Output) error { return nil }
-
-func (l *latest) Close() error { return nil }

@@ -36,7 +36,10 @@ func planLeaders(in operators.PlanInput, by []columnar.Column, order *rowOrder, 
 // are a value of the group's own, so the undo list has those of before. Of a stream, which
 // takes nothing back, no others are kept.
 type leaders struct {
-	kept
+	noHooks
+	all     kept
+	group   []byte
+	changed []statestore.Changed
 	eval    *evaluator
 	order   *rowSorter
 	most    int
@@ -60,9 +63,7 @@ var leadersLayout = statestore.Layout{Words: 3, Blobs: 2}
 
 func newLeaders(output *columnar.Schema, by []columnar.Column, most int, ofTable bool, order *rowOrder) *leaders {
 	l := &leaders{eval: newEvaluator(order.programs), order: order.sorter(), most: most, ofTable: ofTable, out: newTableChanges(output)}
-	for _, c := range by {
-		l.place.key = append(l.place.key, c.Type.Kind)
-	}
+	l.all = newKept(place{key: kindsOf(by)})
 	for i, c := range output.Columns[:len(output.Columns)-1] {
 		l.columns, l.kinds = append(l.columns, i), append(l.kinds, c.Type.Kind)
 	}
@@ -95,7 +96,7 @@ func (l *leaders) Process(_ int, b *columnar.Batch, out operators.Output) error 
 func (l *leaders) take(b *columnar.Batch, sel []int32, order *columnar.Keys, back bool) error {
 	p := &l.part
 	l.state.at(0, &p.groups)
-	p.batch, p.keys, p.back, p.rows = b, b.Keys, back, p.rows[:0]
+	p.back, p.rows = back, p.rows[:0]
 	for _, i := range sel {
 		if back == (b.Back != nil && b.Back[i]) {
 			p.rows = append(p.rows, i)
@@ -104,32 +105,29 @@ func (l *leaders) take(b *columnar.Batch, sel []int32, order *columnar.Keys, bac
 	if len(p.rows) == 0 {
 		return nil
 	}
-	p.slots = slices.Grow(p.slots[:0], len(p.rows))[:len(p.rows)]
-	if err := p.table.Upsert((*statestore.Keys)(b.Keys), p.rows, p.slots); err != nil {
+	if err := p.locate(b, p.rows); err != nil {
 		return err
 	}
-	if err := (count{0}).add(p, nil); err != nil {
-		return err
-	}
-	l.reset()
+	p.countRows()
+	l.all.reset()
 	for j, i := range p.rows {
 		l.row = append(append(l.row[:0], order.Key(i)...), l.values.keys.Key(i)...)
 		l.row = binary.BigEndian.AppendUint32(l.row, uint32(len(order.Key(i))))
 		if last := p.table.Blob(p.slots[j], 1); last == nil || bytes.Compare(l.row, last) < 0 {
-			l.element(p, j, l.row)
+			l.all.element(p, j, l.row)
 		}
 	}
-	return l.kept.take(p)
+	return l.all.take(p)
 }
 
 // Settle ranks the rows of groups that have changed, and emits what is different.
 func (l *leaders) Settle(out operators.Output) error {
 	g := &l.part.groups
 	l.state.at(0, g)
-	if err := l.changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
+	if err := l.all.changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 		return err
 	}
-	for _, group := range l.groups {
+	for _, group := range l.all.groups {
 		if err := l.rank(g, group); err != nil {
 			return err
 		}
@@ -226,7 +224,3 @@ func (l *leaders) next(list []byte) (row, rest []byte) {
 	n := columnar.KeyLen(list, l.kinds)
 	return list[:n], list[n:]
 }
-
-func (l *leaders) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (l *leaders) Watermark(int64, operators.Output) error            { return nil }
-func (l *leaders) Close() error                                       { return nil }

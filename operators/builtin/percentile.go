@@ -64,7 +64,7 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*formula, 
 	overTable := *f
 	overTable.words, overTable.elements = 3, true
 	overTable.make = func(p place) accumulator {
-		return &keptPercentile{percentile: of(p), listed: p.word + 2, kept: kept{distinct: distinct{place: p}}}
+		return &keptPercentile{percentile: of(p), listed: p.word + 2, kept: newKept(p)}
 	}
 	f.overTable = &overTable
 	return f, nil

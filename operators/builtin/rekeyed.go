@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -26,9 +27,7 @@ type rekeyed struct {
 	kinds    []columnar.Kind // of the key
 	ranked   []columnar.Kind // of what order gives; empty without it
 
-	keys  columnar.Keys // of elements; then of the keys that have some that changed
-	all   []int32       // 0, 1, 2, ...
-	found []statestore.Slot
+	keys  statekey.Builder // of elements; then of the keys that have some that changed
 	moved []statestore.Changed
 	value []byte
 }
@@ -76,7 +75,7 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 	if r.remove >= 0 {
 		remove = computed[r.remove].(*array.Boolean)
 	}
-	r.resetKeys()
+	r.keys.Reset()
 	for _, i := range sel {
 		r.value = r.value[:0]
 		if r.order >= 0 {
@@ -84,10 +83,10 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 		}
 		r.value = append(r.value, r.values.keys.Key(i)...)
 		turn(r.value)
-		r.addKey(b.Keys.Partition[i], b.Keys.Key(i), r.value)
+		r.keys.Add(b.Keys.Partition[i], b.Keys.Key(i), r.value)
 	}
 	elements := r.elements.At(0)
-	slots, err := r.upsert(elements)
+	slots, err := r.keys.Upsert(elements)
 	if err != nil {
 		return err
 	}
@@ -114,10 +113,10 @@ func (r *rekeyed) Settle(out operators.Output) error {
 	if len(r.moved) == 0 {
 		return nil
 	}
-	r.resetKeys()
+	r.keys.Reset()
 	for _, c := range r.moved {
 		r.value = elements.Key(r.value[:0], c.Is)
-		r.addKey(elements.Partition(c.Is), r.value[:columnar.KeyLen(r.value, r.kinds)], nil)
+		r.keys.Add(elements.Partition(c.Is), r.value[:columnar.KeyLen(r.value, r.kinds)], nil)
 	}
 	for _, c := range r.moved {
 		if c.IsLive && elements.Words()[c.Is+heldRows] == 0 {
@@ -127,7 +126,7 @@ func (r *rekeyed) Settle(out operators.Output) error {
 		}
 	}
 	r.rows = r.state.At(0)
-	slots, err := r.upsert(r.rows)
+	slots, err := r.keys.Upsert(r.rows)
 	if err != nil {
 		return err
 	}
@@ -170,31 +169,6 @@ func turn(value []byte) {
 	for i := range value {
 		value[i] = ^value[i]
 	}
-}
-
-func (r *rekeyed) resetKeys() {
-	k := &r.keys
-	k.Off, k.Data, k.Hash, k.Partition = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
-}
-
-func (r *rekeyed) addKey(partition int32, key, element []byte) {
-	k := &r.keys
-	from := len(k.Data)
-	k.Data = append(append(k.Data, key...), element...)
-	k.Off = append(k.Off, int32(len(k.Data)))
-	k.Hash = append(k.Hash, columnar.HashKey(k.Data[from:]))
-	k.Partition = append(k.Partition, partition)
-}
-
-// upsert is the slots of the keys in r.keys. They are lent until the next call.
-func (r *rekeyed) upsert(t *statestore.Table) ([]statestore.Slot, error) {
-	n := len(r.keys.Hash)
-	for i := len(r.all); i < n; i++ {
-		r.all = append(r.all, int32(i))
-	}
-	r.keys.Data = append(r.keys.Data, slack[:]...)[:len(r.keys.Data)]
-	r.found = slices.Grow(r.found[:0], n)[:n]
-	return r.found, t.Upsert((*statestore.Keys)(&r.keys), r.all[:n], r.found)
 }
 
 // Watermark has nothing to forget: a row that is gone is no element any more.

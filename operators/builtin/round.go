@@ -85,9 +85,6 @@ func absolute(words []uint64) (negative bool) {
 	if int64(words[len(words)-1]) >= 0 {
 		return false
 	}
-	carry := uint64(1)
-	for i, w := range words {
-		words[i], carry = bits.Add64(^w, 0, carry)
-	}
+	negate(words)
 	return true
 }

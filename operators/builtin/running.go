@@ -20,6 +20,7 @@ import (
 // sorted by window (nearly always there is one), the keys of a window's rows are
 // looked up in one call, and each accumulator then runs over the slots found.
 type aggregate struct {
+	noHooks
 	windows windows
 	compute *computation
 	accs    []accumulator
@@ -139,12 +140,7 @@ func (a *aggregate) add(to *families, b *columnar.Batch, rows []int32, label int
 	}
 	p := &a.part
 	to.at(label, &p.groups)
-	p.batch, p.keys, p.rows = b, b.Keys, rows
-	if cap(p.slots) < len(rows) {
-		p.slots = make([]statestore.Slot, max(len(rows), b.Rows))
-	}
-	p.slots = p.slots[:len(rows)]
-	if err := p.table.Upsert((*statestore.Keys)(b.Keys), rows, p.slots); err != nil {
+	if err := p.locate(b, rows); err != nil {
 		return err
 	}
 	if a.spans != nil {
@@ -170,8 +166,6 @@ func (a *aggregate) Watermark(t int64, out operators.Output) error {
 		a.state.drop(label)
 	}
 }
-
-func (a *aggregate) Timer(int32, []byte, int64, operators.Output) error { return nil }
 
 func (a *aggregate) Close() error {
 	if a.paned != nil {

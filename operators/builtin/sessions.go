@@ -167,8 +167,7 @@ func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.wind
 func (s *sessions) merge(next int64) error {
 	m := &s.pairs
 	s.panes.at(next, &m.into)
-	m.dst = slices.Grow(m.dst[:0], len(m.src))[:len(m.src)]
-	if err := m.into.table.UpsertFrom(m.from.table, m.src, m.dst); err != nil {
+	if err := m.locate(); err != nil {
 		return err
 	}
 	into, from := m.into.table.Words(), m.from.table.Words()

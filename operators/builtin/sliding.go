@@ -212,8 +212,7 @@ func (s *sliding) add(into, from *statestore.Table) error {
 	m := &s.pairs
 	m.into.table, m.from.table = into, from
 	m.src = from.Slots(m.src[:0])
-	m.dst = slices.Grow(m.dst[:0], len(m.src))[:len(m.src)]
-	if err := into.UpsertFrom(from, m.src, m.dst); err != nil {
+	if err := m.locate(); err != nil {
 		return err
 	}
 	return s.compute.merge(s.accs, m)

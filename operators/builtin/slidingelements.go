@@ -20,10 +20,11 @@ type slidingElements struct {
 	src, dst []statestore.Slot
 	group    []statestore.Slot
 	key      []byte
+	kinds    []columnar.Kind // of the grouping key
 }
 
 func newSlidingElements(v *statestore.View, c *computation, accs []accumulator) (e *slidingElements, err error) {
-	e = &slidingElements{entered: columnar.MinTime}
+	e = &slidingElements{entered: columnar.MinTime, kinds: c.key}
 	for _, acc := range accs {
 		if d, ok := acc.(*distinct); ok {
 			e.distinct = append(e.distinct, d)
@@ -65,7 +66,7 @@ func (e *slidingElements) count(s *sliding, label int64, result *statestore.Tabl
 	to, from := result.Words(), groups.Words()
 	for j, slot := range e.src {
 		for i, d := range e.distinct {
-			to[slot+d.count.word] = from[int(e.dst[j])+1+i]
+			to[slot+d.countWord()] = from[int(e.dst[j])+1+i]
 		}
 	}
 	if old {
@@ -114,7 +115,7 @@ func (e *slidingElements) moveElements(i int, by int64) error {
 			continue
 		}
 		e.key = elements.Key(e.key[:0], e.src[j])
-		group, _ := groups.Find(elements.Partition(e.src[j]), e.key[:columnar.KeyLen(e.key, e.distinct[i].place.key)])
+		group, _ := groups.Find(elements.Partition(e.src[j]), e.key[:columnar.KeyLen(e.key, e.kinds)])
 		groups.Words()[int(group)+1+i] += uint64(by)
 		if was != 0 {
 			if err := seen.Remove(slot); err != nil {

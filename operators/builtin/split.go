@@ -87,7 +87,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 
 // splitter asks each condition about the rows that the ones before it have left over.
 type splitter struct {
-	stateless
+	noHooks
 	names []string
 	evals []*expr.Eval
 

@@ -1,6 +1,8 @@
 package builtin
 
 import (
+	"errors"
+	"fmt"
 	"math"
 	"math/bits"
 
@@ -16,6 +18,12 @@ var sumFunction = &function{
 		"a decimal, and a result beyond that is an error of the result; of floats it is exact and rounded once",
 	plan: planSum,
 }
+
+// Errors of a sum that does not fit its result type.
+var (
+	errOverflow        = errors.New("the sum is beyond what int64 can hold")
+	errDecimalOverflow = fmt.Errorf("the sum has more than the %d digits of a decimal", columnar.DecimalDigits)
+)
 
 func planSum(arg columnar.Type) (*formula, error) {
 	if err := numeric("sum", arg); err != nil {

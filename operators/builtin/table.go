@@ -54,10 +54,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	if len(key) == 0 && len(faults) == 0 {
 		faults = append(faults, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs a key, the columns by which a row is known"))
 	}
-	known, at := make([]string, len(key)), make([]int, len(key))
-	for i, column := range key {
-		known[i], at[i] = column.Name, schema.Index(column.Name)
-	}
+	known, at := keyColumns(key, schema)
 	plan := &operators.Plan{
 		Output: schema, Table: &operators.Table{Key: known},
 		Class: operators.Convergent, Key: [][]string{known},

@@ -64,9 +64,7 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	if window.Set {
 		w, err = planWindows(window)
 	}
-	if err != nil {
-		faults = collect(faults, err)
-	}
+	faults = collect(faults, err)
 	order := &rowOrder{}
 	for _, v := range in.Config.Get("order").Names {
 		if err := order.add(v, schema); err != nil {
@@ -185,6 +183,7 @@ func (s *rowSorter) encode(cols []arrow.Array, rows int, sel []int32) *columnar.
 
 // top is a running instance. The rows that may still leave are in space 0 of its state.
 type top struct {
+	noHooks
 	input, output *columnar.Schema
 	reads         []string // columns of the key and of the order
 	key           []int
@@ -277,7 +276,3 @@ func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out o
 
 // Settle implements operators.Settler.
 func (t *top) Settle(operators.Output) error { return t.rows.Settle() }
-
-func (t *top) Timer(int32, []byte, int64, operators.Output) error { return nil }
-
-func (t *top) Close() error { return nil }

@@ -27,7 +27,7 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	compute, err := planCompute(list, schema, by, windows{})
 	if err != nil {
-		return nil, append(faults, all(err)...)
+		return nil, collect(faults, err)
 	}
 	key, columns := make([]string, len(by)), append([]columnar.Column{}, by...)
 	taken := map[string]bool{}
@@ -69,13 +69,7 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	if compute.elements > compute.maxElements {
 		return nil, spec.Errorf(list.Pos, "range", "an aggregate over a table has at most %d functions that keep values", compute.maxElements)
 	}
-	layout := fmt.Sprintf("by {%s} compute %s", keyText(by), strings.Join(compute.notes, ", "))
-	for _, p := range compute.programs {
-		if p.Zone() != "" {
-			layout += " in " + p.Zone()
-			break
-		}
-	}
+	layout := fmt.Sprintf("by {%s} compute %s", keyText(by), compute.layoutText())
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
 		Columns: [][]string{columnsOf(schema, compute.programs, key...)},
@@ -92,6 +86,7 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 // totals is a running aggregate without window. Its state is one group of tables, with the
 // number of rows in the first word of each key.
 type totals struct {
+	noHooks
 	compute *computation
 	accs    []accumulator
 	eval    *evaluator
@@ -173,17 +168,11 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, back b
 	}
 	p := &t.part
 	t.state.at(0, &p.groups)
-	p.batch, p.keys, p.rows, p.back = b, b.Keys, rows, back
-	if cap(p.slots) < len(rows) {
-		p.slots = make([]statestore.Slot, max(len(rows), b.Rows))
-	}
-	p.slots = p.slots[:len(rows)]
-	if err := p.table.Upsert((*statestore.Keys)(b.Keys), rows, p.slots); err != nil {
+	p.back = back
+	if err := p.locate(b, rows); err != nil {
 		return err
 	}
-	if err := (count{0}).add(p, nil); err != nil {
-		return err
-	}
+	p.countRows()
 	return t.compute.addTo(t.accs, p, args)
 }
 
@@ -245,7 +234,3 @@ func (t *totals) emit(was, table *statestore.Table, changed []statestore.Changed
 	}
 	return t.out.flush(out)
 }
-
-func (t *totals) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (t *totals) Watermark(int64, operators.Output) error            { return nil }
-func (t *totals) Close() error                                       { return nil }

@@ -89,7 +89,7 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 }
 
 type unnest struct {
-	stateless
+	noHooks
 	schema *columnar.Schema
 	list   int
 	elem   *columnar.Schema

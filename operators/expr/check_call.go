@@ -40,13 +40,9 @@ func (c *checker) checkCall(cl *call) (node, *Error) {
 	if b.special != nil {
 		return b.special(c, cl)
 	}
-	args := make([]node, len(cl.args))
-	for i, a := range cl.args {
-		x, err := c.check(a)
-		if err != nil {
-			return nil, err
-		}
-		args[i] = x
+	args, err := c.checkArgs(cl, 0)
+	if err != nil {
+		return nil, err
 	}
 	return c.overloaded(cl.name, spanOf(cl.at), args...)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/parser/lexer"
 
+	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -191,7 +192,7 @@ func unitsConst(op cmpOp, units int64, a, b uint8) (cmpOp, int64, bool) {
 		return op, units, over == 0
 	}
 	power := columnar.PowersOfTen[b-a]
-	floor, rest := floorUnits(units, power), units%power
+	floor, rest := calendar.FloorDiv(units, power), units%power
 	switch {
 	case rest == 0:
 		return op, floor, true
@@ -201,15 +202,6 @@ func unitsConst(op cmpOp, units int64, a, b uint8) (cmpOp, int64, bool) {
 		return cmpGt, floor, true
 	}
 	return op, 0, false
-}
-
-// floorUnits divides by a power of ten, towards minus infinity.
-func floorUnits(units, power int64) int64 {
-	whole := units / power
-	if units%power < 0 {
-		whole--
-	}
-	return whole
 }
 
 // saturated is x * power, or the end of int64 that it is beyond: every decimal compares

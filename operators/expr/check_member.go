@@ -92,18 +92,12 @@ func (c *checker) checkJSONMember(n *ast.MemberNode, x node) (node, *Error) {
 
 // splitCall recognizes split(s, sep)[i], which needs no array.
 func splitCall(n *ast.MemberNode) ([]ast.Node, bool) {
-	var args []ast.Node
-	switch b := n.Node.(type) {
-	case *ast.BuiltinNode:
-		if b.Name != "split" {
-			return nil, false
-		}
-		args = b.Arguments
-	default:
+	b, ok := n.Node.(*ast.BuiltinNode)
+	if !ok || b.Name != "split" {
 		return nil, false
 	}
 	_, isName := n.Property.(*ast.StringNode)
-	return args, len(args) == 2 && !isName
+	return b.Arguments, len(b.Arguments) == 2 && !isName
 }
 
 func (c *checker) checkSplitPart(n *ast.MemberNode, args []ast.Node) (node, *Error) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -22,8 +23,8 @@ var numberFunctions = []builtin{
 		},
 	},
 	rounding("ceil", "The least whole number that is not below x.", "ceil(1.2)", "2.0", math.Ceil,
-		func(units, power int64) int64 { return -floorUnits(-units, power) }),
-	rounding("floor", "The greatest whole number that is not above x.", "floor(-1.2)", "-2.0", math.Floor, floorUnits),
+		func(units, power int64) int64 { return -calendar.FloorDiv(-units, power) }),
+	rounding("floor", "The greatest whole number that is not above x.", "floor(-1.2)", "-2.0", math.Floor, calendar.FloorDiv),
 	roundFunction(),
 	{
 		Function: Function{Name: "sqrt", Category: "numbers", Doc: "The square root; NaN for negative numbers.", Examples: []Example{{"sqrt(9)", "3.0"}}},

@@ -2,6 +2,7 @@ package operatortest
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +34,7 @@ type Map [][2]string
 func (c Config) build(fields []spec.Field, path string) (spec.Config, error) {
 	out := spec.Config{Pos: place(path), Values: map[string]spec.Value{}}
 	for name := range c {
-		if !has(fields, name) {
+		if !slices.ContainsFunc(fields, func(f spec.Field) bool { return f.Name == name }) {
 			return out, fmt.Errorf("config: no field %s%s", path, name)
 		}
 	}
@@ -54,15 +55,6 @@ func (c Config) build(fields []spec.Field, path string) (spec.Config, error) {
 		out.Values[f.Name] = v
 	}
 	return out, nil
-}
-
-func has(fields []spec.Field, name string) bool {
-	for _, f := range fields {
-		if f.Name == name {
-			return true
-		}
-	}
-	return false
 }
 
 func place(path string) spec.Pos { return spec.Pos{File: path, Line: 1, Col: 1} }

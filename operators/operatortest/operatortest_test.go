@@ -2,6 +2,7 @@ package operatortest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,7 +111,7 @@ func TestSuiteCatches(t *testing.T) {
 			seen := map[string]int64{}
 			o := &bad{}
 			o.process = func(b *columnar.Batch, _ operators.Output) {
-				for _, i := range selected(b) {
+				for i := range b.Selected() {
 					seen[string(b.Keys.Key(i))]++
 				}
 			}
@@ -129,7 +130,7 @@ func TestSuiteCatches(t *testing.T) {
 			o := &bad{}
 			o.process = func(b *columnar.Batch, _ operators.Output) {
 				kept = append(kept, b.Cols[1].(*array.Int64))
-				rows = append(rows, selected(b))
+				rows = append(rows, slices.Collect(b.Selected()))
 			}
 			o.watermark = func(t int64, out operators.Output) {
 				for j, a := range kept {
@@ -142,7 +143,9 @@ func TestSuiteCatches(t *testing.T) {
 			return o
 		}},
 		{"output per batch", "differs from the plain run", nil, func() *bad {
-			return &bad{process: func(b *columnar.Batch, out operators.Output) { emitOne(out, "batch", 1, b.EventTime[selected(b)[0]]) }}
+			return &bad{process: func(b *columnar.Batch, out operators.Output) {
+				emitOne(out, "batch", 1, b.EventTime[slices.Collect(b.Selected())[0]])
+			}}
 		}},
 		{"a batch that is written to", "wrote to the batch", nil, func() *bad {
 			return &bad{process: func(b *columnar.Batch, _ operators.Output) { b.EventTime[0]++ }}
@@ -155,7 +158,9 @@ func TestSuiteCatches(t *testing.T) {
 			}}
 		}},
 		{"an error that the plan denies", "may not fail", nil, func() *bad {
-			return &bad{process: func(b *columnar.Batch, out operators.Output) { out.RowError(b, selected(b)[0], errFatal) }}
+			return &bad{process: func(b *columnar.Batch, out operators.Output) {
+				out.RowError(b, slices.Collect(b.Selected())[0], errFatal)
+			}}
 		}},
 		{"results behind the watermark", "Timing.Hold is too small", func(p *operators.Plan) {
 			p.Key = nil // one instance
@@ -196,7 +201,7 @@ func TestSuiteCatches(t *testing.T) {
 			return &bad{
 				open: func(c *operators.Context) { ctx = c },
 				process: func(b *columnar.Batch, out operators.Output) {
-					for _, i := range selected(b) {
+					for i := range b.Selected() {
 						key := b.Keys.Key(i)
 						if first, _ := ctx.State.Get(b.Keys.Partition[i], 0, key); first == nil {
 							ctx.State.Put(b.Keys.Partition[i], 0, key, []byte{1})
@@ -223,7 +228,7 @@ func TestSuiteAcceptsArrival(t *testing.T) {
 		return &bad{
 			open: func(c *operators.Context) { ctx = c },
 			process: func(b *columnar.Batch, out operators.Output) {
-				for _, i := range selected(b) {
+				for i := range b.Selected() {
 					key := b.Keys.Key(i)
 					if first, _ := ctx.State.Get(b.Keys.Partition[i], 0, key); first == nil {
 						ctx.State.Put(b.Keys.Partition[i], 0, key, []byte{1})

@@ -56,7 +56,7 @@ func (o *output) take(port string, b *columnar.Batch, schema *columnar.Schema) e
 	if !o.wellFormed(b, schema) {
 		return nil
 	}
-	for _, i := range selected(b) {
+	for i := range b.Selected() {
 		if o.plan.Timing != nil && b.EventTime != nil && b.EventTime[i] < o.forwarded {
 			o.t.Errorf("row %q is behind the watermark %d that went downstream before it: Timing.Hold is too small", rowText(port, b, int(i)), o.forwarded)
 		}
@@ -107,7 +107,7 @@ func (o *output) noNulls(b *columnar.Batch, schema *columnar.Schema) bool {
 		if schema.Columns[c].Type.Nullable || col.NullN() == 0 {
 			continue
 		}
-		for _, i := range selected(b) {
+		for i := range b.Selected() {
 			if col.IsNull(int(i)) {
 				o.t.Errorf("emitted null in column %s of type %s", schema.Columns[c].Name, schema.Columns[c].Type)
 				return false
@@ -122,7 +122,7 @@ func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 		o.t.Errorf("RowError(%v), and the plan says that it may not fail", cause)
 	}
 	if o.current != nil {
-		if !slices.Contains(selected(&o.current.Batch), row) {
+		if !slices.Contains(slices.Collect(o.current.Selected()), row) {
 			o.t.Errorf("RowError for row %d, which is not selected: %v", row, cause)
 			return
 		}

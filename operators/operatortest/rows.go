@@ -248,15 +248,3 @@ func rowText(port string, b *columnar.Batch, i int) string {
 	}
 	return text
 }
-
-// selected is the rows of a batch that exist.
-func selected(b *columnar.Batch) []int32 {
-	if b.Sel != nil {
-		return slices.Clone(b.Sel)
-	}
-	all := make([]int32, b.Rows)
-	for i := range all {
-		all[i] = int32(i)
-	}
-	return all
-}

@@ -252,7 +252,7 @@ func (tr *trial) exchange(inst *instance, input int, l *lent) {
 		return
 	}
 	sel := []int32{}
-	for _, i := range selected(&l.Batch) {
+	for i := range l.Selected() {
 		if slices.Contains(inst.partitions, l.Keys.Partition[i]) {
 			sel = append(sel, i)
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/millrace/millrace/internal/calendar"
@@ -161,7 +162,7 @@ func (x *Index) pane(t int64) *Pane {
 // equals nothing.
 func (x *Index) link(p *Pane) {
 	if p.Len() > len(p.heads) {
-		p.heads = make([]int32, max(64, 2*len(p.heads), 1<<bitsFor(p.Len())))
+		p.heads = make([]int32, max(64, 2*len(p.heads), 1<<bits.Len(uint(p.Len()-1))))
 		p.next = p.next[:0]
 	}
 	mask := uint64(len(p.heads) - 1)
@@ -206,15 +207,6 @@ func (p *Pane) rebucket(n int64) {
 func (p *Pane) enqueue(row int32) {
 	at := &p.waiting[(p.Times[row]-p.Start)/p.width]
 	*at = append(*at, row)
-}
-
-// bitsFor is how many bits count up to n.
-func bitsFor(n int) int {
-	bits := 0
-	for 1<<bits < n {
-		bits++
-	}
-	return bits
 }
 
 // since is up to where the lonely rows of a partition have left, as far as state knows.

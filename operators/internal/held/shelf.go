@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -26,7 +25,7 @@ type shelf struct {
 	buf     []byte
 	encoder columnar.KeyEncoder
 	keys    columnar.Keys
-	one     statestore.Keys
+	one     statekey.Builder
 	slots   []statestore.Slot
 }
 
@@ -104,13 +103,11 @@ func (s *shelf) save(start int64, b *Block, rows []int32) error {
 }
 
 func (s *shelf) put(t *statestore.Table, partition int32, key, value []byte) error {
-	s.one = statestore.Keys{Off: append(s.one.Off[:0], 0, int32(len(key))), Data: key,
-		Hash: append(s.one.Hash[:0], xxh3.Hash(key)), Partition: append(s.one.Partition[:0], partition)}
-	var slot [1]statestore.Slot
-	if err := t.Upsert(&s.one, []int32{0}, slot[:]); err != nil {
+	slot, err := s.one.UpsertOne(t, partition, key)
+	if err != nil {
 		return err
 	}
-	return t.SetBlob(slot[0], 0, value)
+	return t.SetBlob(slot, 0, value)
 }
 
 // mark writes down that the rows before t have left a pane, where state has rows of it.
