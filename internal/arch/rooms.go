@@ -38,6 +38,7 @@ var House = []Room{
 	{"operators", 40},
 	{"connectors/codec", 30},
 	{"operators/expr", 30},
+	{"operators/internal/aggfunc", 30},
 	{"operators/internal/held", 30},
 	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -67,9 +68,9 @@ there is a ` + "`fill`" + `.
 Functions:
 
 `)
-	for _, f := range functions {
-		if f.doc != "" {
-			fmt.Fprintf(&doc, "- `%s(%s)`: %s.\n", f.name, f.params(), f.doc)
+	for _, f := range aggfunc.All {
+		if f.Doc != "" {
+			fmt.Fprintf(&doc, "- `%s(%s)`: %s.\n", f.Name, f.Params(), f.Doc)
 		}
 	}
 	doc.WriteString(`

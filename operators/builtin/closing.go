@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -43,13 +44,13 @@ func newClosing(output *columnar.Schema, by []columnar.Column, w windows) closin
 }
 
 // emit sends the results of a window in the order of the key's bytes.
-func (c *closing) emit(t *statestore.Table, label int64, accs []accumulator, out operators.Output) error {
+func (c *closing) emit(t *statestore.Table, label int64, accs []aggfunc.Accumulator, out operators.Output) error {
 	start, end := c.windows.bounds(label)
 	return c.emitSlots(t, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out)
 }
 
 // emitSlots sends the results of some keys, each with the bounds of its window.
-func (c *closing) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []accumulator, out operators.Output) error {
+func (c *closing) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
 		n := min(len(slots), resultBatch)
 		if err := c.emitBatch(t, slots[:n], bounds, accs, out); err != nil {
@@ -60,7 +61,7 @@ func (c *closing) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds
 	return nil
 }
 
-func (c *closing) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []accumulator, out operators.Output) error {
+func (c *closing) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for i, col := range c.schema.Columns {
 		c.cols[i].Reset(col.Type)
 	}
@@ -78,7 +79,7 @@ func (c *closing) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds
 		c.times = append(c.times, end-1)
 	}
 	for i := range rest[1:] {
-		accs[i].emit(t, slots, rest[1+i], func(j int, cause error) {
+		accs[i].Emit(t, slots, rest[1+i], func(j int, cause error) {
 			c.faults = append(c.faults, fault{int32(j), fmt.Errorf("%s: %w", c.schema.Columns[c.keys+2+i].Name, cause)})
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -47,8 +48,8 @@ type computation struct {
 
 // call is one computed column.
 type call struct {
-	formula *formula
-	place   place
+	formula *aggfunc.Plan
+	place   aggfunc.Location
 	arg, by int // indexes into programs; -1 for none
 	// reads: an earlier call keeps the state of this one.
 	reads bool
@@ -86,102 +87,102 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	if err != nil {
 		return placed(e.Value, 0, err)
 	}
-	at := slices.IndexFunc(functions, func(f *function) bool { return f.name == parsed.Name })
+	at := slices.IndexFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == parsed.Name })
 	if at < 0 {
 		fault := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "there is no aggregate function %s", parsed.Name)
-		fault.Hint = functionHint(parsed.Name)
+		fault.Hint = aggfunc.Hint(parsed.Name)
 		return fault
 	}
-	f := functions[at]
-	if most := f.arguments(); len(parsed.Args) > most {
-		return spec.Errorf(e.Value.At(parsed.Args[most].From), "arguments", "%s takes %s", f.name, [...]string{1: "one argument", 2: "two arguments"}[most])
+	f := aggfunc.All[at]
+	if most := f.MaxArgs(); len(parsed.Args) > most {
+		return spec.Errorf(e.Value.At(parsed.Args[most].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[most])
 	}
 	args, err := c.arguments(f, e.Value, parsed, schema)
 	if err != nil {
 		return err
 	}
-	formula, err := f.formula(args)
+	formula, err := f.Plan(args)
 	if err != nil {
 		from := parsed.OpenAt
-		if about := (second{}); errors.As(err, &about) && args[1].text != "" {
+		if about := (aggfunc.SecondArgError{}); errors.As(err, &about) && args[1].Text != "" {
 			from = parsed.Args[1].From
-		} else if args[0].text != "" {
+		} else if args[0].Text != "" {
 			from = parsed.Args[0].From
 		}
 		return spec.Errorf(e.Value.At(from), "type-mismatch", "%s", err)
 	}
-	if formula.elements {
+	if formula.Elements {
 		if c.elements++; c.elements > c.maxElements {
-			fault := spec.Errorf(e.Pos, "range", "an aggregate has at most %d %s here", c.maxElements, f.name)
+			fault := spec.Errorf(e.Pos, "range", "an aggregate has at most %d %s here", c.maxElements, f.Name)
 			fault.Hint = "compute the others in a second aggregate of the same rows"
 			return fault
 		}
 	}
-	if f == countFunction && args[0].typ.Kind == columnar.Bool && parsed.Where.Text == "" {
-		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts the rows where that is not null, whether it is true or false", args[0].text)
-		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].text)
+	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && parsed.Where.Text == "" {
+		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts the rows where that is not null, whether it is true or false", args[0].Text)
+		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].Text)
 		c.warnings = append(c.warnings, w)
 	}
-	if percent, _ := strconv.ParseFloat(args[1].text, 64); f == percentileFunction && percent >= 0.5 && percent < 1 {
-		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].text)
+	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f == aggfunc.Percentile && percent >= 0.5 && percent < 1 {
+		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].Text)
 		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
 		c.warnings = append(c.warnings, w)
 	}
-	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: formula.result})
-	c.calls = append(c.calls, call{formula: formula, arg: args[0].program, by: args[1].program})
-	c.mayFail = c.mayFail || formula.mayFail
-	c.positions = c.positions || formula.positions
-	c.notes = append(c.notes, describe(f.name, parsed, args))
+	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: formula.Result})
+	c.calls = append(c.calls, call{formula: formula, arg: args[0].Program, by: args[1].Program})
+	c.mayFail = c.mayFail || formula.MayFail
+	c.positions = c.positions || formula.Positions
+	c.notes = append(c.notes, describe(f.Name, parsed, args))
 	return nil
 }
 
 // arguments compiles the arguments of a call. With a condition they are null where it
 // does not hold, and are not evaluated there; so functions, which all pass nulls over,
 // need not know conditions.
-func (c *computation) arguments(f *function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args [2]argument, err error) {
-	args[0].program, args[1].program = -1, -1
+func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args [2]aggfunc.Argument, err error) {
+	args[0].Program, args[1].Program = -1, -1
 	if parsed.Where.Text != "" {
 		if _, err := compile(v, parsed.Where.Text, parsed.Where.From, schema, columnar.Bool); err != nil {
 			return args, err
 		}
 	}
 	for i, a := range parsed.Args {
-		if args[i].text = a.Text; i == 1 && f.takesConstant() {
+		if args[i].Text = a.Text; i == 1 && f.TakesConstant() {
 			break // a number
 		}
 		p, err := compile(v, a.Text, a.From, schema, columnar.Invalid)
 		if err != nil {
 			return args, err
 		}
-		args[i].typ = p.Type()
+		args[i].Type = p.Type()
 		if parsed.Where.Text != "" {
 			if p, err = compile(v, fmt.Sprintf("(%s) ? (%s) : nil", parsed.Where.Text, a.Text), 0, schema, columnar.Invalid); err != nil {
 				return args, err
 			}
-			args[i].typ.Nullable = true
+			args[i].Type.Nullable = true
 		}
-		args[i].program = c.program(p, shown(a.Text, parsed))
+		args[i].Program = c.program(p, shown(a.Text, parsed))
 	}
 	if len(parsed.Args) == 0 && parsed.Where.Text != "" {
 		p, err := compile(v, fmt.Sprintf("(%s) ? true : nil", parsed.Where.Text), 0, schema, columnar.Invalid)
 		if err != nil {
 			return args, err
 		}
-		args[0].program = c.program(p, shown("", parsed))
+		args[0].Program = c.program(p, shown("", parsed))
 	}
 	return args, nil
 }
 
 // describe is a call as the state's layout keeps it: the type that the argument has
 // decides what is kept.
-func describe(name string, parsed *expr.Call, args [2]argument) string {
+func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
 	var list []string
 	for i, a := range parsed.Args {
 		text := unspaced(a.Text)
-		if args[i].program >= 0 {
-			text += ": " + args[i].typ.Values()
+		if args[i].Program >= 0 {
+			text += ": " + args[i].Type.Values()
 		}
-		if args[i].typ.Nullable && parsed.Where.Text == "" {
+		if args[i].Type.Nullable && parsed.Where.Text == "" {
 			text += "|null"
 		}
 		list = append(list, text)
@@ -231,10 +232,10 @@ func (c *computation) place() {
 			c.calls[i].place, c.calls[i].reads = c.calls[known].place, true
 			continue
 		}
-		c.calls[i].place = place{word: uint32(words), blob: blobs, element: elements, key: c.key}
-		words += f.words
-		blobs += f.blobs
-		if f.elements {
+		c.calls[i].place = aggfunc.Location{Word: uint32(words), Blob: blobs, Element: elements, Key: c.key}
+		words += f.Words
+		blobs += f.Blobs
+		if f.Elements {
 			elements++
 		}
 	}
@@ -245,7 +246,7 @@ func (c *computation) place() {
 func (c *computation) sharer(i int) int {
 	one := c.calls[i]
 	return slices.IndexFunc(c.calls[:i], func(o call) bool {
-		return one.formula.shared != "" && o.formula.shared == one.formula.shared && o.arg == one.arg && o.by == one.by
+		return one.formula.Shared != "" && o.formula.Shared == one.formula.Shared && o.arg == one.arg && o.by == one.by
 	})
 }
 
@@ -254,24 +255,24 @@ func (c *computation) sharer(i int) int {
 func (c *computation) overTable() {
 	c.keeps = true
 	for i := range c.calls {
-		if f := c.calls[i].formula; f.overTable != nil {
-			c.calls[i].formula = f.overTable
+		if f := c.calls[i].formula; f.OverTable != nil {
+			c.calls[i].formula = f.OverTable
 			c.notes[i] += " of a table"
 		}
 	}
 }
 
 // accumulators makes one per call.
-func (c *computation) accumulators() []accumulator {
-	accs := make([]accumulator, len(c.calls))
+func (c *computation) accumulators() []aggfunc.Accumulator {
+	accs := make([]aggfunc.Accumulator, len(c.calls))
 	for i, call := range c.calls {
-		accs[i] = call.formula.make(call.place)
+		accs[i] = call.formula.New(call.place)
 	}
 	return accs
 }
 
 // addTo takes the rows of a part into all accumulators; values are those of programs.
-func (c *computation) addTo(accs []accumulator, p *part, values []arrow.Array) error {
+func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
 	for i, acc := range accs {
 		call := &c.calls[i]
 		if call.reads {
@@ -282,9 +283,9 @@ func (c *computation) addTo(accs []accumulator, p *part, values []arrow.Array) e
 			arg = values[call.arg]
 		}
 		if call.by >= 0 {
-			p.by = values[call.by]
+			p.By = values[call.by]
 		}
-		if err := acc.add(p, arg); err != nil {
+		if err := acc.Add(p, arg); err != nil {
 			return err
 		}
 	}
@@ -292,15 +293,15 @@ func (c *computation) addTo(accs []accumulator, p *part, values []arrow.Array) e
 }
 
 // merge takes groups into others in all accumulators.
-func (c *computation) merge(accs []accumulator, m *merging) error {
-	if len(m.src) == 0 { // a table without rows has no words either
+func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error {
+	if len(m.Src) == 0 { // a table without rows has no words either
 		return nil
 	}
 	for i, acc := range accs {
 		if c.calls[i].reads {
 			continue
 		}
-		if err := acc.merge(m); err != nil {
+		if err := acc.Merge(m); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package builtin
 import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -13,11 +14,11 @@ type cumulative struct {
 	view    *statestore.View
 	windows windows
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	panes   *families         // of the aggregate, which adds rows
 	sums    families          // of whole windows so far
 	reached map[int64]*closed // of a window in sums, the last step emitted
-	pairs   merging
+	pairs   aggfunc.Merge
 }
 
 func (c *cumulative) open(v *statestore.View) error {
@@ -63,7 +64,7 @@ func (c *cumulative) advance(watermark int64, out operators.Output, closing *clo
 		if err := c.merge(whole.Label, label); err != nil {
 			return err
 		}
-		if err := closing.emit(c.pairs.into.table, label, c.accs, out); err != nil {
+		if err := closing.emit(c.pairs.Into.Table, label, c.accs, out); err != nil {
 			return err
 		}
 		if c.reached[whole.Label].label = label; label < whole.End {
@@ -86,15 +87,15 @@ func (c *cumulative) advance(watermark int64, out operators.Output, closing *clo
 // merge takes the panes up to a step into their window.
 func (c *cumulative) merge(whole, label int64) error {
 	m := &c.pairs
-	c.sums.at(whole, &m.into)
+	c.sums.at(whole, &m.Into)
 	for {
 		pane, any := c.panes.rows.First()
 		if !any || pane > label {
 			return nil
 		}
-		c.panes.at(pane, &m.from)
-		m.src = m.from.table.Slots(m.src[:0])
-		if err := m.locate(); err != nil {
+		c.panes.at(pane, &m.From)
+		m.Src = m.From.Table.Slots(m.Src[:0])
+		if err := m.Locate(); err != nil {
 			return err
 		}
 		if err := c.compute.merge(c.accs, m); err != nil {

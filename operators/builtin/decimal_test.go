@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
@@ -65,7 +66,7 @@ func decimalsWanted(shop any, prices []int64, scale uint8) string {
 	}
 	count := big.NewInt(int64(len(prices)))
 	mean, _ := new(big.Rat).SetFrac(sum, count.Mul(count, big.NewInt(columnar.PowersOfTen[scale]))).Float64()
-	total, port, cause := "null", "errors: ", ": total: "+errDecimalOverflow.Error()
+	total, port, cause := "null", "errors: ", ": total: "+aggfunc.ErrDecimalOverflow.Error()
 	if sum.IsInt64() && columnar.IsDecimal(sum.Int64()) {
 		total, port, cause = text(sum.Int64()), "", ""
 	}

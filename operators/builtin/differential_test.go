@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
@@ -121,7 +122,7 @@ func (n naive) result(key string, rows []event, end int64) string {
 	line := fmt.Sprintf("%s %d %d %s %s %s %s %s %s %s %s %d @%d", key, len(rows), len(prices), total, mean,
 		exactly(shares, 1), exactly(shares, int64(len(shares))), lowShare, highShare, firstAd(rows), lastSeen(rows), distinctShares(shares), end-1)
 	if overflow {
-		return "errors: " + line + ": total: " + errOverflow.Error()
+		return "errors: " + line + ": total: " + aggfunc.ErrOverflow.Error()
 	}
 	return line
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -45,7 +46,7 @@ func checkEarly(in operators.PlanInput, w windows) (faults spec.Errors) {
 type early struct {
 	windows windows
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	panes   *families // of the aggregate, which adds rows
 	keys    int       // columns of the key
 	given   *statestore.View
@@ -144,7 +145,7 @@ func (e *early) add(t *statestore.Table, s statestore.Slot, r earlyResult, end i
 	e.slot[0] = s
 	for i, acc := range e.accs {
 		column := e.keys + 2 + i
-		acc.emit(t, e.slot[:], e.cols[column], func(_ int, cause error) {
+		acc.Emit(t, e.slot[:], e.cols[column], func(_ int, cause error) {
 			r.cause = fmt.Errorf("%s: %w", e.now.Schema.Columns[column].Name, cause)
 		})
 	}

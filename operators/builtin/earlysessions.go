@@ -3,6 +3,7 @@ package builtin
 import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -14,7 +15,7 @@ type earlySessions struct {
 	sessions *sessions
 	scratch  *statestore.View
 	whole    families
-	pairs    merging
+	pairs    aggfunc.Merge
 	parts    []piece            // of one session
 	done     map[piece]struct{} // in this epoch
 }
@@ -29,7 +30,7 @@ func (e *earlySessions) open(v *statestore.View) error {
 	if err := e.sessions.open(v); err != nil {
 		return err
 	}
-	e.given, e.scratch, e.done, e.pairs.some = v, v.Scratch(), map[piece]struct{}{}, true
+	e.given, e.scratch, e.done, e.pairs.Partial = v, v.Scratch(), map[piece]struct{}{}, true
 	return e.whole.open(e.scratch, rowSpace, e.compute)
 }
 
@@ -114,19 +115,19 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 		return e.add(e.panes.rows.At(last.pane), last.slot, r, end, out)
 	}
 	m := &e.pairs
-	e.whole.at(0, &m.into)
-	m.src, m.dst = append(m.src[:0], 0), append(m.dst[:0], 0)
+	e.whole.at(0, &m.Into)
+	m.Src, m.Dst = append(m.Src[:0], 0), append(m.Dst[:0], 0)
 	for _, p := range e.parts {
-		e.panes.at(p.pane, &m.from)
-		m.src[0] = p.slot
-		if err := m.into.table.UpsertFrom(m.from.table, m.src, m.dst); err != nil {
+		e.panes.at(p.pane, &m.From)
+		m.Src[0] = p.slot
+		if err := m.Into.Table.UpsertFrom(m.From.Table, m.Src, m.Dst); err != nil {
 			return err
 		}
 		if err := e.compute.merge(e.accs, m); err != nil {
 			return err
 		}
 	}
-	err := e.add(m.into.table, m.dst[0], r, end, out)
+	err := e.add(m.Into.Table, m.Dst[0], r, end, out)
 	e.whole.drop(0)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -47,22 +48,22 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 }
 
 // column is the type of a computed column that may be filled.
-func (f *fill) column(of *formula, t columnar.Type) columnar.Type {
+func (f *fill) column(of *aggfunc.Plan, t columnar.Type) columnar.Type {
 	t.Nullable = t.Nullable || f.with != "previous" && !f.zero(of)
 	return t
 }
 
 // zero says whether a function's column is zero in windows without rows. Counts are, whatever
 // the others hold: so one can tell these windows.
-func (f *fill) zero(of *formula) bool {
-	return of.counts || f.with == "zero" && isNumber(of.result.Kind)
+func (f *fill) zero(of *aggfunc.Plan) bool {
+	return of.Counts || f.with == "zero" && isNumber(of.Result.Kind)
 }
 
 // warnings are what lint says of columns that would be zero and are no amounts.
 func (f *fill) warnings(compute spec.Value, c *computation) (found spec.Errors) {
 	for i, e := range compute.Map {
 		name, _, _ := strings.Cut(e.Value.Text, "(")
-		if of := c.calls[i].formula; f != nil && !of.counts && f.zero(of) && strings.TrimSpace(name) != sumFunction.name {
+		if of := c.calls[i].formula; f != nil && !of.Counts && f.zero(of) && strings.TrimSpace(name) != aggfunc.Sum.Name {
 			w := spec.Errorf(e.Value.Pos, "fill-zero", "%s is 0 in windows without rows, as if there were values that give 0", e.Key)
 			w.Hint = "say with: null, or with: previous, in fill"
 			found = append(found, w)
@@ -76,7 +77,7 @@ func isNumber(k columnar.Kind) bool {
 }
 
 // accumulators are those whose results windows without rows have.
-func (f *fill) accumulators(c *computation, accs []accumulator) []accumulator {
+func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	quiet := slices.Clone(accs)
 	for i, call := range c.calls {
 		if zero := f.zero(call.formula); zero || f.with != "previous" {
@@ -88,11 +89,11 @@ func (f *fill) accumulators(c *computation, accs []accumulator) []accumulator {
 
 // blank gives zero or null, whatever a function has in its state.
 type blank struct {
-	accumulator
+	aggfunc.Accumulator
 	zero bool
 }
 
-func (b blank) emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (b blank) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for range slots {
 		if b.zero {
 			out.AppendZero()
@@ -108,15 +109,15 @@ func (b blank) emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.
 type filling struct {
 	windows windows
 	compute *computation
-	accs    []accumulator
-	blank   []accumulator      // accs as they are for windows without rows
-	panes   *families          // of the aggregate, which adds rows
-	silent  *statestore.Tables // what windows have been handed
-	last    uint32             // the word with a key's last window
+	accs    []aggfunc.Accumulator
+	blank   []aggfunc.Accumulator // accs as they are for windows without rows
+	panes   *families             // of the aggregate, which adds rows
+	silent  *statestore.Tables    // what windows have been handed
+	last    uint32                // the word with a key's last window
 	quiet   []statestore.Slot
 	key     []byte
-	pairs   merging
-	repeat  merging // those of pairs that have a result to be repeated, by function
+	pairs   aggfunc.Merge
+	repeat  aggfunc.Merge // those of pairs that have a result to be repeated, by function
 	result  columnar.Buffer
 }
 
@@ -172,7 +173,7 @@ func (f *filling) close(label int64, out operators.Output, c *closing) error {
 		if err := c.emit(table, label, f.accs, out); err != nil {
 			return err
 		}
-		if err := f.hand(label, table, silent, table.Slots(f.pairs.src[:0]), func(statestore.Slot) int64 { return label }); err != nil {
+		if err := f.hand(label, table, silent, table.Slots(f.pairs.Src[:0]), func(statestore.Slot) int64 { return label }); err != nil {
 			return err
 		}
 	}
@@ -193,7 +194,7 @@ func (f *filling) close(label int64, out operators.Output, c *closing) error {
 	if err := c.emitSlots(silent, f.quiet, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
 		return err
 	}
-	return f.hand(label, silent, nil, append(f.pairs.src[:0], f.quiet...), func(s statestore.Slot) int64 { return int64(silent.Words()[s+f.last]) })
+	return f.hand(label, silent, nil, append(f.pairs.Src[:0], f.quiet...), func(s statestore.Slot) int64 { return int64(silent.Words()[s+f.last]) })
 }
 
 // hand gives those keys of a window to the next one that have results there. Labels are
@@ -201,16 +202,16 @@ func (f *filling) close(label int64, out operators.Output, c *closing) error {
 // is what the window was handed itself, if there may be results to go on with.
 func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
 	m, next := &f.pairs, f.windows.grid.Next(label, 1)
-	m.src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.windows.fill.span })
-	if len(m.src) == 0 {
+	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.windows.fill.span })
+	if len(m.Src) == 0 {
 		return nil
 	}
-	m.from.table, m.into.table = from, f.silent.At(next)
-	if err := m.locate(); err != nil {
+	m.From.Table, m.Into.Table = from, f.silent.At(next)
+	if err := m.Locate(); err != nil {
 		return err
 	}
-	for i, s := range m.src {
-		m.into.table.Words()[m.dst[i]+f.last] = uint64(last(s))
+	for i, s := range m.Src {
+		m.Into.Table.Words()[m.Dst[i]+f.last] = uint64(last(s))
 	}
 	if f.windows.fill.with != "previous" {
 		return nil
@@ -219,10 +220,10 @@ func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []sta
 		return f.compute.merge(f.accs, m)
 	}
 	for i, call := range f.compute.calls {
-		if call.reads || call.formula.counts {
+		if call.reads || call.formula.Counts {
 			continue
 		}
-		if err := f.keep(f.accs[i], call.formula.result, earlier); err != nil {
+		if err := f.keep(f.accs[i], call.formula.Result, earlier); err != nil {
 			return err
 		}
 	}
@@ -230,29 +231,29 @@ func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []sta
 }
 
 // keep hands on a function's last result that is not null: the window's, or the one before.
-func (f *filling) keep(acc accumulator, result columnar.Type, earlier *statestore.Table) error {
+func (f *filling) keep(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table) error {
 	m, all := &f.repeat, &f.pairs
 	f.result.Reset(result)
-	acc.emit(all.from.table, all.src, &f.result, func(int, error) {})
-	m.into, m.from = all.into, all.from
-	m.src, m.dst = m.src[:0], m.dst[:0]
-	for i, s := range all.src {
+	acc.Emit(all.From.Table, all.Src, &f.result, func(int, error) {})
+	m.Into, m.From = all.Into, all.From
+	m.Src, m.Dst = m.Src[:0], m.Dst[:0]
+	for i, s := range all.Src {
 		if !f.result.IsNull(i) {
-			m.src, m.dst = append(m.src, s), append(m.dst, all.dst[i])
+			m.Src, m.Dst = append(m.Src, s), append(m.Dst, all.Dst[i])
 		}
 	}
-	if err := acc.merge(m); err != nil {
+	if err := acc.Merge(m); err != nil {
 		return err
 	}
-	m.from.table, m.src, m.dst = earlier, m.src[:0], m.dst[:0]
-	for i, s := range all.src {
+	m.From.Table, m.Src, m.Dst = earlier, m.Src[:0], m.Dst[:0]
+	for i, s := range all.Src {
 		if !f.result.IsNull(i) {
 			continue
 		}
-		f.key = all.from.table.Key(f.key[:0], s)
-		if before, ok := earlier.Find(all.from.table.Partition(s), f.key); ok {
-			m.src, m.dst = append(m.src, before), append(m.dst, all.dst[i])
+		f.key = all.From.Table.Key(f.key[:0], s)
+		if before, ok := earlier.Find(all.From.Table.Partition(s), f.key); ok {
+			m.Src, m.Dst = append(m.Src, before), append(m.Dst, all.Dst[i])
 		}
 	}
-	return acc.merge(m)
+	return acc.Merge(m)
 }

@@ -1,6 +1,9 @@
 package builtin
 
-import "github.com/millrace/millrace/statestore"
+import (
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/statestore"
+)
 
 // elementLayout: an element has no value. Over a table it has the number of rows with it.
 var (
@@ -34,10 +37,10 @@ func (f *families) open(v *statestore.View, space uint8, c *computation) (err er
 }
 
 // at makes g the groups of a window.
-func (f *families) at(end int64, g *groups) {
-	g.table, g.elements = f.rows.At(end), g.elements[:0]
+func (f *families) at(end int64, g *aggfunc.Groups) {
+	g.Table, g.Elements = f.rows.At(end), g.Elements[:0]
 	for _, e := range f.elements {
-		g.elements = append(g.elements, e.At(end))
+		g.Elements = append(g.Elements, e.At(end))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/statestore"
@@ -53,7 +54,7 @@ func TestTrailingErrors(t *testing.T) {
 	}
 	operatortest.Test(t, operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, saleSchema), Rows: rows,
 		Config: operatortest.Config{"window": operatortest.Config{"last": "10us"}, "compute": operatortest.Map{{"total", "sum(int(shop))"}}},
-		Want: []string{"9223372036854775807 0 1 9223372036854775807 @1", "errors: 1 0 2 null @2: total: " + errOverflow.Error(),
+		Want: []string{"9223372036854775807 0 1 9223372036854775807 @1", "errors: 1 0 2 null @2: total: " + aggfunc.ErrOverflow.Error(),
 			`errors: one 0 3 @3: int: "one" is not an integer (in "int(shop)" at character 1)`, "2 0 4 3 @11"}})
 }
 

@@ -95,7 +95,7 @@ func (t *trailing) leave(b *columnar.Batch, out operators.Output) error {
 		row, t.slot[0] = i, window
 		for c, acc := range t.past.states.accs {
 			column = c
-			acc.emit(t.past.states.table, t.slot[:], t.added[c], fail)
+			acc.Emit(t.past.states.table, t.slot[:], t.added[c], fail)
 		}
 	})
 	if err != nil {

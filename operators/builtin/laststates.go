@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/unpack"
 	"github.com/millrace/millrace/statestore"
@@ -15,14 +16,14 @@ import (
 // derived from what is stored, and in memory only.
 type states struct {
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	table   *statestore.Table
 	free    []statestore.Slot // over no rows
 	made    uint64
 	keys    statekey.Builder // of new ones: numbers
 	all     []int32          // 0, 1, 2, ...
-	part    part
-	pair    merging
+	part    aggfunc.Input
+	pair    aggfunc.Merge
 }
 
 func (s *states) open(scratch *statestore.View, space uint8) error {
@@ -31,7 +32,7 @@ func (s *states) open(scratch *statestore.View, space uint8) error {
 		return err
 	}
 	s.table = tables.At(0)
-	s.pair = merging{into: groups{table: s.table}, from: groups{table: s.table}, dst: make([]statestore.Slot, 1), src: make([]statestore.Slot, 1)}
+	s.pair = aggfunc.Merge{Into: aggfunc.Groups{Table: s.table}, From: aggfunc.Groups{Table: s.table}, Dst: make([]statestore.Slot, 1), Src: make([]statestore.Slot, 1)}
 	return nil
 }
 
@@ -60,7 +61,7 @@ func (s *states) one() (statestore.Slot, error) {
 		s.free = s.free[:n-1]
 		return slot, nil
 	}
-	slots, err := s.take(1, s.pair.dst[:0])
+	slots, err := s.take(1, s.pair.Dst[:0])
 	return slots[0], err
 }
 
@@ -102,7 +103,7 @@ func (s *states) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.
 	}
 	s.all = statekey.Iota(s.all, b.Rows)
 	p := &s.part
-	p.table, p.batch, p.keys, p.rows, p.slots = s.table, b, b.Keys, s.all[:b.Rows], dst
+	p.Table, p.Batch, p.Keys, p.Rows, p.Slots = s.table, b, b.Keys, s.all[:b.Rows], dst
 	return dst, s.compute.addTo(s.accs, p, values)
 }
 
@@ -128,7 +129,7 @@ func (s *states) copyOf(from statestore.Slot) (statestore.Slot, error) {
 
 // merge takes one state into another.
 func (s *states) merge(into, from statestore.Slot) error {
-	s.pair.dst[0], s.pair.src[0] = into, from
+	s.pair.Dst[0], s.pair.Src[0] = into, from
 	return s.compute.merge(s.accs, &s.pair)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
@@ -41,7 +42,7 @@ type trail struct {
 	panes  []trailPane       // ascending; of a window of time
 	stored trailStore
 
-	distinct []*trailDistinct
+	distinct []*aggfunc.TrailingDistinct
 	scratch  *statestore.View
 	slots    []statestore.Slot // of keys, by row of the batch
 	lifted   []statestore.Slot
@@ -83,8 +84,8 @@ type trailPane struct {
 func newTrail(w trailingWindow, c *computation) trail {
 	t := trail{window: w, states: states{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
 	for i, acc := range t.states.accs {
-		if d, ok := acc.(*distinct); ok {
-			trailing, emitter := d.trailing(c.calls[i].arg, uint32(trailWords+len(t.distinct)))
+		if d, ok := acc.(*aggfunc.Distinct); ok {
+			trailing, emitter := d.Trailing(c.calls[i].arg, uint32(trailWords+len(t.distinct)))
 			t.distinct, t.states.accs[i] = append(t.distinct, trailing), emitter
 		}
 	}
@@ -109,7 +110,7 @@ func (t *trail) open(v *statestore.View, space uint8) error {
 	}
 	t.keys = keys.At(0)
 	for i, d := range t.distinct {
-		if err := d.open(t.scratch, trailElements+uint8(i)); err != nil {
+		if err := d.Open(t.scratch, trailElements+uint8(i)); err != nil {
 			return err
 		}
 	}
@@ -145,7 +146,7 @@ func (t *trail) follow(b *columnar.Batch, values []arrow.Array, fn func(row int3
 		return err
 	}
 	for _, d := range t.distinct {
-		if err := d.lift(b, values, t.states.all[:b.Rows]); err != nil {
+		if err := d.Lift(b, values, t.states.all[:b.Rows]); err != nil {
 			return err
 		}
 	}
@@ -170,7 +171,7 @@ func (t *trail) follow(b *columnar.Batch, values []arrow.Array, fn func(row int3
 			return err
 		}
 		for _, d := range t.distinct {
-			d.take(row, d.of[i])
+			d.Assign(row, d.ByRow[i])
 		}
 		if err := t.enter(key, row); err != nil {
 			return err
@@ -217,7 +218,7 @@ func (t *trail) enter(key statestore.Slot, row int32) error {
 		t.notice(key, r.at)
 	}
 	for _, d := range t.distinct {
-		d.enter(k, row)
+		d.Enter(k, row)
 	}
 	if k[trailRecent] != 0 {
 		return t.states.merge(statestore.Slot(k[trailRecent]), r.state)
@@ -256,7 +257,7 @@ func (t *trail) expire(key statestore.Slot, upTo int64) error {
 			k[trailSplit] = 0
 		}
 		for _, d := range t.distinct {
-			if err := d.leave(k, head); err != nil {
+			if err := d.Leave(k, head); err != nil {
 				return err
 			}
 		}
@@ -292,7 +293,7 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 		window = t.merged
 	}
 	for _, d := range t.distinct {
-		t.states.table.Words()[window+d.countWord()] = k[d.word]
+		t.states.table.Words()[window+d.CountWord()] = k[d.Word]
 	}
 	return window, nil
 }
@@ -391,7 +392,7 @@ func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore
 	b := append(binary.AppendUvarint(t.record[:0], uint64(len(key))), key...)
 	b = t.states.encode(binary.AppendVarint(b, at), state)
 	for _, d := range t.distinct {
-		b = appendMaybe(b, d.element(row, key))
+		b = appendMaybe(b, d.Element(row, key))
 	}
 	t.record = b
 	return t.stored.add(keys.Partition[row], at, b)
@@ -435,11 +436,11 @@ func (t *trail) restore(r *trailRecord) error {
 		return err
 	}
 	for _, d := range t.distinct {
-		element, err := d.restore(r.partition, r.key, readMaybe(&r.rest))
+		element, err := d.Restore(r.partition, r.key, readMaybe(&r.rest))
 		if err != nil {
 			return err
 		}
-		d.take(row, element)
+		d.Assign(row, element)
 	}
 	if r.rest.Err != nil {
 		return r.rest.Err

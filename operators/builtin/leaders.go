@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -37,7 +38,7 @@ func planLeaders(in operators.PlanInput, by []columnar.Column, order *rowOrder, 
 // takes nothing back, no others are kept.
 type leaders struct {
 	noHooks
-	all     kept
+	all     aggfunc.Multiset
 	group   []byte
 	changed []statestore.Changed
 	eval    *evaluator
@@ -48,7 +49,7 @@ type leaders struct {
 	kinds   []columnar.Kind
 
 	state  families
-	part   part
+	part   aggfunc.Input
 	values encoded
 	row    []byte
 	ranked []byte
@@ -63,7 +64,7 @@ var leadersLayout = statestore.Layout{Words: 3, Blobs: 2}
 
 func newLeaders(output *columnar.Schema, by []columnar.Column, most int, ofTable bool, order *rowOrder) *leaders {
 	l := &leaders{eval: newEvaluator(order.programs), order: order.sorter(), most: most, ofTable: ofTable, out: newTableChanges(output)}
-	l.all = newKept(place{key: kindsOf(by)})
+	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: kindsOf(by)})
 	for i, c := range output.Columns[:len(output.Columns)-1] {
 		l.columns, l.kinds = append(l.columns, i), append(l.kinds, c.Type.Kind)
 	}
@@ -95,57 +96,57 @@ func (l *leaders) Process(_ int, b *columnar.Batch, out operators.Output) error 
 // take adds the rows that are added, or takes back those that are taken back.
 func (l *leaders) take(b *columnar.Batch, sel []int32, order *columnar.Keys, back bool) error {
 	p := &l.part
-	l.state.at(0, &p.groups)
-	p.back, p.rows = back, p.rows[:0]
+	l.state.at(0, &p.Groups)
+	p.Retract, p.Rows = back, p.Rows[:0]
 	for _, i := range sel {
 		if back == (b.Back != nil && b.Back[i]) {
-			p.rows = append(p.rows, i)
+			p.Rows = append(p.Rows, i)
 		}
 	}
-	if len(p.rows) == 0 {
+	if len(p.Rows) == 0 {
 		return nil
 	}
-	if err := p.locate(b, p.rows); err != nil {
+	if err := p.Locate(b, p.Rows); err != nil {
 		return err
 	}
-	p.countRows()
-	l.all.reset()
-	for j, i := range p.rows {
+	p.CountRows()
+	l.all.Reset()
+	for j, i := range p.Rows {
 		l.row = append(append(l.row[:0], order.Key(i)...), l.values.keys.Key(i)...)
 		l.row = binary.BigEndian.AppendUint32(l.row, uint32(len(order.Key(i))))
-		if last := p.table.Blob(p.slots[j], 1); last == nil || bytes.Compare(l.row, last) < 0 {
-			l.all.element(p, j, l.row)
+		if last := p.Table.Blob(p.Slots[j], 1); last == nil || bytes.Compare(l.row, last) < 0 {
+			l.all.Stage(p, j, l.row)
 		}
 	}
-	return l.all.take(p)
+	return l.all.Apply(p)
 }
 
 // Settle ranks the rows of groups that have changed, and emits what is different.
 func (l *leaders) Settle(out operators.Output) error {
-	g := &l.part.groups
+	g := &l.part.Groups
 	l.state.at(0, g)
-	if err := l.all.changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
+	if err := l.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 		return err
 	}
-	for _, group := range l.all.groups {
+	for _, group := range l.all.Touched {
 		if err := l.rank(g, group); err != nil {
 			return err
 		}
 	}
-	was, changed := g.table.Changed(l.changed[:0])
+	was, changed := g.Table.Changed(l.changed[:0])
 	l.changed = changed
 	for _, c := range changed {
 		var before []byte
 		if c.WasLive {
 			before = was.Blob(c.Was, 0)
 		}
-		if err := l.emit(before, g.table.Blob(c.Is, 0), out); err != nil {
+		if err := l.emit(before, g.Table.Blob(c.Is, 0), out); err != nil {
 			return err
 		}
 	}
 	for _, c := range changed {
-		if g.table.Words()[c.Is] == 0 {
-			if err := g.table.Remove(c.Is); err != nil {
+		if g.Table.Words()[c.Is] == 0 {
+			if err := g.Table.Remove(c.Is); err != nil {
 				return err
 			}
 		}
@@ -154,14 +155,14 @@ func (l *leaders) Settle(out operators.Output) error {
 }
 
 // rank puts the first rows of a group into its value.
-func (l *leaders) rank(g *groups, group statestore.Slot) error {
-	elements, most := g.elements[0], l.most
-	l.group = g.table.Key(l.group[:0], group)
+func (l *leaders) rank(g *aggfunc.Groups, group statestore.Slot) error {
+	elements, most := g.Elements[0], l.most
+	l.group = g.Table.Key(l.group[:0], group)
 	n := len(l.group)
 	if !l.ofTable {
-		l.under = elements.Under(g.table.Partition(group), l.group, l.under[:0])
+		l.under = elements.Under(g.Table.Partition(group), l.group, l.under[:0])
 	} else {
-		l.under = elements.LeastUnder(g.table.Partition(group), l.group, most, l.under[:0])
+		l.under = elements.LeastUnder(g.Table.Partition(group), l.group, most, l.under[:0])
 	}
 	l.ranked = l.ranked[:0]
 	for _, e := range l.under {
@@ -182,12 +183,12 @@ func (l *leaders) rank(g *groups, group statestore.Slot) error {
 			most--
 		}
 		if most == 0 && !l.ofTable {
-			if err := g.table.SetBlob(group, 1, l.group[n:]); err != nil {
+			if err := g.Table.SetBlob(group, 1, l.group[n:]); err != nil {
 				return err
 			}
 		}
 	}
-	return g.table.SetBlob(group, 0, l.ranked)
+	return g.Table.SetBlob(group, 0, l.ranked)
 }
 
 // emit replaces the rows of the ranks at which two lists differ.

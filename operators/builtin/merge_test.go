@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/operators/spec"
@@ -19,12 +20,12 @@ import (
 func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *computation {
 	t.Helper()
 	v := spec.Value{Type: spec.ExprMap}
-	for _, f := range functions {
-		calls := []string{f.name + "()"}
+	for _, f := range aggfunc.All {
+		calls := []string{f.Name + "()"}
 		for _, c := range schema.Columns {
-			calls = append(calls, fmt.Sprintf("%s(%s)", f.name, c.Name), fmt.Sprintf("%s(%s, 99.9)", f.name, c.Name), fmt.Sprintf("%s(%s) where ok", f.name, c.Name))
+			calls = append(calls, fmt.Sprintf("%s(%s)", f.Name, c.Name), fmt.Sprintf("%s(%s, 99.9)", f.Name, c.Name), fmt.Sprintf("%s(%s) where ok", f.Name, c.Name))
 			for _, by := range schema.Columns {
-				calls = append(calls, fmt.Sprintf("%s(%s, %s)", f.name, c.Name, by.Name))
+				calls = append(calls, fmt.Sprintf("%s(%s, %s)", f.Name, c.Name, by.Name))
 			}
 		}
 		planned := 0
@@ -36,7 +37,7 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 			}
 		}
 		if planned == 0 {
-			t.Errorf("%s takes none of %v", f.name, calls)
+			t.Errorf("%s takes none of %v", f.Name, calls)
 		}
 	}
 	c, err := planCompute(v, schema, by, windows{})
@@ -105,7 +106,7 @@ type merger struct {
 	t      *testing.T
 	schema *columnar.Schema
 	c      *computation
-	accs   []accumulator
+	accs   []aggfunc.Accumulator
 	state  families
 }
 
@@ -138,12 +139,12 @@ func (m *merger) add(end int64, events []event) {
 		return
 	}
 	b := m.batch(events)
-	p := part{batch: b, keys: b.Keys, slots: make([]statestore.Slot, len(events))}
+	p := aggfunc.Input{Batch: b, Keys: b.Keys, Slots: make([]statestore.Slot, len(events))}
 	for i := range events {
-		p.rows = append(p.rows, int32(i))
+		p.Rows = append(p.Rows, int32(i))
 	}
-	m.state.at(end, &p.groups)
-	m.fail(p.table.Upsert((*statestore.Keys)(b.Keys), p.rows, p.slots))
+	m.state.at(end, &p.Groups)
+	m.fail(p.Table.Upsert((*statestore.Keys)(b.Keys), p.Rows, p.Slots))
 	values := make([]arrow.Array, len(m.c.programs))
 	for i, p := range m.c.programs {
 		arr, _, err := p.New().Run(b)
@@ -154,12 +155,12 @@ func (m *merger) add(end int64, events []event) {
 }
 
 func (m *merger) merge(into, from int64) {
-	var g merging
-	m.state.at(into, &g.into)
-	m.state.at(from, &g.from)
-	g.src = g.from.table.Slots(nil)
-	g.dst = make([]statestore.Slot, len(g.src))
-	m.fail(g.into.table.UpsertFrom(g.from.table, g.src, g.dst))
+	var g aggfunc.Merge
+	m.state.at(into, &g.Into)
+	m.state.at(from, &g.From)
+	g.Src = g.From.Table.Slots(nil)
+	g.Dst = make([]statestore.Slot, len(g.Src))
+	m.fail(g.Into.Table.UpsertFrom(g.From.Table, g.Src, g.Dst))
 	m.fail(m.c.merge(m.accs, &g))
 	m.state.drop(from)
 }
@@ -171,7 +172,7 @@ func (m *merger) results(end int64) string {
 	text := ""
 	for i, acc := range m.accs {
 		out := columnar.NewBuffer(m.c.columns[i].Type, len(slots))
-		acc.emit(table, slots, out, func(j int, cause error) { text += fmt.Sprintln(j, cause) })
+		acc.Emit(table, slots, out, func(j int, cause error) { text += fmt.Sprintln(j, cause) })
 		text += fmt.Sprintln(m.c.columns[i].Name, out.Array())
 	}
 	return text

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -23,10 +24,10 @@ type aggregate struct {
 	noHooks
 	windows windows
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	eval    *evaluator
 	grouper grouper
-	part    part
+	part    aggfunc.Input
 	closing closing
 
 	state     families
@@ -139,8 +140,8 @@ func (a *aggregate) add(to *families, b *columnar.Batch, rows []int32, label int
 		return fmt.Errorf("aggregate: a row for the window that ends at %d us came behind the watermark %d us; the operator in front emits late rows", a.windows.end(label), a.watermark)
 	}
 	p := &a.part
-	to.at(label, &p.groups)
-	if err := p.locate(b, rows); err != nil {
+	to.at(label, &p.Groups)
+	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
 	if a.spans != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -26,12 +27,12 @@ import (
 type sessions struct {
 	windows windows
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	panes   *families                   // of the aggregate, which adds rows
 	ending  map[int64][]statestore.Slot // of a pane that takes no more rows, the keys that are not decided, by the last row
 	over    []statestore.Slot
 	key     []byte
-	pairs   merging
+	pairs   aggfunc.Merge
 	early   *earlySessions // takes the results of sessions that are over; else nil
 }
 
@@ -47,10 +48,10 @@ const (
 	spanWords
 )
 
-func (*span) add(p *part) {
-	w := p.table.Words()
-	for j, s := range p.slots {
-		at := columnar.OrderedInt64(p.batch.EventTime[p.rows[j]])
+func (*span) add(p *aggfunc.Input) {
+	w := p.Table.Words()
+	for j, s := range p.Slots {
+		at := columnar.OrderedInt64(p.Batch.EventTime[p.Rows[j]])
 		w[s+spanFirst] = max(w[s+spanFirst], ^at)
 		w[s+spanLast] = max(w[s+spanLast], at)
 		w[s+spanStart] = max(w[s+spanStart], ^at)
@@ -58,7 +59,7 @@ func (*span) add(p *part) {
 }
 
 func (s *sessions) open(*statestore.View) error {
-	s.ending, s.pairs.some = map[int64][]statestore.Slot{}, true
+	s.ending, s.pairs.Partial = map[int64][]statestore.Slot{}, true
 	return nil
 }
 
@@ -110,27 +111,27 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 		return nil
 	}
 	m := &s.pairs
-	s.panes.at(pane, &m.from)
-	s.over, m.src = s.over[:0], m.src[:0]
+	s.panes.at(pane, &m.From)
+	s.over, m.Src = s.over[:0], m.Src[:0]
 	next := pane + s.windows.gap
 	later := s.panes.rows.Lookup(next)
 	for _, slot := range slots {
-		if later != nil && s.continues(m.from.table, slot, later, next) {
-			m.src = append(m.src, slot)
+		if later != nil && s.continues(m.From.Table, slot, later, next) {
+			m.Src = append(m.Src, slot)
 		} else {
 			s.over = append(s.over, slot)
 		}
 	}
-	if len(m.src) > 0 {
+	if len(m.Src) > 0 {
 		if err := s.merge(next); err != nil {
 			return err
 		}
 	}
-	if err := s.emit(m.from.table, out, c); err != nil {
+	if err := s.emit(m.From.Table, out, c); err != nil {
 		return err
 	}
 	for _, slot := range slots {
-		if err := m.from.table.Remove(slot); err != nil {
+		if err := m.From.Table.Remove(slot); err != nil {
 			return err
 		}
 	}
@@ -166,13 +167,13 @@ func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.wind
 // merge takes the pieces of s.pairs.src into the next pane.
 func (s *sessions) merge(next int64) error {
 	m := &s.pairs
-	s.panes.at(next, &m.into)
-	if err := m.locate(); err != nil {
+	s.panes.at(next, &m.Into)
+	if err := m.Locate(); err != nil {
 		return err
 	}
-	into, from := m.into.table.Words(), m.from.table.Words()
-	for i, slot := range m.src {
-		start := &into[m.dst[i]+spanStart]
+	into, from := m.Into.Table.Words(), m.From.Table.Words()
+	for i, slot := range m.Src {
+		start := &into[m.Dst[i]+spanStart]
 		*start = max(*start, from[slot+spanStart])
 	}
 	return s.compute.merge(s.accs, m)

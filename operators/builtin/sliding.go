@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -35,7 +36,7 @@ import (
 type sliding struct {
 	windows windows
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	panes   *families // of the aggregate, which adds rows
 	old     families
 
@@ -47,7 +48,7 @@ type sliding struct {
 	split    int64              // the last pane of the suffixes
 	reached  int64              // the last pane of the prefix
 	elements *slidingElements   // nil if no function keeps elements
-	pairs    merging
+	pairs    aggfunc.Merge
 	names    []int64
 }
 
@@ -210,9 +211,9 @@ func (s *sliding) addPanes(into *statestore.Table, behind, upTo int64) error {
 // add merges one table into another, without elements.
 func (s *sliding) add(into, from *statestore.Table) error {
 	m := &s.pairs
-	m.into.table, m.from.table = into, from
-	m.src = from.Slots(m.src[:0])
-	if err := m.locate(); err != nil {
+	m.Into.Table, m.From.Table = into, from
+	m.Src = from.Slots(m.Src[:0])
+	if err := m.Locate(); err != nil {
 		return err
 	}
 	return s.compute.merge(s.accs, m)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -11,22 +12,22 @@ import (
 // of the current window have each element, and so how many elements each key has. An
 // element costs one look-up when its pane joins the window, and one when it leaves.
 type slidingElements struct {
-	distinct []*distinct          // by the index of their elements
+	distinct []*aggfunc.Distinct  // by the index of their elements
 	groups   *statestore.Tables   // of a key: panes that have it, then the elements per function
 	seen     []*statestore.Tables // of a function's element: panes that have it
 	entered  int64                // the last pane that has joined
 
-	pane     groups
+	pane     aggfunc.Groups
 	src, dst []statestore.Slot
 	group    []statestore.Slot
 	key      []byte
 	kinds    []columnar.Kind // of the grouping key
 }
 
-func newSlidingElements(v *statestore.View, c *computation, accs []accumulator) (e *slidingElements, err error) {
+func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accumulator) (e *slidingElements, err error) {
 	e = &slidingElements{entered: columnar.MinTime, kinds: c.key}
 	for _, acc := range accs {
-		if d, ok := acc.(*distinct); ok {
+		if d, ok := acc.(*aggfunc.Distinct); ok {
 			e.distinct = append(e.distinct, d)
 		}
 	}
@@ -66,7 +67,7 @@ func (e *slidingElements) count(s *sliding, label int64, result *statestore.Tabl
 	to, from := result.Words(), groups.Words()
 	for j, slot := range e.src {
 		for i, d := range e.distinct {
-			to[slot+d.countWord()] = from[int(e.dst[j])+1+i]
+			to[slot+d.CountWord()] = from[int(e.dst[j])+1+i]
 		}
 	}
 	if old {
@@ -79,9 +80,9 @@ func (e *slidingElements) count(s *sliding, label int64, result *statestore.Tabl
 func (e *slidingElements) move(f *families, label int64, by int64) error {
 	f.at(label, &e.pane)
 	groups := e.groups.At(0)
-	e.src = e.pane.table.Slots(e.src[:0])
+	e.src = e.pane.Table.Slots(e.src[:0])
 	e.group = slices.Grow(e.group[:0], len(e.src))[:len(e.src)]
-	if err := groups.UpsertFrom(e.pane.table, e.src, e.group); err != nil {
+	if err := groups.UpsertFrom(e.pane.Table, e.src, e.group); err != nil {
 		return err
 	}
 	for i := range e.distinct {
@@ -101,7 +102,7 @@ func (e *slidingElements) move(f *families, label int64, by int64) error {
 }
 
 func (e *slidingElements) moveElements(i int, by int64) error {
-	elements, seen, groups := e.pane.elements[i], e.seen[i].At(0), e.groups.At(0)
+	elements, seen, groups := e.pane.Elements[i], e.seen[i].At(0), e.groups.At(0)
 	e.src = elements.Slots(e.src[:0])
 	e.dst = slices.Grow(e.dst[:0], len(e.src))[:len(e.src)]
 	if err := seen.UpsertFrom(elements, e.src, e.dst); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -43,15 +44,15 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 		switch f := compute.calls[i].formula; {
 		case taken[e.Key]:
 			faults = append(faults, spec.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key))
-		case ofTable && f.positions:
+		case ofTable && f.Positions:
 			fault := spec.Errorf(e.Value.Pos, "table-function", "%s goes by event time, and the rows of a table have none", name)
 			fault.Hint = "name a column to go by, for instance max_by(status, changed_at)"
 			faults = append(faults, fault)
-		case ofTable && !f.takesBack && !f.elements:
+		case ofTable && !f.Retractable && !f.Elements:
 			fault := spec.Errorf(e.Value.Pos, "table-function", "%s cannot take a row back when a table replaces it", name)
 			fault.Hint = "count_distinct can, and is exact"
 			faults = append(faults, fault)
-		case f.positions && !in.EventTime[0]:
+		case f.Positions && !in.EventTime[0]:
 			faults = append(faults, spec.Errorf(e.Value.Pos, "event-time", "%s goes by event time, and the rows have none", name))
 		}
 		taken[e.Key] = true
@@ -88,13 +89,13 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 type totals struct {
 	noHooks
 	compute *computation
-	accs    []accumulator
+	accs    []aggfunc.Accumulator
 	eval    *evaluator
-	part    part
+	part    aggfunc.Input
 	rows    [2][]int32 // added, and taken back
 	state   families
-	keepers []keeper  // of accs
-	most    []float64 // by argument, the largest value that can be taken back; 0 is any
+	keepers []aggfunc.Finalizer // of accs
+	most    []float64           // by argument, the largest value that can be taken back; 0 is any
 
 	changed []statestore.Changed
 	old     results // as the epoch found them
@@ -106,10 +107,10 @@ func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 	t := &totals{compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), most: make([]float64, len(c.programs)),
 		old: newResults(output, keys), now: newResults(output, keys), out: newTableChanges(output)}
 	for i, call := range c.calls {
-		if k, ok := t.accs[i].(keeper); ok && !call.reads {
+		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.reads {
 			t.keepers = append(t.keepers, k)
 		}
-		if most := call.formula.most; most > 0 && (t.most[call.arg] == 0 || most < t.most[call.arg]) {
+		if most := call.formula.MaxRetractable; most > 0 && (t.most[call.arg] == 0 || most < t.most[call.arg]) {
 			t.most[call.arg] = most
 		}
 	}
@@ -167,21 +168,21 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, back b
 		return nil
 	}
 	p := &t.part
-	t.state.at(0, &p.groups)
-	p.back = back
-	if err := p.locate(b, rows); err != nil {
+	t.state.at(0, &p.Groups)
+	p.Retract = back
+	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
-	p.countRows()
+	p.CountRows()
 	return t.compute.addTo(t.accs, p, args)
 }
 
 // Settle emits the results that have changed and forgets keys without rows.
 func (t *totals) Settle(out operators.Output) error {
-	t.state.at(0, &t.part.groups)
-	table := t.part.table
+	t.state.at(0, &t.part.Groups)
+	table := t.part.Table
 	for _, k := range t.keepers {
-		if err := k.settle(&t.part.groups); err != nil {
+		if err := k.Finalize(&t.part.Groups); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -36,7 +37,7 @@ func (r *results) add(slot, key statestore.Slot) {
 }
 
 // compute makes the rows of groups in t, whose keys are in now.
-func (r *results) compute(t, now *statestore.Table, accs []accumulator) error {
+func (r *results) compute(t, now *statestore.Table, accs []aggfunc.Accumulator) error {
 	for _, c := range r.cols {
 		c.Reset(c.Type)
 	}
@@ -49,7 +50,7 @@ func (r *results) compute(t, now *statestore.Table, accs []accumulator) error {
 	}
 	for i, acc := range accs {
 		column := r.batch.Schema.Columns[r.keys+i].Name
-		acc.emit(t, r.slots, r.cols[r.keys+i], func(row int, cause error) { r.causes[row] = fmt.Errorf("%s: %w", column, cause) })
+		acc.Emit(t, r.slots, r.cols[r.keys+i], func(row int, cause error) { r.causes[row] = fmt.Errorf("%s: %w", column, cause) })
 	}
 	r.batch.Cols, r.batch.Rows = r.batch.Cols[:0], len(r.slots)
 	for _, c := range r.cols {

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"encoding/binary"
@@ -15,7 +15,7 @@ type wordList struct {
 }
 
 // leastList is the words that the first blob of a list has room for.
-const leastList = 4
+const minListWords = 4
 
 // words is the list, for reading.
 func (l wordList) words(t *statestore.Table, s statestore.Slot) packed {
@@ -29,7 +29,7 @@ func (l wordList) writable(t *statestore.Table, s statestore.Slot) (packed, erro
 		b, err := t.MutBlob(s, l.blob)
 		return packed(b), err
 	}
-	b, err := t.GrowBlob(s, l.blob, max(8*leastList, 2*len(have)))
+	b, err := t.GrowBlob(s, l.blob, max(8*minListWords, 2*len(have)))
 	return packed(b), err
 }
 

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"bytes"
@@ -12,65 +12,65 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var firstFunction = &function{
-	name: "first",
-	doc:  "the value that is not null with the earliest event time; null if there is none. Of equal times it is that of the source's lower partition, there the first",
-	plan: func(arg columnar.Type) (*formula, error) { return planChosen("first", arg, columnar.Type{}, 0) },
+var firstFunction = &Function{
+	Name: "first",
+	Doc:  "the value that is not null with the earliest event time; null if there is none. Of equal times it is that of the source's lower partition, there the first",
+	plan: func(arg columnar.Type) (*Plan, error) { return planFirstByRank("first", arg, columnar.Type{}, 0) },
 }
 
-var lastFunction = &function{
-	name: "last",
-	doc:  "the value that is not null with the latest event time; of equal times the one that `first` would take last",
-	plan: func(arg columnar.Type) (*formula, error) {
-		return planChosen("last", arg, columnar.Type{}, ^uint64(0))
+var lastFunction = &Function{
+	Name: "last",
+	Doc:  "the value that is not null with the latest event time; of equal times the one that `first` would take last",
+	plan: func(arg columnar.Type) (*Plan, error) {
+		return planFirstByRank("last", arg, columnar.Type{}, ^uint64(0))
 	},
 }
 
-var minByFunction = &function{
-	name: "min_by",
-	doc:  "the `x` of the row with the smallest `y`, of equal ones the `first`; rows where one of the two is null do not count",
-	planBy: func(arg, by columnar.Type) (*formula, error) {
-		return planChosen("min_by", arg, by, 0)
+var minByFunction = &Function{
+	Name: "min_by",
+	Doc:  "the `x` of the row with the smallest `y`, of equal ones the `first`; rows where one of the two is null do not count",
+	planBy: func(arg, by columnar.Type) (*Plan, error) {
+		return planFirstByRank("min_by", arg, by, 0)
 	},
 }
 
-var maxByFunction = &function{
-	name: "max_by",
-	doc:  "the `x` of the row with the largest `y`, of equal ones the `first`",
-	planBy: func(arg, by columnar.Type) (*formula, error) {
-		return planChosen("max_by", arg, by, ^uint64(0))
+var maxByFunction = &Function{
+	Name: "max_by",
+	Doc:  "the `x` of the row with the largest `y`, of equal ones the `first`",
+	planBy: func(arg, by columnar.Type) (*Plan, error) {
+		return planFirstByRank("max_by", arg, by, ^uint64(0))
 	},
 }
 
 // planChosen plans a function that takes arg from one row: that with the least by, or the
 // greatest if flip has all bits set. Without by it is the event time that decides.
-func planChosen(name string, arg, by columnar.Type, flip uint64) (*formula, error) {
+func planFirstByRank(name string, arg, by columnar.Type, flip uint64) (*Plan, error) {
 	if err := needsArgument(name, arg); err != nil {
 		return nil, err
 	}
 	if arg.Kind == columnar.List || by.Kind == columnar.List {
 		return nil, fmt.Errorf("%s is not of lists; take a value out of them first, or unnest them", name)
 	}
-	f := &formula{result: arg, words: 1 + rankWords, positions: true}
+	f := &Plan{Result: arg, Words: 1 + rankWords, Positions: true}
 	switch by.Kind {
 	case columnar.Invalid:
 	case columnar.String, columnar.Bytes, columnar.JSON:
-		return nil, second{fmt.Errorf("%s orders rows by a number, a time or a bool, and this is %s", name, by)}
+		return nil, SecondArgError{fmt.Errorf("%s orders rows by a number, a time or a bool, and this is %s", name, by)}
 	default:
-		f.words++
-		f.result.Nullable = arg.Nullable || by.Nullable
-		f.overTable = planKeptFirst(f.result, by.Kind, flip != 0)
+		f.Words++
+		f.Result.Nullable = arg.Nullable || by.Nullable
+		f.OverTable = planTableExtreme(f.Result, by.Kind, flip != 0)
 	}
 	text := arg.Kind == columnar.String || arg.Kind == columnar.Bytes || arg.Kind == columnar.JSON
 	if text {
-		f.blobs = 1
+		f.Blobs = 1
 	} else {
-		f.words++
+		f.Words++
 	}
-	f.make = func(p place) accumulator {
-		c := &chosen{count: p.word, rank: p.word + 1, words: f.words - 1, blob: -1, by: by.Kind != columnar.Invalid, flip: flip}
+	f.New = func(p Location) Accumulator {
+		c := &firstByRank{count: p.Word, rank: p.Word + 1, words: f.Words - 1, blob: -1, by: by.Kind != columnar.Invalid, flip: flip}
 		if text {
-			c.blob = p.blob
+			c.blob = p.Blob
 		}
 		return c
 	}
@@ -86,7 +86,7 @@ const rankWords = 3
 // rows are ordered by, event time, a hash of the source with the partition, and the
 // offset. Last come the value's own bits, or its text as a blob: rows behind a keyed
 // operator have no position, and then the value decides.
-type chosen struct {
+type firstByRank struct {
 	count uint32
 	rank  uint32 // where the rank begins
 	words int    // of the rank, with the value if it is one word
@@ -96,13 +96,13 @@ type chosen struct {
 	next  [rankWords + 2]uint64
 }
 
-func (c *chosen) add(p *part, arg arrow.Array) error {
+func (c *firstByRank) Add(p *Input, arg arrow.Array) error {
 	by, value := func(int32) uint64 { return 0 }, func(int32) uint64 { return 0 }
 	var off []int32
 	var data []byte
 	var err error
 	if c.by {
-		if by, err = ordered(p.by); err != nil {
+		if by, err = ordered(p.By); err != nil {
 			return err
 		}
 	}
@@ -114,11 +114,11 @@ func (c *chosen) add(p *part, arg arrow.Array) error {
 	if err != nil {
 		return err
 	}
-	pos := p.batch.Pos
+	pos := p.Batch.Pos
 	origin := statekey.Origin(pos)
-	for j, s := range p.slots {
-		row := p.rows[j]
-		if arg.IsNull(int(row)) || c.by && p.by.IsNull(int(row)) {
+	for j, s := range p.Slots {
+		row := p.Rows[j]
+		if arg.IsNull(int(row)) || c.by && p.By.IsNull(int(row)) {
 			continue
 		}
 		rank := c.next[:0]
@@ -129,16 +129,16 @@ func (c *chosen) add(p *part, arg arrow.Array) error {
 		if pos != nil {
 			offset = uint64(pos.Offset[row])
 		}
-		rank = append(rank, columnar.OrderedInt64(p.batch.EventTime[row]), origin, offset)
+		rank = append(rank, columnar.OrderedInt64(p.Batch.EventTime[row]), origin, offset)
 		if c.blob < 0 {
 			rank = append(rank, value(row))
 		}
-		c.turn(rank)
+		c.invert(rank)
 		var text []byte
 		if c.blob >= 0 {
 			text = nonNil(data[off[row]:off[row+1]:off[row+1]])
 		}
-		if err := c.take(p.table, s, rank, text); err != nil {
+		if err := c.offer(p.Table, s, rank, text); err != nil {
 			return err
 		}
 	}
@@ -146,7 +146,7 @@ func (c *chosen) add(p *part, arg arrow.Array) error {
 }
 
 // turn makes the rank of a row, which is ordered by time, that of the last one.
-func (c *chosen) turn(rank []uint64) {
+func (c *firstByRank) invert(rank []uint64) {
 	if !c.by {
 		for i := range rank {
 			rank[i] ^= c.flip
@@ -155,7 +155,7 @@ func (c *chosen) turn(rank []uint64) {
 }
 
 // take keeps a row if it comes before the one that a group has.
-func (c *chosen) take(t *statestore.Table, s statestore.Slot, rank []uint64, text []byte) error {
+func (c *firstByRank) offer(t *statestore.Table, s statestore.Slot, rank []uint64, text []byte) error {
 	w := t.Words()
 	have := w[s+c.rank:][:c.words]
 	if w[s+c.count] != 0 {
@@ -177,24 +177,24 @@ func (c *chosen) take(t *statestore.Table, s statestore.Slot, rank []uint64, tex
 	return t.SetBlob(s, c.blob, text)
 }
 
-func (c *chosen) merge(m *merging) error {
-	from := m.from.table.Words()
-	for i, s := range m.src {
+func (c *firstByRank) Merge(m *Merge) error {
+	from := m.From.Table.Words()
+	for i, s := range m.Src {
 		if from[s+c.count] == 0 {
 			continue
 		}
 		var text []byte
 		if c.blob >= 0 {
-			text = m.from.table.Blob(s, c.blob)
+			text = m.From.Table.Blob(s, c.blob)
 		}
-		if err := c.take(m.into.table, m.dst[i], from[s+c.rank:][:c.words], text); err != nil {
+		if err := c.offer(m.Into.Table, m.Dst[i], from[s+c.rank:][:c.words], text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *chosen) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c *firstByRank) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	w := t.Words()
 	for _, s := range slots {
 		switch {
@@ -203,11 +203,11 @@ func (c *chosen) emit(t *statestore.Table, slots []statestore.Slot, out *columna
 		case c.blob >= 0:
 			out.AppendBytes(t.Blob(s, c.blob))
 		default:
-			image := w[s+c.rank:][c.words-1]
+			sortKey := w[s+c.rank:][c.words-1]
 			if !c.by {
-				image ^= c.flip
+				sortKey ^= c.flip
 			}
-			appendOrdered(out, image)
+			appendOrdered(out, sortKey)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"bytes"
@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var collectFunction = &function{
-	name: "collect",
-	doc: "a list of the values that are not null, by event time; of equal times those of the source's lower partition come first, there in their order. " +
+var collectFunction = &Function{
+	Name: "collect",
+	Doc: "a list of the values that are not null, by event time; of equal times those of the source's lower partition come first, there in their order. " +
 		"A list has room for 8 MiB, which is 250,000 numbers; a longer one is an error of the result",
-	plan: func(arg columnar.Type) (*formula, error) {
+	plan: func(arg columnar.Type) (*Plan, error) {
 		if err := needsArgument("collect", arg); err != nil {
 			return nil, err
 		}
@@ -29,14 +29,14 @@ var collectFunction = &function{
 		if err != nil {
 			return nil, err
 		}
-		return &formula{
-			result:    columnar.ListOf(elem),
-			words:     1,
-			blobs:     1,
-			mayFail:   true,
-			positions: true,
-			make: func(p place) accumulator {
-				return &collected{size: p.word, blob: p.blob, kind: [1]columnar.Kind{arg.Kind}}
+		return &Plan{
+			Result:    columnar.ListOf(elem),
+			Words:     1,
+			Blobs:     1,
+			MayFail:   true,
+			Positions: true,
+			New: func(p Location) Accumulator {
+				return &collected{size: p.Word, blob: p.Blob, kind: [1]columnar.Kind{arg.Kind}}
 			},
 		}, nil
 	},
@@ -66,14 +66,14 @@ type collected struct {
 
 const entryHeader = 8 * rankWords
 
-func (c *collected) add(p *part, arg arrow.Array) error {
+func (c *collected) Add(p *Input, arg arrow.Array) error {
 	c.cols[0] = arg
-	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.rows}
+	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.Rows}
 	c.encoder.Encode(&c.selected, []int{0}, 1, &c.values)
-	pos := p.batch.Pos
+	pos := p.Batch.Pos
 	origin := statekey.Origin(pos)
-	for j, s := range p.slots {
-		row := p.rows[j]
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if arg.IsNull(int(row)) {
 			continue
 		}
@@ -81,10 +81,10 @@ func (c *collected) add(p *part, arg arrow.Array) error {
 		if pos != nil {
 			offset = uint64(pos.Offset[row])
 		}
-		c.entry = binary.BigEndian.AppendUint64(c.entry[:0], columnar.OrderedInt64(p.batch.EventTime[row]))
+		c.entry = binary.BigEndian.AppendUint64(c.entry[:0], columnar.OrderedInt64(p.Batch.EventTime[row]))
 		c.entry = binary.BigEndian.AppendUint64(c.entry, origin)
 		c.entry = append(binary.BigEndian.AppendUint64(c.entry, offset), c.values.Key(row)...)
-		if err := c.take(p.table, s, c.entry, uint64(len(c.entry))); err != nil {
+		if err := c.addEntries(p.Table, s, c.entry, uint64(len(c.entry))); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (c *collected) add(p *part, arg arrow.Array) error {
 }
 
 // take adds entries of the given size; those of a list that is too long are nil.
-func (c *collected) take(t *statestore.Table, s statestore.Slot, entries []byte, size uint64) error {
+func (c *collected) addEntries(t *statestore.Table, s statestore.Slot, entries []byte, size uint64) error {
 	used := t.Words()[s+c.size]
 	t.Words()[s+c.size] = used + size
 	if used+size > maxCollected {
@@ -119,20 +119,20 @@ func (c *collected) entries(t *statestore.Table, s statestore.Slot) []byte {
 	return nil
 }
 
-func (c *collected) merge(m *merging) error {
-	for i, s := range m.src {
-		size := m.from.table.Words()[s+c.size]
+func (c *collected) Merge(m *Merge) error {
+	for i, s := range m.Src {
+		size := m.From.Table.Words()[s+c.size]
 		if size == 0 {
 			continue
 		}
-		if err := c.take(m.into.table, m.dst[i], c.entries(m.from.table, s), size); err != nil {
+		if err := c.addEntries(m.Into.Table, m.Dst[i], c.entries(m.From.Table, s), size); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *collected) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
+func (c *collected) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
 	c.out[0] = out.Elems[0]
 	for j, s := range slots {
 		if size := t.Words()[s+c.size]; size > maxCollected {

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"encoding/binary"
@@ -57,28 +57,28 @@ const (
 	lowestExponent = -1074
 )
 
-func (c floatSum) add(p *part, arg arrow.Array) error {
+func (c floatSum) add(p *Input, arg arrow.Array) error {
 	values := arg.(*array.Float64).Float64Values()
 	nulls := arg.NullN() > 0
-	if p.back {
-		for j, s := range p.slots {
-			if row := p.rows[j]; !nulls || arg.IsValid(int(row)) {
-				if err := c.take(p.table, s, -values[row]); err != nil {
+	if p.Retract {
+		for j, s := range p.Slots {
+			if row := p.Rows[j]; !nulls || arg.IsValid(int(row)) {
+				if err := c.addValue(p.Table, s, -values[row]); err != nil {
 					return err
 				}
 			}
 		}
 		return nil
 	}
-	w := p.table.Words()
-	for j, s := range p.slots {
-		row := p.rows[j]
+	w := p.Table.Words()
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
 		cell := w[s+c.word : s+c.word+floatSumWords : s+c.word+floatSumWords]
 		if !addFast(cell, values[row]) {
-			if err := c.addSlow(p.table, s, values[row]); err != nil {
+			if err := c.addSlow(p.Table, s, values[row]); err != nil {
 				return err
 			}
 		}
@@ -87,7 +87,7 @@ func (c floatSum) add(p *part, arg arrow.Array) error {
 }
 
 // take adds one value.
-func (c floatSum) take(t *statestore.Table, s statestore.Slot, v float64) error {
+func (c floatSum) addValue(t *statestore.Table, s statestore.Slot, v float64) error {
 	if addFast(t.Words()[s+c.word:][:floatSumWords], v) {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (c floatSum) take(t *statestore.Table, s statestore.Slot, v float64) error 
 }
 
 // split is a finite value as mantissa * 2^(position-1074).
-func split(v float64) (mantissa uint64, position int) {
+func decompose(v float64) (mantissa uint64, position int) {
 	u := math.Float64bits(v)
 	exponent := int(u >> 52 & 0x7ff)
 	mantissa = u & (1<<52 - 1)
@@ -159,7 +159,7 @@ func (c floatSum) addSlow(t *statestore.Table, s statestore.Slot, v float64) err
 		}
 		cell = t.Words()[s+c.word:][:floatSumWords]
 	}
-	mantissa, position := split(v)
+	mantissa, position := decompose(v)
 	place := max(position-belowFirst, 0)
 	cell[0] = cell[0]&^placeMask | uint64(place+1)
 	var wide [3]uint64
@@ -192,19 +192,19 @@ func (c floatSum) spill(t *statestore.Table, s statestore.Slot) error {
 }
 
 // merge adds sums. Where one window can hold both, it does; else both go into the spill.
-func (c floatSum) merge(m *merging) error {
-	for i, s := range m.src {
-		d := m.dst[i]
-		from, spilt := m.from.table.Words()[s+c.word:][:floatSumWords], m.from.table.Blob(s, c.blob)
-		into := m.into.table.Words()[d+c.word:][:floatSumWords]
+func (c floatSum) merge(m *Merge) error {
+	for i, s := range m.Src {
+		d := m.Dst[i]
+		from, spilt := m.From.Table.Words()[s+c.word:][:floatSumWords], m.From.Table.Blob(s, c.blob)
+		into := m.Into.Table.Words()[d+c.word:][:floatSumWords]
 		into[0] |= from[0] & seenAny
 		if spilt == nil && mergeWindows(into, from) {
 			continue
 		}
-		if err := c.spill(m.into.table, d); err != nil {
+		if err := c.spill(m.Into.Table, d); err != nil {
 			return err
 		}
-		b, err := m.into.table.MutBlob(d, c.blob)
+		b, err := m.Into.Table.MutBlob(d, c.blob)
 		if err != nil {
 			return err
 		}
@@ -235,8 +235,8 @@ func mergeWindows(into, from []uint64) bool {
 	if low[0]&placeMask > high[0]&placeMask {
 		low, high = high, low
 	}
-	a, fits := moved([3]uint64(low[1:]), 0)
-	b, fitsToo := moved([3]uint64(high[1:]), int(high[0]&placeMask)-int(low[0]&placeMask))
+	a, fits := shifted([3]uint64(low[1:]), 0)
+	b, fitsToo := shifted([3]uint64(high[1:]), int(high[0]&placeMask)-int(low[0]&placeMask))
 	if !fits || !fitsToo {
 		return false
 	}
@@ -250,7 +250,7 @@ func mergeWindows(into, from []uint64) bool {
 
 // moved is a window's number times 2^by; false if that fills more than a quarter of the
 // window.
-func moved(window [3]uint64, by int) ([3]uint64, bool) {
+func shifted(window [3]uint64, by int) ([3]uint64, bool) {
 	negative := absolute(window[:])
 	length := bits.Len64(window[2]) + 128
 	if window[2] == 0 {

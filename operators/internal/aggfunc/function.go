@@ -1,4 +1,9 @@
-package builtin
+// Package aggfunc implements the aggregate functions: count, sum, percentile and so on.
+//
+// A Function is planned for its argument types. The Plan declares the state it needs
+// per group and creates an Accumulator, which adds rows, merges groups and emits
+// results. Windows, watermarks and expressions are left to the calling operator.
+package aggfunc
 
 import (
 	"fmt"
@@ -11,27 +16,27 @@ import (
 )
 
 // function is one aggregate function; each lives in a file of its own.
-type function struct {
-	name string
-	doc  string // empty if that of another function says it
+type Function struct {
+	Name string
+	Doc  string // empty if that of another function says it
 	// plan says what the function is over an argument of the given type; Invalid is
 	// no argument. An error is for the user and does not repeat the call.
-	plan func(arg columnar.Type) (*formula, error)
+	plan func(arg columnar.Type) (*Plan, error)
 	// planBy is plan for a function of two columns, planAt for one of a column and a
 	// number. An error of type second is about the second argument.
-	planBy func(arg, by columnar.Type) (*formula, error)
-	planAt func(arg columnar.Type, number float64) (*formula, error)
+	planBy func(arg, by columnar.Type) (*Plan, error)
+	planAt func(arg columnar.Type, number float64) (*Plan, error)
 }
 
-var functions = []*function{countFunction, sumFunction, minFunction, maxFunction, avgFunction, distinctFunction,
+var All = []*Function{Count, Sum, minFunction, maxFunction, avgFunction, distinctFunction,
 	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, collectFunction,
-	medianFunction, percentileFunction, p50Function, p75Function, p90Function, p95Function, p99Function,
+	medianFunction, Percentile, p50Function, p75Function, p90Function, p95Function, p99Function,
 	stddevFunction, varianceFunction}
 
 func functionNames() []string {
-	names := make([]string, len(functions))
-	for i, f := range functions {
-		names[i] = f.name
+	names := make([]string, len(All))
+	for i, f := range All {
+		names[i] = f.Name
 	}
 	slices.Sort(names)
 	return names
@@ -39,7 +44,7 @@ func functionNames() []string {
 
 // functionHint suggests a replacement for an unknown function. For p80 the nearest name, p50,
 // would be another percentile.
-func functionHint(name string) string {
+func Hint(name string) string {
 	percent, ok := strings.CutPrefix(name, "p")
 	if _, err := strconv.ParseUint(percent, 10, 64); !ok || err != nil {
 		return spec.DidYouMean(name, functionNames())
@@ -51,7 +56,7 @@ func functionHint(name string) string {
 }
 
 // arguments is how many arguments a function takes at most.
-func (f *function) arguments() int {
+func (f *Function) MaxArgs() int {
 	if f.plan != nil {
 		return 1
 	}
@@ -59,9 +64,9 @@ func (f *function) arguments() int {
 }
 
 // params returns the function's parameters as the documentation shows them.
-func (f *function) params() string {
+func (f *Function) Params() string {
 	switch {
-	case f == countFunction:
+	case f == Count:
 		return ""
 	case f.planBy != nil:
 		return "x, y"
@@ -72,63 +77,63 @@ func (f *function) params() string {
 }
 
 // takesConstant reports whether the second argument is a number, not an expression.
-func (f *function) takesConstant() bool { return f.planAt != nil }
+func (f *Function) TakesConstant() bool { return f.planAt != nil }
 
 // argument is one of a call's two arguments.
-type argument struct {
-	text    string // as the user wrote it; empty if there is none
-	typ     columnar.Type
-	program int // index into computation.programs; -1 for none
+type Argument struct {
+	Text    string // as the user wrote it; empty if there is none
+	Type    columnar.Type
+	Program int // index into computation.programs; -1 for none
 }
 
 // second is an error of a call's second argument.
-type second struct{ error }
+type SecondArgError struct{ error }
 
 // formula plans the function over its arguments.
-func (f *function) formula(args [2]argument) (*formula, error) {
+func (f *Function) Plan(args [2]Argument) (*Plan, error) {
 	if f.plan != nil {
-		return f.plan(args[0].typ)
+		return f.plan(args[0].Type)
 	}
-	if args[1].text == "" {
+	if args[1].Text == "" {
 		example := "price, at"
 		if f.planAt != nil {
 			example = "price, 99.9"
 		}
-		return nil, fmt.Errorf("%s needs two arguments, for instance %s(%s)", f.name, f.name, example)
+		return nil, fmt.Errorf("%s needs two arguments, for instance %s(%s)", f.Name, f.Name, example)
 	}
 	if f.planBy != nil {
-		return f.planBy(args[0].typ, args[1].typ)
+		return f.planBy(args[0].Type, args[1].Type)
 	}
-	number, err := strconv.ParseFloat(args[1].text, 64)
+	number, err := strconv.ParseFloat(args[1].Text, 64)
 	if err != nil {
-		return nil, second{fmt.Errorf("%s needs a number here, for instance 99.9", f.name)}
+		return nil, SecondArgError{fmt.Errorf("%s needs a number here, for instance 99.9", f.Name)}
 	}
-	return f.planAt(args[0].typ, number)
+	return f.planAt(args[0].Type, number)
 }
 
 // formula is a function over a type of argument: what it keeps per key and how it is
 // made.
-type formula struct {
-	result columnar.Type
-	words  int // of state, zero at first
-	blobs  int
+type Plan struct {
+	Result columnar.Type
+	Words  int // of state, zero at first
+	Blobs  int
 	// elements: it keeps entries of its own beside the row, in a space of its own.
-	elements bool
+	Elements bool
 	// counts: the result is a number of rows or values, and 0 where there are none.
-	counts bool
+	Counts bool
 	// mayFail: a result may not exist although its rows did not fail.
-	mayFail bool
+	MayFail bool
 	// positions: ties are broken by where rows come from.
-	positions bool
+	Positions bool
 	// takesBack: a row of a table can be taken back (see part.back).
-	takesBack bool
+	Retractable bool
 	// most is the largest float64 that can; 0 is any.
-	most float64
+	MaxRetractable float64
 	// overTable is the function over a table, if it has to keep the values there; see kept.
-	overTable *formula
+	OverTable *Plan
 	// shared names a state that all calls with the same name and arguments have together.
-	shared string
-	make   func(place) accumulator
+	Shared string
+	New    func(Location) Accumulator
 }
 
 // needsArgument refuses a call without argument.

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"fmt"
@@ -10,28 +10,28 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var distinctFunction = &function{
-	name: "count_distinct",
-	doc:  "the exact number of different values that are not null; state grows with that number",
-	plan: func(arg columnar.Type) (*formula, error) {
+var distinctFunction = &Function{
+	Name: "count_distinct",
+	Doc:  "the exact number of different values that are not null; state grows with that number",
+	plan: func(arg columnar.Type) (*Plan, error) {
 		if err := needsArgument("count_distinct", arg); err != nil {
 			return nil, err
 		}
 		if arg.Nested() {
 			return nil, fmt.Errorf("count_distinct is not of %s, which has no form in which equal values are equal; take a value out of it first", arg.Values())
 		}
-		f := &formula{
-			result:   columnar.Type{Kind: columnar.Int64},
-			counts:   true,
-			words:    1,
-			elements: true,
-			make:     func(p place) accumulator { return &distinct{count: count{p.word}, place: p} },
+		f := &Plan{
+			Result:   columnar.Type{Kind: columnar.Int64},
+			Counts:   true,
+			Words:    1,
+			Elements: true,
+			New:      func(p Location) Accumulator { return &Distinct{count: count{p.Word}, location: p} },
 		}
 		overTable := *f
-		overTable.make = func(p place) accumulator {
-			return &keptDistinct{kept{distinct: distinct{count: count{p.word}, place: p}}}
+		overTable.New = func(p Location) Accumulator {
+			return &tableDistinct{Multiset{Distinct: Distinct{count: count{p.Word}, location: p}}}
 		}
-		f.overTable = &overTable
+		f.OverTable = &overTable
 		return f, nil
 	},
 }
@@ -40,9 +40,9 @@ var distinctFunction = &function{
 // whole for every new element, so each element is a key of its own, without a value:
 // the group's key followed by the element's, in the partition and window of the group.
 // The row of the group keeps the number of them.
-type distinct struct {
+type Distinct struct {
 	count    count
-	place    place
+	location Location
 	encoder  columnar.KeyEncoder
 	elements columnar.Keys
 	keys     statekey.Builder // group and element
@@ -56,20 +56,20 @@ type distinct struct {
 }
 
 // countWord returns the word of a group that holds its number of elements.
-func (d *distinct) countWord() uint32 { return d.count.word }
+func (d *Distinct) CountWord() uint32 { return d.count.word }
 
-func (d *distinct) add(p *part, arg arrow.Array) error {
-	d.join(p, arg)
-	return d.upsert(&p.groups, p.slots)
+func (d *Distinct) Add(p *Input, arg arrow.Array) error {
+	d.stageAll(p, arg)
+	return d.upsert(&p.Groups, p.Slots)
 }
 
 // upsert takes the keys in d.keys as elements of the slots that d.from names, and counts
 // the new ones.
-func (d *distinct) upsert(g *groups, slots []statestore.Slot) error {
+func (d *Distinct) upsert(g *Groups, slots []statestore.Slot) error {
 	if _, err := d.find(g); err != nil {
 		return err
 	}
-	w := g.table.Words()
+	w := g.Table.Words()
 	for _, j := range d.fresh {
 		w[slots[d.from[j]]+d.count.word]++
 	}
@@ -77,75 +77,75 @@ func (d *distinct) upsert(g *groups, slots []statestore.Slot) error {
 }
 
 // find is the slots of the elements whose keys are in d.keys. Those of new ones are in d.fresh.
-func (d *distinct) find(g *groups) (slots []statestore.Slot, err error) {
+func (d *Distinct) find(g *Groups) (slots []statestore.Slot, err error) {
 	keys, rows, slots := d.keys.Args()
-	d.fresh, err = g.elements[d.place.element].UpsertNew(keys, rows, slots, d.fresh[:0])
+	d.fresh, err = g.Elements[d.location.Element].UpsertNew(keys, rows, slots, d.fresh[:0])
 	return slots, err
 }
 
 // join makes the keys of the elements that are not null, and notes in from which row
 // of the part each is.
-func (d *distinct) join(p *part, arg arrow.Array) {
+func (d *Distinct) stageAll(p *Input, arg arrow.Array) {
 	d.cols[0] = arg
-	d.selected = columnar.Batch{Cols: d.cols[:], Rows: arg.Len(), Sel: p.rows}
+	d.selected = columnar.Batch{Cols: d.cols[:], Rows: arg.Len(), Sel: p.Rows}
 	d.encoder.Encode(&d.selected, []int{0}, 1, &d.elements)
-	d.reset()
+	d.Reset()
 	nulls := arg.NullN() > 0
-	for j, row := range p.rows {
+	for j, row := range p.Rows {
 		if !nulls || arg.IsValid(int(row)) {
-			d.element(p, j, d.elements.Key(row))
+			d.Stage(p, j, d.elements.Key(row))
 		}
 	}
 }
 
 // element makes the key of an element of the j-th row of a part.
-func (d *distinct) element(p *part, j int, value []byte) {
+func (d *Distinct) Stage(p *Input, j int, value []byte) {
 	d.from = append(d.from, int32(j))
-	d.keys.Add(p.keys.Partition[p.rows[j]], p.keys.Key(p.rows[j]), value)
+	d.keys.Add(p.Keys.Partition[p.Rows[j]], p.Keys.Key(p.Rows[j]), value)
 }
 
-func (d *distinct) reset() {
+func (d *Distinct) Reset() {
 	d.keys.Reset()
 	d.from = d.from[:0]
 }
 
 // merge finds the elements of the groups by their keys, which begin with the group's.
-func (d *distinct) merge(m *merging) error {
-	if len(m.from.elements) == 0 {
-		return d.count.merge(m) // into a new key it is right; else see slidingElements
+func (d *Distinct) Merge(m *Merge) error {
+	if len(m.From.Elements) == 0 {
+		return d.count.Merge(m) // into a new key it is right; else see slidingElements
 	}
-	d.reset()
-	elements := m.from.elements[d.place.element]
-	if m.some {
-		for i, s := range m.src {
-			d.group = m.from.table.Key(d.group[:0], s)
-			d.slots = elements.Under(m.from.table.Partition(s), d.group, d.slots[:0])
+	d.Reset()
+	elements := m.From.Elements[d.location.Element]
+	if m.Partial {
+		for i, s := range m.Src {
+			d.group = m.From.Table.Key(d.group[:0], s)
+			d.slots = elements.Under(m.From.Table.Partition(s), d.group, d.slots[:0])
 			for _, e := range d.slots {
-				d.take(elements, e, int32(i))
+				d.stageMerged(elements, e, int32(i))
 			}
 		}
-		return d.upsert(&m.into, m.dst)
+		return d.upsert(&m.Into, m.Dst)
 	}
-	d.at = append(d.at[:0], make([]int32, len(m.from.table.Words()))...)
-	for i, s := range m.src {
+	d.at = append(d.at[:0], make([]int32, len(m.From.Table.Words()))...)
+	for i, s := range m.Src {
 		d.at[s] = int32(i)
 	}
 	d.slots = elements.Slots(d.slots[:0])
 	for _, e := range d.slots {
 		d.group = elements.Key(d.group[:0], e)
-		group, _ := m.from.table.Find(elements.Partition(e), d.group[:columnar.KeyLen(d.group, d.place.key)])
-		d.take(elements, e, d.at[group])
+		group, _ := m.From.Table.Find(elements.Partition(e), d.group[:columnar.KeyLen(d.group, d.location.Key)])
+		d.stageMerged(elements, e, d.at[group])
 	}
-	return d.upsert(&m.into, m.dst)
+	return d.upsert(&m.Into, m.Dst)
 }
 
 // take makes an element one of the i-th key of a merge.
-func (d *distinct) take(elements *statestore.Table, e statestore.Slot, i int32) {
+func (d *Distinct) stageMerged(elements *statestore.Table, e statestore.Slot, i int32) {
 	d.from = append(d.from, i)
 	d.group = elements.Key(d.group[:0], e)
 	d.keys.Add(elements.Partition(e), d.group, nil)
 }
 
-func (d *distinct) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
-	d.count.emit(t, slots, out, fail)
+func (d *Distinct) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
+	d.count.Emit(t, slots, out, fail)
 }

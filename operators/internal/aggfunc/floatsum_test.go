@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"math"
@@ -29,8 +29,8 @@ func sumOf(t *testing.T, rng *rand.Rand, task *statestore.Task, values []float64
 	for _, v := range values {
 		buf.Reset(buf.Type)
 		buf.AppendFloat64(v)
-		p := part{groups: groups{table: tables.At(ns)}, rows: []int32{0}, slots: slots}
-		if err := p.table.Upsert(&keys, p.rows, slots); err != nil {
+		p := Input{Groups: Groups{Table: tables.At(ns)}, Rows: []int32{0}, Slots: slots}
+		if err := p.Table.Upsert(&keys, p.Rows, slots); err != nil {
 			t.Fatal(err)
 		}
 		var arr arrow.Array = buf.Array()

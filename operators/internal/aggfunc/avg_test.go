@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"math/big"

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"bytes"
@@ -11,35 +11,35 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var minFunction = &function{
-	name: "min",
-	doc:  "the smallest value that is not null; null if there is none. NaN counts as above every number",
-	plan: func(arg columnar.Type) (*formula, error) { return planExtreme("min", arg, ^uint64(0)) },
+var minFunction = &Function{
+	Name: "min",
+	Doc:  "the smallest value that is not null; null if there is none. NaN counts as above every number",
+	plan: func(arg columnar.Type) (*Plan, error) { return planExtreme("min", arg, ^uint64(0)) },
 }
 
-var maxFunction = &function{
-	name: "max",
-	doc:  "the largest value that is not null; null if there is none. NaN counts as above every number, text compares by bytes",
-	plan: func(arg columnar.Type) (*formula, error) { return planExtreme("max", arg, 0) },
+var maxFunction = &Function{
+	Name: "max",
+	Doc:  "the largest value that is not null; null if there is none. NaN counts as above every number, text compares by bytes",
+	plan: func(arg columnar.Type) (*Plan, error) { return planExtreme("max", arg, 0) },
 }
 
 // planExtreme plans max, or min if flip has all bits set.
-func planExtreme(name string, arg columnar.Type, flip uint64) (*formula, error) {
+func planExtreme(name string, arg columnar.Type, flip uint64) (*Plan, error) {
 	if err := needsArgument(name, arg); err != nil {
 		return nil, err
 	}
-	f := &formula{result: arg}
+	f := &Plan{Result: arg}
 	switch arg.Kind {
 	case columnar.String, columnar.Bytes:
-		f.blobs = 1
-		f.make = func(p place) accumulator { return extremeBytes{blob: p.blob, smaller: flip != 0} }
+		f.Blobs = 1
+		f.New = func(p Location) Accumulator { return extremeBytes{blob: p.Blob, smaller: flip != 0} }
 	case columnar.JSON, columnar.List:
 		return nil, fmt.Errorf("%s is not of %s, which has no order; take a value out of it first", name, arg.Values())
 	default:
-		f.words = 2
-		f.make = func(p place) accumulator { return extreme{tally{p.word}, p.word + 1, flip} }
+		f.Words = 2
+		f.New = func(p Location) Accumulator { return extreme{tally{p.Word}, p.Word + 1, flip} }
 	}
-	f.overTable = planKeptFirst(f.result, columnar.Invalid, flip == 0)
+	f.OverTable = planTableExtreme(f.Result, columnar.Invalid, flip == 0)
 	return f, nil
 }
 
@@ -52,20 +52,20 @@ type extreme struct {
 	flip  uint64
 }
 
-func (c extreme) add(p *part, arg arrow.Array) error {
+func (c extreme) Add(p *Input, arg arrow.Array) error {
 	c.tally.add(p, arg)
-	image, err := ordered(arg)
+	sortKey, err := ordered(arg)
 	if err != nil {
 		return err
 	}
-	w := p.table.Words()
+	w := p.Table.Words()
 	nulls := arg.NullN() > 0
-	for j, s := range p.slots {
-		row := p.rows[j]
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
-		w[s+c.word] = max(w[s+c.word], image(row)^c.flip)
+		w[s+c.word] = max(w[s+c.word], sortKey(row)^c.flip)
 	}
 	return nil
 }
@@ -105,28 +105,28 @@ func orderedFloat(arg arrow.Array) (func(row int32) uint64, error) {
 }
 
 // appendOrdered appends the value of which ordered made an image.
-func appendOrdered(out *columnar.Buffer, image uint64) {
+func appendOrdered(out *columnar.Buffer, sortKey uint64) {
 	switch out.Type.Kind {
 	case columnar.Float64:
-		out.AppendFloat64(columnar.FromOrderedFloat64(image))
+		out.AppendFloat64(columnar.FromOrderedFloat64(sortKey))
 	case columnar.Bool:
-		out.AppendBool(image == 1)
+		out.AppendBool(sortKey == 1)
 	default:
-		out.AppendInt64(columnar.FromOrderedInt64(image))
+		out.AppendInt64(columnar.FromOrderedInt64(sortKey))
 	}
 }
 
-func (c extreme) merge(m *merging) error {
+func (c extreme) Merge(m *Merge) error {
 	c.tally.merge(m)
-	into, from := m.into.table.Words(), m.from.table.Words()
-	for i, s := range m.src {
-		d := m.dst[i] + c.word
+	into, from := m.Into.Table.Words(), m.From.Table.Words()
+	for i, s := range m.Src {
+		d := m.Dst[i] + c.word
 		into[d] = max(into[d], from[s+c.word])
 	}
 	return nil
 }
 
-func (c extreme) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c extreme) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	w := t.Words()
 	for _, s := range slots {
 		if w[s+c.tally.word] == 0 {
@@ -144,18 +144,18 @@ type extremeBytes struct {
 	smaller bool
 }
 
-func (c extremeBytes) add(p *part, arg arrow.Array) error {
+func (c extremeBytes) Add(p *Input, arg arrow.Array) error {
 	off, data, err := byteValues(arg)
 	if err != nil {
 		return err
 	}
 	nulls := arg.NullN() > 0
-	for j, s := range p.slots {
-		row := p.rows[j]
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
-		if err := c.take(p.table, s, nonNil(data[off[row]:off[row+1]:off[row+1]])); err != nil {
+		if err := c.offer(p.Table, s, nonNil(data[off[row]:off[row+1]:off[row+1]])); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func (c extremeBytes) add(p *part, arg arrow.Array) error {
 }
 
 // take keeps a value if it is beyond the one that a group has.
-func (c extremeBytes) take(t *statestore.Table, s statestore.Slot, v []byte) error {
+func (c extremeBytes) offer(t *statestore.Table, s statestore.Slot, v []byte) error {
 	if have := t.Blob(s, c.blob); have != nil {
 		if order := bytes.Compare(v, have); order == 0 || (order < 0) != c.smaller {
 			return nil
@@ -172,10 +172,10 @@ func (c extremeBytes) take(t *statestore.Table, s statestore.Slot, v []byte) err
 	return t.SetBlob(s, c.blob, v)
 }
 
-func (c extremeBytes) merge(m *merging) error {
-	for i, s := range m.src {
-		if v := m.from.table.Blob(s, c.blob); v != nil {
-			if err := c.take(m.into.table, m.dst[i], v); err != nil {
+func (c extremeBytes) Merge(m *Merge) error {
+	for i, s := range m.Src {
+		if v := m.From.Table.Blob(s, c.blob); v != nil {
+			if err := c.offer(m.Into.Table, m.Dst[i], v); err != nil {
 				return err
 			}
 		}
@@ -207,7 +207,7 @@ func nonNil(v []byte) []byte {
 	return v
 }
 
-func (c extremeBytes) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c extremeBytes) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
 		if v := t.Blob(s, c.blob); v != nil {
 			out.AppendBytes(v)

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"math"
@@ -12,32 +12,32 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var varianceFunction = &function{
-	name: "variance",
-	doc:  "the variance of the values that are not null as of a sample, divided by their number less one; null if there are fewer than two",
-	plan: func(arg columnar.Type) (*formula, error) {
+var varianceFunction = &Function{
+	Name: "variance",
+	Doc:  "the variance of the values that are not null as of a sample, divided by their number less one; null if there are fewer than two",
+	plan: func(arg columnar.Type) (*Plan, error) {
 		return planVariance("variance", arg, func(v float64) float64 { return v })
 	},
 }
 
-var stddevFunction = &function{
-	name: "stddev",
-	doc:  "the standard deviation, the square root of `variance(x)`",
-	plan: func(arg columnar.Type) (*formula, error) { return planVariance("stddev", arg, math.Sqrt) },
+var stddevFunction = &Function{
+	Name: "stddev",
+	Doc:  "the standard deviation, the square root of `variance(x)`",
+	plan: func(arg columnar.Type) (*Plan, error) { return planVariance("stddev", arg, math.Sqrt) },
 }
 
-func planVariance(name string, arg columnar.Type, of func(variance float64) float64) (*formula, error) {
+func planVariance(name string, arg columnar.Type, of func(variance float64) float64) (*Plan, error) {
 	if err := numeric(name, arg); err != nil {
 		return nil, err
 	}
 	unit := float64(columnar.PowersOfTen[arg.Scale]) // of decimals the units are taken
-	return &formula{
-		result: columnar.Type{Kind: columnar.Float64, Nullable: true},
-		words:  1 + 2*floatSumWords,
-		blobs:  2, takesBack: true, most: math.Sqrt(math.MaxFloat64),
-		shared: "squares",
-		make: func(p place) accumulator {
-			return &variance{tally: tally{p.word}, sum: floatSum{p.word + 1, p.blob}, squares: floatSum{p.word + 1 + floatSumWords, p.blob + 1},
+	return &Plan{
+		Result: columnar.Type{Kind: columnar.Float64, Nullable: true},
+		Words:  1 + 2*floatSumWords,
+		Blobs:  2, Retractable: true, MaxRetractable: math.Sqrt(math.MaxFloat64),
+		Shared: "squares",
+		New: func(p Location) Accumulator {
+			return &variance{tally: tally{p.Word}, sum: floatSum{p.Word + 1, p.Blob}, squares: floatSum{p.Word + 1 + floatSumWords, p.Blob + 1},
 				of: func(v float64) float64 { return of(v / unit / unit) }}
 		},
 	}, nil
@@ -56,7 +56,7 @@ type variance struct {
 	dividend, divisor, result  big.Float
 }
 
-func (c *variance) add(p *part, arg arrow.Array) error {
+func (c *variance) Add(p *Input, arg arrow.Array) error {
 	c.tally.add(p, arg)
 	nulls := arg.NullN() > 0
 	floats, isFloat := arg.(*array.Float64)
@@ -65,19 +65,19 @@ func (c *variance) add(p *part, arg arrow.Array) error {
 		ints = columnar.Int64s(arg)
 	}
 	sign := 1.0
-	if p.back {
+	if p.Retract {
 		sign = -1
 	}
-	for j, s := range p.slots {
-		row := int(p.rows[j])
+	for j, s := range p.Slots {
+		row := int(p.Rows[j])
 		if nulls && arg.IsNull(row) {
 			continue
 		}
 		var err error
 		if isFloat {
-			err = c.take(p.table, s, floats.Value(row), sign)
+			err = c.addValue(p.Table, s, floats.Value(row), sign)
 		} else {
-			err = c.takeInt(p.table, s, ints[row], sign)
+			err = c.addInt(p.Table, s, ints[row], sign)
 		}
 		if err != nil {
 			return err
@@ -87,24 +87,24 @@ func (c *variance) add(p *part, arg arrow.Array) error {
 }
 
 // take adds a value, or takes it back if sign is -1.
-func (c *variance) take(t *statestore.Table, s statestore.Slot, v, sign float64) error {
-	if err := c.sum.take(t, s, sign*v); err != nil {
+func (c *variance) addValue(t *statestore.Table, s statestore.Slot, v, sign float64) error {
+	if err := c.sum.addValue(t, s, sign*v); err != nil {
 		return err
 	}
 	square := v * v
-	if err := c.squares.take(t, s, sign*square); err != nil {
+	if err := c.squares.addValue(t, s, sign*square); err != nil {
 		return err
 	}
 	if rest := math.FMA(v, v, -square); rest != 0 && !math.IsInf(square, 0) {
-		return c.squares.take(t, s, sign*rest)
+		return c.squares.addValue(t, s, sign*rest)
 	}
 	return nil
 }
 
 // takeInt is take for an integer, exact also for one that no float64 holds.
-func (c *variance) takeInt(t *statestore.Table, s statestore.Slot, v int64, sign float64) error {
+func (c *variance) addInt(t *statestore.Table, s statestore.Slot, v int64, sign float64) error {
 	if v >= -1<<53 && v <= 1<<53 {
-		return c.take(t, s, float64(v), sign)
+		return c.addValue(t, s, float64(v), sign)
 	}
 	high := v >> 32 << 32
 	magnitude := uint64(v)
@@ -120,14 +120,14 @@ func (c *variance) takeInt(t *statestore.Table, s statestore.Slot, v int64, sign
 		{c.squares, math.Ldexp(float64(top>>32), 96)}, {c.squares, math.Ldexp(float64(top&math.MaxUint32), 64)},
 		{c.squares, math.Ldexp(float64(bottom>>32), 32)}, {c.squares, float64(bottom & math.MaxUint32)},
 	} {
-		if err := part.to.take(t, s, sign*part.v); err != nil {
+		if err := part.to.addValue(t, s, sign*part.v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *variance) merge(m *merging) error {
+func (c *variance) Merge(m *Merge) error {
 	c.tally.merge(m)
 	if err := c.sum.merge(m); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (c *variance) merge(m *merging) error {
 	return c.squares.merge(m)
 }
 
-func (c *variance) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c *variance) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
 		n := t.Words()[s+c.tally.word]
 		if n < 2 {

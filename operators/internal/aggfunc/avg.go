@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"math"
@@ -11,23 +11,23 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var avgFunction = &function{
-	name: "avg",
-	doc:  "the mean of the values that are not null, a float64; null if there is none. The exact sum is divided and rounded once",
+var avgFunction = &Function{
+	Name: "avg",
+	Doc:  "the mean of the values that are not null, a float64; null if there is none. The exact sum is divided and rounded once",
 	plan: planAvg,
 }
 
-func planAvg(arg columnar.Type) (*formula, error) {
+func planAvg(arg columnar.Type) (*Plan, error) {
 	if err := numeric("avg", arg); err != nil {
 		return nil, err
 	}
-	f := &formula{takesBack: true, result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}}
+	f := &Plan{Retractable: true, Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}}
 	if arg.Kind == columnar.Float64 {
-		f.words, f.blobs, f.most = 1+floatSumWords, 1, math.MaxFloat64
-		f.make = func(p place) accumulator { return avgFloats{tally{p.word}, floatSum{p.word + 1, p.blob}} }
+		f.Words, f.Blobs, f.MaxRetractable = 1+floatSumWords, 1, math.MaxFloat64
+		f.New = func(p Location) Accumulator { return avgFloats{tally{p.Word}, floatSum{p.Word + 1, p.Blob}} }
 	} else {
-		f.words = 1 + intSumWords
-		f.make = func(p place) accumulator { return avgInts{tally{p.word}, intSum{p.word + 1}, arg.Scale} }
+		f.Words = 1 + intSumWords
+		f.New = func(p Location) Accumulator { return avgInts{tally{p.Word}, intSum{p.Word + 1}, arg.Scale} }
 	}
 	return f, nil
 }
@@ -39,19 +39,19 @@ type avgInts struct {
 	scale uint8
 }
 
-func (c avgInts) add(p *part, arg arrow.Array) error {
+func (c avgInts) Add(p *Input, arg arrow.Array) error {
 	c.tally.add(p, arg)
 	c.sum.add(p, arg)
 	return nil
 }
 
-func (c avgInts) merge(m *merging) error {
+func (c avgInts) Merge(m *Merge) error {
 	c.tally.merge(m)
 	c.sum.merge(m)
 	return nil
 }
 
-func (c avgInts) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c avgInts) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	w := t.Words()
 	for _, s := range slots {
 		n := w[s+c.tally.word]
@@ -87,17 +87,17 @@ type avgFloats struct {
 	sum   floatSum
 }
 
-func (c avgFloats) add(p *part, arg arrow.Array) error {
+func (c avgFloats) Add(p *Input, arg arrow.Array) error {
 	c.tally.add(p, arg)
 	return c.sum.add(p, arg)
 }
 
-func (c avgFloats) merge(m *merging) error {
+func (c avgFloats) Merge(m *Merge) error {
 	c.tally.merge(m)
 	return c.sum.merge(m)
 }
 
-func (c avgFloats) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c avgFloats) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
 		n := t.Words()[s+c.tally.word]
 		if n == 0 {

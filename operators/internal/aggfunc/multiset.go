@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"encoding/binary"
@@ -16,29 +16,29 @@ import (
 //
 // A group's result is worked out at the end of the epoch and put into the group's own row:
 // there the undo list finds what it was.
-type kept struct {
-	distinct
+type Multiset struct {
+	Distinct
 	changed []statestore.Changed
-	groups  []statestore.Slot // with changed values
+	Touched []statestore.Slot // with changed values
 }
 
 // newKept returns a multiset that uses the element table at p.
-func newKept(p place) kept { return kept{distinct: distinct{place: p}} }
+func NewMultiset(p Location) Multiset { return Multiset{Distinct: Distinct{location: p}} }
 
 // keeper is an accumulator that works out results at the end of an epoch.
-type keeper interface{ settle(g *groups) error }
+type Finalizer interface{ Finalize(g *Groups) error }
 
 // take counts the rows whose elements are in k.keys.
-func (k *kept) take(p *part) error {
-	slots, err := k.find(&p.groups)
+func (k *Multiset) Apply(p *Input) error {
+	slots, err := k.find(&p.Groups)
 	if err != nil {
 		return err
 	}
 	one := uint64(1)
-	if p.back {
+	if p.Retract {
 		one = ^uint64(0)
 	}
-	w := p.elements[k.place.element].Words()
+	w := p.Elements[k.location.Element].Words()
 	for _, s := range slots {
 		w[s] += one
 	}
@@ -47,19 +47,19 @@ func (k *kept) take(p *part) error {
 
 // changes calls fn for each value that now has another number of rows, with its group, and
 // forgets values without rows.
-func (k *kept) changes(g *groups, fn func(group statestore.Slot, value []byte, was, is uint64) error) error {
-	elements := g.elements[k.place.element]
+func (k *Multiset) Changes(g *Groups, fn func(group statestore.Slot, value []byte, was, is uint64) error) error {
+	elements := g.Elements[k.location.Element]
 	before, changed := elements.Changed(k.changed[:0])
-	k.changed, k.groups = changed, k.groups[:0]
+	k.changed, k.Touched = changed, k.Touched[:0]
 	for _, c := range changed {
 		was := uint64(0)
 		if c.WasLive {
 			was = before.Words()[c.Was]
 		}
 		k.group = elements.Key(k.group[:0], c.Is)
-		n := columnar.KeyLen(k.group, k.place.key)
-		group, _ := g.table.Find(elements.Partition(c.Is), k.group[:n])
-		k.groups = append(k.groups, group)
+		n := columnar.KeyLen(k.group, k.location.Key)
+		group, _ := g.Table.Find(elements.Partition(c.Is), k.group[:n])
+		k.Touched = append(k.Touched, group)
 		if err := fn(group, k.group[n:], was, elements.Words()[c.Is]); err != nil {
 			return err
 		}
@@ -71,22 +71,22 @@ func (k *kept) changes(g *groups, fn func(group statestore.Slot, value []byte, w
 			}
 		}
 	}
-	slices.Sort(k.groups)
-	k.groups = slices.Compact(k.groups)
+	slices.Sort(k.Touched)
+	k.Touched = slices.Compact(k.Touched)
 	return nil
 }
 
 // keptDistinct is count_distinct over a table.
-type keptDistinct struct{ kept }
+type tableDistinct struct{ Multiset }
 
-func (k *keptDistinct) add(p *part, arg arrow.Array) error {
-	k.join(p, arg)
-	return k.take(p)
+func (k *tableDistinct) Add(p *Input, arg arrow.Array) error {
+	k.stageAll(p, arg)
+	return k.Apply(p)
 }
 
-func (k *keptDistinct) settle(g *groups) error {
-	w := g.table.Words()
-	return k.changes(g, func(group statestore.Slot, _ []byte, was, is uint64) error {
+func (k *tableDistinct) Finalize(g *Groups) error {
+	w := g.Table.Words()
+	return k.Changes(g, func(group statestore.Slot, _ []byte, was, is uint64) error {
 		switch {
 		case was == 0 && is != 0:
 			w[group+k.count.word]++
@@ -99,9 +99,9 @@ func (k *keptDistinct) settle(g *groups) error {
 
 // planKeptFirst plans a function over a table whose result is the first of its values: in
 // their own order, or in that of a second argument of the kind by, of equal ones the least.
-func planKeptFirst(result columnar.Type, by columnar.Kind, desc bool) *formula {
-	return &formula{result: result, blobs: 1, elements: true, make: func(p place) accumulator {
-		k := &keptFirst{kept: newKept(p), desc: desc}
+func planTableExtreme(result columnar.Type, by columnar.Kind, desc bool) *Plan {
+	return &Plan{Result: result, Blobs: 1, Elements: true, New: func(p Location) Accumulator {
+		k := &tableExtreme{Multiset: NewMultiset(p), desc: desc}
 		if by != columnar.Invalid {
 			k.by = byWidth
 			if by == columnar.Bool {
@@ -119,8 +119,8 @@ const (
 )
 
 // keptFirst is min, max, min_by and max_by over a table. State: the value, as in a key.
-type keptFirst struct {
-	kept
+type tableExtreme struct {
+	Multiset
 	by   int  // bytes of the second argument, in front of the value
 	desc bool // the greatest is wanted: bytes that order it are turned
 	cols [2]arrow.Array
@@ -128,27 +128,27 @@ type keptFirst struct {
 	out  [1]*columnar.Buffer
 }
 
-func (k *keptFirst) add(p *part, arg arrow.Array) error {
+func (k *tableExtreme) Add(p *Input, arg arrow.Array) error {
 	cols := []int{1}
 	k.cols[0], k.cols[1] = arg, arg
 	if k.by > 0 {
-		k.cols[0], cols = p.by, []int{0, 1}
+		k.cols[0], cols = p.By, []int{0, 1}
 	}
-	k.selected = columnar.Batch{Cols: k.cols[:], Rows: arg.Len(), Sel: p.rows}
+	k.selected = columnar.Batch{Cols: k.cols[:], Rows: arg.Len(), Sel: p.Rows}
 	k.encoder.Encode(&k.selected, cols, 1, &k.elements)
-	k.reset()
-	for j, row := range p.rows {
+	k.Reset()
+	for j, row := range p.Rows {
 		if k.cols[0].IsNull(int(row)) || arg.IsNull(int(row)) {
 			continue
 		}
 		k.key = append(k.key[:0], k.elements.Key(row)...)
-		k.turn(k.key)
-		k.element(p, j, k.key)
+		k.invert(k.key)
+		k.Stage(p, j, k.key)
 	}
-	return k.take(p)
+	return k.Apply(p)
 }
 
-func (k *keptFirst) turn(value []byte) {
+func (k *tableExtreme) invert(value []byte) {
 	if !k.desc {
 		return
 	}
@@ -160,34 +160,34 @@ func (k *keptFirst) turn(value []byte) {
 	}
 }
 
-func (k *keptFirst) settle(g *groups) error {
-	if err := k.changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
+func (k *tableExtreme) Finalize(g *Groups) error {
+	if err := k.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 		return err
 	}
-	elements := g.elements[k.place.element]
-	for _, group := range k.groups {
-		k.group = g.table.Key(k.group[:0], group)
-		first, any := elements.FirstUnder(g.table.Partition(group), k.group)
+	elements := g.Elements[k.location.Element]
+	for _, group := range k.Touched {
+		k.group = g.Table.Key(k.group[:0], group)
+		first, any := elements.FirstUnder(g.Table.Partition(group), k.group)
 		if !any {
-			if err := g.table.SetBlob(group, k.place.blob, nil); err != nil {
+			if err := g.Table.SetBlob(group, k.location.Blob, nil); err != nil {
 				return err
 			}
 			continue
 		}
 		k.key = elements.Key(k.key[:0], first)
 		value := k.key[len(k.group):]
-		k.turn(value)
-		if err := g.table.SetBlob(group, k.place.blob, value[k.by:]); err != nil {
+		k.invert(value)
+		if err := g.Table.SetBlob(group, k.location.Blob, value[k.by:]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (k *keptFirst) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
+func (k *tableExtreme) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
 	k.out[0] = out
 	for i, s := range slots {
-		value := t.Blob(s, k.place.blob)
+		value := t.Blob(s, k.location.Blob)
 		if value == nil {
 			out.AppendNull()
 			continue
@@ -201,36 +201,36 @@ func (k *keptFirst) emit(t *statestore.Table, slots []statestore.Slot, out *colu
 
 // keptPercentile is percentile over a table. What a group has is the same as over a stream:
 // the values while there are few, else buckets.
-type keptPercentile struct {
+type tablePercentile struct {
 	percentile
-	kept
+	Multiset
 	listed uint32 // the word with the number of values that the list was made of
 	value  [8]byte
 	under  []statestore.Slot
 }
 
-func (k *keptPercentile) add(p *part, arg arrow.Array) error {
-	image, err := orderedFloat(arg)
+func (k *tablePercentile) Add(p *Input, arg arrow.Array) error {
+	sortKey, err := orderedFloat(arg)
 	if err != nil {
 		return err
 	}
 	k.tally.add(p, arg)
-	k.reset()
-	for j, row := range p.rows {
+	k.Reset()
+	for j, row := range p.Rows {
 		if arg.IsValid(int(row)) {
-			binary.BigEndian.PutUint64(k.value[:], image(row))
-			k.element(p, j, k.value[:])
+			binary.BigEndian.PutUint64(k.value[:], sortKey(row))
+			k.Stage(p, j, k.value[:])
 		}
 	}
-	return k.kept.take(p)
+	return k.Multiset.Apply(p)
 }
 
-func (k *keptPercentile) settle(g *groups) error {
-	t := g.table
+func (k *tablePercentile) Finalize(g *Groups) error {
+	t := g.Table
 	hasBuckets := func(group statestore.Slot) bool {
 		return t.Words()[group+k.tally.word] > exactValues && t.Words()[group+k.listed] > exactValues
 	}
-	err := k.changes(g, func(group statestore.Slot, value []byte, was, is uint64) error {
+	err := k.Changes(g, func(group statestore.Slot, value []byte, was, is uint64) error {
 		if !hasBuckets(group) {
 			return nil
 		}
@@ -239,7 +239,7 @@ func (k *keptPercentile) settle(g *groups) error {
 	if err != nil {
 		return err
 	}
-	for _, group := range k.groups {
+	for _, group := range k.Touched {
 		if !hasBuckets(group) {
 			if err := k.relist(g, group); err != nil {
 				return err
@@ -251,8 +251,8 @@ func (k *keptPercentile) settle(g *groups) error {
 }
 
 // relist makes a group's list of its values.
-func (k *keptPercentile) relist(g *groups, group statestore.Slot) error {
-	t, elements := g.table, g.elements[k.place.element]
+func (k *tablePercentile) relist(g *Groups, group statestore.Slot) error {
+	t, elements := g.Table, g.Elements[k.location.Element]
 	few := t.Words()[group+k.tally.word] <= exactValues
 	t.Words()[group+k.list.used] = 0
 	k.group = t.Key(k.group[:0], group)
@@ -260,15 +260,15 @@ func (k *keptPercentile) relist(g *groups, group statestore.Slot) error {
 	k.under = elements.Under(t.Partition(group), k.group, k.under[:0])
 	for _, e := range k.under {
 		k.group = elements.Key(k.group[:0], e)
-		image, rows := binary.BigEndian.Uint64(k.group[n:]), elements.Words()[e]
+		sortKey, rows := binary.BigEndian.Uint64(k.group[n:]), elements.Words()[e]
 		if !few {
-			if err := k.percentile.count(t, group, image, rows); err != nil {
+			if err := k.percentile.count(t, group, sortKey, rows); err != nil {
 				return err
 			}
 			continue
 		}
 		for range rows {
-			if err := k.list.add(t, group, image); err != nil {
+			if err := k.list.add(t, group, sortKey); err != nil {
 				return err
 			}
 		}

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"fmt"
@@ -10,19 +10,19 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var medianFunction = &function{
-	name: "median",
-	doc:  "`percentile(x, 50)`",
-	plan: func(arg columnar.Type) (*formula, error) { return planPercentile("median", arg, 50) },
+var medianFunction = &Function{
+	Name: "median",
+	Doc:  "`percentile(x, 50)`",
+	plan: func(arg columnar.Type) (*Plan, error) { return planPercentile("median", arg, 50) },
 }
 
-var percentileFunction = &function{
-	name: "percentile",
-	doc: "the value that so many percent of the values do not exceed, a float64 that may lie between two of them; null if there is none. " +
+var Percentile = &Function{
+	Name: "percentile",
+	Doc: "the value that so many percent of the values do not exceed, a float64 that may lie between two of them; null if there is none. " +
 		"Exact for up to 100 values, else at most 1 % too close to zero. `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are the usual ones",
-	planAt: func(arg columnar.Type, percent float64) (*formula, error) {
+	planAt: func(arg columnar.Type, percent float64) (*Plan, error) {
 		if !(percent >= 0 && percent <= 100) {
-			return nil, second{fmt.Errorf("a percentile is from 0 to 100, not %v", percent)}
+			return nil, SecondArgError{fmt.Errorf("a percentile is from 0 to 100, not %v", percent)}
 		}
 		return planPercentile("percentile", arg, percent)
 	},
@@ -37,36 +37,36 @@ var (
 	p99Function = fixedPercentile("p99", 99)
 )
 
-func fixedPercentile(name string, percent float64) *function {
-	return &function{
-		name: name,
-		plan: func(arg columnar.Type) (*formula, error) { return planPercentile(name, arg, percent) },
+func fixedPercentile(name string, percent float64) *Function {
+	return &Function{
+		Name: name,
+		plan: func(arg columnar.Type) (*Plan, error) { return planPercentile(name, arg, percent) },
 	}
 }
 
-func planPercentile(name string, arg columnar.Type, percent float64) (*formula, error) {
+func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, error) {
 	if err := numeric(name, arg); err != nil {
 		return nil, err
 	}
-	of := func(p place) percentile {
-		return percentile{tally: tally{p.word}, list: wordList{p.word + 1, p.blob}, percent: percent}
+	of := func(p Location) percentile {
+		return percentile{tally: tally{p.Word}, list: wordList{p.Word + 1, p.Blob}, percent: percent}
 	}
-	f := &formula{
-		result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable},
-		words:  2,
-		blobs:  1,
-		shared: "values",
-		make: func(p place) accumulator {
+	f := &Plan{
+		Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable},
+		Words:  2,
+		Blobs:  1,
+		Shared: "values",
+		New: func(p Location) Accumulator {
 			c := of(p)
 			return &c
 		},
 	}
 	overTable := *f
-	overTable.words, overTable.elements = 3, true
-	overTable.make = func(p place) accumulator {
-		return &keptPercentile{percentile: of(p), listed: p.word + 2, kept: newKept(p)}
+	overTable.Words, overTable.Elements = 3, true
+	overTable.New = func(p Location) Accumulator {
+		return &tablePercentile{percentile: of(p), listed: p.Word + 2, Multiset: NewMultiset(p)}
 	}
-	f.overTable = &overTable
+	f.OverTable = &overTable
 	return f, nil
 }
 
@@ -91,18 +91,18 @@ const (
 	countMask   = 1<<bucketShift - 1 // the number of values, below the bucket
 )
 
-func (c *percentile) add(p *part, arg arrow.Array) error {
-	image, err := orderedFloat(arg)
+func (c *percentile) Add(p *Input, arg arrow.Array) error {
+	sortKey, err := orderedFloat(arg)
 	if err != nil {
 		return err
 	}
 	nulls := arg.NullN() > 0
-	for j, s := range p.slots {
-		row := p.rows[j]
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
-		if err := c.take(p.table, s, image(row)); err != nil {
+		if err := c.addValue(p.Table, s, sortKey(row)); err != nil {
 			return err
 		}
 	}
@@ -110,26 +110,26 @@ func (c *percentile) add(p *part, arg arrow.Array) error {
 }
 
 // take adds one value.
-func (c *percentile) take(t *statestore.Table, s statestore.Slot, image uint64) error {
+func (c *percentile) addValue(t *statestore.Table, s statestore.Slot, sortKey uint64) error {
 	n := t.Words()[s+c.tally.word]
 	if n == exactValues {
-		if err := c.divide(t, s); err != nil {
+		if err := c.toBuckets(t, s); err != nil {
 			return err
 		}
 	}
 	t.Words()[s+c.tally.word] = n + 1
 	if n < exactValues {
-		return c.list.add(t, s, image)
+		return c.list.add(t, s, sortKey)
 	}
-	return c.count(t, s, image, 1)
+	return c.count(t, s, sortKey, 1)
 }
 
 // divide puts the values of a group into buckets.
-func (c *percentile) divide(t *statestore.Table, s statestore.Slot) error {
+func (c *percentile) toBuckets(t *statestore.Table, s statestore.Slot) error {
 	c.sort(c.list.words(t, s))
 	t.Words()[s+c.list.used] = 0
-	for _, image := range c.sorted {
-		if err := c.count(t, s, image, 1); err != nil {
+	for _, sortKey := range c.sorted {
+		if err := c.count(t, s, sortKey, 1); err != nil {
 			return err
 		}
 	}
@@ -145,8 +145,8 @@ func (c *percentile) sort(values packed) {
 }
 
 // count adds a number of values to the bucket of an image. Over a table it can be below zero.
-func (c *percentile) count(t *statestore.Table, s statestore.Slot, image, by uint64) error {
-	have, bucket := c.list.words(t, s), image&^countMask
+func (c *percentile) count(t *statestore.Table, s statestore.Slot, sortKey, by uint64) error {
+	have, bucket := c.list.words(t, s), sortKey&^countMask
 	at := have.search(bucket)
 	if at == have.len() || have.at(at)&^countMask != bucket {
 		return c.list.insert(t, s, at, bucket+by)
@@ -162,14 +162,14 @@ func (c *percentile) count(t *statestore.Table, s statestore.Slot, image, by uin
 	return nil
 }
 
-func (c *percentile) merge(m *merging) error {
-	into, from := m.into.table, m.from.table
-	for i, s := range m.src {
-		d, list := m.dst[i], c.list.words(from, s)
+func (c *percentile) Merge(m *Merge) error {
+	into, from := m.Into.Table, m.From.Table
+	for i, s := range m.Src {
+		d, list := m.Dst[i], c.list.words(from, s)
 		n := from.Words()[s+c.tally.word]
 		if n <= exactValues {
 			for j := range list.len() {
-				if err := c.take(into, d, list.at(j)); err != nil {
+				if err := c.addValue(into, d, list.at(j)); err != nil {
 					return err
 				}
 			}
@@ -177,7 +177,7 @@ func (c *percentile) merge(m *merging) error {
 		}
 		have := into.Words()[d+c.tally.word]
 		if have <= exactValues {
-			if err := c.divide(into, d); err != nil {
+			if err := c.toBuckets(into, d); err != nil {
 				return err
 			}
 		}
@@ -191,7 +191,7 @@ func (c *percentile) merge(m *merging) error {
 	return nil
 }
 
-func (c *percentile) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c *percentile) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
 		n := t.Words()[s+c.tally.word]
 		if n == 0 {
@@ -223,9 +223,9 @@ func (c *percentile) value(list packed, n, i uint64) float64 {
 	for ; i >= list.at(at)&countMask; at++ {
 		i -= list.at(at) & countMask
 	}
-	image := list.at(at) &^ countMask
-	if image>>63 == 0 { // negative: its end closer to zero is the upper one
-		image |= countMask
+	sortKey := list.at(at) &^ countMask
+	if sortKey>>63 == 0 { // negative: its end closer to zero is the upper one
+		sortKey |= countMask
 	}
-	return columnar.FromOrderedFloat64(image)
+	return columnar.FromOrderedFloat64(sortKey)
 }

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"errors"
@@ -12,44 +12,44 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var sumFunction = &function{
-	name: "sum",
-	doc: "the sum of the values that are not null; null if there is none. Of integers it is an int64 and of decimals " +
+var Sum = &Function{
+	Name: "sum",
+	Doc: "the sum of the values that are not null; null if there is none. Of integers it is an int64 and of decimals " +
 		"a decimal, and a result beyond that is an error of the result; of floats it is exact and rounded once",
 	plan: planSum,
 }
 
 // Errors of a sum that does not fit its result type.
 var (
-	errOverflow        = errors.New("the sum is beyond what int64 can hold")
-	errDecimalOverflow = fmt.Errorf("the sum has more than the %d digits of a decimal", columnar.DecimalDigits)
+	ErrOverflow        = errors.New("the sum is beyond what int64 can hold")
+	ErrDecimalOverflow = fmt.Errorf("the sum has more than the %d digits of a decimal", columnar.DecimalDigits)
 )
 
-func planSum(arg columnar.Type) (*formula, error) {
+func planSum(arg columnar.Type) (*Plan, error) {
 	if err := numeric("sum", arg); err != nil {
 		return nil, err
 	}
 	if arg.Kind == columnar.Float64 {
-		return &formula{
-			result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable},
-			words:  1 + floatSumWords,
-			blobs:  1, takesBack: true, most: math.MaxFloat64,
-			make: func(p place) accumulator { return sumFloats{tally{p.word}, floatSum{p.word + 1, p.blob}} },
+		return &Plan{
+			Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable},
+			Words:  1 + floatSumWords,
+			Blobs:  1, Retractable: true, MaxRetractable: math.MaxFloat64,
+			New: func(p Location) Accumulator { return sumFloats{tally{p.Word}, floatSum{p.Word + 1, p.Blob}} },
 		}, nil
 	}
-	return &formula{
-		result:  arg,
-		words:   1 + intSumWords,
-		mayFail: true, takesBack: true,
-		make: func(p place) accumulator { return sumInts{tally{p.word}, intSum{p.word + 1}} },
+	return &Plan{
+		Result:  arg,
+		Words:   1 + intSumWords,
+		MayFail: true, Retractable: true,
+		New: func(p Location) Accumulator { return sumInts{tally{p.Word}, intSum{p.Word + 1}} },
 	}, nil
 }
 
 // tally keeps one word: how many values were not null.
 type tally struct{ word uint32 }
 
-func (c tally) add(p *part, arg arrow.Array) { _ = count(c).add(p, arg) }
-func (c tally) merge(m *merging)             { _ = count(c).merge(m) }
+func (c tally) add(p *Input, arg arrow.Array) { _ = count(c).Add(p, arg) }
+func (c tally) merge(m *Merge)                { _ = count(c).Merge(m) }
 
 // intSum keeps two words: the sum as a 128-bit integer, low word first. It cannot
 // overflow: that would take 2^64 rows.
@@ -57,13 +57,13 @@ type intSum struct{ word uint32 }
 
 const intSumWords = 2
 
-func (c intSum) add(p *part, arg arrow.Array) {
-	w := p.table.Words()
+func (c intSum) add(p *Input, arg arrow.Array) {
+	w := p.Table.Words()
 	values := columnar.Int64s(arg)
 	nulls := arg.NullN() > 0
-	if p.back {
-		for j, s := range p.slots {
-			if row := p.rows[j]; !nulls || arg.IsValid(int(row)) {
+	if p.Retract {
+		for j, s := range p.Slots {
+			if row := p.Rows[j]; !nulls || arg.IsValid(int(row)) {
 				low, borrow := bits.Sub64(w[s+c.word], uint64(values[row]), 0)
 				w[s+c.word] = low
 				w[s+c.word+1] -= uint64(values[row]>>63) + borrow
@@ -71,8 +71,8 @@ func (c intSum) add(p *part, arg arrow.Array) {
 		}
 		return
 	}
-	for j, s := range p.slots {
-		row := p.rows[j]
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
@@ -84,10 +84,10 @@ func (c intSum) add(p *part, arg arrow.Array) {
 	}
 }
 
-func (c intSum) merge(m *merging) {
-	into, from := m.into.table.Words()[c.word:], m.from.table.Words()[c.word:]
-	for i, s := range m.src {
-		d, carry := m.dst[i], uint64(0)
+func (c intSum) merge(m *Merge) {
+	into, from := m.Into.Table.Words()[c.word:], m.From.Table.Words()[c.word:]
+	for i, s := range m.Src {
+		d, carry := m.Dst[i], uint64(0)
 		into[d], carry = bits.Add64(into[d], from[s], 0)
 		into[d+1] += from[s+1] + carry
 	}
@@ -99,23 +99,23 @@ type sumInts struct {
 	sum   intSum
 }
 
-func (c sumInts) add(p *part, arg arrow.Array) error {
+func (c sumInts) Add(p *Input, arg arrow.Array) error {
 	c.tally.add(p, arg)
 	c.sum.add(p, arg)
 	return nil
 }
 
-func (c sumInts) merge(m *merging) error {
+func (c sumInts) Merge(m *Merge) error {
 	c.tally.merge(m)
 	c.sum.merge(m)
 	return nil
 }
 
-func (c sumInts) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
+func (c sumInts) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
 	w := t.Words()
-	isDecimal, tooLarge := out.Type.Kind == columnar.Decimal, errOverflow
+	isDecimal, tooLarge := out.Type.Kind == columnar.Decimal, ErrOverflow
 	if isDecimal {
-		tooLarge = errDecimalOverflow
+		tooLarge = ErrDecimalOverflow
 	}
 	for j, s := range slots {
 		low, high := w[s+c.sum.word], w[s+c.sum.word+1]
@@ -138,17 +138,17 @@ type sumFloats struct {
 	sum   floatSum
 }
 
-func (c sumFloats) add(p *part, arg arrow.Array) error {
+func (c sumFloats) Add(p *Input, arg arrow.Array) error {
 	c.tally.add(p, arg)
 	return c.sum.add(p, arg)
 }
 
-func (c sumFloats) merge(m *merging) error {
+func (c sumFloats) Merge(m *Merge) error {
 	c.tally.merge(m)
 	return c.sum.merge(m)
 }
 
-func (c sumFloats) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c sumFloats) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
 		if t.Words()[s+c.tally.word] == 0 {
 			out.AppendNull()

@@ -1,4 +1,4 @@
-package builtin
+package aggfunc
 
 import (
 	"fmt"
@@ -11,22 +11,22 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var approxDistinctFunction = &function{
-	name: "approx_count_distinct",
-	doc:  "about the number of different values that are not null: exact up to 128, then mostly within 2 %. State is at most 4 KiB per key",
-	plan: func(arg columnar.Type) (*formula, error) {
+var approxDistinctFunction = &Function{
+	Name: "approx_count_distinct",
+	Doc:  "about the number of different values that are not null: exact up to 128, then mostly within 2 %. State is at most 4 KiB per key",
+	plan: func(arg columnar.Type) (*Plan, error) {
 		if err := needsArgument("approx_count_distinct", arg); err != nil {
 			return nil, err
 		}
 		if arg.Nested() {
 			return nil, fmt.Errorf("approx_count_distinct is not of %s, which has no form in which equal values are equal; take a value out of it first", arg.Values())
 		}
-		return &formula{
-			result: columnar.Type{Kind: columnar.Int64},
-			counts: true,
-			words:  1,
-			blobs:  1,
-			make:   func(p place) accumulator { return &approxDistinct{list: wordList{p.word, p.blob}} },
+		return &Plan{
+			Result: columnar.Type{Kind: columnar.Int64},
+			Counts: true,
+			Words:  1,
+			Blobs:  1,
+			New:    func(p Location) Accumulator { return &approxDistinct{list: wordList{p.Word, p.Blob}} },
 		}, nil
 	},
 }
@@ -52,17 +52,17 @@ const (
 	maxRun       = 64 - registerBits + 1
 )
 
-func (c *approxDistinct) add(p *part, arg arrow.Array) error {
+func (c *approxDistinct) Add(p *Input, arg arrow.Array) error {
 	c.cols[0] = arg
-	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.rows}
+	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.Rows}
 	c.encoder.Encode(&c.selected, []int{0}, 1, &c.keys)
 	nulls := arg.NullN() > 0
-	for j, s := range p.slots {
-		row := p.rows[j]
+	for j, s := range p.Slots {
+		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
-		if err := c.take(p.table, s, c.keys.Hash[row]); err != nil {
+		if err := c.addHash(p.Table, s, c.keys.Hash[row]); err != nil {
 			return err
 		}
 	}
@@ -70,9 +70,9 @@ func (c *approxDistinct) add(p *part, arg arrow.Array) error {
 }
 
 // take adds the hash of a value.
-func (c *approxDistinct) take(t *statestore.Table, s statestore.Slot, hash uint64) error {
+func (c *approxDistinct) addHash(t *statestore.Table, s statestore.Slot, hash uint64) error {
 	if t.Words()[s+c.list.used] > exactHashes {
-		return c.raise(t, s, hash>>(64-registerBits), run(hash))
+		return c.raise(t, s, hash>>(64-registerBits), zeroRun(hash))
 	}
 	have := c.list.words(t, s)
 	at := have.search(hash)
@@ -83,13 +83,13 @@ func (c *approxDistinct) take(t *statestore.Table, s statestore.Slot, hash uint6
 		return err
 	}
 	if t.Words()[s+c.list.used] > exactHashes {
-		return c.spread(t, s)
+		return c.toRegisters(t, s)
 	}
 	return nil
 }
 
 // run is the number of a hash's zeros behind the bits that choose its register, plus one.
-func run(hash uint64) byte {
+func zeroRun(hash uint64) byte {
 	return byte(min(bits.LeadingZeros64(hash<<registerBits)+1, maxRun))
 }
 
@@ -105,32 +105,32 @@ func (c *approxDistinct) raise(t *statestore.Table, s statestore.Slot, register 
 }
 
 // spread makes registers of a list of hashes.
-func (c *approxDistinct) spread(t *statestore.Table, s statestore.Slot) error {
+func (c *approxDistinct) toRegisters(t *statestore.Table, s statestore.Slot) error {
 	var all [registers]byte
 	hashes := c.list.words(t, s)
 	for i := range hashes.len() {
 		hash := hashes.at(i)
 		r := &all[hash>>(64-registerBits)]
-		*r = max(*r, run(hash))
+		*r = max(*r, zeroRun(hash))
 	}
 	return t.SetBlob(s, c.list.blob, all[:])
 }
 
-func (c *approxDistinct) merge(m *merging) error {
-	into, from := m.into.table, m.from.table
-	for i, s := range m.src {
-		d, n := m.dst[i], from.Words()[s+c.list.used]
+func (c *approxDistinct) Merge(m *Merge) error {
+	into, from := m.Into.Table, m.From.Table
+	for i, s := range m.Src {
+		d, n := m.Dst[i], from.Words()[s+c.list.used]
 		if n <= exactHashes {
 			hashes := c.list.words(from, s)
 			for j := range hashes.len() {
-				if err := c.take(into, d, hashes.at(j)); err != nil {
+				if err := c.addHash(into, d, hashes.at(j)); err != nil {
 					return err
 				}
 			}
 			continue
 		}
 		if into.Words()[d+c.list.used] <= exactHashes {
-			if err := c.spread(into, d); err != nil {
+			if err := c.toRegisters(into, d); err != nil {
 				return err
 			}
 			into.Words()[d+c.list.used] = n
@@ -144,7 +144,7 @@ func (c *approxDistinct) merge(m *merging) error {
 	return nil
 }
 
-func (c *approxDistinct) emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c *approxDistinct) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
 		n := t.Words()[s+c.list.used]
 		if n > exactHashes {
