@@ -73,13 +73,13 @@ type RowPlan struct {
 	// first.
 	StateVersion int
 
-	key    []string // nil: no state
-	added  []columnar.Column
-	faults spec.Errors
+	key   []string // nil: no state
+	added []columnar.Column
+	errs  spec.Errors
 }
 
 // Fault records that the configuration cannot be used.
-func (p *RowPlan) Fault(e *spec.Error) { p.faults = append(p.faults, e) }
+func (p *RowPlan) Fault(e *spec.Error) { p.errs = append(p.errs, e) }
 
 // KeyBy gives the operator state: one value per combination of values of the columns
 // that the given field, of type Names, lists.
@@ -144,8 +144,8 @@ func (p *RowPlan) Add(name string, t columnar.Type) int {
 }
 
 func (p *RowPlan) plan(name string, fn RowFunc) (*Plan, error) {
-	if len(p.faults) > 0 {
-		return nil, p.faults
+	if len(p.errs) > 0 {
+		return nil, p.errs
 	}
 	output, err := columnar.NewSchema(append(slices.Clone(p.Input.Columns), p.added...)...)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 type Registry struct {
 	mu sync.RWMutex
 	// by is guarded by mu.
-	by map[string]*Spec
+	byName map[string]*Spec
 }
 
 // Default is the registry that Register fills and the command line uses.
@@ -32,13 +32,13 @@ func (r *Registry) Add(s *Spec) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.by == nil {
-		r.by = map[string]*Spec{}
+	if r.byName == nil {
+		r.byName = map[string]*Spec{}
 	}
-	if _, taken := r.by[s.Name]; taken {
+	if _, taken := r.byName[s.Name]; taken {
 		return fmt.Errorf("operators: %q is registered twice", s.Name)
 	}
-	r.by[s.Name] = s
+	r.byName[s.Name] = s
 	return nil
 }
 
@@ -46,7 +46,7 @@ func (r *Registry) Add(s *Spec) error {
 func (r *Registry) Lookup(name string) (*Spec, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	s, ok := r.by[name]
+	s, ok := r.byName[name]
 	return s, ok
 }
 
@@ -54,8 +54,8 @@ func (r *Registry) Lookup(name string) (*Spec, bool) {
 func (r *Registry) List() []*Spec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := make([]*Spec, 0, len(r.by))
-	for _, s := range r.by {
+	all := make([]*Spec, 0, len(r.byName))
+	for _, s := range r.byName {
 		all = append(all, s)
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].Name < all[j].Name })

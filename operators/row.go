@@ -155,7 +155,7 @@ func (o *perRow) Process(_ int, b *columnar.Batch, out Output) error {
 		for ; next < i; next++ {
 			o.fill(next)
 		}
-		if err := o.one(b, i, out); err != nil {
+		if err := o.processRow(b, i, out); err != nil {
 			return err
 		}
 		o.fill(i)
@@ -177,7 +177,7 @@ func (o *perRow) Process(_ int, b *columnar.Batch, out Output) error {
 }
 
 // one handles a row. What it leaves unset, fill completes.
-func (o *perRow) one(b *columnar.Batch, i int, out Output) error {
+func (o *perRow) processRow(b *columnar.Batch, i int, out Output) error {
 	o.row = Row{b: b, i: i, op: o}
 	err := o.fn(&o.row)
 	if o.err != nil {

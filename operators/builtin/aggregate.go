@@ -104,22 +104,22 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		return planTrailing(in)
 	}
 	schema := in.Inputs[0]
-	by, faults := planBy(in.Config.Get("by"), schema)
+	by, errs := planBy(in.Config.Get("by"), schema)
 	w, err := planWindows(in.Config.Get("window"))
-	faults = collect(faults, err)
+	errs = appendErrors(errs, err)
 	if err == nil {
 		if w.fill, err = planFill(in.Config.Get("fill"), w); err != nil {
-			faults = collect(faults, err)
+			errs = appendErrors(errs, err)
 		}
 	}
 	emit := in.Config.Get("emit").Text
 	if err == nil && emit == onChange {
-		faults = append(faults, checkEarly(in, w)...)
+		errs = append(errs, checkEarly(in, w)...)
 	}
 	compute, err := planCompute(in.Config.Get("compute"), schema, by, w)
-	faults = collect(faults, err)
-	if len(faults) > 0 {
-		return nil, faults
+	errs = appendErrors(errs, err)
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	output, err := resultSchema(in.Config.Get("compute"), by, w, compute, emit == onChange)
 	if err != nil {
@@ -143,7 +143,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan.Warnings = append(plan.Warnings, windowWarnings(in.Config.Get("window"))...)
 	plan.Warnings = append(plan.Warnings, w.fill.warnings(in.Config.Get("compute"), compute)...)
-	if w.stretches > 1 {
+	if w.panes > 1 {
 		plan.StateVersion, plan.OldestState = panesVersion, windowsVersion
 	}
 	if emit == onChange {
@@ -154,25 +154,25 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 }
 
 // planBy checks the key's columns.
-func planBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, faults spec.Errors) {
+func planBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, errs spec.Errors) {
 	seen := map[string]bool{}
 	for _, name := range v.Names {
 		i := schema.Index(name.Text)
 		switch {
 		case i < 0:
-			faults = append(faults, unknownColumn(name, schema))
+			errs = append(errs, unknownColumn(name, schema))
 		case seen[name.Text]:
-			faults = append(faults, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
+			errs = append(errs, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
 		case schema.Columns[i].Type.Nested():
 			e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, which has no form in which equal values are equal, and cannot be a key", name.Text, schema.Columns[i].Type.Values())
 			e.Hint = "take a value out of it with map first"
-			faults = append(faults, e)
+			errs = append(errs, e)
 		default:
 			by = append(by, schema.Columns[i])
 		}
 		seen[name.Text] = true
 	}
-	return by, faults
+	return by, errs
 }
 
 // resultSchema is the key, the window and what is computed.
@@ -201,7 +201,7 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 		taken[entry.Key] = "compute"
 		column := c.columns[i]
 		if w.fill != nil {
-			column.Type = w.fill.column(c.calls[i].formula, column.Type)
+			column.Type = w.fill.column(c.calls[i].plan, column.Type)
 		}
 		columns = append(columns, column)
 	}

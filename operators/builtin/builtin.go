@@ -24,13 +24,13 @@ import (
 func compile(v spec.Value, text string, from int, schema *columnar.Schema, want columnar.Kind) (*expr.Program, error) {
 	p, err := expr.Compile(text, schema, expr.Options{Deterministic: true, Want: want, Zone: v.Zone})
 	if err != nil {
-		return nil, placed(v, from, err)
+		return nil, withPosition(v, from, err)
 	}
 	return p, nil
 }
 
 // placed turns a fault of package expr into one with a place in the file.
-func placed(v spec.Value, from int, err error) error {
+func withPosition(v spec.Value, from int, err error) error {
 	var e *expr.Error
 	if !errors.As(err, &e) {
 		return spec.Errorf(v.Pos, "expression", "%s", err)
@@ -97,18 +97,18 @@ func newEvaluator(programs []*expr.Program) *evaluator {
 func (e *evaluator) run(b *columnar.Batch, out operators.Output) ([]arrow.Array, []int32, error) {
 	failed := 0
 	for i, ev := range e.evals {
-		arr, faults, err := ev.Run(b)
+		arr, errs, err := ev.Run(b)
 		if err != nil {
 			return nil, nil, err
 		}
 		e.arrs[i] = arr
-		if faults.Len() == 0 {
+		if errs.Len() == 0 {
 			continue
 		}
 		if failed == 0 {
 			e.lost = append(e.lost[:0], make([]bool, b.Rows)...)
 		}
-		for _, f := range faults.List {
+		for _, f := range errs.List {
 			if !e.lost[f.Row] {
 				e.lost[f.Row] = true
 				failed++

@@ -26,7 +26,7 @@ type outColumn struct {
 }
 
 // handOn is the input's columns as they are.
-func handOn(schema *columnar.Schema) []outColumn {
+func passThrough(schema *columnar.Schema) []outColumn {
 	columns := make([]outColumn, len(schema.Columns))
 	for i, c := range schema.Columns {
 		columns[i] = outColumn{Column: c, input: i}
@@ -36,11 +36,11 @@ func handOn(schema *columnar.Schema) []outColumn {
 
 // computed is the columns that the entries of a mapping from names to expressions make.
 // explain, if not nil, may give a fault a better text.
-func computed(entries spec.Value, schema *columnar.Schema, explain func(text string, e *expr.Error)) (columns []outColumn, notes []operators.Note, faults spec.Errors) {
+func computed(entries spec.Value, schema *columnar.Schema, explain func(text string, e *expr.Error)) (columns []outColumn, notes []operators.Note, errs spec.Errors) {
 	seen := map[string]bool{}
 	for _, e := range entries.Map {
 		if seen[e.Key] {
-			faults = append(faults, spec.Errorf(e.Pos, "duplicate", "column %q appears twice", e.Key))
+			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "column %q appears twice", e.Key))
 			continue
 		}
 		seen[e.Key] = true
@@ -54,10 +54,10 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 		}
 		p, err := expr.Compile(e.Value.Text, schema, expr.Options{Deterministic: true, Zone: e.Value.Zone})
 		if err != nil {
-			if fault := (*expr.Error)(nil); explain != nil && errors.As(err, &fault) {
-				explain(e.Value.Text, fault)
+			if specErr := (*expr.Error)(nil); explain != nil && errors.As(err, &specErr) {
+				explain(e.Value.Text, specErr)
 			}
-			faults = collect(faults, placed(e.Value, 0, err))
+			errs = appendErrors(errs, withPosition(e.Value, 0, err))
 			continue
 		}
 		notes = append(notes, note(e.Key, p))
@@ -67,19 +67,19 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 		}
 		columns = append(columns, c)
 	}
-	return columns, notes, faults
+	return columns, notes, errs
 }
 
 // collect adds a fault to those found so far.
-func collect(faults spec.Errors, err error) spec.Errors {
+func appendErrors(errs spec.Errors, err error) spec.Errors {
 	if many, ok := err.(spec.Errors); ok || err == nil {
-		return append(faults, many...)
+		return append(errs, many...)
 	}
 	var one *spec.Error
 	if !errors.As(err, &one) {
 		panic(fmt.Sprintf("builtin: fault without a place: %v", err))
 	}
-	return append(faults, one)
+	return append(errs, one)
 }
 
 // unknownColumn is the fault of a name that no column has.
@@ -120,13 +120,13 @@ func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Not
 		Notes:          notes,
 		KeepsEventTime: true,
 		New: func() (operators.Operator, error) {
-			return &rearranger{schema: output, from: from, eval: newEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
+			return &projector{schema: output, from: from, eval: newEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
 		},
 	}, nil
 }
 
 // rearranger gives batches other columns.
-type rearranger struct {
+type projector struct {
 	noHooks
 	schema *columnar.Schema
 	from   []int // by column: a column of the input, or -1-i for what the i-th program computes
@@ -134,7 +134,7 @@ type rearranger struct {
 	cols   []arrow.Array
 }
 
-func (r *rearranger) Process(_ int, b *columnar.Batch, out operators.Output) error {
+func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	computed, sel, err := r.eval.run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err

@@ -34,7 +34,7 @@ type computation struct {
 	layout    statestore.Layout
 	key       []columnar.Kind // of the groups
 	elements  int             // how many calls keep elements
-	keeps     bool            // elements are those of kept
+	multisets bool            // elements are those of kept
 	// reserved are the first words of a row, which belong to none of the calls.
 	reserved int
 	// maxElements is how many spaces there are for them.
@@ -48,60 +48,60 @@ type computation struct {
 
 // call is one computed column.
 type call struct {
-	formula *aggfunc.Plan
-	place   aggfunc.Location
-	arg, by int // indexes into programs; -1 for none
+	plan     *aggfunc.Plan
+	location aggfunc.Location
+	arg, by  int // indexes into programs; -1 for none
 	// reads: an earlier call keeps the state of this one.
-	reads bool
+	shared bool
 }
 
 // planCompute reads the `compute` mapping over the rows of a schema, grouped by the
 // columns by and by windows.
 func planCompute(v spec.Value, schema *columnar.Schema, by []columnar.Column, w windows) (*computation, error) {
 	c := &computation{maxElements: statestore.OperatorSpaces - elementSpace}
-	if w.stretches > 1 || w.steps != nil || w.fill != nil {
+	if w.panes > 1 || w.steps != nil || w.fill != nil {
 		c.maxElements -= paneSpace
 	}
 	if w.gap > 0 {
 		c.reserved = spanWords
 	}
 	c.key = kindsOf(by)
-	var faults spec.Errors
+	var errs spec.Errors
 	if len(v.Map) == 0 {
 		return nil, spec.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
 	for _, e := range v.Map {
 		if err := c.add(e, schema); err != nil {
-			faults = collect(faults, err)
+			errs = appendErrors(errs, err)
 		}
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
-	c.place()
+	c.assignState()
 	return c, nil
 }
 
 func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	parsed, err := expr.ParseCall(e.Value.Text)
 	if err != nil {
-		return placed(e.Value, 0, err)
+		return withPosition(e.Value, 0, err)
 	}
 	at := slices.IndexFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == parsed.Name })
 	if at < 0 {
-		fault := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "there is no aggregate function %s", parsed.Name)
-		fault.Hint = aggfunc.Hint(parsed.Name)
-		return fault
+		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "there is no aggregate function %s", parsed.Name)
+		specErr.Hint = aggfunc.Hint(parsed.Name)
+		return specErr
 	}
 	f := aggfunc.All[at]
-	if most := f.MaxArgs(); len(parsed.Args) > most {
-		return spec.Errorf(e.Value.At(parsed.Args[most].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[most])
+	if limit := f.MaxArgs(); len(parsed.Args) > limit {
+		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[limit])
 	}
 	args, err := c.arguments(f, e.Value, parsed, schema)
 	if err != nil {
 		return err
 	}
-	formula, err := f.Plan(args)
+	plan, err := f.Plan(args)
 	if err != nil {
 		from := parsed.OpenAt
 		if about := (aggfunc.SecondArgError{}); errors.As(err, &about) && args[1].Text != "" {
@@ -111,11 +111,11 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 		}
 		return spec.Errorf(e.Value.At(from), "type-mismatch", "%s", err)
 	}
-	if formula.Elements {
+	if plan.Elements {
 		if c.elements++; c.elements > c.maxElements {
-			fault := spec.Errorf(e.Pos, "range", "an aggregate has at most %d %s here", c.maxElements, f.Name)
-			fault.Hint = "compute the others in a second aggregate of the same rows"
-			return fault
+			specErr := spec.Errorf(e.Pos, "range", "an aggregate has at most %d %s here", c.maxElements, f.Name)
+			specErr.Hint = "compute the others in a second aggregate of the same rows"
+			return specErr
 		}
 	}
 	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && parsed.Where.Text == "" {
@@ -128,10 +128,10 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
 		c.warnings = append(c.warnings, w)
 	}
-	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: formula.Result})
-	c.calls = append(c.calls, call{formula: formula, arg: args[0].Program, by: args[1].Program})
-	c.mayFail = c.mayFail || formula.MayFail
-	c.positions = c.positions || formula.Positions
+	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: plan.Result})
+	c.calls = append(c.calls, call{plan: plan, arg: args[0].Program, by: args[1].Program})
+	c.mayFail = c.mayFail || plan.MayFail
+	c.positions = c.positions || plan.Positions
 	c.notes = append(c.notes, describe(f.Name, parsed, args))
 	return nil
 }
@@ -224,15 +224,15 @@ func (c *computation) program(p *expr.Program, shown string) int {
 }
 
 // place gives every call its words and blobs.
-func (c *computation) place() {
+func (c *computation) assignState() {
 	words, blobs, elements := c.reserved, 0, 0
 	for i := range c.calls {
-		f := c.calls[i].formula
-		if known := c.sharer(i); known >= 0 {
-			c.calls[i].place, c.calls[i].reads = c.calls[known].place, true
+		f := c.calls[i].plan
+		if known := c.sharedWith(i); known >= 0 {
+			c.calls[i].location, c.calls[i].shared = c.calls[known].location, true
 			continue
 		}
-		c.calls[i].place = aggfunc.Location{Word: uint32(words), Blob: blobs, Element: elements, Key: c.key}
+		c.calls[i].location = aggfunc.Location{Word: uint32(words), Blob: blobs, Element: elements, Key: c.key}
 		words += f.Words
 		blobs += f.Blobs
 		if f.Elements {
@@ -243,20 +243,20 @@ func (c *computation) place() {
 }
 
 // sharer is the call whose state the i-th one has, too; -1 if there is none.
-func (c *computation) sharer(i int) int {
+func (c *computation) sharedWith(i int) int {
 	one := c.calls[i]
 	return slices.IndexFunc(c.calls[:i], func(o call) bool {
-		return one.formula.Shared != "" && o.formula.Shared == one.formula.Shared && o.arg == one.arg && o.by == one.by
+		return one.plan.Shared != "" && o.plan.Shared == one.plan.Shared && o.arg == one.arg && o.by == one.by
 	})
 }
 
 // overTable has functions keep the values of a table's rows, which can be taken back, where
 // they need them.
 func (c *computation) overTable() {
-	c.keeps = true
+	c.multisets = true
 	for i := range c.calls {
-		if f := c.calls[i].formula; f.OverTable != nil {
-			c.calls[i].formula = f.OverTable
+		if f := c.calls[i].plan; f.OverTable != nil {
+			c.calls[i].plan = f.OverTable
 			c.notes[i] += " of a table"
 		}
 	}
@@ -266,7 +266,7 @@ func (c *computation) overTable() {
 func (c *computation) accumulators() []aggfunc.Accumulator {
 	accs := make([]aggfunc.Accumulator, len(c.calls))
 	for i, call := range c.calls {
-		accs[i] = call.formula.New(call.place)
+		accs[i] = call.plan.New(call.location)
 	}
 	return accs
 }
@@ -275,7 +275,7 @@ func (c *computation) accumulators() []aggfunc.Accumulator {
 func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
 	for i, acc := range accs {
 		call := &c.calls[i]
-		if call.reads {
+		if call.shared {
 			continue
 		}
 		var arg arrow.Array
@@ -298,7 +298,7 @@ func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error 
 		return nil
 	}
 	for i, acc := range accs {
-		if c.calls[i].reads {
+		if c.calls[i].shared {
 			continue
 		}
 		if err := acc.Merge(m); err != nil {

@@ -15,19 +15,19 @@ type cumulative struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *families         // of the aggregate, which adds rows
-	sums    families          // of whole windows so far
-	reached map[int64]*closed // of a window in sums, the last step emitted
+	panes   *windowTables          // of the aggregate, which adds rows
+	sums    windowTables           // of whole windows so far
+	reached map[int64]*lastEmitted // of a window in sums, the last step emitted
 	pairs   aggfunc.Merge
 }
 
 func (c *cumulative) open(v *statestore.View) error {
-	c.reached = map[int64]*closed{}
+	c.reached = map[int64]*lastEmitted{}
 	if err := c.sums.open(v, rowSpace, c.compute); err != nil {
 		return err
 	}
 	for _, whole := range c.sums.rows.Namespaces(nil) {
-		c.reached[whole] = &closed{}
+		c.reached[whole] = &lastEmitted{}
 		if err := c.reached[whole].open(v, whole); err != nil {
 			return err
 		}
@@ -41,30 +41,30 @@ func (c *cumulative) discard() {}
 // next is the first step whose results have not left; a key that a window has is in the
 // results of all later steps. The pane may be one of a window before those that are open:
 // a second run can find a file of an earlier time.
-func (c *cumulative) next() (label int64, any bool) {
-	pane, any := c.panes.rows.First()
+func (c *cumulative) next() (label int64, found bool) {
+	pane, found := c.panes.rows.First()
 	whole, open := c.sums.rows.First()
-	if !open || any && c.windows.grid.At(pane-1).Label < whole {
-		return pane, any
+	if !open || found && c.windows.grid.At(pane-1).Label < whole {
+		return pane, found
 	}
 	return c.windows.at(c.reached[whole].label).Label, true
 }
 
 // advance emits the steps that are final at a watermark.
-func (c *cumulative) advance(watermark int64, out operators.Output, closing *closing) error {
+func (c *cumulative) advance(watermark int64, out operators.Output, emitter *resultEmitter) error {
 	for {
-		label, any := c.next()
-		if !any || !c.windows.due(label, watermark) {
+		label, found := c.next()
+		if !found || !c.windows.due(label, watermark) {
 			break
 		}
 		whole := c.windows.grid.At(label - 1)
 		if c.reached[whole.Label] == nil {
-			c.reached[whole.Label] = &closed{view: c.view, ns: whole.Label, saved: columnar.MinTime}
+			c.reached[whole.Label] = &lastEmitted{view: c.view, ns: whole.Label, saved: columnar.MinTime}
 		}
 		if err := c.merge(whole.Label, label); err != nil {
 			return err
 		}
-		if err := closing.emit(c.pairs.Into.Table, label, c.accs, out); err != nil {
+		if err := emitter.emit(c.pairs.Into.Table, label, c.accs, out); err != nil {
 			return err
 		}
 		if c.reached[whole.Label].label = label; label < whole.End {
@@ -89,8 +89,8 @@ func (c *cumulative) merge(whole, label int64) error {
 	m := &c.pairs
 	c.sums.at(whole, &m.Into)
 	for {
-		pane, any := c.panes.rows.First()
-		if !any || pane > label {
+		pane, found := c.panes.rows.First()
+		if !found || pane > label {
 			return nil
 		}
 		c.panes.at(pane, &m.From)

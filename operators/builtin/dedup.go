@@ -51,16 +51,16 @@ Rows that wait are part of the state, with those of their columns that something
 
 func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	by, faults := planBy(in.Config.Get("by"), schema)
-	if len(faults) == 0 && len(by) == 0 {
-		faults = spec.Errors{spec.Errorf(in.Config.Get("by").Pos, "empty", "dedup needs at least one column")}
+	by, errs := planBy(in.Config.Get("by"), schema)
+	if len(errs) == 0 && len(by) == 0 {
+		errs = spec.Errors{spec.Errorf(in.Config.Get("by").Pos, "empty", "dedup needs at least one column")}
 	}
 	within, err := ticks(in.Config.Get("within"))
-	faults = collect(faults, err)
+	errs = appendErrors(errs, err)
 	lateness, err := ticks(in.Config.Get("lateness"))
-	faults = collect(faults, err)
-	if len(faults) > 0 {
-		return nil, faults
+	errs = appendErrors(errs, err)
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	key, columns := keyColumns(by, schema)
 	waits := in.Config.Get("emit").Text == inOrder
@@ -69,7 +69,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		Timing:       pointTiming(lateness, 0),
 		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", keyText(by), in.Config.Get("within").Duration),
 		KeepsEventTime: true,
-		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", past(lateness), spec.DurationText(micros(within))),
+		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", pastText(lateness), spec.DurationText(micros(within))),
 		New: func() (operators.Operator, error) {
 			return &dedup{schema: schema, by: key, key: columns, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
 		},
@@ -89,7 +89,7 @@ func pointTiming(lateness, behind int64) *operators.Timing {
 }
 
 // past says how far the watermark gets behind rows before they are given up.
-func past(t int64) string {
+func pastText(t int64) string {
 	if t == 0 {
 		return "past them"
 	}
@@ -116,7 +116,7 @@ func keyText(by []columnar.Column) string {
 }
 
 // passedBy is up to where rows that may still come lie behind a watermark.
-func passedBy(watermark, lateness int64) int64 {
+func cutoff(watermark, lateness int64) int64 {
 	switch {
 	case watermark == columnar.MaxTime:
 		return watermark
@@ -135,7 +135,7 @@ type dedup struct {
 	key      []int // where they are
 	lateness int64
 	waits    bool
-	slim     *slim
+	pruner   *pruner
 	rows     *held.Rows // if it waits
 	seen     seen
 }
@@ -144,10 +144,10 @@ func (d *dedup) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("dedup: opened without state")
 	}
-	if d.slim, err = newSlim(d.schema, ctx.WantedOf(0), d.by); err != nil {
+	if d.pruner, err = newPruner(d.schema, ctx.WantedOf(0), d.by); err != nil {
 		return err
 	}
-	if d.rows, err = held.Open(ctx.State, 0, d.slim.held, d.slim.columns(d.key)); err != nil {
+	if d.rows, err = held.Open(ctx.State, 0, d.pruner.held, d.pruner.columns(d.key)); err != nil {
 		return err
 	}
 	d.seen.tables, err = ctx.State.Tables(1, statestore.Layout{Words: 1})
@@ -158,9 +158,9 @@ func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("dedup: a batch without event time or keys")
 	}
-	b = d.slim.in(b)
+	b = d.pruner.prune(b)
 	if d.waits {
-		return d.rows.Add(d.seen.fresh(b))
+		return d.rows.Add(d.seen.prefilter(b))
 	}
 	rows, err := d.seen.first(b)
 	if err != nil || len(rows) == 0 {
@@ -170,22 +170,22 @@ func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
 }
 
 func (d *dedup) emit(b *columnar.Batch, out operators.Output) error {
-	b = d.slim.out(b)
+	b = d.pruner.expand(b)
 	b.Keys, b.Pos = nil, nil
-	return emitWhole(b, func(column int) bool { return d.slim.lacking(column, b.Cols[column]) }, out)
+	return emitWhole(b, func(column int) bool { return d.pruner.lacking(column, b.Cols[column]) }, out)
 }
 
 func (d *dedup) Watermark(t int64, out operators.Output) error {
-	t = passedBy(t, d.lateness)
-	if err := d.rows.PassSome(t, d.seen.first, func(b *columnar.Batch) error { return d.emit(b, out) }); err != nil {
+	t = cutoff(t, d.lateness)
+	if err := d.rows.ReleaseSome(t, d.seen.first, func(b *columnar.Batch) error { return d.emit(b, out) }); err != nil {
 		return err
 	}
-	d.seen.forget(t)
+	d.seen.evict(t)
 	return nil
 }
 
 // Settle implements operators.Settler.
-func (d *dedup) Settle(operators.Output) error { return d.rows.Settle() }
+func (d *dedup) Settle(operators.Output) error { return d.rows.Flush() }
 
 func kindsOf(columns []columnar.Column) (kinds []columnar.Kind) {
 	for _, c := range columns {

@@ -27,18 +27,18 @@ var dropSpec = &operators.Spec{
 func planDrop(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	names := in.Config.Get("columns")
-	columns := handOn(schema)
-	var faults spec.Errors
+	columns := passThrough(schema)
+	var errs spec.Errors
 	for _, name := range names.Names {
 		dropped := schema.Find(name.Text)
 		if dropped == nil {
-			faults = append(faults, unknownColumn(name, schema))
+			errs = append(errs, unknownColumn(name, schema))
 		}
 		columns = slices.DeleteFunc(columns, func(c outColumn) bool { return slices.Contains(dropped, c.input) })
 	}
 	switch {
-	case len(faults) > 0:
-		return nil, faults
+	case len(errs) > 0:
+		return nil, errs
 	case len(columns) == 0:
 		return nil, spec.Errorf(names.Pos, "empty", "no column is left")
 	}

@@ -21,20 +21,20 @@ const finalColumn = "final"
 const onChange = "on_change"
 
 // checkEarly says what cannot have early results.
-func checkEarly(in operators.PlanInput, w windows) (faults spec.Errors) {
+func checkEarly(in operators.PlanInput, w windows) (errs spec.Errors) {
 	emit, fill := in.Config.Get("emit"), in.Config.Get("fill")
 	switch {
-	case w.stretches > 1:
+	case w.panes > 1:
 		e := spec.Errorf(emit.Pos, "emit", "hopping windows have no early results")
 		e.Hint = "cumulative has exact ones at each step"
-		faults = append(faults, e)
+		errs = append(errs, e)
 	case w.steps != nil:
-		faults = append(faults, spec.Errorf(emit.Pos, "emit", "cumulative windows have results at each step anyway; leave emit out"))
+		errs = append(errs, spec.Errorf(emit.Pos, "emit", "cumulative windows have results at each step anyway; leave emit out"))
 	}
 	if fill.Set {
-		faults = append(faults, spec.Errorf(fill.Pos, "emit", "fill is for results that leave once, when their window is final"))
+		errs = append(errs, spec.Errorf(fill.Pos, "emit", "fill is for results that leave once, when their window is final"))
 	}
-	return faults
+	return errs
 }
 
 // early gives the results of windows that are still open, as a table by key and window.
@@ -47,9 +47,9 @@ type early struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *families // of the aggregate, which adds rows
-	keys    int       // columns of the key
-	given   *statestore.View
+	panes   *windowTables // of the aggregate, which adds rows
+	keys    int           // columns of the key
+	emitted *statestore.View
 
 	now     columnar.Batch // results that are not compared yet
 	cols    []*columnar.Buffer
@@ -77,7 +77,7 @@ type earlyResult struct {
 }
 
 // givenSpace is the namespace of the rows that were given.
-const givenSpace = 0
+const emittedSpace = 0
 
 func newEarly(output *columnar.Schema, keys int, a *aggregate) *early {
 	e := &early{windows: a.windows, compute: a.compute, accs: a.accs, panes: &a.state, keys: keys,
@@ -93,17 +93,17 @@ func newEarly(output *columnar.Schema, keys int, a *aggregate) *early {
 }
 
 func (e *early) open(v *statestore.View) error {
-	e.given = v
+	e.emitted = v
 	return nil
 }
 
 func (e *early) discard() {}
 
 // advance gives the last rows of tumbling windows that are final at a watermark.
-func (e *early) advance(watermark int64, out operators.Output, c *closing) error {
+func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	for {
-		label, any := e.panes.rows.First()
-		if !any || !e.windows.due(label, watermark) {
+		label, found := e.panes.rows.First()
+		if !found || !e.windows.due(label, watermark) {
 			return e.flush(out)
 		}
 		table := e.panes.rows.At(label)
@@ -118,7 +118,7 @@ func (e *early) advance(watermark int64, out operators.Output, c *closing) error
 }
 
 // settle gives what the epoch has changed in open tumbling windows.
-func (e *early) settle(out operators.Output) error {
+func (e *early) emitChanges(out operators.Output) error {
 	for _, label := range e.panes.rows.Namespaces(nil) {
 		table := e.panes.rows.At(label)
 		_, e.changed = table.Changed(e.changed[:0])
@@ -186,7 +186,7 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	e.key = binary.BigEndian.AppendUint64(append(e.key[:0], group...), columnar.OrderedInt64(r.first))
 	upTo := binary.BigEndian.AppendUint64(slices.Clone(group), columnar.OrderedInt64(r.last)+1)
 	e.old = e.old[:0]
-	err := e.given.Scan(r.partition, givenSpace, e.key, upTo, func(key, value []byte) bool {
+	err := e.emitted.Scan(r.partition, emittedSpace, e.key, upTo, func(key, value []byte) bool {
 		e.old = append(e.old, [2][]byte{slices.Clone(key), slices.Clone(value)})
 		return true
 	})
@@ -197,15 +197,15 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	if len(e.old) == 1 && r.cause == nil && bytes.Equal(e.old[0][0][at:], e.key[at:]) && bytes.Equal(e.old[0][1], text) {
 		return nil
 	}
-	if err := e.out.room(len(e.old)+1, out); err != nil {
+	if err := e.out.reserve(len(e.old)+1, out); err != nil {
 		return err
 	}
 	for _, old := range e.old {
-		e.out.back = append(e.out.back, true)
+		e.out.retract = append(e.out.retract, true)
 		if err := errors.Join(columnar.DecodeKey(group, e.oldKeys), columnar.DecodeKey(old[1], e.oldOthers)); err != nil {
 			return fmt.Errorf("aggregate: a result that was given: %w", err)
 		}
-		if err := e.given.Delete(r.partition, givenSpace, old[0]); err != nil {
+		if err := e.emitted.Delete(r.partition, emittedSpace, old[0]); err != nil {
 			return err
 		}
 	}
@@ -213,12 +213,12 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 		out.RowError(&e.now, row, r.cause)
 		return nil
 	}
-	e.out.back = append(e.out.back, false)
+	e.out.retract = append(e.out.retract, false)
 	for i, c := range e.out.cols {
 		c.AppendFrom(e.now.Cols[i], int(row))
 	}
 	if r.final {
 		return nil
 	}
-	return e.given.Put(r.partition, givenSpace, e.key, text)
+	return e.emitted.Put(r.partition, emittedSpace, e.key, text)
 }

@@ -14,14 +14,14 @@ type earlySessions struct {
 	early
 	sessions *sessions
 	scratch  *statestore.View
-	whole    families
+	whole    windowTables
 	pairs    aggfunc.Merge
-	parts    []piece            // of one session
-	done     map[piece]struct{} // in this epoch
+	parts    []fragment            // of one session
+	done     map[fragment]struct{} // in this epoch
 }
 
 // piece is what a pane has of a key's session.
-type piece struct {
+type fragment struct {
 	pane int64
 	slot statestore.Slot
 }
@@ -30,7 +30,7 @@ func (e *earlySessions) open(v *statestore.View) error {
 	if err := e.sessions.open(v); err != nil {
 		return err
 	}
-	e.given, e.scratch, e.done, e.pairs.Partial = v, v.Scratch(), map[piece]struct{}{}, true
+	e.emitted, e.scratch, e.done, e.pairs.Partial = v, v.Scratch(), map[fragment]struct{}{}, true
 	return e.whole.open(e.scratch, rowSpace, e.compute)
 }
 
@@ -40,7 +40,7 @@ func (e *earlySessions) discard() {
 	}
 }
 
-func (e *earlySessions) advance(watermark int64, out operators.Output, c *closing) error {
+func (e *earlySessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	if err := e.sessions.advance(watermark, out, c); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (e *earlySessions) end(t *statestore.Table, over []statestore.Slot, out ope
 }
 
 // settle gives the sessions that the epoch has changed, with those that they touch.
-func (e *earlySessions) settle(out operators.Output) error {
+func (e *earlySessions) emitChanges(out operators.Output) error {
 	clear(e.done)
 	for _, pane := range e.panes.rows.Namespaces(nil) {
 		table := e.panes.rows.At(pane)
@@ -69,7 +69,7 @@ func (e *earlySessions) settle(out operators.Output) error {
 			if !c.IsLive {
 				continue
 			}
-			if err := e.chain(piece{pane, c.Is}, out); err != nil {
+			if err := e.chain(fragment{pane, c.Is}, out); err != nil {
 				return err
 			}
 		}
@@ -78,24 +78,24 @@ func (e *earlySessions) settle(out operators.Output) error {
 }
 
 // chain gives the sessions of all pieces that follow each other within the gap, of which p is one.
-func (e *earlySessions) chain(p piece, out operators.Output) error {
+func (e *earlySessions) chain(p fragment, out operators.Output) error {
 	if _, done := e.done[p]; done {
 		return nil
 	}
 	for {
-		before, any := e.beside(p, -1)
-		if !any || !e.touch(before, p) {
+		before, found := e.adjacent(p, -1)
+		if !found || !e.touch(before, p) {
 			break
 		}
 		p = before
 	}
-	for any := true; any; {
+	for found := true; found; {
 		start := e.time(p, spanStart)
 		for e.parts = e.parts[:0]; ; {
 			e.parts, e.done[p] = append(e.parts, p), struct{}{}
-			next, has := e.beside(p, 1)
-			any = has && e.touch(p, next)
-			if p = next; !any || !e.sessions.reaches(start, next.pane) {
+			next, has := e.adjacent(p, 1)
+			found = has && e.touch(p, next)
+			if p = next; !found || !e.sessions.reaches(start, next.pane) {
 				break
 			}
 		}
@@ -133,25 +133,25 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 }
 
 // touch says whether a piece follows another of its key within the gap.
-func (e *earlySessions) touch(before, p piece) bool {
+func (e *earlySessions) touch(before, p fragment) bool {
 	return e.time(p, spanFirst) < e.time(before, spanLast)+e.windows.gap
 }
 
 // beside is the piece of the same key in the pane before or behind.
-func (e *earlySessions) beside(p piece, by int64) (piece, bool) {
+func (e *earlySessions) adjacent(p fragment, by int64) (fragment, bool) {
 	pane := p.pane + by*e.windows.gap
 	other := e.panes.rows.Lookup(pane)
 	if other == nil {
-		return piece{}, false
+		return fragment{}, false
 	}
 	table := e.panes.rows.At(p.pane)
 	e.key = table.Key(e.key[:0], p.slot)
 	slot, ok := other.Find(table.Partition(p.slot), e.key)
-	return piece{pane, slot}, ok
+	return fragment{pane, slot}, ok
 }
 
 // time is one of the times that span keeps of a piece.
-func (e *earlySessions) time(p piece, which uint32) int64 {
+func (e *earlySessions) time(p fragment, which uint32) int64 {
 	w := e.panes.rows.At(p.pane).Words()[p.slot+which]
 	if which != spanLast {
 		w = ^w

@@ -28,7 +28,7 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 		return nil, nil
 	}
 	span := v.Sub.Get("for")
-	if w.stretches > 1 || w.steps != nil || w.gap > 0 {
+	if w.panes > 1 || w.steps != nil || w.gap > 0 {
 		return nil, spec.Errorf(v.Pos, "window", "fill is for tumbling windows")
 	}
 	if !span.Set {
@@ -63,7 +63,7 @@ func (f *fill) zero(of *aggfunc.Plan) bool {
 func (f *fill) warnings(compute spec.Value, c *computation) (found spec.Errors) {
 	for i, e := range compute.Map {
 		name, _, _ := strings.Cut(e.Value.Text, "(")
-		if of := c.calls[i].formula; f != nil && !of.Counts && f.zero(of) && strings.TrimSpace(name) != aggfunc.Sum.Name {
+		if of := c.calls[i].plan; f != nil && !of.Counts && f.zero(of) && strings.TrimSpace(name) != aggfunc.Sum.Name {
 			w := spec.Errorf(e.Value.Pos, "fill-zero", "%s is 0 in windows without rows, as if there were values that give 0", e.Key)
 			w.Hint = "say with: null, or with: previous, in fill"
 			found = append(found, w)
@@ -80,7 +80,7 @@ func isNumber(k columnar.Kind) bool {
 func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	quiet := slices.Clone(accs)
 	for i, call := range c.calls {
-		if zero := f.zero(call.formula); zero || f.with != "previous" {
+		if zero := f.zero(call.plan); zero || f.with != "previous" {
 			quiet[i] = blank{accs[i], zero}
 		}
 	}
@@ -111,10 +111,10 @@ type filling struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
 	blank   []aggfunc.Accumulator // accs as they are for windows without rows
-	panes   *families             // of the aggregate, which adds rows
-	silent  *statestore.Tables    // what windows have been handed
+	panes   *windowTables         // of the aggregate, which adds rows
+	carried *statestore.Tables    // what windows have been handed
 	last    uint32                // the word with a key's last window
-	quiet   []statestore.Slot
+	idle    []statestore.Slot
 	key     []byte
 	pairs   aggfunc.Merge
 	repeat  aggfunc.Merge // those of pairs that have a result to be repeated, by function
@@ -122,91 +122,91 @@ type filling struct {
 }
 
 // silentKeys are the tables of what is handed on: the functions' state, then a word.
-func silentKeys(v *statestore.View, c *computation) (*statestore.Tables, error) {
+func carriedTables(v *statestore.View, c *computation) (*statestore.Tables, error) {
 	return v.Tables(paneSpace, statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs})
 }
 
 // forgetSilent drops what windows were handed when the pipeline still had a fill.
-func forgetSilent(v *statestore.View, c *computation) error {
+func dropCarried(v *statestore.View, c *computation) error {
 	if c.elements >= paneSpace {
 		return nil // the space is one of elements
 	}
-	silent, err := silentKeys(v, c)
+	carried, err := carriedTables(v, c)
 	if err != nil {
 		return err
 	}
-	for _, label := range silent.Namespaces(nil) {
-		silent.Drop(label)
+	for _, label := range carried.Namespaces(nil) {
+		carried.Drop(label)
 	}
 	return nil
 }
 
 func (f *filling) open(v *statestore.View) (err error) {
 	f.last = uint32(f.compute.layout.Words - f.compute.layout.Blobs)
-	f.silent, err = silentKeys(v, f.compute)
+	f.carried, err = carriedTables(v, f.compute)
 	return err
 }
 
 func (f *filling) discard() {}
 
-func (f *filling) advance(watermark int64, out operators.Output, c *closing) error {
+func (f *filling) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	for {
-		label, any := f.panes.rows.First()
-		if silent, more := f.silent.First(); more && (!any || silent < label) {
-			label, any = silent, true
+		label, found := f.panes.rows.First()
+		if carried, more := f.carried.First(); more && (!found || carried < label) {
+			label, found = carried, true
 		}
-		if !any || !f.windows.due(label, watermark) {
+		if !found || !f.windows.due(label, watermark) {
 			return nil
 		}
 		if err := f.close(label, out, c); err != nil {
 			return err
 		}
 		f.panes.drop(label)
-		f.silent.Drop(label)
+		f.carried.Drop(label)
 	}
 }
 
 // close emits a window and hands its keys on.
-func (f *filling) close(label int64, out operators.Output, c *closing) error {
-	table, silent := f.panes.rows.Lookup(label), f.silent.Lookup(label)
+func (f *filling) close(label int64, out operators.Output, c *resultEmitter) error {
+	table, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
 	if table != nil {
 		if err := c.emit(table, label, f.accs, out); err != nil {
 			return err
 		}
-		if err := f.hand(label, table, silent, table.Slots(f.pairs.Src[:0]), func(statestore.Slot) int64 { return label }); err != nil {
+		if err := f.carry(label, table, carried, table.Slots(f.pairs.Src[:0]), func(statestore.Slot) int64 { return label }); err != nil {
 			return err
 		}
 	}
-	if silent == nil {
+	if carried == nil {
 		return nil
 	}
-	f.quiet = f.quiet[:0]
-	for _, s := range c.sorter.Sort(silent) {
+	f.idle = f.idle[:0]
+	for _, s := range c.sorter.Sort(carried) {
 		if table != nil {
-			f.key = silent.Key(f.key[:0], s)
-			if _, has := table.Find(silent.Partition(s), f.key); has {
+			f.key = carried.Key(f.key[:0], s)
+			if _, has := table.Find(carried.Partition(s), f.key); has {
 				continue
 			}
 		}
-		f.quiet = append(f.quiet, s)
+		f.idle = append(f.idle, s)
 	}
 	start, end := f.windows.bounds(label)
-	if err := c.emitSlots(silent, f.quiet, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
+	if err := c.emitSlots(carried, f.idle, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
 		return err
 	}
-	return f.hand(label, silent, nil, append(f.pairs.Src[:0], f.quiet...), func(s statestore.Slot) int64 { return int64(silent.Words()[s+f.last]) })
+	return f.carry(label, carried, nil, append(f.pairs.Src[:0], f.idle...), func(s statestore.Slot) int64 { return int64(carried.Words()[s+f.last]) })
 }
 
 // hand gives those keys of a window to the next one that have results there. Labels are
 // compared, not ends, so that seven days are as many windows when the clocks change. earlier
 // is what the window was handed itself, if there may be results to go on with.
-func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
+func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
 	m, next := &f.pairs, f.windows.grid.Next(label, 1)
 	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.windows.fill.span })
 	if len(m.Src) == 0 {
 		return nil
 	}
-	m.From.Table, m.Into.Table = from, f.silent.At(next)
+	m.From.Table, m.Into.Table = from, f.carried.At(next)
 	if err := m.Locate(); err != nil {
 		return err
 	}
@@ -220,10 +220,10 @@ func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []sta
 		return f.compute.merge(f.accs, m)
 	}
 	for i, call := range f.compute.calls {
-		if call.reads || call.formula.Counts {
+		if call.shared || call.plan.Counts {
 			continue
 		}
-		if err := f.keep(f.accs[i], call.formula.Result, earlier); err != nil {
+		if err := f.carryLastResult(f.accs[i], call.plan.Result, earlier); err != nil {
 			return err
 		}
 	}
@@ -231,7 +231,7 @@ func (f *filling) hand(label int64, from, earlier *statestore.Table, slots []sta
 }
 
 // keep hands on a function's last result that is not null: the window's, or the one before.
-func (f *filling) keep(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table) error {
+func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table) error {
 	m, all := &f.repeat, &f.pairs
 	f.result.Reset(result)
 	acc.Emit(all.From.Table, all.Src, &f.result, func(int, error) {})

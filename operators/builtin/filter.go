@@ -51,13 +51,13 @@ type filter struct {
 }
 
 func (f *filter) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	sel, faults, err := f.eval.Filter(b, f.sel)
+	sel, errs, err := f.eval.Filter(b, f.sel)
 	if err != nil {
 		return err
 	}
 	f.sel = sel
-	if faults != nil {
-		for _, e := range faults.List {
+	if errs != nil {
+		for _, e := range errs.List {
 			out.RowError(b, e.Row, e.Err)
 		}
 	}

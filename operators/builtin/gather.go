@@ -39,7 +39,7 @@ type gather struct {
 	noHooks
 	columns []int
 	rows    encoded
-	changes net
+	changes netChanges
 	out     tableChanges
 }
 
@@ -54,14 +54,14 @@ func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 // Settle implements operators.Settler.
 func (g *gather) Settle(out operators.Output) error {
 	err := g.changes.each(func(old, now int32) error {
-		if err := g.out.room(2, out); err != nil {
+		if err := g.out.reserve(2, out); err != nil {
 			return err
 		}
 		for i, row := range []int32{old, now} {
 			if row < 0 {
 				continue
 			}
-			g.out.back = append(g.out.back, i == 0)
+			g.out.retract = append(g.out.retract, i == 0)
 			if err := columnar.DecodeKey(g.changes.rows.get(int(row)), g.out.cols); err != nil {
 				return err
 			}

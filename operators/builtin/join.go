@@ -106,13 +106,13 @@ func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 
 // planStreams plans a join of two streams.
 func planStreams(in operators.PlanInput) (*operators.Plan, error) {
-	on, faults := planOn(in.Config.Get("on"), in.Inputs)
+	on, errs := planOn(in.Config.Get("on"), in.Inputs)
 	before, after, err := planWithin(in.Config)
-	faults = collect(faults, err)
+	errs = appendErrors(errs, err)
 	lateness, err := ticks(in.Config.Get("lateness"))
-	faults = collect(faults, err)
-	if len(faults) > 0 {
-		return nil, faults
+	errs = appendErrors(errs, err)
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	keep := in.Config.Get("keep").Text
 	kept := [2]bool{keep == keepLeft || keep == keepFull, keep == keepRight || keep == keepFull}
@@ -120,7 +120,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	sides := [2]joinSide{{ahead: after, back: before, kept: kept[0]}, {ahead: before, back: after, kept: kept[1]}}
+	sides := [2]joinSide{{ahead: after, back: before, outer: kept[0]}, {ahead: before, back: after, outer: kept[1]}}
 	behind, keys, layout := int64(0), make([][]string, 2), ""
 	for i := range sides {
 		if kept[i] {
@@ -146,7 +146,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		StateLayout:    fmt.Sprintf("join %son %s before and %s after, keep %s", layout, micros(before), micros(after), keep),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("rows of the left input until the watermark is %s, those of the right one until it is %s",
-			past(lateness+reach(sides, 0)), past(lateness+reach(sides, 1))),
+			pastText(lateness+retention(sides, 0)), pastText(lateness+retention(sides, 1))),
 		New: func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
 	}, nil
 }
@@ -154,7 +154,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 func micros(t int64) time.Duration { return time.Duration(t) * time.Microsecond }
 
 // planOn is the columns that are compared, per input.
-func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, faults spec.Errors) {
+func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, errs spec.Errors) {
 	sides := [2]spec.Value{v.Sub.Get("left"), v.Sub.Get("right")}
 	if both := v.Sub.Get("columns"); both.Set {
 		if sides[0].Set || sides[1].Set {
@@ -169,10 +169,10 @@ func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, f
 	}
 	for i, side := range sides {
 		columns, found := planBy(side, inputs[i])
-		on[i], faults = columns, append(faults, found...)
+		on[i], errs = columns, append(errs, found...)
 	}
-	if len(faults) > 0 {
-		return on, faults
+	if len(errs) > 0 {
+		return on, errs
 	}
 	for i, l := range on[0] {
 		r := on[1][i]
@@ -183,9 +183,9 @@ func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, f
 		if f, ok := conversions[r.Type.Kind]; ok {
 			e.Hint = fmt.Sprintf("convert one, for instance set: {%s: %s(%s)}", l.Name, f, l.Name)
 		}
-		faults = append(faults, e)
+		errs = append(errs, e)
 	}
-	return on, faults
+	return on, errs
 }
 
 // conversions are functions that make a value of a kind from one of many others.

@@ -23,19 +23,19 @@ type tableJoin struct {
 	stream int // index of the input
 	schema *columnar.Schema
 	key    []int // columns of the stream that are matched
-	kept   bool  // its rows leave without a partner, too
+	outer  bool  // its rows leave without a partner, too
 	table  joinedTable
 	out    matches
 
-	view   *statestore.View
-	rows   *held.Rows         // that wait
-	left   *statestore.Tables // by state partition: rows before it have left
-	known  int64              // the table is known up to here
-	noted  int64              // the value of known that left has
-	before map[int32]int64    // what left had at the start
-	now    []int32            // rows that need not wait
-	wait   []int32
-	one    statekey.Builder
+	view     *statestore.View
+	rows     *held.Rows         // that wait
+	released *statestore.Tables // by state partition: rows before it have left
+	known    int64              // the table is known up to here
+	saved    int64              // the value of known that left has
+	before   map[int32]int64    // what left had at the start
+	now      []int32            // rows that need not wait
+	wait     []int32
+	one      statekey.Builder
 }
 
 // joinedTable is the table's side of a join.
@@ -44,7 +44,7 @@ type joinedTable interface {
 	// known is up to where the table is known when it is opened.
 	known() int64
 	// take takes changes in.
-	take(b *columnar.Batch) error
+	apply(b *columnar.Batch) error
 	// complete ends a reading, see operators.Completer.
 	complete(reading int64) error
 	// begin is called before any number of finds.
@@ -52,12 +52,12 @@ type joinedTable interface {
 	// find is the row of a key at a time, without the columns of the key.
 	find(partition int32, key []byte, t int64) (row []byte, ok bool)
 	// pass says that nobody will ask for a time before that of the watermark less lateness.
-	pass(watermark int64) error
+	advance(watermark int64) error
 }
 
 const (
-	waitingSpace = 3
-	leftSpace    = 4
+	waitingSpace  = 3
+	releasedSpace = 4
 )
 
 func (j *tableJoin) Open(ctx *operators.Context) (err error) {
@@ -74,11 +74,11 @@ func (j *tableJoin) Open(ctx *operators.Context) (err error) {
 	if j.rows, err = held.Open(ctx.State, waitingSpace, j.schema, j.key); err != nil {
 		return err
 	}
-	if j.left, err = ctx.State.Tables(leftSpace, statestore.Layout{Words: 1}); err != nil {
+	if j.released, err = ctx.State.Tables(releasedSpace, statestore.Layout{Words: 1}); err != nil {
 		return err
 	}
-	j.noted, j.before = j.known, map[int32]int64{}
-	left := j.left.At(0)
+	j.saved, j.before = j.known, map[int32]int64{}
+	left := j.released.At(0)
 	for _, p := range ctx.State.Partitions() {
 		if slot, ok := left.Find(p, nil); ok {
 			j.before[p] = int64(left.Words()[slot])
@@ -89,14 +89,14 @@ func (j *tableJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *tableJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	if input != j.stream {
-		return j.table.take(b)
+		return j.table.apply(b)
 	}
 	if j.known == columnar.MaxTime {
 		return j.join(b, out)
 	}
 	j.now, j.wait = j.now[:0], j.wait[:0]
 	for i := range b.Selected() {
-		if t := b.EventTime[i]; t < j.known || t < j.leftBefore(b.Keys.Partition[i]) {
+		if t := b.EventTime[i]; t < j.known || t < j.releasedBefore(b.Keys.Partition[i]) {
 			j.now = append(j.now, i)
 		} else {
 			j.wait = append(j.wait, i)
@@ -113,7 +113,7 @@ func (j *tableJoin) Process(input int, b *columnar.Batch, out operators.Output) 
 	return j.rows.Add(b.Select(j.wait))
 }
 
-func (j *tableJoin) leftBefore(partition int32) int64 {
+func (j *tableJoin) releasedBefore(partition int32) int64 {
 	if t, ok := j.before[partition]; ok {
 		return t
 	}
@@ -132,7 +132,7 @@ func (j *tableJoin) join(b *columnar.Batch, out operators.Output) error {
 		if !hasNull(b, j.key, i) {
 			row, met = j.table.find(b.Keys.Partition[i], b.Keys.Key(i), t)
 		}
-		if !met && !j.kept {
+		if !met && !j.outer {
 			continue
 		}
 		if err := j.out.add(b, i, row, met, out); err != nil {
@@ -161,30 +161,30 @@ func (j *tableJoin) TableWatermark(t int64, out operators.Output) error {
 		return nil
 	}
 	j.known = max(j.known, t)
-	return j.rows.Pass(t, func(b *columnar.Batch) error { return j.join(b, out) })
+	return j.rows.Release(t, func(b *columnar.Batch) error { return j.join(b, out) })
 }
 
-func (j *tableJoin) Watermark(t int64, _ operators.Output) error { return j.table.pass(t) }
+func (j *tableJoin) Watermark(t int64, _ operators.Output) error { return j.table.advance(t) }
 
 // Settle implements operators.Settler.
 func (j *tableJoin) Settle(operators.Output) error {
 	if j.rows == nil {
 		return nil
 	}
-	if j.known > j.noted && j.known != columnar.MaxTime {
-		j.noted = j.known
-		if err := j.note(); err != nil {
+	if j.known > j.saved && j.known != columnar.MaxTime {
+		j.saved = j.known
+		if err := j.saveProgress(); err != nil {
 			return err
 		}
 	}
-	return j.rows.Settle()
+	return j.rows.Flush()
 }
 
 // note writes down up to where rows have left.
-func (j *tableJoin) note() error {
-	left := j.left.At(0)
+func (j *tableJoin) saveProgress() error {
+	left := j.released.At(0)
 	for _, p := range j.view.Partitions() {
-		if j.leftBefore(p) >= j.known {
+		if j.releasedBefore(p) >= j.known {
 			continue
 		}
 		slot, err := j.one.UpsertOne(left, p, nil)

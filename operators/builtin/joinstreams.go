@@ -17,16 +17,16 @@ type joinSide struct {
 	on          []string
 	key         []int // where they are
 	back, ahead int64
-	kept        bool // its rows leave without a partner, too
-	slim        *slim
+	outer       bool // its rows leave without a partner, too
+	pruner      *pruner
 	rows        *held.Index
 }
 
 // reach is how far behind a row of an input the watermark must be until no row can ask for it
 // any more.
-func reach(sides [2]joinSide, input int) int64 {
+func retention(sides [2]joinSide, input int) int64 {
 	far := sides[input].ahead
-	if other := sides[1-input]; other.kept {
+	if other := sides[1-input]; other.outer {
 		far += other.ahead
 	}
 	return far
@@ -59,15 +59,15 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 	length := max(1, (j.sides[0].back+j.sides[0].ahead)/panesWithin)
 	for i := range j.sides {
 		s := &j.sides[i]
-		if s.slim, err = newSlim(s.schema, ctx.WantedOf(i), s.on); err != nil {
+		if s.pruner, err = newPruner(s.schema, ctx.WantedOf(i), s.on); err != nil {
 			return err
 		}
-		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.slim.held, s.slim.columns(s.key), length, s.kept); err != nil {
+		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.held, s.pruner.columns(s.key), length, s.outer); err != nil {
 			return err
 		}
 	}
-	j.out = newPairs(j.shape, [2]*slim{j.sides[0].slim, j.sides[1].slim})
-	if !j.sides[0].kept && !j.sides[1].kept {
+	j.out = newPairs(j.shape, [2]*pruner{j.sides[0].pruner, j.sides[1].pruner})
+	if !j.sides[0].outer && !j.sides[1].outer {
 		return nil
 	}
 	for _, p := range j.sides[0].rows.Panes() {
@@ -79,7 +79,7 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 }
 
 func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error {
-	return j.sides[input].rows.Add(j.sides[input].slim.in(b), func(p *held.Pane, from int) error { return j.match(input, p, from, out) })
+	return j.sides[input].rows.Add(j.sides[input].pruner.prune(b), func(p *held.Pane, from int) error { return j.match(input, p, from, out) })
 }
 
 // match finds the partners of a pane's rows from the given one on. Without an output it only
@@ -89,11 +89,11 @@ func (j *join) match(input int, p *held.Pane, from int, out operators.Output) er
 	for _, q := range j.sides[1-input].rows.Near(p.Start-s.back, p.End+s.ahead) {
 		row := int32(0)
 		met := func(partner int32) {
-			if p.Met != nil {
-				p.Met[row] = true
+			if p.Matched != nil {
+				p.Matched[row] = true
 			}
-			if q.Met != nil {
-				q.Met[partner] = true
+			if q.Matched != nil {
+				q.Matched[partner] = true
 			}
 			if out != nil {
 				j.out.add(input, row, partner)
@@ -118,8 +118,8 @@ func (j *join) match(input int, p *held.Pane, from int, out operators.Output) er
 func (j *join) Watermark(t int64, out operators.Output) error {
 	for i := range j.sides {
 		s := &j.sides[i]
-		if s.kept {
-			err := s.rows.Lonely(passedBy(t, j.lateness+s.ahead), func(p *held.Pane, rows []int32) error { return j.out.alone(i, p, rows, out) })
+		if s.outer {
+			err := s.rows.Unmatched(cutoff(t, j.lateness+s.ahead), func(p *held.Pane, rows []int32) error { return j.out.emitUnmatched(i, p, rows, out) })
 			if err != nil {
 				return err
 			}
@@ -127,33 +127,33 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 	}
 	// The end of time is no reason to forget: the input may grow before the next run. But a row
 	// that has left alone must not meet anybody then.
-	if t == columnar.MaxTime && !j.sides[0].kept && !j.sides[1].kept {
+	if t == columnar.MaxTime && !j.sides[0].outer && !j.sides[1].outer {
 		return nil
 	}
 	for i := range j.sides {
-		j.sides[i].rows.Forget(passedBy(t, j.lateness+reach(j.sides, i)))
+		j.sides[i].rows.Evict(cutoff(t, j.lateness+retention(j.sides, i)))
 	}
 	return nil
 }
 
 // Settle implements operators.Settler.
 func (j *join) Settle(operators.Output) error {
-	return errors.Join(j.sides[0].rows.Settle(), j.sides[1].rows.Settle())
+	return errors.Join(j.sides[0].rows.Flush(), j.sides[1].rows.Flush())
 }
 
 // pairs collects what leaves a join, as rows of a pane on each side, and owns the batch.
 type pairs struct {
-	shape *pairShape
-	slims [2]*slim   // by input
-	rows  [2][]int32 // by input
-	cols  []*columnar.Buffer
-	nulls []*columnar.Constant // of columns that nobody reads, or that a missing side has
-	batch columnar.Batch
-	times []int64
+	shape   *pairShape
+	pruners [2]*pruner // by input
+	rows    [2][]int32 // by input
+	cols    []*columnar.Buffer
+	nulls   []*columnar.Constant // of columns that nobody reads, or that a missing side has
+	batch   columnar.Batch
+	times   []int64
 }
 
-func newPairs(shape *pairShape, slims [2]*slim) pairs {
-	p := pairs{shape: shape, slims: slims, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
+func newPairs(shape *pairShape, pruners [2]*pruner) pairs {
+	p := pairs{shape: shape, pruners: pruners, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
 	for _, c := range shape.schema.Columns {
 		p.cols = append(p.cols, columnar.NewBuffer(c.Type, 0))
 		p.nulls = append(p.nulls, columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull))
@@ -166,7 +166,7 @@ func newPairs(shape *pairShape, slims [2]*slim) pairs {
 func (p *pairs) from(column int, panes *[2]*held.Pane) (input, at int) {
 	for input, at := range p.shape.from[column] {
 		if panes[input] != nil && at >= 0 {
-			return input, p.slims[input].at[at]
+			return input, p.pruners[input].at[at]
 		}
 	}
 	return 0, -1
@@ -205,7 +205,7 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 }
 
 // alone sends rows of one side that have no partner.
-func (p *pairs) alone(input int, own *held.Pane, rows []int32, out operators.Output) error {
+func (p *pairs) emitUnmatched(input int, own *held.Pane, rows []int32, out operators.Output) error {
 	p.times = p.times[:0]
 	for _, i := range rows {
 		p.times = append(p.times, own.Times[i])
@@ -232,6 +232,6 @@ func (p *pairs) send(panes [2]*held.Pane, out operators.Output) error {
 	p.batch.Rows, p.batch.EventTime = len(p.times), p.times
 	return emitWhole(&p.batch, func(column int) bool {
 		input, at := p.from(column, &panes)
-		return at >= 0 && p.slims[input].lacking(p.shape.from[column][input], p.batch.Cols[column])
+		return at >= 0 && p.pruners[input].lacking(p.shape.from[column][input], p.batch.Cols[column])
 	}, out)
 }

@@ -18,25 +18,25 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	if in.Tables[0] != nil {
 		stream, table = 1, 0
 	}
-	on, faults := planOn(in.Config.Get("on"), in.Inputs)
-	if len(faults) == 0 {
-		faults = matchedByKey(in, on[table], table)
+	on, errs := planOn(in.Config.Get("on"), in.Inputs)
+	if len(errs) == 0 {
+		errs = matchedByKey(in, on[table], table)
 	}
 	if v := in.Config.Get("within"); v.Set {
-		fault := spec.Errorf(v.Pos, "join-within", "a stream is joined with a table as it was at the row's time, however long that had held")
-		fault.Hint = "leave within out"
-		faults = append(faults, fault)
+		specErr := spec.Errorf(v.Pos, "join-within", "a stream is joined with a table as it was at the row's time, however long that had held")
+		specErr.Hint = "leave within out"
+		errs = append(errs, specErr)
 	}
 	keep := in.Config.Get("keep")
 	if side := [2]string{keepLeft, keepRight}[stream]; keep.Text != keepInner && keep.Text != side {
-		fault := spec.Errorf(keep.Pos, "join-keep", "the rows of a table leave with those of the stream, never alone")
-		fault.Hint = "say keep: " + side + " for the stream's rows that find none"
-		faults = append(faults, fault)
+		specErr := spec.Errorf(keep.Pos, "join-keep", "the rows of a table leave with those of the stream, never alone")
+		specErr.Hint = "say keep: " + side + " for the stream's rows that find none"
+		errs = append(errs, specErr)
 	}
 	lateness, err := ticks(in.Config.Get("lateness"))
-	faults = collect(faults, err)
-	if len(faults) > 0 {
-		return nil, faults
+	errs = appendErrors(errs, err)
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	kept := [2]bool{}
 	kept[stream] = keep.Text != keepInner
@@ -73,13 +73,13 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", keyText(on[stream]), in.Inputs[table])
 	}
 	plan.New = func() (operators.Operator, error) {
-		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], kept: kept[stream], out: newMatches(shape, stream, in.EventTime[stream])}
+		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], outer: kept[stream], out: newMatches(shape, stream, in.EventTime[stream])}
 		rows := newLatest(in.Inputs[table], columns[table], nil, -1, -1)
 		switch {
 		case !in.Changes[table]:
-			j.table = &presentTable{rows: rows}
+			j.table = &currentTable{rows: rows}
 		case in.EventTime[stream]:
-			j.table = &pastTable{lateness: lateness, rows: rows}
+			j.table = &versionedTable{lateness: lateness, rows: rows}
 		default:
 			return newUntimedJoin(j, rows), nil
 		}
@@ -103,7 +103,7 @@ func matchedByKey(in operators.PlanInput, on []columnar.Column, table int) spec.
 	if len(key) == 0 {
 		known = "its rows cannot be told apart"
 	}
-	fault := spec.Errorf(in.Config.Get("on").Pos, "join-key", "the table is matched by %s, and %s", strings.Join(names, ", "), known)
-	fault.Hint = "match it by its key, or make a table by " + strings.Join(names, ", ") + " first"
-	return spec.Errors{fault}
+	specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "the table is matched by %s, and %s", strings.Join(names, ", "), known)
+	specErr.Hint = "match it by its key, or make a table by " + strings.Join(names, ", ") + " first"
+	return spec.Errors{specErr}
 }

@@ -13,16 +13,16 @@ import (
 // the other meets one row at most: the result has the other's key. If both are matched by their
 // keys, a row of either side has that key, so both sides can be kept.
 func planTables(in operators.PlanInput) (*operators.Plan, error) {
-	on, faults := planOn(in.Config.Get("on"), in.Inputs)
+	on, errs := planOn(in.Config.Get("on"), in.Inputs)
 	for _, name := range []string{"within", "lateness"} {
 		if v := in.Config.Get(name); v.Set {
-			fault := spec.Errorf(v.Pos, "join-within", "two tables are joined as they are now, whatever the time of their rows")
-			fault.Hint = "leave " + name + " out"
-			faults = append(faults, fault)
+			specErr := spec.Errorf(v.Pos, "join-within", "two tables are joined as they are now, whatever the time of their rows")
+			specErr.Hint = "leave " + name + " out"
+			errs = append(errs, specErr)
 		}
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	sides := [2]string{keepLeft, keepRight}
 	keep := in.Config.Get("keep")
@@ -39,16 +39,16 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	full := keep.Text == keepFull && single[0] && single[1]
 	switch {
 	case !single[1-many]:
-		fault := spec.Errorf(in.Config.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left one is known by %s, the right one by %s",
+		specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left one is known by %s, the right one by %s",
 			strings.Join(in.Tables[0].Key, ", "), strings.Join(in.Tables[1].Key, ", "))
-		fault.Hint = "match one of them by that, or make a table by the columns of on first"
-		return nil, fault
+		specErr.Hint = "match one of them by that, or make a table by the columns of on first"
+		return nil, specErr
 	case in.Tables[many].Key == nil:
 		return nil, spec.Errorf(in.Config.Pos, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", sides[many])
 	case keep.Text != keepInner && keep.Text != sides[many] && !full:
-		fault := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table that meets none of the %s one would have no key", sides[1-many], sides[many])
-		fault.Hint = "say keep: " + sides[many] + ", or match both tables by their keys"
-		return nil, fault
+		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table that meets none of the %s one would have no key", sides[1-many], sides[many])
+		specErr.Hint = "say keep: " + sides[many] + ", or match both tables by their keys"
+		return nil, specErr
 	}
 	kept := [2]bool{}
 	kept[many], kept[1-many] = keep.Text != keepInner, full
@@ -56,7 +56,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	shapes := tablesShape{many: many, kept: kept[many], full: full, pairs: shape, inputs: in.Inputs}
+	shapes := tablesShape{many: many, outer: kept[many], full: full, pairs: shape, inputs: in.Inputs}
 	keys := make([][]string, 2)
 	for i := range on {
 		keys[i], shapes.on[i] = keyColumns(on[i], in.Inputs[i])

@@ -13,7 +13,7 @@ import (
 // tablesShape is a planned join of two tables.
 type tablesShape struct {
 	many   int  // the input of which any number of rows may meet one row of the other
-	kept   bool // its rows leave without a partner, too
+	outer  bool // its rows leave without a partner, too
 	full   bool // so do those of the other input; both are matched by their keys
 	pairs  *pairShape
 	inputs []*columnar.Schema
@@ -31,7 +31,7 @@ type tablesJoin struct {
 	noHooks
 	tablesShape
 	tables  [2]*statestore.Tables // by input
-	changes [2]net
+	changes [2]netChanges
 	columns [2][]int // all columns, by input
 	keys    encoded
 	rows    encoded
@@ -201,7 +201,7 @@ func (j *tablesJoin) Settle(out operators.Output) error {
 
 // emit sends what a row of the many made before the epoch, and what it makes now.
 func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output) error {
-	if err := j.out.room(2, out); err != nil {
+	if err := j.out.reserve(2, out); err != nil {
 		return err
 	}
 	had, has := j.yields(before, p.was), j.yields(after, p.is)
@@ -224,17 +224,17 @@ func (j *tablesJoin) yields(many, single []byte) bool {
 	if many == nil {
 		return single != nil && j.full
 	}
-	return single != nil || j.kept
+	return single != nil || j.outer
 }
 
 // pair adds a row to the result. One of many and single can be nil.
-func (j *tablesJoin) pair(many, single []byte, back bool) error {
-	j.out.back = append(j.out.back, back)
+func (j *tablesJoin) pair(many, single []byte, retract bool) error {
+	j.out.retract = append(j.out.retract, retract)
 	switch {
 	case single == nil:
-		return j.alone(j.many, many)
+		return j.unmatched(j.many, many)
 	case many == nil:
-		return j.alone(1-j.many, single)
+		return j.unmatched(1-j.many, single)
 	}
 	for _, c := range j.on[1-j.many] {
 		col := j.paired[c] // equals that of the many
@@ -247,7 +247,7 @@ func (j *tablesJoin) pair(many, single []byte, back bool) error {
 }
 
 // alone appends a row of one input, with nulls in the columns of the other.
-func (j *tablesJoin) alone(input int, row []byte) error {
+func (j *tablesJoin) unmatched(input int, row []byte) error {
 	for _, c := range j.own[1-input] {
 		c.AppendNull()
 	}

@@ -22,7 +22,7 @@ type untimedJoin struct {
 }
 
 func newUntimedJoin(j *tableJoin, rows *latest) *untimedJoin {
-	j.table = &presentTable{rows: rows}
+	j.table = &currentTable{rows: rows}
 	return &untimedJoin{tableJoin: j, latest: rows}
 }
 
@@ -56,8 +56,8 @@ func (j *untimedJoin) TableWatermark(t int64, out operators.Output) error {
 		return err
 	}
 	j.loaded = true
-	return j.waiting.Pass(columnar.MaxTime, func(b *columnar.Batch) error { return j.join(b, out) })
+	return j.waiting.Release(columnar.MaxTime, func(b *columnar.Batch) error { return j.join(b, out) })
 }
 
 // Settle implements operators.Settler.
-func (j *untimedJoin) Settle(operators.Output) error { return j.waiting.Settle() }
+func (j *untimedJoin) Settle(operators.Output) error { return j.waiting.Flush() }

@@ -32,9 +32,9 @@ func planMap(in operators.PlanInput) (*operators.Plan, error) {
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "map needs at least one column")
 	}
-	columns, notes, faults := computed(entries, schema, nil)
-	if len(faults) > 0 {
-		return nil, faults
+	columns, notes, errs := computed(entries, schema, nil)
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	return planColumns(schema, columns, notes)
 }

@@ -107,7 +107,7 @@ type merger struct {
 	schema *columnar.Schema
 	c      *computation
 	accs   []aggfunc.Accumulator
-	state  families
+	state  windowTables
 }
 
 func (m *merger) fail(err error) {

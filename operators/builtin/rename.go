@@ -30,19 +30,19 @@ func planRename(in operators.PlanInput) (*operators.Plan, error) {
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "rename needs at least one column")
 	}
-	columns := handOn(schema)
-	var faults spec.Errors
+	columns := passThrough(schema)
+	var errs spec.Errors
 	for _, e := range entries.Map {
 		renamed := schema.Rename(e.Key, e.Value.Text)
 		switch {
 		case len(renamed) == 0:
-			fault := unknownColumn(spec.Value{Text: e.Key, Pos: e.Pos}, schema)
+			specErr := unknownColumn(spec.Value{Text: e.Key, Pos: e.Pos}, schema)
 			if schema.Index(e.Value.Text) >= 0 {
-				fault.Hint = fmt.Sprintf("the old name comes first: {%s: %s}", e.Value.Text, e.Key)
+				specErr.Hint = fmt.Sprintf("the old name comes first: {%s: %s}", e.Value.Text, e.Key)
 			}
-			faults = append(faults, fault)
+			errs = append(errs, specErr)
 		case e.Value.Text == "":
-			faults = append(faults, spec.Errorf(e.Pos, "name", "column %q needs a new name", e.Key))
+			errs = append(errs, spec.Errorf(e.Pos, "name", "column %q needs a new name", e.Key))
 		default:
 			for i, c := range renamed {
 				columns[i].Column = c
@@ -52,15 +52,15 @@ func planRename(in operators.PlanInput) (*operators.Plan, error) {
 	taken := map[string]string{} // from the new name to the old one
 	for i, c := range columns {
 		old := schema.Columns[i].Name
-		if other, dup := taken[c.Name]; dup && len(faults) == 0 {
-			fault := spec.Errorf(entries.Pos, "duplicate", "both %s and %s would be named %s", other, old, c.Name)
-			fault.Hint = "drop or rename one of them first"
-			faults = append(faults, fault)
+		if other, dup := taken[c.Name]; dup && len(errs) == 0 {
+			specErr := spec.Errorf(entries.Pos, "duplicate", "both %s and %s would be named %s", other, old, c.Name)
+			specErr.Hint = "drop or rename one of them first"
+			errs = append(errs, specErr)
 		}
 		taken[c.Name] = old
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	return planColumns(schema, columns, nil)
 }

@@ -28,7 +28,7 @@ type sessions struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *families                   // of the aggregate, which adds rows
+	panes   *windowTables               // of the aggregate, which adds rows
 	ending  map[int64][]statestore.Slot // of a pane that takes no more rows, the keys that are not decided, by the last row
 	over    []statestore.Slot
 	key     []byte
@@ -66,14 +66,14 @@ func (s *sessions) open(*statestore.View) error {
 func (s *sessions) discard() {}
 
 // advance decides the pieces whose gap is over at a watermark, in the order of panes.
-func (s *sessions) advance(watermark int64, out operators.Output, c *closing) error {
+func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	limit := int64(math.MaxInt64) // of last rows
 	if watermark != columnar.MaxTime {
 		limit = watermark - s.windows.gap - s.windows.lateness
 	}
 	for {
-		pane, any := s.panes.rows.First()
-		if !any || !s.windows.due(pane, watermark) {
+		pane, found := s.panes.rows.First()
+		if !found || !s.windows.due(pane, watermark) {
 			return nil
 		}
 		slots := s.ending[pane]
@@ -106,7 +106,7 @@ func (s *sessions) sort(pane int64) []statestore.Slot {
 }
 
 // decide merges pieces into the next pane or emits them, and removes them.
-func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Output, c *closing) error {
+func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Output, c *resultEmitter) error {
 	if len(slots) == 0 {
 		return nil
 	}
@@ -139,7 +139,7 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 }
 
 // emit gives the results of the keys in s.over.
-func (s *sessions) emit(t *statestore.Table, out operators.Output, c *closing) error {
+func (s *sessions) emit(t *statestore.Table, out operators.Output, c *resultEmitter) error {
 	if s.early != nil {
 		return s.early.end(t, s.over, out)
 	}

@@ -39,13 +39,13 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 	for _, e := range entries.Map {
 		others[e.Key] = true
 	}
-	made, notes, faults := computed(entries, schema, func(text string, e *expr.Error) {
+	made, notes, errs := computed(entries, schema, func(text string, e *expr.Error) {
 		if name := string([]rune(text)[e.From:e.To]); e.Rule == "unknown-column" && others[name] {
 			e.Msg, e.Hint = fmt.Sprintf("there is no column %q yet", name), "columns of one set do not see each other: use a second set"
 		}
 	})
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	replaced := map[int]string{} // by column: the entry in whose place it stands
 	for _, e := range entries.Map {
@@ -62,7 +62,7 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 			return c.entry == entry
 		})
 	}
-	for i, c := range handOn(schema) {
+	for i, c := range passThrough(schema) {
 		if entry, ok := replaced[i]; ok {
 			take(entry)
 		} else {

@@ -37,10 +37,10 @@ type sliding struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *families // of the aggregate, which adds rows
-	old     families
+	panes   *windowTables // of the aggregate, which adds rows
+	old     windowTables
 
-	closed closed
+	closed lastEmitted
 
 	scratch  *statestore.View
 	merged   *statestore.Tables // suffixes, by their first pane, and the tables below
@@ -82,16 +82,16 @@ func (s *sliding) discard() {
 }
 
 // next is the first window that has not been emitted and has rows.
-func (s *sliding) next() (label int64, any bool) {
-	pane, any := s.panes.rows.First()
+func (s *sliding) next() (label int64, found bool) {
+	pane, found := s.panes.rows.First()
 	label = pane
 	if s.closed.label != columnar.MinTime {
 		label = max(label, s.windows.grid.Next(s.closed.label, 1))
 	}
-	if old, more := s.old.rows.First(); more && (!any || old < label) {
+	if old, more := s.old.rows.First(); more && (!found || old < label) {
 		return old, true
 	}
-	return label, any
+	return label, found
 }
 
 // reopened are the windows with a pane that have been emitted.
@@ -109,10 +109,10 @@ func (s *sliding) needed(pane int64) bool {
 }
 
 // advance emits the windows that are final at a watermark, by ascending end.
-func (s *sliding) advance(watermark int64, out operators.Output, c *closing) error {
+func (s *sliding) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	for {
-		label, any := s.next()
-		if !any || !s.windows.due(label, watermark) {
+		label, found := s.next()
+		if !found || !s.windows.due(label, watermark) {
 			break
 		}
 		if label <= s.closed.label {
@@ -141,7 +141,7 @@ func (s *sliding) advance(watermark int64, out operators.Output, c *closing) err
 func (s *sliding) merge(label int64) (*statestore.Table, error) {
 	first := s.windows.first(label)
 	if first > s.split {
-		if err := s.turn(first, label); err != nil {
+		if err := s.flip(first, label); err != nil {
 			return nil, err
 		}
 	} else if err := s.addPanes(s.merged.At(prefixTable), s.reached, label); err != nil {
@@ -169,7 +169,7 @@ func (s *sliding) merge(label int64) (*statestore.Table, error) {
 }
 
 // turn makes new suffixes of the panes first to last, and empties the prefix.
-func (s *sliding) turn(first, last int64) error {
+func (s *sliding) flip(first, last int64) error {
 	s.merged.Drop(prefixTable)
 	for _, label := range s.suffixes {
 		s.merged.Drop(label)
@@ -225,8 +225,8 @@ func (s *sliding) close(label int64) error {
 	s.old.drop(label)
 	first := s.windows.first(s.windows.grid.Next(label, 1))
 	for {
-		pane, any := s.panes.rows.First()
-		if !any || s.needed(pane) {
+		pane, found := s.panes.rows.First()
+		if !found || s.needed(pane) {
 			break
 		}
 		if s.elements != nil {
@@ -244,4 +244,4 @@ func (s *sliding) close(label int64) error {
 }
 
 // first is the first pane of the window with a label.
-func (w windows) first(label int64) int64 { return w.grid.Next(label, 1-w.stretches) }
+func (w windows) first(label int64) int64 { return w.grid.Next(label, 1-w.panes) }

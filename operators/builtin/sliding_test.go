@@ -114,8 +114,8 @@ func (r *slidingRun) end() []string {
 
 func (r *slidingRun) Emit(b *columnar.Batch) error {
 	r.rows = append(r.rows, fmt.Sprint(b.Cols, b.EventTime, b.Sel))
-	for _, back := range b.Back {
-		if back {
+	for _, retract := range b.Back {
+		if retract {
 			r.back++
 		}
 	}

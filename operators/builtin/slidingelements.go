@@ -77,7 +77,7 @@ func (e *slidingElements) count(s *sliding, label int64, result *statestore.Tabl
 }
 
 // move lets a pane join the window (by 1) or leave it (-1).
-func (e *slidingElements) move(f *families, label int64, by int64) error {
+func (e *slidingElements) move(f *windowTables, label int64, by int64) error {
 	f.at(label, &e.pane)
 	groups := e.groups.At(0)
 	e.src = e.pane.Table.Slots(e.src[:0])

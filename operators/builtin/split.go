@@ -45,33 +45,33 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 		Output: schema, OnlyPorts: true, Ports: map[string]*columnar.Schema{restPort: schema},
 		PassesThrough: true, Class: operators.Exact, KeepsEventTime: true,
 	}
-	var faults spec.Errors
+	var errs spec.Errors
 	var programs []*expr.Program
 	var names []string
 	for _, e := range entries.Map {
 		switch {
 		case slices.Contains([]string{restPort, "late", "errors"}, e.Key):
-			fault := spec.Errorf(e.Pos, "name", "%s is a port already", e.Key)
-			fault.Hint = "choose another name"
-			faults = append(faults, fault)
+			specErr := spec.Errorf(e.Pos, "name", "%s is a port already", e.Key)
+			specErr.Hint = "choose another name"
+			errs = append(errs, specErr)
 		case !portName.MatchString(e.Key):
-			fault := spec.Errorf(e.Pos, "name", "%q cannot be the name of a port", e.Key)
-			fault.Hint = "use letters, digits, _ and -, beginning with a letter"
-			faults = append(faults, fault)
+			specErr := spec.Errorf(e.Pos, "name", "%q cannot be the name of a port", e.Key)
+			specErr.Hint = "use letters, digits, _ and -, beginning with a letter"
+			errs = append(errs, specErr)
 		case plan.Ports[e.Key] != nil:
-			faults = append(faults, spec.Errorf(e.Pos, "duplicate", "port %q appears twice", e.Key))
+			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "port %q appears twice", e.Key))
 		}
 		p, err := compile(e.Value, e.Value.Text, 0, schema, columnar.Bool)
 		if err != nil {
-			faults = collect(faults, err)
+			errs = appendErrors(errs, err)
 			continue
 		}
 		programs, names = append(programs, p), append(names, e.Key)
 		plan.Ports[e.Key] = schema
 		plan.Notes = append(plan.Notes, note(e.Key, p))
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	plan.Columns = [][]string{columnsOf(schema, programs)}
 	plan.MayFail = anyMayFail(programs)
@@ -97,17 +97,17 @@ type splitter struct {
 
 func (s *splitter) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	for i, eval := range s.evals {
-		taken, faults, err := eval.Filter(b, s.taken)
+		taken, errs, err := eval.Filter(b, s.taken)
 		if err != nil {
 			return err
 		}
 		s.taken = taken
-		if faults != nil {
-			for _, e := range faults.List {
+		if errs != nil {
+			for _, e := range errs.List {
 				out.RowError(b, e.Row, e.Err)
 			}
 		}
-		if len(taken) == 0 && faults.Len() == 0 {
+		if len(taken) == 0 && errs.Len() == 0 {
 			continue
 		}
 		rest := s.rest[i%2][:0]
@@ -116,7 +116,7 @@ func (s *splitter) Process(_ int, b *columnar.Batch, out operators.Output) error
 			switch {
 			case len(next) > 0 && next[0] == row:
 				next = next[1:]
-			case failed < faults.Len() && faults.List[failed].Row == row:
+			case failed < errs.Len() && errs.List[failed].Row == row:
 				failed++
 			default:
 				rest = append(rest, row)

@@ -50,9 +50,9 @@ when that is gone; without ` + "`order`" + `, or where it is equal, it is always
 
 func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	key, faults := planBy(in.Config.Get("key"), schema)
-	if len(key) == 0 && len(faults) == 0 {
-		faults = append(faults, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs a key, the columns by which a row is known"))
+	key, errs := planBy(in.Config.Get("key"), schema)
+	if len(key) == 0 && len(errs) == 0 {
+		errs = append(errs, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs a key, the columns by which a row is known"))
 	}
 	known, at := keyColumns(key, schema)
 	plan := &operators.Plan{
@@ -75,7 +75,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		}
 		p, err := compile(v, v.Text, 0, schema, e.want)
 		if err != nil {
-			faults = collect(faults, err)
+			errs = appendErrors(errs, err)
 			continue
 		}
 		*e.at = len(programs)
@@ -85,15 +85,15 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	if order >= 0 {
 		p := programs[order]
 		if p.Type().Nested() {
-			faults = append(faults, spec.Errorf(in.Config.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values()))
+			errs = append(errs, spec.Errorf(in.Config.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values()))
 		}
 		layout += fmt.Sprintf(" order %s: %s", unspaced(p.Text()), p.Type().Values())
 		if p.Zone() != "" {
 			layout += " in " + p.Zone()
 		}
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	plan.StateLayout = layout
 	plan.MayFail = anyMayFail(programs)

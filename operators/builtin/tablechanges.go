@@ -10,10 +10,10 @@ import (
 // tableChanges gathers the rows that a table takes back and adds, and emits them in batches.
 // Who adds a row appends to back and to each of cols.
 type tableChanges struct {
-	schema *columnar.Schema
-	cols   []*columnar.Buffer
-	arrs   []arrow.Array
-	back   []bool
+	schema  *columnar.Schema
+	cols    []*columnar.Buffer
+	arrs    []arrow.Array
+	retract []bool
 }
 
 func newTableChanges(schema *columnar.Schema) tableChanges {
@@ -25,19 +25,19 @@ func newTableChanges(schema *columnar.Schema) tableChanges {
 }
 
 // room makes room for n rows that have to be in one batch.
-func (c *tableChanges) room(n int, out operators.Output) error {
-	if len(c.back)+n <= resultBatch {
+func (c *tableChanges) reserve(n int, out operators.Output) error {
+	if len(c.retract)+n <= resultBatch {
 		return nil
 	}
 	return c.flush(out)
 }
 
 // copy adds a row of results; -1 is none.
-func (c *tableChanges) copy(r *results, row int32, back bool) {
+func (c *tableChanges) copy(r *results, row int32, retract bool) {
 	if row < 0 {
 		return
 	}
-	c.back = append(c.back, back)
+	c.retract = append(c.retract, retract)
 	for i, col := range c.cols {
 		col.AppendFrom(r.batch.Cols[i], int(row))
 	}
@@ -45,15 +45,15 @@ func (c *tableChanges) copy(r *results, row int32, back bool) {
 
 // flush emits the rows so far.
 func (c *tableChanges) flush(out operators.Output) error {
-	if len(c.back) == 0 {
+	if len(c.retract) == 0 {
 		return nil
 	}
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
-	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.back), Back: c.back}
+	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract}
 	err := out.Emit(b)
-	c.back = c.back[:0]
+	c.retract = c.retract[:0]
 	for _, col := range c.cols {
 		col.Reset(col.Type)
 	}

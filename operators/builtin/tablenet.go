@@ -15,16 +15,16 @@ import (
 // before the one whose place it takes is taken back, and the two may even be equal. What counts
 // is the sum: a row that was added once more than it was taken back is there, and one that was
 // taken back once more is gone. At the end of an epoch there is one of each per key at most.
-type net struct {
-	keys   statestore.Keys
-	prefix []int // of each key, how much of it has a meaning of its own
-	rows   byteStrings
-	back   []bool
-	order  []int32
+type netChanges struct {
+	keys    statestore.Keys
+	prefix  []int // of each key, how much of it has a meaning of its own
+	rows    byteStrings
+	retract []bool
+	order   []int32
 }
 
 // add takes a change. All is copied.
-func (n *net) add(partition int32, hash uint64, key []byte, prefix int, row []byte, back bool) {
+func (n *netChanges) add(partition int32, hash uint64, key []byte, prefix int, row []byte, retract bool) {
 	if len(n.keys.Off) == 0 {
 		n.keys.Off = append(n.keys.Off, 0)
 	}
@@ -34,16 +34,16 @@ func (n *net) add(partition int32, hash uint64, key []byte, prefix int, row []by
 	n.keys.Partition = append(n.keys.Partition, partition)
 	n.prefix = append(n.prefix, prefix)
 	n.rows.add(row)
-	n.back = append(n.back, back)
+	n.retract = append(n.retract, retract)
 }
 
-func (n *net) key(i int32) []byte { return n.keys.Data[n.keys.Off[i]:n.keys.Off[i+1]] }
+func (n *netChanges) key(i int32) []byte { return n.keys.Data[n.keys.Off[i]:n.keys.Off[i+1]] }
 
 // each calls do for each key of which something has changed, in the order of the keys, with the
 // changes that took its row back and added one; -1 is none. Then it forgets all.
-func (n *net) each(do func(old, now int32) error) error {
+func (n *netChanges) each(do func(old, now int32) error) error {
 	n.order = n.order[:0]
-	for i := range n.back {
+	for i := range n.retract {
 		n.order = append(n.order, int32(i))
 	}
 	slices.SortFunc(n.order, func(a, b int32) int {
@@ -54,7 +54,7 @@ func (n *net) each(do func(old, now int32) error) error {
 		for len(rest) > 0 && bytes.Equal(n.key(rest[0]), key) {
 			first, sum := rest[0], 0
 			for len(rest) > 0 && bytes.Equal(n.key(rest[0]), key) && bytes.Equal(n.rows.get(int(rest[0])), n.rows.get(int(first))) {
-				if sum++; n.back[rest[0]] {
+				if sum++; n.retract[rest[0]] {
 					sum -= 2
 				}
 				rest = rest[1:]
@@ -73,7 +73,7 @@ func (n *net) each(do func(old, now int32) error) error {
 		}
 	}
 	n.keys.Off, n.keys.Data, n.keys.Hash, n.keys.Partition = n.keys.Off[:0], n.keys.Data[:0], n.keys.Hash[:0], n.keys.Partition[:0]
-	n.rows.ends, n.rows.data, n.back, n.prefix = n.rows.ends[:0], n.rows.data[:0], n.back[:0], n.prefix[:0]
+	n.rows.ends, n.rows.data, n.retract, n.prefix = n.rows.ends[:0], n.rows.data[:0], n.retract[:0], n.prefix[:0]
 	return nil
 }
 

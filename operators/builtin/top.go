@@ -57,36 +57,36 @@ func tumblingFields() []spec.Field {
 
 func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	by, faults := planBy(in.Config.Get("by"), schema)
+	by, errs := planBy(in.Config.Get("by"), schema)
 	window := in.Config.Get("window")
 	var w windows
 	var err error
 	if window.Set {
 		w, err = planWindows(window)
 	}
-	faults = collect(faults, err)
+	errs = appendErrors(errs, err)
 	order := &rowOrder{}
 	for _, v := range in.Config.Get("order").Names {
 		if err := order.add(v, schema); err != nil {
-			faults = collect(faults, err)
+			errs = appendErrors(errs, err)
 		}
 	}
 	if schema.Index(rankColumn) >= 0 {
 		e := spec.Errorf(in.Config.Pos, "duplicate", "the rows have a column %q, which top adds", rankColumn)
 		e.Hint = "rename it first"
-		faults = append(faults, e)
+		errs = append(errs, e)
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	output, err := columnar.NewSchema(append(slices.Clone(schema.Columns), columnar.Column{Name: rankColumn, Type: columnar.Type{Kind: columnar.Int64}})...)
 	if err != nil {
 		return nil, err
 	}
 	key, columns := keyColumns(by, schema)
-	most := int(in.Config.Get("rows").Int)
+	limit := int(in.Config.Get("rows").Int)
 	if !window.Set {
-		return planLeaders(in, by, order, most, output)
+		return planTopTable(in, by, order, limit, output)
 	}
 	through := map[string]string{}
 	for _, c := range schema.Columns {
@@ -96,12 +96,12 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	plan := &operators.Plan{
 		Output: output, Columns: [][]string{reads}, Through: []map[string]string{through}, Class: operators.Exact, MayFail: anyMayFail(order.programs), Key: [][]string{key}, Positions: true,
 		Timing:       &operators.Timing{FirstEnd: w.firstEnd, Lateness: w.lateness, Hold: w.lateness},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", most, keyText(by), w, strings.Join(order.texts, ", ")),
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, keyText(by), w, strings.Join(order.texts, ", ")),
 		KeepsEventTime: true,
 		Warnings:       windowWarnings(window),
-		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", most),
+		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
 		New: func() (operators.Operator, error) {
-			return &top{input: schema, output: output, reads: reads, key: columns, most: most, windows: w, eval: newEvaluator(order.programs), order: order.sorter()}, nil
+			return &top{input: schema, output: output, reads: reads, key: columns, limit: limit, windows: w, eval: newEvaluator(order.programs), order: order.sorter()}, nil
 		},
 	}
 	for _, p := range order.programs {
@@ -187,12 +187,12 @@ type top struct {
 	input, output *columnar.Schema
 	reads         []string // columns of the key and of the order
 	key           []int
-	most          int
+	limit         int
 	windows       windows
 	eval          *evaluator
 	order         *rowSorter
 	grouper       grouper
-	slim          *slim
+	pruner        *pruner
 	rows          *held.Ranked
 
 	cols  []*columnar.Buffer // of the rows held, and the rank
@@ -203,15 +203,15 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("top: opened without state")
 	}
-	if t.slim, err = newSlim(t.input, ctx.WantedOf(0), t.reads); err != nil {
+	if t.pruner, err = newPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
 		return err
 	}
-	for _, c := range t.slim.held.Columns {
+	for _, c := range t.pruner.held.Columns {
 		t.cols = append(t.cols, columnar.NewBuffer(c.Type, 0))
 	}
 	t.cols = append(t.cols, columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
-	t.rows, err = held.OpenRanked(ctx.State, 0, t.slim.held, t.slim.columns(t.key), t.most, func(b *columnar.Batch) (*columnar.Keys, error) {
-		cols, sel, err := t.eval.run(t.slim.out(b), nil) // none fails: they did not when they came
+	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.held, t.pruner.columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
+		cols, sel, err := t.eval.run(t.pruner.expand(b), nil) // none fails: they did not when they came
 		return t.order.encode(cols, b.Rows, sel), err
 	})
 	return err
@@ -230,13 +230,13 @@ func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err != nil {
 		return err
 	}
-	b = t.slim.in(b)
+	b = t.pruner.prune(b)
 	for _, g := range groups {
 		if err := t.rows.Add(g.label, b, g.rows, order); err != nil {
 			return err
 		}
 	}
-	return t.rows.Relieve()
+	return t.rows.FlushIfFull()
 }
 
 func (t *top) Watermark(now int64, out operators.Output) error {
@@ -254,7 +254,7 @@ func (t *top) Watermark(now int64, out operators.Output) error {
 }
 
 func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out operators.Output) error {
-	b := &columnar.Batch{Schema: t.slim.held, Rows: len(rows)}
+	b := &columnar.Batch{Schema: t.pruner.held, Rows: len(rows)}
 	for i, c := range t.cols {
 		if c.Reset(c.Type); i < len(w.Cols) {
 			c.Gather(w.Cols[i].Array(), rows)
@@ -264,15 +264,17 @@ func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out o
 			c.SetLen(len(ranks))
 		}
 	}
-	b = t.slim.out(b)
+	b = t.pruner.expand(b)
 	b.Schema, b.Cols = t.output, append(b.Cols, t.cols[len(w.Cols)].Array())
 	t.times = t.times[:0]
 	for range rows {
 		t.times = append(t.times, at)
 	}
 	b.EventTime = t.times
-	return emitWhole(b, func(column int) bool { return column < len(t.input.Columns) && t.slim.lacking(column, b.Cols[column]) }, out)
+	return emitWhole(b, func(column int) bool {
+		return column < len(t.input.Columns) && t.pruner.lacking(column, b.Cols[column])
+	}, out)
 }
 
 // Settle implements operators.Settler.
-func (t *top) Settle(operators.Output) error { return t.rows.Settle() }
+func (t *top) Settle(operators.Output) error { return t.rows.Flush() }

@@ -89,7 +89,7 @@ func TestTopAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20 {
 		outOfOrder, size := []int64{0, 500_000}[rng.IntN(2)], []int64{1000, 3_000_000, 60_000_000}[rng.IntN(3)]
-		most, turn := 1+rng.IntN(6), 1+rng.IntN(50)
+		limit, turn := 1+rng.IntN(6), 1+rng.IntN(50)
 		rows, _, _ := randomSales(rng, outOfOrder, 0)
 		end := func(at int64) int64 { return (calendar.FloorDiv(at, size) + 1) * size }
 		high, windows, want := map[int32]int64{}, map[string][]sale{}, []string(nil)
@@ -109,11 +109,11 @@ func TestTopAgainstNaiveModel(t *testing.T) {
 			slices.SortFunc(all, func(a, b sale) int {
 				return cmp.Or(cmp.Compare(value(b), value(a)), cmp.Compare(a.Split, b.Split), cmp.Compare(a.index, b.index))
 			})
-			for rank, s := range all[:min(most, len(all))] {
+			for rank, s := range all[:min(limit, len(all))] {
 				want = append(want, fmt.Sprintf("%s %d %d %d @%d", show(s.Values[0]), s.Values[1], s.Values[2], rank+1, end(s.At)-1))
 			}
 		}
 		operatortest.Test(t, operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, saleSchema), Rows: rows, OutOfOrder: outOfOrder, Want: want,
-			Config: operatortest.Config{"rows": most, "by": "shop", "order": fmt.Sprintf("amount %% %d desc", turn), "window": operatortest.Config{"tumbling": fmt.Sprintf("%dus", size)}}})
+			Config: operatortest.Config{"rows": limit, "by": "shop", "order": fmt.Sprintf("amount %% %d desc", turn), "window": operatortest.Config{"tumbling": fmt.Sprintf("%dus", size)}}})
 	}
 }

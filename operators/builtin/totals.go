@@ -22,13 +22,13 @@ const totalsVersion = 1
 // planTotals plans an aggregate without window: a table with one row per key.
 func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	schema, list := in.Inputs[0], in.Config.Get("compute")
-	by, faults := planBy(in.Config.Get("by"), schema)
+	by, errs := planBy(in.Config.Get("by"), schema)
 	if fill := in.Config.Get("fill"); fill.Set {
-		faults = append(faults, spec.Errorf(fill.Pos, "window", "fill is for windows, and there is no window"))
+		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill is for windows, and there is no window"))
 	}
 	compute, err := planCompute(list, schema, by, windows{})
 	if err != nil {
-		return nil, collect(faults, err)
+		return nil, appendErrors(errs, err)
 	}
 	key, columns := make([]string, len(by)), append([]columnar.Column{}, by...)
 	taken := map[string]bool{}
@@ -41,32 +41,32 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	for i, e := range list.Map {
 		name, _, _ := strings.Cut(e.Value.Text, "(")
-		switch f := compute.calls[i].formula; {
+		switch f := compute.calls[i].plan; {
 		case taken[e.Key]:
-			faults = append(faults, spec.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key))
+			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key))
 		case ofTable && f.Positions:
-			fault := spec.Errorf(e.Value.Pos, "table-function", "%s goes by event time, and the rows of a table have none", name)
-			fault.Hint = "name a column to go by, for instance max_by(status, changed_at)"
-			faults = append(faults, fault)
+			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s goes by event time, and the rows of a table have none", name)
+			specErr.Hint = "name a column to go by, for instance max_by(status, changed_at)"
+			errs = append(errs, specErr)
 		case ofTable && !f.Retractable && !f.Elements:
-			fault := spec.Errorf(e.Value.Pos, "table-function", "%s cannot take a row back when a table replaces it", name)
-			fault.Hint = "count_distinct can, and is exact"
-			faults = append(faults, fault)
+			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s cannot take a row back when a table replaces it", name)
+			specErr.Hint = "count_distinct can, and is exact"
+			errs = append(errs, specErr)
 		case f.Positions && !in.EventTime[0]:
-			faults = append(faults, spec.Errorf(e.Value.Pos, "event-time", "%s goes by event time, and the rows have none", name))
+			errs = append(errs, spec.Errorf(e.Value.Pos, "event-time", "%s goes by event time, and the rows have none", name))
 		}
 		taken[e.Key] = true
 		columns = append(columns, compute.columns[i])
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	output, err := columnar.NewSchema(columns...)
 	if err != nil {
 		return nil, err
 	}
 	compute.reserved = 1 // the number of rows
-	compute.place()
+	compute.assignState()
 	if compute.elements > compute.maxElements {
 		return nil, spec.Errorf(list.Pos, "range", "an aggregate over a table has at most %d functions that keep values", compute.maxElements)
 	}
@@ -88,14 +88,14 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 // number of rows in the first word of each key.
 type totals struct {
 	noHooks
-	compute *computation
-	accs    []aggfunc.Accumulator
-	eval    *evaluator
-	part    aggfunc.Input
-	rows    [2][]int32 // added, and taken back
-	state   families
-	keepers []aggfunc.Finalizer // of accs
-	most    []float64           // by argument, the largest value that can be taken back; 0 is any
+	compute    *computation
+	accs       []aggfunc.Accumulator
+	eval       *evaluator
+	part       aggfunc.Input
+	rows       [2][]int32 // added, and taken back
+	state      windowTables
+	finalizers []aggfunc.Finalizer // of accs
+	limits     []float64           // by argument, the largest value that can be taken back; 0 is any
 
 	changed []statestore.Changed
 	old     results // as the epoch found them
@@ -104,14 +104,14 @@ type totals struct {
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
-	t := &totals{compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), most: make([]float64, len(c.programs)),
+	t := &totals{compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), limits: make([]float64, len(c.programs)),
 		old: newResults(output, keys), now: newResults(output, keys), out: newTableChanges(output)}
 	for i, call := range c.calls {
-		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.reads {
-			t.keepers = append(t.keepers, k)
+		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
+			t.finalizers = append(t.finalizers, k)
 		}
-		if most := call.formula.MaxRetractable; most > 0 && (t.most[call.arg] == 0 || most < t.most[call.arg]) {
-			t.most[call.arg] = most
+		if limit := call.plan.MaxRetractable; limit > 0 && (t.limits[call.arg] == 0 || limit < t.limits[call.arg]) {
+			t.limits[call.arg] = limit
 		}
 	}
 	return t
@@ -134,28 +134,28 @@ func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		switch {
 		case b.Back == nil:
 			t.rows[0] = append(t.rows[0], i)
-		case !t.returnable(args, int(i)):
-			out.RowError(b, i, errNotReturnable)
+		case !t.retractable(args, int(i)):
+			out.RowError(b, i, errNotRetractable)
 		case b.Back[i]:
 			t.rows[1] = append(t.rows[1], i)
 		default:
 			t.rows[0] = append(t.rows[0], i)
 		}
 	}
-	for back, rows := range t.rows {
-		if err := t.add(b, rows, args, back == 1); err != nil {
+	for retract, rows := range t.rows {
+		if err := t.add(b, rows, args, retract == 1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-var errNotReturnable = errors.New("an infinite value or NaN, or for a variance one above 1e154, cannot be taken back when a table replaces its row")
+var errNotRetractable = errors.New("an infinite value or NaN, or for a variance one above 1e154, cannot be taken back when a table replaces its row")
 
 // returnable says whether all arguments of a row can be taken back.
-func (t *totals) returnable(args []arrow.Array, row int) bool {
-	for i, most := range t.most {
-		if f, ok := args[i].(*array.Float64); ok && most > 0 && f.IsValid(row) && !(math.Abs(f.Value(row)) <= most) {
+func (t *totals) retractable(args []arrow.Array, row int) bool {
+	for i, limit := range t.limits {
+		if f, ok := args[i].(*array.Float64); ok && limit > 0 && f.IsValid(row) && !(math.Abs(f.Value(row)) <= limit) {
 			return false
 		}
 	}
@@ -163,13 +163,13 @@ func (t *totals) returnable(args []arrow.Array, row int) bool {
 }
 
 // add takes rows in, or back.
-func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, back bool) error {
+func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retract bool) error {
 	if len(rows) == 0 {
 		return nil
 	}
 	p := &t.part
 	t.state.at(0, &p.Groups)
-	p.Retract = back
+	p.Retract = retract
 	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, back b
 func (t *totals) Settle(out operators.Output) error {
 	t.state.at(0, &t.part.Groups)
 	table := t.part.Table
-	for _, k := range t.keepers {
+	for _, k := range t.finalizers {
 		if err := k.Finalize(&t.part.Groups); err != nil {
 			return err
 		}

@@ -20,14 +20,14 @@ const maxOverlap = 8640
 // A window is known by the label of its last stretch, which names its state: in UTC the
 // instant at which it ends, in other zones what the clock reads then.
 type windows struct {
-	grid      *calendar.Grid
-	size      calendar.Period // of a window
-	stretches int64           // in a window
-	steps     *steps          // in which a cumulative window, a stretch, is given; else nil
-	gap       int64           // that ends a session, and a stretch; else 0
-	longest   int64           // of a session
-	fill      *fill           // nil if a window without rows gives none
-	lateness  int64           // microseconds
+	grid     *calendar.Grid
+	size     calendar.Period // of a window
+	panes    int64           // in a window
+	steps    *steps          // in which a cumulative window, a stretch, is given; else nil
+	gap      int64           // that ends a session, and a stretch; else 0
+	longest  int64           // of a session
+	fill     *fill           // nil if a window without rows gives none
+	lateness int64           // microseconds
 }
 
 var windowFields = []spec.Field{
@@ -84,7 +84,7 @@ func planWindows(v spec.Value) (windows, error) {
 			return w, err
 		}
 	}
-	if w.stretches, err = ratio(size, slide, zone); err != nil {
+	if w.panes, err = ratio(size, slide, zone); err != nil {
 		return w, err
 	}
 	w.lateness, err = ticks(v.Sub.Get("lateness"))
@@ -195,12 +195,12 @@ func (w windows) bounds(label int64) (start, end int64) {
 	if w.steps != nil {
 		return w.grid.At(label - 1).Start, label
 	}
-	return w.grid.End(w.grid.Next(label, -w.stretches)), w.grid.End(label)
+	return w.grid.End(w.grid.Next(label, -w.panes)), w.grid.End(label)
 }
 
 // inRange says whether every window that contains t lies in what 64 bits can say.
 func (w windows) inRange(t int64) bool {
-	reach := (w.stretches + 1) * w.grid.Longest()
+	reach := (w.panes + 1) * w.grid.Longest()
 	return t > columnar.MinTime+reach && t < columnar.MaxTime-reach-w.lateness
 }
 
@@ -226,7 +226,7 @@ func (w windows) String() string {
 	if w.steps != nil {
 		return fmt.Sprintf("cumulative %s by %s", w.grid, w.steps)
 	}
-	if w.stretches == 1 {
+	if w.panes == 1 {
 		return "tumbling " + w.grid.String()
 	}
 	return fmt.Sprintf("hopping %s by %s", w.size, w.grid)

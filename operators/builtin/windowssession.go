@@ -14,7 +14,7 @@ func planSessions(v spec.Value) (windows, error) {
 			return windows{}, spec.Errorf(given.Pos, "window", "a session begins with its first row; %s is for the other windows", name)
 		}
 	}
-	w := windows{stretches: 1}
+	w := windows{panes: 1}
 	var err error
 	if w.gap, err = ticks(gap); err != nil {
 		return w, err

@@ -8,9 +8,9 @@ import (
 // Constant makes columns in which every value is the same. They are cut from one that is
 // kept, to which nothing ever writes.
 type Constant struct {
-	typ  Type
-	add  func(*Buffer)
-	kept arrow.Array
+	typ    Type
+	add    func(*Buffer)
+	cached arrow.Array
 }
 
 // NewConstant is a constant whose value add appends to a buffer, such as
@@ -19,14 +19,14 @@ func NewConstant(t Type, add func(*Buffer)) *Constant { return &Constant{typ: t,
 
 // Array is a column of n values.
 func (c *Constant) Array(n int) arrow.Array {
-	if c.kept == nil || c.kept.Len() < n {
+	if c.cached == nil || c.cached.Len() < n {
 		b := NewBuffer(c.typ, max(n, 1024))
 		for range max(n, 1024) {
 			c.add(b)
 		}
-		c.kept = b.Array()
+		c.cached = b.Array()
 	}
-	return array.NewSlice(c.kept, 0, int64(n))
+	return array.NewSlice(c.cached, 0, int64(n))
 }
 
 // Integers is a column of Int64 or Timestamp over values, which it refers to.

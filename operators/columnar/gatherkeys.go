@@ -11,7 +11,7 @@ func (k *Keys) Gather(src *Keys, rows []int32) {
 		size += src.Off[i+1] - src.Off[i]
 	}
 	k.Off[len(rows)] = size
-	k.room(int(size))
+	k.reserve(int(size))
 	from, to := src.Data[:cap(src.Data)], k.Data[:cap(k.Data)]
 	for j, i := range rows {
 		key, at := src.Off[i], k.Off[j]

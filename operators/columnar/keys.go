@@ -110,11 +110,11 @@ func (e *KeyEncoder) measure(b *Batch, cols []int, rows []int32, into *Keys) {
 	for ; int(next) <= b.Rows; next++ {
 		into.Off[next] = total
 	}
-	into.room(int(total))
+	into.reserve(int(total))
 }
 
 // room makes Data n bytes long, with slack behind it.
-func (k *Keys) room(n int) {
+func (k *Keys) reserve(n int) {
 	if cap(k.Data) < n+keySlack {
 		k.Data = make([]byte, n, n+n/4+keySlack)
 	}

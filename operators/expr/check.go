@@ -35,12 +35,12 @@ type letVar struct {
 }
 
 // fault is an error at a node that exists already.
-func (c *checker) fault(i *base, rule, hint, format string, args ...any) *Error {
+func (c *checker) errorf(i *base, rule, hint, format string, args ...any) *Error {
 	return &Error{From: i.from, To: max(i.to, i.from+1), Rule: rule, Hint: hint, Msg: fmt.Sprintf(format, args...)}
 }
 
 // faultAt is an error at a node of the syntax tree.
-func faultAt(n ast.Node, rule, hint, format string, args ...any) *Error {
+func errorAt(n ast.Node, rule, hint, format string, args ...any) *Error {
 	l := n.Location()
 	return &Error{From: l.From, To: max(l.To, l.From+1), Rule: rule, Hint: hint, Msg: fmt.Sprintf(format, args...)}
 }
@@ -82,7 +82,7 @@ func (c *checker) checkChain(n ast.Node) (node, *Error) {
 // parser's own count is not enough.
 func (c *checker) count(n ast.Node) *Error {
 	if c.nodes++; c.nodes > MaxNodes {
-		return faultAt(n, "too-large", "", "%s", msgTooManyParts)
+		return errorAt(n, "too-large", "", "%s", msgTooManyParts)
 	}
 	return nil
 }
@@ -121,13 +121,13 @@ func (c *checker) dispatch(n ast.Node) (node, *Error) {
 	case *ast.VariableDeclaratorNode:
 		return c.checkLet(n)
 	case *ast.SliceNode:
-		return nil, faultAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "only arrays can be sliced")
+		return nil, errorAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "only arrays can be sliced")
 	case *ast.PointerNode:
-		return nil, faultAt(n, "syntax", "", "# and a leading dot mean the element of an array, inside of filter(...), any(...) and the like")
+		return nil, errorAt(n, "syntax", "", "# and a leading dot mean the element of an array, inside of filter(...), any(...) and the like")
 	case *ast.SequenceNode:
-		return nil, faultAt(n, "syntax", "name a value with let x = ...; and use it after the semicolon", "only the last of several expressions would count")
+		return nil, errorAt(n, "syntax", "name a value with let x = ...; and use it after the semicolon", "only the last of several expressions would count")
 	}
-	return nil, faultAt(n, "syntax", "", "this construct is not supported")
+	return nil, errorAt(n, "syntax", "", "this construct is not supported")
 }
 
 // fold replaces a node over constants by its value. That it fails is known now,
@@ -137,12 +137,12 @@ func (c *checker) fold(n node) (node, *Error) {
 	if c.opts.noFold {
 		return n, nil
 	}
-	if len(i.kids) == 0 || i.opaque {
+	if len(i.children) == 0 || i.opaque {
 		if a, ok := n.(*apply); !ok || len(a.args) > 0 {
 			return n, nil
 		}
 	}
-	for _, k := range i.kids {
+	for _, k := range i.children {
 		if _, ok := k.(*constant); !ok {
 			return n, nil
 		}
@@ -184,9 +184,9 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	}
 	switch name {
 	case "null", "NULL", "None", "none", "undefined":
-		return nil, faultAt(at, "unknown-column", "write nil", "unknown column %q", name)
+		return nil, errorAt(at, "unknown-column", "write nil", "unknown column %q", name)
 	case "True", "TRUE", "False", "FALSE":
-		return nil, faultAt(at, "unknown-column", "write "+strings.ToLower(name), "unknown column %q", name)
+		return nil, errorAt(at, "unknown-column", "write "+strings.ToLower(name), "unknown column %q", name)
 	}
 	names := c.schema.Names()
 	for _, e := range c.schema.Entries() {
@@ -208,12 +208,12 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 			hint = "the columns are " + strings.Join(names, ", ")
 		}
 	}
-	return nil, faultAt(at, "unknown-column", hint, "unknown column %q", name)
+	return nil, errorAt(at, "unknown-column", hint, "unknown column %q", name)
 }
 
 func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {
 	if c.schema.Find(n.Name) != nil {
-		return nil, faultAt(n, "shadowed-column", "choose another name", "let %s would hide the column %s", n.Name, n.Name)
+		return nil, errorAt(n, "shadowed-column", "choose another name", "let %s would hide the column %s", n.Name, n.Name)
 	}
 	val, err := c.check(n.Value)
 	if err != nil {

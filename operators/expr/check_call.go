@@ -27,9 +27,9 @@ func (c *checker) checkCallNode(n *ast.CallNode) (node, *Error) {
 				hint = fmt.Sprintf("write %s(x)", strings.ToLower(name.Value))
 			}
 		}
-		return nil, faultAt(n, "unknown-function", hint, "there are no methods")
+		return nil, errorAt(n, "unknown-function", hint, "there are no methods")
 	}
-	return nil, faultAt(n, "unknown-function", "", "this is not a function")
+	return nil, errorAt(n, "unknown-function", "", "this is not a function")
 }
 
 func (c *checker) checkCall(cl *call) (node, *Error) {
@@ -62,7 +62,7 @@ func (c *checker) unknownFunction(cl *call) *Error {
 	if hint == "" && c.schema.Index(cl.name) >= 0 {
 		hint = cl.name + " is a column"
 	}
-	return faultAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name)
+	return errorAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name)
 }
 
 // otherNames are functions of expr and of SQL that are called differently here.
@@ -156,7 +156,7 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 			fn, fault = o.bind(consts)
 		}
 		if fault != nil {
-			return nil, c.fault(args[fault.arg].info(), "bad-argument", fault.hint, "%s", fault.msg)
+			return nil, c.errorf(args[fault.arg].info(), "bad-argument", fault.hint, "%s", fault.msg)
 		}
 	} else {
 		operands = make([]node, len(args))
@@ -195,13 +195,13 @@ func (c *checker) noOverload(b *builtin, at span, args []node) *Error {
 	arg, want := args[bestAt].info(), b.overloads[best].params[bestAt]
 	switch {
 	case want.takes(arg.t.kind):
-		return c.fault(arg, "not-constant", usage, "%s of %s must be a constant", want.name, b.Name)
+		return c.errorf(arg, "not-constant", usage, "%s of %s must be a constant", want.name, b.Name)
 	case arg.t.kind == kNull:
-		return c.fault(arg, "always-null", "", "%s of nil is always null", b.Name)
+		return c.errorf(arg, "always-null", "", "%s of nil is always null", b.Name)
 	case bestAt == 0 && len(b.overloads) > 1:
-		return c.fault(arg, "type-mismatch", "it takes "+firstKinds(b), "%s does not take %s", b.Name, arg.t.kind)
+		return c.errorf(arg, "type-mismatch", "it takes "+firstKinds(b), "%s does not take %s", b.Name, arg.t.kind)
 	}
-	return c.fault(arg, "type-mismatch", castHint(arg.t.kind, want.kind), "%s of %s must be %s, this is %s", want.name, b.Name, want.kind, arg.t.kind)
+	return c.errorf(arg, "type-mismatch", castHint(arg.t.kind, want.kind), "%s of %s must be %s, this is %s", want.name, b.Name, want.kind, arg.t.kind)
 }
 
 // firstKinds lists what the first argument of a function may be.

@@ -60,7 +60,7 @@ func literalDecimal(n node) (*constant, bool) {
 		return nil, false
 	}
 	numeral, _ := readNumeral(v.s)
-	scale := numeral.behind()
+	scale := numeral.fractionDigits()
 	if scale > columnar.DecimalDigits {
 		return nil, false
 	}
@@ -74,7 +74,7 @@ func literalDecimal(n node) (*constant, bool) {
 
 // besideDecimals makes decimals of literals if one of the nodes is a decimal. exact says
 // whether all nodes are decimals, integers or nil then.
-func besideDecimals(nodes []node) (out []node, exact bool) {
+func promoteLiterals(nodes []node) (out []node, exact bool) {
 	any := false
 	for _, n := range nodes {
 		any = any || n.info().t.kind.isDecimal()
@@ -97,14 +97,14 @@ func besideDecimals(nodes []node) (out []node, exact bool) {
 }
 
 // digitsBehind is how many digits of an exact number stand behind the point.
-func digitsBehind(k kind) uint8 {
+func fractionDigits(k kind) uint8 {
 	if k.isDecimal() {
 		return k.scale()
 	}
 	return 0
 }
 
-func scaleOf(n node) uint8 { return digitsBehind(n.info().t.kind) }
+func scaleOf(n node) uint8 { return fractionDigits(n.info().t.kind) }
 
 // toScale is an exact number as a decimal with at least as many digits behind the point.
 func (c *checker) toScale(n node, scale uint8) (node, *Error) {

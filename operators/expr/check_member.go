@@ -29,9 +29,9 @@ func (c *checker) checkMember(n *ast.MemberNode) (node, *Error) {
 	case kAny:
 		return c.checkOpaque(n)
 	case kString:
-		return nil, faultAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "a string has no elements")
+		return nil, errorAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "a string has no elements")
 	default:
-		return nil, faultAt(n, "type-mismatch", "", "%s has no members", k)
+		return nil, errorAt(n, "type-mismatch", "", "%s has no members", k)
 	}
 }
 
@@ -86,7 +86,7 @@ func (c *checker) checkJSONMember(n *ast.MemberNode, x node) (node, *Error) {
 	case kInt:
 		return newApply(t, fn2[string, int64, string](element), true, costHeavy, at.from, at.to, x, key), nil
 	default:
-		return nil, c.fault(key.info(), "type-mismatch", castHint(k, kString), "a member is named by a string or an integer, not %s", k)
+		return nil, c.errorf(key.info(), "type-mismatch", castHint(k, kString), "a member is named by a string or an integer, not %s", k)
 	}
 }
 
@@ -109,7 +109,7 @@ func (c *checker) checkSplitPart(n *ast.MemberNode, args []ast.Node) (node, *Err
 		}
 		if want := []kind{kString, kString, kInt}[i]; x.info().t.kind != want {
 			k := x.info().t.kind
-			return nil, c.fault(x.info(), "type-mismatch", castHint(k, want), "split(s, sep)[i] needs a %s here, this is %s", want, k)
+			return nil, c.errorf(x.info(), "type-mismatch", castHint(k, want), "split(s, sep)[i] needs a %s here, this is %s", want, k)
 		}
 		nodes[i] = x
 	}

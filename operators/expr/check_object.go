@@ -33,12 +33,12 @@ func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
 	if hint == "" {
 		hint = "it has " + strings.Join(members, ", ")
 	}
-	return nil, faultAt(n, "unknown-column", hint, "%s has no member %q", strings.Join(outer, "."), name)
+	return nil, errorAt(n, "unknown-column", hint, "%s has no member %q", strings.Join(outer, "."), name)
 }
 
 // isObject is the error of an object where a value is needed.
 func isObject(n ast.Node, name string, members []string) *Error {
-	return faultAt(n, "type-mismatch", fmt.Sprintf("name one of its members, such as %s.%s", name, members[0]), "%s is an object", name)
+	return errorAt(n, "type-mismatch", fmt.Sprintf("name one of its members, such as %s.%s", name, members[0]), "%s is an object", name)
 }
 
 // path is the names that lead to a member, from a column or an object on; nil if the node

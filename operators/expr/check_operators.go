@@ -43,7 +43,7 @@ func (c *checker) checkUnary(n *ast.UnaryNode) (node, *Error) {
 			return arg, nil
 		}
 	}
-	return nil, faultAt(n, "type-mismatch", castHint(k.kind, kInt), "%s needs a number, this is %s", n.Operator, k.kind)
+	return nil, errorAt(n, "type-mismatch", castHint(k.kind, kInt), "%s needs a number, this is %s", n.Operator, k.kind)
 }
 
 func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
@@ -108,7 +108,7 @@ var textOperators = map[string]fn2[string, string, uint8]{
 func (c *checker) checkTextOperator(n *ast.BinaryNode, l, r node) (node, *Error) {
 	for _, side := range []node{l, r} {
 		if k := side.info().t.kind; k != kString {
-			return nil, c.fault(side.info(), "type-mismatch", castHint(k, kString), "%s compares strings, this is %s", n.Operator, k)
+			return nil, c.errorf(side.info(), "type-mismatch", castHint(k, kString), "%s compares strings, this is %s", n.Operator, k)
 		}
 	}
 	at := spanOf(n)
@@ -122,7 +122,7 @@ func (c *checker) checkCompare(n *ast.BinaryNode, l, r node) (node, *Error) {
 	op, at := cmpOps[n.Operator], spanOf(n)
 	if isNil(l) || isNil(r) {
 		if op > cmpNe {
-			return nil, faultAt(n, "always-null", "test for null with == nil or != nil", "a comparison with nil is never true")
+			return nil, errorAt(n, "always-null", "test for null with == nil or != nil", "a comparison with nil is never true")
 		}
 		if isNil(l) {
 			l = r
@@ -155,7 +155,7 @@ func (c *checker) compare(op cmpOp, l, r node, at span) (node, *Error) {
 			Msg:  "cannot compare " + lk.String() + " with " + rk.String(),
 			Hint: "convert the " + untypedSide(lk) + " side with int(...), float(...), string(...) or bool(...)"}
 	case lk.isDecimal() || rk.isDecimal():
-		if both, exact := besideDecimals([]node{l, r}); exact {
+		if both, exact := promoteLiterals([]node{l, r}); exact {
 			return c.compareExact(op, both[0], both[1], at), nil
 		}
 		if !lk.numeric() || !rk.numeric() {
@@ -224,7 +224,7 @@ var arithOps = map[string]arithOp{"+": opAdd, "-": opSub, "*": opMul, "/": opDiv
 func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 	lk, rk, at := l.info().t.kind, r.info().t.kind, spanOf(n)
 	if lk == kNull || rk == kNull {
-		return nil, faultAt(n, "always-null", "", "%s with nil is always null", n.Operator)
+		return nil, errorAt(n, "always-null", "", "%s with nil is always null", n.Operator)
 	}
 	op, basic := arithOps[n.Operator]
 	if basic {
@@ -235,7 +235,7 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 			return newFloatArith(op, newToFloat(l), newToFloat(r), at.from, at.to), nil
 		}
 	}
-	if both, exact := besideDecimals([]node{l, r}); exact && basic {
+	if both, exact := promoteLiterals([]node{l, r}); exact && basic {
 		return c.decimalArith(op, both[0], both[1], at)
 	}
 	switch {
@@ -245,7 +245,7 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 		return nil, c.arithMismatch(n, lk, rk)
 	case n.Operator == "%":
 		if lk != kInt || rk != kInt {
-			return nil, faultAt(n, "type-mismatch", "convert with int(...)", "%% needs two integers, not %s and %s", lk, rk)
+			return nil, errorAt(n, "type-mismatch", "convert with int(...)", "%% needs two integers, not %s and %s", lk, rk)
 		}
 		d, known := constOf(r)
 		return newApply(typ{kind: kInt}, fn2[int64, int64, int64](modulo), !known || d.i == 0, costLoop, at.from, at.to, l, r), nil
@@ -279,5 +279,5 @@ func (c *checker) arithMismatch(n *ast.BinaryNode, lk, rk kind) *Error {
 	case lk == kJSON || rk == kJSON || lk == kAny || rk == kAny, lk == kString, rk == kString:
 		hint = "convert with int(...) or float(...)"
 	}
-	return faultAt(n, "type-mismatch", hint, "%s is not defined for %s and %s", n.Operator, lk, rk)
+	return errorAt(n, "type-mismatch", hint, "%s is not defined for %s and %s", n.Operator, lk, rk)
 }

@@ -14,25 +14,25 @@ func (c *checker) needBool(n node, what string) *Error {
 	case k.numeric():
 		hint = "write x != 0"
 	}
-	return c.fault(i, "type-mismatch", hint, "%s must be bool, this is %s", what, i.t.kind)
+	return c.errorf(i, "type-mismatch", hint, "%s must be bool, this is %s", what, i.t.kind)
 }
 
 // unify gives all nodes one kind: integers become floats beside floats, exact numbers
 // take the most digits behind the point, and nil takes the kind of the others.
 func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
 	k := kNull
-	nodes, exact := besideDecimals(nodes)
+	nodes, exact := promoteLiterals(nodes)
 	for _, n := range nodes {
 		switch nk := n.info().t.kind; {
 		case nk == kNull || nk == k:
 		case k == kNull:
 			k = nk
 		case exact:
-			k = decimalOf(max(scaleOf(n), digitsBehind(k)))
+			k = decimalOf(max(scaleOf(n), fractionDigits(k)))
 		case k.numeric() && nk.numeric():
 			k = kFloat
 		default:
-			return nil, c.fault(n.info(), "type-mismatch", castHint(nk, k), "%s must have one type, not %s and %s", what, k, nk)
+			return nil, c.errorf(n.info(), "type-mismatch", castHint(nk, k), "%s must have one type, not %s and %s", what, k, nk)
 		}
 	}
 	out := make([]node, len(nodes))

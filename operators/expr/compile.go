@@ -95,9 +95,9 @@ func (c *checker) want(root node) (node, *Error) {
 	}
 	switch i.t.kind {
 	case kNull:
-		return nil, c.fault(i, "type-mismatch", "give it a type, for instance int(nil)", "nil alone has no type")
+		return nil, c.errorf(i, "type-mismatch", "give it a type, for instance int(nil)", "nil alone has no type")
 	case kAny:
-		return nil, c.fault(i, "type-mismatch", "convert it with int(...), float(...), string(...), bool(...) or json(...)", "the value is untyped")
+		return nil, c.errorf(i, "type-mismatch", "convert it with int(...), float(...), string(...), bool(...) or json(...)", "the value is untyped")
 	}
 	if c.opts.Want == columnar.Invalid {
 		return root, nil

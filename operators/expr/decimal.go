@@ -86,7 +86,7 @@ func (n numeral) units(scale uint8) (int64, error) {
 }
 
 // behind is how many digits behind the point the number needs.
-func (n numeral) behind() int {
+func (n numeral) fractionDigits() int {
 	last, i := 0, 0
 	for _, c := range []byte(n.digits) {
 		if c == '.' {

@@ -138,9 +138,9 @@ func (e *Eval) begin(b *columnar.Batch) error {
 			e.have[c] = false
 		}
 	}
-	e.out.giveBack(e)
+	e.out.release(e)
 	e.b, e.n, e.now, e.tooMuch = b, b.Rows, 0, false
-	e.sels.least = b.Rows + 1
+	e.sels.minCap = b.Rows + 1
 	if e.arena = e.arena[:0]; cap(e.arena) > maxKeptText {
 		e.arena = nil
 	}

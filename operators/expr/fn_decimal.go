@@ -115,7 +115,7 @@ func bindFormatNumber(arg kind, consts []value) (kind, kernel, *argError) {
 	if arg == kFloat {
 		return kString, text1[float64](layout.appendFloat), nil
 	}
-	scale := digitsBehind(arg)
+	scale := fractionDigits(arg)
 	return kString, text1[int64](func(dst []byte, x int64) ([]byte, error) {
 		if layout.digits < scale {
 			return layout.marked(columnar.AppendDecimal(dst, roundUnits(x, columnar.PowersOfTen[scale-layout.digits]), layout.digits), len(dst)), nil

@@ -13,7 +13,7 @@ var nullFunctions = []builtin{
 // checkArgs types the arguments of a special form that takes at least two.
 func (c *checker) checkArgs(cl *call, least int) ([]node, *Error) {
 	if len(cl.args) < least {
-		return nil, faultAt(cl.at, "argument-count", "usage: "+builtins[cl.name].Signatures[0], "%s needs at least %d arguments", cl.name, least)
+		return nil, errorAt(cl.at, "argument-count", "usage: "+builtins[cl.name].Signatures[0], "%s needs at least %d arguments", cl.name, least)
 	}
 	args := make([]node, len(cl.args))
 	for i, a := range cl.args {
@@ -54,7 +54,7 @@ func checkConcat(c *checker, cl *call) (node, *Error) {
 	}
 	for _, a := range args {
 		if k := a.info().t.kind; k != kString {
-			return nil, c.fault(a.info(), "type-mismatch", castHint(k, kString), "concat joins strings, this is %s", k)
+			return nil, c.errorf(a.info(), "type-mismatch", castHint(k, kString), "concat joins strings, this is %s", k)
 		}
 	}
 	at := spanOf(cl.at)
@@ -68,14 +68,14 @@ func (c *checker) checkExtreme(cl *call, greater bool) (node, *Error) {
 		return nil, err
 	}
 	if len(args) == 1 {
-		return nil, faultAt(cl.at, "argument-count", aggregateHint(cl.name), "%s compares at least 2 values", cl.name)
+		return nil, errorAt(cl.at, "argument-count", aggregateHint(cl.name), "%s compares at least 2 values", cl.name)
 	}
 	if args, err = c.unify("the arguments of "+cl.name, args...); err != nil {
 		return nil, err
 	}
 	k := args[0].info().t.kind
 	if !k.numeric() && k != kString && k != kTime && k != kDuration {
-		return nil, c.fault(args[0].info(), "type-mismatch", castHint(k, kInt), "%s has no order for %s", cl.name, k)
+		return nil, c.errorf(args[0].info(), "type-mismatch", castHint(k, kInt), "%s has no order for %s", cl.name, k)
 	}
 	at := spanOf(cl.at)
 	out := args[0]
@@ -89,10 +89,10 @@ func (c *checker) checkExtreme(cl *call, greater bool) (node, *Error) {
 
 func checkNow(c *checker, cl *call) (node, *Error) {
 	if len(cl.args) > 0 {
-		return nil, faultAt(cl.at, "argument-count", "", "now takes no arguments")
+		return nil, errorAt(cl.at, "argument-count", "", "now takes no arguments")
 	}
 	if c.opts.Deterministic {
-		return nil, faultAt(cl.at, "not-deterministic", "use the event time column", "now() would give other results when the input is replayed")
+		return nil, errorAt(cl.at, "not-deterministic", "use the event time column", "now() would give other results when the input is replayed")
 	}
 	at := spanOf(cl.at)
 	return &clock{newBase(typ{kind: kTime}, at.from, at.to, costLoop)}, nil

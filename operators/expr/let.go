@@ -26,13 +26,13 @@ func (n *let) row(e *Eval, i int32) (value, *Fault) {
 func (n *let) columns(e *Eval, sel []int32) vec {
 	e.vars[n.slot] = n.value.columns(e, sel)
 	out := n.body.columns(e, sel)
-	e.lendVar(&out, n.slot)
+	e.releaseVar(&out, n.slot)
 	return out
 }
 
 // lendVar ends the variable's life. If the result is the variable itself, what it
 // owned passes to the result.
-func (e *Eval) lendVar(out *vec, slot int) {
+func (e *Eval) releaseVar(out *vec, slot int) {
 	v := &e.vars[slot]
 	if sharesValues(out, v) && out.own&ownValues == 0 {
 		out.own |= v.own & ownValues

@@ -40,7 +40,7 @@ func (m *meter) take(n int) error {
 const meterName = "meter"
 
 // machineOwn are our functions in the machine. Their first argument is the meter.
-var machineOwn = map[string]func(m *meter, args []any) (any, error){
+var meteredFunctions = map[string]func(m *meter, args []any) (any, error){
 	"step":   func(m *meter, _ []any) (any, error) { return true, m.take(1) },
 	"charge": func(m *meter, args []any) (any, error) { return true, m.take(elements(args[0])) },
 	"square": func(m *meter, args []any) (any, error) {
@@ -60,13 +60,13 @@ var machineOwn = map[string]func(m *meter, args []any) (any, error){
 }
 
 // ownName is the name of one of our functions in the machine; users cannot write it.
-func ownName(name string) string { return "millrace_" + name }
+func meteredName(name string) string { return "millrace_" + name }
 
 // addOwn makes our functions known to the machine's checker and compiler.
-func addOwn(config *conf.Config) {
-	for name, f := range machineOwn {
-		config.Functions[ownName(name)] = &exprbuiltin.Function{
-			Name:  ownName(name),
+func addMetered(config *conf.Config) {
+	for name, f := range meteredFunctions {
+		config.Functions[meteredName(name)] = &exprbuiltin.Function{
+			Name:  meteredName(name),
 			Func:  func(args ...any) (any, error) { return f(args[0].(*meter), args[1:]) },
 			Types: []reflect.Type{reflect.TypeFor[func(...any) any]()},
 		}
@@ -74,8 +74,8 @@ func addOwn(config *conf.Config) {
 }
 
 // own is a call of one of our functions.
-func own(at ast.Node, name string, args ...ast.Node) ast.Node {
-	callee := &ast.IdentifierNode{Value: ownName(name)}
+func callMetered(at ast.Node, name string, args ...ast.Node) ast.Node {
+	callee := &ast.IdentifierNode{Value: meteredName(name)}
 	n := &ast.CallNode{Callee: callee, Arguments: append([]ast.Node{&ast.IdentifierNode{Value: meterName}}, args...)}
 	callee.SetLocation(at.Location())
 	n.SetLocation(at.Location())
@@ -99,7 +99,7 @@ func (b *opaqueBuilder) charged(price string, array ast.Node, use func(array ast
 		id.SetLocation(array.Location())
 		return id
 	}
-	n := &ast.VariableDeclaratorNode{Name: name, Value: array, Expr: before(own(array, price, ref()), use(ref()))}
+	n := &ast.VariableDeclaratorNode{Name: name, Value: array, Expr: before(callMetered(array, price, ref()), use(ref()))}
 	n.SetLocation(array.Location())
 	return n
 }
@@ -108,7 +108,7 @@ func (b *opaqueBuilder) charged(price string, array ast.Node, use func(array ast
 func (b *opaqueBuilder) metered(n ast.Node) ast.Node {
 	switch n := n.(type) {
 	case *ast.PredicateNode:
-		n.Node = before(own(n.Node, "step"), n.Node)
+		n.Node = before(callMetered(n.Node, "step"), n.Node)
 	case *ast.BinaryNode:
 		if _, literal := n.Right.(*ast.ArrayNode); n.Operator == "in" && !literal {
 			return b.charged("charge", n.Right, func(array ast.Node) ast.Node { n.Right = array; return n })
@@ -117,7 +117,7 @@ func (b *opaqueBuilder) metered(n ast.Node) ast.Node {
 		case "+", "-", "*", "/", "%":
 			op := &ast.StringNode{Value: n.Operator}
 			op.SetLocation(n.Location())
-			return own(n, "arith", op, n.Left, n.Right)
+			return callMetered(n, "arith", op, n.Left, n.Right)
 		}
 	case *ast.BuiltinNode:
 		return b.meteredCall(n)
@@ -133,7 +133,7 @@ func (b *opaqueBuilder) meteredCall(n *ast.BuiltinNode) ast.Node {
 	switch n.Name {
 	case "int", "float", "string":
 		if len(n.Arguments) == 1 {
-			return own(n, n.Name, n.Arguments[0])
+			return callMetered(n, n.Name, n.Arguments[0])
 		}
 	case "split":
 		return b.charged("charge", n, func(array ast.Node) ast.Node { return array })

@@ -31,15 +31,15 @@ type base struct {
 	fails    bool // this node or one below may report a fault
 	opaque   bool // this node or one below has no columns
 	cost     int  // a rough measure of the work per row
-	kids     []node
+	children []node
 }
 
 func (b *base) info() *base { return b }
 
 // newBase sums up what the children say. Own faults are added by the caller.
-func newBase(t typ, from, to, cost int, kids ...node) base {
-	b := base{t: t, from: from, to: to, cost: cost, kids: kids}
-	for _, k := range kids {
+func newBase(t typ, from, to, cost int, children ...node) base {
+	b := base{t: t, from: from, to: to, cost: cost, children: children}
+	for _, k := range children {
 		ki := k.info()
 		b.fails = b.fails || ki.fails
 		b.opaque = b.opaque || ki.opaque
@@ -75,7 +75,7 @@ func columnsRead(n node, seen []bool) {
 	if c, ok := n.(*column); ok {
 		seen[c.index] = true
 	}
-	for _, k := range n.info().kids {
+	for _, k := range n.info().children {
 		columnsRead(k, seen)
 	}
 }

@@ -49,7 +49,7 @@ func (c *checker) checkOpaque(n ast.Node) (node, *Error) {
 		return nil, err
 	}
 	config := conf.New(b.env)
-	addOwn(config)
+	addMetered(config)
 	tree := &parser.Tree{Node: body, Source: file.NewSource(c.text)}
 	t, cerr := exprchecker.Check(tree, config)
 	if cerr != nil {
@@ -89,7 +89,7 @@ func machineKind(t reflect.Type) kind {
 func machineError(n ast.Node, err error) *Error {
 	var fe *file.Error
 	if !errors.As(err, &fe) {
-		return faultAt(n, "type-mismatch", "", "%s", err)
+		return errorAt(n, "type-mismatch", "", "%s", err)
 	}
 	out := &Error{From: fe.From, To: max(fe.To, fe.From+1), Rule: "type-mismatch", Msg: fe.Message}
 	var name, got string
@@ -122,7 +122,7 @@ func (b *opaqueBuilder) mark(n ast.Node) *Error {
 		b.inner = append(b.inner, n.Name)
 		free = false
 	}
-	for _, k := range syntaxKids(n) {
+	for _, k := range syntaxChildren(n) {
 		if err := b.mark(k); err != nil {
 			return err
 		}
@@ -226,7 +226,7 @@ func (b *opaqueBuilder) allowed(n ast.Node) *Error {
 	case *ast.CallNode:
 		id, ok := n.Callee.(*ast.IdentifierNode)
 		if !ok {
-			return faultAt(n, "unknown-function", "functions are written f(x)", "there are no methods")
+			return errorAt(n, "unknown-function", "functions are written f(x)", "there are no methods")
 		}
 		name = id.Value
 		if !machineFunctions[name] && !isArrayFunction(name) {
@@ -234,7 +234,7 @@ func (b *opaqueBuilder) allowed(n ast.Node) *Error {
 		}
 	case *ast.BinaryNode:
 		if _, ok := n.Right.(*ast.StringNode); n.Operator == "matches" && !ok {
-			return faultAt(n, "not-constant", "", "a pattern must be a constant")
+			return errorAt(n, "not-constant", "", "a pattern must be a constant")
 		}
 	}
 	if name != "" && !machineFunctions[name] && !isArrayFunction(name) {
@@ -247,5 +247,5 @@ func (b *opaqueBuilder) notInClosure(n ast.Node, name string) *Error {
 	if _, known := builtins[name]; !known {
 		return b.c.unknownFunction(&call{name: name, at: n})
 	}
-	return faultAt(n, "not-in-closure", "compute it outside, or in a map operator before", "%s cannot be used on the elements of an array", name)
+	return errorAt(n, "not-in-closure", "compute it outside, or in a map operator before", "%s cannot be used on the elements of an array", name)
 }

@@ -4,40 +4,40 @@ import "github.com/expr-lang/expr/ast"
 
 // syntaxKids are the children of a node of expr's syntax tree that can occur in an
 // opaque subtree.
-func syntaxKids(n ast.Node) []ast.Node {
-	var kids []ast.Node
+func syntaxChildren(n ast.Node) []ast.Node {
+	var children []ast.Node
 	switch n := n.(type) {
 	case *ast.UnaryNode:
-		kids = []ast.Node{n.Node}
+		children = []ast.Node{n.Node}
 	case *ast.BinaryNode:
-		kids = []ast.Node{n.Left, n.Right}
+		children = []ast.Node{n.Left, n.Right}
 	case *ast.ChainNode:
-		kids = []ast.Node{n.Node}
+		children = []ast.Node{n.Node}
 	case *ast.MemberNode:
-		kids = []ast.Node{n.Node, n.Property}
+		children = []ast.Node{n.Node, n.Property}
 	case *ast.SliceNode:
-		kids = []ast.Node{n.Node, n.From, n.To}
+		children = []ast.Node{n.Node, n.From, n.To}
 	case *ast.CallNode:
-		kids = append([]ast.Node{n.Callee}, n.Arguments...)
+		children = append([]ast.Node{n.Callee}, n.Arguments...)
 	case *ast.BuiltinNode:
-		kids = n.Arguments
+		children = n.Arguments
 	case *ast.PredicateNode:
-		kids = []ast.Node{n.Node}
+		children = []ast.Node{n.Node}
 	case *ast.ConditionalNode:
-		kids = []ast.Node{n.Cond, n.Exp1, n.Exp2}
+		children = []ast.Node{n.Cond, n.Exp1, n.Exp2}
 	case *ast.VariableDeclaratorNode:
-		kids = []ast.Node{n.Value, n.Expr}
+		children = []ast.Node{n.Value, n.Expr}
 	case *ast.SequenceNode:
-		kids = n.Nodes
+		children = n.Nodes
 	case *ast.ArrayNode:
-		kids = n.Nodes
+		children = n.Nodes
 	case *ast.MapNode:
-		kids = n.Pairs
+		children = n.Pairs
 	case *ast.PairNode:
-		kids = []ast.Node{n.Key, n.Value}
+		children = []ast.Node{n.Key, n.Value}
 	}
-	out := kids[:0:0]
-	for _, k := range kids {
+	out := children[:0:0]
+	for _, k := range children {
 		if k != nil {
 			out = append(out, k)
 		}
@@ -132,7 +132,7 @@ func (b *opaqueBuilder) copyNode(n ast.Node) (ast.Node, *Error) {
 	case *ast.BoolNode, *ast.StringNode, *ast.NilNode, *ast.BytesNode, *ast.PointerNode, *ast.IdentifierNode:
 		out = n
 	default:
-		return nil, faultAt(n, "syntax", "", "this construct is not supported")
+		return nil, errorAt(n, "syntax", "", "this construct is not supported")
 	}
 	return out, err
 }

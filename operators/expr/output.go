@@ -21,7 +21,7 @@ type output struct {
 }
 
 // giveBack returns the buffers of the last array to the pools.
-func (o *output) giveBack(e *Eval) {
+func (o *output) release(e *Eval) {
 	e.release(&o.lent)
 	o.lent = vec{}
 	if cap(o.data) > maxKeptText {

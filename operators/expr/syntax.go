@@ -69,8 +69,8 @@ func syntaxError(err error) *Error {
 	case fe.Message == "literal not terminated":
 		out.Msg = "a string is not closed: the quote at its end is missing"
 	case strings.HasPrefix(fe.Message, "unrecognized character"):
-		if r, _, _ := strings.Cut(strings.TrimPrefix(fe.Message, "unrecognized character: U+"), " "); pasted[r] != "" {
-			out.Hint = "write " + pasted[r]
+		if r, _, _ := strings.Cut(strings.TrimPrefix(fe.Message, "unrecognized character: U+"), " "); lookalikes[r] != "" {
+			out.Hint = "write " + lookalikes[r]
 		}
 	case strings.Contains(fe.Message, "exceeds maximum allowed nodes"):
 		out.Rule, out.Msg = "too-large", msgTooManyParts
@@ -80,7 +80,7 @@ func syntaxError(err error) *Error {
 
 // pasted are the characters that word processors and web pages put in place of others,
 // by their code, and those others.
-var pasted = map[string]string{
+var lookalikes = map[string]string{
 	"201C": `a plain quote "`, "201D": `a plain quote "`, "201E": `a plain quote "`, "00AB": `a plain quote "`, "00BB": `a plain quote "`,
 	"2018": "a plain quote '", "2019": "a plain quote '", "201A": "a plain quote '",
 	"2013": "a plain -", "2014": "a plain -", "2212": "a plain -",
@@ -90,7 +90,7 @@ var pasted = map[string]string{
 
 // habits are tokens of other languages at which the parser stops, and what to
 // write here.
-var habits = map[string]string{
+var foreignTokens = map[string]string{
 	"=":   "write == to compare",
 	"&":   "write and",
 	"#":   "# means the element of an array, inside of filter(...), any(...) and the like",
@@ -119,7 +119,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 		if strings.HasPrefix(err.Msg, "unexpected token") {
 			err.Msg = fmt.Sprintf("%q is not expected here", t.Value)
 		}
-		if hint, ok := habits[t.Value]; ok {
+		if hint, ok := foreignTokens[t.Value]; ok {
 			err.Hint = hint
 		} else if t.Kind == lexer.Operator && schema.Index(t.Value) >= 0 {
 			err.Hint = fmt.Sprintf("for the column write $env[%q]", t.Value)
@@ -128,7 +128,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 			err.Hint = aggregateHint(toks[i-2].Value)
 		}
 		if t.Value == ">" && i > 0 && toks[i-1].Value == "<" {
-			err.Hint = habits["<>"]
+			err.Hint = foreignTokens["<>"]
 		}
 		return err
 	}

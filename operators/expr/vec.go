@@ -86,8 +86,8 @@ func laneOf[T cell](v *vec) *[]T {
 // pool hands out slices of one type and takes them back. Slices are reused
 // without clearing.
 type pool[T any] struct {
-	free  [][]T
-	least int // capacity of new slices, so that the smallest request makes one that serves all
+	free   [][]T
+	minCap int // capacity of new slices, so that the smallest request makes one that serves all
 }
 
 // get returns a slice of length n, never nil.
@@ -99,7 +99,7 @@ func (p *pool[T]) get(n int) []T {
 			return s[:n]
 		}
 	}
-	size := max(n, p.least)
+	size := max(n, p.minCap)
 	return make([]T, n, size+size/4+8)
 }
 

@@ -31,9 +31,9 @@ func (c *checker) zoneOf(o *overload, args []node) (zone *time.Location, named b
 		name, _ := constOf(args[last])
 		zone, err := calendar.Zone(name.s)
 		if unknown := (*spec.Error)(nil); errors.As(err, &unknown) {
-			return nil, true, c.fault(args[last].info(), unknown.Rule, unknown.Hint, "%s", unknown.Msg)
+			return nil, true, c.errorf(args[last].info(), unknown.Rule, unknown.Hint, "%s", unknown.Msg)
 		} else if err != nil {
-			return nil, true, c.fault(args[last].info(), "bad-argument", "", "%s", err)
+			return nil, true, c.errorf(args[last].info(), "bad-argument", "", "%s", err)
 		}
 		return zone, true, nil
 	}

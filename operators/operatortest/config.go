@@ -32,7 +32,7 @@ type Config map[string]any
 type Map [][2]string
 
 func (c Config) build(fields []spec.Field, path string) (spec.Config, error) {
-	out := spec.Config{Pos: place(path), Values: map[string]spec.Value{}}
+	out := spec.Config{Pos: position(path), Values: map[string]spec.Value{}}
 	for name := range c {
 		if !slices.ContainsFunc(fields, func(f spec.Field) bool { return f.Name == name }) {
 			return out, fmt.Errorf("config: no field %s%s", path, name)
@@ -57,10 +57,10 @@ func (c Config) build(fields []spec.Field, path string) (spec.Config, error) {
 	return out, nil
 }
 
-func place(path string) spec.Pos { return spec.Pos{File: path, Line: 1, Col: 1} }
+func position(path string) spec.Pos { return spec.Pos{File: path, Line: 1, Col: 1} }
 
 func defaultValue(f spec.Field, path string) (spec.Value, error) {
-	v := spec.Value{Type: f.Type, Pos: place(path)}
+	v := spec.Value{Type: f.Type, Pos: position(path)}
 	if f.Type == spec.Zone {
 		v.Zone = time.UTC
 	}
@@ -93,7 +93,7 @@ func defaultValue(f spec.Field, path string) (spec.Value, error) {
 }
 
 func value(f spec.Field, given any, path string) (spec.Value, error) {
-	v := spec.Value{Type: f.Type, Pos: place(path), Set: true}
+	v := spec.Value{Type: f.Type, Pos: position(path), Set: true}
 	wrong := fmt.Errorf("config: %s is a %s and was given a %T", path, f.Type, given)
 	switch f.Type {
 	case spec.String, spec.Enum, spec.Expr:
@@ -161,7 +161,7 @@ func value(f spec.Field, given any, path string) (spec.Value, error) {
 			return v, wrong
 		}
 		for _, pair := range m {
-			v.Map = append(v.Map, spec.Entry{Key: pair[0], Pos: place(path + "." + pair[0]), Value: text(pair[1], spec.Expr, path+"."+pair[0])})
+			v.Map = append(v.Map, spec.Entry{Key: pair[0], Pos: position(path + "." + pair[0]), Value: text(pair[1], spec.Expr, path+"."+pair[0])})
 		}
 	case spec.Mapping:
 		m, ok := given.(Config)
@@ -190,7 +190,7 @@ func value(f spec.Field, given any, path string) (spec.Value, error) {
 }
 
 func text(s string, typ spec.Type, path string) spec.Value {
-	return spec.Value{Type: typ, Pos: place(path), Set: true, Text: s,
+	return spec.Value{Type: typ, Pos: position(path), Set: true, Text: s,
 		Locate: func(rune int) spec.Pos { return spec.Pos{File: path, Line: 1, Col: rune + 1} }}
 }
 

@@ -12,10 +12,10 @@ import (
 
 // emitted is one row that came out.
 type emitted struct {
-	text string
-	of   bool   // it is a table's
-	back bool   // and is taken back
-	key  string // of a keyed operator: the values of the key's columns that the output has
+	text    string
+	table   bool   // it is a table's
+	retract bool   // and is taken back
+	key     string // of a keyed operator: the values of the key's columns that the output has
 }
 
 // output is an operators.Output that keeps the rows of the open epoch apart from those
@@ -26,8 +26,8 @@ type output struct {
 	keyNames  []string
 	committed []emitted
 	open      []emitted
-	current   *lent // the batch of the Process that is running
-	forwarded int64 // the watermark that went downstream last
+	current   *ownedBatch // the batch of the Process that is running
+	forwarded int64       // the watermark that went downstream last
 }
 
 func newOutput(t testing.TB, plan *operators.Plan) *output {
@@ -60,7 +60,7 @@ func (o *output) take(port string, b *columnar.Batch, schema *columnar.Schema) e
 		if o.plan.Timing != nil && b.EventTime != nil && b.EventTime[i] < o.forwarded {
 			o.t.Errorf("row %q is behind the watermark %d that went downstream before it: Timing.Hold is too small", rowText(port, b, int(i)), o.forwarded)
 		}
-		e := emitted{text: rowText(port, b, int(i)), of: o.plan.Table != nil, back: b.Back != nil && b.Back[i], key: "row\x00"}
+		e := emitted{text: rowText(port, b, int(i)), table: o.plan.Table != nil, retract: b.Back != nil && b.Back[i], key: "row\x00"}
 		for _, name := range o.keyNames {
 			if at := schema.Index(name); at >= 0 {
 				e.key += cell(b.Cols[at], int(i)) + "\x00"
@@ -145,7 +145,7 @@ func (o *output) abort() { o.open = o.open[:0] }
 func (o *output) texts() []string {
 	texts := make([]string, len(o.committed))
 	for i, e := range o.committed {
-		if texts[i] = e.text; e.back {
+		if texts[i] = e.text; e.retract {
 			texts[i] = "back: " + e.text
 		}
 	}
@@ -158,13 +158,13 @@ func (o *output) lastPerKey() []string {
 	for _, e := range o.committed {
 		held, holds := last[e.key]
 		switch {
-		case !e.of:
-		case e.back && (!holds || held != e.text):
+		case !e.table:
+		case e.retract && (!holds || held != e.text):
 			o.t.Errorf("took back %q, but the table has %q", e.text, held)
-		case !e.back && holds:
+		case !e.retract && holds:
 			o.t.Errorf("added %q, but the table has %q", e.text, held)
 		}
-		if e.back {
+		if e.retract {
 			delete(last, e.key)
 			continue
 		}

@@ -15,7 +15,7 @@ import (
 
 // lent is a batch whose memory the suite owns, so that it can overwrite it after the
 // call that it was lent for.
-type lent struct {
+type ownedBatch struct {
 	columnar.Batch
 	buffers []*columnar.Buffer
 	from    []int // the row of Case.Rows behind each physical row, or -1 for garbage
@@ -23,10 +23,10 @@ type lent struct {
 
 // lend makes a batch of rows. With an rng some physical rows are garbage: copies of
 // other rows, or nulls, with absurd event times, outside Sel.
-func lend(t testing.TB, c *Case, input int, rows []int, rng *rand.Rand) *lent {
+func newOwnedBatch(t testing.TB, c *Case, input int, rows []int, rng *rand.Rand) *ownedBatch {
 	t.Helper()
 	schema := c.schemas()[input]
-	l := &lent{}
+	l := &ownedBatch{}
 	var physical, sel = rows, []int32(nil)
 	if rng != nil && rng.IntN(3) > 0 {
 		physical = nil
@@ -157,7 +157,7 @@ func Append(t testing.TB, buf *columnar.Buffer, v any) {
 }
 
 // poison overwrites everything that was lent.
-func (l *lent) poison() {
+func (l *ownedBatch) poison() {
 	poison(l.buffers)
 	fill(l.EventTime, 0x2152411021524111)
 	fill(l.Sel, 0)
@@ -186,7 +186,7 @@ func fill[T any](s []T, v T) {
 }
 
 // dump is everything in the batch, to see that nobody writes to it.
-func (l *lent) dump() string {
+func (l *ownedBatch) dump() string {
 	var out strings.Builder
 	for _, col := range l.Cols {
 		for i := range l.Rows {

@@ -56,7 +56,7 @@ type instance struct {
 func newTrial(t testing.TB, c Case, plan *operators.Plan, rng *rand.Rand) *trial {
 	tr := &trial{t: t, c: &c, plan: plan, rng: rng, out: newOutput(t, plan),
 		changelog: map[int32][]change{}, forwarded: columnar.MinTime}
-	tr.rise()
+	tr.makeMonotonic()
 	tr.split()
 	tr.open(vfs.NewMem())
 	return tr
@@ -70,7 +70,7 @@ func runPlain(t testing.TB, c Case, plan *operators.Plan) *output {
 func (tr *trial) chance(n int) bool { return tr.rng != nil && tr.rng.IntN(n) == 0 }
 
 // rise makes the event times of each split rise where the engine does.
-func (tr *trial) rise() {
+func (tr *trial) makeMonotonic() {
 	rows, top := slices.Clone(tr.c.Rows), map[[2]int32]int64{}
 	for i, r := range rows {
 		if !tr.plan.RisingTimes && !tr.changes(r.Input) {
@@ -212,7 +212,7 @@ func (tr *trial) withoutLate(input int, rows []int, before []int64) []int {
 			accepted = append(accepted, r)
 			continue
 		}
-		b := lend(tr.t, tr.c, input, []int{r}, nil)
+		b := newOwnedBatch(tr.t, tr.c, input, []int{r}, nil)
 		tr.out.late(rowText("late", &b.Batch, 0))
 	}
 	return accepted
@@ -220,7 +220,7 @@ func (tr *trial) withoutLate(input int, rows []int, before []int64) []int {
 
 // process gives an instance its share of the rows.
 func (tr *trial) process(inst *instance, input int, rows []int) {
-	l := lend(tr.t, tr.c, input, rows, tr.rng)
+	l := newOwnedBatch(tr.t, tr.c, input, rows, tr.rng)
 	if tr.plan.Key != nil {
 		tr.exchange(inst, input, l)
 		if l.Len() == 0 {
@@ -241,7 +241,7 @@ func (tr *trial) process(inst *instance, input int, rows []int) {
 }
 
 // exchange encodes the keys and leaves the rows whose partition is the instance's.
-func (tr *trial) exchange(inst *instance, input int, l *lent) {
+func (tr *trial) exchange(inst *instance, input int, l *ownedBatch) {
 	var cols []int
 	for _, name := range tr.plan.Key[input] {
 		cols = append(cols, l.Schema.Index(name))

@@ -167,8 +167,8 @@ func (k *tableExtreme) Finalize(g *Groups) error {
 	elements := g.Elements[k.location.Element]
 	for _, group := range k.Touched {
 		k.group = g.Table.Key(k.group[:0], group)
-		first, any := elements.FirstUnder(g.Table.Partition(group), k.group)
-		if !any {
+		first, found := elements.FirstUnder(g.Table.Partition(group), k.group)
+		if !found {
 			if err := g.Table.SetBlob(group, k.location.Blob, nil); err != nil {
 				return err
 			}

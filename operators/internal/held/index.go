@@ -21,21 +21,21 @@ import (
 // a pane is forgotten as a whole. A look-up asks the few panes that lie within reach. All
 // rows are in memory; state has them, too, and the hash tables are made again from it.
 type Index struct {
-	state  *shelf
+	state  *store
 	length int64 // of a pane: whole seconds
-	lonely bool  // somebody asks for rows that have met nobody
+	outer  bool  // somebody asks for rows that have met nobody
 
-	panes []*Pane // ascending
-	fresh int     // bytes of rows that state does not have, about
-	alone int64   // rows before it have been asked for
-	rows  []int32
+	panes      []*Pane // ascending
+	dirtyBytes int     // bytes of rows that state does not have, about
+	reported   int64   // rows before it have been asked for
+	rows       []int32
 }
 
 // Pane is the rows of a stretch of event time.
 type Pane struct {
 	*Block
 	Start, End int64
-	Met        []bool // by row; of an Index that is asked for lonely rows
+	Matched    []bool // by row; of an Index that is asked for lonely rows
 
 	saved int     // how many rows state has: the first ones
 	heads []int32 // by the low bits of the hash: the last row, from 1 on
@@ -47,12 +47,12 @@ type Pane struct {
 
 // OpenIndex finds the rows that an earlier epoch has kept in the given space of an
 // operator's state. Panes are about as long as length. Lonely says that Lonely will be called.
-func OpenIndex(v *statestore.View, space uint8, schema *columnar.Schema, key []int, length int64, lonely bool) (*Index, error) {
-	state, err := openShelf(v, space, schema, key)
+func OpenIndex(v *statestore.View, space uint8, schema *columnar.Schema, key []int, length int64, outer bool) (*Index, error) {
+	state, err := openStore(v, space, schema, key)
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{state: state, length: (length + second - 1) / second * second, lonely: lonely, alone: columnar.MinTime}
+	x := &Index{state: state, length: (length + second - 1) / second * second, outer: outer, reported: columnar.MinTime}
 	for _, start := range state.tables.Namespaces(nil) {
 		if start == marks {
 			continue
@@ -63,10 +63,10 @@ func OpenIndex(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 		}
 		p.saved = p.Len()
 		x.link(p)
-		if lonely {
+		if outer {
 			x.wait(p, x.since)
 		}
-		if err := state.reopen(p.Block, p.beside()); err != nil {
+		if err := state.chargeRestored(p.Block, p.overhead()); err != nil {
 			return nil, err
 		}
 	}
@@ -114,8 +114,8 @@ func (x *Index) Add(b *columnar.Batch, fn func(p *Pane, from int) error) error {
 	if err := x.put(p, b, fn); err != nil {
 		return err
 	}
-	if x.fresh > maxFresh {
-		return x.Settle()
+	if x.dirtyBytes > maxDirtyBytes {
+		return x.Flush()
 	}
 	return nil
 }
@@ -128,21 +128,21 @@ func (x *Index) put(p *Pane, b *columnar.Batch, fn func(p *Pane, from int) error
 	if err := p.add(b, x.rows, x.state.origins); err != nil {
 		return err
 	}
-	x.fresh += p.bytes() - size
+	x.dirtyBytes += p.bytes() - size
 	x.rows = x.rows[:0]
 	x.link(p)
-	if x.lonely {
+	if x.outer {
 		x.wait(p, func(int32) int64 { return columnar.MinTime })
 	}
-	if err := x.state.charge(p.Block, p.beside()); err != nil {
+	if err := x.state.charge(p.Block, p.overhead()); err != nil {
 		return err
 	}
 	return fn(p, from)
 }
 
 // beside is the memory that a pane takes for finding its rows.
-func (p *Pane) beside() int {
-	n := 4*(cap(p.heads)+cap(p.next)) + cap(p.Met)
+func (p *Pane) overhead() int {
+	n := 4*(cap(p.heads)+cap(p.next)) + cap(p.Matched)
 	if p.waiting != nil {
 		n += 24*len(p.waiting) + 4*p.Len()
 	}
@@ -184,8 +184,8 @@ func (x *Index) wait(p *Pane, since func(partition int32) int64) {
 	if buckets := min(int64(len(p.heads)), x.length/second); buckets > int64(len(p.waiting)) {
 		p.rebucket(buckets)
 	}
-	for i := len(p.Met); i < p.Len(); i++ {
-		p.Met = append(p.Met, false)
+	for i := len(p.Matched); i < p.Len(); i++ {
+		p.Matched = append(p.Matched, false)
 		if p.Times[i] >= since(p.Keys.Partition[i]) {
 			p.enqueue(int32(i))
 		}
@@ -238,23 +238,23 @@ func (p *Pane) Find(of *Pane, row int32, low, high int64, fn func(row int32)) {
 }
 
 // Lonely calls fn with the rows before t that have met nobody, once each.
-func (x *Index) Lonely(t int64, fn func(p *Pane, rows []int32) error) error {
+func (x *Index) Unmatched(t int64, fn func(p *Pane, rows []int32) error) error {
 	for _, p := range x.panes {
 		if p.Start >= t {
 			break
 		}
-		if err := x.leave(p, t, fn); err != nil {
+		if err := x.report(p, t, fn); err != nil {
 			return err
 		}
 	}
-	x.alone = max(x.alone, t)
+	x.reported = max(x.reported, t)
 	return nil
 }
 
-func (x *Index) leave(p *Pane, t int64, fn func(p *Pane, rows []int32) error) error {
+func (x *Index) report(p *Pane, t int64, fn func(p *Pane, rows []int32) error) error {
 	first := int64(0)
-	if x.alone > p.Start && len(p.waiting) > 0 {
-		first = min(int64(len(p.waiting)), (x.alone-p.Start)/p.width)
+	if x.reported > p.Start && len(p.waiting) > 0 {
+		first = min(int64(len(p.waiting)), (x.reported-p.Start)/p.width)
 	}
 	x.rows = x.rows[:0]
 	for s := first; s < int64(len(p.waiting)) && p.Start+s*p.width < t; s++ {
@@ -263,7 +263,7 @@ func (x *Index) leave(p *Pane, t int64, fn func(p *Pane, rows []int32) error) er
 			switch {
 			case p.Times[i] >= t:
 				rest = append(rest, i)
-			case !p.Met[i]:
+			case !p.Matched[i]:
 				x.rows = append(x.rows, i)
 			}
 		}
@@ -278,7 +278,7 @@ func (x *Index) leave(p *Pane, t int64, fn func(p *Pane, rows []int32) error) er
 }
 
 // Forget drops the panes that end at t or before.
-func (x *Index) Forget(t int64) {
+func (x *Index) Evict(t int64) {
 	for len(x.panes) > 0 && x.panes[0].End <= t {
 		x.state.tables.Drop(x.panes[0].Start)
 		x.state.release(x.panes[0].Block)
@@ -287,8 +287,8 @@ func (x *Index) Forget(t int64) {
 }
 
 // Settle writes the rows of the epoch to state. It is to be called before an epoch ends.
-func (x *Index) Settle() error {
-	x.fresh = 0
+func (x *Index) Flush() error {
+	x.dirtyBytes = 0
 	for _, p := range x.panes {
 		if p.saved == p.Len() {
 			continue
@@ -302,15 +302,15 @@ func (x *Index) Settle() error {
 		}
 		p.saved = p.Len()
 	}
-	if !x.lonely || x.alone == columnar.MinTime || x.alone == columnar.MaxTime {
+	if !x.outer || x.reported == columnar.MinTime || x.reported == columnar.MaxTime {
 		return nil // nobody has left, or nobody is left
 	}
 	table := x.state.tables.At(marks)
 	for _, partition := range x.state.view.Partitions() {
-		if x.since(partition) >= x.alone {
+		if x.since(partition) >= x.reported {
 			continue
 		}
-		if err := x.state.put(table, partition, nil, binary.LittleEndian.AppendUint64(nil, uint64(x.alone))); err != nil {
+		if err := x.state.put(table, partition, nil, binary.LittleEndian.AppendUint64(nil, uint64(x.reported))); err != nil {
 			return err
 		}
 	}

@@ -11,9 +11,9 @@ import (
 func TestLonelyRowsOfALongPane(t *testing.T) {
 	const length, rows = 1_000_003 * second, 1000
 	rng := rand.New(rand.NewPCG(1, 0))
-	x := &Index{state: &shelf{schema: &columnar.Schema{}}, length: length, lonely: true, alone: columnar.MinTime}
+	x := &Index{state: &store{schema: &columnar.Schema{}}, length: length, outer: true, reported: columnar.MinTime}
 	p := x.pane(0)
-	left := make([]int, rows)
+	pending := make([]int, rows)
 	now := int64(0)
 	for n := range int64(rows) {
 		p.Times = append(p.Times, now+rng.Int64N(length-now))
@@ -21,9 +21,9 @@ func TestLonelyRowsOfALongPane(t *testing.T) {
 		x.link(p)
 		x.wait(p, func(int32) int64 { return columnar.MinTime })
 		now = (n + 1) * length / rows
-		err := x.Lonely(now, func(_ *Pane, lonely []int32) error {
-			for _, i := range lonely {
-				left[i]++
+		err := x.Unmatched(now, func(_ *Pane, outer []int32) error {
+			for _, i := range outer {
+				pending[i]++
 			}
 			return nil
 		})
@@ -31,12 +31,12 @@ func TestLonelyRowsOfALongPane(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, at := range p.Times {
-			if left[i] != bit(at < now) {
-				t.Fatalf("at %d the row of %d has left %d times", now, at, left[i])
+			if pending[i] != bit(at < now) {
+				t.Fatalf("at %d the row of %d has left %d times", now, at, pending[i])
 			}
 		}
 	}
-	if size := p.beside(); size > 100*rows {
+	if size := p.overhead(); size > 100*rows {
 		t.Errorf("the index of %d rows takes %d bytes", rows, size)
 	}
 }

@@ -20,16 +20,16 @@ import (
 // stay where they are until they are more than half of all; then the window is written
 // anew, in memory and in state.
 type Ranked struct {
-	state *shelf
-	most  int32 // rows per key
+	state *store
+	limit int32 // rows per key
 	// order gives each selected row of a batch bytes that sort as its rank does.
 	order func(b *columnar.Batch) (*columnar.Keys, error)
 
-	windows []*Ranking // ascending
-	spare   *Ranking   // memory of the last window that was dropped; nil if there is none
-	fresh   int        // bytes of rows that state does not have, about
-	rows    []int32
-	of      []int32 // by element of rows: the number of its key, negative if it had none
+	windows    []*Ranking // ascending
+	spare      *Ranking   // memory of the last window that was dropped; nil if there is none
+	dirtyBytes int        // bytes of rows that state does not have, about
+	rows       []int32
+	of         []int32 // by element of rows: the number of its key, negative if it had none
 }
 
 // Ranking is the rows of a window.
@@ -37,30 +37,30 @@ type Ranking struct {
 	*Block
 	Label int64 // names the window
 
-	order  columnar.Keys // by row; only Off and Data
-	begins []uint64      // by row: how its order begins, which mostly decides
-	better []int32       // by row: the next better one of its key, none if negative
-	out    []bool        // by row: it has been displaced
-	live   int           // rows that are not out
-	saved  int           // rows that state has: the first ones
+	order    columnar.Keys // by row; only Off and Data
+	prefixes []uint64      // by row: how its order begins, which mostly decides
+	better   []int32       // by row: the next better one of its key, none if negative
+	evicted  []bool        // by row: it has been displaced
+	live     int           // rows that are not out
+	saved    int           // rows that state has: the first ones
 
 	// Keys have numbers. What a look-up reads lies together: rows are many times larger than
 	// the processor's caches.
-	keys  columnar.Keys // by key; without Partition
-	heads []int32       // by the low bits of the hash: the last key, from 1 on
-	next  []int32       // by key: the one before it with these bits
-	last  []int32       // by key: its last row
-	floor []uint64      // by key: begins of its last row
-	count []int32       // by key: its rows
+	keys      columnar.Keys // by key; without Partition
+	heads     []int32       // by the low bits of the hash: the last key, from 1 on
+	next      []int32       // by key: the one before it with these bits
+	last      []int32       // by key: its last row
+	threshold []uint64      // by key: begins of its last row
+	count     []int32       // by key: its rows
 }
 
 // OpenRanked finds what an earlier epoch has left in the given space of an operator's state.
-func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []int, most int, order func(b *columnar.Batch) (*columnar.Keys, error)) (*Ranked, error) {
-	state, err := openShelf(v, space, schema, key)
+func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []int, limit int, order func(b *columnar.Batch) (*columnar.Keys, error)) (*Ranked, error) {
+	state, err := openStore(v, space, schema, key)
 	if err != nil {
 		return nil, err
 	}
-	r := &Ranked{state: state, most: int32(most), order: order}
+	r := &Ranked{state: state, limit: int32(limit), order: order}
 	for _, label := range state.tables.Namespaces(nil) {
 		b := newBlock(schema)
 		if _, err := state.load(label, b, nil); err != nil {
@@ -72,7 +72,7 @@ func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []
 		}
 		w.saved = w.Len()
 		r.windows = append(r.windows, w)
-		if err := state.reopen(w.Block, w.beside()); err != nil {
+		if err := state.chargeRestored(w.Block, w.overhead()); err != nil {
 			return nil, err
 		}
 	}
@@ -80,9 +80,9 @@ func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []
 }
 
 // beside is the memory that a window takes for the ranks of its rows.
-func (w *Ranking) beside() int {
+func (w *Ranking) overhead() int {
 	return 4*(cap(w.order.Off)+cap(w.better)+cap(w.keys.Off)+cap(w.heads)+cap(w.next)+cap(w.last)+cap(w.count)) +
-		8*(cap(w.keys.Hash)+cap(w.floor)+cap(w.begins)) + cap(w.order.Data) + cap(w.out) + cap(w.keys.Data)
+		8*(cap(w.keys.Hash)+cap(w.threshold)+cap(w.prefixes)) + cap(w.order.Data) + cap(w.evicted) + cap(w.keys.Data)
 }
 
 func newRanking(b *Block, label int64) *Ranking {
@@ -93,10 +93,10 @@ func newRanking(b *Block, label int64) *Ranking {
 func (w *Ranking) reset(label int64) {
 	w.Block.reset()
 	w.Label, w.live, w.saved = label, 0, 0
-	w.order.Off, w.order.Data, w.begins, w.better, w.out = w.order.Off[:1], w.order.Data[:0], w.begins[:0], w.better[:0], w.out[:0]
+	w.order.Off, w.order.Data, w.prefixes, w.better, w.evicted = w.order.Off[:1], w.order.Data[:0], w.prefixes[:0], w.better[:0], w.evicted[:0]
 	w.keys.Off, w.keys.Data, w.keys.Hash = w.keys.Off[:1], w.keys.Data[:0], w.keys.Hash[:0]
 	clear(w.heads)
-	w.next, w.last, w.floor, w.count = w.next[:0], w.last[:0], w.floor[:0], w.count[:0]
+	w.next, w.last, w.threshold, w.count = w.next[:0], w.last[:0], w.threshold[:0], w.count[:0]
 }
 
 // fill ranks the rows of a window's block.
@@ -139,7 +139,7 @@ func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *column
 	r.rows, r.of = r.rows[:0], r.of[:0]
 	for _, i := range rows {
 		k := w.find(b.Keys.Hash[i], b.Keys.Key(i))
-		if k < 0 || w.count[k] < r.most || !w.behind(k, order.Key(i)) {
+		if k < 0 || w.count[k] < r.limit || !w.ranksBelow(k, order.Key(i)) {
 			r.rows, r.of = append(r.rows, i), append(r.of, k)
 		}
 	}
@@ -157,17 +157,17 @@ func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *column
 		}
 		w.rank(int32(from+j), k, order.Key(i), r)
 	}
-	r.fresh += w.bytes() - size
-	return r.state.charge(w.Block, w.beside())
+	r.dirtyBytes += w.bytes() - size
+	return r.state.charge(w.Block, w.overhead())
 }
 
 // Relieve writes rows to state if many wait for it. It asks for orders again, so those of a
 // batch must no longer be needed.
-func (r *Ranked) Relieve() error {
-	if r.fresh <= maxFresh {
+func (r *Ranked) FlushIfFull() error {
+	if r.dirtyBytes <= maxDirtyBytes {
 		return nil
 	}
-	return r.Settle()
+	return r.Flush()
 }
 
 // find is the number of a key, negative if it has none.
@@ -184,15 +184,15 @@ func (w *Ranking) find(hash uint64, key []byte) int32 {
 }
 
 // behind says whether a row of the given order ranks below the last one of a key.
-func (w *Ranking) behind(k int32, order []byte) bool {
-	if b := beginning(order); b != w.floor[k] {
-		return b > w.floor[k]
+func (w *Ranking) ranksBelow(k int32, order []byte) bool {
+	if b := orderPrefix(order); b != w.threshold[k] {
+		return b > w.threshold[k]
 	}
 	return bytes.Compare(order, w.order.Key(w.last[k])) > 0
 }
 
 // beginning is the first eight bytes as a number that compares as they do.
-func beginning(order []byte) uint64 {
+func orderPrefix(order []byte) uint64 {
 	if len(order) >= 8 {
 		return binary.BigEndian.Uint64(order)
 	}
@@ -205,7 +205,7 @@ func beginning(order []byte) uint64 {
 func (w *Ranking) rank(row, k int32, order []byte, r *Ranked) {
 	w.order.Data = append(w.order.Data, order...)
 	w.order.Off = append(w.order.Off, int32(len(w.order.Data)))
-	w.begins, w.better, w.out = append(w.begins, beginning(order)), append(w.better, -1), append(w.out, false)
+	w.prefixes, w.better, w.evicted = append(w.prefixes, orderPrefix(order)), append(w.better, -1), append(w.evicted, false)
 	w.live++
 	if k < 0 {
 		w.addKey(row)
@@ -220,19 +220,19 @@ func (w *Ranking) rank(row, k int32, order []byte, r *Ranked) {
 	} else {
 		w.better[worse] = row
 	}
-	if w.count[k]++; w.count[k] > r.most {
+	if w.count[k]++; w.count[k] > r.limit {
 		last := w.last[k]
-		w.out[last], w.last[k] = true, w.better[last]
+		w.evicted[last], w.last[k] = true, w.better[last]
 		w.count[k]--
 		w.live--
 	}
-	w.floor[k] = w.begins[w.last[k]]
+	w.threshold[k] = w.prefixes[w.last[k]]
 }
 
 // before says whether row i ranks above row j.
 func (w *Ranking) before(i, j int32, r *Ranked) bool {
-	if w.begins[i] != w.begins[j] {
-		return w.begins[i] < w.begins[j]
+	if w.prefixes[i] != w.prefixes[j] {
+		return w.prefixes[i] < w.prefixes[j]
 	}
 	if c := bytes.Compare(w.order.Key(i), w.order.Key(j)); c != 0 {
 		return c < 0
@@ -241,7 +241,7 @@ func (w *Ranking) before(i, j int32, r *Ranked) bool {
 }
 
 func (w *Ranking) addKey(row int32) {
-	w.last, w.floor, w.count, w.next = append(w.last, row), append(w.floor, w.begins[row]), append(w.count, 1), append(w.next, 0)
+	w.last, w.threshold, w.count, w.next = append(w.last, row), append(w.threshold, w.prefixes[row]), append(w.count, 1), append(w.next, 0)
 	w.keys.Hash, w.keys.Data = append(w.keys.Hash, w.Keys.Hash[row]), append(w.keys.Data, w.Keys.Key(row)...)
 	w.keys.Off = append(w.keys.Off, int32(len(w.keys.Data)))
 	first := len(w.last) - 1
@@ -302,27 +302,27 @@ func (w *Ranking) Each(fn func(rows []int32, ranks []int64) error) error {
 }
 
 // muchWaste is how many rows that no longer count a window may have beside as many as count.
-const muchWaste = 100
+const compactSlack = 100
 
 // Settle writes the rows of the epoch that count to state. It is to be called before an
 // epoch ends.
-func (r *Ranked) Settle() error {
-	r.fresh = 0
+func (r *Ranked) Flush() error {
+	r.dirtyBytes = 0
 	for i, w := range r.windows {
-		if w.Len() > 2*w.live+muchWaste {
+		if w.Len() > 2*w.live+compactSlack {
 			fresh := r.empty(w.Label)
-			fresh.take(w.Block, w.counting(r.rows[:0], 0))
+			fresh.take(w.Block, w.appendLive(r.rows[:0], 0))
 			if err := r.fill(fresh); err != nil {
 				return err
 			}
-			if err := r.state.charge(fresh.Block, fresh.beside()); err != nil {
+			if err := r.state.charge(fresh.Block, fresh.overhead()); err != nil {
 				return err
 			}
 			r.state.tables.Drop(w.Label)
 			r.windows[i], r.spare = fresh, w
 			w = fresh
 		}
-		r.rows = w.counting(r.rows[:0], w.saved)
+		r.rows = w.appendLive(r.rows[:0], w.saved)
 		if err := r.state.save(w.Label, w.Block, r.rows); err != nil {
 			return err
 		}
@@ -332,9 +332,9 @@ func (r *Ranked) Settle() error {
 }
 
 // counting appends the rows from the given one on that have not been displaced.
-func (w *Ranking) counting(rows []int32, from int) []int32 {
+func (w *Ranking) appendLive(rows []int32, from int) []int32 {
 	for i := from; i < w.Len(); i++ {
-		if !w.out[i] {
+		if !w.evicted[i] {
 			rows = append(rows, int32(i))
 		}
 	}

@@ -36,12 +36,12 @@ import (
 // Rows is the held rows of one task.
 type Rows struct {
 	schema *columnar.Schema
-	state  *shelf
+	state  *store
 
-	panes  []*pane // ascending
-	spare  []*Block
-	passed int64 // every row before it has left
-	bytes  int   // of rows that state does not have yet, about
+	panes      []*pane // ascending
+	spare      []*Block
+	released   int64 // every row before it has left
+	dirtyBytes int   // of rows that state does not have yet, about
 
 	scratch []int32
 	order   []uint64
@@ -53,30 +53,30 @@ const second = 1_000_000
 
 // pane is the rows of one second.
 type pane struct {
-	start int64
-	rows  *Block  // nil: none are in memory
-	left  []int32 // rows that have not left
-	fresh []int32 // rows that state does not have
+	start   int64
+	rows    *Block  // nil: none are in memory
+	pending []int32 // rows that have not left
+	dirty   []int32 // rows that state does not have
 	// stored says that state has rows that are not in memory.
 	stored bool
 }
 
 // maxKept is how many bytes of rows stay in memory when state has them: those of the first
 // panes, which are soon asked for.
-const maxKept = 8 << 20
+const maxCachedBytes = 8 << 20
 
 // maxFresh is how many bytes of rows wait for the end of the epoch until they are written to
 // state.
-const maxFresh = 16 << 20
+const maxDirtyBytes = 16 << 20
 
 // Open finds the rows that an earlier epoch has left in the given space of an operator's
 // state. The rows have the given schema, of which the columns key are the key.
 func Open(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (*Rows, error) {
-	state, err := openShelf(v, space, schema, key)
+	state, err := openStore(v, space, schema, key)
 	if err != nil {
 		return nil, err
 	}
-	r := &Rows{schema: schema, state: state, passed: columnar.MinTime, out: newSorted(schema)}
+	r := &Rows{schema: schema, state: state, released: columnar.MinTime, out: newSorted(schema)}
 	for _, start := range r.state.tables.Namespaces(nil) {
 		r.panes = append(r.panes, &pane{start: start, stored: true})
 	}
@@ -100,8 +100,8 @@ func (r *Rows) Add(b *columnar.Batch) error {
 			if err := inRange(t); err != nil {
 				return err
 			}
-			if t < r.passed {
-				return fmt.Errorf("a row of %d us came behind the watermark, %d us; the operator in front emits late rows", t, r.passed)
+			if t < r.released {
+				return fmt.Errorf("a row of %d us came behind the watermark, %d us; the operator in front emits late rows", t, r.released)
 			}
 			p = r.pane(t)
 		}
@@ -111,8 +111,8 @@ func (r *Rows) Add(b *columnar.Batch) error {
 	if err := r.put(p, b, rows); err != nil {
 		return err
 	}
-	if r.bytes > maxFresh {
-		return r.Settle()
+	if r.dirtyBytes > maxDirtyBytes {
+		return r.Flush()
 	}
 	return nil
 }
@@ -143,13 +143,13 @@ func (r *Rows) put(p *pane, b *columnar.Batch, rows []int32) error {
 		p.rows = r.block()
 	}
 	from := int32(p.rows.Len())
-	r.bytes -= p.rows.bytes()
+	r.dirtyBytes -= p.rows.bytes()
 	if err := p.rows.add(b, rows, r.state.origins); err != nil {
 		return err
 	}
-	r.bytes += p.rows.bytes()
+	r.dirtyBytes += p.rows.bytes()
 	for i := range int32(len(rows)) {
-		p.left, p.fresh = append(p.left, from+i), append(p.fresh, from+i)
+		p.pending, p.dirty = append(p.pending, from+i), append(p.dirty, from+i)
 	}
 	return r.state.charge(p.rows, 0)
 }
@@ -175,19 +175,19 @@ func (r *Rows) free(p *pane) {
 	default:
 		r.state.release(p.rows)
 	}
-	p.rows, p.left, p.fresh = nil, p.left[:0], p.fresh[:0]
+	p.rows, p.pending, p.dirty = nil, p.pending[:0], p.dirty[:0]
 }
 
 // Pass calls fn with every row before t that has not left, in order. Batches are dense and
 // have keys; they are lent for the call.
-func (r *Rows) Pass(t int64, fn func(b *columnar.Batch) error) error {
-	return r.PassSome(t, nil, fn)
+func (r *Rows) Release(t int64, fn func(b *columnar.Batch) error) error {
+	return r.ReleaseSome(t, nil, fn)
 }
 
 // PassSome is Pass for some of the rows. Choose gets them first, as a batch of keys and event
 // times without columns, and says which fn is to get; the others are gone. The columns of
 // those are never copied.
-func (r *Rows) PassSome(t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
+func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
 	for len(r.panes) > 0 && r.panes[0].start < t {
 		p := r.panes[0]
 		if p.stored {
@@ -195,7 +195,7 @@ func (r *Rows) PassSome(t int64, choose func(b *columnar.Batch) ([]int32, error)
 				return err
 			}
 		}
-		if err := r.leave(p, t, choose, fn); err != nil {
+		if err := r.releasePane(p, t, choose, fn); err != nil {
 			return err
 		}
 		if t < p.start+second {
@@ -205,22 +205,22 @@ func (r *Rows) PassSome(t int64, choose func(b *columnar.Batch) ([]int32, error)
 		r.free(p)
 		r.panes = slices.Delete(r.panes, 0, 1)
 	}
-	r.passed = max(r.passed, t)
+	r.released = max(r.released, t)
 	return nil
 }
 
 // leave hands out the rows of a pane before t.
-func (r *Rows) leave(p *pane, t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
+func (r *Rows) releasePane(p *pane, t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
 	r.order = r.order[:0]
-	rest := p.left[:0]
-	for _, i := range p.left {
+	rest := p.pending[:0]
+	for _, i := range p.pending {
 		if at := p.rows.Times[i]; at < t {
 			r.order = append(r.order, uint64(at-p.start)<<32|uint64(i))
 		} else {
 			rest = append(rest, i)
 		}
 	}
-	p.left = rest
+	p.pending = rest
 	slices.Sort(r.order)
 	rows := r.scratch[:0]
 	for _, o := range r.order {
@@ -269,22 +269,22 @@ func (r *Rows) load(p *pane) error {
 		p.rows = r.block()
 	}
 	var err error
-	if p.left, err = r.state.load(p.start, p.rows, p.left); err != nil {
+	if p.pending, err = r.state.load(p.start, p.rows, p.pending); err != nil {
 		return err
 	}
 	p.stored = false
-	return r.state.reopen(p.rows, 0)
+	return r.state.chargeRestored(p.rows, 0)
 }
 
 // Settle writes what is left of the rows of the epoch to state. It is to be called
 // before an epoch ends.
-func (r *Rows) Settle() error {
-	r.bytes = 0
+func (r *Rows) Flush() error {
+	r.dirtyBytes = 0
 	kept := 0
 	for i, p := range r.panes {
-		begun := i == 0 && p.start < r.passed
+		begun := i == 0 && p.start < r.released
 		if begun {
-			if err := r.state.mark(p.start, r.passed); err != nil {
+			if err := r.state.mark(p.start, r.released); err != nil {
 				return err
 			}
 		}
@@ -294,8 +294,8 @@ func (r *Rows) Settle() error {
 		if err := r.state.save(p.start, p.rows, r.unsaved(p)); err != nil {
 			return err
 		}
-		p.fresh = p.fresh[:0]
-		if kept += p.rows.bytes(); !begun && (p.stored || kept > maxKept) {
+		p.dirty = p.dirty[:0]
+		if kept += p.rows.bytes(); !begun && (p.stored || kept > maxCachedBytes) {
 			r.free(p)
 			p.stored = true
 		}
@@ -306,8 +306,8 @@ func (r *Rows) Settle() error {
 // unsaved is the rows that state does not have and that have not left.
 func (r *Rows) unsaved(p *pane) []int32 {
 	rows := r.scratch[:0]
-	for _, i := range p.fresh {
-		if p.rows.Times[i] >= r.passed {
+	for _, i := range p.dirty {
+		if p.rows.Times[i] >= r.released {
 			rows = append(rows, i)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrCut is the error of a Reader that has been asked for more than there is.
-var ErrCut = errors.New("the value is cut or has too many bytes")
+var ErrTruncated = errors.New("the value is cut or has too many bytes")
 
 // Reader takes values off the front of Src. After the first failure Err stays, and every
 // value is zero.
@@ -19,7 +19,7 @@ type Reader struct {
 // Fail ends the reading with ErrCut, unless it has failed.
 func (r *Reader) Fail() {
 	if r.Err == nil {
-		r.Err = ErrCut
+		r.Err = ErrTruncated
 	}
 	r.Src = nil
 }

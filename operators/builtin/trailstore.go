@@ -35,7 +35,7 @@ type trailStore struct {
 	unread []int64 // panes of an earlier life, ascending
 
 	current int64    // the pane of the rows that wait for the end of the epoch
-	fresh   [][]byte // they, by state partition
+	pending [][]byte // they, by state partition
 	one     statekey.Builder
 
 	read []trailRecord // rows of panes that have been read and that time has not reached, ascending
@@ -77,11 +77,11 @@ func (s *trailStore) open(v *statestore.View, space uint8, w trailingWindow) (er
 	if !w.rows {
 		s.length = max(w.size/panesPerWindow, shortestPane)
 	}
-	most := int32(0)
+	limit := int32(0)
 	for _, p := range v.Partitions() {
-		most = max(most, p)
+		limit = max(limit, p)
 	}
-	s.fresh = make([][]byte, most+1)
+	s.pending = make([][]byte, limit+1)
 	var key []byte
 	for _, pane := range s.unread {
 		t := s.tables.At(pane)
@@ -110,7 +110,7 @@ func (s *trailStore) add(partition int32, at int64, row []byte) error {
 		s.sizes = append(s.sizes, 0)
 	}
 	if pane != s.current {
-		if err := s.settle(); err != nil {
+		if err := s.flush(); err != nil {
 			return err
 		}
 		s.current = pane
@@ -119,12 +119,12 @@ func (s *trailStore) add(partition int32, at int64, row []byte) error {
 		s.sizes[len(s.sizes)-1]++
 		s.all++
 	}
-	b := s.fresh[partition]
+	b := s.pending[partition]
 	if len(b) == 0 {
 		b = append(b, trailVersion)
 	}
 	b = append(binary.AppendUvarint(b, uint64(len(row))), row...)
-	s.fresh[partition] = b
+	s.pending[partition] = b
 	if len(b) < trailBatch {
 		return nil
 	}
@@ -137,15 +137,15 @@ func (s *trailStore) put(partition int32) error {
 	slot, err := s.one.UpsertOne(t, partition, binary.BigEndian.AppendUint64(nil, s.next))
 	s.next++
 	if err == nil {
-		err = t.SetBlob(slot, 0, s.fresh[partition])
+		err = t.SetBlob(slot, 0, s.pending[partition])
 	}
-	s.fresh[partition] = s.fresh[partition][:0]
+	s.pending[partition] = s.pending[partition][:0]
 	return err
 }
 
 // settle writes what waits.
-func (s *trailStore) settle() error {
-	for partition, rows := range s.fresh {
+func (s *trailStore) flush() error {
+	for partition, rows := range s.pending {
 		if len(rows) == 0 {
 			continue
 		}
@@ -179,7 +179,7 @@ func (s *trailStore) load(pane int64, dst []trailRecord) ([]trailRecord, error) 
 }
 
 // reach reads the panes that begin up to a time.
-func (s *trailStore) reach(at int64) (err error) {
+func (s *trailStore) loadUpTo(at int64) (err error) {
 	for len(s.unread) > 0 && s.unread[0] <= at {
 		if s.read, err = s.load(s.unread[0], s.read); err != nil {
 			return err
@@ -213,7 +213,7 @@ func (s *trailStore) readAll() (rows []trailRecord, err error) {
 
 // tidy writes what is needed of the oldest panes again, as long as little of all is. live is
 // how many rows are needed.
-func (s *trailStore) tidy(live int, needed func(r *trailRecord) bool) error {
+func (s *trailStore) compact(live int, needed func(r *trailRecord) bool) error {
 	for len(s.sizes) > 1 && s.all > 2*live+paneRows {
 		pane := s.current + 1 - int64(len(s.sizes))
 		rows, err := s.load(pane, nil)
@@ -231,14 +231,14 @@ func (s *trailStore) tidy(live int, needed func(r *trailRecord) bool) error {
 		s.all -= s.sizes[0]
 		s.sizes = s.sizes[1:]
 	}
-	return s.settle()
+	return s.flush()
 }
 
 // forget drops the panes that end at a time or before.
-func (s *trailStore) forget(upTo int64) {
+func (s *trailStore) evict(upTo int64) {
 	for {
-		pane, any := s.tables.First()
-		if !any || pane+s.length > upTo {
+		pane, found := s.tables.First()
+		if !found || pane+s.length > upTo {
 			return
 		}
 		s.tables.Drop(pane)

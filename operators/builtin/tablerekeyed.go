@@ -82,7 +82,7 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 			r.value = append(r.value, r.ranks.keys.Key(i)...)
 		}
 		r.value = append(r.value, r.values.keys.Key(i)...)
-		turn(r.value)
+		invert(r.value)
 		r.keys.Add(b.Keys.Partition[i], b.Keys.Key(i), r.value)
 	}
 	elements := r.elements.At(0)
@@ -153,19 +153,19 @@ func (r *rekeyed) Settle(out operators.Output) error {
 // choose makes the first element of a key its row.
 func (r *rekeyed) choose(elements *statestore.Table, s statestore.Slot) error {
 	r.key = r.rows.Key(r.key[:0], s)
-	first, any := elements.FirstUnder(r.rows.Partition(s), r.key)
-	if !any || elements.Words()[first+heldKind] != holdsRow {
+	first, found := elements.FirstUnder(r.rows.Partition(s), r.key)
+	if !found || elements.Words()[first+heldKind] != holdsRow {
 		r.rows.Words()[s+latestKind] = isDeleted
 		return r.rows.SetBlob(s, latestValues, nil)
 	}
 	r.value = elements.Key(r.value[:0], first)
 	row := r.value[len(r.key):]
-	turn(row)
+	invert(row)
 	r.rows.Words()[s+latestKind] = holdsRow
 	return r.rows.SetBlob(s, latestValues, row[columnar.KeyLen(row, r.ranked):])
 }
 
-func turn(value []byte) {
+func invert(value []byte) {
 	for i := range value {
 		value[i] = ^value[i]
 	}

@@ -34,17 +34,17 @@ type latest struct {
 	order  int // index of the program; -1 for none
 	remove int
 
-	state   *statestore.Tables // one table, the rows by key
-	rows    *statestore.Table  // that one
-	deletes *statestore.Tables // keys that were deleted, by the end of a stretch of event time
-	slots   []statestore.Slot
-	one     [1]statestore.Slot
-	key     []byte
-	values  encoded // of the columns that are not in the key
-	ranks   encoded // of what order gives
-	out     tableChanges
-	changed []statestore.Changed
-	reading reading // of a source that is read whole
+	state    *statestore.Tables // one table, the rows by key
+	rows     *statestore.Table  // that one
+	deletes  *statestore.Tables // keys that were deleted, by the end of a stretch of event time
+	slots    []statestore.Slot
+	one      [1]statestore.Slot
+	key      []byte
+	values   encoded // of the columns that are not in the key
+	ranks    encoded // of what order gives
+	out      tableChanges
+	changed  []statestore.Changed
+	snapshot snapshot // of a source that is read whole
 
 	keyColumns, otherColumns []*columnar.Buffer // of out
 }
@@ -147,7 +147,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		if l.order >= 0 {
 			next.rank = l.ranks.keys.Key(i)
 		}
-		if err := l.take(slots[j], &next); err != nil {
+		if err := l.offer(slots[j], &next); err != nil {
 			return err
 		}
 		if next.words[latestKind] == isDeleted && l.order < 0 && b.EventTime != nil {
@@ -168,7 +168,7 @@ type latestRow struct {
 }
 
 // take keeps a row if it is later than what its key has.
-func (l *latest) take(s statestore.Slot, next *latestRow) error {
+func (l *latest) offer(s statestore.Slot, next *latestRow) error {
 	have := l.rows.Words()[s:][:latestWords]
 	if have[latestKind] != 0 {
 		order := cmp.Or(bytes.Compare(next.rank, l.rows.Blob(s, latestRank)), slices.Compare(next.words[latestTime:], have[latestTime:]))
@@ -198,7 +198,7 @@ func (l *latest) Settle(out operators.Output) error {
 		if had && has && bytes.Equal(was.Blob(c.Was, latestValues), l.rows.Blob(c.Is, latestValues)) {
 			continue
 		}
-		if err := l.out.room(2, out); err != nil {
+		if err := l.out.reserve(2, out); err != nil {
 			return err
 		}
 		l.key = l.rows.Key(l.key[:0], c.Is)
@@ -217,8 +217,8 @@ func (l *latest) Settle(out operators.Output) error {
 }
 
 // emit adds the row that t has in a slot to what leaves; l.key is its key.
-func (l *latest) emit(t *statestore.Table, s statestore.Slot, back bool) error {
-	l.out.back = append(l.out.back, back)
+func (l *latest) emit(t *statestore.Table, s statestore.Slot, retract bool) error {
+	l.out.retract = append(l.out.retract, retract)
 	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
 		return err
 	}
@@ -229,8 +229,8 @@ func (l *latest) emit(t *statestore.Table, s statestore.Slot, back bool) error {
 // nothing about them: the input may grow before the next run.
 func (l *latest) Watermark(t int64, _ operators.Output) error {
 	for t != columnar.MaxTime {
-		end, any := l.deletes.First()
-		if !any || end > t {
+		end, found := l.deletes.First()
+		if !found || end > t {
 			return nil
 		}
 		l.rows = l.state.At(0)

@@ -16,7 +16,7 @@ import (
 // State has columns by name, so that rows which an earlier version of the pipeline has left
 // can be read by one that needs others. Of what they lack the value is null, also where the
 // column has no nulls: such rows go to the error port when they leave.
-type slim struct {
+type pruner struct {
 	full, held *columnar.Schema
 	at         []int // by column of full: where it is in held; -1 if it is left out
 	cols, all  []arrow.Array
@@ -25,8 +25,8 @@ type slim struct {
 
 // newSlim says what is held of rows: the wanted columns, all if that is nil, and of them own is
 // what the verb itself reads.
-func newSlim(full *columnar.Schema, wanted, own []string) (*slim, error) {
-	s := &slim{full: full, all: make([]arrow.Array, len(full.Columns)), nulls: make([]*columnar.Constant, len(full.Columns))}
+func newPruner(full *columnar.Schema, wanted, own []string) (*pruner, error) {
+	s := &pruner{full: full, all: make([]arrow.Array, len(full.Columns)), nulls: make([]*columnar.Constant, len(full.Columns))}
 	var held []columnar.Column
 	for i, c := range full.Columns {
 		s.nulls[i] = columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull)
@@ -44,7 +44,7 @@ func newSlim(full *columnar.Schema, wanted, own []string) (*slim, error) {
 }
 
 // columns is where columns of the full rows are in those held.
-func (s *slim) columns(full []int) []int {
+func (s *pruner) columns(full []int) []int {
 	held := make([]int, len(full))
 	for i, c := range full {
 		held[i] = s.at[c]
@@ -53,7 +53,7 @@ func (s *slim) columns(full []int) []int {
 }
 
 // in is a batch as it is held. It is valid until the next call.
-func (s *slim) in(b *columnar.Batch) *columnar.Batch {
+func (s *pruner) prune(b *columnar.Batch) *columnar.Batch {
 	c := *b
 	for i, at := range s.at {
 		if at >= 0 {
@@ -65,7 +65,7 @@ func (s *slim) in(b *columnar.Batch) *columnar.Batch {
 }
 
 // out is a batch of held rows with all columns. It is valid until the next call.
-func (s *slim) out(b *columnar.Batch) *columnar.Batch {
+func (s *pruner) expand(b *columnar.Batch) *columnar.Batch {
 	c := *b
 	for i, at := range s.at {
 		if at >= 0 {
@@ -79,7 +79,7 @@ func (s *slim) out(b *columnar.Batch) *columnar.Batch {
 }
 
 // lacking says whether rows have no value in a column of the full rows that should have one.
-func (s *slim) lacking(column int, values arrow.Array) bool {
+func (s *pruner) lacking(column int, values arrow.Array) bool {
 	return s.at[column] >= 0 && !s.full.Columns[column].Type.Nullable && values.NullN() > 0
 }
 

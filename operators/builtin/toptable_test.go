@@ -40,16 +40,16 @@ func TestTopOfTables(t *testing.T) {
 		for _, row := range held {
 			groups[row[0]] = append(groups[row[0]], row)
 		}
-		most, turn := 1+rng.IntN(6), 1+rng.IntN(9)
+		limit, turn := 1+rng.IntN(6), 1+rng.IntN(9)
 		for _, rows := range groups {
 			slices.SortFunc(rows, func(a, b []any) int {
 				return cmp.Or(b[2].(int)%turn-a[2].(int)%turn, a[1].(int)-b[1].(int), a[2].(int)-b[2].(int))
 			})
-			for rank, row := range rows[:min(most, len(rows))] {
+			for rank, row := range rows[:min(limit, len(rows))] {
 				c.Want = append(c.Want, fmt.Sprint(show(row[0]), " ", row[1], " ", row[2], " ", rank+1))
 			}
 		}
-		c.Config = operatortest.Config{"rows": most, "by": "shop", "order": fmt.Sprintf("amount %% %d desc", turn)}
+		c.Config = operatortest.Config{"rows": limit, "by": "shop", "order": fmt.Sprintf("amount %% %d desc", turn)}
 		operatortest.Test(t, c)
 	}
 }

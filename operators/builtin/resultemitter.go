@@ -16,7 +16,7 @@ const resultBatch = 4096
 
 // closing turns the rows of a window's table into result rows. It owns the memory of
 // the batches that it emits.
-type closing struct {
+type resultEmitter struct {
 	schema  *columnar.Schema
 	keys    int // columns of the key, the first ones
 	windows windows
@@ -25,18 +25,18 @@ type closing struct {
 	times   []int64
 	sorter  statestore.Sorter
 	key     []byte
-	faults  []fault
+	errs    []resultError
 	sel     []int32
 }
 
 // fault is a result that does not exist.
-type fault struct {
+type resultError struct {
 	row   int32
 	cause error
 }
 
-func newClosing(output *columnar.Schema, by []columnar.Column, w windows) closing {
-	c := closing{schema: output, keys: len(by), windows: w, arrs: make([]arrow.Array, len(output.Columns))}
+func newResultEmitter(output *columnar.Schema, by []columnar.Column, w windows) resultEmitter {
+	c := resultEmitter{schema: output, keys: len(by), windows: w, arrs: make([]arrow.Array, len(output.Columns))}
 	for _, col := range output.Columns {
 		c.cols = append(c.cols, columnar.NewBuffer(col.Type, 0))
 	}
@@ -44,13 +44,13 @@ func newClosing(output *columnar.Schema, by []columnar.Column, w windows) closin
 }
 
 // emit sends the results of a window in the order of the key's bytes.
-func (c *closing) emit(t *statestore.Table, label int64, accs []aggfunc.Accumulator, out operators.Output) error {
+func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Accumulator, out operators.Output) error {
 	start, end := c.windows.bounds(label)
 	return c.emitSlots(t, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out)
 }
 
 // emitSlots sends the results of some keys, each with the bounds of its window.
-func (c *closing) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
+func (c *resultEmitter) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
 		n := min(len(slots), resultBatch)
 		if err := c.emitBatch(t, slots[:n], bounds, accs, out); err != nil {
@@ -61,12 +61,12 @@ func (c *closing) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds
 	return nil
 }
 
-func (c *closing) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
+func (c *resultEmitter) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for i, col := range c.schema.Columns {
 		c.cols[i].Reset(col.Type)
 	}
 	c.times = c.times[:0]
-	c.faults = c.faults[:0]
+	c.errs = c.errs[:0]
 	key, start, rest := c.cols[:c.keys], c.cols[c.keys], c.cols[c.keys+1:]
 	for _, s := range slots {
 		c.key = t.Key(c.key[:0], s)
@@ -80,23 +80,23 @@ func (c *closing) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds
 	}
 	for i := range rest[1:] {
 		accs[i].Emit(t, slots, rest[1+i], func(j int, cause error) {
-			c.faults = append(c.faults, fault{int32(j), fmt.Errorf("%s: %w", c.schema.Columns[c.keys+2+i].Name, cause)})
+			c.errs = append(c.errs, resultError{int32(j), fmt.Errorf("%s: %w", c.schema.Columns[c.keys+2+i].Name, cause)})
 		})
 	}
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
 	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(slots), EventTime: c.times}
-	if len(c.faults) > 0 {
-		return c.emitWithout(b, out)
+	if len(c.errs) > 0 {
+		return c.emitValid(b, out)
 	}
 	return out.Emit(b)
 }
 
 // emitWithout reports the results that do not exist and emits the others.
-func (c *closing) emitWithout(b *columnar.Batch, out operators.Output) error {
-	lost := make(map[int32]bool, len(c.faults))
-	for _, f := range c.faults {
+func (c *resultEmitter) emitValid(b *columnar.Batch, out operators.Output) error {
+	lost := make(map[int32]bool, len(c.errs))
+	for _, f := range c.errs {
 		if !lost[f.row] {
 			lost[f.row] = true
 			out.RowError(b, f.row, f.cause)

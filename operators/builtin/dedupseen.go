@@ -21,19 +21,19 @@ type seen struct {
 	pass   []int32
 
 	// How many rows were asked for ahead, and repeated one, of late; see fresh.
-	asked, repeated, skipped int
+	probed, repeated, skipped int
 }
 
 // first is the rows of a batch that pass, and notes them. They are decided in the order of
 // the batch, of which only keys and event times are read. The slice is lent.
 func (s *seen) first(b *columnar.Batch) ([]int32, error) {
-	err := s.stretches(b, s.decide)
+	err := s.eachPane(b, s.decide)
 	return s.pass, err
 }
 
 // stretches calls fn with each run of rows that lie in one stretch, and its start. What fn
 // returns is collected in s.pass.
-func (s *seen) stretches(b *columnar.Batch, fn func(b *columnar.Batch, start int64, sel []int32) ([]int32, error)) error {
+func (s *seen) eachPane(b *columnar.Batch, fn func(b *columnar.Batch, start int64, sel []int32) ([]int32, error)) error {
 	s.pass, s.sel = s.pass[:0], s.sel[:0]
 	start := int64(0)
 	run := func() error {
@@ -63,7 +63,7 @@ func (s *seen) decide(b *columnar.Batch, start int64, sel []int32) ([]int32, err
 	if len(sel) == 0 {
 		return nil, nil
 	}
-	table, slots := s.tables.At(end), s.room(len(sel))
+	table, slots := s.tables.At(end), s.scratchSlots(len(sel))
 	if err := table.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (s *seen) without(end int64, b *columnar.Batch, sel []int32) []int32 {
 	if table == nil || len(sel) == 0 {
 		return sel
 	}
-	slots := s.room(len(sel))
+	slots := s.scratchSlots(len(sel))
 	table.FindAll((*statestore.Keys)(b.Keys), sel, slots)
 	words, rows := table.Words(), sel[:0]
 	for j, i := range sel {
@@ -99,7 +99,7 @@ func (s *seen) without(end int64, b *columnar.Batch, sel []int32) []int32 {
 	return rows
 }
 
-func (s *seen) room(n int) []statestore.Slot {
+func (s *seen) scratchSlots(n int) []statestore.Slot {
 	if cap(s.slots) < n {
 		s.slots = make([]statestore.Slot, n+n/4)
 	}
@@ -109,35 +109,35 @@ func (s *seen) room(n int) []statestore.Slot {
 // Asking for a row ahead costs a fraction of holding it; it pays if one in so many is dropped.
 // Where it does not, a batch in so many finds out whether that has changed.
 const (
-	worthAsking = 8
-	askAgain    = 16
-	askedRows   = 1 << 16 // what counts as of late
+	minHitRatio  = 8
+	probeEvery   = 16
+	probeHistory = 1 << 16 // what counts as of late
 )
 
 // fresh is a batch without the rows of which it is clear already that first will not let
 // them pass, since they repeat one that has passed. In streams with many repetitions that is
 // most of them, and they need not wait.
-func (s *seen) fresh(b *columnar.Batch) *columnar.Batch {
-	if s.repeated*worthAsking < s.asked && s.skipped < askAgain {
+func (s *seen) prefilter(b *columnar.Batch) *columnar.Batch {
+	if s.repeated*minHitRatio < s.probed && s.skipped < probeEvery {
 		s.skipped++
 		return b
 	}
-	_ = s.stretches(b, func(b *columnar.Batch, start int64, sel []int32) ([]int32, error) {
+	_ = s.eachPane(b, func(b *columnar.Batch, start int64, sel []int32) ([]int32, error) {
 		return s.without(start+s.within, b, s.without(start, b, sel)), nil
 	})
-	if s.asked > askedRows {
-		s.asked, s.repeated = s.asked/2, s.repeated/2
+	if s.probed > probeHistory {
+		s.probed, s.repeated = s.probed/2, s.repeated/2
 	}
-	s.asked, s.repeated, s.skipped = s.asked+b.Len(), s.repeated+b.Len()-len(s.pass), 0
+	s.probed, s.repeated, s.skipped = s.probed+b.Len(), s.repeated+b.Len()-len(s.pass), 0
 	return b.Select(s.pass)
 }
 
 // forget drops what no row from t on can repeat. The end of time says nothing about that: the
 // input may grow before the next run.
-func (s *seen) forget(t int64) {
+func (s *seen) evict(t int64) {
 	for t != columnar.MaxTime {
-		end, any := s.tables.First()
-		if !any || t < end+s.within {
+		end, found := s.tables.First()
+		if !found || t < end+s.within {
 			return
 		}
 		s.tables.Drop(end)

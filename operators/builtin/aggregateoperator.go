@@ -28,43 +28,43 @@ type aggregate struct {
 	eval    *evaluator
 	grouper grouper
 	part    aggfunc.Input
-	closing closing
+	emitter resultEmitter
 
-	state     families
-	paned     paned                                       // nil for tumbling windows without fill or early results
-	early     interface{ settle(operators.Output) error } // paned, if it has early results; else nil
-	spans     *span                                       // nil unless windows are sessions
-	watermark int64                                       // the last one; only to notice rows behind it
+	state     windowTables
+	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
+	early     interface{ emitChanges(operators.Output) error } // paned, if it has early results; else nil
+	spans     *span                                            // nil unless windows are sessions
+	watermark int64                                            // the last one; only to notice rows behind it
 }
 
 // paned makes results of what the aggregate adds rows to: panes of windows, or windows.
-type paned interface {
+type windowStrategy interface {
 	open(v *statestore.View) error
 	// advance emits what is final at a watermark.
-	advance(watermark int64, out operators.Output, c *closing) error
+	advance(watermark int64, out operators.Output, c *resultEmitter) error
 	discard()
 }
 
 func newAggregate(output *columnar.Schema, by []columnar.Column, w windows, c *computation, emit string) *aggregate {
 	a := &aggregate{windows: w, compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), watermark: math.MinInt64}
-	a.closing = newClosing(output, by, w)
+	a.emitter = newResultEmitter(output, by, w)
 	switch {
-	case w.stretches > 1:
-		a.paned = &sliding{windows: w, compute: c, accs: a.accs, panes: &a.state}
+	case w.panes > 1:
+		a.strategy = &sliding{windows: w, compute: c, accs: a.accs, panes: &a.state}
 	case w.steps != nil:
-		a.paned = &cumulative{windows: w, compute: c, accs: a.accs, panes: &a.state}
+		a.strategy = &cumulative{windows: w, compute: c, accs: a.accs, panes: &a.state}
 	case w.fill != nil:
-		a.paned = &filling{windows: w, compute: c, accs: a.accs, blank: w.fill.accumulators(c, a.accs), panes: &a.state}
+		a.strategy = &filling{windows: w, compute: c, accs: a.accs, blank: w.fill.accumulators(c, a.accs), panes: &a.state}
 	case w.gap > 0:
 		s := &sessions{windows: w, compute: c, accs: a.accs, panes: &a.state}
-		a.paned, a.spans = s, &span{}
+		a.strategy, a.spans = s, &span{}
 		if emit == onChange {
 			s.early = &earlySessions{early: *newEarly(output, len(by), a), sessions: s}
-			a.paned, a.early = s.early, s.early
+			a.strategy, a.early = s.early, s.early
 		}
 	case emit == onChange:
 		e := newEarly(output, len(by), a)
-		a.paned, a.early = e, e
+		a.strategy, a.early = e, e
 	}
 	return a
 }
@@ -74,26 +74,26 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 		return errors.New("aggregate: opened without state")
 	}
 	space := uint8(rowSpace)
-	if a.windows.stretches > 1 || a.windows.steps != nil {
+	if a.windows.panes > 1 || a.windows.steps != nil {
 		space = paneSpace
 	}
 	if err := a.state.open(ctx.State, space, a.compute); err != nil {
 		return err
 	}
 	if a.early == nil && space == rowSpace {
-		if err := ctx.State.Drop(givenSpace); err != nil {
+		if err := ctx.State.Drop(emittedSpace); err != nil {
 			return err
 		}
 	}
 	if a.windows.fill == nil && a.windows.gap == 0 && space == rowSpace {
-		if err := forgetSilent(ctx.State, a.compute); err != nil {
+		if err := dropCarried(ctx.State, a.compute); err != nil {
 			return err
 		}
 	}
-	if a.paned == nil {
+	if a.strategy == nil {
 		return nil
 	}
-	return a.paned.open(ctx.State)
+	return a.strategy.open(ctx.State)
 }
 
 // Settle implements operators.Settler.
@@ -101,7 +101,7 @@ func (a *aggregate) Settle(out operators.Output) error {
 	if a.early == nil {
 		return nil
 	}
-	return a.early.settle(out)
+	return a.early.emitChanges(out)
 }
 
 func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -117,7 +117,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 		return err
 	}
 	for _, g := range groups {
-		if s, ok := a.paned.(*sliding); ok && g.label <= s.closed.label {
+		if s, ok := a.strategy.(*sliding); ok && g.label <= s.closed.label {
 			for _, label := range s.reopened(g.label) {
 				if err := a.add(&s.old, b, g.rows, label, args); err != nil {
 					return err
@@ -135,7 +135,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 }
 
 // add takes rows into the window with the given label.
-func (a *aggregate) add(to *families, b *columnar.Batch, rows []int32, label int64, args []arrow.Array) error {
+func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label int64, args []arrow.Array) error {
 	if a.windows.due(label, a.watermark) {
 		return fmt.Errorf("aggregate: a row for the window that ends at %d us came behind the watermark %d us; the operator in front emits late rows", a.windows.end(label), a.watermark)
 	}
@@ -153,15 +153,15 @@ func (a *aggregate) add(to *families, b *columnar.Batch, rows []int32, label int
 // Watermark emits and drops the windows that are final, by ascending end.
 func (a *aggregate) Watermark(t int64, out operators.Output) error {
 	a.watermark = t
-	if a.paned != nil {
-		return a.paned.advance(t, out, &a.closing)
+	if a.strategy != nil {
+		return a.strategy.advance(t, out, &a.emitter)
 	}
 	for {
-		label, any := a.state.rows.First()
-		if !any || !a.windows.due(label, t) {
+		label, found := a.state.rows.First()
+		if !found || !a.windows.due(label, t) {
 			return nil
 		}
-		if err := a.closing.emit(a.state.rows.At(label), label, a.accs, out); err != nil {
+		if err := a.emitter.emit(a.state.rows.At(label), label, a.accs, out); err != nil {
 			return err
 		}
 		a.state.drop(label)
@@ -169,8 +169,8 @@ func (a *aggregate) Watermark(t int64, out operators.Output) error {
 }
 
 func (a *aggregate) Close() error {
-	if a.paned != nil {
-		a.paned.discard()
+	if a.strategy != nil {
+		a.strategy.discard()
 	}
 	return nil
 }

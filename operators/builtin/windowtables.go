@@ -7,25 +7,25 @@ import (
 
 // elementLayout: an element has no value. Over a table it has the number of rows with it.
 var (
-	elementLayout = statestore.Layout{}
-	keptLayout    = statestore.Layout{Words: 1}
+	elementLayout  = statestore.Layout{}
+	multisetLayout = statestore.Layout{Words: 1}
 )
 
 // families are the tables of all windows, named by the window's end.
-type families struct {
+type windowTables struct {
 	rows     *statestore.Tables
 	elements []*statestore.Tables
 }
 
 // open finds the families of a computation: that of the rows in the given space, those
 // of elements in the ones behind it.
-func (f *families) open(v *statestore.View, space uint8, c *computation) (err error) {
+func (f *windowTables) open(v *statestore.View, space uint8, c *computation) (err error) {
 	if f.rows, err = v.Tables(space, c.layout); err != nil {
 		return err
 	}
 	layout := elementLayout
-	if c.keeps {
-		layout = keptLayout
+	if c.multisets {
+		layout = multisetLayout
 	}
 	f.elements = make([]*statestore.Tables, c.elements)
 	for i := range f.elements {
@@ -37,14 +37,14 @@ func (f *families) open(v *statestore.View, space uint8, c *computation) (err er
 }
 
 // at makes g the groups of a window.
-func (f *families) at(end int64, g *aggfunc.Groups) {
+func (f *windowTables) at(end int64, g *aggfunc.Groups) {
 	g.Table, g.Elements = f.rows.At(end), g.Elements[:0]
 	for _, e := range f.elements {
 		g.Elements = append(g.Elements, e.At(end))
 	}
 }
 
-func (f *families) drop(end int64) {
+func (f *windowTables) drop(end int64) {
 	f.rows.Drop(end)
 	for _, e := range f.elements {
 		e.Drop(end)

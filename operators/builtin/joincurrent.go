@@ -12,31 +12,31 @@ import (
 //
 // Rows that are taken back and added may come from several tasks, in any order: so a row goes
 // only if the very same is taken back, and as often as it was added.
-type presentTable struct{ rows *latest }
+type currentTable struct{ rows *latest }
 
 // presentCopies is the word that counts how often a row was added beyond the first time. Rows of
 // a computed table have no offset, so that word is free.
-const presentCopies = latestOffset
+const currentCopies = latestOffset
 
-func (p *presentTable) open(v *statestore.View) error {
+func (p *currentTable) open(v *statestore.View) error {
 	return p.rows.Open(&operators.Context{State: v})
 }
 
-func (p *presentTable) known() int64 { return columnar.MaxTime }
+func (p *currentTable) known() int64 { return columnar.MaxTime }
 
-func (p *presentTable) take(b *columnar.Batch) error {
+func (p *currentTable) apply(b *columnar.Batch) error {
 	l := p.rows
 	p.begin()
 	l.values.of(b, l.others)
 	for i := range b.Selected() {
 		row := l.values.keys.Key(i)
-		back := b.Back != nil && b.Back[i]
-		if back {
+		retract := b.Back != nil && b.Back[i]
+		if retract {
 			at, ok := l.rows.Find(b.Keys.Partition[i], b.Keys.Key(i))
 			if !ok || !bytes.Equal(l.rows.Blob(at, latestValues), row) {
 				continue
 			}
-			if l.rows.Words()[at+presentCopies] == 0 {
+			if l.rows.Words()[at+currentCopies] == 0 {
 				if err := l.rows.Remove(at); err != nil {
 					return err
 				}
@@ -47,12 +47,12 @@ func (p *presentTable) take(b *columnar.Batch) error {
 			return err
 		}
 		switch words := l.rows.Words()[l.one[0]:]; {
-		case back:
-			words[presentCopies]--
+		case retract:
+			words[currentCopies]--
 		case words[latestKind] == holdsRow && bytes.Equal(l.rows.Blob(l.one[0], latestValues), row):
-			words[presentCopies]++
+			words[currentCopies]++
 		default:
-			words[latestKind], words[presentCopies] = holdsRow, 0
+			words[latestKind], words[currentCopies] = holdsRow, 0
 			if err := l.rows.SetBlob(l.one[0], latestValues, row); err != nil {
 				return err
 			}
@@ -61,15 +61,15 @@ func (p *presentTable) take(b *columnar.Batch) error {
 	return nil
 }
 
-func (p *presentTable) complete(int64) error { return nil } // only sources are read whole
+func (p *currentTable) complete(int64) error { return nil } // only sources are read whole
 
-func (p *presentTable) begin() { p.rows.rows = p.rows.state.At(0) }
+func (p *currentTable) begin() { p.rows.rows = p.rows.state.At(0) }
 
-func (p *presentTable) find(partition int32, key []byte, _ int64) ([]byte, bool) {
+func (p *currentTable) find(partition int32, key []byte, _ int64) ([]byte, bool) {
 	return p.rows.find(partition, key)
 }
 
-func (p *presentTable) pass(int64) error { return nil }
+func (p *currentTable) advance(int64) error { return nil }
 
 // find is the row of a key, without the key's columns.
 func (l *latest) find(partition int32, key []byte) ([]byte, bool) {

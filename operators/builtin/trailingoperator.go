@@ -22,7 +22,7 @@ type trailing struct {
 	args            []int // of each program, its column in waiting
 	eval            *evaluator
 	window          trailingWindow
-	slim            *slim
+	pruner          *pruner
 	rows            *held.Rows
 	past            trail
 
@@ -48,10 +48,10 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	for _, c := range append(slices.Clone(t.key), t.args...) {
 		own = append(own, t.waiting.Columns[c].Name)
 	}
-	if t.slim, err = newSlim(t.waiting, ctx.WantedOf(0), own); err != nil {
+	if t.pruner, err = newPruner(t.waiting, ctx.WantedOf(0), own); err != nil {
 		return err
 	}
-	if t.rows, err = held.Open(ctx.State, 0, t.slim.held, t.slim.columns(t.key)); err != nil {
+	if t.rows, err = held.Open(ctx.State, 0, t.pruner.held, t.pruner.columns(t.key)); err != nil {
 		return err
 	}
 	return t.past.open(ctx.State, 1)
@@ -65,20 +65,20 @@ func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error
 	b = b.Select(sel)
 	t.cols = append(append(t.cols[:0], b.Cols...), computed...)
 	b.Cols = t.cols
-	return t.rows.Add(t.slim.in(b))
+	return t.rows.Add(t.pruner.prune(b))
 }
 
 func (t *trailing) Watermark(now int64, out operators.Output) error {
-	now = passedBy(now, t.window.lateness)
-	if err := t.rows.Pass(now, func(b *columnar.Batch) error { return t.leave(b, out) }); err != nil {
+	now = cutoff(now, t.window.lateness)
+	if err := t.rows.Release(now, func(b *columnar.Batch) error { return t.emit(b, out) }); err != nil {
 		return err
 	}
-	return t.past.forget(now)
+	return t.past.evict(now)
 }
 
 // leave emits rows, which are in order, each with the results over its window.
-func (t *trailing) leave(b *columnar.Batch, out operators.Output) error {
-	b = t.slim.out(b)
+func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
+	b = t.pruner.expand(b)
 	t.values = t.values[:0]
 	for _, c := range t.args {
 		t.values = append(t.values, b.Cols[c])
@@ -87,11 +87,11 @@ func (t *trailing) leave(b *columnar.Batch, out operators.Output) error {
 		c.Reset(c.Type)
 	}
 	inputs := len(t.output.Columns) - len(t.added)
-	row, column, faults := int32(0), 0, []fault(nil)
+	row, column, errs := int32(0), 0, []resultError(nil)
 	fail := func(_ int, cause error) {
-		faults = append(faults, fault{row, fmt.Errorf("%s: %w", t.output.Columns[inputs+column].Name, cause)})
+		errs = append(errs, resultError{row, fmt.Errorf("%s: %w", t.output.Columns[inputs+column].Name, cause)})
 	}
-	err := t.past.follow(b, t.values, func(i int32, window statestore.Slot) {
+	err := t.past.process(b, t.values, func(i int32, window statestore.Slot) {
 		row, t.slot[0] = i, window
 		for c, acc := range t.past.states.accs {
 			column = c
@@ -106,9 +106,9 @@ func (t *trailing) leave(b *columnar.Batch, out operators.Output) error {
 		t.cols = append(t.cols, c.Array())
 	}
 	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime}
-	out = wholeRows{out, func(column int) bool { return column < inputs && t.slim.lacking(column, t.cols[column]) }}
-	if len(faults) > 0 {
-		return (&closing{faults: faults}).emitWithout(result, out)
+	out = wholeRows{out, func(column int) bool { return column < inputs && t.pruner.lacking(column, t.cols[column]) }}
+	if len(errs) > 0 {
+		return (&resultEmitter{errs: errs}).emitValid(result, out)
 	}
 	return out.Emit(result)
 }
@@ -123,7 +123,7 @@ func (w wholeRows) Emit(b *columnar.Batch) error { return emitWhole(b, w.lacking
 
 // Settle implements operators.Settler.
 func (t *trailing) Settle(operators.Output) error {
-	return errors.Join(t.rows.Settle(), t.past.settle())
+	return errors.Join(t.rows.Flush(), t.past.flush())
 }
 
 func (t *trailing) Close() error {

@@ -86,11 +86,11 @@ func TestTrailingAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20 {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
-		size, most := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)], 1+rng.IntN(50)
+		size, limit := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)], 1+rng.IntN(50)
 		window := operatortest.Config{"lateness": fmt.Sprintf("%dus", lateness)}
 		byRows := rng.IntN(2) == 0
 		if byRows {
-			window["last_rows"] = most
+			window["last_rows"] = limit
 		} else {
 			window["last"] = fmt.Sprintf("%dus", size)
 		}
@@ -103,7 +103,7 @@ func TestTrailingAgainstNaiveModel(t *testing.T) {
 				}
 			}
 			if byRows {
-				in = in[max(0, len(in)-most):]
+				in = in[max(0, len(in)-limit):]
 			}
 			want = append(want, trailingText(r, in))
 		}
@@ -238,18 +238,18 @@ func TestTrailingKeepsLittle(t *testing.T) {
 		r.open()
 		r.add(1, 0, 0, 0, 0)
 		times := make([]int64, 4096)
-		most := int64(0)
+		limit := int64(0)
 		for epoch := range int64(80) {
 			for i := range times {
 				times[i] = epoch*1_000_000 + int64(i)
 			}
 			r.add(2, (epoch+1)*1_000_000, times...)
 			used, _ := r.store.MemoryBytes()
-			most = max(most, used)
+			limit = max(limit, used)
 		}
 		r.check(r.op.Close())
-		if most > 12<<20 {
-			t.Errorf("%v: state grew to %d bytes", c.window, most)
+		if limit > 12<<20 {
+			t.Errorf("%v: state grew to %d bytes", c.window, limit)
 		}
 		r.open()
 		r.got = nil

@@ -76,23 +76,23 @@ func (w trailingWindow) String() string {
 // planTrailing plans an aggregate with such a window.
 func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	by, faults := planBy(in.Config.Get("by"), schema)
+	by, errs := planBy(in.Config.Get("by"), schema)
 	w, err := planTrailingWindow(in.Config.Get("window"))
-	faults = collect(faults, err)
+	errs = appendErrors(errs, err)
 	if fill := in.Config.Get("fill"); fill.Set {
-		faults = append(faults, spec.Errorf(fill.Pos, "window", "fill is for tumbling windows; each row has a window of its own here"))
+		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill is for tumbling windows; each row has a window of its own here"))
 	}
 	if emit := in.Config.Get("emit"); emit.Text == onChange {
-		faults = append(faults, spec.Errorf(emit.Pos, "emit", "each row leaves once, with the results up to it; leave emit out"))
+		errs = append(errs, spec.Errorf(emit.Pos, "emit", "each row leaves once, with the results up to it; leave emit out"))
 	}
-	compute, err := planCompute(in.Config.Get("compute"), schema, by, windows{stretches: 1})
+	compute, err := planCompute(in.Config.Get("compute"), schema, by, windows{panes: 1})
 	if err != nil {
-		return nil, collect(faults, err)
+		return nil, appendErrors(errs, err)
 	}
 	output, err := trailingSchema(in.Config.Get("compute"), schema, compute)
-	faults = collect(faults, err)
-	if len(faults) > 0 {
-		return nil, faults
+	errs = appendErrors(errs, err)
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	waiting, args, computed, err := trailingArguments(schema, compute.programs)
 	if err != nil {
@@ -110,7 +110,7 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion:   1,
 		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", keyText(by), w, strings.Join(compute.notes, ", ")),
 		KeepsEventTime: true,
-		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", past(w.lateness), w),
+		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", pastText(w.lateness), w),
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
 		New: func() (operators.Operator, error) {
@@ -122,17 +122,17 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 // trailingSchema is the input's columns and those of compute.
 func trailingSchema(compute spec.Value, schema *columnar.Schema, c *computation) (*columnar.Schema, error) {
 	columns := slices.Clone(schema.Columns)
-	var faults spec.Errors
+	var errs spec.Errors
 	for i, e := range compute.Map {
 		if schema.Index(e.Key) >= 0 {
-			fault := spec.Errorf(e.Pos, "duplicate", "the rows have a column %q already", e.Key)
-			fault.Hint = "choose another name: a row keeps its columns"
-			faults = append(faults, fault)
+			specErr := spec.Errorf(e.Pos, "duplicate", "the rows have a column %q already", e.Key)
+			specErr.Hint = "choose another name: a row keeps its columns"
+			errs = append(errs, specErr)
 		}
 		columns = append(columns, c.columns[i])
 	}
-	if len(faults) > 0 {
-		return nil, faults
+	if len(errs) > 0 {
+		return nil, errs
 	}
 	output, err := columnar.NewSchema(columns...)
 	if err != nil {

@@ -35,7 +35,7 @@ import (
 //     the row's own is lost, but for what is stored.
 type trail struct {
 	window trailingWindow
-	states states
+	states partials
 	keys   *statestore.Table // of a key: the words below, then its elements per distinct
 	rows   []trailRow        // 0 is none
 	unused []int32           // of them, those to use again
@@ -82,7 +82,7 @@ type trailPane struct {
 }
 
 func newTrail(w trailingWindow, c *computation) trail {
-	t := trail{window: w, states: states{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
+	t := trail{window: w, states: partials{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
 	for i, acc := range t.states.accs {
 		if d, ok := acc.(*aggfunc.Distinct); ok {
 			trailing, emitter := d.Trailing(c.calls[i].arg, uint32(trailWords+len(t.distinct)))
@@ -137,7 +137,7 @@ func (t *trail) discard() {
 
 // follow takes the rows of a dense batch in, which are in order, and calls fn with each and
 // the state of its window, which is lent.
-func (t *trail) follow(b *columnar.Batch, values []arrow.Array, fn func(row int32, window statestore.Slot)) error {
+func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int32, window statestore.Slot)) error {
 	// In order, so that first and last take rows of one time as the window does.
 	ranked := *b
 	ranked.Pos = t.stored.positions(b.Rows)
@@ -160,7 +160,7 @@ func (t *trail) follow(b *columnar.Batch, values []arrow.Array, fn func(row int3
 		at := b.EventTime[i]
 		if t.window.rows {
 			at = int64(t.keys.Words()[key+trailAt]) + 1
-		} else if err := t.reach(at); err != nil {
+		} else if err := t.restoreUpTo(at); err != nil {
 			return err
 		}
 		if err := t.store(b.Keys, int32(i), at, t.lifted[i]); err != nil {
@@ -215,7 +215,7 @@ func (t *trail) enter(key statestore.Slot, row int32) error {
 	}
 	k[trailTail], k[trailAt] = uint64(row), uint64(r.at)
 	if !t.window.rows {
-		t.notice(key, r.at)
+		t.registerKey(key, r.at)
 	}
 	for _, d := range t.distinct {
 		d.Enter(k, row)
@@ -229,7 +229,7 @@ func (t *trail) enter(key statestore.Slot, row int32) error {
 }
 
 // notice notes in the pane of an event time that a key has rows there.
-func (t *trail) notice(key statestore.Slot, at int64) {
+func (t *trail) registerKey(key statestore.Slot, at int64) {
 	start := t.stored.pane(at)
 	if n := len(t.panes); n == 0 || t.panes[n-1].start != start {
 		t.panes = append(t.panes, trailPane{start: start})
@@ -248,7 +248,7 @@ func (t *trail) expire(key statestore.Slot, upTo int64) error {
 		head := int32(k[trailHead])
 		if k[trailSplit] == 0 {
 			k[trailSplit] = k[trailTail]
-			if err := t.states.give(statestore.Slot(k[trailRecent])); err != nil {
+			if err := t.states.release(statestore.Slot(k[trailRecent])); err != nil {
 				return err
 			}
 			k[trailRecent] = 0
@@ -261,7 +261,7 @@ func (t *trail) expire(key statestore.Slot, upTo int64) error {
 				return err
 			}
 		}
-		if err := t.states.give(t.rows[head].state); err != nil {
+		if err := t.states.release(t.rows[head].state); err != nil {
 			return err
 		}
 		k[trailHead] = uint64(t.rows[head].next)
@@ -280,7 +280,7 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 			return 0, err
 		}
 		if t.merged != 0 {
-			if err := t.states.give(t.merged); err != nil {
+			if err := t.states.release(t.merged); err != nil {
 				return 0, err
 			}
 		}
@@ -320,7 +320,7 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 		}
 	}
 	stride := 1
-	if n := len(t.walk); n > fewRows && t.states.hasText(t.rows[split].state) {
+	if n := len(t.walk); n > fewRows && t.states.hasBlobs(t.rows[split].state) {
 		stride = int(math.Sqrt(float64(n)))
 	}
 	for i := len(t.walk) - 1; i >= 0; i-- {
@@ -350,7 +350,7 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 			}
 		}
 		if own {
-			if err := t.states.give(behind); err != nil {
+			if err := t.states.release(behind); err != nil {
 				return 0, err
 			}
 		}
@@ -360,7 +360,7 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 }
 
 // forget lets go of what no row from now on has in its window.
-func (t *trail) forget(now int64) error {
+func (t *trail) evict(now int64) error {
 	if t.window.rows || now == columnar.MaxTime || now < columnar.MinTime/2 {
 		return nil // at the end of input: a later run goes on from here
 	}
@@ -382,7 +382,7 @@ func (t *trail) forget(now int64) error {
 		}
 		t.panes = t.panes[1:]
 	}
-	t.stored.forget(upTo)
+	t.stored.evict(upTo)
 	return nil
 }
 
@@ -399,12 +399,12 @@ func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore
 }
 
 // reach takes in what is stored of the time up to now.
-func (t *trail) reach(now int64) error {
+func (t *trail) restoreUpTo(now int64) error {
 	s := &t.stored
 	if len(s.unread)+len(s.read) == 0 {
 		return nil
 	}
-	if err := s.reach(now); err != nil {
+	if err := s.loadUpTo(now); err != nil {
 		return err
 	}
 	for len(s.read) > 0 && s.read[0].at <= now {
@@ -424,7 +424,7 @@ func (t *trail) restore(r *trailRecord) error {
 	if err != nil {
 		return err
 	}
-	state, err := t.states.one()
+	state, err := t.states.allocOne()
 	if err != nil {
 		return err
 	}
@@ -449,11 +449,11 @@ func (t *trail) restore(r *trailRecord) error {
 }
 
 // settle writes the past to state. It is to be called before an epoch ends.
-func (t *trail) settle() error {
+func (t *trail) flush() error {
 	if !t.window.rows {
-		return t.stored.settle()
+		return t.stored.flush()
 	}
-	return t.stored.tidy(len(t.rows)-1-len(t.unused), func(r *trailRecord) bool {
+	return t.stored.compact(len(t.rows)-1-len(t.unused), func(r *trailRecord) bool {
 		key, ok := t.keys.Find(r.partition, r.key)
 		return ok && r.at > int64(t.keys.Words()[key+trailAt])-t.window.size
 	})

@@ -14,7 +14,7 @@ import (
 
 // states are those of all functions of a computation, each over some rows. They are
 // derived from what is stored, and in memory only.
-type states struct {
+type partials struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
 	table   *statestore.Table
@@ -26,7 +26,7 @@ type states struct {
 	pair    aggfunc.Merge
 }
 
-func (s *states) open(scratch *statestore.View, space uint8) error {
+func (s *partials) open(scratch *statestore.View, space uint8) error {
 	tables, err := scratch.Tables(space, s.compute.layout)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (s *states) open(scratch *statestore.View, space uint8) error {
 }
 
 // take appends n states over no rows to dst.
-func (s *states) take(n int, dst []statestore.Slot) ([]statestore.Slot, error) {
+func (s *partials) alloc(n int, dst []statestore.Slot) ([]statestore.Slot, error) {
 	reused := min(n, len(s.free))
 	dst = append(dst, s.free[len(s.free)-reused:]...)
 	s.free = s.free[:len(s.free)-reused]
@@ -55,19 +55,19 @@ func (s *states) take(n int, dst []statestore.Slot) ([]statestore.Slot, error) {
 }
 
 // one is a state over no rows.
-func (s *states) one() (statestore.Slot, error) {
+func (s *partials) allocOne() (statestore.Slot, error) {
 	if n := len(s.free); n > 0 {
 		slot := s.free[n-1]
 		s.free = s.free[:n-1]
 		return slot, nil
 	}
-	slots, err := s.take(1, s.pair.Dst[:0])
+	slots, err := s.alloc(1, s.pair.Dst[:0])
 	return slots[0], err
 }
 
 // give takes a state back that is no longer used.
-func (s *states) give(slot statestore.Slot) error {
-	if s.hasText(slot) {
+func (s *partials) release(slot statestore.Slot) error {
+	if s.hasBlobs(slot) {
 		return s.table.Remove(slot) // lets the table reuse the memory of texts
 	}
 	words, _ := s.words(slot)
@@ -77,7 +77,7 @@ func (s *states) give(slot statestore.Slot) error {
 }
 
 // hasText says whether a state is more than words: a list, for instance.
-func (s *states) hasText(slot statestore.Slot) bool {
+func (s *partials) hasBlobs(slot statestore.Slot) bool {
 	_, texts := s.words(slot)
 	for _, ref := range texts {
 		if ref != 0 {
@@ -88,7 +88,7 @@ func (s *states) hasText(slot statestore.Slot) bool {
 }
 
 // words are those of a state, and those behind them that stand for texts.
-func (s *states) words(slot statestore.Slot) (words, texts []uint64) {
+func (s *partials) words(slot statestore.Slot) (words, texts []uint64) {
 	l := s.compute.layout
 	all := s.table.Words()[slot:][:l.Words]
 	return all[:l.Words-l.Blobs], all[l.Words-l.Blobs:]
@@ -96,8 +96,8 @@ func (s *states) words(slot statestore.Slot) (words, texts []uint64) {
 
 // lift makes a state of each row of a dense batch. values are those of the computation's
 // programs.
-func (s *states) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.Slot) ([]statestore.Slot, error) {
-	dst, err := s.take(b.Rows, dst)
+func (s *partials) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.Slot) ([]statestore.Slot, error) {
+	dst, err := s.alloc(b.Rows, dst)
 	if err != nil {
 		return dst, err
 	}
@@ -108,8 +108,8 @@ func (s *states) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.
 }
 
 // copyOf is a state over the same rows as another.
-func (s *states) copyOf(from statestore.Slot) (statestore.Slot, error) {
-	to, err := s.one()
+func (s *partials) copyOf(from statestore.Slot) (statestore.Slot, error) {
+	to, err := s.allocOne()
 	if err != nil {
 		return 0, err
 	}
@@ -128,7 +128,7 @@ func (s *states) copyOf(from statestore.Slot) (statestore.Slot, error) {
 }
 
 // merge takes one state into another.
-func (s *states) merge(into, from statestore.Slot) error {
+func (s *partials) merge(into, from statestore.Slot) error {
 	s.pair.Dst[0], s.pair.Src[0] = into, from
 	return s.compute.merge(s.accs, &s.pair)
 }
@@ -136,7 +136,7 @@ func (s *states) merge(into, from statestore.Slot) error {
 // States are stored as their words (uvarint each), then their texts (length plus one as
 // uvarint, 0 for none, and the bytes).
 
-func (s *states) encode(dst []byte, slot statestore.Slot) []byte {
+func (s *partials) encode(dst []byte, slot statestore.Slot) []byte {
 	words, texts := s.words(slot)
 	for _, w := range words {
 		dst = binary.AppendUvarint(dst, w)
@@ -148,7 +148,7 @@ func (s *states) encode(dst []byte, slot statestore.Slot) []byte {
 }
 
 // decode fills a state over no rows.
-func (s *states) decode(src *unpack.Reader, slot statestore.Slot) error {
+func (s *partials) decode(src *unpack.Reader, slot statestore.Slot) error {
 	words, texts := s.words(slot)
 	for i := range words {
 		words[i] = src.Uvarint()

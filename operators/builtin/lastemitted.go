@@ -11,19 +11,19 @@ import (
 // windows that share panes do not show it. Every state partition knows it, since any may
 // move to another task. All tasks have the same watermark when an epoch ends, so the
 // latest that a task finds holds for all its partitions.
-type closed struct {
+type lastEmitted struct {
 	view  *statestore.View
 	ns    int64 // where it is kept
 	label int64 // MinTime if there is none
 	saved int64
 }
 
-var closedKey = []byte("closed")
+var lastEmittedKey = []byte("closed")
 
-func (c *closed) open(v *statestore.View, ns int64) error {
+func (c *lastEmitted) open(v *statestore.View, ns int64) error {
 	c.view, c.ns, c.label = v, ns, columnar.MinTime
 	for _, p := range v.Partitions() {
-		b, err := v.Get(p, ns, closedKey)
+		b, err := v.Get(p, ns, lastEmittedKey)
 		if err != nil {
 			return err
 		}
@@ -35,14 +35,14 @@ func (c *closed) open(v *statestore.View, ns int64) error {
 	return nil
 }
 
-func (c *closed) save() error {
+func (c *lastEmitted) save() error {
 	if c.label == c.saved {
 		return nil
 	}
 	c.saved = c.label
 	b := binary.BigEndian.AppendUint64(nil, uint64(c.label))
 	for _, p := range c.view.Partitions() {
-		if err := c.view.Put(p, c.ns, closedKey, b); err != nil {
+		if err := c.view.Put(p, c.ns, lastEmittedKey, b); err != nil {
 			return err
 		}
 	}

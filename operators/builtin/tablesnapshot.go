@@ -15,7 +15,7 @@ import (
 // file of which one row has changed costs one change of state.
 //
 // Within a reading the later row of a key counts.
-type reading struct {
+type snapshot struct {
 	number int64
 	same   slotSet // of the table: the reading has had that very row
 	waits  slotSet // the reading has had another row of the key, which is among those below
@@ -61,10 +61,10 @@ func (b *byteStrings) get(i int) []byte {
 
 // read takes rows of a reading.
 func (l *latest) read(b *columnar.Batch, sel []int32) {
-	if l.reading.number != b.Pos.Reading {
-		l.reading = reading{number: b.Pos.Reading}
+	if l.snapshot.number != b.Pos.Reading {
+		l.snapshot = snapshot{number: b.Pos.Reading}
 	}
-	r := &l.reading
+	r := &l.snapshot
 	for _, i := range sel {
 		gone := b.Back != nil && b.Back[i]
 		key, values := b.Keys.Key(i), l.values.keys.Key(i)
@@ -89,10 +89,10 @@ func (l *latest) read(b *columnar.Batch, sel []int32) {
 
 // Complete implements operators.Completer: the table becomes what the reading has.
 func (l *latest) Complete(number int64) error {
-	if l.reading.number != number {
-		l.reading = reading{} // it has no rows here
+	if l.snapshot.number != number {
+		l.snapshot = snapshot{} // it has no rows here
 	}
-	r := &l.reading
+	r := &l.snapshot
 	l.rows = l.state.At(0)
 	had := r.same
 	for i := range r.deletes {
@@ -119,7 +119,7 @@ func (l *latest) Complete(number int64) error {
 			}
 		}
 	}
-	l.reading = reading{}
+	l.snapshot = snapshot{}
 	return nil
 }
 

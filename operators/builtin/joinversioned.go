@@ -18,7 +18,7 @@ import (
 // has passed a change it becomes the key's latest row. (A list of versions per key in one value
 // would be written again with each change: a table read far ahead of the streams would
 // stand still.)
-type pastTable struct {
+type versionedTable struct {
 	lateness int64
 	rows     *latest // as of the horizon, in spaces 0 and 1
 	horizon  int64   // nobody asks for an earlier time
@@ -52,7 +52,7 @@ var laterLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 const changeOrder = 24
 
-func (p *pastTable) open(v *statestore.View) (err error) {
+func (p *versionedTable) open(v *statestore.View) (err error) {
 	if err := p.rows.Open(&operators.Context{State: v}); err != nil {
 		return err
 	}
@@ -62,33 +62,33 @@ func (p *pastTable) open(v *statestore.View) (err error) {
 	p.horizon, p.by = operators.SinceEver, map[string][]change{}
 	p.begin()
 	for _, slot := range p.later.Slots(nil) {
-		p.note(p.read(slot))
+		p.index(p.read(slot))
 	}
 	return nil
 }
 
-func (p *pastTable) known() int64 { return columnar.MinTime }
+func (p *versionedTable) known() int64 { return columnar.MinTime }
 
-func (p *pastTable) begin() {
+func (p *versionedTable) begin() {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
 }
 
 // read is a change that state has, and the key of the table's row.
-func (p *pastTable) read(slot statestore.Slot) (change, []byte) {
+func (p *versionedTable) read(slot statestore.Slot) (change, []byte) {
 	key := p.later.Key(nil, slot)
 	word := func(i int) uint64 { return binary.BigEndian.Uint64(key[8*i:]) }
 	return change{time: columnar.FromOrderedInt64(word(0)), origin: word(1), offset: word(2), slot: slot}, key[changeOrder:]
 }
 
 // note lets a change be found.
-func (p *pastTable) note(c change, key []byte) {
+func (p *versionedTable) index(c change, key []byte) {
 	list := p.by[string(key)]
 	at, _ := slices.BinarySearchFunc(list, c, change.compare)
 	p.by[string(key)] = slices.Insert(list, at, c)
 	p.queue.push(c)
 }
 
-func (p *pastTable) take(b *columnar.Batch) error {
+func (p *versionedTable) apply(b *columnar.Batch) error {
 	if b.Pos.Reading != 0 {
 		return p.rows.Process(0, b, nil)
 	}
@@ -113,7 +113,7 @@ func (p *pastTable) take(b *columnar.Batch) error {
 }
 
 // keep stores changes behind the horizon.
-func (p *pastTable) keep(b *columnar.Batch) error {
+func (p *versionedTable) keep(b *columnar.Batch) error {
 	p.keys.Reset()
 	origin := statekey.Origin(b.Pos)
 	var order [changeOrder]byte
@@ -137,15 +137,15 @@ func (p *pastTable) keep(b *columnar.Batch) error {
 		if err := p.later.SetBlob(slot, 0, row); err != nil {
 			return err
 		}
-		p.note(change{time: b.EventTime[i], origin: origin, offset: uint64(b.Pos.Offset[i]), slot: slot}, b.Keys.Key(i))
+		p.index(change{time: b.EventTime[i], origin: origin, offset: uint64(b.Pos.Offset[i]), slot: slot}, b.Keys.Key(i))
 	}
 	return nil
 }
 
 // complete lets a reading take effect. It has no event time: it holds from now on.
-func (p *pastTable) complete(reading int64) error { return p.rows.Complete(reading) }
+func (p *versionedTable) complete(reading int64) error { return p.rows.Complete(reading) }
 
-func (p *pastTable) find(partition int32, key []byte, t int64) ([]byte, bool) {
+func (p *versionedTable) find(partition int32, key []byte, t int64) ([]byte, bool) {
 	list := p.by[string(key)]
 	n, _ := slices.BinarySearchFunc(list, t, func(c change, t int64) int {
 		if c.time <= t {
@@ -162,15 +162,15 @@ func (p *pastTable) find(partition int32, key []byte, t int64) ([]byte, bool) {
 
 // pass makes the changes before the new horizon latest rows. At the end of time none: the input
 // may grow before the next run.
-func (p *pastTable) pass(watermark int64) error {
-	to := passedBy(watermark, p.lateness)
+func (p *versionedTable) advance(watermark int64) error {
+	to := cutoff(watermark, p.lateness)
 	if to <= p.horizon || to == columnar.MaxTime {
 		return nil
 	}
 	p.horizon = to
 	p.begin()
 	for len(p.queue) > 0 && p.queue[0].time < p.horizon {
-		if err := p.settle(p.queue.pop()); err != nil {
+		if err := p.promote(p.queue.pop()); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (p *pastTable) pass(watermark int64) error {
 
 // settle makes the first change of a key its latest row. Every change that comes from now on is
 // a later one, so nothing has to remember a delete.
-func (p *pastTable) settle(c change) error {
+func (p *versionedTable) promote(c change) error {
 	_, key := p.read(c.slot)
 	partition := p.later.Partition(c.slot)
 	if list := p.by[string(key)]; len(list) > 1 {
@@ -201,7 +201,7 @@ func (p *pastTable) settle(c change) error {
 		return err
 	}
 	next := latestRow{words: [latestWords]uint64{holdsRow, columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.later.Blob(c.slot, 0)}
-	if err := l.take(slot, &next); err != nil {
+	if err := l.offer(slot, &next); err != nil {
 		return err
 	}
 	return p.later.Remove(c.slot)

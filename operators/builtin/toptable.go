@@ -15,15 +15,15 @@ import (
 )
 
 // planLeaders plans top without a window: a table by key and rank.
-func planLeaders(in operators.PlanInput, by []columnar.Column, order *rowOrder, most int, output *columnar.Schema) (*operators.Plan, error) {
+func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	key, _ := keyColumns(by, schema)
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: append(slices.Clone(key), rankColumn)},
 		Class: operators.Convergent, MayFail: anyMayFail(order.programs), Key: [][]string{key},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", most, keyText(by), schema, strings.Join(order.texts, ", ")),
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, keyText(by), schema, strings.Join(order.texts, ", ")),
 		New: func() (operators.Operator, error) {
-			return newLeaders(output, by, most, in.Tables[0] != nil, order), nil
+			return newTopTable(output, by, limit, in.Tables[0] != nil, order), nil
 		},
 	}
 	for _, p := range order.programs {
@@ -36,19 +36,19 @@ func planLeaders(in operators.PlanInput, by []columnar.Column, order *rowOrder, 
 // bytes by which it ranks, its values, and how many bytes the first are. The rows that rank
 // are a value of the group's own, so the undo list has those of before. Of a stream, which
 // takes nothing back, no others are kept.
-type leaders struct {
+type topTable struct {
 	noHooks
 	all     aggfunc.Multiset
 	group   []byte
 	changed []statestore.Changed
 	eval    *evaluator
 	order   *rowSorter
-	most    int
+	limit   int
 	ofTable bool
 	columns []int // 0, 1, 2, ...
 	kinds   []columnar.Kind
 
-	state  families
+	state  windowTables
 	part   aggfunc.Input
 	values encoded
 	row    []byte
@@ -60,10 +60,10 @@ type leaders struct {
 
 // leadersLayout is of a group: the number of its rows, those that rank, and of a stream the
 // last element that does if no more rows than these rank: what is behind it can be dropped.
-var leadersLayout = statestore.Layout{Words: 3, Blobs: 2}
+var topTableLayout = statestore.Layout{Words: 3, Blobs: 2}
 
-func newLeaders(output *columnar.Schema, by []columnar.Column, most int, ofTable bool, order *rowOrder) *leaders {
-	l := &leaders{eval: newEvaluator(order.programs), order: order.sorter(), most: most, ofTable: ofTable, out: newTableChanges(output)}
+func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *rowOrder) *topTable {
+	l := &topTable{eval: newEvaluator(order.programs), order: order.sorter(), limit: limit, ofTable: ofTable, out: newTableChanges(output)}
 	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: kindsOf(by)})
 	for i, c := range output.Columns[:len(output.Columns)-1] {
 		l.columns, l.kinds = append(l.columns, i), append(l.kinds, c.Type.Kind)
@@ -71,22 +71,22 @@ func newLeaders(output *columnar.Schema, by []columnar.Column, most int, ofTable
 	return l
 }
 
-func (l *leaders) Open(ctx *operators.Context) error {
+func (l *topTable) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("top: opened without state")
 	}
-	return l.state.open(ctx.State, rowSpace, &computation{layout: leadersLayout, elements: 1, keeps: true})
+	return l.state.open(ctx.State, rowSpace, &computation{layout: topTableLayout, elements: 1, multisets: true})
 }
 
-func (l *leaders) Process(_ int, b *columnar.Batch, out operators.Output) error {
+func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	cols, sel, err := l.eval.run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}
 	order := l.order.encode(cols, b.Rows, sel)
 	l.values.of(b.Select(sel), l.columns)
-	for _, back := range []bool{true, false} {
-		if err := l.take(b, sel, order, back); err != nil {
+	for _, retract := range []bool{true, false} {
+		if err := l.apply(b, sel, order, retract); err != nil {
 			return err
 		}
 	}
@@ -94,12 +94,12 @@ func (l *leaders) Process(_ int, b *columnar.Batch, out operators.Output) error 
 }
 
 // take adds the rows that are added, or takes back those that are taken back.
-func (l *leaders) take(b *columnar.Batch, sel []int32, order *columnar.Keys, back bool) error {
+func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, retract bool) error {
 	p := &l.part
 	l.state.at(0, &p.Groups)
-	p.Retract, p.Rows = back, p.Rows[:0]
+	p.Retract, p.Rows = retract, p.Rows[:0]
 	for _, i := range sel {
-		if back == (b.Back != nil && b.Back[i]) {
+		if retract == (b.Back != nil && b.Back[i]) {
 			p.Rows = append(p.Rows, i)
 		}
 	}
@@ -122,7 +122,7 @@ func (l *leaders) take(b *columnar.Batch, sel []int32, order *columnar.Keys, bac
 }
 
 // Settle ranks the rows of groups that have changed, and emits what is different.
-func (l *leaders) Settle(out operators.Output) error {
+func (l *topTable) Settle(out operators.Output) error {
 	g := &l.part.Groups
 	l.state.at(0, g)
 	if err := l.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
@@ -155,18 +155,18 @@ func (l *leaders) Settle(out operators.Output) error {
 }
 
 // rank puts the first rows of a group into its value.
-func (l *leaders) rank(g *aggfunc.Groups, group statestore.Slot) error {
-	elements, most := g.Elements[0], l.most
+func (l *topTable) rank(g *aggfunc.Groups, group statestore.Slot) error {
+	elements, limit := g.Elements[0], l.limit
 	l.group = g.Table.Key(l.group[:0], group)
 	n := len(l.group)
 	if !l.ofTable {
 		l.under = elements.Under(g.Table.Partition(group), l.group, l.under[:0])
 	} else {
-		l.under = elements.LeastUnder(g.Table.Partition(group), l.group, most, l.under[:0])
+		l.under = elements.LeastUnder(g.Table.Partition(group), l.group, limit, l.under[:0])
 	}
 	l.ranked = l.ranked[:0]
 	for _, e := range l.under {
-		if most == 0 {
+		if limit == 0 {
 			if l.ofTable { // those before have several rows each
 				break
 			}
@@ -178,11 +178,11 @@ func (l *leaders) rank(g *aggfunc.Groups, group statestore.Slot) error {
 		l.group = elements.Key(l.group[:0], e)
 		row := l.group[n : len(l.group)-4]
 		row = row[binary.BigEndian.Uint32(l.group[len(l.group)-4:]):]
-		for rows := elements.Words()[e]; rows > 0 && most > 0; rows-- {
+		for rows := elements.Words()[e]; rows > 0 && limit > 0; rows-- {
 			l.ranked = append(l.ranked, row...)
-			most--
+			limit--
 		}
-		if most == 0 && !l.ofTable {
+		if limit == 0 && !l.ofTable {
 			if err := g.Table.SetBlob(group, 1, l.group[n:]); err != nil {
 				return err
 			}
@@ -192,7 +192,7 @@ func (l *leaders) rank(g *aggfunc.Groups, group statestore.Slot) error {
 }
 
 // emit replaces the rows of the ranks at which two lists differ.
-func (l *leaders) emit(before, now []byte, out operators.Output) error {
+func (l *topTable) emit(before, now []byte, out operators.Output) error {
 	for rank := int64(1); len(before)+len(now) > 0; rank++ {
 		var old, row []byte
 		old, before = l.next(before)
@@ -200,14 +200,14 @@ func (l *leaders) emit(before, now []byte, out operators.Output) error {
 		if bytes.Equal(old, row) { // no row is empty
 			continue
 		}
-		if err := l.out.room(2, out); err != nil {
+		if err := l.out.reserve(2, out); err != nil {
 			return err
 		}
 		for i, values := range [][]byte{old, row} {
 			if values == nil {
 				continue
 			}
-			l.out.back = append(l.out.back, i == 0)
+			l.out.retract = append(l.out.retract, i == 0)
 			if err := columnar.DecodeKey(values, l.out.cols[:len(l.columns)]); err != nil {
 				return fmt.Errorf("top: a row in state: %w", err)
 			}
@@ -218,7 +218,7 @@ func (l *leaders) emit(before, now []byte, out operators.Output) error {
 }
 
 // next is the first row of a list and the rest; nil if there is none.
-func (l *leaders) next(list []byte) (row, rest []byte) {
+func (l *topTable) next(list []byte) (row, rest []byte) {
 	if len(list) == 0 {
 		return nil, nil
 	}

@@ -13,7 +13,7 @@ import (
 // shelf is where rows lie in state: a namespace per pane, named by its start. There,
 // batches have numbers of 8 bytes; under the empty key stands up to where the pane's rows
 // have left. What has no mark has not begun to.
-type shelf struct {
+type store struct {
 	schema  *columnar.Schema
 	key     []int // columns of the key
 	view    *statestore.View
@@ -29,12 +29,12 @@ type shelf struct {
 	slots   []statestore.Slot
 }
 
-var shelfLayout = statestore.Layout{Words: 1, Blobs: 1}
+var storeLayout = statestore.Layout{Words: 1, Blobs: 1}
 
-func openShelf(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (*shelf, error) {
-	s := &shelf{schema: schema, key: key, view: v, origins: newOrigins(), by: map[int32][]int32{}}
+func openStore(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (*store, error) {
+	s := &store{schema: schema, key: key, view: v, origins: newOrigins(), by: map[int32][]int32{}}
 	var err error
-	if s.tables, err = v.Tables(space, shelfLayout); err != nil {
+	if s.tables, err = v.Tables(space, storeLayout); err != nil {
 		return nil, err
 	}
 	for _, start := range s.tables.Namespaces(nil) {
@@ -51,22 +51,22 @@ func openShelf(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 
 // charge counts the memory of a block, and so many bytes beside it, as state. Blocks that are
 // given up are released.
-func (s *shelf) charge(b *Block, beside int) error {
+func (s *store) charge(b *Block, overhead int) error {
 	had := b.charged
-	b.charged = b.memory() + beside
+	b.charged = b.memory() + overhead
 	return s.view.Charge(int64(b.charged - had))
 }
 
 // reopen is charge for rows that an earlier epoch has left: what fitted then must fit now,
 // though memory grows in other steps.
-func (s *shelf) reopen(b *Block, beside int) error {
-	if err := s.charge(b, beside); !errors.Is(err, statestore.ErrMemory) {
+func (s *store) chargeRestored(b *Block, overhead int) error {
+	if err := s.charge(b, overhead); !errors.Is(err, statestore.ErrMemory) {
 		return err
 	}
 	return nil
 }
 
-func (s *shelf) release(b *Block) {
+func (s *store) release(b *Block) {
 	_ = s.view.Charge(int64(-b.charged)) // giving back does not fail
 	b.charged = 0
 }
@@ -76,7 +76,7 @@ func (s *shelf) release(b *Block) {
 const batchBytes = 128 << 10
 
 // save writes rows of a block to the pane that begins at start.
-func (s *shelf) save(start int64, b *Block, rows []int32) error {
+func (s *store) save(start int64, b *Block, rows []int32) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -85,12 +85,12 @@ func (s *shelf) save(start int64, b *Block, rows []int32) error {
 		s.by[p] = append(s.by[p], i)
 	}
 	table := s.tables.At(start)
-	most := max(1, batchBytes/(b.bytes()/b.Len()+1))
+	limit := max(1, batchBytes/(b.bytes()/b.Len()+1))
 	for _, p := range s.view.Partitions() {
 		rows := s.by[p]
 		s.by[p] = rows[:0]
 		for len(rows) > 0 {
-			n := min(most, len(rows))
+			n := min(limit, len(rows))
 			s.buf = appendBatch(s.buf[:0], s.schema, b, rows[:n], start, s.origins)
 			if err := s.put(table, p, binary.BigEndian.AppendUint64(nil, s.next), s.buf); err != nil {
 				return err
@@ -102,7 +102,7 @@ func (s *shelf) save(start int64, b *Block, rows []int32) error {
 	return nil
 }
 
-func (s *shelf) put(t *statestore.Table, partition int32, key, value []byte) error {
+func (s *store) put(t *statestore.Table, partition int32, key, value []byte) error {
 	slot, err := s.one.UpsertOne(t, partition, key)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (s *shelf) put(t *statestore.Table, partition int32, key, value []byte) err
 }
 
 // mark writes down that the rows before t have left a pane, where state has rows of it.
-func (s *shelf) mark(start, t int64) error {
+func (s *store) mark(start, t int64) error {
 	table := s.tables.Lookup(start)
 	if table == nil {
 		return nil
@@ -131,10 +131,10 @@ func (s *shelf) mark(start, t int64) error {
 
 // load appends the rows of a pane to a block, and to left the indexes of those that have
 // not left.
-func (s *shelf) load(start int64, b *Block, left []int32) ([]int32, error) {
+func (s *store) load(start int64, b *Block, pending []int32) ([]int32, error) {
 	table := s.tables.Lookup(start)
 	if table == nil {
-		return left, nil
+		return pending, nil
 	}
 	had := b.Len()
 	s.slots = table.Slots(s.slots[:0])
@@ -153,16 +153,16 @@ func (s *shelf) load(start int64, b *Block, left []int32) ([]int32, error) {
 		for i := from; i < b.Len(); i++ {
 			b.Keys.Partition = append(b.Keys.Partition, p)
 			if b.Times[i] >= passed {
-				left = append(left, int32(i))
+				pending = append(pending, int32(i))
 			}
 		}
 	}
 	s.encodeKeys(b, had)
-	return left, b.check()
+	return pending, b.check()
 }
 
 // encodeKeys gives the rows from the given one on their keys.
-func (s *shelf) encodeKeys(b *Block, from int) {
+func (s *store) encodeKeys(b *Block, from int) {
 	batch := columnar.Batch{Schema: s.schema, Cols: b.Arrays(nil), Rows: b.Len(), Sel: make([]int32, 0, b.Len()-from)}
 	for i := from; i < b.Len(); i++ {
 		batch.Sel = append(batch.Sel, int32(i))
