@@ -173,7 +173,7 @@ func TestWhatIsHeld(t *testing.T) {
 		{"x: {from: s, aggregate: {by: a, window: {last: 10m}, compute: {n: sum(b)}}}\n  y: {from: x, map: {c: c, n: n}}", "a, b, c, at",
 			"rows until the watermark is past them, and what the functions need of the last 10m of each key; of s only a, b, c"},
 		{"x: {from: {left: s, right: s}, join: {on: a, within: {after: 1h}, prefix: r_}}\n  y: {from: x, map: {b: b, c: r_c}}", "a, b, c, at",
-			"rows of the left input until the watermark is 1h past them, those of the right one until it is past them; of s only a, b; of s only a, c"},
+			"left rows until the watermark is 1h past them, right rows until it is past them; of s only a, b; of s only a, c"},
 	} {
 		g, err := dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {topic: t, schema: {a: int64, b: int64, c: int64, d: int64, at: timestamp}, event_time: at}\noperators:\n  "+
 			c.operators+"\nsinks:\n  out: {from: y, topic: out}\n"), catalog)

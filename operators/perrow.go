@@ -99,7 +99,7 @@ func (p *RowPlan) Column(field string, kinds ...columnar.Kind) int {
 	v := p.Config.Get(field)
 	if v.Type == spec.Names {
 		if len(v.Names) != 1 {
-			p.Fault(spec.Errorf(v.Pos, "columns", "%s is one column", field))
+			p.Fault(spec.Errorf(v.Pos, "columns", "%s must name exactly one column", field))
 			return -1
 		}
 		v = v.Names[0]
@@ -110,7 +110,7 @@ func (p *RowPlan) Column(field string, kinds ...columnar.Kind) int {
 func (p *RowPlan) find(name spec.Value, kinds []columnar.Kind) int {
 	i := p.Input.Index(name.Text)
 	if i < 0 {
-		e := spec.Errorf(name.Pos, "unknown-column", "there is no column %q", name.Text)
+		e := spec.Errorf(name.Pos, "unknown-column", "unknown column %q", name.Text)
 		e.Hint = spec.DidYouMean(name.Text, p.Input.Names())
 		p.Fault(e)
 		return -1
@@ -135,7 +135,7 @@ func kindList(kinds []columnar.Kind) string {
 func (p *RowPlan) Add(name string, t columnar.Type) int {
 	taken := p.Input.Index(name) >= 0 || slices.ContainsFunc(p.added, func(c columnar.Column) bool { return c.Name == name })
 	if taken {
-		e := spec.Errorf(p.Config.Pos, "duplicate", "the rows have a column %q already", name)
+		e := spec.Errorf(p.Config.Pos, "duplicate", "column %q already exists", name)
 		e.Hint = "rename it with map first"
 		p.Fault(e)
 	}

@@ -46,10 +46,10 @@ func TestEwmaKeepsItsPromises(t *testing.T) {
 func TestEwmaFaults(t *testing.T) {
 	schema := operatortest.Schema(t, "ad: string, price: int64, ewma: float64")
 	for want, c := range map[string]operatortest.Config{
-		`of:1:1: there is no column "prise"; did you mean price? [unknown-column]`:    {"of": "prise"},
-		`of:1:1: column "ad" is string, not int64 or float64 [type-mismatch]`:         {"of": "ad"},
-		`by[0]:1:1: there is no column "adv"; did you mean ad? [unknown-column]`:      {"of": "price", "by": "adv"},
-		`the rows have a column "ewma" already; rename it with map first [duplicate]`: {"of": "price"},
+		`of:1:1: unknown column "prise"; did you mean price? [unknown-column]`: {"of": "prise"},
+		`of:1:1: column "ad" is string, not int64 or float64 [type-mismatch]`:  {"of": "ad"},
+		`by[0]:1:1: unknown column "adv"; did you mean ad? [unknown-column]`:   {"of": "price", "by": "adv"},
+		`column "ewma" already exists; rename it with map first [duplicate]`:   {"of": "price"},
 	} {
 		_, err := operatortest.Case{Spec: ewma, Config: c, Schema: schema}.TryPlan()
 		if err == nil || !operatortest.Contains(err, want) {

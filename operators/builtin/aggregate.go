@@ -31,11 +31,11 @@ var aggregateSpec = &operators.Spec{
 	Tables:  true,
 	Doc:     aggregateDoc(),
 	Fields: []spec.Field{
-		{Name: "by", Type: spec.Names, Doc: "the columns whose values make the key; without them there is one key", Example: "[ad]"},
-		{Name: "window", Type: spec.Mapping, Fields: windowFields, Doc: "how event time is cut; without it all rows count", Example: "{tumbling: 1m, lateness: 10s}"},
-		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "gives keys results of tumbling windows in which they have no rows", Example: "{with: zero, for: 1h}"},
+		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[ad]"},
+		{Name: "window", Type: spec.Mapping, Fields: windowFields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
+		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
 		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: aggregate function of an expression", Example: "{clicks: count(), spend: sum(spend)}"},
-		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when results leave: once, when their window is final, or also before, at the end of each epoch that changes them; for tumbling windows and sessions", Example: "on_change"},
+		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when to emit results: once, when the window is final, or also early, at the end of each epoch that changes them (tumbling and session windows only)", Example: "on_change"},
 	},
 	Example: `per_ad_minute:
   from: spend
@@ -49,21 +49,18 @@ var aggregateSpec = &operators.Spec{
 
 func aggregateDoc() string {
 	var doc strings.Builder
-	doc.WriteString(`The rows of a window with equal values of ` + "`by`" + ` become one row: these columns,
-` + "`window_start`" + ` and ` + "`window_end`" + ` (the window is from the start up to, not including, the end),
-and what ` + "`compute`" + ` names. Its event time is the last microsecond of the window. Nulls
-and NaNs of ` + "`by`" + ` are keys like any other; -0 and 0 are one.
+	doc.WriteString(`Groups the rows of each window by the ` + "`by`" + ` columns and emits one row per group: the ` + "`by`" + ` columns, ` + "`window_start`" + `
+(inclusive), ` + "`window_end`" + ` (exclusive) and the ` + "`compute`" + ` columns. Its event time is the last microsecond of the window.
+Null and NaN are ordinary key values; -0 equals 0.
 
-Windows of elapsed time (` + "`90s`, `1h`" + `) begin at multiples of their length (or slide)
-since 1970-01-01T00:00:00Z. Days, weeks, months and years are those of the clocks in
-` + "`zone`" + `: a day on which they change has 23 or 25 hours. If a window's beginning is skipped
-by the clocks, it begins with the first instant behind the gap; if they read it twice, at
-the first time.
+Fixed-length windows (` + "`90s`" + `, ` + "`1h`" + `) start at multiples of their length (or slide) since 1970-01-01T00:00:00Z. Days,
+weeks, months and years follow local time in ` + "`zone`" + `, so a day with a daylight saving change has 23 or 25 hours. If the
+change skips a window's start, the window starts right after the gap; if the start occurs twice, the first occurrence
+counts.
 
-A window is final, and its rows leave (from each task in key order), once the watermark has
-reached its end plus ` + "`lateness`" + `. A row that comes when the first window that contains
-it is final goes to the ` + "`late`" + ` port. A window without rows gives no row, unless
-there is a ` + "`fill`" + `.
+A window is final once the watermark reaches its end plus ` + "`lateness`" + `. Each task then emits its results in key order. A
+row goes to the ` + "`late`" + ` port if the first window that contains it is already final. An empty window emits nothing unless
+` + "`fill`" + ` is set.
 
 Functions:
 
@@ -74,24 +71,25 @@ Functions:
 		}
 	}
 	doc.WriteString(`
-With a condition behind it, any function is over the rows for which that is true:
-` + "`count() where status >= 500`" + `. Its arguments are not evaluated for other rows.
+Add a condition to any function to aggregate only the matching rows: ` + "`count() where status >= 500`" + `. The arguments are
+not evaluated for other rows.
 `)
 	doc.WriteString(trailingDoc)
 	doc.WriteString(`
-With ` + "`emit: on_change`" + ` the result is a table by key and ` + "`window_start`" + `, with the rows of open windows, too. Its column ` + "`final`" + ` says
-whether a row will change no more. The rows of windows that are final stay. Those of sessions that become one are replaced by its row.
+**Early results.** With ` + "`emit: on_change`" + ` the result is a table, keyed by the ` + "`by`" + ` columns and ` + "`window_start`" + `, that
+includes open windows. Its ` + "`final`" + ` column is true once a row can no longer change; final rows stay in the table. When
+sessions merge, the merged session's row replaces theirs.
 `)
 	doc.WriteString(`
-Without ` + "`window`" + ` the result is a table with one row per key, over all rows so far; at the end of each epoch what has changed
-leaves. The rows may themselves be those of a table: then one that is replaced no longer counts, and a key without rows is gone.
-There ` + "`count`, `sum`, `avg`, `variance` and `stddev`" + ` keep a few numbers per key, and the others each value with its number of rows. Since a table's
-rows have no event time, ` + "`max_by(x, changed_at)`" + ` takes the place of ` + "`last`" + `.
+**Without a window** the result is a table with one row per key, covering all rows so far. Changes are emitted at the
+end of each epoch. If the input is itself a table, replaced rows are retracted from the aggregate, and a key with no
+rows left is deleted. In that case ` + "`count`" + `, ` + "`sum`" + `, ` + "`avg`" + `, ` + "`variance`" + ` and ` + "`stddev`" + ` keep a few numbers per key, while the
+other functions keep every value with its row count. Table rows have no event time, so use ` + "`max_by(x, changed_at)`" + `
+instead of ` + "`last`" + `.
 `)
 	doc.WriteString(`
-The result does not depend on the order of rows, on batches or on restarts, not even
-in the last bit of a float. A result that does not exist (an integer sum beyond
-int64) goes to the errors port with its key and window.
+Results do not depend on row order, batch boundaries or restarts, not even in the last bit of a float. A result that
+cannot be computed, such as a sum that overflows int64, goes to the ` + "`errors`" + ` port with its key and window.
 `)
 	return doc.String()
 }
@@ -164,8 +162,8 @@ func planBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, errs s
 		case seen[name.Text]:
 			errs = append(errs, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
 		case schema.Columns[i].Type.Nested():
-			e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, which has no form in which equal values are equal, and cannot be a key", name.Text, schema.Columns[i].Type.Values())
-			e.Hint = "take a value out of it with map first"
+			e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values())
+			e.Hint = "extract a value from it with map first"
 			errs = append(errs, e)
 		default:
 			by = append(by, schema.Columns[i])

@@ -49,35 +49,35 @@ func TestAggregateFaults(t *testing.T) {
 		return operatortest.Config{"hopping": operatortest.Config{"size": size, "slide": slide}}
 	}
 	for want, c := range map[string]operatortest.Config{
-		`by[1]:1:1: there is no column "adv"; did you mean ad? [unknown-column]`:                               config("by", []string{"ad", "adv"}),
-		`by[1]:1:1: column "ad" appears twice`:                                                                 config("by", []string{"ad", "ad"}),
-		`by[0]:1:1: column "tags" is json`:                                                                     config("by", "tags"),
-		`the key has a column "window_end", which the window adds`:                                             config("by", "window_end"),
-		`window:1:1: the window has no length; say {tumbling: 1m} or {hopping:`:                                config("window", operatortest.Config{}),
-		`window.hopping:1:1: a window is either tumbling or hopping`:                                           config("window", operatortest.Config{"tumbling": "1m", "hopping": operatortest.Config{"size": "2m", "slide": "1m"}}),
-		`window.hopping.slide:1:1: size (1m0s) must be a multiple of slide (40s)`:                              config("window", hopping("1m", "40s")),
-		`window.hopping.slide:1:1: size (1m0s) must be a multiple of slide (2m0s)`:                             config("window", hopping("1m", "2m")),
-		`window.hopping.slide:1:1: every row would count in 60000000 windows; at most 8640`:                    config("window", hopping("1m", "1us")),
-		`window.tumbling:1:1: must be longer than nothing`:                                                     config("window", operatortest.Config{"tumbling": "0s"}),
-		`window.lateness:1:1: -1s is not`:                                                                      config("window", operatortest.Config{"tumbling": "1s", "lateness": "-1s"}),
-		`compute.n:1:1: there is no aggregate function cuont; did you mean count? [unknown-function]`:          config("compute", operatortest.Map{{"n", "cuont()"}}),
-		`compute.n:1:7: unknown column "prise"; did you mean price?`:                                           config("compute", operatortest.Map{{"n", "sum(  prise)"}}),
-		`compute.n:1:4: sum needs an argument, for instance sum(price) [type-mismatch]`:                        config("compute", operatortest.Map{{"n", "sum()"}}),
-		`compute.n:1:5: avg is of numbers, and this is string`:                                                 config("compute", operatortest.Map{{"n", "avg(ad)"}}),
-		`compute.n:1:5: min is not of json`:                                                                    config("compute", operatortest.Map{{"n", "min(tags)"}}),
-		`compute.n:1:16: count_distinct is not of json`:                                                        config("compute", operatortest.Map{{"n", "count_distinct(tags)"}}),
-		`compute.n:1:12: sum takes one argument`:                                                               config("compute", operatortest.Map{{"n", "sum(price, price)"}}),
-		`compute.n:1:10: median is of numbers, and this is string; convert it with float(...) [type-mismatch]`: config("compute", operatortest.Map{{"n", "median(  ad)"}}),
-		`compute.n:1:19: a percentile is from 0 to 100, not 101`:                                               config("compute", operatortest.Map{{"n", "percentile(price, 101)"}}),
-		`compute.n:1:19: percentile needs a number here, for instance 99.9`:                                    config("compute", operatortest.Map{{"n", "percentile(price, price)"}}),
-		`compute.n:1:11: percentile needs two arguments, for instance percentile(price, 99.9)`:                 config("compute", operatortest.Map{{"n", "percentile()"}}),
-		`compute.n:1:15: min_by orders rows by a number, a time or a bool, and this is string`:                 config("compute", operatortest.Map{{"n", "min_by(price, ad)"}}),
-		`compute.n:1:15: unknown column "prise"; did you mean price?`:                                          config("compute", operatortest.Map{{"n", "count() where prise > 1"}}),
-		`compute.n:1:15: a bool is needed here, the expression is int64`:                                       config("compute", operatortest.Map{{"n", "count() where price"}}),
-		`compute.ad:1:1: column "ad" is taken by the key`:                                                      config("compute", operatortest.Map{{"ad", "count()"}}),
-		`compute.window_start:1:1: column "window_start" is taken by the window`:                               config("compute", operatortest.Map{{"window_start", "count()"}}),
-		`compute.n:1:1: column "n" is taken by compute`:                                                        config("compute", operatortest.Map{{"n", "count()"}, {"n", "count()"}}),
-		`compute:1:1: compute needs at least one column`:                                                       config("compute", operatortest.Map{}),
+		`by[1]:1:1: unknown column "adv"; did you mean ad? [unknown-column]`:                            config("by", []string{"ad", "adv"}),
+		`by[1]:1:1: column "ad" appears twice`:                                                          config("by", []string{"ad", "ad"}),
+		`by[0]:1:1: column "tags" is json`:                                                              config("by", "tags"),
+		`the key has a column "window_end", which the window adds`:                                      config("by", "window_end"),
+		`window:1:1: the window has no length; write {tumbling: 1m} or {hopping:`:                       config("window", operatortest.Config{}),
+		`window.hopping:1:1: a window is either tumbling or hopping`:                                    config("window", operatortest.Config{"tumbling": "1m", "hopping": operatortest.Config{"size": "2m", "slide": "1m"}}),
+		`window.hopping.slide:1:1: size (1m0s) must be a multiple of slide (40s)`:                       config("window", hopping("1m", "40s")),
+		`window.hopping.slide:1:1: size (1m0s) must be a multiple of slide (2m0s)`:                      config("window", hopping("1m", "2m")),
+		`window.hopping.slide:1:1: every row would count in 60000000 windows; at most 8640`:             config("window", hopping("1m", "1us")),
+		`window.tumbling:1:1: must be longer than nothing`:                                              config("window", operatortest.Config{"tumbling": "0s"}),
+		`window.lateness:1:1: -1s is not`:                                                               config("window", operatortest.Config{"tumbling": "1s", "lateness": "-1s"}),
+		`compute.n:1:1: unknown aggregate function cuont; did you mean count? [unknown-function]`:       config("compute", operatortest.Map{{"n", "cuont()"}}),
+		`compute.n:1:7: unknown column "prise"; did you mean price?`:                                    config("compute", operatortest.Map{{"n", "sum(  prise)"}}),
+		`compute.n:1:4: sum needs an argument, for instance sum(price) [type-mismatch]`:                 config("compute", operatortest.Map{{"n", "sum()"}}),
+		`compute.n:1:5: avg needs a number, not string`:                                                 config("compute", operatortest.Map{{"n", "avg(ad)"}}),
+		`compute.n:1:5: min does not accept json`:                                                       config("compute", operatortest.Map{{"n", "min(tags)"}}),
+		`compute.n:1:16: count_distinct does not accept json`:                                           config("compute", operatortest.Map{{"n", "count_distinct(tags)"}}),
+		`compute.n:1:12: sum takes one argument`:                                                        config("compute", operatortest.Map{{"n", "sum(price, price)"}}),
+		`compute.n:1:10: median needs a number, not string; convert it with float(...) [type-mismatch]`: config("compute", operatortest.Map{{"n", "median(  ad)"}}),
+		`compute.n:1:19: a percentile is from 0 to 100, not 101`:                                        config("compute", operatortest.Map{{"n", "percentile(price, 101)"}}),
+		`compute.n:1:19: percentile needs a number here, for instance 99.9`:                             config("compute", operatortest.Map{{"n", "percentile(price, price)"}}),
+		`compute.n:1:11: percentile needs two arguments, for instance percentile(price, 99.9)`:          config("compute", operatortest.Map{{"n", "percentile()"}}),
+		`compute.n:1:15: min_by orders rows by a number, a time or a bool, not by string`:               config("compute", operatortest.Map{{"n", "min_by(price, ad)"}}),
+		`compute.n:1:15: unknown column "prise"; did you mean price?`:                                   config("compute", operatortest.Map{{"n", "count() where prise > 1"}}),
+		`compute.n:1:15: a bool is needed here, the expression is int64`:                                config("compute", operatortest.Map{{"n", "count() where price"}}),
+		`compute.ad:1:1: column "ad" is taken by the key`:                                               config("compute", operatortest.Map{{"ad", "count()"}}),
+		`compute.window_start:1:1: column "window_start" is taken by the window`:                        config("compute", operatortest.Map{{"window_start", "count()"}}),
+		`compute.n:1:1: column "n" is taken by compute`:                                                 config("compute", operatortest.Map{{"n", "count()"}, {"n", "count()"}}),
+		`compute:1:1: compute needs at least one column`:                                                config("compute", operatortest.Map{}),
 	} {
 		_, err := operatortest.Case{Spec: aggregateSpec, Config: c, Schema: schema}.TryPlan()
 		checkFault(t, want, err, want)
@@ -100,7 +100,7 @@ func TestManyDistinct(t *testing.T) {
 		t.Error(err)
 	}
 	_, err := plan(128)
-	checkFault(t, "128 of them", err, "compute.c127:1:1: an aggregate has at most 127 count_distinct here")
+	checkFault(t, "128 of them", err, "compute.c127:1:1: this aggregate allows at most 127 calls of count_distinct")
 }
 
 // TestAggregateStateLayout: what changes the meaning of state changes its layout;
@@ -134,7 +134,7 @@ func TestAggregateStateLayout(t *testing.T) {
 // TestCountOfACondition: count(price > 1) counts both outcomes, which lint points out.
 func TestCountOfACondition(t *testing.T) {
 	for call, want := range map[string]string{
-		"count(price > 1)":        "compute.n:1:7: count(price > 1) counts the rows where that is not null, whether it is true or false; to count those where it is true write count() where price > 1 [count-where]",
+		"count(price > 1)":        "compute.n:1:7: count(price > 1) counts every row where the argument is not null, whether true or false; to count those where it is true write count() where price > 1 [count-where]",
 		"count() where price > 1": "",
 		"count(price)":            "",
 	} {

@@ -137,7 +137,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 // add takes rows into the window with the given label.
 func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label int64, args []arrow.Array) error {
 	if a.windows.due(label, a.watermark) {
-		return fmt.Errorf("aggregate: a row for the window that ends at %d us came behind the watermark %d us; the operator in front emits late rows", a.windows.end(label), a.watermark)
+		return fmt.Errorf("aggregate: a row for the window that ends at %d us arrived behind the watermark %d us; the upstream operator emits late rows", a.windows.end(label), a.watermark)
 	}
 	p := &a.part
 	to.at(label, &p.Groups)

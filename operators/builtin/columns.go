@@ -77,14 +77,14 @@ func appendErrors(errs spec.Errors, err error) spec.Errors {
 	}
 	var one *spec.Error
 	if !errors.As(err, &one) {
-		panic(fmt.Sprintf("builtin: fault without a place: %v", err))
+		panic(fmt.Sprintf("builtin: error without a position: %v", err))
 	}
 	return append(errs, one)
 }
 
 // unknownColumn is the fault of a name that no column has.
 func unknownColumn(name spec.Value, schema *columnar.Schema) *spec.Error {
-	e := spec.Errorf(name.Pos, "unknown-column", "there is no column %q", name.Text)
+	e := spec.Errorf(name.Pos, "unknown-column", "unknown column %q", name.Text)
 	e.Hint = spec.DidYouMean(name.Text, schema.Names())
 	if members := schema.Find(name.Text); members != nil {
 		e.Hint = fmt.Sprintf("%s is an object: name its members, such as %s", name.Text, schema.Columns[members[0]].Name)

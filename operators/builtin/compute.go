@@ -89,7 +89,7 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	}
 	at := slices.IndexFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == parsed.Name })
 	if at < 0 {
-		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "there is no aggregate function %s", parsed.Name)
+		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "unknown aggregate function %s", parsed.Name)
 		specErr.Hint = aggfunc.Hint(parsed.Name)
 		return specErr
 	}
@@ -113,13 +113,13 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	}
 	if plan.Elements {
 		if c.elements++; c.elements > c.maxElements {
-			specErr := spec.Errorf(e.Pos, "range", "an aggregate has at most %d %s here", c.maxElements, f.Name)
+			specErr := spec.Errorf(e.Pos, "range", "this aggregate allows at most %d calls of %s", c.maxElements, f.Name)
 			specErr.Hint = "compute the others in a second aggregate of the same rows"
 			return specErr
 		}
 	}
 	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && parsed.Where.Text == "" {
-		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts the rows where that is not null, whether it is true or false", args[0].Text)
+		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts every row where the argument is not null, whether true or false", args[0].Text)
 		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].Text)
 		c.warnings = append(c.warnings, w)
 	}

@@ -22,25 +22,25 @@ const (
 
 // latenessField is that of verbs that handle rows in the order of event time.
 var latenessField = spec.Field{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
-	Doc: "how far behind the watermark, in event time, a row may come; so long every row waits"}
+	Doc: "how far behind the watermark a row may arrive, in event time; buffered rows wait this much longer"}
 
 var dedupSpec = &operators.Spec{
 	Name:    "dedup",
-	Summary: "Drops rows that repeat an earlier one.",
-	Doc: `A row passes if none with equal values of ` + "`by`" + ` has passed in the time ` + "`within`" + ` before it. What counts is event
-time: of two equal rows the earlier one passes, whichever arrives first, and of two of one time that which comes first by
-source, partition and position. Nulls are values like any other.
+	Summary: "Drops duplicate rows.",
+	Doc: `A row passes unless a row with the same ` + "`by`" + ` values passed during the preceding ` + "`within`" + `. Event time decides: of two
+duplicates the earlier one passes, whichever arrives first. Ties are broken by source, partition and offset. Null is an
+ordinary value.
 
-Rows wait for this until the watermark, less ` + "`lateness`" + `, has passed them, and the rows of each key leave in the order of event time. A row that
-comes behind that goes to the ` + "`late`" + ` port. With ` + "`emit: on_arrival`" + ` none waits: the row that arrives first passes, and
-equal ones within the time before and after it do not.
+Rows are buffered until the watermark minus ` + "`lateness`" + ` has passed them, then emitted in event-time order for each key. A
+row that arrives after that goes to the ` + "`late`" + ` port. With ` + "`emit: on_arrival`" + ` nothing is buffered: the first row to
+arrive passes and suppresses duplicates up to ` + "`within`" + ` before and after it.
 
-Rows that wait are part of the state, with those of their columns that something behind ` + "`dedup`" + ` reads.`,
+Buffered rows are kept in state, with only the columns that are needed downstream.`,
 	Fields: []spec.Field{
-		{Name: "by", Type: spec.Names, Required: true, Doc: "the columns whose values make rows equal", Example: "[shop, sold_at]"},
-		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long, in event time, a row keeps equal ones from passing", Example: "1h"},
+		{Name: "by", Type: spec.Names, Required: true, Doc: "the columns that identify duplicates", Example: "[shop, sold_at]"},
+		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a row suppresses its duplicates, in event time", Example: "1h"},
 		latenessField,
-		{Name: "emit", Type: spec.Enum, Values: []string{inOrder, onArrival}, Default: inOrder, Doc: "when rows leave: in the order of event time, or as they arrive"},
+		{Name: "emit", Type: spec.Enum, Values: []string{inOrder, onArrival}, Default: inOrder, Doc: "whether to emit rows in event-time order or as they arrive"},
 	},
 	Example: `once:
   from: sales

@@ -43,9 +43,9 @@ func TestDedupFaults(t *testing.T) {
 		config operatortest.Config
 		want   string
 	}{
-		{operatortest.Config{"by": "shops", "within": "1h"}, `there is no column "shops"; did you mean shop? [unknown-column]`},
+		{operatortest.Config{"by": "shops", "within": "1h"}, `unknown column "shops"; did you mean shop? [unknown-column]`},
 		{operatortest.Config{"by": []string{}, "within": "1h"}, `dedup needs at least one column [empty]`},
-		{operatortest.Config{"by": "shop", "within": "1500ns"}, `1.5µs is not a whole number of microseconds from 0 up [range]`},
+		{operatortest.Config{"by": "shop", "within": "1500ns"}, `1.5µs is not a whole, non-negative number of microseconds [range]`},
 	} {
 		_, err := operatortest.Case{Spec: dedupSpec, Config: c.config, Schema: operatortest.Schema(t, saleSchema)}.TryPlan()
 		if err == nil || !operatortest.Contains(err, c.want) {

@@ -11,10 +11,10 @@ func init() { operators.Register(dropSpec) }
 
 var dropSpec = &operators.Spec{
 	Name:    "drop",
-	Summary: "Leaves columns out; all others stay.",
-	Doc:     `Event time stays with the row, also without its column.`,
+	Summary: "Removes columns and keeps all others.",
+	Doc:     "A row keeps its event time even if the event-time column is dropped.",
 	Fields: []spec.Field{
-		{Name: "columns", Type: spec.Names, Primary: true, Required: true, Doc: "the columns that are left out", Example: "[trace, agent]"},
+		{Name: "columns", Type: spec.Names, Primary: true, Required: true, Doc: "the columns to remove", Example: "[trace, agent]"},
 	},
 	Example: `slim:
   from: priced

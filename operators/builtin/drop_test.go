@@ -32,7 +32,7 @@ func TestDropFaults(t *testing.T) {
 		columns []string
 		want    string
 	}{
-		{[]string{"ad", "prise"}, `columns[1]:1:1: there is no column "prise"; did you mean price? [unknown-column]`},
+		{[]string{"ad", "prise"}, `columns[1]:1:1: unknown column "prise"; did you mean price? [unknown-column]`},
 		{[]string{"price", "ad"}, "no column is left"},
 	} {
 		_, err := operatortest.Case{Spec: dropSpec, Config: operatortest.Config{"columns": c.columns}, Schema: schema}.TryPlan()

@@ -26,13 +26,13 @@ func checkEarly(in operators.PlanInput, w windows) (errs spec.Errors) {
 	switch {
 	case w.panes > 1:
 		e := spec.Errorf(emit.Pos, "emit", "hopping windows have no early results")
-		e.Hint = "cumulative has exact ones at each step"
+		e.Hint = "cumulative windows emit exact results at each step"
 		errs = append(errs, e)
 	case w.steps != nil:
-		errs = append(errs, spec.Errorf(emit.Pos, "emit", "cumulative windows have results at each step anyway; leave emit out"))
+		errs = append(errs, spec.Errorf(emit.Pos, "emit", "cumulative windows already emit results at each step; remove emit"))
 	}
 	if fill.Set {
-		errs = append(errs, spec.Errorf(fill.Pos, "emit", "fill is for results that leave once, when their window is final"))
+		errs = append(errs, spec.Errorf(fill.Pos, "emit", "fill requires emit: on_close"))
 	}
 	return errs
 }
@@ -203,7 +203,7 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	for _, old := range e.old {
 		e.out.retract = append(e.out.retract, true)
 		if err := errors.Join(columnar.DecodeKey(group, e.oldKeys), columnar.DecodeKey(old[1], e.oldOthers)); err != nil {
-			return fmt.Errorf("aggregate: a result that was given: %w", err)
+			return fmt.Errorf("aggregate: decode an emitted result: %w", err)
 		}
 		if err := e.emitted.Delete(r.partition, emittedSpace, old[0]); err != nil {
 			return err

@@ -38,10 +38,10 @@ func TestEarlyResults(t *testing.T) {
 
 func TestEarlyFaults(t *testing.T) {
 	for want, config := range map[string]operatortest.Config{
-		"emit:1:1: hopping windows have no early results; cumulative has exact ones at each step [emit]": {"window": operatortest.Config{"hopping": operatortest.Config{"size": "2m", "slide": "1m"}}},
-		"emit:1:1: cumulative windows have results at each step anyway; leave emit out [emit]":           {"window": operatortest.Config{"cumulative": operatortest.Config{"size": "1d", "step": "1m"}}},
-		"fill:1:1: fill is for results that leave once, when their window is final [emit]":               {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"for": "1h"}},
-		"compute.final:1:1: column \"final\" is taken by emit: on_change [duplicate]":                    {"window": operatortest.Config{"tumbling": "1m"}, "compute": operatortest.Map{{"final", "count()"}}},
+		"emit:1:1: hopping windows have no early results; cumulative windows emit exact results at each step [emit]": {"window": operatortest.Config{"hopping": operatortest.Config{"size": "2m", "slide": "1m"}}},
+		"emit:1:1: cumulative windows already emit results at each step; remove emit [emit]":                         {"window": operatortest.Config{"cumulative": operatortest.Config{"size": "1d", "step": "1m"}}},
+		"fill:1:1: fill requires emit: on_close [emit]":                                                              {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"for": "1h"}},
+		"compute.final:1:1: column \"final\" is taken by emit: on_change [duplicate]":                                {"window": operatortest.Config{"tumbling": "1m"}, "compute": operatortest.Map{{"final", "count()"}}},
 	} {
 		if config["emit"] = onChange; config["compute"] == nil {
 			config["compute"] = operatortest.Map{{"n", "count()"}}

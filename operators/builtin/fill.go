@@ -12,8 +12,8 @@ import (
 )
 
 var fillFields = []spec.Field{
-	{Name: "with", Type: spec.Enum, Values: []string{"zero", "null", "previous"}, Default: "zero", Doc: "what the computed columns of such a row are: zero, where they are numbers, else null; null; or the last result of the key that is not null. Counts are always zero, so they tell such a row from others", Example: "previous"},
-	{Name: "for", Type: spec.Duration, Doc: "how long after its last window with rows a key goes on having results", Example: "1h"},
+	{Name: "with", Type: spec.Enum, Values: []string{"zero", "null", "previous"}, Default: "zero", Doc: "the computed values of a filled row: zero (null in non-numeric columns), null, or the key's previous non-null result. Counts are always zero, which identifies filled rows", Example: "previous"},
+	{Name: "for", Type: spec.Duration, Doc: "how long to keep filling after a key's last non-empty window", Example: "1h"},
 }
 
 // fill is what windows of a key without rows give.
@@ -29,10 +29,10 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 	}
 	span := v.Sub.Get("for")
 	if w.panes > 1 || w.steps != nil || w.gap > 0 {
-		return nil, spec.Errorf(v.Pos, "window", "fill is for tumbling windows")
+		return nil, spec.Errorf(v.Pos, "window", "fill requires a tumbling window")
 	}
 	if !span.Set {
-		return nil, spec.Errorf(v.Pos, "fill-for", "fill needs for: how long a silent key goes on having rows")
+		return nil, spec.Errorf(v.Pos, "fill-for", "fill needs for: how long to keep emitting rows for an idle key")
 	}
 	length, err := ticks(span)
 	if err != nil {
@@ -42,7 +42,7 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 	case windows < 1:
 		return nil, spec.Errorf(span.Pos, "range", "for is shorter than a window, %s, so nothing would be filled", w.size)
 	case windows > maxOverlap:
-		return nil, spec.Errorf(span.Pos, "range", "a silent key would have %d rows; at most %d", windows, maxOverlap)
+		return nil, spec.Errorf(span.Pos, "range", "an idle key would get %d rows; the limit is %d", windows, maxOverlap)
 	}
 	return &fill{with: v.Sub.Get("with").Text, span: length}, nil
 }
@@ -64,8 +64,8 @@ func (f *fill) warnings(compute spec.Value, c *computation) (found spec.Errors) 
 	for i, e := range compute.Map {
 		name, _, _ := strings.Cut(e.Value.Text, "(")
 		if of := c.calls[i].plan; f != nil && !of.Counts && f.zero(of) && strings.TrimSpace(name) != aggfunc.Sum.Name {
-			w := spec.Errorf(e.Value.Pos, "fill-zero", "%s is 0 in windows without rows, as if there were values that give 0", e.Key)
-			w.Hint = "say with: null, or with: previous, in fill"
+			w := spec.Errorf(e.Value.Pos, "fill-zero", "%s is 0 in empty windows, which looks like a real result", e.Key)
+			w.Hint = "use with: null or with: previous in fill"
 			found = append(found, w)
 		}
 	}

@@ -66,10 +66,10 @@ func valuesOf(rows []event) []string { return values[string](rows, func(e event)
 
 func TestFillFaults(t *testing.T) {
 	for want, config := range map[string]operatortest.Config{
-		"fill:1:1: fill needs for: how long a silent key goes on having rows [fill-for]":       {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"with": "zero"}},
+		"fill:1:1: fill needs for: how long to keep emitting rows for an idle key [fill-for]":  {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"with": "zero"}},
 		"fill.for:1:1: for is shorter than a window, 1m0s, so nothing would be filled [range]": {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"for": "59s"}},
-		"fill.for:1:1: a silent key would have 10000 rows; at most 8640 [range]":               {"window": operatortest.Config{"tumbling": "1ms"}, "fill": operatortest.Config{"for": "10s"}},
-		"fill:1:1: fill is for tumbling windows [window]":                                      {"window": operatortest.Config{"session": "1m"}, "fill": operatortest.Config{"for": "1h"}},
+		"fill.for:1:1: an idle key would get 10000 rows; the limit is 8640 [range]":            {"window": operatortest.Config{"tumbling": "1ms"}, "fill": operatortest.Config{"for": "10s"}},
+		"fill:1:1: fill requires a tumbling window [window]":                                   {"window": operatortest.Config{"session": "1m"}, "fill": operatortest.Config{"for": "1h"}},
 	} {
 		config["compute"] = operatortest.Map{{"n", "count()"}}
 		_, err := operatortest.Case{Spec: aggregateSpec, Config: config, Schema: operatortest.Schema(t, "n: int64")}.TryPlan()
@@ -82,7 +82,7 @@ func TestFillWithZero(t *testing.T) {
 	plan := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"), Config: operatortest.Config{
 		"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"for": "1h"},
 		"compute": operatortest.Map{{"rows", "count()"}, {"sum", "sum(n)"}, {"mean", "avg(n)"}}}}.Plan(t)
-	want := "compute.mean:1:1: mean is 0 in windows without rows, as if there were values that give 0; say with: null, or with: previous, in fill [fill-zero]"
+	want := "compute.mean:1:1: mean is 0 in empty windows, which looks like a real result; use with: null or with: previous in fill [fill-zero]"
 	if got := plan.Warnings.Error(); got != want {
 		t.Errorf("lint says %q, want %q", got, want)
 	}

@@ -12,8 +12,8 @@ func init() { operators.Register(filterSpec) }
 var filterSpec = &operators.Spec{
 	Name:    "filter",
 	Summary: "Keeps the rows for which an expression is true.",
-	Doc: `A row for which the expression is false or null is dropped. One for which it
-fails (a division by zero, an overflow) goes to the errors port.`,
+	Doc: `A row is dropped if the expression is false or null. If the expression fails (division by zero, overflow), the row goes
+to the ` + "`errors`" + ` port.`,
 	Fields: []spec.Field{
 		{Name: "where", Type: spec.Expr, Primary: true, Required: true, Doc: "a boolean expression over the columns", Example: `kind == "click" and price != nil`},
 	},

@@ -10,10 +10,10 @@ func init() { operators.Register(gatherSpec) }
 
 var gatherSpec = &operators.Spec{
 	Name:    "gather",
-	Summary: "Brings the changes of each row of a table together.",
-	Doc: `Behind a join of tables, the old row of a key and the new one may come from different tasks, in any order. A sink that got them so
-could delete what it has just written. So a pipeline has a ` + "`gather`" + ` in front of each sink of such a table by itself; there is no need to
-write one. It keeps nothing beyond an epoch.`,
+	Summary: "Repartitions a table by its key and consolidates each key's changes.",
+	Doc: `After a join of two tables, a key's old and new row can come from different tasks in any order, so a sink could delete
+what it has just written. Millrace therefore inserts a ` + "`gather`" + ` before every sink of such a table; you do not need to
+write one. It keeps no state between epochs.`,
 	Example: `changes: {from: orders_with_user, gather: {}}
 `,
 	Tables: true,
@@ -23,7 +23,7 @@ write one. It keeps nothing beyond an epoch.`,
 func planGather(in operators.PlanInput) (*operators.Plan, error) {
 	table, schema := in.Tables[0], in.Inputs[0]
 	if table == nil || table.Key == nil {
-		return nil, spec.Errorf(in.Config.Pos, "table-key", "gather brings rows of a table together by its key, and there is none")
+		return nil, spec.Errorf(in.Config.Pos, "table-key", "gather needs a table with a key")
 	}
 	return &operators.Plan{
 		Output: schema, Table: table, Class: operators.Convergent, Key: [][]string{table.Key},

@@ -22,19 +22,20 @@ const (
 
 var joinSpec = &operators.Spec{
 	Name:    "join",
-	Summary: "Joins the rows of two streams that lie close in time, a stream with a table, or two tables.",
-	Doc: `**Two streams.** Each row of the left input leaves with each of the right input that has equal values in ` + "`on`" + ` and an event time
-` + "`within`" + ` the time that is said. Nulls equal nothing. The pair's event time is the later one of both; it leaves as soon as both
-rows are there.
+	Summary: "Joins two streams within a time interval, a stream with a table, or two tables.",
+	Doc: `**Two streams** (interval join). Each left row is paired with every right row that has the same ` + "`on`" + ` values and an event
+time ` + "`within`" + ` the given interval. Null matches nothing. A pair is emitted as soon as both rows have arrived, with the
+later of their event times.
 
-A row has the columns of the left input, then those of the right one without ` + "`on`" + `, with ` + "`prefix`" + ` in front of their names.
-With ` + "`keep`" + `, rows of one side or both that find no partner leave, too, once none can come any more; what the other side
-would have brought is null. So they leave later than pairs.
+The output has the left columns, then the right columns except those in ` + "`on`" + `, with ` + "`prefix`" + ` added to their names. ` + "`keep`" + `
+makes it an outer join: an unmatched row is emitted with nulls for the other side once no match can arrive any more, so
+later than a pair would be.
 
-Rows that come too late are at ` + "`<node>.left_late`" + ` and ` + "`<node>.right_late`" + `. Both inputs are held in memory for the time in
-which partners may come, with those of their columns that something behind the join reads.
+Late rows go to ` + "`<node>.left_late`" + ` and ` + "`<node>.right_late`" + `. Both inputs stay in memory for as long as a match can
+arrive, with only the columns that are needed downstream.
 
-**A stream and a table.** Each row of the stream leaves with the table's row of its key, as that was at the row's event time:
+**A stream and a table** (temporal join). Each stream row is joined with the table's row for its key as of the stream
+row's event time:
 
 ` + "```yaml" + `
 clicks_of_users:
@@ -42,22 +43,23 @@ clicks_of_users:
   join: {on: {left: user, right: id}, keep: left, prefix: user_}
 ` + "```" + `
 
-` + "`on`" + ` names the table's key, there is no ` + "`within`" + `, and ` + "`keep`" + ` can name the stream's side. A row waits until the table
-is known up to its time. Once nothing has come for a second from a partition of the table, that is as far as the streams are. A change
-that comes still later takes effect from there on.
+` + "`on`" + ` must name the table's key, ` + "`within`" + ` is not allowed, and ` + "`keep`" + ` can name only the stream's side. A row waits until
+the table has caught up to its event time. A table partition that has been idle for a second counts as caught up with
+the streams; a change that arrives later takes effect from that point on.
 
-What the table's source held when the pipeline first started counts since ever, so that rows older than a snapshot find it, too.
-` + "`table: {key: id, history: true}`" + ` says that the source has every change since the beginning: then each counts from its own time on.
-Rows also wait until a file that is a table has been read; when it changes, they meet what it says then.
+Whatever the table's source contained when the pipeline first started is valid from the beginning of time, so stream
+rows older than a snapshot still match. If the source has the complete change history, use
+` + "`table: {key: id, history: true}`" + `; each change is then valid from its own time. If the table is a file, rows wait until
+it has been read, and see the new contents after it changes.
 
-A table that the pipeline computes (by ` + "`table`, `aggregate`" + ` or any verb behind a source's table) has no times: a row meets what is
-there when it comes. Such a table is empty until the first epoch has ended, so join with the source's table itself where you can, and
-filter or rename behind the join.
+A table that the pipeline computes (with ` + "`table`" + `, ` + "`aggregate`" + ` or any operator downstream of a source table) is not
+versioned: a row sees the table as it is on arrival. Such a table is empty until the first epoch ends, so where possible
+join with the source table directly, and filter or rename after the join.
 
-Rows of a stream without event time meet the latest row of their key. They first wait until a source's table has been read, unless it
-has ` + "`history`" + `.
+A stream without event time is joined with the latest row for each key. Its rows first wait until a source table has
+been read, unless the table has ` + "`history`" + `.
 
-**Two tables** give a table that is right after a change on either side:
+**Two tables.** The result is a table that is updated when either side changes:
 
 ` + "```yaml" + `
 orders_with_user:
@@ -65,25 +67,25 @@ orders_with_user:
   join: {on: {left: user, right: id}, keep: left}
 ` + "```" + `
 
-One of them is matched by its key, here the users by their id, and the result has the key of the other, whose rows ` + "`keep`" + ` can keep without
-a partner. There is no ` + "`within`" + `. Both tables are held in memory.
+One table must be matched by its key (here ` + "`users`" + ` by ` + "`id`" + `). The result has the other table's key, and ` + "`keep`" + ` can retain
+that table's unmatched rows. ` + "`within`" + ` is not allowed. Both tables are held in memory.
 
-If both are matched by their keys, ` + "`keep: full`" + ` gives one row for each key that either table has. Null then counts as a key
-like any other, since the result cannot have two rows for it.`,
+If both are matched by their keys, ` + "`keep: full`" + ` gives one row for each key in either table. Null is then an ordinary
+key, because the result cannot have two rows for it.`,
 	Inputs: []string{"left", "right"},
 	Fields: []spec.Field{
 		{Name: "on", Type: spec.Mapping, Required: true, Scalar: "columns", Doc: "the columns that must be equal", Example: "{left: id, right: order_id}", Fields: []spec.Field{
 			{Name: "columns", Type: spec.Names, Doc: "columns that have the same name on both sides", Example: "[user]"},
 			{Name: "left", Type: spec.Names, Doc: "columns of the left input", Example: "[id]"},
-			{Name: "right", Type: spec.Names, Doc: "as many of the right input", Example: "[order_id]"},
+			{Name: "right", Type: spec.Names, Doc: "the corresponding columns of the right input", Example: "[order_id]"},
 		}},
 		{Name: "within", Type: spec.Mapping, Scalar: "apart", Doc: "how far the right row may be from the left one, in event time", Example: "{before: 5m, after: 1h}", Fields: []spec.Field{
-			{Name: "apart", Type: spec.Duration, Min: "0s", Doc: "so far before or after it", Example: "1h"},
-			{Name: "before", Type: spec.Duration, Min: "0s", Doc: "so far before it; 0s if only `after` is said", Example: "5m"},
-			{Name: "after", Type: spec.Duration, Min: "0s", Doc: "so far after it; 0s if only `before` is said", Example: "1h"},
+			{Name: "apart", Type: spec.Duration, Min: "0s", Doc: "the maximum distance in either direction", Example: "1h"},
+			{Name: "before", Type: spec.Duration, Min: "0s", Doc: "how much earlier the right row may be; 0s if only `after` is set", Example: "5m"},
+			{Name: "after", Type: spec.Duration, Min: "0s", Doc: "how much later the right row may be; 0s if only `before` is set", Example: "1h"},
 		}},
-		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull}, Default: keepInner, Doc: "whose rows leave without a partner, too: none's, one side's, or both sides'"},
-		{Name: "prefix", Type: spec.String, Doc: "stands in front of the names of the right columns", Example: "payment_"},
+		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull}, Default: keepInner, Doc: "the join type: which side's unmatched rows are emitted too"},
+		{Name: "prefix", Type: spec.String, Doc: "a prefix for the names of the right columns", Example: "payment_"},
 		latenessField,
 	},
 	Example: `paid_orders:
@@ -145,7 +147,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion:   1,
 		StateLayout:    fmt.Sprintf("join %son %s before and %s after, keep %s", layout, micros(before), micros(after), keep),
 		KeepsEventTime: true,
-		Keeps: fmt.Sprintf("rows of the left input until the watermark is %s, those of the right one until it is %s",
+		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			pastText(lateness+retention(sides, 0)), pastText(lateness+retention(sides, 1))),
 		New: func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
 	}, nil
@@ -158,7 +160,7 @@ func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, e
 	sides := [2]spec.Value{v.Sub.Get("left"), v.Sub.Get("right")}
 	if both := v.Sub.Get("columns"); both.Set {
 		if sides[0].Set || sides[1].Set {
-			return on, spec.Errors{spec.Errorf(both.Pos, "join-on", "say either columns, or left and right")}
+			return on, spec.Errors{spec.Errorf(both.Pos, "join-on", "set either columns, or left and right")}
 		}
 		sides = [2]spec.Value{both, both}
 	}
@@ -194,18 +196,18 @@ var conversions = map[columnar.Kind]string{columnar.Int64: "int", columnar.Float
 func planWithin(c spec.Config) (before, after int64, err error) {
 	v := c.Get("within")
 	if !v.Set {
-		e := spec.Errorf(c.Pos, "join-unbounded", "two streams are joined within a time, or all rows are kept for ever")
-		e.Hint = "say within: 1h"
+		e := spec.Errorf(c.Pos, "join-unbounded", "a join of two streams needs a time bound, or it would keep all rows forever")
+		e.Hint = "add within: 1h"
 		return 0, 0, e
 	}
 	apart, b, a := v.Sub.Get("apart"), v.Sub.Get("before"), v.Sub.Get("after")
 	switch {
 	case apart.Set && (b.Set || a.Set):
-		return 0, 0, spec.Errorf(apart.Pos, "range", "say either apart, or before and after")
+		return 0, 0, spec.Errorf(apart.Pos, "range", "set either apart, or before and after")
 	case apart.Set:
 		b, a = apart, apart
 	case !b.Set && !a.Set:
-		return 0, 0, spec.Errorf(v.Pos, "range", "within has no time; say within: 1h")
+		return 0, 0, spec.Errorf(v.Pos, "range", "within needs a duration, for instance within: 1h")
 	}
 	if before, err = ticks(b); err != nil {
 		return 0, 0, err
@@ -243,7 +245,7 @@ func planPairs(c spec.Config, inputs []*columnar.Schema, on [2][]columnar.Column
 		col.Name = prefix + col.Name
 		if slices.ContainsFunc(columns, func(l columnar.Column) bool { return l.Name == col.Name }) {
 			e := spec.Errorf(c.Pos, "duplicate", "both sides have a column %q", col.Name)
-			e.Hint = "put a text in front of the right names, for instance prefix: right_"
+			e.Hint = "add a prefix for the right columns, for instance prefix: right "
 			return nil, e
 		}
 		col.Type.Nullable = col.Type.Nullable || kept[0]

@@ -45,10 +45,10 @@ func TestJoinFaults(t *testing.T) {
 		config operatortest.Config
 		want   string
 	}{
-		{operatortest.Config{"on": ids}, "two streams are joined within a time, or all rows are kept for ever; say within: 1h [join-unbounded]"},
+		{operatortest.Config{"on": ids}, "a join of two streams needs a time bound, or it would keep all rows forever; add within: 1h [join-unbounded]"},
 		{operatortest.Config{"on": operatortest.Config{"left": "id", "right": "paid"}, "within": hour}, "on compares id (string) with paid (int64); convert one, for instance set: {id: int(id)} [type-mismatch]"},
 		{operatortest.Config{"on": operatortest.Config{"left": "id"}, "within": hour}, "on has 1 columns of the left input and 0 of the right one; for instance on: {left: id, right: order_id}, or on: id if both have the name [join-on]"},
-		{operatortest.Config{"on": operatortest.Config{"columns": "id"}, "within": hour}, `there is no column "id"; known are paid, order_id [unknown-column]`},
+		{operatortest.Config{"on": operatortest.Config{"columns": "id"}, "within": hour}, `unknown column "id"; expected one of paid, order_id [unknown-column]`},
 		{operatortest.Config{"on": operatortest.Config{"left": "id", "right": "order_id"}, "within": hour, "prefix": "worth"}, ""},
 	} {
 		_, err := operatortest.Case{Spec: joinSpec, Config: c.config, Schemas: joinSchemas(t)}.TryPlan()
@@ -57,7 +57,7 @@ func TestJoinFaults(t *testing.T) {
 		}
 	}
 	same := operatortest.Case{Spec: joinSpec, Config: operatortest.Config{"on": operatortest.Config{"columns": "id"}, "within": hour}, Schemas: []*columnar.Schema{joinSchemas(t)[0], joinSchemas(t)[0]}}
-	if _, err := same.TryPlan(); err == nil || !operatortest.Contains(err, `both sides have a column "worth"; put a text in front of the right names, for instance prefix: right_ [duplicate]`) {
+	if _, err := same.TryPlan(); err == nil || !operatortest.Contains(err, `both sides have a column "worth"; add a prefix for the right columns, for instance prefix: right  [duplicate]`) {
 		t.Errorf("two columns of one name: %v", err)
 	}
 }

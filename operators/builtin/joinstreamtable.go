@@ -23,14 +23,14 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		errs = matchedByKey(in, on[table], table)
 	}
 	if v := in.Config.Get("within"); v.Set {
-		specErr := spec.Errorf(v.Pos, "join-within", "a stream is joined with a table as it was at the row's time, however long that had held")
-		specErr.Hint = "leave within out"
+		specErr := spec.Errorf(v.Pos, "join-within", "a stream is joined with the table as of each row's event time, so no interval applies")
+		specErr.Hint = "remove within"
 		errs = append(errs, specErr)
 	}
 	keep := in.Config.Get("keep")
 	if side := [2]string{keepLeft, keepRight}[stream]; keep.Text != keepInner && keep.Text != side {
-		specErr := spec.Errorf(keep.Pos, "join-keep", "the rows of a table leave with those of the stream, never alone")
-		specErr.Hint = "say keep: " + side + " for the stream's rows that find none"
+		specErr := spec.Errorf(keep.Pos, "join-keep", "a stream-table join cannot emit unmatched table rows")
+		specErr.Hint = "use keep: " + side + " to emit unmatched stream rows"
 		errs = append(errs, specErr)
 	}
 	lateness, err := ticks(in.Config.Get("lateness"))
@@ -50,7 +50,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan := &operators.Plan{
 		Output: shape.schema, Class: operators.Arrival, Key: keys,
-		Keeps:          "the present row of each key of the table",
+		Keeps:          "the current row of each key of the table",
 		StateVersion:   1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", keyText(on[stream]), in.Inputs[table]),
 		KeepsEventTime: true,
@@ -69,7 +69,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		if lateness > 0 {
 			plan.Keeps += fmt.Sprintf(", and those of the last %v", micros(lateness))
 		}
-		plan.Keeps += "; the stream's rows until the table is known up to their time"
+		plan.Keeps += "; the stream's rows until the table has caught up to their time"
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", keyText(on[stream]), in.Inputs[table])
 	}
 	plan.New = func() (operators.Operator, error) {
@@ -99,11 +99,11 @@ func matchedByKey(in operators.PlanInput, on []columnar.Column, table int) spec.
 	if len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(key))) {
 		return nil
 	}
-	known := "its rows are known by " + strings.Join(key, ", ")
+	known := "its key is " + strings.Join(key, ", ")
 	if len(key) == 0 {
-		known = "its rows cannot be told apart"
+		known = "it has no key"
 	}
-	specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "the table is matched by %s, and %s", strings.Join(names, ", "), known)
-	specErr.Hint = "match it by its key, or make a table by " + strings.Join(names, ", ") + " first"
+	specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "the table is matched by %s, but %s", strings.Join(names, ", "), known)
+	specErr.Hint = "match it by its key, or re-key it with table by " + strings.Join(names, ", ") + " first"
 	return spec.Errors{specErr}
 }

@@ -67,11 +67,11 @@ func TestJoinWithTableFaults(t *testing.T) {
 		want   string
 	}{
 		{"keep", "inner", nil, ""},
-		{"keep", "full", nil, "the rows of a table leave with those of the stream, never alone; say keep: left for the stream's rows that find none [join-keep]"},
-		{"within", operatortest.Config{"apart": "1h"}, nil, "a stream is joined with a table as it was at the row's time, however long that had held; leave within out [join-within]"},
-		{"on", operatortest.Config{"left": "user", "right": "name"}, nil, "the table is matched by name, and its rows are known by id; match it by its key, or make a table by name first [join-key]"},
+		{"keep", "full", nil, "a stream-table join cannot emit unmatched table rows; use keep: left to emit unmatched stream rows [join-keep]"},
+		{"within", operatortest.Config{"apart": "1h"}, nil, "a stream is joined with the table as of each row's event time, so no interval applies; remove within [join-within]"},
+		{"on", operatortest.Config{"left": "user", "right": "name"}, nil, "the table is matched by name, but its key is id; match it by its key, or re-key it with table by name first [join-key]"},
 		{"on", operatortest.Config{"left": "page", "right": "id"}, nil, "on compares page (int64) with id (string); convert one, for instance set: {page: string(page)} [type-mismatch]"},
-		{"keep", "inner", []*operators.Table{nil, {}}, "the table is matched by id, and its rows cannot be told apart; match it by its key, or make a table by id first [join-key]"},
+		{"keep", "inner", []*operators.Table{nil, {}}, "the table is matched by id, but it has no key; match it by its key, or re-key it with table by id first [join-key]"},
 	} {
 		of := clicksAndUsers(t)
 		if of.Config[c.name] = c.value; c.tables != nil {

@@ -16,8 +16,8 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	on, errs := planOn(in.Config.Get("on"), in.Inputs)
 	for _, name := range []string{"within", "lateness"} {
 		if v := in.Config.Get(name); v.Set {
-			specErr := spec.Errorf(v.Pos, "join-within", "two tables are joined as they are now, whatever the time of their rows")
-			specErr.Hint = "leave " + name + " out"
+			specErr := spec.Errorf(v.Pos, "join-within", "a join of two tables uses their current rows, regardless of time")
+			specErr.Hint = "remove " + name
 			errs = append(errs, specErr)
 		}
 	}
@@ -39,15 +39,15 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	full := keep.Text == keepFull && single[0] && single[1]
 	switch {
 	case !single[1-many]:
-		specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left one is known by %s, the right one by %s",
+		specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left key is %s, the right key is %s",
 			strings.Join(in.Tables[0].Key, ", "), strings.Join(in.Tables[1].Key, ", "))
-		specErr.Hint = "match one of them by that, or make a table by the columns of on first"
+		specErr.Hint = "match one side by its key, or first re-key it with table by the on columns"
 		return nil, specErr
 	case in.Tables[many].Key == nil:
 		return nil, spec.Errorf(in.Config.Pos, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", sides[many])
 	case keep.Text != keepInner && keep.Text != sides[many] && !full:
-		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table that meets none of the %s one would have no key", sides[1-many], sides[many])
-		specErr.Hint = "say keep: " + sides[many] + ", or match both tables by their keys"
+		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table without a match in the %s table would have no key", sides[1-many], sides[many])
+		specErr.Hint = "use keep: " + sides[many] + ", or match both tables by their keys"
 		return nil, specErr
 	}
 	kept := [2]bool{}

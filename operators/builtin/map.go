@@ -9,12 +9,10 @@ func init() { operators.Register(mapSpec) }
 
 var mapSpec = &operators.Spec{
 	Name:    "map",
-	Summary: "Makes new columns from expressions over the old ones.",
-	Doc: `Every entry is the name of a new column and the expression that gives its values;
-the columns come out in this order, and only these. An entry such as ` + "`ad: ad`" + ` passes
-a column through as it is, at no cost. Event time stays with the row, whatever the
-columns are. A row for which an expression fails goes to the errors port whole. To keep the
-other columns, use set.`,
+	Summary: "Replaces all columns with the results of expressions.",
+	Doc: `Each entry is an output column's name and its expression. The output has only these columns, in this order; use ` + "`set`" + ` to
+keep the others. An entry such as ` + "`ad: ad`" + ` passes a column through at no cost. A row always keeps its event time. If an
+expression fails, the whole row goes to the ` + "`errors`" + ` port.`,
 	Fields: []spec.Field{
 		{Name: "columns", Type: spec.ExprMap, Primary: true, Required: true, Doc: "column name: expression", Example: `{ad: ad, spend: price / 1e6}`},
 	},

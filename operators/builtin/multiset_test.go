@@ -56,8 +56,8 @@ func TestFunctionsOfTables(t *testing.T) {
 
 func TestFaultsOfTables(t *testing.T) {
 	for call, want := range map[string]string{
-		"last(n)":                  "compute.c:1:1: last goes by event time, and the rows of a table have none; name a column to go by, for instance max_by(status, changed_at) [table-function]",
-		"approx_count_distinct(n)": "approx_count_distinct cannot take a row back when a table replaces it; count_distinct can, and is exact [table-function]",
+		"last(n)":                  "compute.c:1:1: last needs event time, which table rows do not have; order by a column instead, for instance max_by(status, changed_at) [table-function]",
+		"approx_count_distinct(n)": "approx_count_distinct cannot retract a row when a table replaces it; count_distinct can, and is exact [table-function]",
 	} {
 		_, err := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"), Table: &operators.Table{}, NoEventTime: true,
 			Config: operatortest.Config{"compute": operatortest.Map{{"c", call}}}}.TryPlan()

@@ -11,8 +11,8 @@ func init() { operators.Register(renameSpec) }
 
 var renameSpec = &operators.Spec{
 	Name:    "rename",
-	Summary: "Gives columns other names.",
-	Doc:     `Every entry is the name of a column and its new name. The columns keep their order and values; two can trade names.`,
+	Summary: "Renames columns.",
+	Doc:     "Each entry maps an old name to a new one. Columns keep their order and values, and two columns can swap names.",
 	Fields: []spec.Field{
 		{Name: "columns", Type: spec.StringMap, Primary: true, Required: true, Doc: "old name: new name", Example: "{at: sold_at}"},
 	},

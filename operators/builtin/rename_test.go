@@ -26,7 +26,7 @@ func TestRenameFaults(t *testing.T) {
 		columns operatortest.Map
 		want    string
 	}{
-		{operatortest.Map{{"prise", "cents"}}, `columns.prise:1:1: there is no column "prise"; did you mean price? [unknown-column]`},
+		{operatortest.Map{{"prise", "cents"}}, `columns.prise:1:1: unknown column "prise"; did you mean price? [unknown-column]`},
 		{operatortest.Map{{"sold_at", "at"}}, "the old name comes first: {at: sold_at}"},
 		{operatortest.Map{{"at", "ad"}}, "both at and ad would be named ad; drop or rename one of them first [duplicate]"},
 		{operatortest.Map{{"at", ""}}, "needs a new name"},

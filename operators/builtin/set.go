@@ -13,11 +13,10 @@ func init() { operators.Register(setSpec) }
 
 var setSpec = &operators.Spec{
 	Name:    "set",
-	Summary: "Adds columns, or gives them new values; all others stay.",
-	Doc: `Every entry is the name of a column and the expression that gives its values. A column of that
-name is replaced where it stands; a new one comes behind the others. The expressions see the row as it
-was: what one entry computes, another one of the same ` + "`set`" + ` cannot read. Event time stays with the row,
-also if its column gets other values. A row for which an expression fails goes to the errors port whole.`,
+	Summary: "Adds or replaces columns and keeps all others.",
+	Doc: `Each entry is a column's name and its expression. An existing column is replaced in place; a new one is appended. All
+expressions see the input row, so one entry cannot read another's result. A row keeps its event time even if the
+event-time column is replaced. If an expression fails, the whole row goes to the ` + "`errors`" + ` port.`,
 	Fields: []spec.Field{
 		{Name: "columns", Type: spec.ExprMap, Primary: true, Required: true, Doc: "column name: expression", Example: `{amount: price * quantity}`},
 	},
@@ -41,7 +40,7 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	made, notes, errs := computed(entries, schema, func(text string, e *expr.Error) {
 		if name := string([]rune(text)[e.From:e.To]); e.Rule == "unknown-column" && others[name] {
-			e.Msg, e.Hint = fmt.Sprintf("there is no column %q yet", name), "columns of one set do not see each other: use a second set"
+			e.Msg, e.Hint = fmt.Sprintf("column %q does not exist yet", name), "columns of one set do not see each other: use a second set"
 		}
 	})
 	if len(errs) > 0 {

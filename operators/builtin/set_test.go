@@ -29,8 +29,8 @@ func TestSetFaults(t *testing.T) {
 		columns operatortest.Map
 		want    string
 	}{
-		{operatortest.Map{{"amount", "price * quantity"}, {"tax", "2 * amount"}}, `columns.tax:1:5: there is no column "amount" yet; columns of one set do not see each other: use a second set [unknown-column]`},
-		{operatortest.Map{{"amount", "amount + 1"}}, `columns.amount:1:1: there is no column "amount" yet`},
+		{operatortest.Map{{"amount", "price * quantity"}, {"tax", "2 * amount"}}, `columns.tax:1:5: column "amount" does not exist yet; columns of one set do not see each other: use a second set [unknown-column]`},
+		{operatortest.Map{{"amount", "amount + 1"}}, `columns.amount:1:1: column "amount" does not exist yet`},
 		{operatortest.Map{{"amount", "prise"}}, "did you mean price?"},
 		{operatortest.Map{{"a", "1"}, {"a", "2"}}, `column "a" appears twice`},
 		{operatortest.Map{}, "needs at least one column"},

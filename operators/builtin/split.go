@@ -19,11 +19,10 @@ var portName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_-]*$`)
 
 var splitSpec = &operators.Spec{
 	Name:    "split",
-	Summary: "Divides rows by conditions.",
-	Doc: `Every entry is a name and a condition. They are tried in this order, and the first one that is true
-decides: the row leaves by the port of that name, which others read with ` + "`from: <node>.<name>`" + `. A row for which
-none is true leaves by ` + "`<node>.rest`" + `. Rows of a port that nothing reads are dropped. A row for which a condition
-fails before another one was true goes to the errors port.`,
+	Summary: "Routes rows to ports by condition.",
+	Doc: `Each entry is a port name and a condition. A row goes to the first port whose condition is true, or to ` + "`<node>.rest`" + ` if
+none is. Other nodes read a port with ` + "`from: <node>.<name>`" + `; rows on an unread port are dropped. If a condition fails
+before one has matched, the row goes to the ` + "`errors`" + ` port.`,
 	Fields: []spec.Field{
 		{Name: "ports", Type: spec.ExprMap, Primary: true, Required: true, Doc: "port: condition", Example: `{large: amount >= 1000, small: amount < 10}`},
 	},
@@ -51,7 +50,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	for _, e := range entries.Map {
 		switch {
 		case slices.Contains([]string{restPort, "late", "errors"}, e.Key):
-			specErr := spec.Errorf(e.Pos, "name", "%s is a port already", e.Key)
+			specErr := spec.Errorf(e.Pos, "name", "%s is a reserved port name", e.Key)
 			specErr.Hint = "choose another name"
 			errs = append(errs, specErr)
 		case !portName.MatchString(e.Key):

@@ -35,7 +35,7 @@ func TestSplitFaults(t *testing.T) {
 	}{
 		{operatortest.Map{{"large", "amonut > 1"}}, "ports.large:1:1: "},
 		{operatortest.Map{{"large", "amount + 1"}}, "a bool is needed"},
-		{operatortest.Map{{"rest", "amount > 1"}}, "rest is a port already; choose another name [name]"},
+		{operatortest.Map{{"rest", "amount > 1"}}, "rest is a reserved port name; choose another name [name]"},
 		{operatortest.Map{{"very.large", "amount > 1"}}, `"very.large" cannot be the name of a port`},
 		{operatortest.Map{{"a", "amount > 1"}, {"a", "amount > 2"}}, `port "a" appears twice`},
 		{operatortest.Map{}, "needs at least one condition"},

@@ -18,27 +18,28 @@ const tableStateVersion = 1
 var tableSpec = &operators.Spec{
 	Name:    "table",
 	Summary: "Keeps the latest row per key, as a table.",
-	Doc: `A stream is rows that happened; a table is rows that hold until they are replaced, one per key. A sink that can replace
-rows, such as a topic, then holds exactly the table. Any other gets each change as a row, with a first column ` + "`change`" + ` that
-is ` + "`set`" + ` or ` + "`delete`" + `. What leaves at the end of an epoch is the difference between two whole states: a key that changed
-several times leaves once.
+	Doc: `A stream is a sequence of events; a table has one current row per key. A sink that supports upserts, such as a topic,
+mirrors the table. Any other sink receives each change as a row whose first column, ` + "`change`" + `, is ` + "`set`" + ` or ` + "`delete`" + `.
+Changes are emitted at the end of each epoch, so a key that changed several times in the epoch is emitted once.
 
-The latest row of a partition is the one that was read last, and its time counts as no earlier than that of the rows before it.
-Between partitions the later time decides, then the higher partition. The time is the event time, and that of the record where the source
-declares none. So the table is the same however the partitions interleave, and there are no late rows. Behind a join, rows have
-no partition: of those without event time the last to arrive counts, and of those with the same event time always the same one, but any.
+Within a partition, the row read last wins, and its time counts as no earlier than that of the rows before it. Across
+partitions the later time wins, then the higher partition. The time is the event time, or the record timestamp if the
+source declares none. The table therefore does not depend on how partitions interleave, and no row is late. Downstream
+of a join, rows have no partition: without event time the last to arrive wins, and ties in event time are broken
+arbitrarily but deterministically.
 
-With ` + "`order`" + ` the value of an expression decides first, for instance a version: a row whose value is lower than that of the row
-held changes nothing. Null is lower than all others.
+` + "`order`" + ` names an expression, such as a version, that takes precedence over time: a row with a lower value than the
+current row is ignored. Null is the lowest value.
 
-A table's rows have no event time: they hold from when they changed until they change again.
+Table rows have no event time; each is valid until it is replaced.
 
-Over a table the verb knows its rows by other columns. Of several rows with the same key the greatest by ` + "`order`" + ` holds, and the next one
-when that is gone; without ` + "`order`" + `, or where it is equal, it is always the same one, but any.`,
+If the input is already a table, ` + "`table`" + ` re-keys it. Among rows with the same new key, the one with the greatest ` + "`order`" + `
+wins, and the next takes over when it is deleted. Without ` + "`order`" + `, or on a tie, the choice is arbitrary but
+deterministic.`,
 	Fields: []spec.Field{
-		{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "the columns by which a row is known", Example: "device"},
-		{Name: "order", Type: spec.Expr, Doc: "what makes a row later than another, before time does", Example: "version"},
-		{Name: "delete", Type: spec.Expr, Doc: "a row for which it is true deletes the one of its key", Example: `status == "gone"`},
+		{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "the columns that identify a row", Example: "device"},
+		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over time", Example: "version"},
+		{Name: "delete", Type: spec.Expr, Doc: "a row for which this is true deletes its key", Example: `status == "gone"`},
 	},
 	Example: `devices:
   from: readings
@@ -52,7 +53,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	key, errs := planBy(in.Config.Get("key"), schema)
 	if len(key) == 0 && len(errs) == 0 {
-		errs = append(errs, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs a key, the columns by which a row is known"))
+		errs = append(errs, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs at least one key column"))
 	}
 	known, at := keyColumns(key, schema)
 	plan := &operators.Plan{

@@ -22,22 +22,23 @@ const rankColumn = "rank"
 
 var topSpec = &operators.Spec{
 	Name:    "top",
-	Summary: "Keeps the first rows of each key, by an order: of each window, or of all rows as a table.",
+	Summary: "Keeps the top N rows of each key, per window or over all rows as a table.",
 	Tables:  true,
-	Doc: `When a window is final, its first ` + "`rows`" + ` rows of each key leave with all their columns and ` + "`rank`" + `, from 1 on. Their event
-time is the last microsecond of the window. ` + "`order`" + ` is an expression, or a list of them of which a later one decides where
-those before are equal; with ` + "`desc`" + ` behind it the highest value comes first. Nulls come last, and NaN is above all
-numbers. Rows that are equal in all of it rank by source, partition and position.
+	Doc: `When a window is final, the first ` + "`rows`" + ` rows of each key are emitted with an added ` + "`rank`" + ` column, starting at 1. Their
+event time is the last microsecond of the window. ` + "`order`" + ` is an expression or a list of expressions, like SQL's
+` + "`ORDER BY`" + `; append ` + "`desc`" + ` to put the highest value first. Nulls come last, and NaN is greater than every number. Ties
+are broken by source, partition and offset.
 
-A row that comes when its window is final goes to the ` + "`late`" + ` port.
+A row that arrives after its window is final goes to the ` + "`late`" + ` port.
 
-Without ` + "`window`" + ` the result is a table by key and ` + "`rank`" + `, over all rows so far; at the end of each epoch what has changed leaves. The rows may
-themselves be those of a table: then one that is replaced gives its place to the next. Rows that are equal in ` + "`order`" + ` rank by their values.`,
+Without ` + "`window`" + ` the result is a table, keyed by the ` + "`by`" + ` columns and ` + "`rank`" + `, covering all rows so far. Changes are
+emitted at the end of each epoch, and ties are broken by the rows' values. If the input is itself a table, the next row
+moves up when a ranked row is retracted.`,
 	Fields: []spec.Field{
-		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows of a key leave", Example: "3"},
-		{Name: "by", Type: spec.Names, Doc: "the columns whose values make the key; without them there is one key", Example: "[city]"},
-		{Name: "order", Type: spec.Names, Required: true, Doc: "by what rows rank: expressions, each with `desc` behind it if the highest comes first", Example: "[amount desc, at]"},
-		{Name: "window", Type: spec.Mapping, Fields: tumblingFields(), Doc: "how event time is cut, into tumbling windows only; without it all rows count", Example: "{tumbling: 1d}"},
+		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows to keep per key", Example: "3"},
+		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[city]"},
+		{Name: "order", Type: spec.Names, Required: true, Doc: "the sort expressions, each optionally followed by `desc`", Example: "[amount desc, at]"},
+		{Name: "window", Type: spec.Mapping, Fields: tumblingFields(), Doc: "the event-time window, tumbling only; without it all rows are ranked", Example: "{tumbling: 1d}"},
 	},
 	Example: `best:
   from: sales
@@ -72,7 +73,7 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 		}
 	}
 	if schema.Index(rankColumn) >= 0 {
-		e := spec.Errorf(in.Config.Pos, "duplicate", "the rows have a column %q, which top adds", rankColumn)
+		e := spec.Errorf(in.Config.Pos, "duplicate", "top adds a column %q, which already exists", rankColumn)
 		e.Hint = "rename it first"
 		errs = append(errs, e)
 	}
@@ -128,10 +129,10 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 		return err
 	}
 	if p.Type().Kind == columnar.JSON {
-		return spec.Errorf(v.Pos, "type-mismatch", "rows cannot rank by json; take a value out of it, for instance float(...)")
+		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by json; extract a value, for instance with float(...)")
 	}
 	if p.Type().Kind == columnar.List {
-		return spec.Errorf(v.Pos, "type-mismatch", "rows cannot rank by a list; take a value out of it, for instance len(...)")
+		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by a list; extract a value, for instance with len(...)")
 	}
 	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, unspaced(text))
 	return nil

@@ -73,9 +73,9 @@ func TestTopFaults(t *testing.T) {
 		want          string
 	}{
 		{saleSchema, "amont desc", window, `unknown column "amont"; did you mean amount? [unknown-column]`},
-		{"rank: int64", "rank", window, `the rows have a column "rank", which top adds; rename it first [duplicate]`},
-		{"tags: [string]", "tags", window, `rows cannot rank by a list; take a value out of it, for instance len(...) [type-mismatch]`},
-		{"doc: json", "doc", window, `rows cannot rank by json; take a value out of it, for instance float(...) [type-mismatch]`},
+		{"rank: int64", "rank", window, `top adds a column "rank", which already exists; rename it first [duplicate]`},
+		{"tags: [string]", "tags", window, `cannot order by a list; extract a value, for instance with len(...) [type-mismatch]`},
+		{"doc: json", "doc", window, `cannot order by json; extract a value, for instance with float(...) [type-mismatch]`},
 	} {
 		_, err := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, c.schema), Config: operatortest.Config{"rows": 1, "order": c.order, "window": c.window}}.TryPlan()
 		if err == nil || !operatortest.Contains(err, c.want) {

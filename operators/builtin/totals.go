@@ -24,7 +24,7 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	schema, list := in.Inputs[0], in.Config.Get("compute")
 	by, errs := planBy(in.Config.Get("by"), schema)
 	if fill := in.Config.Get("fill"); fill.Set {
-		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill is for windows, and there is no window"))
+		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill requires a tumbling window"))
 	}
 	compute, err := planCompute(list, schema, by, windows{})
 	if err != nil {
@@ -45,15 +45,15 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 		case taken[e.Key]:
 			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key))
 		case ofTable && f.Positions:
-			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s goes by event time, and the rows of a table have none", name)
-			specErr.Hint = "name a column to go by, for instance max_by(status, changed_at)"
+			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s needs event time, which table rows do not have", name)
+			specErr.Hint = "order by a column instead, for instance max_by(status, changed_at)"
 			errs = append(errs, specErr)
 		case ofTable && !f.Retractable && !f.Elements:
-			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s cannot take a row back when a table replaces it", name)
+			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s cannot retract a row when a table replaces it", name)
 			specErr.Hint = "count_distinct can, and is exact"
 			errs = append(errs, specErr)
 		case f.Positions && !in.EventTime[0]:
-			errs = append(errs, spec.Errorf(e.Value.Pos, "event-time", "%s goes by event time, and the rows have none", name))
+			errs = append(errs, spec.Errorf(e.Value.Pos, "event-time", "%s needs event time, which the input does not have", name))
 		}
 		taken[e.Key] = true
 		columns = append(columns, compute.columns[i])
@@ -150,7 +150,7 @@ func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return nil
 }
 
-var errNotRetractable = errors.New("an infinite value or NaN, or for a variance one above 1e154, cannot be taken back when a table replaces its row")
+var errNotRetractable = errors.New("an aggregate over a table cannot retract infinity, NaN or, for a variance, a value above 1e154")
 
 // returnable says whether all arguments of a row can be taken back.
 func (t *totals) retractable(args []arrow.Array, row int) bool {

@@ -19,20 +19,20 @@ const (
 
 // trailingFields are those of `window`.
 var trailingFields = []spec.Field{
-	{Name: lastTime, Type: spec.Duration, Min: "1us", Doc: "for each row, the rows of its key in this time up to it, itself included; the row leaves with all its columns and those of `compute`", Example: "10m"},
-	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "the same over so many rows of its key", Example: "100"},
+	{Name: lastTime, Type: spec.Duration, Min: "1us", Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added", Example: "10m"},
+	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
 }
 
 const trailingDoc = `
-With ` + "`{last: 10m}`" + ` and ` + "`{last_rows: 100}`" + ` nothing is put together: each row leaves with all its columns, and ` + "`compute`" + ` adds
-columns over the rows of its key up to it. Of rows of one time, those that come first by source, partition and position
-are the earlier ones. A row that is exactly ` + "`last`" + ` older no longer counts. Rows wait until the watermark, less ` + "`lateness`" + `, has
-passed them, and the rows of each key leave in the order of event time.
+**Trailing windows.** ` + "`{last: 10m}`" + ` and ` + "`{last_rows: 100}`" + ` work like SQL's ` + "`OVER`" + `: every row is emitted with all its
+columns, plus the ` + "`compute`" + ` columns over the rows of its key up to and including itself. Rows with the same event time
+are ordered by source, partition and offset. A row exactly ` + "`last`" + ` older is excluded. Rows are buffered until the
+watermark minus ` + "`lateness`" + ` has passed them, then emitted in event-time order for each key.
 
-What a row costs does not grow with its window: each function merges about three states, in some hundred nanoseconds. Those
-whose state is a list take longer, ` + "`median` and `percentile`" + ` over more than 100 values tens of microseconds, and the list that
-` + "`collect`" + ` gives is made for each row. State and memory hold what the functions need of each row in a window, about 150 bytes. With
-` + "`last_rows`" + ` that is so for every key that there ever was; where keys come and go, say ` + "`last`" + `.
+The cost per row does not grow with the window: each function merges about three partial aggregates, in a few hundred
+nanoseconds. Functions that keep lists are slower: ` + "`median`" + ` and ` + "`percentile`" + ` over more than 100 values take tens of
+microseconds, and ` + "`collect`" + ` builds its list for every row. Each row in a window takes about 150 bytes of state and
+memory. ` + "`last_rows`" + ` never expires a key, so use ` + "`last`" + ` if keys come and go.
 `
 
 // isTrailing says whether a ` + "`window`" + ` ends with each row.
@@ -54,7 +54,7 @@ func planTrailingWindow(v spec.Value) (w trailingWindow, err error) {
 	}
 	for _, name := range []string{"longest", "offset", "zone"} {
 		if given := v.Sub.Get(name); given.Set {
-			return w, spec.Errorf(given.Pos, "window", "a window of %s ends with its row; %s is for the other windows", kind, name)
+			return w, spec.Errorf(given.Pos, "window", "a %s window ends with its row, so %s does not apply", kind, name)
 		}
 	}
 	if w.rows = kind == lastRows; w.rows {
@@ -80,10 +80,10 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	w, err := planTrailingWindow(in.Config.Get("window"))
 	errs = appendErrors(errs, err)
 	if fill := in.Config.Get("fill"); fill.Set {
-		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill is for tumbling windows; each row has a window of its own here"))
+		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill requires a tumbling window"))
 	}
 	if emit := in.Config.Get("emit"); emit.Text == onChange {
-		errs = append(errs, spec.Errorf(emit.Pos, "emit", "each row leaves once, with the results up to it; leave emit out"))
+		errs = append(errs, spec.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit"))
 	}
 	compute, err := planCompute(in.Config.Get("compute"), schema, by, windows{panes: 1})
 	if err != nil {
@@ -125,7 +125,7 @@ func trailingSchema(compute spec.Value, schema *columnar.Schema, c *computation)
 	var errs spec.Errors
 	for i, e := range compute.Map {
 		if schema.Index(e.Key) >= 0 {
-			specErr := spec.Errorf(e.Pos, "duplicate", "the rows have a column %q already", e.Key)
+			specErr := spec.Errorf(e.Pos, "duplicate", "column %q already exists", e.Key)
 			specErr.Hint = "choose another name: a row keeps its columns"
 			errs = append(errs, specErr)
 		}

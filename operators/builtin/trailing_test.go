@@ -64,10 +64,10 @@ func TestTrailingFaults(t *testing.T) {
 		want         string
 	}{
 		{operatortest.Config{"last": "10m", "last_rows": 3}, nil, `a window is either last or last_rows [window]`},
-		{operatortest.Config{"last": "10m", "offset": "1m"}, nil, `a window of last ends with its row; offset is for the other windows [window]`},
-		{operatortest.Config{"last": "10m"}, operatortest.Config{"fill": operatortest.Config{"with": "zero", "for": "1h"}}, `fill is for tumbling windows; each row has a window of its own here [window]`},
-		{operatortest.Config{"last_rows": 5}, operatortest.Config{"emit": "on_change"}, `each row leaves once, with the results up to it; leave emit out [emit]`},
-		{operatortest.Config{"last": "10m"}, operatortest.Config{"compute": operatortest.Map{{"amount", "sum(amount)"}}}, `the rows have a column "amount" already; choose another name: a row keeps its columns [duplicate]`},
+		{operatortest.Config{"last": "10m", "offset": "1m"}, nil, `a last window ends with its row, so offset does not apply [window]`},
+		{operatortest.Config{"last": "10m"}, operatortest.Config{"fill": operatortest.Config{"with": "zero", "for": "1h"}}, `fill requires a tumbling window [window]`},
+		{operatortest.Config{"last_rows": 5}, operatortest.Config{"emit": "on_change"}, `a trailing window emits each row exactly once; remove emit [emit]`},
+		{operatortest.Config{"last": "10m"}, operatortest.Config{"compute": operatortest.Map{{"amount", "sum(amount)"}}}, `column "amount" already exists; choose another name: a row keeps its columns [duplicate]`},
 	} {
 		config := operatortest.Config{"by": "shop", "window": c.window, "compute": operatortest.Map{{"n", "count()"}}}
 		for k, v := range c.more {

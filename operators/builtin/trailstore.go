@@ -88,7 +88,7 @@ func (s *trailStore) open(v *statestore.View, space uint8, w trailingWindow) (er
 		for _, slot := range t.Slots(nil) {
 			key = t.Key(key[:0], slot)
 			if len(key) != 8 {
-				return fmt.Errorf("rows of the past have a batch %x", key)
+				return fmt.Errorf("trailing window state has an invalid batch key %x", key)
 			}
 			s.next = max(s.next, binary.BigEndian.Uint64(key)+1)
 		}
@@ -162,7 +162,7 @@ func (s *trailStore) load(pane int64, dst []trailRecord) ([]trailRecord, error) 
 	for _, slot := range t.Slots(nil) {
 		src := unpack.Reader{Src: slices.Clone(t.Blob(slot, 0))}
 		if version := src.Byte(); version != trailVersion {
-			return nil, fmt.Errorf("rows of the past are of version %d; this program reads version %d", version, trailVersion)
+			return nil, fmt.Errorf("trailing window state has version %d; this program reads version %d", version, trailVersion)
 		}
 		for len(src.Src) > 0 {
 			r := trailRecord{partition: t.Partition(slot), whole: src.Bytes(src.Uvarint())}
@@ -170,7 +170,7 @@ func (s *trailStore) load(pane int64, dst []trailRecord) ([]trailRecord, error) 
 			r.key = r.rest.Bytes(r.rest.Uvarint())
 			r.at = r.rest.Varint()
 			if err := cmp.Or(src.Err, r.rest.Err); err != nil {
-				return nil, fmt.Errorf("rows of the past: %w", err)
+				return nil, fmt.Errorf("trailing window state: %w", err)
 			}
 			dst = append(dst, r)
 		}

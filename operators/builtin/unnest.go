@@ -15,14 +15,14 @@ func init() { operators.Register(unnestSpec) }
 
 var unnestSpec = &operators.Spec{
 	Name:    "unnest",
-	Summary: "Makes a row of each element of a list.",
-	Doc: `The element is then in the list's column: of ` + "`items: [{sku: string, price: float64}]`" + ` each row has
-` + "`items.sku` and `items.price`" + `, and of ` + "`tags: [string]`" + ` a text in ` + "`tags`" + `. All other columns and the event time are those of the
-row that had the list. A list that is empty or null gives no row.
+	Summary: "Emits one row for each element of a list.",
+	Doc: `The element replaces the list: ` + "`items: [{sku: string, price: float64}]`" + ` becomes ` + "`items.sku`" + ` and ` + "`items.price`" + `, and
+` + "`tags: [string]`" + ` becomes a string column ` + "`tags`" + `. The other columns and the event time are copied from the input row. An
+empty or null list emits nothing.
 
-Of a table the elements are a table without a key: aggregate them, or give them a key with the verb ` + "`table`" + `.`,
+Unnesting a table gives a table without a key: aggregate it, or give it a key with ` + "`table`" + `.`,
 	Fields: []spec.Field{
-		{Name: "list", Type: spec.String, Primary: true, Required: true, Doc: "the column of lists", Example: "items"},
+		{Name: "list", Type: spec.String, Primary: true, Required: true, Doc: "the list column", Example: "items"},
 	},
 	Example: `lines:
   from: sales
@@ -42,7 +42,7 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 	if list.Type.Kind != columnar.List {
 		e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, not a list", name.Text, list.Type)
 		if list.Type.Kind == columnar.JSON {
-			e.Hint = "declare what is in it, such as " + name.Text + ": [{sku: string, qty: int64}]"
+			e.Hint = "declare its element type, such as " + name.Text + ": [{sku: string, qty: int64}]"
 		}
 		return nil, e
 	}

@@ -50,9 +50,9 @@ func TestUnnestTable(t *testing.T) {
 func TestUnnestFaults(t *testing.T) {
 	schema := operatortest.Schema(t, "items: [string], j: json, n: int64")
 	for _, c := range []struct{ list, want string }{
-		{"item", `there is no column "item"; did you mean items? [unknown-column]`},
+		{"item", `unknown column "item"; did you mean items? [unknown-column]`},
 		{"n", `column "n" is int64, not a list [type-mismatch]`},
-		{"j", "declare what is in it, such as j: [{sku: string, qty: int64}] [type-mismatch]"},
+		{"j", "declare its element type, such as j: [{sku: string, qty: int64}] [type-mismatch]"},
 	} {
 		_, err := operatortest.Case{Spec: unnestSpec, Config: operatortest.Config{"list": c.list}, Schema: schema}.TryPlan()
 		checkFault(t, "unnest", err, c.want)

@@ -31,21 +31,21 @@ type windows struct {
 }
 
 var windowFields = []spec.Field{
-	{Name: "tumbling", Type: spec.Period, Doc: "windows of this length, one after the other: elapsed time such as `90s` or `1h`, or days (`1d`), weeks from Monday (`1w`), months (`1mo`) or years (`1y`) of the zone's calendar", Example: "1m"},
-	{Name: "hopping", Type: spec.Mapping, Doc: "windows that overlap: a row counts in each one that contains it", Fields: []spec.Field{
+	{Name: "tumbling", Type: spec.Period, Doc: "consecutive windows of this length: a fixed duration such as `90s` or `1h`, or calendar days (`1d`), weeks from Monday (`1w`), months (`1mo`) or years (`1y`) in the time zone", Example: "1m"},
+	{Name: "hopping", Type: spec.Mapping, Doc: "overlapping windows; a row counts in every window that contains it", Fields: []spec.Field{
 		{Name: "size", Type: spec.Period, Required: true, Doc: "length of a window, a multiple of slide", Example: "10m"},
 		{Name: "slide", Type: spec.Period, Required: true, Doc: "distance between the starts of windows", Example: "1m"},
 	}},
-	{Name: "cumulative", Type: spec.Mapping, Doc: "windows that are given while they grow: at each step a row per key, over everything since the window's start", Fields: []spec.Field{
+	{Name: "cumulative", Type: spec.Mapping, Doc: "growing windows: each step emits one row per key, covering everything since the window's start", Fields: []spec.Field{
 		{Name: "size", Type: spec.Period, Required: true, Doc: "length of a whole window", Example: "1d"},
-		{Name: "step", Type: spec.Period, Required: true, Doc: "how often results leave, counted from the window's start", Example: "1m"},
+		{Name: "step", Type: spec.Period, Required: true, Doc: "how often results are emitted, counted from the window's start", Example: "1m"},
 	}},
-	{Name: "session", Type: spec.Duration, Min: "1us", Doc: "a window per visit: the rows of a key until none has come for this long. It begins with the first row and ends this long after the last", Example: "30m"},
-	{Name: "longest", Type: spec.Duration, Doc: "how long a session may become, give or take the gap; at least twice the gap. Without it a day, or twice the gap if that is more", Example: "12h"},
+	{Name: "session", Type: spec.Duration, Min: "1us", Doc: "session windows with this inactivity gap. A session starts with its first row and ends one gap after its last", Example: "30m"},
+	{Name: "longest", Type: spec.Duration, Doc: "the maximum session length, accurate to one gap; at least twice the gap. Defaults to one day or twice the gap, whichever is longer", Example: "12h"},
 	trailingFields[0],
 	trailingFields[1],
-	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "how much later windows begin than they would: days at 06:00 with `6h`, weeks on Sunday with `6d`", Example: "6h"},
-	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose days, weeks, months and years are meant; without it the pipeline's", Example: "Europe/Berlin"},
+	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "shifts the start of windows: `6h` starts days at 06:00, `6d` starts weeks on Sunday", Example: "6h"},
+	{Name: "zone", Type: spec.Zone, Doc: "the time zone of days, weeks, months and years; defaults to the pipeline's", Example: "Europe/Berlin"},
 	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows", Example: "10s"},
 }
 
@@ -58,9 +58,9 @@ func planWindows(v spec.Value) (windows, error) {
 	case kind == "session":
 		return planSessions(v)
 	case kind == lastTime || kind == lastRows:
-		return windows{}, spec.Errorf(length.Pos, "window", "windows of %s are for aggregate", kind)
+		return windows{}, spec.Errorf(length.Pos, "window", "only aggregate supports %s windows", kind)
 	case longest.Set:
-		return windows{}, spec.Errorf(longest.Pos, "window", "longest is for sessions")
+		return windows{}, spec.Errorf(longest.Pos, "window", "longest applies only to sessions")
 	}
 	size, slide := length, length
 	switch kind {
@@ -106,7 +106,7 @@ func windowKind(v spec.Value) (kind string, length spec.Value, err error) {
 	}
 	if kind == "" {
 		e := spec.Errorf(v.Pos, "window", "the window has no length")
-		e.Hint = "say {tumbling: 1m} or {hopping: {size: 10m, slide: 1m}}"
+		e.Hint = "write {tumbling: 1m} or {hopping: {size: 10m, slide: 1m}}"
 		return "", length, e
 	}
 	return kind, length, nil
@@ -126,9 +126,9 @@ func windowWarnings(v spec.Value) (found spec.Errors) {
 	}
 	switch p := period(length); {
 	case p.Unit == calendar.Elapsed && zone.Zone != time.UTC && (zone.Set || p.Count%calendar.Day == 0):
-		found = append(found, spec.Errorf(length.Pos, "window-zone", "hours are the same in every zone; say 1d for days of %s", zone.Zone))
+		found = append(found, spec.Errorf(length.Pos, "window-zone", "hours are the same in every zone; write 1d for days in %s", zone.Zone))
 	case p.Unit == calendar.Days && p.Count%7 == 0 && !v.Sub.Get("offset").Set:
-		found = append(found, spec.Errorf(length.Pos, "window-week", "%s begins on Thursdays; for weeks say %dw", p, p.Count/7))
+		found = append(found, spec.Errorf(length.Pos, "window-week", "%s begins on Thursdays; for weeks write %dw", p, p.Count/7))
 	}
 	return found
 }
@@ -142,7 +142,7 @@ func ratio(size, slide spec.Value, zone *time.Location) (int64, error) {
 	whole, part := period(size).In(zone), period(slide).In(zone)
 	switch {
 	case whole.Unit != part.Unit:
-		e := spec.Errorf(slide.Pos, "window", "size (%s) is not always as many times slide (%s) in %s", period(size), period(slide), zone)
+		e := spec.Errorf(slide.Pos, "window", "size (%s) is not a fixed multiple of slide (%s) in %s", period(size), period(slide), zone)
 		e.Hint = "give both in hours, in days or in months"
 		return 0, e
 	case whole.Count < part.Count || whole.Count%part.Count != 0:
@@ -156,7 +156,7 @@ func ratio(size, slide spec.Value, zone *time.Location) (int64, error) {
 // ticks is a duration in microseconds.
 func ticks(v spec.Value) (int64, error) {
 	if v.Duration < 0 || v.Duration%time.Microsecond != 0 {
-		return 0, spec.Errorf(v.Pos, "range", "%s is not a whole number of microseconds from 0 up", v.Duration)
+		return 0, spec.Errorf(v.Pos, "range", "%s is not a whole, non-negative number of microseconds", v.Duration)
 	}
 	return v.Duration.Microseconds(), nil
 }

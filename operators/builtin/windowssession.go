@@ -11,7 +11,7 @@ func planSessions(v spec.Value) (windows, error) {
 	gap, longest := v.Sub.Get("session"), v.Sub.Get("longest")
 	for _, name := range []string{"offset", "zone"} {
 		if given := v.Sub.Get(name); given.Set {
-			return windows{}, spec.Errorf(given.Pos, "window", "a session begins with its first row; %s is for the other windows", name)
+			return windows{}, spec.Errorf(given.Pos, "window", "a session begins with its first row, so %s does not apply", name)
 		}
 	}
 	w := windows{panes: 1}

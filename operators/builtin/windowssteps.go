@@ -20,7 +20,7 @@ type steps struct {
 func planSteps(v spec.Value, whole *calendar.Grid, size, offset calendar.Period, zone *time.Location) (*steps, error) {
 	step := period(v)
 	if step.Count <= 0 {
-		return nil, spec.Errorf(v.Pos, "range", "must be longer than nothing")
+		return nil, spec.Errorf(v.Pos, "range", "must be greater than zero")
 	}
 	part, all := step.In(zone), size.In(zone)
 	s, length := &steps{length: part.Count}, part.Count

@@ -218,7 +218,7 @@ func (b *Buffer) AppendFrom(src arrow.Array, row int) {
 	case *array.List:
 		b.gatherLists(a, []int32{int32(row)})
 	default:
-		panic(fmt.Sprintf("columnar: no column of %s", src.DataType()))
+		panic(fmt.Sprintf("columnar: unsupported column type %s", src.DataType()))
 	}
 }
 
@@ -249,7 +249,7 @@ func (b *Buffer) Gather(src arrow.Array, sel []int32) {
 	case *array.Binary:
 		b.gatherBytes(a.ValueOffsets(), a.Data().Buffers()[2], sel)
 	default:
-		panic(fmt.Sprintf("columnar: no column of %s", src.DataType()))
+		panic(fmt.Sprintf("columnar: unsupported column type %s", src.DataType()))
 	}
 	b.SetLen(b.n + len(sel))
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrKey is wrapped when bytes are not a key of the given types.
-var ErrKey = errors.New("not an encoded key of these columns")
+var ErrKey = errors.New("invalid encoded key")
 
 // DecodeKey appends the values of an encoded key to one Buffer per column; the
 // Buffers' types say what the key is made of. After an error the Buffers are not
@@ -22,7 +22,7 @@ func DecodeKey(key []byte, into []*Buffer) error {
 		key = key[n:]
 	}
 	if len(key) != 0 {
-		return fmt.Errorf("%w: %d bytes too many", ErrKey, len(key))
+		return fmt.Errorf("%w: %d trailing bytes", ErrKey, len(key))
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func DecodeKey(key []byte, into []*Buffer) error {
 // decodeColumn appends the first value of key and returns its size.
 func decodeColumn(key []byte, b *Buffer) (int, error) {
 	if len(key) == 0 {
-		return 0, fmt.Errorf("%w: it is cut", ErrKey)
+		return 0, fmt.Errorf("%w: truncated", ErrKey)
 	}
 	if key[0] == keyNull {
 		b.AppendNull()
@@ -42,13 +42,13 @@ func decodeColumn(key []byte, b *Buffer) (int, error) {
 	switch b.Type.Kind {
 	case Bool:
 		if len(key) < 2 || key[1] > 1 {
-			return 0, fmt.Errorf("%w: no bool", ErrKey)
+			return 0, fmt.Errorf("%w: invalid bool", ErrKey)
 		}
 		b.AppendBool(key[1] == 1)
 		return 2, nil
 	case Int64, Timestamp, Decimal, Float64:
 		if len(key) < 9 {
-			return 0, fmt.Errorf("%w: it is cut", ErrKey)
+			return 0, fmt.Errorf("%w: truncated", ErrKey)
 		}
 		u := binary.BigEndian.Uint64(key[1:])
 		if b.Type.Kind == Float64 {
@@ -78,7 +78,7 @@ func decodeListKey(key []byte, b *Buffer) (int, error) {
 	}
 	b.Data = data[:0] // lists have no other use for it
 	if rest, err := b.Decode(data, 1); err != nil || len(rest) > 0 {
-		return 0, fmt.Errorf("%w: no list", ErrKey)
+		return 0, fmt.Errorf("%w: invalid list", ErrKey)
 	}
 	return n + 1, nil
 }
@@ -88,7 +88,7 @@ func decodeBytes(dst, key []byte) (data []byte, size int, err error) {
 	for at := 0; ; {
 		n := bytes.IndexByte(key[at:], escape)
 		if n < 0 || at+n+1 >= len(key) {
-			return nil, 0, fmt.Errorf("%w: a string does not end", ErrKey)
+			return nil, 0, fmt.Errorf("%w: unterminated string", ErrKey)
 		}
 		dst = append(dst, key[at:at+n]...)
 		at += n + 2
@@ -98,7 +98,7 @@ func decodeBytes(dst, key []byte) (data []byte, size int, err error) {
 		case escapedNul:
 			dst = append(dst, escape)
 		default:
-			return nil, 0, fmt.Errorf("%w: a bad escape", ErrKey)
+			return nil, 0, fmt.Errorf("%w: invalid escape", ErrKey)
 		}
 	}
 }

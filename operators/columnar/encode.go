@@ -20,7 +20,7 @@ import (
 // A null has a value, too: zero. How many values there are is known to the reader.
 
 // ErrValues is wrapped when bytes are not the values of such a column.
-var ErrValues = errors.New("not the values of this column")
+var ErrValues = errors.New("invalid encoded column")
 
 // Encode appends the values of rows to dst.
 func (b *Buffer) Encode(dst []byte, rows []int32) []byte {
@@ -68,7 +68,7 @@ func appendBits(dst, bits []byte, rows []int32) []byte {
 // an error the column may have some of them.
 func (b *Buffer) Decode(src []byte, n int) (rest []byte, err error) {
 	if len(src) == 0 || src[0] > 1 || n < 0 {
-		return nil, fmt.Errorf("%w: it does not begin like one", ErrValues)
+		return nil, fmt.Errorf("%w: invalid header", ErrValues)
 	}
 	var valid []byte
 	nulls, src := src[0] == 1, src[1:]
@@ -123,7 +123,7 @@ func (b *Buffer) decodeValues(src []byte, n int) (rest []byte, err error) {
 
 func (b *Buffer) decodeBytes(src []byte, n int) (rest []byte, err error) {
 	if n > len(src) { // each length takes a byte
-		return nil, fmt.Errorf("%w: it is cut", ErrValues)
+		return nil, fmt.Errorf("%w: truncated", ErrValues)
 	}
 	off, end := len(b.Off), uint64(len(b.Data))
 	for range n {
@@ -164,7 +164,7 @@ func (b *Buffer) setNulls(from int, valid []byte) {
 
 func cut(src []byte, n int) (head, rest []byte, err error) {
 	if n > len(src) {
-		return nil, nil, fmt.Errorf("%w: it is cut", ErrValues)
+		return nil, nil, fmt.Errorf("%w: truncated", ErrValues)
 	}
 	return src[:n], src[n:], nil
 }

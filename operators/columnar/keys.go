@@ -140,7 +140,7 @@ func (e *KeyEncoder) addSizes(col arrow.Array, rows []int32) {
 	case *array.Binary:
 		e.addLengths(col, rows, a.ValueOffsets(), stringData(a.Data()))
 	default:
-		panic(fmt.Sprintf("columnar: no key of %s", col.DataType()))
+		panic(fmt.Sprintf("columnar: unsupported key type %s", col.DataType()))
 	}
 }
 

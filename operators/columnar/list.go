@@ -128,7 +128,7 @@ func (b *Buffer) encodeLists(dst []byte, rows []int32) []byte {
 
 func (b *Buffer) decodeLists(src []byte, n int) (rest []byte, err error) {
 	if n > len(src) { // each length takes a byte
-		return nil, fmt.Errorf("%w: it is cut", ErrValues)
+		return nil, fmt.Errorf("%w: truncated", ErrValues)
 	}
 	had, off := uint64(b.Elems[0].Len()), len(b.Off)
 	end := had

@@ -16,11 +16,11 @@ func TestSchemaText(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ text, want string }{
-		{"", "is no name: type"},
-		{"a", "is no name: type"},
+		{"", "expected name: type"},
+		{"a", "expected name: type"},
 		{"a: int", "unknown type"},
-		{"a: {b: int64", "the object a does not end"},
-		{"a: int64}", "does not belong there"},
+		{"a: {b: int64", "object a is not closed"},
+		{"a: int64}", "unexpected"},
 		{"a: int64, a: string", `column "a" appears twice`},
 		{"a: {b: int64}, a.b: string", `column "a.b" appears twice`},
 		{"a: {b: int64}, a: string", `"a" is a column and an object`},

@@ -16,7 +16,7 @@ func ParseSchema(text string) (*Schema, error) {
 	}
 	columns, err := p.members(nil)
 	if err == nil && p.rest != "" {
-		err = fmt.Errorf("%q does not belong there", p.rest)
+		err = fmt.Errorf("unexpected %q", p.rest)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("schema %q: %w", text, err)
@@ -32,14 +32,14 @@ func (p *schemaParser) members(path []string) ([]Column, error) {
 	for {
 		name, rest, found := strings.Cut(p.rest, ":")
 		if name = strings.TrimSpace(name); !found || name == "" {
-			return nil, fmt.Errorf("%q is no name: type", p.rest)
+			return nil, fmt.Errorf("expected name: type, got %q", p.rest)
 		}
 		p.rest = strings.TrimSpace(rest)
 		inner := append(slices.Clone(path), name)
 		if p.take('{') {
 			members, err := p.members(inner)
 			if err == nil && !p.take('}') {
-				err = fmt.Errorf("the object %s does not end", name)
+				err = fmt.Errorf("object %s is not closed", name)
 			}
 			if err != nil {
 				return nil, err
@@ -62,7 +62,7 @@ func (p *schemaParser) typ() (Type, error) {
 	if p.take('[') {
 		elem, err := p.element()
 		if err == nil && !p.take(']') {
-			err = errors.New("a list does not end")
+			err = errors.New("a list is not closed")
 		}
 		if err != nil {
 			return Type{}, err
@@ -89,7 +89,7 @@ func (p *schemaParser) element() (*Schema, error) {
 	}
 	columns, err := p.members(nil)
 	if err == nil && !p.take('}') {
-		err = errors.New("an object in a list does not end")
+		err = errors.New("an object in a list is not closed")
 	}
 	if err != nil {
 		return nil, err

@@ -130,7 +130,7 @@ func ParseType(text string) (Type, error) {
 	}
 	if i := strings.IndexByte(s, '|'); i >= 0 {
 		if strings.TrimSpace(s[i+1:]) != "null" {
-			return Type{}, fmt.Errorf("%w %q: after | only null may follow", ErrType, text)
+			return Type{}, fmt.Errorf("%w %q: only null can follow |", ErrType, text)
 		}
 		t.Nullable = true
 		s = strings.TrimSpace(s[:i])
@@ -174,7 +174,7 @@ func parseScale(text, brackets string) (uint8, error) {
 	digits, closed := strings.CutSuffix(digits, ")")
 	n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 8)
 	if !open || !closed || err != nil {
-		return 0, fmt.Errorf("%w %q: a decimal says how many digits stand behind the point, such as decimal(2)", ErrType, text)
+		return 0, fmt.Errorf("%w %q: a decimal needs its number of decimal places, such as decimal(2)", ErrType, text)
 	}
 	if n > DecimalDigits {
 		return 0, fmt.Errorf("%w %q: a decimal has at most %d digits", ErrType, text, DecimalDigits)

@@ -58,7 +58,7 @@ func ParseCall(text string) (*Call, error) {
 			}
 			if i != end-1 && toks[i+1].Is(lexer.Identifier, "where") {
 				if i+2 == end {
-					return nil, &Error{From: toks[i+1].From, To: toks[i+1].To, Rule: "syntax", Msg: "a condition is missing behind where"}
+					return nil, &Error{From: toks[i+1].From, To: toks[i+1].To, Rule: "syntax", Msg: "a condition is missing after where"}
 				}
 				c.Where = Arg{Text: strings.TrimRight(string(runes[toks[i+2].From:]), " \t\r\n"), From: toks[i+2].From}
 			} else if i != end-1 {

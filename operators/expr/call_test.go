@@ -21,11 +21,11 @@ func TestParseCall(t *testing.T) {
 		{`sum(x`, `at character 4: this parenthesis is not closed [syntax]`},
 		{`sum(x) + 1`, `at character 8: nothing may follow the closing parenthesis of sum(...); compute with the result in a map operator after this one [not-a-call]`},
 		{`count() where a > 1 `, `count@0 [] where a > 1@14`},
-		{`sum(x) where`, `at character 8: a condition is missing behind where [syntax]`},
+		{`sum(x) where`, `at character 8: a condition is missing after where [syntax]`},
 		{`sum`, `at character 1: an aggregate call such as sum(price) or count() is expected here [not-a-call]`},
 		{`1 + sum(x)`, `at character 1: an aggregate call such as sum(price) or count() is expected here [not-a-call]`},
 		{``, `at character 1: the expression is empty [syntax]`},
-		{`sum(x) // all`, `at character 8: // starts a comment, and what follows it would be ignored; for integer division write idiv(a, b); remarks belong into the YAML or the node's description [comment]`},
+		{`sum(x) // all`, `at character 8: // starts a comment, and what follows it would be ignored; for integer division write idiv(a, b); put comments in the YAML or the node's description [comment]`},
 	} {
 		c, err := ParseCall(test.text)
 		var got string

@@ -27,7 +27,7 @@ func (c *checker) checkCallNode(n *ast.CallNode) (node, *Error) {
 				hint = fmt.Sprintf("write %s(x)", strings.ToLower(name.Value))
 			}
 		}
-		return nil, errorAt(n, "unknown-function", hint, "there are no methods")
+		return nil, errorAt(n, "unknown-function", hint, "methods are not supported")
 	}
 	return nil, errorAt(n, "unknown-function", "", "this is not a function")
 }
@@ -201,7 +201,7 @@ func (c *checker) noOverload(b *builtin, at span, args []node) *Error {
 	case bestAt == 0 && len(b.overloads) > 1:
 		return c.errorf(arg, "type-mismatch", "it takes "+firstKinds(b), "%s does not take %s", b.Name, arg.t.kind)
 	}
-	return c.errorf(arg, "type-mismatch", castHint(arg.t.kind, want.kind), "%s of %s must be %s, this is %s", want.name, b.Name, want.kind, arg.t.kind)
+	return c.errorf(arg, "type-mismatch", castHint(arg.t.kind, want.kind), "%s of %s must be %s, got %s", want.name, b.Name, want.kind, arg.t.kind)
 }
 
 // firstKinds lists what the first argument of a function may be.

@@ -125,7 +125,7 @@ func (c *checker) decimalArith(op arithOp, l, r node, at span) (node, *Error) {
 	case opMul:
 		if a+b > columnar.DecimalDigits {
 			return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch", Hint: "round one of them with decimal(x, 2)",
-				Msg: "the product would have " + strconv.Itoa(int(a+b)) + " digits behind the point, and a decimal has " + strconv.Itoa(columnar.DecimalDigits) + " in all"}
+				Msg: "the product would have " + strconv.Itoa(int(a+b)) + " decimal places, but a decimal has " + strconv.Itoa(columnar.DecimalDigits) + " digits in total"}
 		}
 		return newIntArith(decimalOf(a+b), op, l, r, at.from, at.to), nil
 	}

@@ -25,7 +25,7 @@ func (c *checker) checkIn(n *ast.BinaryNode) (node, *Error) {
 			return nil, err
 		}
 		if isNil(items[i]) {
-			return nil, c.errorf(items[i].info(), "always-null", "write x == nil or x in [...]", "nil is in no list")
+			return nil, c.errorf(items[i].info(), "always-null", "write x == nil or x in [...]", "nil never matches in a list")
 		}
 	}
 	if set, ok, err := c.constSet(x, items, at); ok || err != nil {
@@ -44,16 +44,16 @@ func (c *checker) inOther(n *ast.BinaryNode) (node, *Error) {
 	case kJSON, kAny:
 		return c.checkOpaque(n)
 	case kString:
-		return nil, c.errorf(r.info(), "type-mismatch", "to look for text in text write s contains sub", "in needs a list, this is string")
+		return nil, c.errorf(r.info(), "type-mismatch", "to look for text in text write s contains sub", "in needs a list, got string")
 	default:
-		return nil, c.errorf(r.info(), "type-mismatch", "write x in [a, b, c]", "in needs a list, this is %s", k)
+		return nil, c.errorf(r.info(), "type-mismatch", "write x in [a, b, c]", "in needs a list, got %s", k)
 	}
 }
 
 // between types `x in lo..hi` as x >= lo and x <= hi.
 func (c *checker) between(x node, r *ast.BinaryNode, at span) (node, *Error) {
 	if k := x.info().t.kind; !k.numeric() {
-		return nil, c.errorf(x.info(), "type-mismatch", castHint(k, kInt), "only numbers can be in a range, this is %s", k)
+		return nil, c.errorf(x.info(), "type-mismatch", castHint(k, kInt), "only numbers can be in a range, got %s", k)
 	}
 	sides := [2]node{}
 	for i, end := range []ast.Node{r.Left, r.Right} {
@@ -62,7 +62,7 @@ func (c *checker) between(x node, r *ast.BinaryNode, at span) (node, *Error) {
 			return nil, err
 		}
 		if k := bound.info().t.kind; k != kInt {
-			return nil, c.errorf(bound.info(), "type-mismatch", castHint(k, kInt), "a range goes from integer to integer, this is %s", k)
+			return nil, c.errorf(bound.info(), "type-mismatch", castHint(k, kInt), "range bounds must be integers, got %s", k)
 		}
 		if sides[i], err = c.compare([]cmpOp{cmpGe, cmpLe}[i], x, bound, at); err != nil {
 			return nil, err

@@ -109,7 +109,7 @@ func (c *checker) checkSplitPart(n *ast.MemberNode, args []ast.Node) (node, *Err
 		}
 		if want := []kind{kString, kString, kInt}[i]; x.info().t.kind != want {
 			k := x.info().t.kind
-			return nil, c.errorf(x.info(), "type-mismatch", castHint(k, want), "split(s, sep)[i] needs a %s here, this is %s", want, k)
+			return nil, c.errorf(x.info(), "type-mismatch", castHint(k, want), "split(s, sep)[i] needs a %s here, got %s", want, k)
 		}
 		nodes[i] = x
 	}

@@ -43,7 +43,7 @@ func (c *checker) checkUnary(n *ast.UnaryNode) (node, *Error) {
 			return arg, nil
 		}
 	}
-	return nil, errorAt(n, "type-mismatch", castHint(k.kind, kInt), "%s needs a number, this is %s", n.Operator, k.kind)
+	return nil, errorAt(n, "type-mismatch", castHint(k.kind, kInt), "%s needs a number, got %s", n.Operator, k.kind)
 }
 
 func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
@@ -108,7 +108,7 @@ var textOperators = map[string]fn2[string, string, uint8]{
 func (c *checker) checkTextOperator(n *ast.BinaryNode, l, r node) (node, *Error) {
 	for _, side := range []node{l, r} {
 		if k := side.info().t.kind; k != kString {
-			return nil, c.errorf(side.info(), "type-mismatch", castHint(k, kString), "%s compares strings, this is %s", n.Operator, k)
+			return nil, c.errorf(side.info(), "type-mismatch", castHint(k, kString), "%s compares strings, got %s", n.Operator, k)
 		}
 	}
 	at := spanOf(n)

@@ -14,7 +14,7 @@ func (c *checker) needBool(n node, what string) *Error {
 	case k.numeric():
 		hint = "write x != 0"
 	}
-	return c.errorf(i, "type-mismatch", hint, "%s must be bool, this is %s", what, i.t.kind)
+	return c.errorf(i, "type-mismatch", hint, "%s must be bool, got %s", what, i.t.kind)
 }
 
 // unify gives all nodes one kind: integers become floats beside floats, exact numbers

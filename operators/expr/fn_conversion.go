@@ -13,7 +13,7 @@ import (
 var conversionFunctions = []builtin{
 	{
 		Function: Function{Name: "int", Category: "conversion",
-			Doc:      "An int64: a float or decimal is cut off towards zero, text must be a decimal integer, a boolean is 0 or 1, a timestamp or duration is its microseconds, a JSON value must be an integer or text that is one.",
+			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, and a timestamp or duration becomes microseconds. A string must be a base-10 integer; a JSON value must be an integer or such a string.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not an integer; a number beyond int64; NaN",
 			Examples: []Example{{`int("42")`, "42"}, {"int(-1.9)", "-1"}, {"int(true)", "1"}, {`int(fromJSON("{\"a\": 9007199254740993}").a)`, "9007199254740993"}}},
@@ -33,7 +33,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "float", Category: "conversion",
-			Doc:      "A float64: of an integer or decimal the nearest one, text must be a number, a JSON value must be a number or text that is one.",
+			Doc:      "Converts to the nearest float64. A string must be a number; a JSON value must be a number or such a string.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not a number, or beyond float64",
 			Examples: []Example{{`float("1.5")`, "1.5"}, {"float(3)", "3.0"}}},
@@ -45,7 +45,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "string", Category: "conversion",
-			Doc:      "Text: numbers in their shortest form, decimals with all their digits, timestamps as RFC 3339 in UTC, bytes as the UTF-8 that they must be. Of a JSON value: text is unquoted, anything else is its JSON.",
+			Doc:      "Converts to a string: numbers in their shortest form, decimals with all their digits, timestamps as RFC 3339 in UTC, bytes as UTF-8. A JSON string is unquoted; any other JSON value gives its JSON text.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "bytes that are not UTF-8",
 			Examples: []Example{{"string(42)", `"42"`}, {"string(1e6)", `"1000000"`}, {`string(fromJSON("{\"a\": \"x\"}").a)`, `"x"`}}},
@@ -65,7 +65,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "bool", Category: "conversion",
-			Doc:      "A boolean from the text `true` or `false`, or from a JSON value that is one or such a text. For numbers write `x != 0`.",
+			Doc:      "Converts the string `true` or `false`, or a JSON boolean or such a JSON string. For numbers write `x != 0`.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "anything else",
 			Examples: []Example{{`bool("true")`, "true"}}},

@@ -15,8 +15,8 @@ import (
 var decimalFunctions = []builtin{
 	{
 		Function: Function{Name: "decimal", Category: "conversion",
-			Doc: "A decimal with so many digits behind the point, halves rounded away from zero. Text must be a number such as `12.30`, a JSON value " +
-				"a number or text that is one. A float64 is taken for the number that it is written as.",
+			Doc: "Converts to a decimal with `digits` decimal places, rounding halves away from zero. A string must be a number such as " +
+				"`12.30`; a JSON value must be a number or such a string. A float64 is rounded as it prints.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not a number; more than 18 digits in all; NaN",
 			Examples: []Example{{`decimal("12.345", 2)`, "decimal(12.35, 2)"}, {"string(decimal(7, 2))", `"7.00"`}}},
@@ -42,8 +42,8 @@ var decimalFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "format_number", Category: "numbers",
-			Doc: "A number as people write it, with marks between thousands and a fixed number of digits, by a constant layout: the number 1234 " +
-				"with the marks and digits that are wanted, such as `1,234.50`, `1.234,50`, `1 234` or `1234.5`. Halves are rounded away from zero.",
+			Doc: "Formats a number with a thousands separator and fixed decimal places. The constant layout is the number 1234 in the format " +
+				"you want, such as `1,234.50`, `1.234,50`, `1 234` or `1234.5`. Halves are rounded away from zero.",
 			Errors: "NaN and infinities",
 			Examples: []Example{{`format_number(1234567.891, "1,234.50")`, `"1,234,567.89"`}, {`format_number(decimal(1234.5, 2), "1.234,50")`, `"1.234,50"`},
 				{`format_number(-1999.5, "1 234")`, `"-2 000"`}}},
@@ -109,7 +109,7 @@ func cutMark(s string) (mark, rest string) {
 func bindFormatNumber(arg kind, consts []value) (kind, kernel, *argError) {
 	layout, ok := readNumberLayout(consts[1].s)
 	if !ok {
-		return kString, nil, &argError{1, fmt.Sprintf("%q is not a layout of numbers", clip(consts[1].s, 40)),
+		return kString, nil, &argError{1, fmt.Sprintf("%q is not a number layout", clip(consts[1].s, 40)),
 			`write the number 1234 as you want to see it, for instance "1,234.50" or "1234"`}
 	}
 	if arg == kFloat {

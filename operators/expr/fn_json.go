@@ -11,14 +11,14 @@ import (
 var jsonFunctions = []builtin{
 	{
 		Function: Function{Name: "fromJSON", Category: "json",
-			Doc:      "The text as a JSON value. Take members with `.name` and `[0]`, and convert them with `int`, `float`, `string` or `bool`.",
+			Doc:      "Parses a string as JSON. Access members with `.name` and `[0]`, and convert them with `int`, `float`, `string` or `bool`.",
 			Errors:   "text that is not JSON",
 			Examples: []Example{{`int(fromJSON("{\"a\": [1, 2]}").a[1])`, "2"}}},
 		overloads: []overload{{params: []param{p("s", kString)}, result: typ{kind: kJSON}, fails: true, fn: fn1[string, string](validJSON)}},
 	},
 	{
 		Function: Function{Name: "json", Category: "json", Signatures: []string{"json(a untyped) json"},
-			Doc:      "An array or object that an expression has made, as a JSON column.",
+			Doc:      "Converts a computed array or object to JSON.",
 			Errors:   "a value that JSON cannot hold, such as NaN",
 			Examples: []Example{{`json(split("a,b", ","))`, `fromJSON("[\"a\",\"b\"]")`}}},
 		overloads: []overload{{params: []param{p("j", kJSON)}, result: typ{kind: kJSON}, cost: costLoop, fn: fn1[string, string](sameText)}},
@@ -166,7 +166,7 @@ func jsonToFloat(j string) (float64, error) {
 	}
 	x, err := strconv.ParseFloat(s, 64)
 	if err != nil {
-		return 0, fmt.Errorf("float: %s is not a number that float64 holds", clip(trimJSON(j), 40))
+		return 0, fmt.Errorf("float: %s is not a valid float64", clip(trimJSON(j), 40))
 	}
 	return x, nil
 }

@@ -54,7 +54,7 @@ func checkConcat(c *checker, cl *call) (node, *Error) {
 	}
 	for _, a := range args {
 		if k := a.info().t.kind; k != kString {
-			return nil, c.errorf(a.info(), "type-mismatch", castHint(k, kString), "concat joins strings, this is %s", k)
+			return nil, c.errorf(a.info(), "type-mismatch", castHint(k, kString), "concat joins strings, got %s", k)
 		}
 	}
 	at := spanOf(cl.at)
@@ -92,7 +92,7 @@ func checkNow(c *checker, cl *call) (node, *Error) {
 		return nil, errorAt(cl.at, "argument-count", "", "now takes no arguments")
 	}
 	if c.opts.Deterministic {
-		return nil, errorAt(cl.at, "not-deterministic", "use the event time column", "now() would give other results when the input is replayed")
+		return nil, errorAt(cl.at, "not-deterministic", "use the event time column", "now() would give different results when the input is replayed")
 	}
 	at := spanOf(cl.at)
 	return &clock{newBase(typ{kind: kTime}, at.from, at.to, costLoop)}, nil

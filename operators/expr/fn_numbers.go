@@ -22,9 +22,9 @@ var numberFunctions = []builtin{
 			{params: []param{p("d", kDuration)}, result: typ{kind: kDuration}, fails: true, fn: fn1[int64, int64](absInt)},
 		},
 	},
-	rounding("ceil", "The least whole number that is not below x.", "ceil(1.2)", "2.0", math.Ceil,
+	rounding("ceil", "Rounds up to a whole number.", "ceil(1.2)", "2.0", math.Ceil,
 		func(units, power int64) int64 { return -calendar.FloorDiv(-units, power) }),
-	rounding("floor", "The greatest whole number that is not above x.", "floor(-1.2)", "-2.0", math.Floor, calendar.FloorDiv),
+	rounding("floor", "Rounds down to a whole number.", "floor(-1.2)", "-2.0", math.Floor, calendar.FloorDiv),
 	roundFunction(),
 	{
 		Function: Function{Name: "sqrt", Category: "numbers", Doc: "The square root; NaN for negative numbers.", Examples: []Example{{"sqrt(9)", "3.0"}}},
@@ -33,7 +33,7 @@ var numberFunctions = []builtin{
 		},
 	},
 	{
-		Function: Function{Name: "is_nan", Category: "numbers", Doc: "Whether x is not a number. (`x == x` is false then, too.)", Examples: []Example{{"is_nan(sqrt(-1))", "true"}}},
+		Function: Function{Name: "is_nan", Category: "numbers", Doc: "Whether x is NaN, in which case `x == x` is false.", Examples: []Example{{"is_nan(sqrt(-1))", "true"}}},
 		overloads: []overload{
 			{params: []param{p("x", kFloat)}, result: typ{kind: kBool}, fn: fn1[float64, uint8](func(x float64) (uint8, error) { return uint8(b2i(x != x)), nil })},
 		},
@@ -67,7 +67,7 @@ func rounding(name, doc, example, result string, f func(float64) float64, divide
 
 // roundFunction is rounding with a second argument: how many digits are kept.
 func roundFunction() builtin {
-	b := rounding("round", "The nearest whole number, or the nearest one with so many digits behind the point; halves are rounded away from zero.",
+	b := rounding("round", "Rounds to a whole number or to `digits` decimal places; halves are rounded away from zero.",
 		"round(2.5)", "3.0", math.Round, roundUnits)
 	b.Examples = append(b.Examples, Example{"round(2.675, 2)", "2.68"}, Example{"round(decimal(1.005, 3), 2)", "decimal(1.01, 2)"})
 	digits := fixed("digits", kInt)
@@ -91,7 +91,7 @@ func roundFunction() builtin {
 // digitsArg is a constant number of digits behind the point, the second argument.
 func digitsArg(v value) (uint8, *argError) {
 	if v.i < 0 || v.i > columnar.DecimalDigits {
-		return 0, &argError{1, fmt.Sprintf("a number has from 0 to %d digits behind the point here", columnar.DecimalDigits), ""}
+		return 0, &argError{1, fmt.Sprintf("the number of decimal places must be from 0 to %d", columnar.DecimalDigits), ""}
 	}
 	return uint8(v.i), nil
 }

@@ -11,8 +11,8 @@ import (
 var parseFunctions = []builtin{
 	{
 		Function: Function{Name: "parse_time", Category: "time",
-			Doc:    "A time from text by a constant [Go layout](https://pkg.go.dev/time#pkg-constants), such as `2006-01-02 15:04:05` or `Jan _2 15:04:05`. What has no offset in the text is read off the zone's clocks: of a time that they show twice it is the first, and one that they skip moves on by the gap. Zone abbreviations (MST) are refused, since they are ambiguous. A layout without a year needs the year to take.",
-			Errors: "text that does not fit the layout, a day that the year does not have",
+			Doc:    "Parses a time with a constant [Go layout](https://pkg.go.dev/time#pkg-constants), such as `2006-01-02 15:04:05` or `Jan _2 15:04:05`. A time without an offset is local time in the zone: an ambiguous time resolves to its first occurrence, and a skipped time moves forward by the gap. Zone abbreviations (MST) are ambiguous and rejected. A layout without a year needs the `year` argument.",
+			Errors: "text that does not match the layout; a day that does not exist in that year",
 			Examples: []Example{
 				{`parse_time("2026-01-02 03:04:05", "2006-01-02 15:04:05")`, `timestamp("2026-01-02T03:04:05Z")`},
 				{`parse_time("Dec 10 06:55:46", "Jan _2 15:04:05", 2025)`, `timestamp("2025-12-10T06:55:46Z")`},
@@ -24,7 +24,7 @@ var parseFunctions = []builtin{
 		),
 	},
 	{
-		Function: Function{Name: "format_time", Category: "time", Doc: "The time as text by a constant [Go layout](https://pkg.go.dev/time#pkg-constants).",
+		Function: Function{Name: "format_time", Category: "time", Doc: "Formats a time with a constant [Go layout](https://pkg.go.dev/time#pkg-constants).",
 			Examples: []Example{{`format_time(timestamp("2026-01-02T03:04:05Z"), "2006-01-02")`, `"2026-01-02"`},
 				{`format_time(timestamp("2026-01-02T03:04:05Z"), "15:04 -0700", "Europe/Berlin")`, `"04:04 +0100"`}}},
 		overloads: zoned(overload{params: []param{p("t", kTime), fixed("layout", kString)}, result: typ{kind: kString}, cost: costHeavy, local: bindFormatTime}),
@@ -67,7 +67,7 @@ func bindParseTime(consts []value, zone *time.Location, named bool) (kernel, *ar
 			return nil, &argError{2, "the year must be from 1 to 9999", ""}
 		}
 	} else if !hasYear {
-		return nil, &argError{1, "the layout has no year", `give the year to take: parse_time(s, "` + layout + `", 2026)`}
+		return nil, &argError{1, "the layout has no year", `pass the year: parse_time(s, "` + layout + `", 2026)`}
 	}
 	read := func(s string) (int64, error) { return parseTime(s, layout, year) }
 	if hasOffset || zone == time.UTC {

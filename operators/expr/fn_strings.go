@@ -12,7 +12,7 @@ import (
 var stringFunctions = []builtin{
 	{
 		Function: Function{Name: "len", Category: "strings",
-			Doc:      "Number of characters (Unicode code points) of a string, of bytes of `bytes`, of elements of a JSON array, of members of a JSON object. Also of an array.",
+			Doc:      "The number of characters (Unicode code points) in a string, bytes in `bytes`, elements in an array or JSON array, or members in a JSON object.",
 			Errors:   "a JSON value that is a number or a boolean",
 			Examples: []Example{{`len("héllo")`, "5"}, {`len(fromJSON("[1, 2]"))`, "2"}}},
 		overloads: []overload{
@@ -32,7 +32,7 @@ var stringFunctions = []builtin{
 		overloads: []overload{{params: []param{p("s", kString)}, result: typ{kind: kString}, fn: text1[string](upper)}},
 	},
 	{
-		Function: Function{Name: "trim", Category: "strings", Doc: "Without the white space, or the characters of `chars`, at both ends.",
+		Function: Function{Name: "trim", Category: "strings", Doc: "Removes white space, or the characters in `chars`, from both ends.",
 			Examples: []Example{{`trim("  a ")`, `"a"`}, {`trim("[a]", "[]")`, `"a"`}}},
 		overloads: []overload{
 			{params: []param{p("s", kString)}, result: typ{kind: kString}, fn: fn1[string, string](trimSpace)},
@@ -40,12 +40,12 @@ var stringFunctions = []builtin{
 		},
 	},
 	{
-		Function: Function{Name: "trimPrefix", Category: "strings", Doc: "Without `prefix`, if the string starts with it.",
+		Function: Function{Name: "trimPrefix", Category: "strings", Doc: "Removes `prefix` if the string starts with it.",
 			Examples: []Example{{`trimPrefix("www.a.org", "www.")`, `"a.org"`}}},
 		overloads: []overload{{params: []param{p("s", kString), p("prefix", kString)}, result: typ{kind: kString}, fn: fn2[string, string, string](trimPrefix)}},
 	},
 	{
-		Function: Function{Name: "trimSuffix", Category: "strings", Doc: "Without `suffix`, if the string ends with it.",
+		Function: Function{Name: "trimSuffix", Category: "strings", Doc: "Removes `suffix` if the string ends with it.",
 			Examples: []Example{{`trimSuffix("a.log", ".log")`, `"a"`}}},
 		overloads: []overload{{params: []param{p("s", kString), p("suffix", kString)}, result: typ{kind: kString}, fn: fn2[string, string, string](trimSuffix)}},
 	},
@@ -60,7 +60,7 @@ var stringFunctions = []builtin{
 		overloads: []overload{{params: []param{p("s", kString), p("suffix", kString)}, result: typ{kind: kBool}, fn: fn2[string, string, uint8](endsWith)}},
 	},
 	{
-		Function: Function{Name: "replace", Category: "strings", Doc: "Every `old` replaced by `new`. An empty `old` matches between all characters.",
+		Function: Function{Name: "replace", Category: "strings", Doc: "Replaces every `old` with `new`. An empty `old` matches between all characters.",
 			Errors:   "a result longer than 1 MiB",
 			Examples: []Example{{`replace("a-b-c", "-", "+")`, `"a+b+c"`}}},
 		overloads: []overload{{params: []param{p("s", kString), p("old", kString), p("new", kString)}, result: typ{kind: kString}, fails: true, fn: text3[string, string, string](replace)}},
@@ -82,7 +82,7 @@ var stringFunctions = []builtin{
 		overloads: []overload{{params: []param{p("s", kString), p("sub", kString)}, result: typ{kind: kInt}, fn: fn2[string, string, int64](lastIndexOf)}},
 	},
 	{
-		Function: Function{Name: "substr", Category: "strings", Doc: "At most `n` characters from position `from`, which counts from 0, or from the end if it is negative. What lies outside of the string is left out; without `n`, everything to the end.",
+		Function: Function{Name: "substr", Category: "strings", Doc: "Up to `n` characters starting at `from`, which counts from 0, or from the end if negative. The range is clipped to the string. Without `n`, the rest of the string.",
 			Examples: []Example{{`substr("héllo", 1, 3)`, `"éll"`}, {`substr("abc", -2)`, `"bc"`}, {`substr("abc", 5)`, `""`}}},
 		overloads: []overload{
 			{params: []param{p("s", kString), p("from", kInt)}, result: typ{kind: kString}, fn: fn2[string, int64, string](substrFrom)},

@@ -21,8 +21,8 @@ var timeFunctions = []builtin{
 	datePart("weekday", "The day of the week, 0 (Sunday) to 6 (Saturday).", "5", weekdayOf),
 	{
 		Function: Function{Name: "truncate", Category: "time",
-			Doc:    "The start of the interval of that length which holds the time: the start of its tumbling window. The length is a duration, counted from 1970-01-01 UTC, or text; `1d`, `1w` (from Monday), `1mo` and `1y` are the zone's calendar.",
-			Errors: "a length that is not positive; constant lengths are checked when the pipeline is",
+			Doc:    "The start of the tumbling window of length `d` that contains the time. `d` is a duration, counted from 1970-01-01 UTC, or a string; `1d`, `1w` (from Monday), `1mo` and `1y` follow the zone's calendar.",
+			Errors: "a length that is not positive (a constant length is checked before the pipeline runs)",
 			Examples: []Example{{`truncate(timestamp("2026-01-02T03:04:05Z"), "5m")`, `timestamp("2026-01-02T03:00:00Z")`},
 				{`truncate(timestamp("2026-07-02T03:04:05Z"), "1mo", "Europe/Berlin")`, `timestamp("2026-06-30T22:00:00Z")`}}},
 		overloads: append(zoned(overload{params: []param{p("t", kTime), fixed("d", kString)}, result: typ{kind: kTime}, local: bindTruncate}),
@@ -47,13 +47,13 @@ var timeFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "from_unix", Category: "time", Doc: "The time that is a number of `s`, `ms`, `us` or `ns` after 1970-01-01 UTC. Nanoseconds are rounded down to microseconds.",
-			Errors:   "a number beyond what a timestamp holds",
+			Errors:   "a number outside the timestamp range",
 			Examples: []Example{{`from_unix(60, "s")`, `timestamp("1970-01-01T00:01:00Z")`}}},
 		overloads: []overload{{params: []param{p("n", kInt), fixed("unit", kString)}, result: typ{kind: kTime}, fails: true, bind: bindFromUnix}},
 	},
 	{
 		Function: Function{Name: "now", Category: "time", Signatures: []string{"now() timestamp"},
-			Doc: "The clock, the same for all rows of a batch. Refused wherever a result must be the same when the input is replayed, which is almost everywhere: take the event time."},
+			Doc: "The wall-clock time, the same for all rows of a batch. Rejected wherever a replay must give the same result, which is almost everywhere; use the event time instead."},
 		special: checkNow,
 	},
 }
@@ -90,7 +90,7 @@ func bindTruncate(consts []value, zone *time.Location, named bool) (kernel, *arg
 	case err != nil:
 		return nil, &argError{1, err.Error(), ""}
 	case named && p.Unit == calendar.Elapsed:
-		return nil, &argError{1, "hours are the same in every zone", `say "1d" for days of ` + zone.String()}
+		return nil, &argError{1, "hours are the same in every zone", `write "1d" for days in ` + zone.String()}
 	}
 	return truncateBy(p, zone)
 }

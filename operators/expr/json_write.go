@@ -29,7 +29,7 @@ func appendJSON(dst []byte, x any, limit int) ([]byte, error) {
 		return strconv.AppendBool(dst, x), nil
 	case float64:
 		if x != x || math.IsInf(x, 0) {
-			return nil, errors.New("json: there is no " + strconv.FormatFloat(x, 'g', -1, 64) + " in JSON")
+			return nil, errors.New("json: cannot represent " + strconv.FormatFloat(x, 'g', -1, 64) + " in JSON")
 		}
 		return appendFloat(dst, x)
 	case string:

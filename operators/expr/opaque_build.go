@@ -94,7 +94,7 @@ func machineError(n ast.Node, err error) *Error {
 	out := &Error{From: fe.From, To: max(fe.To, fe.From+1), Rule: "type-mismatch", Msg: fe.Message}
 	var name, got string
 	if k, _ := fmt.Sscanf(fe.Message, "builtin %s takes only array (got %s", &name, &got); k == 2 {
-		out.Msg = fmt.Sprintf("%s works on an array, this is %s", name, strings.TrimSuffix(got, ")"))
+		out.Msg = fmt.Sprintf("%s works on an array, got %s", name, strings.TrimSuffix(got, ")"))
 		if out.Hint = aggregateHint(name); out.Hint == "" {
 			out.Hint = "arrays come from lists, split(s, sep), JSON and [a, b]"
 		}
@@ -226,7 +226,7 @@ func (b *opaqueBuilder) allowed(n ast.Node) *Error {
 	case *ast.CallNode:
 		id, ok := n.Callee.(*ast.IdentifierNode)
 		if !ok {
-			return errorAt(n, "unknown-function", "functions are written f(x)", "there are no methods")
+			return errorAt(n, "unknown-function", "functions are written f(x)", "methods are not supported")
 		}
 		name = id.Value
 		if !machineFunctions[name] && !isArrayFunction(name) {

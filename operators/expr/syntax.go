@@ -25,7 +25,7 @@ func checkComments(text string, toks []lexer.Token) *Error {
 			if runes[i] == '/' && (runes[i+1] == '/' || runes[i+1] == '*') {
 				return &Error{From: i, To: i + 2, Rule: "comment",
 					Msg:  fmt.Sprintf("%s starts a comment, and what follows it would be ignored", string(runes[i:i+2])),
-					Hint: "for integer division write idiv(a, b); remarks belong into the YAML or the node's description"}
+					Hint: "for integer division write idiv(a, b); put comments in the YAML or the node's description"}
 			}
 		}
 		at = max(at, t.To)
@@ -140,7 +140,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 func aggregateHint(name string) string {
 	switch name {
 	case "count", "sum", "min", "max", "avg", "count_distinct":
-		return name + " over rows belongs into the compute of an aggregate operator"
+		return name + " over rows belongs in the compute of an aggregate operator"
 	}
 	return ""
 }

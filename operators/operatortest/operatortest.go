@@ -41,7 +41,7 @@ import (
 )
 
 var (
-	seedFlag   = flag.Uint64("operatortest.seed", 0, "seed of the suite's random runs; 0 draws one")
+	seedFlag   = flag.Uint64("operatortest.seed", 0, "seed of the suite's random runs; 0 picks a random one")
 	trialsFlag = flag.Int("operatortest.trials", 40, "random runs per case")
 )
 
@@ -154,7 +154,7 @@ func (c Case) TryPlan() (*operators.Plan, error) {
 	for i, key := range p.Key {
 		for _, name := range key {
 			if schemas[i].Index(name) < 0 {
-				return nil, fmt.Errorf("the plan's key has a column %q, which input %d has not", name, i)
+				return nil, fmt.Errorf("key column %q of the plan is not in input %d", name, i)
 			}
 		}
 	}

@@ -157,7 +157,7 @@ func TestSuiteCatches(t *testing.T) {
 				}
 			}}
 		}},
-		{"an error that the plan denies", "may not fail", nil, func() *bad {
+		{"an error that the plan denies", "Plan.MayFail is false", nil, func() *bad {
 			return &bad{process: func(b *columnar.Batch, out operators.Output) {
 				out.RowError(b, slices.Collect(b.Selected())[0], errFatal)
 			}}

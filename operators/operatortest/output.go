@@ -119,7 +119,7 @@ func (o *output) noNulls(b *columnar.Batch, schema *columnar.Schema) bool {
 
 func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 	if !o.plan.MayFail {
-		o.t.Errorf("RowError(%v), and the plan says that it may not fail", cause)
+		o.t.Errorf("RowError(%v) was called, but Plan.MayFail is false", cause)
 	}
 	if o.current != nil {
 		if !slices.Contains(slices.Collect(o.current.Selected()), row) {
@@ -160,7 +160,7 @@ func (o *output) lastPerKey() []string {
 		switch {
 		case !e.table:
 		case e.retract && (!holds || held != e.text):
-			o.t.Errorf("took back %q, but the table has %q", e.text, held)
+			o.t.Errorf("retracted %q, but the table has %q", e.text, held)
 		case !e.retract && holds:
 			o.t.Errorf("added %q, but the table has %q", e.text, held)
 		}

@@ -10,9 +10,9 @@ func DidYouMean(name string, known []string) string {
 	case best != "":
 		return "did you mean " + best + "?"
 	case len(known) == 1:
-		return "the only one is " + known[0]
+		return "the only choice is " + known[0]
 	case len(known) > 0 && len(known) <= 12:
-		return "known are " + strings.Join(known, ", ")
+		return "expected one of " + strings.Join(known, ", ")
 	}
 	return ""
 }

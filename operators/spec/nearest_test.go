@@ -9,8 +9,8 @@ func TestDidYouMean(t *testing.T) {
 		"Price":   "did you mean price?",
 		"usr":     "did you mean user?",
 		"kindd":   "did you mean kind?",
-		"country": "known are ad, user, kind, price, at",
-		"":        "known are ad, user, kind, price, at",
+		"country": "expected one of ad, user, kind, price, at",
+		"":        "expected one of ad, user, kind, price, at",
 	} {
 		if got := DidYouMean(name, columns); got != want {
 			t.Errorf("%q: %q, want %q", name, got, want)

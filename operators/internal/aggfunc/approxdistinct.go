@@ -13,13 +13,13 @@ import (
 
 var approxDistinctFunction = &Function{
 	Name: "approx_count_distinct",
-	Doc:  "about the number of different values that are not null: exact up to 128, then mostly within 2 %. State is at most 4 KiB per key",
+	Doc:  "the approximate number of distinct non-null values: exact up to 128, then usually within 2 %. State is at most 4 KiB per key",
 	plan: func(arg columnar.Type) (*Plan, error) {
 		if err := needsArgument("approx_count_distinct", arg); err != nil {
 			return nil, err
 		}
 		if arg.Nested() {
-			return nil, fmt.Errorf("approx_count_distinct is not of %s, which has no form in which equal values are equal; take a value out of it first", arg.Values())
+			return nil, fmt.Errorf("approx_count_distinct does not accept %s, which is not comparable; extract a value from it first", arg.Values())
 		}
 		return &Plan{
 			Result: columnar.Type{Kind: columnar.Int64},

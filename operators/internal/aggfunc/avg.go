@@ -13,7 +13,7 @@ import (
 
 var avgFunction = &Function{
 	Name: "avg",
-	Doc:  "the mean of the values that are not null, a float64; null if there is none. The exact sum is divided and rounded once",
+	Doc:  "the mean of the non-null values as a float64; null if there are none. The exact sum is divided and rounded once",
 	plan: planAvg,
 }
 

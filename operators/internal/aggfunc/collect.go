@@ -15,14 +15,14 @@ import (
 
 var collectFunction = &Function{
 	Name: "collect",
-	Doc: "a list of the values that are not null, by event time; of equal times those of the source's lower partition come first, there in their order. " +
-		"A list has room for 8 MiB, which is 250,000 numbers; a longer one is an error of the result",
+	Doc: "a list of the non-null values, ordered by event time, source partition and offset. A list " +
+		"over 8 MiB (250,000 numbers) sends the result to the `errors` port",
 	plan: func(arg columnar.Type) (*Plan, error) {
 		if err := needsArgument("collect", arg); err != nil {
 			return nil, err
 		}
 		if arg.Kind == columnar.List {
-			return nil, fmt.Errorf("collect is not of lists; unnest them first")
+			return nil, fmt.Errorf("collect does not accept lists; unnest them first")
 		}
 		arg.Nullable = false
 		elem, err := columnar.NewSchema(columnar.Column{Type: arg})
@@ -137,7 +137,7 @@ func (c *collected) Emit(t *statestore.Table, slots []statestore.Slot, out *colu
 	for j, s := range slots {
 		if size := t.Words()[s+c.size]; size > maxCollected {
 			out.AppendNull()
-			fail(j, fmt.Errorf("its values take %d MiB, and a list has room for %d; collect fewer, by a condition or in shorter windows", size>>20+1, maxCollected>>20))
+			fail(j, fmt.Errorf("the values take %d MiB, but a list is limited to %d; add a condition or use shorter windows", size>>20+1, maxCollected>>20))
 			continue
 		}
 		c.sorted = c.sorted[:0]

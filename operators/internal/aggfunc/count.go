@@ -9,7 +9,7 @@ import (
 
 var Count = &Function{
 	Name: "count",
-	Doc:  "the number of rows; with an argument, of rows where it is not null",
+	Doc:  "the number of rows; with an argument, the number of rows where it is not null",
 	plan: func(columnar.Type) (*Plan, error) {
 		return &Plan{
 			Result: columnar.Type{Kind: columnar.Int64},

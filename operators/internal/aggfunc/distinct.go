@@ -12,13 +12,13 @@ import (
 
 var distinctFunction = &Function{
 	Name: "count_distinct",
-	Doc:  "the exact number of different values that are not null; state grows with that number",
+	Doc:  "the exact number of distinct non-null values; state grows with that number",
 	plan: func(arg columnar.Type) (*Plan, error) {
 		if err := needsArgument("count_distinct", arg); err != nil {
 			return nil, err
 		}
 		if arg.Nested() {
-			return nil, fmt.Errorf("count_distinct is not of %s, which has no form in which equal values are equal; take a value out of it first", arg.Values())
+			return nil, fmt.Errorf("count_distinct does not accept %s, which is not comparable; extract a value from it first", arg.Values())
 		}
 		f := &Plan{
 			Result:   columnar.Type{Kind: columnar.Int64},

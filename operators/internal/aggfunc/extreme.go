@@ -13,13 +13,13 @@ import (
 
 var minFunction = &Function{
 	Name: "min",
-	Doc:  "the smallest value that is not null; null if there is none. NaN counts as above every number",
+	Doc:  "the smallest non-null value; null if there is none. NaN is greater than every number",
 	plan: func(arg columnar.Type) (*Plan, error) { return planExtreme("min", arg, ^uint64(0)) },
 }
 
 var maxFunction = &Function{
 	Name: "max",
-	Doc:  "the largest value that is not null; null if there is none. NaN counts as above every number, text compares by bytes",
+	Doc:  "the largest non-null value; null if there is none. NaN is greater than every number, and strings compare bytewise",
 	plan: func(arg columnar.Type) (*Plan, error) { return planExtreme("max", arg, 0) },
 }
 
@@ -34,7 +34,7 @@ func planExtreme(name string, arg columnar.Type, flip uint64) (*Plan, error) {
 		f.Blobs = 1
 		f.New = func(p Location) Accumulator { return extremeBytes{blob: p.Blob, smaller: flip != 0} }
 	case columnar.JSON, columnar.List:
-		return nil, fmt.Errorf("%s is not of %s, which has no order; take a value out of it first", name, arg.Values())
+		return nil, fmt.Errorf("%s does not accept %s, which has no order; extract a value from it first", name, arg.Values())
 	default:
 		f.Words = 2
 		f.New = func(p Location) Accumulator { return extreme{tally{p.Word}, p.Word + 1, flip} }
@@ -88,7 +88,7 @@ func ordered(arg arrow.Array) (func(row int32) uint64, error) {
 			return 0
 		}, nil
 	}
-	return nil, fmt.Errorf("builtin: no order of %s", arg.DataType())
+	return nil, fmt.Errorf("aggfunc: %s has no order", arg.DataType())
 }
 
 // orderedFloat is ordered for a column of numbers as float64.
@@ -191,7 +191,7 @@ func byteValues(arg arrow.Array) (off []int32, data []byte, err error) {
 	case *array.Binary:
 		off = a.ValueOffsets()
 	default:
-		return nil, nil, fmt.Errorf("builtin: no bytes in %s", arg.DataType())
+		return nil, nil, fmt.Errorf("aggfunc: %s is neither text nor bytes", arg.DataType())
 	}
 	if buf := arg.Data().Buffers()[2]; buf != nil {
 		data = buf.Bytes()

@@ -14,13 +14,13 @@ import (
 
 var firstFunction = &Function{
 	Name: "first",
-	Doc:  "the value that is not null with the earliest event time; null if there is none. Of equal times it is that of the source's lower partition, there the first",
+	Doc:  "the non-null value with the earliest event time; null if there is none. Ties go to the lower source partition, then the lower offset",
 	plan: func(arg columnar.Type) (*Plan, error) { return planFirstByRank("first", arg, columnar.Type{}, 0) },
 }
 
 var lastFunction = &Function{
 	Name: "last",
-	Doc:  "the value that is not null with the latest event time; of equal times the one that `first` would take last",
+	Doc:  "the non-null value with the latest event time; ties are broken in the opposite order to `first`",
 	plan: func(arg columnar.Type) (*Plan, error) {
 		return planFirstByRank("last", arg, columnar.Type{}, ^uint64(0))
 	},
@@ -28,7 +28,7 @@ var lastFunction = &Function{
 
 var minByFunction = &Function{
 	Name: "min_by",
-	Doc:  "the `x` of the row with the smallest `y`, of equal ones the `first`; rows where one of the two is null do not count",
+	Doc:  "the `x` of the row with the smallest `y`, with ties broken as in `first`; rows where either is null are ignored",
 	planBy: func(arg, by columnar.Type) (*Plan, error) {
 		return planFirstByRank("min_by", arg, by, 0)
 	},
@@ -36,7 +36,7 @@ var minByFunction = &Function{
 
 var maxByFunction = &Function{
 	Name: "max_by",
-	Doc:  "the `x` of the row with the largest `y`, of equal ones the `first`",
+	Doc:  "the `x` of the row with the largest `y`, with ties broken as in `first`",
 	planBy: func(arg, by columnar.Type) (*Plan, error) {
 		return planFirstByRank("max_by", arg, by, ^uint64(0))
 	},
@@ -49,13 +49,13 @@ func planFirstByRank(name string, arg, by columnar.Type, flip uint64) (*Plan, er
 		return nil, err
 	}
 	if arg.Kind == columnar.List || by.Kind == columnar.List {
-		return nil, fmt.Errorf("%s is not of lists; take a value out of them first, or unnest them", name)
+		return nil, fmt.Errorf("%s does not accept lists; extract a value first, or unnest them", name)
 	}
 	f := &Plan{Result: arg, Words: 1 + rankWords, Positions: true}
 	switch by.Kind {
 	case columnar.Invalid:
 	case columnar.String, columnar.Bytes, columnar.JSON:
-		return nil, SecondArgError{fmt.Errorf("%s orders rows by a number, a time or a bool, and this is %s", name, by)}
+		return nil, SecondArgError{fmt.Errorf("%s orders rows by a number, a time or a bool, not by %s", name, by)}
 	default:
 		f.Words++
 		f.Result.Nullable = arg.Nullable || by.Nullable

@@ -160,5 +160,5 @@ func numeric(name string, arg columnar.Type) error {
 	case columnar.List:
 		hint = "; unnest it first"
 	}
-	return fmt.Errorf("%s is of numbers, and this is %s%s", name, arg, hint)
+	return fmt.Errorf("%s needs a number, not %s%s", name, arg, hint)
 }

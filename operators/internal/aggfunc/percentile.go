@@ -18,8 +18,8 @@ var medianFunction = &Function{
 
 var Percentile = &Function{
 	Name: "percentile",
-	Doc: "the value that so many percent of the values do not exceed, a float64 that may lie between two of them; null if there is none. " +
-		"Exact for up to 100 values, else at most 1 % too close to zero. `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are the usual ones",
+	Doc: "the given percentile as a float64, interpolated between values; null if there are none. Exact for up to 100 values; beyond that," +
+		" at most 1 % too close to zero. `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are shorthands",
 	planAt: func(arg columnar.Type, percent float64) (*Plan, error) {
 		if !(percent >= 0 && percent <= 100) {
 			return nil, SecondArgError{fmt.Errorf("a percentile is from 0 to 100, not %v", percent)}

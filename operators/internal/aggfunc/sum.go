@@ -14,14 +14,14 @@ import (
 
 var Sum = &Function{
 	Name: "sum",
-	Doc: "the sum of the values that are not null; null if there is none. Of integers it is an int64 and of decimals " +
-		"a decimal, and a result beyond that is an error of the result; of floats it is exact and rounded once",
+	Doc: "the sum of the non-null values; null if there are none. Integers give an int64 and decimals a decimal, and " +
+		"overflow sends the result to the `errors` port. Floats are summed exactly and rounded once",
 	plan: planSum,
 }
 
 // Errors of a sum that does not fit its result type.
 var (
-	ErrOverflow        = errors.New("the sum is beyond what int64 can hold")
+	ErrOverflow        = errors.New("the sum overflows int64")
 	ErrDecimalOverflow = fmt.Errorf("the sum has more than the %d digits of a decimal", columnar.DecimalDigits)
 )
 

@@ -14,7 +14,7 @@ import (
 
 var varianceFunction = &Function{
 	Name: "variance",
-	Doc:  "the variance of the values that are not null as of a sample, divided by their number less one; null if there are fewer than two",
+	Doc:  "the sample variance (divisor n - 1) of the non-null values; null if there are fewer than two",
 	plan: func(arg columnar.Type) (*Plan, error) {
 		return planVariance("variance", arg, func(v float64) float64 { return v })
 	},

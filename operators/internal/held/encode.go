@@ -25,7 +25,7 @@ import (
 const batchVersion = 1
 
 // errBatch is wrapped when bytes from state are not a batch of rows.
-var errBatch = errors.New("not held rows of this version")
+var errBatch = errors.New("invalid batch of buffered rows")
 
 // appendBatch encodes rows of a block.
 func appendBatch(dst []byte, schema *columnar.Schema, b *Block, rows []int32, start int64, o *origins) []byte {
@@ -110,7 +110,7 @@ func fillMissing(schema *columnar.Schema, b *Block) error {
 			continue
 		}
 		if !c.Type.Nullable {
-			return fmt.Errorf("rows that were read by the last version of the pipeline and still wait have no column %s of type %s; declare it as %s|null, at least until they have left", c.Name, c.Type, c.Type)
+			return fmt.Errorf("rows buffered by the previous version of the pipeline have no column %s of type %s; declare it as %s|null, at least until they have been emitted", c.Name, c.Type, c.Type)
 		}
 		for b.Cols[i].Len() < len(b.Times) {
 			b.Cols[i].AppendNull()

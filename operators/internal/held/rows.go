@@ -101,7 +101,7 @@ func (r *Rows) Add(b *columnar.Batch) error {
 				return err
 			}
 			if t < r.released {
-				return fmt.Errorf("a row of %d us came behind the watermark, %d us; the operator in front emits late rows", t, r.released)
+				return fmt.Errorf("a row at %d us arrived behind the watermark, %d us; the upstream operator emits late rows", t, r.released)
 			}
 			p = r.pane(t)
 		}

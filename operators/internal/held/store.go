@@ -144,7 +144,7 @@ func (s *store) load(start int64, b *Block, pending []int32) ([]int32, error) {
 		}
 		from, p := b.Len(), table.Partition(slot)
 		if err := decodeBatch(table.Blob(slot, 0), s.schema, b, start, s.origins); err != nil {
-			return nil, fmt.Errorf("held rows of state partition %d: %w", p, err)
+			return nil, fmt.Errorf("buffered rows of state partition %d: %w", p, err)
 		}
 		passed := columnar.MinTime
 		if mark, ok := table.Find(p, nil); ok {

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrCut is the error of a Reader that has been asked for more than there is.
-var ErrTruncated = errors.New("the value is cut or has too many bytes")
+var ErrTruncated = errors.New("the value is truncated or has trailing bytes")
 
 // Reader takes values off the front of Src. After the first failure Err stays, and every
 // value is zero.
