@@ -1,11 +1,9 @@
-// Package operators is the contract of everything that stands between a source
-// and a sink: what an operator declares (Spec, Plan), what it does (Operator),
-// and how it is found (Registry).
+// Package operators defines the contract for the processing steps between a source and a sink: what
+// an operator declares (Spec, Plan), how it runs (Operator) and how it is looked up (Registry).
 //
-// An operator is one file that registers one Spec. Parsing, checking, defaults,
-// documentation and the JSON Schema of its YAML all come from that Spec. The
-// built-in ones are in operators/builtin; examples/custom-operator shows one
-// that is not.
+// An operator registers one Spec, from which its YAML parsing, validation, defaults,
+// documentation and JSON Schema are derived. The built-in operators are in
+// operators/builtin; examples/custom-operator shows how to add your own.
 package operators
 
 import (
@@ -16,9 +14,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Class is an operator's determinism: what is the same under any interleaving
-// of partitions, batch size, crash, rescale or replay. A pipeline has the
-// weakest class of its nodes.
+// Class is an operator's determinism guarantee: what stays the same under any partition interleaving,
+// batch size, crash, rescale or replay. A pipeline has the weakest class of its nodes.
 type Class uint8
 
 // The classes, strongest first.
@@ -33,121 +30,111 @@ const (
 
 func (c Class) String() string { return [...]string{"exact", "convergent", "arrival"}[c] }
 
-// Spec declares an operator. It is the single source of parsing, checking,
-// defaults, documentation and schema for its verb.
+// Spec declares an operator and its YAML configuration.
 type Spec struct {
-	Name    string       // the verb in YAML
+	Name    string       // the operator's YAML key (its verb)
 	Summary string       // one sentence
 	Doc     string       // Markdown, may be long
-	Fields  []spec.Field // what stands under the verb
+	Fields  []spec.Field // the configuration keys
 	Inputs  []string     // named inputs for `from: {left: a}`; nil means one unnamed input
 	Example string       // YAML of one node, shown in the docs and parsed by a test
-	// Tables says that the verb takes tables, too: Process then gets rows that are taken
-	// back (see columnar.Batch.Back). Without it a table in front of the verb is refused. A
-	// stateless verb that hands on Back with each row has nothing else to do.
+	// Tables declares that the operator accepts tables, so Process may receive retractions (see
+	// columnar.Batch.Back). Otherwise a table input is rejected. A stateless operator only has
+	// to forward Back with each row.
 	Tables bool
 
-	// Plan checks the configuration against the input schemas and says what the
-	// operator will be. It must not have effects. Faults are returned as
-	// *spec.Error (or spec.Errors), so that they carry a position.
+	// Plan validates the configuration against the input schemas. It must have no side effects.
+	// Return errors as *spec.Error or spec.Errors, so that they carry a position.
 	Plan func(PlanInput) (*Plan, error)
 }
 
-// PlanInput is what Plan may look at.
+// PlanInput is the argument of Spec.Plan.
 type PlanInput struct {
 	Name      string             // the node's name
 	Inputs    []*columnar.Schema // in the order of Spec.Inputs
 	EventTime []bool             // whether each input carries event time
-	Tables    []*Table           // of each input; nil for a stream
-	Changes   []bool             // whether each input may be one of Plan.Changes
+	Tables    []*Table           // per input; nil for a stream
+	Changes   []bool             // whether each input is eligible for Plan.Changes
 	Config    spec.Config
 }
 
-// Table is what is known of the rows of a table: rows that hold until they are replaced.
+// Table describes an input or output whose rows are valid until they are replaced.
 type Table struct {
-	// Key names the columns by which rows are known: there is one row at most for each of
-	// their values. Empty means that there is one row at most. Nil means that rows can no
-	// longer be told apart, for instance since a column of the key was left out.
+	// Key names the columns that uniquely identify a row. Empty means that the table has at most one row.
+	// Nil means that it has no key, for instance because a key column was dropped.
 	Key []string
 }
 
 // Plan is a checked operator, ready to be instantiated any number of times.
 type Plan struct {
 	Output  *columnar.Schema            // schema of the main port
-	Ports   map[string]*columnar.Schema // further ports; "late" and "errors" are the engine's
+	Ports   map[string]*columnar.Schema // side outputs; the engine owns "late" and "errors"
 	Columns [][]string                  // per input, the columns that are read; nil means all
-	// PassesThrough says that output rows are input rows (Output is the input's
-	// schema): besides Columns, an input column is then needed exactly if something
-	// downstream needs the output's column of that name.
+	// PassesThrough declares that output rows are unchanged input rows. An input column not in
+	// Columns is then needed only if it is needed downstream.
 	PassesThrough bool
-	// Through names, per input, the output columns that are columns of that input as they
-	// are: from the output's name to the input's. Besides Columns, such an input column is
-	// then needed exactly if something downstream needs the output's.
+	// Through maps, per input, each output column that is passed through unchanged to its input
+	// name. Such a column is needed only if it is in Columns or needed downstream.
 	Through []map[string]string
-	// Table says that a keyed operator gives a table. What a stateless one gives is known from
-	// its input, unless it says so here, since its rows have another key or none.
+	// Table is set if a keyed operator emits a table. A stateless operator inherits it from its
+	// input, and sets it only to change or remove the key.
 	Table *Table
-	// OnlyPorts says that no rows leave by the main port, so that nothing can read it.
+	// OnlyPorts declares that the main port emits nothing, so no node may read it.
 	OnlyPorts bool
 
 	Class   Class
 	MayFail bool   // whether Process may report row errors
-	Keeps   string // what of its input it keeps in memory and for how long, for explain
+	Keeps   string // for explain: what input is retained, and for how long
 	Notes   []Note // for explain: one per expression
 
-	// Positions says that Process looks at Batch.Pos, to break ties for instance. Behind
-	// a keyed operator it is nil nevertheless.
+	// Positions requests Batch.Pos, for instance to break ties. Pos is still nil downstream of
+	// a keyed operator.
 	Positions bool
-	// RisingTimes has Process get event times that never fall within a split: that of a row
-	// is no earlier than those of the rows before it. Where the source declares no event time,
-	// it is the time of the record, if that has one.
+	// RisingTimes makes event times non-decreasing within each split. If the source declares no
+	// event time, the record timestamp is used where there is one.
 	RisingTimes bool
-	// Changes marks inputs that are tables of which Process gets the changes themselves, as
-	// their source has read them, and not what an epoch leaves of them. The event time of a
-	// change is when it takes effect: no earlier than that of the change before it in its
-	// split, and before SinceEver if it counts since ever. Changes are never late. The
-	// operator may be a TableWatcher.
+	// Changes marks table inputs for which Process receives every change that the source read,
+	// instead of each epoch's net result. A change's event time is when it takes effect:
+	// non-decreasing within its split, and below SinceEver if it is valid from the beginning of
+	// time. Changes are never late. The operator may implement TableWatcher.
 	Changes []bool
-	// Warnings are what lint says of a configuration that works.
+	// Warnings are lint findings for a valid configuration.
 	Warnings spec.Errors
 
-	// Key names, per input, the columns whose values the rows are grouped by; the
-	// engine exchanges rows so that equal keys meet in one instance. Nil means
-	// stateless: an instance per source partition or task, wherever it stands.
-	// An empty non-nil list means one global key.
+	// Key names the grouping columns of each input; the engine routes equal keys to the same
+	// instance. Nil means stateless, with an instance per source partition or task. An empty
+	// non-nil list means one global key.
 	Key [][]string
 
-	// Timing of a keyed operator over event time; nil if it does not use it.
+	// Timing is set by a keyed operator that uses event time.
 	Timing *Timing
 
 	// StateVersion and StateLayout identify the state's format: a change of either
 	// makes old state unusable without Migrate.
 	StateVersion int
 	StateLayout  string
-	// OldestState is the first version of the same layout that New's operators also read;
-	// 0 means StateVersion alone.
+	// OldestState is the oldest readable version of the same layout; 0 means only StateVersion.
 	OldestState int
 
-	// KeepsEventTime says that output rows keep the event time of an input row
-	// (filter, map) or get one from the operator (aggregate on_close: end - 1).
+	// KeepsEventTime declares that output rows keep the event time of an input row (filter,
+	// map) or get one from the operator (aggregate on_close: end - 1).
 	KeepsEventTime bool
 
-	// New makes an instance. It is called once per task, and again after an abort.
+	// New creates an instance. It is called once per task, and again after an abort.
 	New func() (Operator, error)
 }
 
-// Note is a line of explain about one expression.
+// Note describes one expression in the output of explain.
 type Note struct {
 	Text string // "filter: kind == \"click\""
 	Mode string // "columns" or "rows"
 }
 
-// Timing is how a keyed operator uses event time. All values are microseconds.
+// Timing describes how a keyed operator uses event time. All values are microseconds.
 type Timing struct {
-	// FirstEnd is the earliest exclusive end of any result that could hold a row
-	// with event time t. The engine accepts the row if its source partition's
-	// watermark before it is below FirstEnd(t)+Lateness; otherwise it is late.
-	// Monotonic in t.
+	// FirstEnd returns the earliest exclusive end of any result that could contain a row with
+	// event time t; it must be monotonic. The row is late unless its source partition's
+	// watermark before it is below FirstEnd(t)+Lateness.
 	FirstEnd func(t int64) int64
 	Lateness int64
 	// Hold is subtracted from the watermark that is passed downstream.
@@ -156,66 +143,63 @@ type Timing struct {
 
 // Operator is one running instance. All calls come from one goroutine.
 //
-// A returned error, like a panic, aborts the epoch; the engine then replays the
-// epoch row by row to find the row, and routes that row to the error port.
-// Nothing of a batch, nor of what Context lends, is kept after a call returns.
+// An error or panic aborts the epoch. The engine then replays the epoch row by row and
+// routes the offending row to the error port. An operator must not retain a batch, or
+// memory borrowed from its Context, after a call returns.
 type Operator interface {
 	// Open is called once, before anything else. State from an earlier epoch is
 	// already in place.
 	Open(ctx *Context) error
-	// Process takes the rows of one batch from the given input.
+	// Process handles one batch from the given input.
 	Process(input int, b *columnar.Batch, out Output) error
 	// Timer is called for each timer set through Context.State whose time is <=
 	// the watermark, in (time, key) order, before Watermark.
 	Timer(partition int32, key []byte, t int64, out Output) error
-	// Watermark says that no row with event time < t will follow. t only rises;
-	// columnar.MaxTime means the end of all input. What the operator emits here
-	// leaves before the watermark does.
+	// Watermark signals that no row with event time < t will follow. t only increases; columnar.MaxTime
+	// means the end of input. Rows emitted here precede the watermark downstream.
 	Watermark(t int64, out Output) error
-	// Close releases what Open took. It is also called after an abort.
+	// Close releases what Open acquired. It is also called after an abort.
 	Close() error
 }
 
-// Settler is an Operator that has something to do at the end of every epoch.
+// Settler is an Operator that needs to flush at the end of every epoch.
 type Settler interface {
-	// Settle is called when the epoch has no more rows, before its changes of state are
-	// written. What it emits belongs to the epoch.
+	// Settle is called after the epoch's last row and before its state changes are written.
+	// Rows emitted here belong to the epoch.
 	Settle(out Output) error
 }
 
-// Completer is an Operator that makes a table of readings (see columnar.Positions.Reading).
+// Completer is an Operator that builds a table from full snapshots (see columnar.Positions.Reading).
 type Completer interface {
-	// Complete is called when all rows of a reading have been processed: it may have had
-	// none. What the table has and the reading had not is gone. A reading that is not
-	// completed before the next one begins has no effect.
+	// Complete is called after the last row of a snapshot, which may be empty. Table rows that the
+	// snapshot lacks are deleted. A snapshot that is not completed before the next begins has no effect.
 	Complete(reading int64) error
 }
 
-// TableWatcher is an Operator with Plan.Changes that is told how far these inputs are.
+// TableWatcher is an Operator that tracks the progress of its Plan.Changes inputs.
 type TableWatcher interface {
-	// TableWatermark says that no change will follow that takes effect before t. Watermark
-	// is never called with a later time.
+	// TableWatermark signals that no further change will take effect before t. Watermark is
+	// never called with a later time.
 	TableWatermark(t int64, out Output) error
 }
 
-// SinceEver is before all event times of streams. A change that counts since ever has its own
-// time less Ever, which is before it, too: so those changes keep their order.
+// SinceEver precedes all event times of streams. A change that is valid from the beginning of time
+// has its own time minus Ever, which is below SinceEver and preserves the order of such changes.
 const (
 	SinceEver = -1 << 59
 	Ever      = 1 << 60
 )
 
-// Context is what an instance may use for its whole life.
+// Context holds the resources that an instance may use until it is closed.
 type Context struct {
 	Name  string           // the node's name
 	State *statestore.View // state of this operator in this task; nil for stateless ones
-	// Wanted lists, per input of a keyed operator, the columns that it reads itself or that
-	// something behind it needs. The others may be nil in batches, and need not be kept. Nil
-	// stands for all.
+	// Wanted lists, per input of a keyed operator, the columns needed by it or downstream; nil
+	// means all. Other columns may be nil in batches and need not be stored.
 	Wanted [][]string
 }
 
-// WantedOf is Wanted of one input.
+// WantedOf returns Wanted for one input.
 func (c *Context) WantedOf(input int) []string {
 	if input < len(c.Wanted) {
 		return c.Wanted[input]
@@ -223,16 +207,15 @@ func (c *Context) WantedOf(input int) []string {
 	return nil
 }
 
-// Output takes what an operator produces. A batch is lent for the call.
+// Output receives an operator's results. It borrows a batch only for the duration of the call.
 type Output interface {
-	// Emit sends rows out of the main port.
+	// Emit sends rows to the main port.
 	Emit(b *columnar.Batch) error
-	// EmitTo sends rows out of a further port that Plan.Ports declared.
+	// EmitTo sends rows to a side output declared in Plan.Ports.
 	EmitTo(port string, b *columnar.Batch) error
-	// RowError sends row (a physical index into b, the batch that Process was
-	// given) to the error port with its cause. The row is otherwise dropped. From
-	// Timer and Watermark b is instead a batch of the Output schema, with the result
-	// that cannot be made; what is missing in it is null.
+	// RowError sends a row to the error port with its cause; the operator must not also emit it. row is a
+	// physical index into b, the batch passed to Process. In Timer and Watermark, b instead has the
+	// Output schema and holds the failed result, with nulls for missing values.
 	RowError(b *columnar.Batch, row int32, cause error)
 }
 

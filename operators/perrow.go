@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// RowSpec declares an operator that looks at one row at a time, keeps at most one
-// value of state per key, and adds columns to rows or drops them. It is the short
-// way for operators that need no batches, windows or timers:
+// RowSpec declares an operator that handles one row at a time, keeps at most one state
+// value per key, and adds columns or drops rows. It is a shortcut for operators that need
+// no batches, windows or timers:
 //
 //	operators.Register(operators.PerRow(operators.RowSpec{
 //		Name:   "ewma",
@@ -38,20 +38,17 @@ type RowSpec struct {
 	Fields  []spec.Field
 	Example string
 
-	// Plan looks at the configuration and the input's columns, says through p what the
-	// operator needs and adds, and returns what is done with each row. Faults are
-	// recorded by p's methods and by p.Fault.
+	// Plan declares through p which columns the operator reads and adds, and returns the
+	// function to run on each row. Errors are recorded by p's methods, including p.Fault.
 	Plan func(p *RowPlan) RowFunc
 }
 
-// RowFunc handles one row. Rows of one key come in the order of arrival. An error sends
-// the row to the error port and leaves the key's state as it was. The function is
-// shared by all instances of the operator, which run concurrently: it keeps nothing
-// but what Plan gave it.
+// RowFunc handles one row. Rows of a key come in arrival order. An error sends the row to
+// the error port and leaves the key's state unchanged. All instances call the same function
+// concurrently, so it must have no mutable state of its own.
 type RowFunc func(r *Row) error
 
-// PerRow makes an operator of a RowSpec. Without KeyBy its class is exact, with it
-// arrival, unless Plan says otherwise.
+// PerRow builds a Spec from a RowSpec. The class defaults to Exact, or Arrival with KeyBy.
 func PerRow(s RowSpec) *Spec {
 	return &Spec{Name: s.Name, Summary: s.Summary, Doc: s.Doc, Fields: s.Fields, Example: s.Example,
 		Plan: func(in PlanInput) (*Plan, error) {
@@ -61,7 +58,7 @@ func PerRow(s RowSpec) *Spec {
 		}}
 }
 
-// RowPlan is what a RowSpec's Plan works with.
+// RowPlan collects the declarations of RowSpec.Plan.
 type RowPlan struct {
 	Config spec.Config
 	Input  *columnar.Schema
@@ -69,8 +66,7 @@ type RowPlan struct {
 	// Class overrides the class, if SetClass is true.
 	Class    Class
 	SetClass bool
-	// StateVersion is to be raised when the meaning of the state's bytes changes; 1 at
-	// first.
+	// StateVersion starts at 1. Increase it when the state's encoding changes.
 	StateVersion int
 
 	key   []string // nil: no state
@@ -78,11 +74,10 @@ type RowPlan struct {
 	errs  spec.Errors
 }
 
-// Fault records that the configuration cannot be used.
+// Fault records a configuration error.
 func (p *RowPlan) Fault(e *spec.Error) { p.errs = append(p.errs, e) }
 
-// KeyBy gives the operator state: one value per combination of values of the columns
-// that the given field, of type Names, lists.
+// KeyBy gives the operator one state value per key. field, of type Names, lists the key columns.
 func (p *RowPlan) KeyBy(field string) {
 	p.key = []string{}
 	for _, name := range p.Config.Get(field).Names {
@@ -92,9 +87,8 @@ func (p *RowPlan) KeyBy(field string) {
 	}
 }
 
-// Column is the index of the column that the given field names; the field is of type
-// Names, with one name, or String. Kinds, if any, are those that the column may have.
-// If there is no such column a fault is recorded and -1 returned.
+// Column returns the index of the column named by field, a String or a Names with one name. If kinds
+// are given, the column must have one of them. On failure it records an error and returns -1.
 func (p *RowPlan) Column(field string, kinds ...columnar.Kind) int {
 	v := p.Config.Get(field)
 	if v.Type == spec.Names {
@@ -130,8 +124,8 @@ func kindList(kinds []columnar.Kind) string {
 	return strings.Join(names, " or ")
 }
 
-// Add appends a column to the output and returns its index for Row's setters. A name
-// that is taken is a fault.
+// Add appends a column to the output and returns its index for Row's setters. A duplicate
+// name is an error.
 func (p *RowPlan) Add(name string, t columnar.Type) int {
 	taken := p.Input.Index(name) >= 0 || slices.ContainsFunc(p.added, func(c columnar.Column) bool { return c.Name == name })
 	if taken {

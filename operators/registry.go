@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// Registry is a set of operators by verb. The zero value is empty and ready;
-// tests make their own so that they do not see each other.
+// Registry is a set of operators by name. The zero value is empty and ready to use, so
+// tests can have their own.
 type Registry struct {
 	mu sync.RWMutex
-	// by is guarded by mu.
+	// byName is guarded by mu.
 	byName map[string]*Spec
 }
 
@@ -42,7 +42,7 @@ func (r *Registry) Add(s *Spec) error {
 	return nil
 }
 
-// Lookup finds a verb.
+// Lookup finds an operator by name.
 func (r *Registry) Lookup(name string) (*Spec, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -50,7 +50,7 @@ func (r *Registry) Lookup(name string) (*Spec, bool) {
 	return s, ok
 }
 
-// List is all specs, by name.
+// List returns all specs, sorted by name.
 func (r *Registry) List() []*Spec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -13,23 +13,22 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Row is one row in the hands of a RowFunc; it is valid until the function returns.
-// Columns of the input are named by the index that RowPlan.Column gave, added ones by
-// that of RowPlan.Add. Reading a column as another type than it has panics.
+// Row is the argument of a RowFunc and is valid until that returns. Input columns are
+// addressed by the index from RowPlan.Column, added columns by the index from RowPlan.Add.
+// Reading a column as the wrong type panics.
 type Row struct {
 	b     *columnar.Batch
 	i     int
 	op    *perRow
 	drop  bool
-	state []byte // what SetState gave
+	state []byte // the argument of SetState
 	write bool   // SetState was called
 }
 
-// IsNull says whether a column of the input is null.
+// IsNull reports whether a column of the input is null.
 func (r *Row) IsNull(col int) bool { return r.b.Cols[col].IsNull(r.i) }
 
-// Int is the value of an int64 column, and of a decimal one its units: 1230 for 12.30; 0
-// if it is null.
+// Int returns an int64 column's value, or a decimal's unscaled value (1230 for 12.30); 0 if null.
 func (r *Row) Int(col int) int64 {
 	if ints, ok := r.b.Cols[col].(*array.Int64); ok {
 		return ints.Value(r.i)
@@ -37,8 +36,7 @@ func (r *Row) Int(col int) int64 {
 	return int64(r.b.Cols[col].(*array.Decimal64).Value(r.i))
 }
 
-// Float is the value of a float64 column, or of an int64 or decimal one converted; 0 if it
-// is null.
+// Float returns the value of a float64, int64 or decimal column as a float64; 0 if null.
 func (r *Row) Float(col int) float64 {
 	switch a := r.b.Cols[col].(type) {
 	case *array.Int64:
@@ -49,19 +47,19 @@ func (r *Row) Float(col int) float64 {
 	return r.b.Cols[col].(*array.Float64).Value(r.i)
 }
 
-// Bool is the value of a bool column; false if it is null.
+// Bool returns the value of a bool column; false if it is null.
 func (r *Row) Bool(col int) bool { return r.b.Cols[col].(*array.Boolean).Value(r.i) }
 
-// Time is the value of a timestamp column in microseconds; 0 if it is null.
+// Time returns the value of a timestamp column in microseconds; 0 if it is null.
 func (r *Row) Time(col int) int64 { return int64(r.b.Cols[col].(*array.Timestamp).Value(r.i)) }
 
-// Text is a copy of the value of a string or json column; "" if it is null.
+// Text returns a copy of the value of a string or json column; "" if it is null.
 func (r *Row) Text(col int) string { return strings.Clone(r.b.Cols[col].(*array.String).Value(r.i)) }
 
-// Bytes is the value of a bytes column, lent; empty if it is null.
+// Bytes returns the value of a bytes column without copying it; empty if null.
 func (r *Row) Bytes(col int) []byte { return r.b.Cols[col].(*array.Binary).Value(r.i) }
 
-// EventTime is the row's event time in microseconds; 0 if the source declares none.
+// EventTime returns the row's event time in microseconds; 0 if the source declares none.
 func (r *Row) EventTime() int64 {
 	if r.b.EventTime == nil {
 		return 0
@@ -69,11 +67,10 @@ func (r *Row) EventTime() int64 {
 	return r.b.EventTime[r.i]
 }
 
-// Drop takes the row out of the stream.
+// Drop removes the row from the stream.
 func (r *Row) Drop() { r.drop = true }
 
-// State is the state of the row's key, or nil if it has none; it is lent. The operator
-// must have said KeyBy.
+// State returns the state of the row's key without copying it, or nil. It requires KeyBy.
 func (r *Row) State() []byte {
 	if r.write {
 		return r.state
@@ -88,7 +85,7 @@ func (r *Row) State() []byte {
 // SetState replaces the state of the row's key; nil removes it. It is copied.
 func (r *Row) SetState(state []byte) { r.state, r.write = state, true }
 
-// StateFloat is State of an operator that keeps one number per key.
+// StateFloat is like State for an operator that keeps one number per key.
 func (r *Row) StateFloat() (v float64, ok bool) {
 	b := r.State()
 	if len(b) != 8 {
@@ -97,13 +94,12 @@ func (r *Row) StateFloat() (v float64, ok bool) {
 	return math.Float64frombits(binary.LittleEndian.Uint64(b)), true
 }
 
-// SetStateFloat is SetState of an operator that keeps one number per key.
+// SetStateFloat is like SetState for an operator that keeps one number per key.
 func (r *Row) SetStateFloat(v float64) {
 	r.SetState(binary.LittleEndian.AppendUint64(nil, math.Float64bits(v)))
 }
 
-// SetInt sets an added int64, timestamp or decimal column, the last in units as of Int. A
-// column that is not set is null.
+// SetInt sets an added int64, timestamp or decimal (unscaled) column. An unset column is null.
 func (r *Row) SetInt(added int, v int64) { r.op.set(added).AppendInt64(v) }
 
 // SetFloat sets an added float64 column.
@@ -125,7 +121,7 @@ type perRow struct {
 	arrs   []arrow.Array
 	sel    []int32
 	row    Row
-	err    error // of state, met while a row was handled
+	err    error // a state error during the current row
 }
 
 func newPerRow(schema *columnar.Schema, p *RowPlan, fn RowFunc) *perRow {
@@ -176,7 +172,7 @@ func (o *perRow) Process(_ int, b *columnar.Batch, out Output) error {
 	return out.Emit(c)
 }
 
-// one handles a row. What it leaves unset, fill completes.
+// processRow runs the RowFunc on row i. fill completes the columns that it leaves unset.
 func (o *perRow) processRow(b *columnar.Batch, i int, out Output) error {
 	o.row = Row{b: b, i: i, op: o}
 	err := o.fn(&o.row)
@@ -212,23 +208,22 @@ func (o *perRow) store(b *columnar.Batch, i int) error {
 	return o.view.Put(b.Keys.Partition[i], 0, key, o.row.state)
 }
 
-// set is the column to append the current row's value to; a second value replaces the
-// first.
+// set returns the buffer for the current row's value, discarding any value set earlier.
 func (o *perRow) set(added int) *columnar.Buffer {
 	c := o.cols[added]
 	c.Truncate(o.row.i)
 	return c
 }
 
-// undo takes back what the row set.
+// undo discards the values that row i set.
 func (o *perRow) undo(i int) {
 	for _, c := range o.cols {
 		c.Truncate(i)
 	}
 }
 
-// fill completes the added columns up to and including row i: null, or where the
-// column is not nullable, which only happens outside the selection, zero.
+// fill pads the added columns through row i with nulls. Non-nullable columns get zero,
+// which happens only for unselected rows.
 func (o *perRow) fill(i int) {
 	for j, c := range o.cols {
 		if c.Len() > i {
@@ -251,10 +246,10 @@ func (o *perRow) fill(i int) {
 	}
 }
 
-// Timer is never called: the operator sets none.
+// Timer returns never called: the operator sets none.
 func (o *perRow) Timer(int32, []byte, int64, Output) error { return nil }
 
-// Watermark does nothing: no row waits.
+// Watermark does nothing: no rows are buffered.
 func (o *perRow) Watermark(int64, Output) error { return nil }
 
 // Close has nothing to release.

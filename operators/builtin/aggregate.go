@@ -19,10 +19,10 @@ const (
 	windowEnd   = "window_end"
 )
 
-// The versions of aggregate's state, raised when that of equal layouts changes its meaning.
+// State versions of aggregate. Add one when the encoding changes under the same layout.
 const (
 	windowsVersion = 1 // a table per window
-	panesVersion   = 2 // hopping windows are panes; open tables of windows are read, too
+	panesVersion   = 2 // hopping windows use panes; per-window tables are still read
 )
 
 var aggregateSpec = &operators.Spec{
@@ -173,7 +173,7 @@ func planBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, errs s
 	return by, errs
 }
 
-// resultSchema is the key, the window and what is computed.
+// resultSchema returns the key, window and computed columns.
 func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *computation, early bool) (*columnar.Schema, error) {
 	unit := w.unit()
 	columns := append([]columnar.Column{}, by...)
@@ -209,7 +209,7 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 	return columnar.NewSchema(columns...)
 }
 
-// stateLayout names everything that the state's meaning hangs on.
+// stateLayout describes everything that the meaning of the state depends on.
 func stateLayout(by []columnar.Column, w windows, c *computation) string {
 	return fmt.Sprintf("by {%s} %s compute %s", keyText(by), w, c.layoutText())
 }

@@ -13,13 +13,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// aggregate is a running instance. Its state, in space 0, is one table per window,
-// named by the window's label, with a row per key; functions that keep elements have
-// further spaces. Closing a window drops it from all of them.
+// aggregate runs a windowed aggregate. State space 0 has one table per window label, with a row per
+// key; functions with elements use further spaces. Closing a window drops it from all of them.
 //
-// A batch goes through in columns: arguments are evaluated for all rows, rows are
-// sorted by window (nearly always there is one), the keys of a window's rows are
-// looked up in one call, and each accumulator then runs over the slots found.
+// Processing is vectorized: evaluate the arguments for the batch, group the rows by window (usually
+// there is one), look up each window's keys in one call, then run each accumulator over the slots.
 type aggregate struct {
 	noHooks
 	windows windows
@@ -32,12 +30,12 @@ type aggregate struct {
 
 	state     windowTables
 	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
-	early     interface{ emitChanges(operators.Output) error } // paned, if it has early results; else nil
+	early     interface{ emitChanges(operators.Output) error } // strategy, if it emits early results; else nil
 	spans     *span                                            // nil unless windows are sessions
-	watermark int64                                            // the last one; only to notice rows behind it
+	watermark int64                                            // used only to detect late rows
 }
 
-// paned makes results of what the aggregate adds rows to: panes of windows, or windows.
+// windowStrategy turns the panes or windows that the aggregate fills into results.
 type windowStrategy interface {
 	open(v *statestore.View) error
 	// advance emits what is final at a watermark.
@@ -134,7 +132,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	return nil
 }
 
-// add takes rows into the window with the given label.
+// add accumulates rows into the window with the given label.
 func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label int64, args []arrow.Array) error {
 	if a.windows.due(label, a.watermark) {
 		return fmt.Errorf("aggregate: a row for the window that ends at %d us arrived behind the watermark %d us; the upstream operator emits late rows", a.windows.end(label), a.watermark)

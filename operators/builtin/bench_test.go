@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// cpu is the processor time of the process, which a busy machine does not change much.
+// cpu returns the processor time of the process, which a busy machine does not change much.
 func cpu() time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
@@ -33,7 +33,7 @@ func (n *nowhere) RowError(*columnar.Batch, int32, error) { n.rows = -1 << 30 }
 
 const benchRows = 4096
 
-// benchInput is 1 M rows of clicks: ad, price, share, in event-time order, with keys.
+// benchInput returns 1 M rows of clicks: ad, price, share, in event-time order, with keys.
 func benchInput(b *testing.B, schema *columnar.Schema, distinct int) []*columnar.Batch {
 	rng := rand.New(rand.NewPCG(3, 4))
 	batches := make([]*columnar.Batch, (1<<20)/benchRows)

@@ -1,10 +1,9 @@
-// Package builtin holds the operators that come with Millrace. Importing it registers
-// them:
+// Package builtin implements the operators that ship with Millrace. Importing it registers them:
 //
 //	import _ "github.com/millrace/millrace/operators/builtin"
 //
-// They use nothing that an operator of somebody else could not use; aggregate is
-// the example of one that works on whole batches of state.
+// They use only engine interfaces that custom operators can use too; aggregate shows
+// batched state access.
 package builtin
 
 import (
@@ -19,8 +18,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// compile makes a program of an expression that begins at rune from of a
-// configured text. Its fault stands where it is in the file.
+// compile compiles an expression that starts at rune offset from in v. Errors carry the
+// file position.
 func compile(v spec.Value, text string, from int, schema *columnar.Schema, want columnar.Kind) (*expr.Program, error) {
 	p, err := expr.Compile(text, schema, expr.Options{Deterministic: true, Want: want, Zone: v.Zone})
 	if err != nil {
@@ -29,7 +28,7 @@ func compile(v spec.Value, text string, from int, schema *columnar.Schema, want 
 	return p, nil
 }
 
-// placed turns a fault of package expr into one with a place in the file.
+// withPosition converts an error from package expr into one with a file position.
 func withPosition(v spec.Value, from int, err error) error {
 	var e *expr.Error
 	if !errors.As(err, &e) {
@@ -38,13 +37,13 @@ func withPosition(v spec.Value, from int, err error) error {
 	return &spec.Error{Pos: v.At(from + e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule}
 }
 
-// note is the line of explain about a program.
+// note describes a program for explain.
 func note(prefix string, p *expr.Program) operators.Note {
 	return operators.Note{Text: prefix + ": " + p.Text(), Mode: string(p.Mode())}
 }
 
-// columnsOf is the columns that the programs read and extra, each once, in the
-// order of the schema; never nil.
+// columnsOf returns the columns that the programs read and extra, each once, in the order
+// of the schema; never nil.
 func columnsOf(schema *columnar.Schema, programs []*expr.Program, extra ...string) []string {
 	read := map[string]bool{}
 	for _, p := range programs {
@@ -64,7 +63,7 @@ func columnsOf(schema *columnar.Schema, programs []*expr.Program, extra ...strin
 	return columns
 }
 
-// anyMayFail says whether one of the programs can fail on a row.
+// anyMayFail reports whether one of the programs can fail on a row.
 func anyMayFail(programs []*expr.Program) bool {
 	for _, p := range programs {
 		if p.MayFail() {
@@ -74,8 +73,8 @@ func anyMayFail(programs []*expr.Program) bool {
 	return false
 }
 
-// evaluator runs several programs over a batch and keeps track of the rows that
-// are left: a row fails once, with the cause that came first.
+// evaluator runs several programs over a batch. A row that fails is reported once, with its
+// first error.
 type evaluator struct {
 	evals []*expr.Eval
 	arrs  []arrow.Array
@@ -92,8 +91,8 @@ func newEvaluator(programs []*expr.Program) *evaluator {
 	return e
 }
 
-// run evaluates all programs, reports the rows that fail, and returns one array per
-// program and the rows that are left. Both are lent until the next run.
+// run evaluates all programs, reports the rows that fail, and returns one array per program
+// and the rows that remain. Both are valid until the next run.
 func (e *evaluator) run(b *columnar.Batch, out operators.Output) ([]arrow.Array, []int32, error) {
 	failed := 0
 	for i, ev := range e.evals {
@@ -129,7 +128,7 @@ func (e *evaluator) run(b *columnar.Batch, out operators.Output) ([]arrow.Array,
 	return e.arrs, e.sel, nil
 }
 
-// rows is b.Sel with nil spelt out.
+// rows returns b.Sel, expanding nil to all rows.
 func (e *evaluator) rows(b *columnar.Batch) []int32 {
 	if b.Sel != nil {
 		return b.Sel
@@ -138,7 +137,7 @@ func (e *evaluator) rows(b *columnar.Batch) []int32 {
 	return e.all[:b.Rows]
 }
 
-// stateless is what operators without state and time share.
+// noHooks provides no-op defaults for every Operator method except Process.
 type noHooks struct{}
 
 func (noHooks) Open(*operators.Context) error                      { return nil }

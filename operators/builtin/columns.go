@@ -13,19 +13,19 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// map, set, drop and rename give rows other columns: each is a column of the input or is
-// computed from them. What is only handed on is neither copied nor, if nobody behind the
-// verb reads it, decoded by the source.
+// map, set, drop and rename are projections: each output column is an input column or is
+// computed. Passed-through columns are not copied, and the source decodes them only if they
+// are read downstream.
 
-// outColumn is a column that such a verb gives its rows.
+// outColumn is an output column of a projection.
 type outColumn struct {
 	columnar.Column
-	entry   string        // of those in computed, the key that made it
-	input   int           // the input's column that it is, if program is nil
+	entry   string        // the mapping key that produced it, if any
+	input   int           // the input column, if program is nil
 	program *expr.Program // computes it
 }
 
-// handOn is the input's columns as they are.
+// passThrough returns all input columns unchanged.
 func passThrough(schema *columnar.Schema) []outColumn {
 	columns := make([]outColumn, len(schema.Columns))
 	for i, c := range schema.Columns {
@@ -34,8 +34,8 @@ func passThrough(schema *columnar.Schema) []outColumn {
 	return columns
 }
 
-// computed is the columns that the entries of a mapping from names to expressions make.
-// explain, if not nil, may give a fault a better text.
+// computed plans the columns of a name-to-expression mapping. explain, if not nil, may
+// improve an error's text.
 func computed(entries spec.Value, schema *columnar.Schema, explain func(text string, e *expr.Error)) (columns []outColumn, notes []operators.Note, errs spec.Errors) {
 	seen := map[string]bool{}
 	for _, e := range entries.Map {
@@ -70,7 +70,7 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 	return columns, notes, errs
 }
 
-// collect adds a fault to those found so far.
+// appendErrors appends err, which must be nil, a *spec.Error or spec.Errors.
 func appendErrors(errs spec.Errors, err error) spec.Errors {
 	if many, ok := err.(spec.Errors); ok || err == nil {
 		return append(errs, many...)
@@ -82,7 +82,7 @@ func appendErrors(errs spec.Errors, err error) spec.Errors {
 	return append(errs, one)
 }
 
-// unknownColumn is the fault of a name that no column has.
+// unknownColumn returns the error for a name that is not in schema.
 func unknownColumn(name spec.Value, schema *columnar.Schema) *spec.Error {
 	e := spec.Errorf(name.Pos, "unknown-column", "unknown column %q", name.Text)
 	e.Hint = spec.DidYouMean(name.Text, schema.Names())
@@ -92,7 +92,7 @@ func unknownColumn(name spec.Value, schema *columnar.Schema) *spec.Error {
 	return e
 }
 
-// planColumns is the plan of a verb whose rows have these columns.
+// planColumns plans a projection with the given output columns.
 func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Note) (*operators.Plan, error) {
 	var programs []*expr.Program
 	from := make([]int, len(columns))
@@ -125,7 +125,7 @@ func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Not
 	}, nil
 }
 
-// rearranger gives batches other columns.
+// projector runs a projection.
 type projector struct {
 	noHooks
 	schema *columnar.Schema

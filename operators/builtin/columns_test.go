@@ -38,7 +38,7 @@ func TestObjectsAsAWhole(t *testing.T) {
 	}
 }
 
-// Columns that are only handed on cost nothing: the very arrays come out, and the plan says
+// Columns that are passed through cost nothing: the very arrays come out, and the plan says
 // which they are. Everything else of a batch comes out as it went in.
 func TestColumnsPassThrough(t *testing.T) {
 	for _, c := range []struct {
@@ -98,7 +98,7 @@ func TestColumnsPassThrough(t *testing.T) {
 	}
 }
 
-// sameBatch says whether two batches share all that they refer to.
+// sameBatch reports whether two batches share all that they refer to.
 func sameBatch(a, b columnar.Batch) bool {
 	return a.Schema == b.Schema && a.Rows == b.Rows && a.Keys == b.Keys && a.Pos == b.Pos &&
 		slices.Equal(a.Sel, b.Sel) && &a.EventTime[0] == &b.EventTime[0] && &a.Before[0] == &b.Before[0]

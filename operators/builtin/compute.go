@@ -17,30 +17,30 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Spaces of an aggregate's state. Behind that of the rows are those of elements.
+// State spaces of an aggregate. The element spaces follow that of the groups.
 const (
 	rowSpace     = 0  // of windows
 	paneSpace    = 64 // of panes
-	elementSpace = 1  // the first one of elements, counted from the rows'
+	elementSpace = 1  // offset of the first element space
 )
 
 // computation is the `compute` mapping, planned.
 type computation struct {
 	columns  []columnar.Column
-	programs []*expr.Program // arguments, each text once
+	programs []*expr.Program // distinct argument expressions
 	// explained has a note per program.
 	explained []operators.Note
 	calls     []call
 	layout    statestore.Layout
 	key       []columnar.Kind // of the groups
 	elements  int             // how many calls keep elements
-	multisets bool            // elements are those of kept
-	// reserved are the first words of a row, which belong to none of the calls.
+	multisets bool            // elements have row counts; see aggfunc.Multiset
+	// reserved is the number of leading words of a group that belong to no call.
 	reserved int
-	// maxElements is how many spaces there are for them.
+	// maxElements is the number of state spaces available for elements.
 	maxElements int
 	mayFail     bool
-	// positions: a call breaks ties by them.
+	// positions is set if a call breaks ties by source position.
 	positions bool
 	notes     []string // what each column is, for the state's layout
 	warnings  spec.Errors
@@ -51,7 +51,7 @@ type call struct {
 	plan     *aggfunc.Plan
 	location aggfunc.Location
 	arg, by  int // indexes into programs; -1 for none
-	// reads: an earlier call keeps the state of this one.
+	// shared is set if an earlier call maintains this call's state.
 	shared bool
 }
 
@@ -136,9 +136,8 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	return nil
 }
 
-// arguments compiles the arguments of a call. With a condition they are null where it
-// does not hold, and are not evaluated there; so functions, which all pass nulls over,
-// need not know conditions.
+// arguments compiles a call's arguments. Where a condition is not true they are null and
+// not evaluated. All functions skip nulls, so they need not know about conditions.
 func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args [2]aggfunc.Argument, err error) {
 	args[0].Program, args[1].Program = -1, -1
 	if parsed.Where.Text != "" {
@@ -173,8 +172,8 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 	return args, nil
 }
 
-// describe is a call as the state's layout keeps it: the type that the argument has
-// decides what is kept.
+// describe formats a call for the state layout, including the argument types that determine
+// its state.
 func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
 	var list []string
 	for i, a := range parsed.Args {
@@ -194,8 +193,7 @@ func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
 	return text
 }
 
-// unspaced is an expression without the blanks that mean nothing. One with text in it
-// stays as it is: blanks there may mean something.
+// unspaced normalizes the white space of an expression, unless it contains string literals.
 func unspaced(text string) string {
 	if strings.ContainsAny(text, "\"'`") {
 		return text
@@ -203,7 +201,7 @@ func unspaced(text string) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// shown is an argument as explain shows it, with its condition.
+// shown returns an argument as explain shows it, with its condition.
 func shown(arg string, parsed *expr.Call) string {
 	if parsed.Where.Text == "" {
 		return arg
@@ -211,7 +209,7 @@ func shown(arg string, parsed *expr.Call) string {
 	return strings.TrimSpace(arg + " where " + parsed.Where.Text)
 }
 
-// program is the index of a program, one per text.
+// program returns the index of p, adding it unless a program with the same text exists.
 func (c *computation) program(p *expr.Program, shown string) int {
 	for i, known := range c.programs {
 		if known.Text() == p.Text() {
@@ -223,7 +221,7 @@ func (c *computation) program(p *expr.Program, shown string) int {
 	return len(c.programs) - 1
 }
 
-// place gives every call its words and blobs.
+// assignState gives every call its words and blobs.
 func (c *computation) assignState() {
 	words, blobs, elements := c.reserved, 0, 0
 	for i := range c.calls {
@@ -242,7 +240,7 @@ func (c *computation) assignState() {
 	c.layout, c.elements = statestore.Layout{Words: words + blobs, Blobs: blobs}, elements
 }
 
-// sharer is the call whose state the i-th one has, too; -1 if there is none.
+// sharedWith returns the earlier call whose state call i shares, or -1.
 func (c *computation) sharedWith(i int) int {
 	one := c.calls[i]
 	return slices.IndexFunc(c.calls[:i], func(o call) bool {
@@ -250,8 +248,7 @@ func (c *computation) sharedWith(i int) int {
 	})
 }
 
-// overTable has functions keep the values of a table's rows, which can be taken back, where
-// they need them.
+// overTable switches calls to their retractable forms where they have one.
 func (c *computation) overTable() {
 	c.multisets = true
 	for i := range c.calls {
@@ -262,7 +259,7 @@ func (c *computation) overTable() {
 	}
 }
 
-// accumulators makes one per call.
+// accumulators creates an accumulator for each call.
 func (c *computation) accumulators() []aggfunc.Accumulator {
 	accs := make([]aggfunc.Accumulator, len(c.calls))
 	for i, call := range c.calls {
@@ -271,7 +268,7 @@ func (c *computation) accumulators() []aggfunc.Accumulator {
 	return accs
 }
 
-// addTo takes the rows of a part into all accumulators; values are those of programs.
+// addTo adds p's rows to all accumulators; values holds the results of c.programs.
 func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
 	for i, acc := range accs {
 		call := &c.calls[i]
@@ -292,7 +289,7 @@ func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values
 	return nil
 }
 
-// merge takes groups into others in all accumulators.
+// merge applies m to all accumulators.
 func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error {
 	if len(m.Src) == 0 { // a table without rows has no words either
 		return nil

@@ -7,17 +7,17 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// cumulative makes the results of windows that are given while they grow. The rows of a
-// step are a pane. When the step is final its pane is merged into what the window has so
-// far, of which all keys leave; so each row and each key of a pane is looked up once.
+// cumulative implements cumulative windows, with one pane per step. When a step is final,
+// its pane is merged into the window's running totals and all keys are emitted. Each row
+// and each key of a pane is therefore looked up once.
 type cumulative struct {
 	view    *statestore.View
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *windowTables          // of the aggregate, which adds rows
-	sums    windowTables           // of whole windows so far
-	reached map[int64]*lastEmitted // of a window in sums, the last step emitted
+	panes   *windowTables          // filled by the aggregate operator
+	sums    windowTables           // running totals per window
+	reached map[int64]*lastEmitted // the last step emitted, per window in sums
 	pairs   aggfunc.Merge
 }
 
@@ -38,9 +38,8 @@ func (c *cumulative) open(v *statestore.View) error {
 
 func (c *cumulative) discard() {}
 
-// next is the first step whose results have not left; a key that a window has is in the
-// results of all later steps. The pane may be one of a window before those that are open:
-// a second run can find a file of an earlier time.
+// next returns the first step not yet emitted; a key appears in all later steps of its window. The
+// first pane may precede the open windows, because a later run can find a file with older data.
 func (c *cumulative) next() (label int64, found bool) {
 	pane, found := c.panes.rows.First()
 	whole, open := c.sums.rows.First()
@@ -84,7 +83,7 @@ func (c *cumulative) advance(watermark int64, out operators.Output, emitter *res
 	return nil
 }
 
-// merge takes the panes up to a step into their window.
+// merge merges the panes up to a step into their window.
 func (c *cumulative) merge(whole, label int64) error {
 	m := &c.pairs
 	c.sums.at(whole, &m.Into)

@@ -14,13 +14,13 @@ import (
 
 func init() { operators.Register(dedupSpec) }
 
-// How dedup decides.
+// Values of dedup's emit field.
 const (
 	inOrder   = "in_order"
 	onArrival = "on_arrival"
 )
 
-// latenessField is that of verbs that handle rows in the order of event time.
+// latenessField is shared by operators that process rows in event-time order.
 var latenessField = spec.Field{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
 	Doc: "how far behind the watermark a row may arrive, in event time; buffered rows wait this much longer"}
 
@@ -81,14 +81,13 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	return plan, nil
 }
 
-// pointTiming is that of verbs whose results hang on a point of event time, not on a
-// window: a row may be as late as lateness says. Results may lie behind event time by that
-// and behind.
+// pointTiming returns the Timing of an operator that works on points in time instead of
+// windows. Its results can trail the watermark by lateness + behind.
 func pointTiming(lateness, behind int64) *operators.Timing {
 	return &operators.Timing{FirstEnd: func(t int64) int64 { return t + 1 }, Lateness: lateness, Hold: lateness + behind}
 }
 
-// past says how far the watermark gets behind rows before they are given up.
+// pastText describes for explain how far the watermark must pass rows before they are evicted.
 func pastText(t int64) string {
 	if t == 0 {
 		return "past them"
@@ -96,7 +95,7 @@ func pastText(t int64) string {
 	return spec.DurationText(micros(t)) + " past them"
 }
 
-// keyColumns is the names of key columns and where they are.
+// keyColumns returns the names and indexes of the key columns.
 func keyColumns(by []columnar.Column, schema *columnar.Schema) (names []string, columns []int) {
 	names = make([]string, len(by))
 	for i, c := range by {
@@ -106,7 +105,7 @@ func keyColumns(by []columnar.Column, schema *columnar.Schema) (names []string, 
 	return names, columns
 }
 
-// keyText is key columns as a state's layout keeps them.
+// keyText formats key columns for a state layout.
 func keyText(by []columnar.Column) string {
 	parts := make([]string, len(by))
 	for i, b := range by {
@@ -115,7 +114,7 @@ func keyText(by []columnar.Column) string {
 	return strings.Join(parts, ", ")
 }
 
-// passedBy is up to where rows that may still come lie behind a watermark.
+// cutoff returns the event time before which no more rows are accepted.
 func cutoff(watermark, lateness int64) int64 {
 	switch {
 	case watermark == columnar.MaxTime:
@@ -126,17 +125,16 @@ func cutoff(watermark, lateness int64) int64 {
 	return watermark - lateness
 }
 
-// dedup is a running instance. Held rows are in space 0 of its state, what has passed in
-// space 1.
+// dedup runs the dedup operator. State space 0 holds buffered rows, space 1 the keys seen.
 type dedup struct {
 	noHooks
 	schema   *columnar.Schema
 	by       []string
-	key      []int // where they are
+	key      []int // indexes of those columns
 	lateness int64
 	waits    bool
 	pruner   *pruner
-	rows     *held.Rows // if it waits
+	rows     *held.Rows // used if waits is set
 	seen     seen
 }
 

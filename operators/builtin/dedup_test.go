@@ -60,8 +60,8 @@ type sale struct {
 	index int // in its case, which is its offset
 }
 
-// randomSales is rows of up to four splits whose clocks run apart and jump, and those of
-// them that are in time. Many have one key, and many one event time.
+// randomSales returns rows of up to four splits whose clocks run apart and jump, and those
+// of them that are in time. Many have one key, and many one event time.
 func randomSales(rng *rand.Rand, outOfOrder, lateness int64) (rows []operatortest.Row, accepted []sale, late []string) {
 	splits := 1 + rng.IntN(4)
 	clock, high := make([]int64, splits), map[int32]int64{}

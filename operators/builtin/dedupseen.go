@@ -6,13 +6,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// seen is the keys of which a row has passed within a time.
+// seen tracks the keys for which a row has passed recently.
 //
-// One table with the last time of each key would have to be searched for keys to forget.
-// Instead there is a table per stretch of event time as long as `within`, named by its
-// end: at most one row of a key passes in a stretch, only neighbours matter to each
-// other, and a table whose neighbours have gone by is dropped as a whole. The value of a
-// key is when its row passed, from 1 on since the stretch's start; 0 says that none has.
+// A single table would have to be scanned for expired keys. Instead there is one table per
+// pane of length `within`, named by its end. At most one row per key passes in a pane and
+// only adjacent panes interact, so old panes are dropped whole. A key's value is 1 + the
+// offset of its row's time in the pane; 0 means that none has passed.
 type seen struct {
 	within int64
 	tables *statestore.Tables
@@ -20,19 +19,18 @@ type seen struct {
 	slots  []statestore.Slot
 	pass   []int32
 
-	// How many rows were asked for ahead, and repeated one, of late; see fresh.
+	// Recent statistics of prefilter.
 	probed, repeated, skipped int
 }
 
-// first is the rows of a batch that pass, and notes them. They are decided in the order of
-// the batch, of which only keys and event times are read. The slice is lent.
+// first returns and records the rows that pass, deciding in batch order. It reads only keys
+// and event times. The result is valid until the next call.
 func (s *seen) first(b *columnar.Batch) ([]int32, error) {
 	err := s.eachPane(b, s.decide)
 	return s.pass, err
 }
 
-// stretches calls fn with each run of rows that lie in one stretch, and its start. What fn
-// returns is collected in s.pass.
+// eachPane calls fn for each run of rows in one pane and collects the results in s.pass.
 func (s *seen) eachPane(b *columnar.Batch, fn func(b *columnar.Batch, start int64, sel []int32) ([]int32, error)) error {
 	s.pass, s.sel = s.pass[:0], s.sel[:0]
 	start := int64(0)
@@ -56,7 +54,7 @@ func (s *seen) eachPane(b *columnar.Batch, fn func(b *columnar.Batch, start int6
 	return run()
 }
 
-// decide is those of the rows sel that pass. All lie in the stretch from start on.
+// decide returns the rows of sel that pass. All must be in the pane that begins at start.
 func (s *seen) decide(b *columnar.Batch, start int64, sel []int32) ([]int32, error) {
 	end := start + s.within
 	sel = s.without(end+s.within, b, s.without(start, b, sel))
@@ -77,8 +75,7 @@ func (s *seen) decide(b *columnar.Batch, start int64, sel []int32) ([]int32, err
 	return rows, nil
 }
 
-// without is those of the rows sel that repeat none which has passed in the stretch that
-// ends at end. It writes into sel.
+// without removes from sel, in place, the duplicates of rows that passed in the pane ending at end.
 func (s *seen) without(end int64, b *columnar.Batch, sel []int32) []int32 {
 	table := s.tables.Lookup(end)
 	if table == nil || len(sel) == 0 {
@@ -106,17 +103,16 @@ func (s *seen) scratchSlots(n int) []statestore.Slot {
 	return s.slots[:n]
 }
 
-// Asking for a row ahead costs a fraction of holding it; it pays if one in so many is dropped.
-// Where it does not, a batch in so many finds out whether that has changed.
+// Probing a row costs a fraction of buffering it, and pays off if one row in minHitRatio is
+// dropped. Otherwise prefilter skips probeEvery batches between samples.
 const (
 	minHitRatio  = 8
 	probeEvery   = 16
-	probeHistory = 1 << 16 // what counts as of late
+	probeHistory = 1 << 16 // rows that count as recent
 )
 
-// fresh is a batch without the rows of which it is clear already that first will not let
-// them pass, since they repeat one that has passed. In streams with many repetitions that is
-// most of them, and they need not wait.
+// prefilter removes known duplicates from a batch so that they need not be buffered. In
+// repetitive streams that is most rows.
 func (s *seen) prefilter(b *columnar.Batch) *columnar.Batch {
 	if s.repeated*minHitRatio < s.probed && s.skipped < probeEvery {
 		s.skipped++
@@ -132,8 +128,8 @@ func (s *seen) prefilter(b *columnar.Batch) *columnar.Batch {
 	return b.Select(s.pass)
 }
 
-// forget drops what no row from t on can repeat. The end of time says nothing about that: the
-// input may grow before the next run.
+// evict drops the panes that no row from t on can duplicate, except at the end of input,
+// which may grow before the next run.
 func (s *seen) evict(t int64) {
 	for t != columnar.MaxTime {
 		end, found := s.tables.First()

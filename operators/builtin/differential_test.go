@@ -136,7 +136,7 @@ func values[T any](rows []event, of func(event) any) (out []T) {
 	return out
 }
 
-// exactly is the sum divided by n, by rational arithmetic.
+// exactly returns the sum divided by n, by rational arithmetic.
 func exactly(shares []float64, n int64) string {
 	if len(shares) == 0 {
 		return "null"

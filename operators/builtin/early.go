@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// finalColumn says whether an early result will change no more.
+// finalColumn is true for an early result that can no longer change.
 const finalColumn = "final"
 
 // onChange is the value of `emit` for early results.
 const onChange = "on_change"
 
-// checkEarly says what cannot have early results.
+// checkEarly rejects windows that do not support early results.
 func checkEarly(in operators.PlanInput, w windows) (errs spec.Errors) {
 	emit, fill := in.Config.Get("emit"), in.Config.Get("fill")
 	switch {
@@ -37,18 +37,18 @@ func checkEarly(in operators.PlanInput, w windows) (errs spec.Errors) {
 	return errs
 }
 
-// early gives the results of windows that are still open, as a table by key and window.
+// early emits the results of open windows as a table by key and window.
 //
-// The rows that it has given are state, too. What an epoch has changed takes them back: of a
-// tumbling window the one of the same window, of a session those that began within it, for
-// rows may join sessions, or begin one earlier. Each row of a window belongs to one session
-// now, so each row that was given is taken back by one.
+// Emitted rows are kept in state so that they can be retracted. A tumbling window retracts
+// its own previous row. A session retracts all rows that start within it, because new input
+// can merge sessions or move a start earlier. Each input row belongs to one session, so
+// each emitted row is retracted once.
 type early struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *windowTables // of the aggregate, which adds rows
-	keys    int           // columns of the key
+	panes   *windowTables // filled by the aggregate operator
+	keys    int           // number of leading key columns
 	emitted *statestore.View
 
 	now     columnar.Batch // results that are not compared yet
@@ -62,7 +62,7 @@ type early struct {
 	changed   []statestore.Changed
 	slot      [1]statestore.Slot
 	key       []byte
-	old       [][2][]byte // key and value of rows that were given
+	old       [][2][]byte // keys and values of previously emitted rows
 	oldKeys   []*columnar.Buffer
 	oldOthers []*columnar.Buffer
 }
@@ -73,10 +73,10 @@ type earlyResult struct {
 	key         int // where the group's key ends in early.groups
 	first, last int64
 	final       bool
-	cause       error // why there is none
+	cause       error // why the result failed
 }
 
-// givenSpace is the namespace of the rows that were given.
+// emittedSpace is the state namespace of emitted rows.
 const emittedSpace = 0
 
 func newEarly(output *columnar.Schema, keys int, a *aggregate) *early {
@@ -99,7 +99,7 @@ func (e *early) open(v *statestore.View) error {
 
 func (e *early) discard() {}
 
-// advance gives the last rows of tumbling windows that are final at a watermark.
+// advance emits the tumbling windows that are final at a watermark.
 func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	for {
 		label, found := e.panes.rows.First()
@@ -117,7 +117,7 @@ func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter)
 	}
 }
 
-// settle gives what the epoch has changed in open tumbling windows.
+// emitChanges emits the open tumbling windows that changed in this epoch.
 func (e *early) emitChanges(out operators.Output) error {
 	for _, label := range e.panes.rows.Namespaces(nil) {
 		table := e.panes.rows.At(label)
@@ -132,7 +132,7 @@ func (e *early) emitChanges(out operators.Output) error {
 	return e.flush(out)
 }
 
-// add works out the result that a table has in a slot, for a window up to end.
+// add computes and queues the result in slot s, for a window that ends at end.
 func (e *early) add(t *statestore.Table, s statestore.Slot, r earlyResult, end int64, out operators.Output) error {
 	from := len(e.groups)
 	e.groups = t.Key(e.groups, s)
@@ -156,7 +156,7 @@ func (e *early) add(t *statestore.Table, s statestore.Slot, r earlyResult, end i
 	return e.flush(out)
 }
 
-// flush compares the results with the rows that were given, and emits the difference.
+// flush compares the results with the rows emitted earlier, and emits the difference.
 func (e *early) flush(out operators.Output) error {
 	if len(e.pending) == 0 {
 		return nil
@@ -180,7 +180,7 @@ func (e *early) flush(out operators.Output) error {
 	return e.out.flush(out)
 }
 
-// replace takes back the rows that a result takes the place of, and adds it.
+// replace retracts the rows that a result supersedes, then emits it.
 func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Output) error {
 	at := len(group)
 	e.key = binary.BigEndian.AppendUint64(append(e.key[:0], group...), columnar.OrderedInt64(r.first))

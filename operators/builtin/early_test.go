@@ -51,8 +51,8 @@ func TestEarlyFaults(t *testing.T) {
 	}
 }
 
-// TestEarlyResultsAreTakenAway: what a pipeline gave while it had early results is not taken
-// back by one that has them again later, for its sinks have got other rows since.
+// TestEarlyResultsAreTakenAway: what a pipeline gave while it had early results is not
+// retracted by one that has them again later, for its sinks have got other rows since.
 func TestEarlyResultsAreTakenAway(t *testing.T) {
 	schema := operatortest.Schema(t, eventSchema)
 	plan := func(emit string) *operators.Plan {

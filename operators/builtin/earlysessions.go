@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// earlySessions gives the results of sessions that are still open. Their pieces lie in several
-// panes until the watermark has passed these; here they are put together ahead of time, in
-// memory only, by the same rule.
+// earlySessions emits the results of open sessions. A session's fragments stay in separate
+// panes until the watermark passes, so they are merged here ahead of time, in memory only
+// and by the same rule.
 type earlySessions struct {
 	early
 	sessions *sessions
@@ -20,7 +20,7 @@ type earlySessions struct {
 	done     map[fragment]struct{} // in this epoch
 }
 
-// piece is what a pane has of a key's session.
+// fragment is the part of a session that lies in one pane.
 type fragment struct {
 	pane int64
 	slot statestore.Slot
@@ -47,7 +47,7 @@ func (e *earlySessions) advance(watermark int64, out operators.Output, c *result
 	return e.flush(out)
 }
 
-// end gives the last rows of sessions that are over.
+// end emits the final rows of finished sessions.
 func (e *earlySessions) end(t *statestore.Table, over []statestore.Slot, out operators.Output) error {
 	for _, s := range over {
 		w := t.Words()[s:]
@@ -59,7 +59,7 @@ func (e *earlySessions) end(t *statestore.Table, over []statestore.Slot, out ope
 	return nil
 }
 
-// settle gives the sessions that the epoch has changed, with those that they touch.
+// emitChanges emits the sessions that changed in this epoch, and those adjoining them.
 func (e *earlySessions) emitChanges(out operators.Output) error {
 	clear(e.done)
 	for _, pane := range e.panes.rows.Namespaces(nil) {
@@ -77,7 +77,7 @@ func (e *earlySessions) emitChanges(out operators.Output) error {
 	return e.flush(out)
 }
 
-// chain gives the sessions of all pieces that follow each other within the gap, of which p is one.
+// chain emits the sessions in the run of fragments around p that are less than a gap apart.
 func (e *earlySessions) chain(p fragment, out operators.Output) error {
 	if _, done := e.done[p]; done {
 		return nil
@@ -106,7 +106,7 @@ func (e *earlySessions) chain(p fragment, out operators.Output) error {
 	return nil
 }
 
-// merge gives the session that e.parts make.
+// merge emits the session made up of e.parts.
 func (e *earlySessions) merge(start int64, out operators.Output) error {
 	last := e.parts[len(e.parts)-1]
 	r := earlyResult{first: start, last: e.time(last, spanLast)}
@@ -132,12 +132,12 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 	return err
 }
 
-// touch says whether a piece follows another of its key within the gap.
+// touch reports whether p starts less than a gap after before ends.
 func (e *earlySessions) touch(before, p fragment) bool {
 	return e.time(p, spanFirst) < e.time(before, spanLast)+e.windows.gap
 }
 
-// beside is the piece of the same key in the pane before or behind.
+// adjacent returns the same key's fragment in the previous (-1) or next (1) pane.
 func (e *earlySessions) adjacent(p fragment, by int64) (fragment, bool) {
 	pane := p.pane + by*e.windows.gap
 	other := e.panes.rows.Lookup(pane)
@@ -150,7 +150,7 @@ func (e *earlySessions) adjacent(p fragment, by int64) (fragment, bool) {
 	return fragment{pane, slot}, ok
 }
 
-// time is one of the times that span keeps of a piece.
+// time returns one of a fragment's span times.
 func (e *earlySessions) time(p fragment, which uint32) int64 {
 	w := e.panes.rows.At(p.pane).Words()[p.slot+which]
 	if which != spanLast {

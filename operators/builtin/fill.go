@@ -16,7 +16,7 @@ var fillFields = []spec.Field{
 	{Name: "for", Type: spec.Duration, Doc: "how long to keep filling after a key's last non-empty window", Example: "1h"},
 }
 
-// fill is what windows of a key without rows give.
+// fill configures the results of windows in which a key has no rows.
 type fill struct {
 	with string
 	span int64 // microseconds from the end of the last window with rows
@@ -47,19 +47,19 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 	return &fill{with: v.Sub.Get("with").Text, span: length}, nil
 }
 
-// column is the type of a computed column that may be filled.
+// column returns the type of a computed column that may be filled.
 func (f *fill) column(of *aggfunc.Plan, t columnar.Type) columnar.Type {
 	t.Nullable = t.Nullable || f.with != "previous" && !f.zero(of)
 	return t
 }
 
-// zero says whether a function's column is zero in windows without rows. Counts are, whatever
-// the others hold: so one can tell these windows.
+// zero reports whether a function's column is zero in empty windows. Counts always are,
+// which identifies filled rows.
 func (f *fill) zero(of *aggfunc.Plan) bool {
 	return of.Counts || f.with == "zero" && isNumber(of.Result.Kind)
 }
 
-// warnings are what lint says of columns that would be zero and are no amounts.
+// warnings flags zero-filled columns that are neither counts nor sums.
 func (f *fill) warnings(compute spec.Value, c *computation) (found spec.Errors) {
 	for i, e := range compute.Map {
 		name, _, _ := strings.Cut(e.Value.Text, "(")
@@ -76,7 +76,7 @@ func isNumber(k columnar.Kind) bool {
 	return k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal
 }
 
-// accumulators are those whose results windows without rows have.
+// accumulators returns the accumulators to use for empty windows.
 func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	quiet := slices.Clone(accs)
 	for i, call := range c.calls {
@@ -87,7 +87,7 @@ func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfun
 	return quiet
 }
 
-// blank gives zero or null, whatever a function has in its state.
+// blank emits zero or null, regardless of state.
 type blank struct {
 	aggfunc.Accumulator
 	zero bool
@@ -103,33 +103,32 @@ func (b blank) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.
 	}
 }
 
-// filling makes tumbling windows in which keys go on having results for a while. A window
-// that closes hands its keys on to the next one, with the last window in which they had
-// rows, and their state if that is to be repeated.
+// filling implements tumbling windows with fill. A closing window carries its keys over to
+// the next, along with each key's last non-empty window and, for with: previous, its state.
 type filling struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	blank   []aggfunc.Accumulator // accs as they are for windows without rows
-	panes   *windowTables         // of the aggregate, which adds rows
-	carried *statestore.Tables    // what windows have been handed
+	blank   []aggfunc.Accumulator // replaces accs for empty windows
+	panes   *windowTables         // filled by the aggregate operator
+	carried *statestore.Tables    // keys carried over, per window
 	last    uint32                // the word with a key's last window
 	idle    []statestore.Slot
 	key     []byte
 	pairs   aggfunc.Merge
-	repeat  aggfunc.Merge // those of pairs that have a result to be repeated, by function
+	repeat  aggfunc.Merge // the subset of pairs whose result one function repeats
 	result  columnar.Buffer
 }
 
-// silentKeys are the tables of what is handed on: the functions' state, then a word.
+// carriedTables opens the tables of carried keys: the functions' state, plus one word.
 func carriedTables(v *statestore.View, c *computation) (*statestore.Tables, error) {
 	return v.Tables(paneSpace, statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs})
 }
 
-// forgetSilent drops what windows were handed when the pipeline still had a fill.
+// dropCarried deletes carried keys left by an earlier version of the pipeline that had fill.
 func dropCarried(v *statestore.View, c *computation) error {
 	if c.elements >= paneSpace {
-		return nil // the space is one of elements
+		return nil // the space holds elements
 	}
 	carried, err := carriedTables(v, c)
 	if err != nil {
@@ -166,7 +165,7 @@ func (f *filling) advance(watermark int64, out operators.Output, c *resultEmitte
 	}
 }
 
-// close emits a window and hands its keys on.
+// close emits a window and carries its keys over.
 func (f *filling) close(label int64, out operators.Output, c *resultEmitter) error {
 	table, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
 	if table != nil {
@@ -197,9 +196,9 @@ func (f *filling) close(label int64, out operators.Output, c *resultEmitter) err
 	return f.carry(label, carried, nil, append(f.pairs.Src[:0], f.idle...), func(s statestore.Slot) int64 { return int64(carried.Words()[s+f.last]) })
 }
 
-// hand gives those keys of a window to the next one that have results there. Labels are
-// compared, not ends, so that seven days are as many windows when the clocks change. earlier
-// is what the window was handed itself, if there may be results to go on with.
+// carry copies the keys that are still to be filled to the next window. It compares labels,
+// not end times, so that seven days are seven windows across a daylight saving change.
+// earlier, if not nil, holds what was carried into this window.
 func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
 	m, next := &f.pairs, f.windows.grid.Next(label, 1)
 	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.windows.fill.span })
@@ -230,7 +229,7 @@ func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []st
 	return nil
 }
 
-// keep hands on a function's last result that is not null: the window's, or the one before.
+// carryLastResult carries over a function's last non-null result, from this window or from earlier.
 func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table) error {
 	m, all := &f.repeat, &f.pairs
 	f.result.Reset(result)

@@ -12,7 +12,7 @@ import (
 )
 
 // TestFillAgainstNaiveModel fills the windows of random rows and compares with the
-// definition: a key has a result for each window that ends within the time behind its last
+// definition: a key has a result for each window that ends within the time after its last
 // window with rows, and counts are 0 there.
 func TestFillAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))

@@ -103,8 +103,8 @@ func listOf(rows []event, value func(event) any) string {
 	return text + "]"
 }
 
-// chosenOf is the value of the first of rows with the least `by`, or the greatest if sign
-// is negative.
+// chosenOf returns the value of the first of rows with the least `by`, or the greatest if
+// sign is negative.
 func chosenOf(rows []event, value, by func(event) any, sign int) any {
 	var best *event
 	for i, e := range rows {
@@ -175,7 +175,7 @@ func distinctOf(texts []string) int {
 	return len(slices.Compact(texts))
 }
 
-// TestCollectedListsEnd: a list of more than it has room for is an error of the result, whatever
+// TestCollectedListsEnd: a list over the size limit fails the result, whatever
 // the order of rows, and the others of its window leave.
 func TestCollectedListsEnd(t *testing.T) {
 	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "k: string, text: string"), OutOfOrder: 1 << 30,

@@ -34,7 +34,7 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 	}, nil
 }
 
-// gather is a running gather: what an epoch changes, and nothing longer.
+// gather runs the gather operator. It holds only the current epoch's changes.
 type gather struct {
 	noHooks
 	columns []int

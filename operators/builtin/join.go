@@ -12,7 +12,7 @@ import (
 
 func init() { operators.Register(joinSpec) }
 
-// What keep says.
+// Values of the keep field.
 const (
 	keepInner = "inner"
 	keepLeft  = "left"
@@ -155,7 +155,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 
 func micros(t int64) time.Duration { return time.Duration(t) * time.Microsecond }
 
-// planOn is the columns that are compared, per input.
+// planOn returns the columns that are compared, per input.
 func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, errs spec.Errors) {
 	sides := [2]spec.Value{v.Sub.Get("left"), v.Sub.Get("right")}
 	if both := v.Sub.Get("columns"); both.Set {
@@ -190,7 +190,7 @@ func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, e
 	return on, errs
 }
 
-// conversions are functions that make a value of a kind from one of many others.
+// conversions names the conversion function to suggest for each kind.
 var conversions = map[columnar.Kind]string{columnar.Int64: "int", columnar.Float64: "float", columnar.String: "string"}
 
 func planWithin(c spec.Config) (before, after int64, err error) {
@@ -216,11 +216,10 @@ func planWithin(c spec.Config) (before, after int64, err error) {
 	return before, after, err
 }
 
-// pairShape says what the columns of a pair are.
+// pairShape describes a join's output columns.
 type pairShape struct {
 	schema *columnar.Schema
-	// from is, per column, where it is in the left and in the right input; -1: nowhere. Only
-	// those of `on` are in both.
+	// from holds each column's index in the left and right input, or -1. Only `on` columns are in both.
 	from [][2]int
 }
 

@@ -8,14 +8,14 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// presentTable is a computed table as it is now.
+// currentTable holds the current rows of a computed table.
 //
-// Rows that are taken back and added may come from several tasks, in any order: so a row goes
-// only if the very same is taken back, and as often as it was added.
+// Inserts and retractions can arrive from several tasks in any order, so a row is removed
+// only when an identical row has been retracted as often as it was inserted.
 type currentTable struct{ rows *latest }
 
-// presentCopies is the word that counts how often a row was added beyond the first time. Rows of
-// a computed table have no offset, so that word is free.
+// currentCopies is the word that counts how often a row was added beyond the first time.
+// Rows of a computed table have no offset, so that word is free.
 const currentCopies = latestOffset
 
 func (p *currentTable) open(v *statestore.View) error {
@@ -61,7 +61,7 @@ func (p *currentTable) apply(b *columnar.Batch) error {
 	return nil
 }
 
-func (p *currentTable) complete(int64) error { return nil } // only sources are read whole
+func (p *currentTable) complete(int64) error { return nil } // only sources have snapshots
 
 func (p *currentTable) begin() { p.rows.rows = p.rows.state.At(0) }
 
@@ -71,7 +71,7 @@ func (p *currentTable) find(partition int32, key []byte, _ int64) ([]byte, bool)
 
 func (p *currentTable) advance(int64) error { return nil }
 
-// find is the row of a key, without the key's columns.
+// find returns the row of a key, without the key's columns.
 func (l *latest) find(partition int32, key []byte) ([]byte, bool) {
 	at, ok := l.rows.Find(partition, key)
 	if !ok || l.rows.Words()[at+latestKind] != holdsRow {

@@ -12,27 +12,27 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// tableJoin is a running join of a stream with a table. Spaces 0 to 2 of its state are the
-// table's, see pastTable and presentTable.
+// tableJoin joins a stream with a table. State spaces 0 to 2 belong to the table; see
+// versionedTable and currentTable.
 //
-// A row waits until the table's watermark has passed it. Up to where rows have left is in
-// state: after a restart the watermark begins at nothing, and a late row must not wait among
-// rows whose time has been.
+// A row is buffered until the table's watermark passes it. The release progress is
+// persisted: a restart resets the watermark, and a late row must not be buffered in a range
+// that was already released.
 type tableJoin struct {
 	noHooks
 	stream int // index of the input
 	schema *columnar.Schema
 	key    []int // columns of the stream that are matched
-	outer  bool  // its rows leave without a partner, too
+	outer  bool  // unmatched stream rows are emitted too
 	table  joinedTable
 	out    matches
 
 	view     *statestore.View
-	rows     *held.Rows         // that wait
-	released *statestore.Tables // by state partition: rows before it have left
-	known    int64              // the table is known up to here
-	saved    int64              // the value of known that left has
-	before   map[int32]int64    // what left had at the start
+	rows     *held.Rows         // buffered stream rows
+	released *statestore.Tables // release progress, by state partition
+	known    int64              // the table's watermark
+	saved    int64              // the value of known last written to released
+	before   map[int32]int64    // the contents of released at Open
 	now      []int32            // rows that need not wait
 	wait     []int32
 	one      statekey.Builder
@@ -41,17 +41,17 @@ type tableJoin struct {
 // joinedTable is the table's side of a join.
 type joinedTable interface {
 	open(v *statestore.View) error
-	// known is up to where the table is known when it is opened.
+	// known returns the table's initial watermark.
 	known() int64
-	// take takes changes in.
+	// apply applies a batch of changes.
 	apply(b *columnar.Batch) error
-	// complete ends a reading, see operators.Completer.
+	// complete ends a snapshot; see operators.Completer.
 	complete(reading int64) error
-	// begin is called before any number of finds.
+	// begin must precede a series of calls to find.
 	begin()
-	// find is the row of a key at a time, without the columns of the key.
+	// find returns the non-key columns of a key's row as of time t.
 	find(partition int32, key []byte, t int64) (row []byte, ok bool)
-	// pass says that nobody will ask for a time before that of the watermark less lateness.
+	// advance signals that no lookup will ask for a time before watermark - lateness.
 	advance(watermark int64) error
 }
 
@@ -120,7 +120,7 @@ func (j *tableJoin) releasedBefore(partition int32) int64 {
 	return columnar.MinTime
 }
 
-// join looks for the partners of rows, and emits.
+// join looks up each row in the table and emits the results.
 func (j *tableJoin) join(b *columnar.Batch, out operators.Output) error {
 	j.table.begin()
 	for i := range b.Selected() {
@@ -142,7 +142,7 @@ func (j *tableJoin) join(b *columnar.Batch, out operators.Output) error {
 	return j.out.flush(b, out)
 }
 
-// hasNull says whether a row has a null in one of the columns.
+// hasNull reports whether a row has a null in one of the columns.
 func hasNull(b *columnar.Batch, columns []int, row int32) bool {
 	for _, c := range columns {
 		if b.Cols[c].IsNull(int(row)) {
@@ -180,7 +180,7 @@ func (j *tableJoin) Settle(operators.Output) error {
 	return j.rows.Flush()
 }
 
-// note writes down up to where rows have left.
+// saveProgress persists the time up to which rows have been released.
 func (j *tableJoin) saveProgress() error {
 	left := j.released.At(0)
 	for _, p := range j.view.Partitions() {
@@ -196,11 +196,11 @@ func (j *tableJoin) saveProgress() error {
 	return nil
 }
 
-// matches collects rows of a stream with their partners, and owns the batch that leaves.
+// matches collects stream rows with their matches and owns the output batch.
 type matches struct {
-	from  []int // of each column: where it is in the stream; -1: it is the table's
+	from  []int // by column: its index in the stream, or -1 for a table column
 	cols  []*columnar.Buffer
-	table []*columnar.Buffer // of cols, those of the table, in its order
+	table []*columnar.Buffer // the table's columns among cols, in table order
 	rows  []int32
 	timed bool // the stream has event time; other times in its batches are not passed on
 	times []int64
@@ -219,7 +219,7 @@ func newMatches(shape *pairShape, stream int, timed bool) matches {
 	return m
 }
 
-// add takes a row of b with its partner's.
+// add appends a row of b and its match.
 func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, out operators.Output) error {
 	if len(m.rows) == resultBatch {
 		if err := m.flush(b, out); err != nil {
@@ -236,7 +236,7 @@ func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, ou
 	return nil
 }
 
-// flush emits the rows so far, all of b.
+// flush emits the collected rows, which must all come from b.
 func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 	if len(m.rows) == 0 {
 		return nil

@@ -10,20 +10,19 @@ import (
 	"github.com/millrace/millrace/operators/internal/held"
 )
 
-// joinSide is one input of a join. For a row with event time t, partners lie between
-// t-back and t+ahead.
+// joinSide is one input of a join. For a row with event time t, matches lie between t-back
+// and t+ahead.
 type joinSide struct {
 	schema      *columnar.Schema
 	on          []string
-	key         []int // where they are
+	key         []int // indexes of those columns
 	back, ahead int64
-	outer       bool // its rows leave without a partner, too
+	outer       bool // its unmatched rows are emitted too
 	pruner      *pruner
 	rows        *held.Index
 }
 
-// reach is how far behind a row of an input the watermark must be until no row can ask for it
-// any more.
+// retention returns how far the watermark must pass a row of an input before it can be evicted.
 func retention(sides [2]joinSide, input int) int64 {
 	far := sides[input].ahead
 	if other := sides[1-input]; other.outer {
@@ -32,10 +31,10 @@ func retention(sides [2]joinSide, input int) int64 {
 	return far
 }
 
-// join is a running instance. Its sides are in spaces 0 and 1 of its state.
+// join runs an interval join. Its sides use state spaces 0 and 1.
 //
-// Whether a kept row has met somebody is not part of the state: it is found out again after
-// a restart. For that the other side's rows stay as long as any row that they may have met.
+// Whether an outer row has matched is not stored but recomputed after a restart. The other
+// side's rows are therefore retained as long as any row that they may have matched.
 type join struct {
 	noHooks
 	sides    [2]joinSide
@@ -48,8 +47,8 @@ func newJoin(sides [2]joinSide, shape *pairShape, lateness int64) *join {
 	return &join{sides: sides, lateness: lateness, shape: shape}
 }
 
-// panesWithin is how many panes lie in the time in which partners may come: more are asked
-// by each row, fewer keep rows for longer.
+// panesWithin is the number of panes per join interval. More panes mean more probes per
+// row; fewer retain rows longer.
 const panesWithin = 4
 
 func (j *join) Open(ctx *operators.Context) (err error) {
@@ -82,8 +81,8 @@ func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error
 	return j.sides[input].rows.Add(j.sides[input].pruner.prune(b), func(p *held.Pane, from int) error { return j.match(input, p, from, out) })
 }
 
-// match finds the partners of a pane's rows from the given one on. Without an output it only
-// notes who has met whom.
+// match finds the matches of a pane's rows, starting at from. If out is nil it only marks
+// them as matched.
 func (j *join) match(input int, p *held.Pane, from int, out operators.Output) error {
 	s := &j.sides[input]
 	for _, q := range j.sides[1-input].rows.Near(p.Start-s.back, p.End+s.ahead) {
@@ -125,8 +124,8 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 			}
 		}
 	}
-	// The end of time is no reason to forget: the input may grow before the next run. But a row
-	// that has left alone must not meet anybody then.
+	// Keep rows at the end of input, which may grow before the next run. Outer joins cannot: a
+	// row emitted as unmatched must not match later.
 	if t == columnar.MaxTime && !j.sides[0].outer && !j.sides[1].outer {
 		return nil
 	}
@@ -141,13 +140,13 @@ func (j *join) Settle(operators.Output) error {
 	return errors.Join(j.sides[0].rows.Flush(), j.sides[1].rows.Flush())
 }
 
-// pairs collects what leaves a join, as rows of a pane on each side, and owns the batch.
+// pairs collects a join's matches as row indexes into one pane per side, and owns the output batch.
 type pairs struct {
 	shape   *pairShape
 	pruners [2]*pruner // by input
 	rows    [2][]int32 // by input
 	cols    []*columnar.Buffer
-	nulls   []*columnar.Constant // of columns that nobody reads, or that a missing side has
+	nulls   []*columnar.Constant // for unread columns and the missing side
 	batch   columnar.Batch
 	times   []int64
 }
@@ -161,8 +160,7 @@ func newPairs(shape *pairShape, pruners [2]*pruner) pairs {
 	return p
 }
 
-// from is the input that a column comes from, of those that have a pane, and where it is
-// there; negative if none has it.
+// from returns the input that supplies a column, among those with a pane, and its index there, or -1.
 func (p *pairs) from(column int, panes *[2]*held.Pane) (input, at int) {
 	for input, at := range p.shape.from[column] {
 		if panes[input] != nil && at >= 0 {
@@ -174,12 +172,12 @@ func (p *pairs) from(column int, panes *[2]*held.Pane) (input, at int) {
 
 func (p *pairs) len() int { return len(p.rows[0]) }
 
-// add notes a pair: a row of the given input, and one of the other.
+// add records a pair: a row of the given input, and one of the other.
 func (p *pairs) add(input int, row, partner int32) {
 	p.rows[input], p.rows[1-input] = append(p.rows[input], row), append(p.rows[1-input], partner)
 }
 
-// emit sends the pairs of rows of two panes; own is of the given input.
+// emit sends the pairs of rows of two panes; own belongs to the given input.
 func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) error {
 	if p.len() == 0 {
 		return nil
@@ -189,7 +187,7 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 		panes = [2]*held.Pane{other, own}
 	}
 	all := p.rows
-	for from := 0; from < len(all[0]); from += resultBatch { // one row may have any number of partners
+	for from := 0; from < len(all[0]); from += resultBatch { // one row may have any number of matches
 		to := min(from+resultBatch, len(all[0]))
 		p.rows = [2][]int32{all[0][from:to], all[1][from:to]}
 		p.times = p.times[:0]
@@ -204,7 +202,7 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 	return nil
 }
 
-// alone sends rows of one side that have no partner.
+// emitUnmatched sends rows of one side that have no match.
 func (p *pairs) emitUnmatched(input int, own *held.Pane, rows []int32, out operators.Output) error {
 	p.times = p.times[:0]
 	for _, i := range rows {
@@ -217,7 +215,7 @@ func (p *pairs) emitUnmatched(input int, own *held.Pane, rows []int32, out opera
 	return err
 }
 
-// send fills the batch from the panes that there are; the columns of the other are null.
+// send fills and emits the batch. The columns of a side without a pane are null.
 func (p *pairs) send(panes [2]*held.Pane, out operators.Output) error {
 	for i, c := range p.cols {
 		input, at := p.from(i, &panes)

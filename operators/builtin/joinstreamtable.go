@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// planWithTable plans a join of a stream with a table. With a source's own table each row meets
-// the row that held at its event time, with any other the one that is there when it comes. A row
-// without event time meets the latest row of a source's table, once that has been read.
+// planWithTable plans a stream-table join. A source table is joined as of each row's event
+// time, a computed table as of its arrival. Rows without event time see a source table's
+// latest rows once it has been read.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	stream, table := 0, 1
 	if in.Tables[0] != nil {
@@ -88,8 +88,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	return plan, nil
 }
 
-// matchedByKey checks that the columns of a table's input are the table's key: else one row of
-// the stream would meet many, and the result would have no key.
+// matchedByKey checks that the join columns are the table's key. Otherwise a stream row
+// could match many rows, and the result would have no key.
 func matchedByKey(in operators.PlanInput, on []columnar.Column, table int) spec.Errors {
 	var names []string
 	for _, c := range on {

@@ -114,7 +114,7 @@ func TestJoinWithTableAgainstNaiveModel(t *testing.T) {
 	}
 }
 
-// asOf is what a join with a table has to emit, by its definition.
+// asOf returns what a join with a table has to emit, by its definition.
 func asOf(c operatortest.Case, lateness int64, kept bool) (want []string) {
 	type version struct {
 		operatortest.Row

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// planTables plans a join of two tables. One of them is matched by its key, so that each row of
-// the other meets one row at most: the result has the other's key. If both are matched by their
-// keys, a row of either side has that key, so both sides can be kept.
+// planTables plans a join of two tables. One must be matched by its key, so each row of the
+// other has at most one match and the result has the other's key. If both are matched by
+// their keys, a full outer join is possible.
 func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	on, errs := planOn(in.Config.Get("on"), in.Inputs)
 	for _, name := range []string{"within", "lateness"} {
@@ -32,7 +32,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 		key := in.Tables[i].Key
 		single[i] = len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(key)))
 	}
-	many := 0 // the side of which any number of rows may meet one row
+	many := 0 // the "many" input of the many-to-one join
 	if !single[1] || single[0] && keep.Text == keepRight {
 		many = 1
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // After a change of keep the join continued with its state, and took back rows that it had
-// never emitted. Totals behind it were then wrong.
+// never emitted. Totals downstream were then wrong.
 func TestJoinOfTablesLayoutDependsOnKeep(t *testing.T) {
 	c := clicksAndUsers(t)
 	c.Tables[0], c.Changes = &operators.Table{Key: []string{"user"}}, false

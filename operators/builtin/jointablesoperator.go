@@ -12,21 +12,21 @@ import (
 
 // tablesShape is a planned join of two tables.
 type tablesShape struct {
-	many   int  // the input of which any number of rows may meet one row of the other
-	outer  bool // its rows leave without a partner, too
-	full   bool // so do those of the other input; both are matched by their keys
+	many   int  // the "many" input of the many-to-one join
+	outer  bool // its unmatched rows are emitted too
+	full   bool // so are those of the other input; both are matched by their keys
 	pairs  *pairShape
 	inputs []*columnar.Schema
 	on     [2][]int // columns
-	key    []int    // the columns of the table's key, of the input many
+	key    []int    // key columns of the many side
 }
 
-// tablesJoin is a running join of two tables. Each of them is a space of its state: the single
-// rows by the values of `on`, the many by these and their own key, so that all that meet one
-// row stand together. Rows are kept as they are encoded, all columns of them.
+// tablesJoin runs a many-to-one join of two tables, each in its own state space. The single
+// side is keyed by the `on` values, the many side by those plus its own key, so all matches
+// of a row share a prefix. Rows are stored whole, in encoded form.
 //
-// At the end of an epoch each row of the many that has changed, or whose partner has, leaves as
-// it was, taken back, and as it is, added.
+// At the end of an epoch, each many-side row that changed, or whose match did, retracts its
+// old result and emits the new one.
 type tablesJoin struct {
 	noHooks
 	tablesShape
@@ -38,13 +38,13 @@ type tablesJoin struct {
 
 	out    tableChanges
 	into   [2][]*columnar.Buffer // of out, by input and column
-	own    [2][]*columnar.Buffer // of out, by input: those that only this input brings
+	own    [2][]*columnar.Buffer // of out, by input: those that only this input supplies
 	paired []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
 	seen   slotSet
 	near   []statestore.Slot
 }
 
-// What is kept of a row: the length of the encoded values of `on` in its key, and the row.
+// A stored row consists of the length of its key's `on` prefix and the encoded row.
 var joinedLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 func newTablesJoin(s tablesShape) *tablesJoin {
@@ -98,7 +98,7 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 	return nil
 }
 
-// apply brings a table up to the end of the epoch.
+// apply applies the epoch's net changes to an input's table.
 func (j *tablesJoin) apply(input int) (*statestore.Table, error) {
 	t, n := j.tables[input].At(0), &j.changes[input]
 	var slot [1]statestore.Slot
@@ -119,7 +119,7 @@ func (j *tablesJoin) apply(input int) (*statestore.Table, error) {
 	return t, err
 }
 
-// partner is a row of the single side in an epoch that changes it: as it was, and as it is.
+// partner is a single-side row before and after the epoch.
 type partner struct{ was, is []byte }
 
 // Settle implements operators.Settler.
@@ -173,7 +173,7 @@ func (j *tablesJoin) Settle(out operators.Output) error {
 			return err
 		}
 		if j.full {
-			delete(partners, string(key[:on])) // no other row meets this partner
+			delete(partners, string(key[:on])) // no other row matches this partner
 		}
 	}
 	for _, c := range changed {
@@ -199,7 +199,7 @@ func (j *tablesJoin) Settle(out operators.Output) error {
 	return j.out.flush(out)
 }
 
-// emit sends what a row of the many made before the epoch, and what it makes now.
+// emit retracts a many-side row's old result and emits its new one.
 func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output) error {
 	if err := j.out.reserve(2, out); err != nil {
 		return err
@@ -237,7 +237,7 @@ func (j *tablesJoin) pair(many, single []byte, retract bool) error {
 		return j.unmatched(1-j.many, single)
 	}
 	for _, c := range j.on[1-j.many] {
-		col := j.paired[c] // equals that of the many
+		col := j.paired[c] // duplicates the many side's column
 		col.Reset(col.Type)
 	}
 	if err := columnar.DecodeKey(many, j.into[j.many]); err != nil {
@@ -246,7 +246,7 @@ func (j *tablesJoin) pair(many, single []byte, retract bool) error {
 	return columnar.DecodeKey(single, j.paired)
 }
 
-// alone appends a row of one input, with nulls in the columns of the other.
+// unmatched appends a row of one input, with nulls in the columns of the other.
 func (j *tablesJoin) unmatched(input int, row []byte) error {
 	for _, c := range j.own[1-input] {
 		c.AppendNull()

@@ -8,17 +8,16 @@ import (
 	"github.com/millrace/millrace/operators/internal/held"
 )
 
-// untimedJoin joins a stream without event time with a source's table. Each row meets the
-// latest row of its key.
+// untimedJoin joins a stream without event time with the latest rows of a source table.
 //
-// Both sources start together, so the first rows would meet an empty table. They wait for the
-// table's first watermark, which follows everything that its source held at the start.
+// Both sources start together, so the first rows would see an empty table. They wait for
+// the table's first watermark, which follows its source's initial contents.
 type untimedJoin struct {
 	*tableJoin
 	latest  *latest
 	waiting *held.Rows
 	loaded  bool
-	zeros   []int64 // waiting rows all have the time 0, so they leave in the order of their positions
+	zeros   []int64 // buffered rows all get time 0, so they are released by position
 }
 
 func newUntimedJoin(j *tableJoin, rows *latest) *untimedJoin {

@@ -11,28 +11,27 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// pastTable is a table as of any event time for which somebody may still ask.
+// versionedTable answers lookups as of any event time that can still be requested.
 //
-// Nearly always that is the latest row of a key. So those are kept as the verb table keeps
-// them, up to a horizon, and only the changes behind it have a list per key. Once the horizon
-// has passed a change it becomes the key's latest row. (A list of versions per key in one value
-// would be written again with each change: a table read far ahead of the streams would
-// stand still.)
+// Nearly all lookups want a key's latest row. Rows up to a horizon are therefore stored as in the
+// table operator, and only later changes have a version list per key. Once the horizon passes a
+// change, it becomes the key's latest row. (Storing a key's versions in one value would rewrite them
+// on every change, and stall a table that is read far ahead of the streams.)
 type versionedTable struct {
 	lateness int64
 	rows     *latest // as of the horizon, in spaces 0 and 1
-	horizon  int64   // nobody asks for an earlier time
+	horizon  int64   // no lookup asks for an earlier time
 
-	state *statestore.Tables // changes behind the horizon, by changeKey
-	later *statestore.Table  // that one
+	state *statestore.Tables // changes after the horizon; see laterLayout
+	later *statestore.Table  // the only table in state
 	by    map[string][]change
 	queue changeQueue
 	keys  statekey.Builder
-	now   []int32 // rows of a batch in front of the horizon
-	ahead []int32 // and behind it
+	now   []int32 // rows of a batch before the horizon
+	ahead []int32 // the other rows
 }
 
-// change is a change of a row that takes effect behind the horizon.
+// change is an update or delete that takes effect after the horizon.
 type change struct {
 	time   int64
 	origin uint64
@@ -73,14 +72,14 @@ func (p *versionedTable) begin() {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
 }
 
-// read is a change that state has, and the key of the table's row.
+// read returns a stored change and the table key that it applies to.
 func (p *versionedTable) read(slot statestore.Slot) (change, []byte) {
 	key := p.later.Key(nil, slot)
 	word := func(i int) uint64 { return binary.BigEndian.Uint64(key[8*i:]) }
 	return change{time: columnar.FromOrderedInt64(word(0)), origin: word(1), offset: word(2), slot: slot}, key[changeOrder:]
 }
 
-// note lets a change be found.
+// index adds a change to its key's version list and to the queue.
 func (p *versionedTable) index(c change, key []byte) {
 	list := p.by[string(key)]
 	at, _ := slices.BinarySearchFunc(list, c, change.compare)
@@ -112,7 +111,7 @@ func (p *versionedTable) apply(b *columnar.Batch) error {
 	return p.keep(b.Select(p.ahead))
 }
 
-// keep stores changes behind the horizon.
+// keep stores changes after the horizon.
 func (p *versionedTable) keep(b *columnar.Batch) error {
 	p.keys.Reset()
 	origin := statekey.Origin(b.Pos)
@@ -142,7 +141,7 @@ func (p *versionedTable) keep(b *columnar.Batch) error {
 	return nil
 }
 
-// complete lets a reading take effect. It has no event time: it holds from now on.
+// complete applies a snapshot. Snapshots have no event time and take effect immediately.
 func (p *versionedTable) complete(reading int64) error { return p.rows.Complete(reading) }
 
 func (p *versionedTable) find(partition int32, key []byte, t int64) ([]byte, bool) {
@@ -160,7 +159,7 @@ func (p *versionedTable) find(partition int32, key []byte, t int64) ([]byte, boo
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
 }
 
-// pass makes the changes before the new horizon latest rows. At the end of time none: the input
+// advance promotes the changes before the new horizon, except at the end of input, which
 // may grow before the next run.
 func (p *versionedTable) advance(watermark int64) error {
 	to := cutoff(watermark, p.lateness)
@@ -177,8 +176,8 @@ func (p *versionedTable) advance(watermark int64) error {
 	return p.rows.Watermark(p.horizon, nil)
 }
 
-// settle makes the first change of a key its latest row. Every change that comes from now on is
-// a later one, so nothing has to remember a delete.
+// promote makes a key's oldest change its latest row. All future changes are later, so a
+// delete needs no tombstone.
 func (p *versionedTable) promote(c change) error {
 	_, key := p.read(c.slot)
 	partition := p.later.Partition(c.slot)
@@ -207,7 +206,7 @@ func (p *versionedTable) promote(c change) error {
 	return p.later.Remove(c.slot)
 }
 
-// changeQueue is a heap of changes, the first one at the front.
+// changeQueue is a min-heap of changes.
 type changeQueue []change
 
 func (q *changeQueue) push(c change) {

@@ -7,13 +7,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// closed is the last window whose results have left, as part of the state: the tables of
-// windows that share panes do not show it. Every state partition knows it, since any may
-// move to another task. All tasks have the same watermark when an epoch ends, so the
-// latest that a task finds holds for all its partitions.
+// lastEmitted persists the last window emitted, which cannot be derived from shared panes. It is
+// stored in every state partition, since any of them may move to another task. All tasks end an epoch
+// at the same watermark, so the largest value a task finds is valid for all its partitions.
 type lastEmitted struct {
 	view  *statestore.View
-	ns    int64 // where it is kept
+	ns    int64 // state namespace
 	label int64 // MinTime if there is none
 	saved int64
 }

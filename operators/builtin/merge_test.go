@@ -117,7 +117,7 @@ func (m *merger) fail(err error) {
 	}
 }
 
-// batch is events with their keys.
+// batch returns events with their keys.
 func (m *merger) batch(events []event) *columnar.Batch {
 	b := &columnar.Batch{Schema: m.schema, Rows: len(events), Keys: &columnar.Keys{}, Pos: &columnar.Positions{}}
 	for _, e := range events {

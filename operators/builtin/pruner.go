@@ -10,21 +10,20 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// slim leaves out the columns of rows that are to be held and that nobody reads, and puts
-// nulls in their place when the rows leave.
+// pruner strips unread columns from rows before they are buffered, and restores them as
+// nulls afterwards.
 //
-// State has columns by name, so that rows which an earlier version of the pipeline has left
-// can be read by one that needs others. Of what they lack the value is null, also where the
-// column has no nulls: such rows go to the error port when they leave.
+// State stores columns by name, so a new version of the pipeline can read rows buffered by
+// one that needed other columns. Missing values are null; if the column is not nullable,
+// the row goes to the error port on release.
 type pruner struct {
 	full, held *columnar.Schema
-	at         []int // by column of full: where it is in held; -1 if it is left out
+	at         []int // by column of full: its index in held, or -1 if pruned
 	cols, all  []arrow.Array
 	nulls      []*columnar.Constant // by column of full
 }
 
-// newSlim says what is held of rows: the wanted columns, all if that is nil, and of them own is
-// what the verb itself reads.
+// newPruner keeps the columns in wanted (all if nil) and in own, which the operator itself reads.
 func newPruner(full *columnar.Schema, wanted, own []string) (*pruner, error) {
 	s := &pruner{full: full, all: make([]arrow.Array, len(full.Columns)), nulls: make([]*columnar.Constant, len(full.Columns))}
 	var held []columnar.Column
@@ -43,7 +42,7 @@ func newPruner(full *columnar.Schema, wanted, own []string) (*pruner, error) {
 	return s, err
 }
 
-// columns is where columns of the full rows are in those held.
+// columns maps column indexes from the full schema to the pruned one.
 func (s *pruner) columns(full []int) []int {
 	held := make([]int, len(full))
 	for i, c := range full {
@@ -52,7 +51,7 @@ func (s *pruner) columns(full []int) []int {
 	return held
 }
 
-// in is a batch as it is held. It is valid until the next call.
+// prune returns b with only the kept columns. The result is valid until the next call.
 func (s *pruner) prune(b *columnar.Batch) *columnar.Batch {
 	c := *b
 	for i, at := range s.at {
@@ -64,7 +63,7 @@ func (s *pruner) prune(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// out is a batch of held rows with all columns. It is valid until the next call.
+// expand reverses prune. The result is valid until the next call.
 func (s *pruner) expand(b *columnar.Batch) *columnar.Batch {
 	c := *b
 	for i, at := range s.at {
@@ -78,13 +77,13 @@ func (s *pruner) expand(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// lacking says whether rows have no value in a column of the full rows that should have one.
+// lacking reports whether a kept, non-nullable column contains nulls.
 func (s *pruner) lacking(column int, values arrow.Array) bool {
 	return s.at[column] >= 0 && !s.full.Columns[column].Type.Nullable && values.NullN() > 0
 }
 
-// emitWhole emits a batch without the rows that lack a value, which go to the error port.
-// Lacking says whether nulls in a column are such values.
+// emitWhole emits a batch, diverting to the error port any row with a null in a column for
+// which lacking is true.
 func emitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.Output) error {
 	var lost map[int32]bool
 	for i, values := range b.Cols {

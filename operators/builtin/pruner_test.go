@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// TestHeldColumns changes what is read behind a verb while a row waits in its state. A column
+// TestHeldColumns changes what is read downstream while a row waits in its state. A column
 // that was not needed is null from then on, and where it has no nulls the row is an error row.
 func TestHeldColumns(t *testing.T) {
 	schema := operatortest.Schema(t, "shop: string, amount: int64|null, note: string")
@@ -105,7 +105,7 @@ func (r *heldRun) open(t *testing.T, task *statestore.Task, wanted []string) {
 	}
 }
 
-// row is a batch of one row, as an exchange brings it: without the columns that are not wanted.
+// row returns a batch of one row, as an exchange brings it: without the columns that are not wanted.
 func (r *heldRun) row(wanted []string) *columnar.Batch {
 	b := &columnar.Batch{Schema: r.schema, Rows: 1, EventTime: []int64{5}, Keys: &columnar.Keys{}, Cols: make([]arrow.Array, len(r.schema.Columns))}
 	for i, c := range r.schema.Columns {

@@ -11,14 +11,14 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// resultBatch is how many results go into one batch.
+// resultBatch is the maximum number of rows in an output batch.
 const resultBatch = 4096
 
-// closing turns the rows of a window's table into result rows. It owns the memory of
+// resultEmitter turns the rows of a window's table into result rows. It owns the memory of
 // the batches that it emits.
 type resultEmitter struct {
 	schema  *columnar.Schema
-	keys    int // columns of the key, the first ones
+	keys    int // number of leading key columns
 	windows windows
 	cols    []*columnar.Buffer
 	arrs    []arrow.Array
@@ -29,7 +29,7 @@ type resultEmitter struct {
 	sel     []int32
 }
 
-// fault is a result that does not exist.
+// resultError is a result that could not be computed.
 type resultError struct {
 	row   int32
 	cause error
@@ -93,7 +93,7 @@ func (c *resultEmitter) emitBatch(t *statestore.Table, slots []statestore.Slot, 
 	return out.Emit(b)
 }
 
-// emitWithout reports the results that do not exist and emits the others.
+// emitValid reports the failed results and emits the rest.
 func (c *resultEmitter) emitValid(b *columnar.Batch, out operators.Output) error {
 	lost := make(map[int32]bool, len(c.errs))
 	for _, f := range c.errs {

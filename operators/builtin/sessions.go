@@ -11,38 +11,35 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sessions makes windows that end when a key has been silent for the gap.
+// sessions implements session windows.
 //
-// The simple way keeps a list of sessions per key and a timer for each; a row may extend
-// one, or join two. Here the rows of a key in one pane, a stretch as long as the gap, are
-// of one session anyway, and nothing is joined while rows come. Once the watermark has
-// passed the gap behind the last of them, what they are part of is decided: if the key
-// has a row in the next pane before the gap is over, they are merged into that pane, else
-// the session is over and leaves.
+// The usual design keeps a list of sessions per key with a timer each, and merges on every row. Here
+// panes are as long as the gap, so a key's rows in one pane always belong to one session and nothing
+// is merged on arrival. Once the watermark is a gap past such a fragment's last row, it is merged
+// into the next pane if the key has a row there within the gap; otherwise the session is emitted.
 //
-//  1. A pane takes no more rows once the watermark has reached its end (and lateness),
-//     and has then got all that is merged into it. So its order by last rows is final.
-//  2. What is decided leaves its pane. A pane without keys is dropped, with the elements
-//     of functions.
+//  1. Once the watermark reaches a pane's end plus lateness, the pane gets no more rows or
+//     merges, so its order by last row is final.
+//  2. A decided fragment is removed from its pane. An empty pane is dropped with its elements.
 type sessions struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *windowTables               // of the aggregate, which adds rows
-	ending  map[int64][]statestore.Slot // of a pane that takes no more rows, the keys that are not decided, by the last row
+	panes   *windowTables               // filled by the aggregate operator
+	ending  map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
 	over    []statestore.Slot
 	key     []byte
 	pairs   aggfunc.Merge
-	early   *earlySessions // takes the results of sessions that are over; else nil
+	early   *earlySessions // receives finished sessions; nil without early results
 }
 
-// span keeps, in front of the functions' words, when a piece of a session has its first and
-// last row, and when the session began. All are images that are larger than 0, and of which
-// the largest counts, so the words of a new key need not be set.
+// span maintains a group's leading words: the times of a fragment's first and last row, and
+// the session's start. All are encoded as positive values of which the maximum wins, so a
+// new key needs no initialization.
 type span struct{}
 
 const (
-	spanFirst = iota // all bits turned, as of spanStart
+	spanFirst = iota // inverted, like spanStart
 	spanLast
 	spanStart
 	spanWords
@@ -65,7 +62,7 @@ func (s *sessions) open(*statestore.View) error {
 
 func (s *sessions) discard() {}
 
-// advance decides the pieces whose gap is over at a watermark, in the order of panes.
+// advance decides, in pane order, the fragments whose gap has elapsed at the watermark.
 func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	limit := int64(math.MaxInt64) // of last rows
 	if watermark != columnar.MaxTime {
@@ -105,7 +102,7 @@ func (s *sessions) sort(pane int64) []statestore.Slot {
 	return slots
 }
 
-// decide merges pieces into the next pane or emits them, and removes them.
+// decide merges fragments into the next pane or emits them, and removes them.
 func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Output, c *resultEmitter) error {
 	if len(slots) == 0 {
 		return nil
@@ -138,7 +135,7 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 	return nil
 }
 
-// emit gives the results of the keys in s.over.
+// emit sends the results of the keys in s.over.
 func (s *sessions) emit(t *statestore.Table, out operators.Output, c *resultEmitter) error {
 	if s.early != nil {
 		return s.early.end(t, s.over, out)
@@ -149,7 +146,7 @@ func (s *sessions) emit(t *statestore.Table, out operators.Output, c *resultEmit
 	}, s.accs, out)
 }
 
-// continues says whether the next pane has rows of the same session.
+// continues reports whether the next pane has rows of the same session.
 func (s *sessions) continues(t *statestore.Table, slot statestore.Slot, later *statestore.Table, next int64) bool {
 	s.key = t.Key(s.key[:0], slot)
 	other, ok := later.Find(t.Partition(slot), s.key)
@@ -161,10 +158,10 @@ func (s *sessions) continues(t *statestore.Table, slot statestore.Slot, later *s
 	return first < last+s.windows.gap && s.reaches(columnar.FromOrderedInt64(^w[spanStart]), next)
 }
 
-// reaches says whether a session that began at start may go on in a pane.
+// reaches reports whether a session that began at start may extend into a pane.
 func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.windows.longest }
 
-// merge takes the pieces of s.pairs.src into the next pane.
+// merge merges the fragments in s.pairs.Src into the next pane.
 func (s *sessions) merge(next int64) error {
 	m := &s.pairs
 	s.panes.at(next, &m.Into)

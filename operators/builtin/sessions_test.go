@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
-// sessionsOf is the definition: the rows of a key by time, cut where none has come for the
-// gap, or where the stretch of a row, as long as the gap, would end later than longest
-// behind the session's start.
+// sessionsOf is the reference model: the rows of a key by time, cut where none has come for
+// the gap, or where the pane of a row, as long as the gap, would end later than longest
+// after the session's start.
 func sessionsOf(rows []event, gap, longest int64) (all [][]event) {
 	slices.SortStableFunc(rows, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	pane := func(e event) int64 { return floorDiv(e.at, gap) }

@@ -46,7 +46,7 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 	if len(errs) > 0 {
 		return nil, errs
 	}
-	replaced := map[int]string{} // by column: the entry in whose place it stands
+	replaced := map[int]string{} // by column: the entry that replaces it
 	for _, e := range entries.Map {
 		for _, i := range schema.Find(e.Key) {
 			replaced[i] = e.Key

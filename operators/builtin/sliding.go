@@ -9,35 +9,30 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sliding makes hopping windows out of panes, the stretches between two beginnings of
-// windows. A row is looked up once, in its pane; the simple way, a table per window,
-// does it once per window that has the row.
+// sliding builds hopping windows from panes one slide long. A row is looked up once, in its
+// pane, instead of once per window that contains it.
 //
-// A window is the merge of its panes. To merge all of them for each window would take as
-// many merges as a window has panes. Two stacks take three, however many there are: of
-// the older panes there are the merges of each one with all newer (suffixes), of the
-// panes behind them one merge that grows (the prefix), and a window is one suffix and the
-// prefix. When the last suffix is used up, new ones are made of what the prefix held.
+// A window is the merge of its panes. The two-stacks algorithm needs three merges per window, however
+// many panes it has: each older pane is merged with all newer ones up to a split (the suffixes), and
+// the panes after the split form one running merge (the prefix). A window is one suffix plus the
+// prefix. When the suffixes run out, the prefix's panes become new ones.
 //
 //	panes        1   2   3   4 | 5   6
 //	suffixes   1-4 2-4 3-4   4 |
 //	prefix                     | 5-6          the window of panes 3 to 6 is 3-4 and 5-6
 //
-// Panes are state. What is merged is derived from them, in memory only, and made again
-// when it is missing.
+// Only panes are state. The merges are kept in memory and rebuilt when missing.
 //
-//  1. A pane that belongs to a window that is final takes no more rows.
-//  2. Up to closed, all windows have been emitted; that is state, too. A pane is dropped
-//     with the last window that has it.
-//     A row can still come for a window up to there: a file of an earlier time that is found
-//     by a second run. Such windows are opened again, with a table each.
-//  3. State of the time before there were panes, a table per window, is merged into its
-//     window, and is dropped with it.
+//  1. A pane that belongs to a final window takes no more rows.
+//  2. All windows up to closed, which is also state, have been emitted. A pane is dropped
+//     with its last window. If a later run finds a file with older data, the affected
+//     windows are reopened with a table each.
+//  3. Per-window state from before panesVersion is merged into its window and dropped with it.
 type sliding struct {
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	panes   *windowTables // of the aggregate, which adds rows
+	panes   *windowTables // filled by the aggregate operator
 	old     windowTables
 
 	closed lastEmitted
@@ -52,7 +47,7 @@ type sliding struct {
 	names    []int64
 }
 
-// Tables in sliding.merged that are no suffixes.
+// Tables in sliding.merged that are not suffixes.
 const (
 	prefixTable = columnar.MinTime
 	resultTable = columnar.MinTime + 1
@@ -74,14 +69,14 @@ func (s *sliding) open(v *statestore.View) (err error) {
 	return err
 }
 
-// discard gives back the memory of what is derived.
+// discard frees the derived state.
 func (s *sliding) discard() {
 	if s.scratch != nil {
 		s.scratch.Discard()
 	}
 }
 
-// next is the first window that has not been emitted and has rows.
+// next returns the first window that has not been emitted and has rows.
 func (s *sliding) next() (label int64, found bool) {
 	pane, found := s.panes.rows.First()
 	label = pane
@@ -94,7 +89,7 @@ func (s *sliding) next() (label int64, found bool) {
 	return label, found
 }
 
-// reopened are the windows with a pane that have been emitted.
+// reopened returns the already emitted windows that contain a pane.
 func (s *sliding) reopened(pane int64) []int64 {
 	s.names = s.names[:0]
 	for label := pane; label <= s.closed.label && s.windows.first(label) <= pane; label = s.windows.grid.Next(label, 1) {
@@ -103,7 +98,7 @@ func (s *sliding) reopened(pane int64) []int64 {
 	return s.names
 }
 
-// needed says whether a window has a pane that has not been emitted.
+// needed reports whether a pane belongs to a window not yet emitted.
 func (s *sliding) needed(pane int64) bool {
 	return pane >= s.windows.first(s.windows.grid.Next(s.closed.label, 1))
 }
@@ -137,7 +132,7 @@ func (s *sliding) advance(watermark int64, out operators.Output, c *resultEmitte
 	return s.closed.save()
 }
 
-// merge is the table of a window's results.
+// merge returns the table of a window's results.
 func (s *sliding) merge(label int64) (*statestore.Table, error) {
 	first := s.windows.first(label)
 	if first > s.split {
@@ -168,7 +163,7 @@ func (s *sliding) merge(label int64) (*statestore.Table, error) {
 	return result, s.elements.count(s, label, result)
 }
 
-// turn makes new suffixes of the panes first to last, and empties the prefix.
+// flip builds new suffixes from the panes first to last, and empties the prefix.
 func (s *sliding) flip(first, last int64) error {
 	s.merged.Drop(prefixTable)
 	for _, label := range s.suffixes {
@@ -191,7 +186,7 @@ func (s *sliding) flip(first, last int64) error {
 	return nil
 }
 
-// labels are the panes with rows behind one and up to another.
+// labels returns the non-empty panes in (behind, upTo].
 func (s *sliding) labels(behind, upTo int64) []int64 {
 	s.names = s.panes.rows.Namespaces(s.names[:0])
 	from, _ := slices.BinarySearch(s.names, behind+1)
@@ -243,5 +238,5 @@ func (s *sliding) close(label int64) error {
 	return nil
 }
 
-// first is the first pane of the window with a label.
+// first returns the first pane of the window with a label.
 func (w windows) first(label int64) int64 { return w.grid.Next(label, 1-w.panes) }

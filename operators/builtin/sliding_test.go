@@ -17,7 +17,7 @@ import (
 )
 
 // TestSlidingReadsTablesOfWindows: state directories used to hold hopping windows as a
-// table each, with every row in all windows that have it. What was open goes on, together
+// table each, with every row in all windows that have it. What was open continues, together
 // with the panes of rows that come later.
 func TestSlidingReadsTablesOfWindows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
@@ -63,7 +63,7 @@ type slidingRun struct {
 	rows  []string
 	// counted is the sum of the column n, of cumulative windows at their last steps.
 	counted int64
-	back    int // rows of tables that were taken back
+	back    int // rows of tables that were retracted
 }
 
 func newSlidingRun(t *testing.T, plan *operators.Plan) *slidingRun {

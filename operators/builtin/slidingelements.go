@@ -8,13 +8,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// slidingElements counts, for the functions of sliding that keep elements, how many panes
-// of the current window have each element, and so how many elements each key has. An
-// element costs one look-up when its pane joins the window, and one when it leaves.
+// slidingElements implements count_distinct for hopping windows by counting the current
+// window's panes that contain each element. An element costs one lookup when its pane
+// enters the window and one when it leaves.
 type slidingElements struct {
 	distinct []*aggfunc.Distinct  // by the index of their elements
-	groups   *statestore.Tables   // of a key: panes that have it, then the elements per function
-	seen     []*statestore.Tables // of a function's element: panes that have it
+	groups   *statestore.Tables   // per key: panes that have it, then a distinct count per function
+	seen     []*statestore.Tables // per function and element: panes that have it
 	entered  int64                // the last pane that has joined
 
 	pane     aggfunc.Groups
@@ -44,7 +44,7 @@ func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accum
 	return e, nil
 }
 
-// count puts the numbers of elements of a window into its results.
+// count writes a window's distinct counts into its results.
 func (e *slidingElements) count(s *sliding, label int64, result *statestore.Table) error {
 	for _, pane := range s.labels(e.entered, label) {
 		if err := e.move(s.panes, pane, 1); err != nil {
@@ -76,7 +76,7 @@ func (e *slidingElements) count(s *sliding, label int64, result *statestore.Tabl
 	return nil
 }
 
-// move lets a pane join the window (by 1) or leave it (-1).
+// move adds a pane to the window (by = 1) or removes it (by = -1).
 func (e *slidingElements) move(f *windowTables, label int64, by int64) error {
 	f.at(label, &e.pane)
 	groups := e.groups.At(0)

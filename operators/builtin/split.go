@@ -84,14 +84,14 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	return plan, nil
 }
 
-// splitter asks each condition about the rows that the ones before it have left over.
+// splitter evaluates each condition on the rows that no earlier condition took.
 type splitter struct {
 	noHooks
 	names []string
 	evals []*expr.Eval
 
 	taken []int32
-	rest  [2][]int32 // what is left over by this condition, and by the one before
+	rest  [2][]int32 // rows remaining after this condition and after the previous one
 }
 
 func (s *splitter) Process(_ int, b *columnar.Batch, out operators.Output) error {

@@ -12,7 +12,7 @@ import (
 
 func init() { operators.Register(tableSpec) }
 
-// tableStateVersion is raised when the state of equal layouts changes its meaning.
+// tableStateVersion increases when the encoding changes under the same layout.
 const tableStateVersion = 1
 
 var tableSpec = &operators.Spec{

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// tableChanges gathers the rows that a table takes back and adds, and emits them in batches.
-// Who adds a row appends to back and to each of cols.
+// tableChanges batches a table's retractions and inserts. To add a row, append to retract
+// and to each of cols.
 type tableChanges struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer
@@ -24,7 +24,7 @@ func newTableChanges(schema *columnar.Schema) tableChanges {
 	return c
 }
 
-// room makes room for n rows that have to be in one batch.
+// reserve flushes if needed, so that the next n rows end up in one batch.
 func (c *tableChanges) reserve(n int, out operators.Output) error {
 	if len(c.retract)+n <= resultBatch {
 		return nil

@@ -17,16 +17,14 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// latest is a running table: the latest row per key.
+// latest runs the table operator: it keeps the latest row per key.
 //
-// Rows are ordered by what `order` gives, then by time, source and partition, offset, and at
-// last by their bytes, for rows behind a keyed operator have no position. That is one order for
-// all rows, so the greatest of them is the same however they come in. Rows with neither a time nor
-// a position have only their order of arrival: the last one counts.
+// Rows are compared by `order`, time, source and partition, offset, and finally their bytes (rows
+// downstream of a keyed operator have no position). This is a total order, so the winner does not
+// depend on arrival. For rows with neither time nor position, the last to arrive wins.
 //
-// A key that was deleted stays in state as long as an older row for it may come: until the
-// watermark has passed the delete, for from then on every row is later. With `order` that is
-// for good.
+// A deleted key keeps a tombstone as long as an older row can arrive: until the watermark
+// passes the delete or, with `order`, forever.
 type latest struct {
 	noHooks
 	others []int // columns that are not in the key
@@ -35,31 +33,31 @@ type latest struct {
 	remove int
 
 	state    *statestore.Tables // one table, the rows by key
-	rows     *statestore.Table  // that one
-	deletes  *statestore.Tables // keys that were deleted, by the end of a stretch of event time
+	rows     *statestore.Table  // the only table in state
+	deletes  *statestore.Tables // tombstoned keys, by the end of an event-time interval
 	slots    []statestore.Slot
 	one      [1]statestore.Slot
 	key      []byte
 	values   encoded // of the columns that are not in the key
-	ranks    encoded // of what order gives
+	ranks    encoded // of the order expression, if any
 	out      tableChanges
 	changed  []statestore.Changed
-	snapshot snapshot // of a source that is read whole
+	snapshot snapshot // in progress, for a source that is read in full
 
 	keyColumns, otherColumns []*columnar.Buffer // of out
 }
 
-// What is kept of a key.
+// The state of a key.
 const (
 	latestKind   = iota // holdsRow or isDeleted
-	latestTime          // as columnar.OrderedInt64 has it
+	latestTime          // encoded by columnar.OrderedInt64
 	latestOrigin        // see statekey.Origin
 	latestOffset
-	latestWords // how many there are
+	latestWords // the number of words
 
-	// Of the row's blobs, the first is the columns that are not in the key.
+	// The first blob holds the non-key columns.
 	latestValues = 0
-	latestRank   = 1 // what order gives
+	latestRank   = 1 // the value of order
 	latestBlobs  = 2
 
 	holdsRow  = 1
@@ -68,10 +66,10 @@ const (
 
 const deletesSpace = 1
 
-// deletesSpan is how much event time has its deletes in one table.
+// deletesSpan is the event-time interval covered by one table of tombstones.
 const deletesSpan = int64(3600_000_000)
 
-// encoded is columns of a batch as bytes, one string per row.
+// encoded holds columns of a batch as bytes, one string per row.
 type encoded struct {
 	encoder columnar.KeyEncoder
 	keys    columnar.Keys
@@ -79,7 +77,7 @@ type encoded struct {
 
 func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.keys) }
 
-// newLatest makes a table with the given columns as its key.
+// newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *latest {
 	l := &latest{eval: newEvaluator(programs), order: order, remove: remove, out: newTableChanges(schema)}
 	for _, c := range key {
@@ -167,7 +165,7 @@ type latestRow struct {
 	byArrival    bool // it wins a tie
 }
 
-// take keeps a row if it is later than what its key has.
+// offer keeps a row unless its key has a later one.
 func (l *latest) offer(s statestore.Slot, next *latestRow) error {
 	have := l.rows.Words()[s:][:latestWords]
 	if have[latestKind] != 0 {
@@ -186,8 +184,7 @@ func (l *latest) offer(s statestore.Slot, next *latestRow) error {
 	return l.rows.SetBlob(s, latestRank, next.rank)
 }
 
-// Settle emits what the epoch has changed: each key's row as the epoch found it, taken back,
-// and as it leaves it, added.
+// Settle retracts the old row and emits the new row of each key that changed in the epoch.
 func (l *latest) Settle(out operators.Output) error {
 	l.rows = l.state.At(0)
 	was, changed := l.rows.Changed(l.changed[:0])
@@ -216,7 +213,7 @@ func (l *latest) Settle(out operators.Output) error {
 	return l.out.flush(out)
 }
 
-// emit adds the row that t has in a slot to what leaves; l.key is its key.
+// emit appends the row in slot s of t to the output; l.key is its key.
 func (l *latest) emit(t *statestore.Table, s statestore.Slot, retract bool) error {
 	l.out.retract = append(l.out.retract, retract)
 	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
@@ -225,8 +222,8 @@ func (l *latest) emit(t *statestore.Table, s statestore.Slot, retract bool) erro
 	return columnar.DecodeKey(t.Blob(s, latestValues), l.otherColumns)
 }
 
-// Watermark forgets the deletes before which no row can come any more. The end of time says
-// nothing about them: the input may grow before the next run.
+// Watermark drops tombstones that no future row can precede, except at the end of input,
+// which may grow before the next run.
 func (l *latest) Watermark(t int64, _ operators.Output) error {
 	for t != columnar.MaxTime {
 		end, found := l.deletes.First()

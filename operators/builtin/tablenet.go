@@ -9,21 +9,20 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// net finds out what an epoch's changes leave of a table's rows.
+// netChanges consolidates an epoch's changes to a table.
 //
-// Rows of one key may come from several tasks, so in any order: a row that is added may come
-// before the one whose place it takes is taken back, and the two may even be equal. What counts
-// is the sum: a row that was added once more than it was taken back is there, and one that was
-// taken back once more is gone. At the end of an epoch there is one of each per key at most.
+// A key's changes can come from several tasks in any order: an insert can precede the
+// retraction of the row it replaces, and the two can be equal. Only each row's sum counts:
+// +1 is an insert, -1 a retraction. At the end of an epoch a key has at most one of each.
 type netChanges struct {
 	keys    statestore.Keys
-	prefix  []int // of each key, how much of it has a meaning of its own
+	prefix  []int // by key: a prefix length that the caller supplied
 	rows    byteStrings
 	retract []bool
 	order   []int32
 }
 
-// add takes a change. All is copied.
+// add records a copy of a change.
 func (n *netChanges) add(partition int32, hash uint64, key []byte, prefix int, row []byte, retract bool) {
 	if len(n.keys.Off) == 0 {
 		n.keys.Off = append(n.keys.Off, 0)
@@ -39,8 +38,8 @@ func (n *netChanges) add(partition int32, hash uint64, key []byte, prefix int, r
 
 func (n *netChanges) key(i int32) []byte { return n.keys.Data[n.keys.Off[i]:n.keys.Off[i+1]] }
 
-// each calls do for each key of which something has changed, in the order of the keys, with the
-// changes that took its row back and added one; -1 is none. Then it forgets all.
+// each calls do for each changed key in key order, with the indexes of its net retraction
+// and insert, or -1. It then resets n.
 func (n *netChanges) each(do func(old, now int32) error) error {
 	n.order = n.order[:0]
 	for i := range n.retract {
@@ -77,7 +76,7 @@ func (n *netChanges) each(do func(old, now int32) error) error {
 	return nil
 }
 
-// allColumns is the indexes of a schema's columns.
+// allColumns returns the indexes of a schema's columns.
 func allColumns(s *columnar.Schema) []int {
 	all := make([]int, len(s.Columns))
 	for i := range all {

@@ -13,32 +13,31 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// rekeyed is a table of another table's rows by other columns.
+// rekeyed re-keys a table by other columns.
 //
-// Several of those rows can have one key. The greatest is the one that holds: by what `order`
-// gives, then by its bytes, since rows of a table have no time. If it goes, the next one holds
-// again. So all of them are kept, each as an element of its key with the number of times that the
-// table in front has it. Within an epoch that may be below zero, because a row can be taken back
-// before it is added. At the end of the epoch the first element of each key that has changed
-// becomes the row of latest, which emits the difference.
+// Several input rows can share a new key. The greatest wins, by `order` and then by bytes,
+// since table rows have no time. The next takes over if it is retracted, so all are kept as
+// elements of the key, with a count. The count can be negative within an epoch, since a
+// retraction can arrive before its insert. At the end of the epoch, each changed key's
+// first element becomes its row in latest, which emits the difference.
 type rekeyed struct {
 	latest
 	elements *statestore.Tables
 	kinds    []columnar.Kind // of the key
-	ranked   []columnar.Kind // of what order gives; empty without it
+	ranked   []columnar.Kind // of the order expression, if any
 
-	keys  statekey.Builder // of elements; then of the keys that have some that changed
+	keys  statekey.Builder // element keys in Process, changed table keys in Settle
 	moved []statestore.Changed
 	value []byte
 }
 
-// heldSpace holds the rows of the table in front: the key, then what order gives and the
-// row, with all bits turned, so that the greatest comes first.
+// heldSpace holds the input table's rows: the key, then the order value and the row,
+// inverted so that the greatest sorts first.
 const heldSpace = 2
 
-// What is kept of an element.
+// The state of an element.
 const (
-	heldRows = iota // how many there are
+	heldRows = iota // the row count
 	heldKind        // holdsRow or isDeleted
 	heldWords
 )
@@ -106,7 +105,7 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 	return nil
 }
 
-// Settle chooses the rows that hold now, and emits what has changed.
+// Settle picks the winning row of each changed key and emits the difference.
 func (r *rekeyed) Settle(out operators.Output) error {
 	elements := r.elements.At(0)
 	_, r.moved = elements.Changed(r.moved[:0])
@@ -171,5 +170,5 @@ func invert(value []byte) {
 	}
 }
 
-// Watermark has nothing to forget: a row that is gone is no element any more.
+// Watermark does nothing: retracted rows leave no tombstones.
 func (r *rekeyed) Watermark(int64, operators.Output) error { return nil }

@@ -8,19 +8,17 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// reading is what a table has seen of a source that is read whole (see operators.Completer).
+// snapshot stages the rows of a source that is read in full (see operators.Completer).
 //
-// Nothing of a reading is in the table before all of it has come: neither readers of the
-// table nor a crash find half a file. Rows that the table has already are only marked, so a
-// file of which one row has changed costs one change of state.
-//
-// Within a reading the later row of a key counts.
+// Nothing is applied until the snapshot is complete, so neither readers nor recovery see
+// half a file. Unchanged rows are only marked, so a file with one changed row costs one
+// state change. Within a snapshot, a key's last row wins.
 type snapshot struct {
 	number int64
-	same   slotSet // of the table: the reading has had that very row
-	waits  slotSet // the reading has had another row of the key, which is among those below
+	same   slotSet // table rows that are unchanged in the snapshot
+	waits  slotSet // table rows whose replacement is staged below
 
-	// Rows that the table has not, in the order of the reading.
+	// New and changed rows, in snapshot order.
 	keys    statestore.Keys
 	values  byteStrings
 	deletes []bool
@@ -40,7 +38,7 @@ func (s *slotSet) add(at statestore.Slot) {
 	(*s)[at/64] |= 1 << (at % 64)
 }
 
-// byteStrings is many strings in one piece of memory.
+// byteStrings packs many strings into one buffer.
 type byteStrings struct {
 	ends []int
 	data []byte
@@ -59,7 +57,7 @@ func (b *byteStrings) get(i int) []byte {
 	return b.data[from:b.ends[i]]
 }
 
-// read takes rows of a reading.
+// read stages rows of a snapshot.
 func (l *latest) read(b *columnar.Batch, sel []int32) {
 	if l.snapshot.number != b.Pos.Reading {
 		l.snapshot = snapshot{number: b.Pos.Reading}
@@ -87,10 +85,10 @@ func (l *latest) read(b *columnar.Batch, sel []int32) {
 	}
 }
 
-// Complete implements operators.Completer: the table becomes what the reading has.
+// Complete implements operators.Completer: it replaces the table with the snapshot.
 func (l *latest) Complete(number int64) error {
 	if l.snapshot.number != number {
-		l.snapshot = snapshot{} // it has no rows here
+		l.snapshot = snapshot{} // this task received none of its rows
 	}
 	r := &l.snapshot
 	l.rows = l.state.At(0)

@@ -17,7 +17,7 @@ import (
 
 func init() { operators.Register(topSpec) }
 
-// rankColumn is what top adds.
+// rankColumn is the column that top adds.
 const rankColumn = "rank"
 
 var topSpec = &operators.Spec{
@@ -142,7 +142,7 @@ func (o *rowOrder) sorter() *rowSorter {
 	return &rowSorter{desc: o.desc, keys: make([]columnar.Keys, len(o.desc))}
 }
 
-// rowSorter makes bytes of values that sort as the rows rank.
+// rowSorter encodes the values of `order` as bytewise sort keys.
 type rowSorter struct {
 	desc    []bool
 	encoder columnar.KeyEncoder
@@ -150,8 +150,8 @@ type rowSorter struct {
 	out     columnar.Keys
 }
 
-// encode gives each of the rows sel, ascending, its bytes, of the values in cols. Only
-// their Off and Data are set; they are lent.
+// encode returns the sort keys of the ascending rows sel. Only Off and Data are set; they
+// are valid until the next call.
 func (s *rowSorter) encode(cols []arrow.Array, rows int, sel []int32) *columnar.Keys {
 	b := &columnar.Batch{Cols: cols, Rows: rows, Sel: sel}
 	for c := range s.keys {
@@ -182,7 +182,7 @@ func (s *rowSorter) encode(cols []arrow.Array, rows int, sel []int32) *columnar.
 	return &s.out
 }
 
-// top is a running instance. The rows that may still leave are in space 0 of its state.
+// top runs a windowed top. State space 0 holds the candidate rows.
 type top struct {
 	noHooks
 	input, output *columnar.Schema
@@ -212,7 +212,7 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	}
 	t.cols = append(t.cols, columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
 	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.held, t.pruner.columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
-		cols, sel, err := t.eval.run(t.pruner.expand(b), nil) // none fails: they did not when they came
+		cols, sel, err := t.eval.run(t.pruner.expand(b), nil) // these rows succeeded on arrival, so none fails
 		return t.order.encode(cols, b.Rows, sel), err
 	})
 	return err

@@ -38,7 +38,7 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// Each row displaces the one before it, so that windows are written anew many times.
+// Each row displaces the one before it, so that windows are written again many times.
 func TestTopOfRisingValues(t *testing.T) {
 	c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, saleSchema), Want: []string{"a 0 599 1 @999999", "a 0 598 2 @999999"},
 		Config: operatortest.Config{"rows": 2, "order": "amount desc", "window": operatortest.Config{"tumbling": "1s"}}}
@@ -48,8 +48,8 @@ func TestTopOfRisingValues(t *testing.T) {
 	operatortest.Test(t, c)
 }
 
-// Rows of more than a few megabytes are written to state in the middle of an epoch, and the
-// window is written anew with them: a batch once lost the order of its other windows' rows.
+// Rows of more than a few megabytes are written to state in the middle of an epoch, and the window is
+// written again with them: a batch once lost the order of its other windows' rows.
 func TestTopOfLargeRows(t *testing.T) {
 	c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, "text: string, amount: int64"),
 		Config: operatortest.Config{"rows": 1, "order": "amount desc", "window": operatortest.Config{"tumbling": "1s"}}}

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// planLeaders plans top without a window: a table by key and rank.
+// planTopTable plans top without a window: a table by key and rank.
 func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	key, _ := keyColumns(by, schema)
@@ -32,10 +32,9 @@ func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder,
 	return plan, nil
 }
 
-// leaders is a running top without window. Each row is an element of its group, see kept: the
-// bytes by which it ranks, its values, and how many bytes the first are. The rows that rank
-// are a value of the group's own, so the undo list has those of before. Of a stream, which
-// takes nothing back, no others are kept.
+// topTable runs top without a window. Each row is an element of its group's multiset: sort key,
+// values, sort key length. The top rows are also stored in the group, so the undo log has the
+// previous ranking. Streams have no retractions, so for them only the top rows are kept.
 type topTable struct {
 	noHooks
 	all     aggfunc.Multiset
@@ -58,8 +57,8 @@ type topTable struct {
 	out tableChanges
 }
 
-// leadersLayout is of a group: the number of its rows, those that rank, and of a stream the
-// last element that does if no more rows than these rank: what is behind it can be dropped.
+// topTableLayout describes a group: its row count, its top rows and, for a stream whose
+// ranking is full, the last ranked element, below which rows can be dropped.
 var topTableLayout = statestore.Layout{Words: 3, Blobs: 2}
 
 func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *rowOrder) *topTable {
@@ -93,7 +92,7 @@ func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error
 	return nil
 }
 
-// take adds the rows that are added, or takes back those that are taken back.
+// apply applies either the retractions or the inserts among sel.
 func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, retract bool) error {
 	p := &l.part
 	l.state.at(0, &p.Groups)
@@ -154,7 +153,7 @@ func (l *topTable) Settle(out operators.Output) error {
 	return l.out.flush(out)
 }
 
-// rank puts the first rows of a group into its value.
+// rank stores a group's top rows in its state.
 func (l *topTable) rank(g *aggfunc.Groups, group statestore.Slot) error {
 	elements, limit := g.Elements[0], l.limit
 	l.group = g.Table.Key(l.group[:0], group)
@@ -167,7 +166,7 @@ func (l *topTable) rank(g *aggfunc.Groups, group statestore.Slot) error {
 	l.ranked = l.ranked[:0]
 	for _, e := range l.under {
 		if limit == 0 {
-			if l.ofTable { // those before have several rows each
+			if l.ofTable { // earlier elements had duplicates
 				break
 			}
 			if err := elements.Remove(e); err != nil {
@@ -217,7 +216,7 @@ func (l *topTable) emit(before, now []byte, out operators.Output) error {
 	return nil
 }
 
-// next is the first row of a list and the rest; nil if there is none.
+// next returns the first row of a list and the rest; nil if there is none.
 func (l *topTable) next(list []byte) (row, rest []byte) {
 	if len(list) == 0 {
 		return nil, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// totalsVersion is raised when the state of equal layouts changes its meaning.
+// totalsVersion increases when the encoding changes under the same layout.
 const totalsVersion = 1
 
 // planTotals plans an aggregate without window: a table with one row per key.
@@ -84,7 +84,7 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	return plan, nil
 }
 
-// totals is a running aggregate without window. Its state is one group of tables, with the
+// totals runs an aggregate without a window. Its state is one group of tables, with the
 // number of rows in the first word of each key.
 type totals struct {
 	noHooks
@@ -92,13 +92,13 @@ type totals struct {
 	accs       []aggfunc.Accumulator
 	eval       *evaluator
 	part       aggfunc.Input
-	rows       [2][]int32 // added, and taken back
+	rows       [2][]int32 // inserts and retractions
 	state      windowTables
 	finalizers []aggfunc.Finalizer // of accs
-	limits     []float64           // by argument, the largest value that can be taken back; 0 is any
+	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
 	changed []statestore.Changed
-	old     results // as the epoch found them
+	old     results // results at the start of the epoch
 	now     results
 	out     tableChanges
 }
@@ -152,7 +152,7 @@ func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
 
 var errNotRetractable = errors.New("an aggregate over a table cannot retract infinity, NaN or, for a variance, a value above 1e154")
 
-// returnable says whether all arguments of a row can be taken back.
+// retractable reports whether all arguments of a row can be retracted.
 func (t *totals) retractable(args []arrow.Array, row int) bool {
 	for i, limit := range t.limits {
 		if f, ok := args[i].(*array.Float64); ok && limit > 0 && f.IsValid(row) && !(math.Abs(f.Value(row)) <= limit) {
@@ -162,7 +162,7 @@ func (t *totals) retractable(args []arrow.Array, row int) bool {
 	return true
 }
 
-// add takes rows in, or back.
+// add accumulates or retracts rows.
 func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retract bool) error {
 	if len(rows) == 0 {
 		return nil
@@ -177,7 +177,7 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retrac
 	return t.compute.addTo(t.accs, p, args)
 }
 
-// Settle emits the results that have changed and forgets keys without rows.
+// Settle emits the results that have changed and removes keys without rows.
 func (t *totals) Settle(out operators.Output) error {
 	t.state.at(0, &t.part.Groups)
 	table := t.part.Table

@@ -32,7 +32,7 @@ func TestTotals(t *testing.T) {
 	}
 }
 
-// TestTotalsOfTables takes rows of a table in and back, in any interleaving, and compares
+// TestTotalsOfTables inserts and retracts rows of a table, in any interleaving, and compares
 // with a loop over the rows that hold.
 func TestTotalsOfTables(t *testing.T) {
 	schema := operatortest.Schema(t, "status: string|null, worth: int64|null, f: float64")

@@ -8,16 +8,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// results are the rows that groups make: their key, then what is computed.
+// results holds the output rows of groups: key columns, then computed columns.
 type results struct {
-	keys   int // columns of the key
+	keys   int // number of leading key columns
 	cols   []*columnar.Buffer
 	batch  columnar.Batch
 	all    []int             // 0, 1, 2, ...
 	text   encoded           // of whole rows, to compare them
 	slots  []statestore.Slot // of the groups
 	of     []statestore.Slot // where their keys are now
-	causes []error           // of results that do not exist, by row
+	causes []error           // by row: why the result failed
 	key    []byte
 }
 
@@ -36,7 +36,7 @@ func (r *results) add(slot, key statestore.Slot) {
 	r.slots, r.of = append(r.slots, slot), append(r.of, key)
 }
 
-// compute makes the rows of groups in t, whose keys are in now.
+// compute builds the rows of groups in t, whose keys are in now.
 func (r *results) compute(t, now *statestore.Table, accs []aggfunc.Accumulator) error {
 	for _, c := range r.cols {
 		c.Reset(c.Type)
@@ -60,8 +60,8 @@ func (r *results) compute(t, now *statestore.Table, accs []aggfunc.Accumulator) 
 	return nil
 }
 
-// next is the row of the group whose key is in the given slot, -1 if it has none. Groups are
-// asked for in the order in which they were added.
+// next returns the row of the group whose key is in the given slot, -1 if it has none.
+// Groups must be requested in the order in which they were added.
 func (r *results) next(at *int, key statestore.Slot) int32 {
 	if *at == len(r.of) || r.of[*at] != key {
 		return -1

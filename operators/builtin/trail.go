@@ -12,34 +12,32 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trail is the past of each key: the rows that are in the window of its last row, or can
-// be in that of the next one.
+// trail holds each key's recent rows: those in its last row's window, or possibly in the next one's.
 //
-// The simple way computes each window from its rows. Here every row has a state of the
-// functions, and a window is two of them: of the older rows each one's state is merged with
-// all behind it up to a split, of those behind the split there is one that grows.
+// It uses the two-stacks algorithm instead of recomputing each window. Every row has a
+// partial aggregate. Up to a split, each partial is merged with all later ones; after the
+// split there is one running partial. A window is the merge of two partials.
 //
 //	rows         1    2    3    4 | 5   6
 //	states     1-4  2-4  3-4    4 |
 //	recent                        | 5-6       the window of rows 3 to 6 is 3-4 and 5-6
 //
-// When the window leaves the split behind, that moves to the last row. Each row is merged
-// a few times, however long the window. Functions need not be able to take rows back, and
-// for floats none could.
+// When the window's start passes the split, the split moves to the last row. Each row is merged a few
+// times, however long the window. Functions need not support retraction, which none could for floats.
 //
-//  1. Rows come in the order in which the window moves: of event time, or of their number
-//     within the key. So those in a window follow each other.
-//  2. What is stored of an earlier life is taken in when rows reach its time, not before: a
-//     file that is found by a second run may be of an earlier time.
-//  3. A state that is merged already is that of its row and all behind it up to the split;
-//     the row's own is lost, but for what is stored.
+//  1. Rows arrive in window order (event time, or row number within the key), so a window's
+//     rows are contiguous.
+//  2. Rows stored before a restart are restored only when input reaches their time, because
+//     a later run can find a file with older data.
+//  3. A merged partial covers its row and all later rows up to the split. The row's own
+//     partial then exists only in state.
 type trail struct {
 	window trailingWindow
 	states partials
-	keys   *statestore.Table // of a key: the words below, then its elements per distinct
-	rows   []trailRow        // 0 is none
-	unused []int32           // of them, those to use again
-	panes  []trailPane       // ascending; of a window of time
+	keys   *statestore.Table // per key: the words below, then a count per distinct
+	rows   []trailRow        // index 0 is unused
+	unused []int32           // free list for rows
+	panes  []trailPane       // ascending; time windows only
 	stored trailStore
 
 	distinct []*aggfunc.TrailingDistinct
@@ -49,7 +47,7 @@ type trail struct {
 	walk     []int32
 	record   []byte
 	one      statekey.Builder
-	merged   statestore.Slot // the state that follow lends
+	merged   statestore.Slot // the partial last returned by result
 }
 
 // Words of a key.
@@ -57,25 +55,24 @@ const (
 	trailHead   = iota // its oldest row
 	trailTail          // the last one
 	trailSplit         // the last of the older rows; 0 if there are none
-	trailRecent        // the state of the rows behind them
+	trailRecent        // the partial of the rows after the split
 	trailAt            // of the last row
 	trailSeen          // the pane of the last row
 	trailWords
 )
 
-// trailRow is a row of the past.
+// trailRow is a row of a trail.
 type trailRow struct {
 	at     int64 // event time, or the row's number within its key
 	next   int32 // of the same key
 	state  statestore.Slot
-	merged bool // with all rows behind it up to the split
+	merged bool // state covers all later rows up to the split
 }
 
 // trailRowBytes is the memory that a trailRow takes.
 const trailRowBytes = 24
 
-// trailPane is a stretch of time with the keys that have rows in it, so that silent keys are
-// found when it has gone by.
+// trailPane lists the keys with rows in a time interval, so that idle keys can be evicted.
 type trailPane struct {
 	start int64
 	keys  []statestore.Slot
@@ -92,7 +89,7 @@ func newTrail(w trailingWindow, c *computation) trail {
 	return t
 }
 
-// Spaces of what is derived; those of elements follow.
+// Spaces of the scratch state; the element spaces follow.
 const (
 	trailStates = iota
 	trailKeys
@@ -135,10 +132,10 @@ func (t *trail) discard() {
 	}
 }
 
-// follow takes the rows of a dense batch in, which are in order, and calls fn with each and
-// the state of its window, which is lent.
+// process adds a dense, sorted batch and calls fn with each row and its window's partial,
+// which is valid only during the call.
 func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int32, window statestore.Slot)) error {
-	// In order, so that first and last take rows of one time as the window does.
+	// Number the rows, so that first and last break ties as the window does.
 	ranked := *b
 	ranked.Pos = t.stored.positions(b.Rows)
 	var err error
@@ -185,7 +182,7 @@ func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int
 	return nil
 }
 
-// add makes a row.
+// add allocates a row.
 func (t *trail) add(at int64, state statestore.Slot) (int32, error) {
 	if n := len(t.unused); n > 0 {
 		row := t.unused[n-1]
@@ -228,7 +225,7 @@ func (t *trail) enter(key statestore.Slot, row int32) error {
 	return err
 }
 
-// notice notes in the pane of an event time that a key has rows there.
+// registerKey records in the pane of an event time that a key has rows there.
 func (t *trail) registerKey(key statestore.Slot, at int64) {
 	start := t.stored.pane(at)
 	if n := len(t.panes); n == 0 || t.panes[n-1].start != start {
@@ -241,7 +238,7 @@ func (t *trail) registerKey(key statestore.Slot, at int64) {
 	}
 }
 
-// expire lets the rows of a key up to a time, or number, leave its window.
+// expire removes a key's rows up to a time or row number from its window.
 func (t *trail) expire(key statestore.Slot, upTo int64) error {
 	k := t.keys.Words()[key:]
 	for k[trailHead] != 0 && t.rows[k[trailHead]].at <= upTo {
@@ -270,7 +267,7 @@ func (t *trail) expire(key statestore.Slot, upTo int64) error {
 	return nil
 }
 
-// result is the state of a key's window, which ends with its last row.
+// result returns the state of a key's window, which ends with its last row.
 func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 	k := t.keys.Words()[key:]
 	window := statestore.Slot(k[trailRecent])
@@ -298,18 +295,18 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 	return window, nil
 }
 
-// fewRows is up to how many rows are all merged at once, if their states are lists.
+// fewRows is the most rows with list-valued partials that are all merged at once.
 const fewRows = 32
 
-// older is the state of the rows from one up to the split. Of many rows whose states are
-// lists only some are merged, so that there are few long ones; those in between follow when
-// the window has come to them.
+// older returns the partial of the rows from from to split. For many list-valued partials
+// it merges only every sqrt(n)-th row, to keep few long lists; the others are merged when
+// the window reaches them.
 func (t *trail) older(from, split int32) (statestore.Slot, error) {
 	if t.rows[from].merged {
 		return t.rows[from].state, nil
 	}
 	t.walk = t.walk[:0]
-	behind, own := statestore.Slot(0), false // the state of all rows behind, and whether it is nobody else's
+	behind, own := statestore.Slot(0), false // the partial of all later rows, and whether it is a temporary
 	for row := from; ; row = t.rows[row].next {
 		if t.rows[row].merged {
 			behind = t.rows[row].state
@@ -359,15 +356,15 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 	return behind, nil
 }
 
-// forget lets go of what no row from now on has in its window.
+// evict drops the rows that no future window contains.
 func (t *trail) evict(now int64) error {
 	if t.window.rows || now == columnar.MaxTime || now < columnar.MinTime/2 {
-		return nil // at the end of input: a later run goes on from here
+		return nil // at the end of input: a later run continues from here
 	}
 	upTo := now - t.window.size
 	for len(t.panes) > 0 && t.panes[0].start+t.stored.length <= upTo {
 		for _, key := range t.panes[0].keys {
-			// The key may be gone, and another one in its place: its rows of that time are over, too.
+			// The slot may now belong to another key, whose rows of that time have expired too.
 			if t.keys.Words()[key+trailHead] == 0 {
 				continue
 			}
@@ -386,7 +383,7 @@ func (t *trail) evict(now int64) error {
 	return nil
 }
 
-// store keeps a row for later lives.
+// store persists a row for recovery.
 func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore.Slot) error {
 	key := keys.Key(row)
 	b := append(binary.AppendUvarint(t.record[:0], uint64(len(key))), key...)
@@ -398,7 +395,7 @@ func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore
 	return t.stored.add(keys.Partition[row], at, b)
 }
 
-// reach takes in what is stored of the time up to now.
+// restoreUpTo restores the stored rows up to now.
 func (t *trail) restoreUpTo(now int64) error {
 	s := &t.stored
 	if len(s.unread)+len(s.read) == 0 {
@@ -418,7 +415,7 @@ func (t *trail) restoreUpTo(now int64) error {
 	return nil
 }
 
-// restore takes a stored row in.
+// restore adds a stored row to the trail.
 func (t *trail) restore(r *trailRecord) error {
 	slot, err := t.one.UpsertOne(t.keys, r.partition, r.key)
 	if err != nil {
@@ -448,7 +445,7 @@ func (t *trail) restore(r *trailRecord) error {
 	return t.enter(slot, row)
 }
 
-// settle writes the past to state. It is to be called before an epoch ends.
+// flush writes the trail to state. Call it before every epoch ends.
 func (t *trail) flush() error {
 	if !t.window.rows {
 		return t.stored.flush()

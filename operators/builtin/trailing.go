@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Windows that end with a row: each row has one, with those of its key up to it.
+// Trailing windows: each row has its own, covering the rows of its key up to itself.
 const (
 	lastTime = "last"
 	lastRows = "last_rows"
 )
 
-// trailingFields are those of `window`.
+// trailingFields are the `window` fields for trailing windows.
 var trailingFields = []spec.Field{
 	{Name: lastTime, Type: spec.Duration, Min: "1us", Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added", Example: "10m"},
 	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
@@ -35,12 +35,12 @@ microseconds, and ` + "`collect`" + ` builds its list for every row. Each row in
 memory. ` + "`last_rows`" + ` never expires a key, so use ` + "`last`" + ` if keys come and go.
 `
 
-// isTrailing says whether a ` + "`window`" + ` ends with each row.
+// isTrailing reports whether a `window` mapping describes a trailing window.
 func isTrailing(window spec.Value) bool {
 	return window.Sub.Get(lastTime).Set || window.Sub.Get(lastRows).Set
 }
 
-// trailingWindow is one of them, planned.
+// trailingWindow is a planned trailing window.
 type trailingWindow struct {
 	size     int64 // microseconds, or rows
 	rows     bool
@@ -73,7 +73,7 @@ func (w trailingWindow) String() string {
 	return "last " + spec.DurationText(micros(w.size))
 }
 
-// planTrailing plans an aggregate with such a window.
+// planTrailing plans an aggregate with a trailing window.
 func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
 	by, errs := planBy(in.Config.Get("by"), schema)
@@ -119,7 +119,7 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	}, nil
 }
 
-// trailingSchema is the input's columns and those of compute.
+// trailingSchema returns the input's columns and those of compute.
 func trailingSchema(compute spec.Value, schema *columnar.Schema, c *computation) (*columnar.Schema, error) {
 	columns := slices.Clone(schema.Columns)
 	var errs spec.Errors
@@ -141,9 +141,8 @@ func trailingSchema(compute spec.Value, schema *columnar.Schema, c *computation)
 	return output, nil
 }
 
-// trailingArguments is the columns of rows that wait: those of the input, then the
-// arguments that have to be computed. A row that fails does so when it comes. args is where
-// the value of each program stands.
+// trailingArguments returns the schema of buffered rows: the input columns, then the computed
+// arguments, so that a row fails on arrival. args gives the column of each program.
 func trailingArguments(schema *columnar.Schema, programs []*expr.Program) (waiting *columnar.Schema, args []int, computed []*expr.Program, err error) {
 	columns := slices.Clone(schema.Columns)
 	for _, p := range programs {

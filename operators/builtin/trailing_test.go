@@ -117,7 +117,7 @@ func TestTrailingAgainstNaiveModel(t *testing.T) {
 	}
 }
 
-// trailingText is a row and what its window gives.
+// trailingText returns a row and what its window gives.
 func trailingText(r sale, in []sale) string {
 	ones, total, low, high, kinds := 0, 0, 1<<60, 0, map[int]bool{}
 	for _, o := range in {
@@ -204,8 +204,8 @@ func (r *trailingRun) RowError(_ *columnar.Batch, _ int32, cause error) {
 	r.t.Error(cause)
 }
 
-// TestTrailingGoesOn: a later run goes on with the windows, also if it first finds a file of
-// an earlier time.
+// TestTrailingGoesOn: a later run continues with the windows, also if it first finds a file
+// of an earlier time.
 func TestTrailingGoesOn(t *testing.T) {
 	const s = 1_000_000
 	for _, c := range []struct {

@@ -13,13 +13,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailing is a running aggregate whose windows end with each row. Rows that wait for the
-// watermark are in space 0 of its state, the past of those that have left in space 1.
+// trailing runs an aggregate with trailing windows. State space 0 holds rows waiting for
+// the watermark, space 1 the history of emitted rows.
 type trailing struct {
 	noHooks
 	waiting, output *columnar.Schema
 	key             []int
-	args            []int // of each program, its column in waiting
+	args            []int // by program: its column in waiting
 	eval            *evaluator
 	window          trailingWindow
 	pruner          *pruner
@@ -76,7 +76,7 @@ func (t *trailing) Watermark(now int64, out operators.Output) error {
 	return t.past.evict(now)
 }
 
-// leave emits rows, which are in order, each with the results over its window.
+// emit sends a sorted batch downstream, each row with the results of its window.
 func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 	b = t.pruner.expand(b)
 	t.values = t.values[:0]

@@ -12,15 +12,15 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// states are those of all functions of a computation, each over some rows. They are
-// derived from what is stored, and in memory only.
+// partials is a pool of partial aggregates, each covering all functions of a computation.
+// They are derived from stored state and exist only in memory.
 type partials struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
 	table   *statestore.Table
-	free    []statestore.Slot // over no rows
+	free    []statestore.Slot // empty partials
 	made    uint64
-	keys    statekey.Builder // of new ones: numbers
+	keys    statekey.Builder // sequence numbers of new partials
 	all     []int32          // 0, 1, 2, ...
 	part    aggfunc.Input
 	pair    aggfunc.Merge
@@ -36,7 +36,7 @@ func (s *partials) open(scratch *statestore.View, space uint8) error {
 	return nil
 }
 
-// take appends n states over no rows to dst.
+// alloc appends n empty partials to dst.
 func (s *partials) alloc(n int, dst []statestore.Slot) ([]statestore.Slot, error) {
 	reused := min(n, len(s.free))
 	dst = append(dst, s.free[len(s.free)-reused:]...)
@@ -54,7 +54,7 @@ func (s *partials) alloc(n int, dst []statestore.Slot) ([]statestore.Slot, error
 	return append(dst, slots...), err
 }
 
-// one is a state over no rows.
+// allocOne returns an empty partial.
 func (s *partials) allocOne() (statestore.Slot, error) {
 	if n := len(s.free); n > 0 {
 		slot := s.free[n-1]
@@ -65,10 +65,10 @@ func (s *partials) allocOne() (statestore.Slot, error) {
 	return slots[0], err
 }
 
-// give takes a state back that is no longer used.
+// release returns a partial to the pool.
 func (s *partials) release(slot statestore.Slot) error {
 	if s.hasBlobs(slot) {
-		return s.table.Remove(slot) // lets the table reuse the memory of texts
+		return s.table.Remove(slot) // lets the table reuse the memory of blobs
 	}
 	words, _ := s.words(slot)
 	clear(words)
@@ -76,7 +76,7 @@ func (s *partials) release(slot statestore.Slot) error {
 	return nil
 }
 
-// hasText says whether a state is more than words: a list, for instance.
+// hasBlobs reports whether a partial has variable-length state, such as a list.
 func (s *partials) hasBlobs(slot statestore.Slot) bool {
 	_, texts := s.words(slot)
 	for _, ref := range texts {
@@ -87,15 +87,14 @@ func (s *partials) hasBlobs(slot statestore.Slot) bool {
 	return false
 }
 
-// words are those of a state, and those behind them that stand for texts.
+// words returns a partial's plain words and its blob references.
 func (s *partials) words(slot statestore.Slot) (words, texts []uint64) {
 	l := s.compute.layout
 	all := s.table.Words()[slot:][:l.Words]
 	return all[:l.Words-l.Blobs], all[l.Words-l.Blobs:]
 }
 
-// lift makes a state of each row of a dense batch. values are those of the computation's
-// programs.
+// lift creates a partial for each row of a dense batch; values holds the programs' results.
 func (s *partials) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.Slot) ([]statestore.Slot, error) {
 	dst, err := s.alloc(b.Rows, dst)
 	if err != nil {
@@ -107,7 +106,7 @@ func (s *partials) lift(b *columnar.Batch, values []arrow.Array, dst []statestor
 	return dst, s.compute.addTo(s.accs, p, values)
 }
 
-// copyOf is a state over the same rows as another.
+// copyOf returns a copy of a partial.
 func (s *partials) copyOf(from statestore.Slot) (statestore.Slot, error) {
 	to, err := s.allocOne()
 	if err != nil {
@@ -127,15 +126,14 @@ func (s *partials) copyOf(from statestore.Slot) (statestore.Slot, error) {
 	return to, nil
 }
 
-// merge takes one state into another.
+// merge merges one partial into another.
 func (s *partials) merge(into, from statestore.Slot) error {
 	s.pair.Dst[0], s.pair.Src[0] = into, from
 	return s.compute.merge(s.accs, &s.pair)
 }
 
-// States are stored as their words (uvarint each), then their texts (length plus one as
+// encode appends a partial's words (uvarint each), then its blobs (length plus one as
 // uvarint, 0 for none, and the bytes).
-
 func (s *partials) encode(dst []byte, slot statestore.Slot) []byte {
 	words, texts := s.words(slot)
 	for _, w := range words {
@@ -147,7 +145,7 @@ func (s *partials) encode(dst []byte, slot statestore.Slot) []byte {
 	return dst
 }
 
-// decode fills a state over no rows.
+// decode reads the output of encode into an empty partial.
 func (s *partials) decode(src *unpack.Reader, slot statestore.Slot) error {
 	words, texts := s.words(slot)
 	for i := range words {

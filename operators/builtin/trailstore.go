@@ -13,46 +13,43 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailStore is what state keeps of a trail: of each row its key, when it was, and the
-// state of the functions over it alone. Rows are written in batches, one per state partition
-// and pane, at the end of an epoch:
+// trailStore persists a trail: each row's key, time and single-row partial aggregate. Rows
+// are written at the end of an epoch, in one batch per state partition and pane:
 //
 //	version (1 byte, 1)
 //	of each row: length of the rest (uvarint)
 //	             key (length as uvarint, bytes); event time or number (varint)
-//	             the functions' state, see states
+//	             the functions' state, see partials
 //	             of each count_distinct its element (length plus one, 0 for null, and the bytes)
 //
-// A pane is a stretch of event time and is dropped when no window reaches it. Where windows
-// are numbers of rows, a key may be silent for years: there a pane is the rows that were
-// written at about one time, and when most of what is stored is of no use, what is left of the
-// oldest pane is written again.
+// For time windows, a pane is an event-time interval and is dropped when no window reaches it. For
+// count windows a key may be idle for years, so a pane holds rows written at about the same time;
+// when most stored rows are obsolete, the live rows of the oldest pane are rewritten.
 type trailStore struct {
 	view   *statestore.View
 	tables *statestore.Tables
 	length int64 // of a pane: microseconds; 0 if the window is a number of rows
 	next   uint64
-	unread []int64 // panes of an earlier life, ascending
+	unread []int64 // panes stored before the restart, ascending
 
-	current int64    // the pane of the rows that wait for the end of the epoch
-	pending [][]byte // they, by state partition
+	current int64    // the pane of the pending rows
+	pending [][]byte // unwritten rows, by state partition
 	one     statekey.Builder
 
-	read []trailRecord // rows of panes that have been read and that time has not reached, ascending
+	read []trailRecord // loaded rows that event time has not reached yet, ascending
 
-	sizes []int // where the window is a number of rows: those in each pane, up to the current one
+	sizes []int // for count windows: rows per pane, up to the current one
 	all   int
 	pos   columnar.Positions
 }
 
 const (
 	trailVersion = 1
-	// trailBatch is how large a batch becomes, about: a record of the changelog has to get
-	// through every log.
+	// trailBatch is the target size of a stored batch; its changelog record must fit any broker's limit.
 	trailBatch = 128 << 10
-	// paneRows is how many rows a pane has that is no stretch of time, about.
+	// paneRows is the approximate pane size for count windows.
 	paneRows = 1 << 16
-	// panesPerWindow: state is kept for so much longer than the window.
+	// State outlives a window by one pane, which is this fraction of it.
 	panesPerWindow = 8
 	shortestPane   = 1_000_000
 )
@@ -96,10 +93,10 @@ func (s *trailStore) open(v *statestore.View, space uint8, w trailingWindow) (er
 	return nil
 }
 
-// pane is the beginning of the pane that holds an event time.
+// pane returns the beginning of the pane that holds an event time.
 func (s *trailStore) pane(at int64) int64 { return calendar.FloorDiv(at, s.length) * s.length }
 
-// add takes a row for the end of the epoch.
+// add queues a row for the next flush.
 func (s *trailStore) add(partition int32, at int64, row []byte) error {
 	pane := s.current
 	switch {
@@ -131,7 +128,7 @@ func (s *trailStore) add(partition int32, at int64, row []byte) error {
 	return s.put(partition)
 }
 
-// put writes the waiting rows of a state partition.
+// put writes the pending rows of a state partition.
 func (s *trailStore) put(partition int32) error {
 	t := s.tables.At(s.current)
 	slot, err := s.one.UpsertOne(t, partition, binary.BigEndian.AppendUint64(nil, s.next))
@@ -143,7 +140,7 @@ func (s *trailStore) put(partition int32) error {
 	return err
 }
 
-// settle writes what waits.
+// flush writes all pending rows.
 func (s *trailStore) flush() error {
 	for partition, rows := range s.pending {
 		if len(rows) == 0 {
@@ -156,7 +153,7 @@ func (s *trailStore) flush() error {
 	return nil
 }
 
-// load appends the rows of a pane to dst, in no order. They keep their memory.
+// load appends copies of a pane's rows to dst, unordered.
 func (s *trailStore) load(pane int64, dst []trailRecord) ([]trailRecord, error) {
 	t := s.tables.At(pane)
 	for _, slot := range t.Slots(nil) {
@@ -178,7 +175,7 @@ func (s *trailStore) load(pane int64, dst []trailRecord) ([]trailRecord, error) 
 	return dst, nil
 }
 
-// reach reads the panes that begin up to a time.
+// loadUpTo loads the panes that start at or before the given time.
 func (s *trailStore) loadUpTo(at int64) (err error) {
 	for len(s.unread) > 0 && s.unread[0] <= at {
 		if s.read, err = s.load(s.unread[0], s.read); err != nil {
@@ -194,7 +191,7 @@ func sortTrail(rows []trailRecord) {
 	slices.SortFunc(rows, func(a, b trailRecord) int { return cmp.Compare(a.at, b.at) })
 }
 
-// readAll is the rows of all panes, ascending, where the window is a number of rows.
+// readAll returns all stored rows of a count window, ascending.
 func (s *trailStore) readAll() (rows []trailRecord, err error) {
 	for _, pane := range s.unread {
 		for ; len(s.sizes) > 0 && s.current+1 < pane; s.current++ {
@@ -211,8 +208,8 @@ func (s *trailStore) readAll() (rows []trailRecord, err error) {
 	return rows, nil
 }
 
-// tidy writes what is needed of the oldest panes again, as long as little of all is. live is
-// how many rows are needed.
+// compact rewrites the needed rows of the oldest panes while most stored rows are obsolete.
+// live is the number of needed rows.
 func (s *trailStore) compact(live int, needed func(r *trailRecord) bool) error {
 	for len(s.sizes) > 1 && s.all > 2*live+paneRows {
 		pane := s.current + 1 - int64(len(s.sizes))
@@ -234,7 +231,7 @@ func (s *trailStore) compact(live int, needed func(r *trailRecord) bool) error {
 	return s.flush()
 }
 
-// forget drops the panes that end at a time or before.
+// evict drops the panes that end at a time or before.
 func (s *trailStore) evict(upTo int64) {
 	for {
 		pane, found := s.tables.First()
@@ -248,7 +245,7 @@ func (s *trailStore) evict(upTo int64) {
 	}
 }
 
-// positions number rows that are handled in this order.
+// positions assigns consecutive offsets to rows in processing order.
 func (s *trailStore) positions(rows int) *columnar.Positions {
 	next := int64(0)
 	if n := len(s.pos.Offset); n > 0 {
@@ -269,7 +266,7 @@ func appendMaybe(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))+1), b...)
 }
 
-// readMaybe is what appendMaybe wrote.
+// readMaybe reads what appendMaybe wrote.
 func readMaybe(r *unpack.Reader) []byte {
 	n := r.Uvarint()
 	if n == 0 {

@@ -95,7 +95,7 @@ type unnest struct {
 	elem   *columnar.Schema
 	with   []bool // by column of the input: all but the list
 
-	rows     []int32 // by element: the row that has it
+	rows     []int32 // by element: its input row
 	elements []int32
 	repeater columnar.Repeater
 	values   []*columnar.Buffer // of the elements

@@ -34,7 +34,7 @@ func TestUnnest(t *testing.T) {
 	}
 }
 
-// TestUnnestTable: the elements of a row that is taken back are taken back, and have no key.
+// TestUnnestTable: the elements of a row that is retracted are retracted, and have no key.
 func TestUnnestTable(t *testing.T) {
 	rows := []operatortest.Row{{Values: []any{1, []any{"a", "b"}}}, {Values: []any{1, []any{"a", "b"}}, Back: true}, {Values: []any{1, []any{"c"}}}}
 	test := operatortest.Case{

@@ -9,24 +9,23 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// maxOverlap bounds into how many hopping windows one row goes: a day in steps of
-// ten seconds.
+// maxOverlap limits the hopping windows per row: a day in steps of ten seconds.
 const maxOverlap = 8640
 
-// windows says how event time is cut. The stretches of a grid follow each other, so the
-// same rows fall into the same windows whenever a pipeline starts. A tumbling window is
-// one stretch; hopping windows overlap and are several, each beginning with another.
+// windows assigns event times to windows. A fixed grid divides time into panes, so
+// assignment does not depend on when a pipeline starts. A tumbling window is one pane; a
+// hopping window spans several, and one starts at each pane.
 //
-// A window is known by the label of its last stretch, which names its state: in UTC the
-// instant at which it ends, in other zones what the clock reads then.
+// A window and its state are identified by the label of its last pane: the end instant in
+// UTC, or the local time at that instant in other zones.
 type windows struct {
 	grid     *calendar.Grid
 	size     calendar.Period // of a window
-	panes    int64           // in a window
-	steps    *steps          // in which a cumulative window, a stretch, is given; else nil
-	gap      int64           // that ends a session, and a stretch; else 0
+	panes    int64           // per window
+	steps    *steps          // of a cumulative window; else nil
+	gap      int64           // session gap and pane length; else 0
 	longest  int64           // of a session
-	fill     *fill           // nil if a window without rows gives none
+	fill     *fill           // nil if empty windows emit nothing
 	lateness int64           // microseconds
 }
 
@@ -91,10 +90,10 @@ func planWindows(v spec.Value) (windows, error) {
 	return w, err
 }
 
-// windowKinds are the fields of which a window has one.
+// windowKinds lists the mutually exclusive fields of a window.
 var windowKinds = []string{"tumbling", "hopping", "cumulative", "session", lastTime, lastRows}
 
-// windowKind is the one that is given.
+// windowKind returns the one of windowKinds that is set.
 func windowKind(v spec.Value) (kind string, length spec.Value, err error) {
 	for _, k := range windowKinds {
 		switch given := v.Sub.Values[k]; { // top declares only one kind
@@ -112,7 +111,7 @@ func windowKind(v spec.Value) (kind string, length spec.Value, err error) {
 	return kind, length, nil
 }
 
-// windowWarnings is what lint says of a window that may not be the one that was meant.
+// windowWarnings returns lint warnings for windows that are probably unintended.
 func windowWarnings(v spec.Value) (found spec.Errors) {
 	kind, length, _ := windowKind(v)
 	zone := v.Sub.Get("zone")
@@ -137,7 +136,7 @@ func period(v spec.Value) calendar.Period {
 	return calendar.Period{Count: v.Int, Unit: calendar.Unit(v.Unit)}
 }
 
-// ratio is how many times slide goes into size.
+// ratio returns how many times slide goes into size.
 func ratio(size, slide spec.Value, zone *time.Location) (int64, error) {
 	whole, part := period(size).In(zone), period(slide).In(zone)
 	switch {
@@ -153,7 +152,7 @@ func ratio(size, slide spec.Value, zone *time.Location) (int64, error) {
 	return whole.Count / part.Count, nil
 }
 
-// ticks is a duration in microseconds.
+// ticks returns a duration in microseconds.
 func ticks(v spec.Value) (int64, error) {
 	if v.Duration < 0 || v.Duration%time.Microsecond != 0 {
 		return 0, spec.Errorf(v.Pos, "range", "%s is not a whole, non-negative number of microseconds", v.Duration)
@@ -161,8 +160,8 @@ func ticks(v spec.Value) (int64, error) {
 	return v.Duration.Microseconds(), nil
 }
 
-// firstEnd is the exclusive end of the first window that contains t. It is monotonic and
-// never overflows: close to the end of time it is the end of time.
+// firstEnd returns the exclusive end of the first window that contains t. It is monotonic
+// and never overflows: it saturates at MaxTime.
 func (w *windows) firstEnd(t int64) int64 {
 	switch {
 	case w.gap > 0:
@@ -173,7 +172,7 @@ func (w *windows) firstEnd(t int64) int64 {
 	return w.at(t).End
 }
 
-// at is the stretch that holds t, or the step of a cumulative window.
+// at returns the pane that holds t, or the step of a cumulative window.
 func (w *windows) at(t int64) calendar.Stretch {
 	s := w.grid.At(t)
 	if w.steps != nil {
@@ -182,7 +181,7 @@ func (w *windows) at(t int64) calendar.Stretch {
 	return s
 }
 
-// end is when the window with a label ends.
+// end returns when the window with a label ends.
 func (w windows) end(label int64) int64 {
 	if w.steps != nil {
 		return label
@@ -190,7 +189,7 @@ func (w windows) end(label int64) int64 {
 	return w.grid.End(label)
 }
 
-// bounds is when the window with a label begins and ends.
+// bounds returns when the window with a label begins and ends.
 func (w windows) bounds(label int64) (start, end int64) {
 	if w.steps != nil {
 		return w.grid.At(label - 1).Start, label
@@ -198,18 +197,18 @@ func (w windows) bounds(label int64) (start, end int64) {
 	return w.grid.End(w.grid.Next(label, -w.panes)), w.grid.End(label)
 }
 
-// inRange says whether every window that contains t lies in what 64 bits can say.
+// inRange reports whether every window that contains t fits into int64.
 func (w windows) inRange(t int64) bool {
 	reach := (w.panes + 1) * w.grid.Longest()
 	return t > columnar.MinTime+reach && t < columnar.MaxTime-reach-w.lateness
 }
 
-// due says whether the window with a label is final at the watermark.
+// due reports whether the window with a label is final at the watermark.
 func (w windows) due(label, watermark int64) bool {
 	return watermark == columnar.MaxTime || watermark >= w.end(label)+w.lateness
 }
 
-// unit is that of timestamps which can hold the bounds of all windows.
+// unit returns a timestamp unit fine enough for all window bounds.
 func (w windows) unit() columnar.Unit {
 	if w.gap == 0 && w.grid.Whole(1000) && (w.steps == nil || w.steps.length%1000 == 0) {
 		return columnar.Millisecond
@@ -217,8 +216,8 @@ func (w windows) unit() columnar.Unit {
 	return columnar.Microsecond
 }
 
-// String is the windows in the form that the state's layout keeps. Lateness is not
-// part of it: it may change under existing state.
+// String formats the windows for the state layout. It omits lateness, which may change
+// under existing state.
 func (w windows) String() string {
 	if w.gap > 0 {
 		return "session " + w.grid.String()

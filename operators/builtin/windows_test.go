@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
-// planned is the aggregate of a window over rows with a column n.
+// planned returns the aggregate of a window over rows with a column n.
 func planned(t *testing.T, window operatortest.Config) (*operators.Plan, error) {
 	t.Helper()
 	return operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"),

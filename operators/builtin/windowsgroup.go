@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// group is the rows of a batch that share their windows.
+// group holds the rows of a batch that share their windows.
 type group struct {
 	label int64 // of the first window
 	rows  []int32
 }
 
-// grouper sorts the rows of a batch by window and keeps its memory.
+// grouper sorts the rows of a batch by window and reuses its memory.
 type grouper struct {
 	one    [1]group
 	groups []group // memory of rows is reused
@@ -20,9 +20,8 @@ type grouper struct {
 	at     map[int64]int // by label
 }
 
-// group gives the groups of the rows sel, of which there is at least one, by
-// ascending time. They are lent until the next call. The usual batch lies within
-// one window: then its one group is sel itself.
+// group splits a non-empty sel by window, ascending. The result is valid until the next
+// call. If all rows share a window, as usual, the only group is sel itself.
 func (g *grouper) group(w windows, times []int64, sel []int32) ([]group, error) {
 	low, high := times[sel[0]], times[sel[0]]
 	for _, i := range sel[1:] {
@@ -54,7 +53,7 @@ func (g *grouper) group(w windows, times []int64, sel []int32) ([]group, error) 
 	return groups, nil
 }
 
-// find is the index of the group of a label, made if need be.
+// find returns the index of the group of a label, creating it if needed.
 func (g *grouper) find(label int64) int {
 	if at, ok := g.at[label]; ok {
 		return at

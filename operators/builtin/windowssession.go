@@ -5,8 +5,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// planSessions reads a `window` mapping with a session. The stretches are as long as the
-// gap, so that the rows of a key in one of them are of one session.
+// planSessions plans session windows. Panes are as long as the gap, so a key's rows in one
+// pane belong to one session.
 func planSessions(v spec.Value) (windows, error) {
 	gap, longest := v.Sub.Get("session"), v.Sub.Get("longest")
 	for _, name := range []string{"offset", "zone"} {

@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// steps divide the stretches of a grid, the last of them perhaps short: a day of 23 hours
-// has 23 steps of an hour. Elapsed time is counted from the beginning of the stretch, so
-// that steps begin with it in any zone. A step's label is its end.
+// steps subdivides a cumulative window; the last step may be short. Steps count from the
+// window's start, so they align with it in any zone, and a 23-hour day has 23 hourly steps.
+// A step's label is its end.
 type steps struct {
-	length int64          // microseconds; 0 if days are a grid of the calendar
-	days   *calendar.Grid // or months
+	length int64          // microseconds; 0 for calendar steps
+	days   *calendar.Grid // calendar steps of days or months
 }
 
 // planSteps reads the step of a cumulative window of size.
@@ -43,10 +43,10 @@ func planSteps(v spec.Value, whole *calendar.Grid, size, offset calendar.Period,
 	return s, nil
 }
 
-// at is the step that holds t, which is in the given stretch.
+// at returns the step that holds t, which is in the given window.
 func (s *steps) at(in calendar.Stretch, t int64) calendar.Stretch {
 	if in.Start == math.MinInt64 || in.End == math.MaxInt64 {
-		return in // cut off at an end of time
+		return in // clamped at the int64 range
 	}
 	start := t
 	end := in.End

@@ -5,20 +5,19 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// elementLayout: an element has no value. Over a table it has the number of rows with it.
+// An element has no value, except in a multiset, where it has a row count.
 var (
 	elementLayout  = statestore.Layout{}
 	multisetLayout = statestore.Layout{Words: 1}
 )
 
-// families are the tables of all windows, named by the window's end.
+// windowTables holds the state tables of all windows, by window end.
 type windowTables struct {
 	rows     *statestore.Tables
 	elements []*statestore.Tables
 }
 
-// open finds the families of a computation: that of the rows in the given space, those
-// of elements in the ones behind it.
+// open opens a computation's tables: groups in the given space, elements in the following ones.
 func (f *windowTables) open(v *statestore.View, space uint8, c *computation) (err error) {
 	if f.rows, err = v.Tables(space, c.layout); err != nil {
 		return err
@@ -36,7 +35,7 @@ func (f *windowTables) open(v *statestore.View, space uint8, c *computation) (er
 	return nil
 }
 
-// at makes g the groups of a window.
+// at sets g to the groups of a window.
 func (f *windowTables) at(end int64, g *aggfunc.Groups) {
 	g.Table, g.Elements = f.rows.At(end), g.Elements[:0]
 	for _, e := range f.elements {

@@ -7,52 +7,47 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// The ends of event time. A watermark of MaxTime means that nothing follows.
+// The bounds of event time. A watermark of MaxTime means that nothing follows.
 const (
 	MinTime int64 = math.MinInt64
 	MaxTime int64 = math.MaxInt64
 )
 
-// Batch is a set of rows that travels together, about 1 to 8 thousand.
+// Batch is a set of rows processed together, typically 1 to 8 thousand.
 //
-// Ownership: a Batch and everything it refers to is lent for the duration of
-// one call. Whoever wants to keep a value copies it. Nobody writes into a Batch
-// that was handed to them; a filter hands on a copy of the struct with another
-// Sel, which shares the columns.
+// Ownership: the callee borrows a Batch, and everything it refers to, for one call. It must
+// copy what it keeps and must not modify the batch. A filter emits a copy of the struct
+// with a different Sel, which shares the columns.
 //
-// Rows that are not in Sel exist in the columns but not in the stream: their
-// values must not be read for effect, and an operator must not report errors
-// for them. (Computing on them is fine where that is cheaper and cannot fail.)
+// Rows outside Sel are in the columns but not in the stream. Their values must not affect results or
+// cause errors. (Computing on them is fine where that is cheaper and cannot fail.)
 type Batch struct {
 	Schema *Schema
 	Cols   []arrow.Array // one per schema column, each Rows long
 	Rows   int           // physical rows in the columns
-	Sel    []int32       // the rows that exist, ascending; nil means all of 0..Rows-1. Set it with Select
+	Sel    []int32       // selected rows, ascending; nil means all of 0..Rows-1. Set it with Select
 
 	// EventTime is each row's event time in microseconds; nil where the source
 	// declares none. map cannot drop it.
 	EventTime []int64
 
-	// Before is, for each row, the watermark of its source partition over the
-	// rows before it. It is there from the source to the first stateful
-	// operator, which decides lateness by it, and nil after.
+	// Before is the watermark of each row's source partition just before that row. The first
+	// stateful operator decides lateness by it; further downstream it is nil.
 	Before []int64
 
-	// Back says, for each row of a table, whether it is taken back: the table no longer has
-	// it. A row that is replaced is taken back, and the new one comes right behind it. Nil
-	// means that no row is; in streams it always is nil.
+	// Back marks the rows of a table that are retractions. An update is a retraction directly
+	// followed by the new row. Nil means no retractions, and streams never have any.
 	Back []bool
 
-	// Keys is set by the exchange in front of a keyed operator and nil elsewhere.
+	// Keys is set by the exchange upstream of a keyed operator and nil elsewhere.
 	Keys *Keys
 
-	// Pos says where each row came from. Nil in chains that can neither fail nor
-	// break ties.
+	// Pos records where each row came from. Nil in chains that can neither fail nor break ties.
 	Pos *Positions
 }
 
-// Keys holds the encoded grouping key of each row and where it belongs. The
-// encoding is KeyEncoder's. Rows outside Sel have undefined entries.
+// Keys holds each row's grouping key, as encoded by KeyEncoder, with its hash and state
+// partition. Entries for rows outside Sel are undefined.
 type Keys struct {
 	Off       []int32 // Rows+1 long; the key of row i is Data[Off[i]:Off[i+1]]
 	Data      []byte
@@ -60,7 +55,7 @@ type Keys struct {
 	Partition []int32  // state partition of the key
 }
 
-// Key is the encoded key of row i. The bytes are lent.
+// Key returns the encoded key of row i without copying it.
 func (k *Keys) Key(i int32) []byte { return k.Data[k.Off[i]:k.Off[i+1]] }
 
 // Positions names the source record of each row.
@@ -69,12 +64,12 @@ type Positions struct {
 	Split     string  // the source's split, for a topic "topic/partition"
 	Partition int32   // the split's index, for tie breaks
 	Offset    []int64 // Rows long: log offset, byte offset or row number in the split
-	// Reading is set for a table whose source gives all rows each time that it is read, such
-	// as a reference file: the number of that reading, from 1. See operators.Completer.
+	// Reading numbers, from 1, the snapshots of a table source that is always read in full,
+	// such as a reference file. See operators.Completer.
 	Reading int64
 }
 
-// Len is the number of rows that exist.
+// Len returns the number of selected rows.
 func (b *Batch) Len() int {
 	if b.Sel != nil {
 		return len(b.Sel)
@@ -82,7 +77,7 @@ func (b *Batch) Len() int {
 	return b.Rows
 }
 
-// Selected goes over the rows that exist: physical indexes, ascending.
+// Selected iterates over the physical indexes of the selected rows, ascending.
 func (b *Batch) Selected() iter.Seq[int32] {
 	return func(yield func(int32) bool) {
 		if b.Sel == nil {
@@ -101,8 +96,8 @@ func (b *Batch) Selected() iter.Seq[int32] {
 	}
 }
 
-// Select is a batch of the same columns in which only the rows sel exist: none if sel
-// is empty or nil. It shares everything with b; sel is lent with it.
+// Select returns a view of b with only the rows in sel; none if sel is empty or nil. It
+// copies neither the columns nor sel.
 func (b *Batch) Select(sel []int32) *Batch {
 	c := *b
 	if c.Sel = sel; sel == nil {
@@ -111,6 +106,6 @@ func (b *Batch) Select(sel []int32) *Batch {
 	return &c
 }
 
-// noRows is the selection of an empty batch. As Batch.Sel, nil is all rows: whoever
-// collects a selection with append would select every row by collecting none.
+// noRows is the empty selection. A nil Sel means all rows, so a selection built with append
+// would otherwise select everything when nothing matched.
 var noRows = []int32{}

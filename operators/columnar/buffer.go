@@ -10,13 +10,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Buffer is one growing column. Values are appended straight into slices that
-// have Arrow's layout and are wrapped as an array once per batch, because a call
-// of an Arrow builder per value costs ten times the store itself.
+// Buffer is a growable column. Values are appended directly to slices in Arrow's layout and wrapped
+// as an array once per batch, because an Arrow builder call costs ten times the store itself.
 //
-// The slices are exported for loops that fill many values at once; whoever does
-// that calls SetLen afterwards. Reset keeps the memory, so an array made by Array
-// is lent: it is valid until the next Reset or append.
+// The slices are exported for bulk loops, which must call SetLen afterwards. An array from
+// Array shares the memory and is valid until the next Reset or append.
 type Buffer struct {
 	Type Type
 
@@ -24,7 +22,7 @@ type Buffer struct {
 	F64   []float64 // Float64
 	Bits  []byte    // Bool, least significant bit first
 	Off   []int32   // String, Bytes, JSON, List: one more than there are values
-	Data  []byte    // the bytes of the first three
+	Data  []byte    // String, Bytes and JSON
 	Elems []*Buffer // List: the columns of the elements; see AppendList
 
 	n     int
@@ -34,7 +32,7 @@ type Buffer struct {
 	picked []int32 // scratch: elements of lists
 }
 
-// NewBuffer makes an empty column with room for rows values.
+// NewBuffer returns an empty column with capacity for rows values.
 func NewBuffer(t Type, rows int) *Buffer {
 	b := &Buffer{}
 	b.Reset(t)
@@ -63,13 +61,13 @@ func (b *Buffer) Reset(t Type) {
 	}
 }
 
-// Len is the number of values.
+// Len returns the number of values.
 func (b *Buffer) Len() int { return b.n }
 
-// IsNull says whether the i-th value is null.
+// IsNull reports whether the i-th value is null.
 func (b *Buffer) IsNull(i int) bool { return b.nulls > 0 && !bitutil.BitIsSet(b.valid, i) }
 
-// Bytes is the memory that the values take.
+// Bytes returns the size of the values in bytes.
 func (b *Buffer) Bytes() int {
 	size := 8*(len(b.I64)+len(b.F64)) + len(b.Bits) + 4*len(b.Off) + len(b.Data) + len(b.valid)
 	for _, e := range b.Elems {
@@ -78,7 +76,7 @@ func (b *Buffer) Bytes() int {
 	return size
 }
 
-// Memory is what the column has taken of it, values or not.
+// Memory returns the allocated size in bytes, including spare capacity.
 func (b *Buffer) Memory() int {
 	size := 8*(cap(b.I64)+cap(b.F64)) + cap(b.Bits) + 4*cap(b.Off) + cap(b.Data) + cap(b.valid)
 	for _, e := range b.Elems {
@@ -87,8 +85,8 @@ func (b *Buffer) Memory() int {
 	return size
 }
 
-// SetLen says that a loop has filled the exported slices up to n values, none of
-// the new ones null.
+// SetLen records that the caller filled the exported slices up to n values, none of the new
+// ones null.
 func (b *Buffer) SetLen(n int) {
 	if b.nulls > 0 {
 		for i := b.n; i < n; i++ {
@@ -130,7 +128,7 @@ func (b *Buffer) AppendString(v string) {
 	b.added()
 }
 
-// AppendNull appends a null, whatever the type says about nulls.
+// AppendNull appends a null, even if the type is not nullable.
 func (b *Buffer) AppendNull() {
 	switch b.Type.Kind {
 	case Int64, Timestamp, Decimal:
@@ -147,7 +145,7 @@ func (b *Buffer) AppendNull() {
 	b.null()
 }
 
-// AppendZero appends what is empty: 0, false, no text, and null as JSON writes it.
+// AppendZero appends the type's zero value: 0, false, "", an empty list or JSON null.
 func (b *Buffer) AppendZero() {
 	switch b.Type.Kind {
 	case Int64, Timestamp, Decimal:
@@ -291,8 +289,8 @@ func (b *Buffer) gatherBytes(off []int32, data *memory.Buffer, sel []int32) {
 	}
 }
 
-// wideCopy is up to how many bytes a text is copied with what lies behind it, which the next
-// one overwrites: a copy of known length needs no call.
+// wideCopy is the fixed size at which short strings are copied; the next string overwrites
+// the excess. A fixed-size copy needs no call.
 const wideCopy = 32
 
 func gather[T any](dst, src []T, sel []int32) []T {
@@ -331,7 +329,7 @@ func (b *Buffer) Array() arrow.Array {
 	return array.MakeFromData(array.NewData(t, b.n, bufs, elems, b.nulls, 0))
 }
 
-// NullArray is a column of n nulls.
+// NullArray returns a column of n nulls.
 func NullArray(t Type, n int) arrow.Array {
 	b := NewBuffer(t, n)
 	for range n {

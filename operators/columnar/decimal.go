@@ -14,13 +14,13 @@ import (
 // the addition.
 const (
 	DecimalDigits       = 18
-	MaxDecimal    int64 = 1e18 - 1 // the most units, of either sign
+	MaxDecimal    int64 = 1e18 - 1 // the largest unscaled magnitude
 )
 
 // PowersOfTen are 10^0 to 10^18.
 var PowersOfTen = [DecimalDigits + 1]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
 
-// IsDecimal says whether a number of units has at most DecimalDigits digits.
+// IsDecimal reports whether a number of units has at most DecimalDigits digits.
 func IsDecimal(units int64) bool { return -MaxDecimal <= units && units <= MaxDecimal }
 
 // AppendDecimal appends a decimal with all its digits: 12.30, -0.05.
@@ -34,12 +34,12 @@ func AppendDecimal(dst []byte, units int64, scale uint8) []byte {
 	}
 	dst = strconv.AppendUint(dst, magnitude/one, 10)
 	point := len(dst)
-	dst = strconv.AppendUint(dst, one+magnitude%one, 10) // the 1 in front keeps the zeros behind it
+	dst = strconv.AppendUint(dst, one+magnitude%one, 10) // the leading 1 preserves leading zeros
 	dst[point] = '.'
 	return dst
 }
 
-// DecimalToFloat is the float64 nearest to a decimal.
+// DecimalToFloat returns the float64 nearest to a decimal.
 func DecimalToFloat(units int64, scale uint8) float64 {
 	if -1<<53 <= units && units <= 1<<53 {
 		return float64(units) / float64(PowersOfTen[scale]) // both are exact, so it is rounded once
@@ -49,8 +49,8 @@ func DecimalToFloat(units int64, scale uint8) float64 {
 	return f
 }
 
-// decimalTypes are the layouts of decimals by their scale. Arrow's 64-bit decimals are
-// young: a file for others should have them as Decimal128.
+// decimalTypes holds the Arrow type for each scale. Decimal64 is new in Arrow, so files for
+// other programs should use Decimal128.
 var decimalTypes = func() (types [DecimalDigits + 1]arrow.DataType) {
 	for scale := range types {
 		types[scale] = &arrow.Decimal64Type{Precision: DecimalDigits, Scale: int32(scale)}
@@ -58,10 +58,10 @@ var decimalTypes = func() (types [DecimalDigits + 1]arrow.DataType) {
 	return types
 }()
 
-// ScaleOf is how many digits stand behind the point in a column of Decimal.
+// ScaleOf returns the number of decimal places of a Decimal column.
 func ScaleOf(a *array.Decimal64) uint8 { return uint8(a.DataType().(*arrow.Decimal64Type).Scale) }
 
-// Int64s is the values of a column of Int64, Timestamp or Decimal, lent by the array.
+// Int64s returns the values of an Int64, Timestamp or Decimal column without copying.
 func Int64s(a arrow.Array) []int64 {
 	switch a := a.(type) {
 	case *array.Int64:

@@ -10,9 +10,8 @@ import (
 // ErrKey is wrapped when bytes are not a key of the given types.
 var ErrKey = errors.New("invalid encoded key")
 
-// DecodeKey appends the values of an encoded key to one Buffer per column; the
-// Buffers' types say what the key is made of. After an error the Buffers are not
-// equally long.
+// DecodeKey appends the values of an encoded key to one Buffer per column, using the
+// Buffers' types. After an error their lengths may differ.
 func DecodeKey(key []byte, into []*Buffer) error {
 	for _, b := range into {
 		n, err := decodeColumn(key, b)
@@ -70,7 +69,7 @@ func decodeColumn(key []byte, b *Buffer) (int, error) {
 	return n + 1, nil
 }
 
-// decodeListKey appends the list that listsAsBytes made bytes of.
+// decodeListKey appends the list that listsAsBytes encoded.
 func decodeListKey(key []byte, b *Buffer) (int, error) {
 	data, n, err := decodeBytes(b.Data[:0], key[1:])
 	if err != nil {
@@ -83,7 +82,7 @@ func decodeListKey(key []byte, b *Buffer) (int, error) {
 	return n + 1, nil
 }
 
-// decodeBytes appends text or bytes to dst, and returns the size that they have in the key.
+// decodeBytes appends text or bytes to dst, and returns their encoded size.
 func decodeBytes(dst, key []byte) (data []byte, size int, err error) {
 	for at := 0; ; {
 		n := bytes.IndexByte(key[at:], escape)
@@ -103,11 +102,10 @@ func decodeBytes(dst, key []byte) (data []byte, size int, err error) {
 	}
 }
 
-// endMark follows text and bytes, and is never inside of them.
+// endMark terminates text and bytes and never occurs inside them.
 var endMark = []byte{escape, endOfBytes}
 
-// KeyLen is the length of the values of the given kinds at the beginning of an encoded
-// key.
+// KeyLen returns the length of the values of the given kinds at the beginning of an encoded key.
 func KeyLen(key []byte, kinds []Kind) int {
 	at := 0
 	for _, k := range kinds {

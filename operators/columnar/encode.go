@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 )
 
-// A column's values as bytes, for state that keeps whole rows:
+// The encoding of a column, for state that stores whole rows:
 //
 //	nulls (1)    0: there are none; 1: a bitmap follows, a bit per value, set if it is not null
 //	values       bool: a bitmap
@@ -17,9 +17,9 @@ import (
 //	             lists: each length as uvarint, then the columns of all elements
 //	             others: each length as uvarint, then the bytes of all
 //
-// A null has a value, too: zero. How many values there are is known to the reader.
+// A null is stored with a zero value. The reader must know the number of values.
 
-// ErrValues is wrapped when bytes are not the values of such a column.
+// ErrValues is wrapped when bytes are not an encoded column of the expected type.
 var ErrValues = errors.New("invalid encoded column")
 
 // Encode appends the values of rows to dst.
@@ -145,7 +145,7 @@ func (b *Buffer) decodeBytes(src []byte, n int) (rest []byte, err error) {
 	return rest, nil
 }
 
-// setNulls makes null what a bitmap says of the values from the given one on.
+// setNulls applies a validity bitmap to the values starting at from.
 func (b *Buffer) setNulls(from int, valid []byte) {
 	for i := from; i < b.n; i++ {
 		if bitutil.BitIsSet(valid, i-from) {

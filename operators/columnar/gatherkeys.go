@@ -1,8 +1,7 @@
 package columnar
 
-// Gather makes k the keys of the given rows of src, in order, and reuses k's
-// memory. The keys of an exchange are short, so they are copied as two words each;
-// the slack behind Data makes room for that.
+// Gather sets k to the keys of the given rows of src, reusing k's memory. Keys are usually
+// short, so each is copied as two words, which the padding after Data allows.
 func (k *Keys) Gather(src *Keys, rows []int32) {
 	k.Hash, k.Partition, k.Off = resize(k.Hash, len(rows)), resize(k.Partition, len(rows)), resize(k.Off, len(rows)+1)
 	size := int32(0)

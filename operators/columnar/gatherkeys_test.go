@@ -8,7 +8,7 @@ import (
 )
 
 // TestGatherKeys: keys of all lengths around the size of two words, with and
-// without slack behind the source, into memory that is used again.
+// without padding after the source, into memory that is used again.
 func TestGatherKeys(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	var into Keys

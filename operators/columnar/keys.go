@@ -10,23 +10,22 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The encoding of a key is, for each of its columns in turn:
+// A key is the concatenation of its encoded columns:
 //
 //	null        00
 //	bool        01, then 00 or 01
-//	int64       01, then 8 bytes big endian with the sign bit turned
+//	int64       01, then 8 bytes big endian with the sign bit flipped
 //	timestamp   as int64, in microseconds
 //	decimal     as int64, in units of its last digit
-//	float64     01, then 8 bytes big endian: the sign bit turned if it is 0, all bits if it is 1
+//	float64     01, then 8 bytes big endian: the sign bit flipped if it is 0, all bits if it is 1
 //	others      01, then the bytes with every 00 written as 00 FF, then 00 01
 //
-// So the bytes of two keys of equal types order as their values do, column by
-// column, nulls first; a key is never the beginning of another; and equal values
-// have equal bytes: -0 is written as 0, every NaN as one NaN, which orders above
-// +Inf.
+// Keys of equal types therefore sort bytewise like their values, nulls first. No key is a
+// prefix of another, and equal values have equal bytes: -0 is written as 0, and every NaN
+// as one NaN that sorts above +Inf.
 //
-// Keys, their hashes and their partitions are stored: in the changelog, in state
-// directories, in the names of what a worker owns. None of it can ever change.
+// Keys, hashes and partitions are persisted in the changelog, in state directories and in
+// the names of a worker's assignments. They must never change.
 const (
 	keyNull  = 0x00
 	keyValue = 0x01
@@ -36,8 +35,7 @@ const (
 	endOfBytes = 0x01
 )
 
-// keySlack is room behind Keys.Data, so that readers may load 16 bytes from any
-// key's start.
+// keySlack is padding after Keys.Data, so that readers may load 16 bytes from any key's start.
 const keySlack = 16
 
 // KeyEncoder encodes the keys of batches and keeps its scratch memory. It is not
@@ -70,7 +68,7 @@ func (e *KeyEncoder) Encode(b *Batch, cols []int, statePartitions int32, into *K
 	}
 }
 
-// rows is b.Sel with nil spelt out.
+// rows returns b.Sel, expanding nil to all rows.
 func (e *KeyEncoder) rows(b *Batch) []int32 {
 	if b.Sel != nil {
 		return b.Sel
@@ -81,16 +79,16 @@ func (e *KeyEncoder) rows(b *Batch) []int32 {
 	return e.all[:b.Rows]
 }
 
-// HashKey is the hash of an encoded key: xxh3, 64 bits, seed 0.
+// HashKey returns the hash of an encoded key: xxh3, 64 bits, seed 0.
 func HashKey(key []byte) uint64 { return xxh3.Hash(key) }
 
-// PartitionOf is the state partition of a key's hash: the high half of the hash
-// scaled to the number of partitions.
+// PartitionOf returns the state partition of a key's hash: the high half of the hash scaled
+// to the number of partitions.
 func PartitionOf(hash uint64, statePartitions int32) int32 {
 	return int32((hash >> 32) * uint64(statePartitions) >> 32)
 }
 
-// measure sizes every key, sets Off and makes room in Data.
+// measure sizes every key, sets Off and allocates Data.
 func (e *KeyEncoder) measure(b *Batch, cols []int, rows []int32, into *Keys) {
 	e.at = resize(e.at, b.Rows)
 	clear(e.at)
@@ -113,7 +111,7 @@ func (e *KeyEncoder) measure(b *Batch, cols []int, rows []int32, into *Keys) {
 	into.reserve(int(total))
 }
 
-// room makes Data n bytes long, with slack behind it.
+// reserve resizes Data to n bytes, followed by padding.
 func (k *Keys) reserve(n int) {
 	if cap(k.Data) < n+keySlack {
 		k.Data = make([]byte, n, n+n/4+keySlack)
@@ -128,7 +126,7 @@ func resize[T any](s []T, n int) []T {
 	return s[:n]
 }
 
-// addSizes adds what a column takes in the keys of rows.
+// addSizes adds a column's encoded size to the key size of each row.
 func (e *KeyEncoder) addSizes(col arrow.Array, rows []int32) {
 	switch a := col.(type) {
 	case *array.Boolean:
@@ -175,7 +173,7 @@ func (e *KeyEncoder) addLengths(col arrow.Array, rows []int32, off []int32, data
 	}
 }
 
-// span is the part of data that the offsets cover.
+// span returns the part of data that the offsets cover.
 func span(off []int32, data []byte) []byte {
 	if len(off) < 2 {
 		return nil
@@ -190,7 +188,7 @@ func stringData(d arrow.ArrayData) []byte {
 	return nil
 }
 
-// write appends a column to the key of each row. data has keySlack behind it.
+// write appends a column to the key of each row. data is padded by keySlack.
 func (e *KeyEncoder) write(col arrow.Array, rows []int32, data []byte) {
 	switch a := col.(type) {
 	case *array.Boolean:

@@ -51,7 +51,7 @@ func appendAny(buf *Buffer, v any) {
 	}
 }
 
-// compareValues is the order that keys promise.
+// compareValues returns the order that keys promise.
 func compareValues(a, b any) int {
 	switch {
 	case a == nil && b == nil:

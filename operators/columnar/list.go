@@ -11,17 +11,16 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// A list is offsets and its elements' columns: items: [{sku: string, qty: int64}] has a
-// column of all sku and one of all qty in the batch. Elements that are no objects are one
-// column without a name.
+// A list column consists of offsets and element columns: items: [{sku: string, qty: int64}] has one
+// column for every sku in the batch and one for every qty. Scalar elements use one unnamed column.
 
-// ListOf is the type of lists whose elements have the columns of elem. Any list can be null.
+// ListOf returns the type of lists whose elements have the columns of elem. Any list can be null.
 func ListOf(elem *Schema) Type { return Type{Kind: List, Nullable: true, Elem: elem} }
 
-// Plain says whether a schema is that of elements which are no objects.
+// Plain reports whether s describes list elements that are not objects.
 func (s *Schema) Plain() bool { return len(s.Columns) == 1 && s.Columns[0].Name == "" }
 
-// elemText is the type of a list's elements as a schema writes it.
+// elemText returns the type of a list's elements as a schema writes it.
 func (s *Schema) elemText() string {
 	if s.Plain() {
 		return s.Columns[0].Type.String()
@@ -29,7 +28,7 @@ func (s *Schema) elemText() string {
 	return s.String()
 }
 
-// elemArrow is the layout of a list's elements: objects are a struct of all their columns.
+// elemArrow returns the layout of a list's elements: objects are a struct of all their columns.
 func (s *Schema) elemArrow() arrow.DataType {
 	if s.Plain() {
 		return s.Columns[0].Type.Arrow()
@@ -41,8 +40,7 @@ func (s *Schema) elemArrow() arrow.DataType {
 	return arrow.StructOf(fields...)
 }
 
-// Elements is the columns of all elements of a column of lists. Those of row i are from
-// ValueOffsets(i) on.
+// Elements returns the element columns of a list column. ValueOffsets(i) gives the range of row i.
 func Elements(lists *array.List) []arrow.Array {
 	objects, ok := lists.ListValues().(*array.Struct)
 	if !ok {
@@ -62,7 +60,7 @@ func (b *Buffer) AppendList() {
 	b.added()
 }
 
-// resetElems empties the columns of elements, which may change.
+// resetElems empties the element columns, whose types may change.
 func (b *Buffer) resetElems() {
 	columns := b.Type.Elem.Columns
 	for len(b.Elems) < len(columns) {
@@ -99,7 +97,7 @@ func (b *Buffer) gatherLists(a *array.List, rows []int32) {
 	}
 }
 
-// elemData is the elements as the child of a list array.
+// elemData returns the elements as the child of a list array.
 func (b *Buffer) elemData(t arrow.DataType) arrow.ArrayData {
 	if b.Type.Elem.Plain() {
 		return b.Elems[0].Array().Data()
@@ -151,8 +149,8 @@ func (b *Buffer) decodeLists(src []byte, n int) (rest []byte, err error) {
 	return src, nil
 }
 
-// listsAsBytes is b with the lists among cols as bytes, in the form of Encode, so that whole
-// rows can be compared by their keys.
+// listsAsBytes returns b with the list columns among cols encoded as bytes, so that whole
+// rows can be compared as keys.
 func listsAsBytes(b *Batch, cols []int) *Batch {
 	out := b
 	for _, c := range cols {
@@ -169,7 +167,7 @@ func listsAsBytes(b *Batch, cols []int) *Batch {
 			if lists.IsNull(i) {
 				text.AppendNull()
 			} else {
-				one.Reset(b.Schema.Columns[c].Type) // by itself: the bytes tell of nulls in other rows
+				one.Reset(b.Schema.Columns[c].Type) // separately, or nulls in other rows would change the bytes
 				one.AppendFrom(lists, i)
 				value = one.Encode(value[:0], first)
 				text.AppendBytes(value)

@@ -85,7 +85,7 @@ func listTexts(a arrow.Array) []string {
 	return texts
 }
 
-// TestDecodeBadLists: bytes that are cut or say too much are refused.
+// TestDecodeBadLists: truncated bytes and excessive lengths are rejected.
 func TestDecodeBadLists(t *testing.T) {
 	schema, err := ParseSchema("l: [int64]")
 	if err != nil {

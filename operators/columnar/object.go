@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// An object is its members' columns: customer: {id: int64, city: string} is the columns
-// customer.id and customer.city, which are like any others. Their path tells them from
-// columns whose names merely have dots.
+// An object is flattened into ordinary columns: customer: {id: int64, city: string} becomes
+// customer.id and customer.city. Their path distinguishes them from columns whose names
+// merely contain dots.
 
-// Member makes the column of an object's member: Member(t, "customer", "address", "city").
+// Member returns the column of an object's member: Member(t, "customer", "address", "city").
 func Member(t Type, path ...string) Column {
 	if len(path) == 1 {
 		return Column{Name: path[0], Type: t}
@@ -17,11 +17,11 @@ func Member(t Type, path ...string) Column {
 	return Column{Name: strings.Join(path, "."), Type: t, path: strings.Join(path, pathSeparator)}
 }
 
-// pathSeparator stands in no name, since names are UTF-8.
+// pathSeparator cannot occur in a name, since names are UTF-8.
 const pathSeparator = "\xff"
 
-// Path leads to a member of an object: the names of the objects that it is in, from the
-// outermost on, and its own. Name is the same with dots. Nil for all other columns.
+// Path returns the names of the enclosing objects, outermost first, and then the member's own. Name
+// is the same joined by dots. It returns nil if the column is not a member of an object.
 func (c Column) Path() []string {
 	if c.path == "" {
 		return nil
@@ -29,7 +29,7 @@ func (c Column) Path() []string {
 	return strings.Split(c.path, pathSeparator)
 }
 
-// fullPath is Path with that of a plain column spelt out.
+// fullPath is like Path, but returns the name of a top-level column instead of nil.
 func (c Column) fullPath() []string {
 	if path := c.Path(); path != nil {
 		return path
@@ -37,13 +37,13 @@ func (c Column) fullPath() []string {
 	return []string{c.Name}
 }
 
-// isWithin says whether the column is a member of the object, at any depth.
+// isWithin reports whether the column is a member of the object, at any depth.
 func (c Column) isWithin(object []string) bool {
 	path := c.Path()
 	return len(path) > len(object) && slices.Equal(path[:len(object)], object)
 }
 
-// Lookup is the position of the column that a path leads to, or -1.
+// Lookup returns the position of the column that a path leads to, or -1.
 func (s *Schema) Lookup(path ...string) int {
 	i := s.Index(strings.Join(path, "."))
 	if i >= 0 && !slices.Equal(s.Columns[i].fullPath(), path) {
@@ -52,8 +52,7 @@ func (s *Schema) Lookup(path ...string) int {
 	return i
 }
 
-// Find is the positions of the columns that a name means: that column, or all members of
-// that object. There are none if it is neither.
+// Find returns the position of the named column, or of all members of the named object, or nil.
 func (s *Schema) Find(name string) []int {
 	if i := s.Index(name); i >= 0 {
 		return []int{i}
@@ -61,7 +60,7 @@ func (s *Schema) Find(name string) []int {
 	return s.within(s.objectNamed(name))
 }
 
-// within is the positions of an object's members, at any depth.
+// within returns the positions of an object's members, at any depth.
 func (s *Schema) within(object []string) []int {
 	var members []int
 	for i := range s.Columns {
@@ -72,7 +71,7 @@ func (s *Schema) within(object []string) []int {
 	return members
 }
 
-// objectNamed is the path of the object of that name, or nil.
+// objectNamed returns the path of the object of that name, or nil.
 func (s *Schema) objectNamed(name string) []string {
 	for _, c := range s.Columns {
 		path := c.Path()
@@ -85,7 +84,7 @@ func (s *Schema) objectNamed(name string) []string {
 	return nil
 }
 
-// Members is the names of an object's members; none if the path leads to no object.
+// Members returns the names of an object's members; none if the path leads to no object.
 func (s *Schema) Members(object ...string) []string {
 	var names []string
 	for _, i := range s.within(object) {
@@ -96,8 +95,7 @@ func (s *Schema) Members(object ...string) []string {
 	return names
 }
 
-// Rename is what the columns that name means (see Find) are if its name becomes another
-// one, by their positions.
+// Rename returns, by position, the columns that name refers to (see Find) after renaming it.
 func (s *Schema) Rename(name, to string) map[int]Column {
 	place, from := s.Place(to), s.objectNamed(name)
 	renamed := map[int]Column{}
@@ -112,8 +110,8 @@ func (s *Schema) Rename(name, to string) map[int]Column {
 	return renamed
 }
 
-// Place is the path of a column called name in rows that are made from those of s: where
-// s has the object customer, customer.name is its member, and elsewhere only a name.
+// Place returns the path for a new column derived from s. customer.name is a member if s
+// has an object customer, and otherwise just a name with a dot.
 func (s *Schema) Place(name string) []string {
 	if i := s.Index(name); i >= 0 {
 		return s.Columns[i].fullPath()
@@ -133,8 +131,7 @@ type Entry struct {
 	Entries []Entry // of an object
 }
 
-// Entries is the columns with the objects put together. An object stands where its first
-// member does.
+// Entries returns the columns grouped into objects. An object takes the position of its first member.
 func (s *Schema) Entries() []Entry {
 	all := make([]int, len(s.Columns))
 	for i := range all {
@@ -143,7 +140,7 @@ func (s *Schema) Entries() []Entry {
 	return s.entries(all, 0)
 }
 
-// entries is the entries of columns that share the first depth names of their paths.
+// entries returns the entries of columns that share the first depth names of their paths.
 func (s *Schema) entries(columns []int, depth int) []Entry {
 	var out []Entry
 	objects := map[string][]int{}

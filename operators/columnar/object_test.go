@@ -65,7 +65,7 @@ func TestObjects(t *testing.T) {
 	}
 }
 
-// paths are the columns' names, each with the path that leads there.
+// paths returns the columns' names, each with the path that leads there.
 func paths(columns map[int]Column) map[int][]string {
 	all := map[int][]string{}
 	for i, c := range columns {

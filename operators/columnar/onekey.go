@@ -9,11 +9,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Most keys are one column of text or integers without nulls. For them the passes of
-// KeyEncoder, which are there for keys of several columns, are folded into one, at
-// half the cost.
+// Most keys are a single string or integer column without nulls. This fast path fuses
+// KeyEncoder's passes into one, at half the cost.
 
-// encodeOne encodes keys of one usual column; false if the column is not one of those.
+// encodeOne encodes single-column keys and reports whether the fast path applied.
 func encodeOne(col arrow.Array, rows []int32, n int, statePartitions int32, into *Keys) bool {
 	if col.NullN() > 0 {
 		return false
@@ -77,7 +76,7 @@ func (k *Keys) oneText(off []int32, src []byte, rows []int32, n int, statePartit
 	k.endOffsets(next, at)
 }
 
-// endOffsets fills the offsets behind the last row.
+// endOffsets fills the offsets after the last row.
 func (k *Keys) endOffsets(next int32, at int) {
 	for ; int(next) < len(k.Off); next++ {
 		k.Off[next] = int32(at)

@@ -97,7 +97,7 @@ func (p *schemaParser) element() (*Schema, error) {
 	return NewSchema(columns...)
 }
 
-// take reads a mark and the space behind it, if the mark is there.
+// take consumes mark and any following space, and reports whether it was present.
 func (p *schemaParser) take(mark byte) bool {
 	if p.rest == "" || p.rest[0] != mark {
 		return false

@@ -4,8 +4,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Repeater makes batches in which rows of another one stand any number of times. It keeps
-// its memory for the next batch.
+// Repeater builds batches that repeat rows of another batch. It reuses its memory.
 type Repeater struct {
 	cols      []*Buffer
 	arrs      []arrow.Array
@@ -16,9 +15,8 @@ type Repeater struct {
 	batch     Batch
 }
 
-// Repeat is a batch of the given rows of b, in that order, with everything that b says of
-// them but Keys. The columns for which with is false are nil. It is lent until the next
-// call.
+// Repeat returns the given rows of b in that order, with all metadata except Keys. Columns
+// for which with is false are nil. The result is valid until the next call.
 func (r *Repeater) Repeat(b *Batch, rows []int32, with []bool) *Batch {
 	for len(r.cols) < len(b.Cols) {
 		r.cols = append(r.cols, &Buffer{})
@@ -46,7 +44,7 @@ func (r *Repeater) Repeat(b *Batch, rows []int32, with []bool) *Batch {
 	return &r.batch
 }
 
-// repeat is the values of rows in the memory of into; nil if there are no values.
+// repeat gathers the values of rows into *into; it returns nil if values is nil.
 func repeat[T any](into *[]T, values []T, rows []int32) []T {
 	if values == nil {
 		return nil

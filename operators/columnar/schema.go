@@ -1,11 +1,8 @@
-// Package columnar holds the shapes that flow between operators: the schema of
-// a row, and the Batch, a set of rows as Arrow columns with the hidden columns
-// that event time, lateness and error reports need.
+// Package columnar defines the data that flows between operators: the Schema of a row, and the Batch,
+// which holds rows as Arrow columns with metadata for event time, lateness and error reports.
 //
-// It knows no operator and no connector. Time is int64 microseconds since the
-// Unix epoch, UTC, everywhere (one "tick" is one microsecond); the unit that a
-// schema declares, as in timestamp(ms), says only how a number on the wire is
-// read and written.
+// It depends on no operator or connector. Time is always int64 microseconds (ticks) since the Unix
+// epoch, UTC. The unit in a type such as timestamp(ms) affects only the wire format.
 package columnar
 
 import (
@@ -35,7 +32,7 @@ const (
 	List
 )
 
-// Unit is the unit in which a timestamp stands as a number on the wire.
+// Unit is the unit of a numeric timestamp on the wire.
 type Unit uint8
 
 // The units of a timestamp on the wire; the zero value is milliseconds.
@@ -46,12 +43,11 @@ const (
 	Nanosecond
 )
 
-// Type is a column's type. What Unit and Nullable say does not change how a value
-// stands in memory (see SameValues).
+// Type is a column's type. Unit and Nullable do not affect the in-memory layout (see SameValues).
 type Type struct {
 	Kind     Kind
 	Unit     Unit  // of Timestamp only
-	Scale    uint8 // of Decimal only: how many digits stand behind the point
+	Scale    uint8 // of Decimal only: the number of decimal places
 	Nullable bool
 	Elem     *Schema // of List only: see ListOf
 }
@@ -74,14 +70,12 @@ func (u Unit) String() string {
 	return fmt.Sprintf("unit(%d)", uint8(u))
 }
 
-// SameValues says whether columns of both types hold the same values in memory, so
-// that one can stand for the other.
+// SameValues reports whether both types have the same in-memory representation.
 func (t Type) SameValues(o Type) bool {
 	return t.Kind == o.Kind && t.Scale == o.Scale && (t.Kind != List || t.Elem.Equal(o.Elem))
 }
 
-// Nested says whether a column holds values that have no order and no form as a key: json
-// and lists.
+// Nested reports whether t is json or a list, which can be neither ordered nor used as a key.
 func (t Type) Nested() bool { return t.Kind == JSON || t.Kind == List }
 
 // Values names what a column holds in memory and in state, the same for types with
@@ -96,7 +90,7 @@ func (t Type) Values() string {
 	return t.Kind.String()
 }
 
-// String is the type as a schema writes it: "int64|null", "timestamp(ms)".
+// String returns the type as a schema writes it: "int64|null", "timestamp(ms)".
 func (t Type) String() string {
 	s := t.Values()
 	if t.Kind == Timestamp {
@@ -111,8 +105,7 @@ func (t Type) String() string {
 // ErrType is wrapped by every error of ParseType.
 var ErrType = errors.New("unknown type")
 
-// TypeNames lists what ParseType accepts, for messages and documentation; of decimals
-// the one that money mostly has.
+// TypeNames lists what ParseType accepts, for messages and docs. decimal(2) represents all decimals.
 var TypeNames = []string{"bool", "int64", "float64", "decimal(2)", "string", "bytes", "timestamp(s)", "timestamp(ms)", "timestamp(us)", "timestamp(ns)", "json"}
 
 // ParseType reads a type as a schema writes it. "timestamp" alone means
@@ -168,7 +161,7 @@ func ParseType(text string) (Type, error) {
 	return Type{}, fmt.Errorf("%w %q", ErrType, text)
 }
 
-// parseScale reads what stands behind "decimal" in text.
+// parseScale reads what follows "decimal" in text.
 func parseScale(text, brackets string) (uint8, error) {
 	digits, open := strings.CutPrefix(brackets, "(")
 	digits, closed := strings.CutSuffix(digits, ")")
@@ -182,7 +175,7 @@ func parseScale(text, brackets string) (uint8, error) {
 	return uint8(n), nil
 }
 
-// Arrow is the type's layout in memory. A timestamp is always microseconds UTC.
+// Arrow returns the type's layout in memory. A timestamp is always microseconds UTC.
 func (t Type) Arrow() arrow.DataType {
 	switch t.Kind {
 	case Bool:
@@ -239,7 +232,7 @@ func NewSchema(columns ...Column) (*Schema, error) {
 	return s, nil
 }
 
-// Index is the position of the named column, or -1.
+// Index returns the position of the named column, or -1.
 func (s *Schema) Index(name string) int {
 	if i, ok := s.index[name]; ok {
 		return i
@@ -256,8 +249,8 @@ func (s *Schema) Names() []string {
 	return names
 }
 
-// Equal says whether both schemas have the same names and types in the same
-// order; the wire unit of timestamps is ignored.
+// Equal reports whether both schemas have the same names and types in the same order; the
+// wire unit of timestamps is ignored.
 func (s *Schema) Equal(o *Schema) bool {
 	if len(s.Columns) != len(o.Columns) {
 		return false
@@ -271,7 +264,7 @@ func (s *Schema) Equal(o *Schema) bool {
 	return true
 }
 
-// String is the schema as a pipeline writes it: "{ad: string, at: timestamp(ms)}".
+// String returns the schema as a pipeline writes it: "{ad: string, at: timestamp(ms)}".
 func (s *Schema) String() string { return s.text(s.Entries()) }
 
 func (s *Schema) text(entries []Entry) string {

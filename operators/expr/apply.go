@@ -2,7 +2,7 @@ package expr
 
 import "errors"
 
-// errNull is returned by a scalar function to say that the result is null.
+// errNull is returned by a scalar function when the result is null.
 var errNull = errors.New("null")
 
 // apply is a strict function of one to three arguments: null in any of them makes
@@ -74,8 +74,8 @@ func (n *apply) reject(e *Eval, out *vec, i int32, err error) {
 	e.setNull(out, i)
 }
 
-// prepare makes the result column of a kernel and the rows to compute: those of
-// sel where no argument is null. The caller gives rows back if owned.
+// prepare returns the result column of a kernel and the rows to compute: those of sel where
+// no argument is null. The caller releases rows if ownedRows is set.
 func (n *apply) prepare(e *Eval, args []vec, sel []int32) (out vec, rows []int32, ownedRows bool) {
 	out = e.newVec(n.t.kind.lane())
 	rows = e.rows(sel)
@@ -104,7 +104,7 @@ func (n *apply) prepare(e *Eval, args []vec, sel []int32) (out vec, rows []int32
 	return out, keep[:k], true
 }
 
-// operand is the cells of an argument, ready to be indexed by i&mask.
+// operand returns the cells of an argument, ready to be indexed by i&mask.
 func operand[T cell](e *Eval, v *vec, rows []int32) ([]T, int32) {
 	if v.off != nil {
 		e.views(v, rows)

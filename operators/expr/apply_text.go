@@ -94,9 +94,8 @@ func (e *Eval) build(f func(dst []byte) ([]byte, error)) (string, error) {
 	return e.added(dst), nil
 }
 
-// added makes dst, the arena with something appended, the arena, and returns the
-// part that is new. Should the arena have moved, earlier texts keep the old memory
-// alive until they are overwritten.
+// added adopts dst, the extended arena, and returns the new part. If the arena was
+// reallocated, earlier strings keep the old memory alive until they are overwritten.
 func (e *Eval) added(dst []byte) string {
 	from := len(e.arena)
 	e.arena = dst
@@ -107,8 +106,8 @@ func (e *Eval) added(dst []byte) string {
 	return unsafe.String(unsafe.SliceData(b), len(b))
 }
 
-// startOver uses the arena again from its start, over texts that are still
-// referred to: the call ends in errTooMuchText, so that nobody will read them.
+// startOver rewinds the arena over strings that are still referenced. That is safe because
+// the call will fail with errTooMuchText.
 func (e *Eval) startOver() {
 	e.tooMuch = true
 	e.arena = e.arena[:0]

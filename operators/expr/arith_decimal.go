@@ -2,8 +2,8 @@ package expr
 
 import "github.com/millrace/millrace/operators/columnar"
 
-// Decimals are added and multiplied as the integers that they are in memory. All that
-// differs is the end of their range, which is why an intArith has loops for them.
+// Decimals are added and multiplied as unscaled integers. Only their range differs, so
+// intArith has separate loops for them.
 
 // excess has its highest bit set if v has more digits than a decimal.
 func excess(v int64) uint64 { return uint64((columnar.MaxDecimal - v) | (v + columnar.MaxDecimal)) }

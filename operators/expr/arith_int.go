@@ -120,8 +120,8 @@ func (n *intArith) columns(e *Eval, sel []int32) vec {
 	return out
 }
 
-// intLoop computes all rows and says whether any of them overflowed, among them
-// rows that are null or not selected.
+// intLoop computes all rows and reports whether any of them overflowed, including rows that
+// are null or not selected.
 func intLoop(op arithOp, out []int64, a, b *vec) uint64 {
 	x := a.ints[:len(out)]
 	if b.mask == 0 {

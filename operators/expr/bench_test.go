@@ -19,7 +19,7 @@ const (
 	benchBatch = 4096
 )
 
-// benchBatches are batches of auction bids, 64 k distinct rows.
+// benchBatches returns batches of auction bids, 64 k distinct rows.
 func benchBatches(tb testing.TB) (*columnar.Schema, []*columnar.Batch) {
 	schema := mustSchema(tb, "price int64", "qty int64", "rate float64", "tip float64|null", "channel string", "user string", "at timestamp(ms)", "line string", "payload json", "amount decimal(2)")
 	r := rand.New(rand.NewSource(1))

@@ -26,8 +26,8 @@ type Example struct {
 	Result string
 }
 
-// builtin is a function with what the compiler needs to know about it. Either it
-// has overloads, of which the first that fits is taken, or a special form.
+// builtin is a function as the compiler sees it: either overloads, of which the first match
+// wins, or a special form.
 type builtin struct {
 	Function
 	overloads []overload
@@ -44,7 +44,7 @@ type overload struct {
 	// bind makes the kernel from the constant arguments where there are any; the
 	// kernel then takes only the others. An argError names the argument at fault.
 	bind  func(consts []value) (kernel, *argError)
-	local localBind // bind for functions that hang on a zone
+	local localBind // bind for functions that depend on a zone
 	// typed is bind for an overload whose result or kernel depends on the kind of the
 	// first argument, as with decimals, or whose result depends on a constant.
 	typed func(arg kind, consts []value) (kind, kernel, *argError)
@@ -66,7 +66,7 @@ type argError struct {
 func p(name string, k kind) param     { return param{name: name, kind: k} }
 func fixed(name string, k kind) param { return param{name: name, kind: k, constant: true} }
 
-// signature is the overload as the documentation writes it.
+// signature returns the overload as the documentation writes it.
 func (o *overload) signature(name string) string {
 	parts := make([]string, len(o.params))
 	for i, p := range o.params {
@@ -97,7 +97,7 @@ func init() {
 	}
 }
 
-// Functions lists every function, by category and name. The list is the caller's.
+// Functions lists every function, by category and name. The caller owns the slice.
 func Functions() []Function {
 	var out []Function
 	for _, c := range categories {

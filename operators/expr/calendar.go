@@ -7,7 +7,7 @@ const (
 	usPerDay    = calendar.Day
 )
 
-// The parts of a date and a time of day, of what a clock reads.
+// Date and time fields of a local wall-clock time.
 
 func yearOf(t int64) (int64, error) {
 	y, _, _ := calendar.Date(calendar.FloorDiv(t, usPerDay))
@@ -37,9 +37,8 @@ func weekdayOf(t int64) (int64, error) {
 	return calendar.FloorMod(calendar.FloorDiv(t, usPerDay)+4, 7), nil
 }
 
-// truncateTo is the start of the interval of length d, counted from the epoch,
-// that holds t. At the very beginning of time, where that start is not
-// representable, it is t.
+// truncateTo returns the start of the interval of length d, counted from the epoch, that
+// holds t. At the very beginning of time, where that start is not representable, it is t.
 func truncateTo(t, d int64) int64 {
 	if r := t - calendar.FloorMod(t, d); r <= t {
 		return r

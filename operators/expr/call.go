@@ -8,14 +8,13 @@ import (
 	"github.com/expr-lang/expr/parser/lexer"
 )
 
-// Call is a function call taken apart, as `sum(price / 1e6) where ok` in an aggregate's
-// compute.
+// Call is a parsed function call, such as `sum(price / 1e6) where ok` in an aggregate's compute.
 type Call struct {
 	Name   string
 	From   int // the name's first rune
 	Args   []Arg
 	OpenAt int // the rune of the opening parenthesis
-	Where  Arg // the condition behind `where`; without text if there is none
+	Where  Arg // the condition after `where`; Text is empty if there is none
 }
 
 // Arg is the text of one argument.
@@ -24,9 +23,8 @@ type Arg struct {
 	From int // rune offset of Text in the call; Error.Shift takes it
 }
 
-// ParseCall takes apart a text that is exactly one call: a name and arguments
-// between parentheses, and perhaps `where` and a condition. It does not look inside the
-// arguments. The error is an *Error.
+// ParseCall parses a text that is exactly one call: a name and arguments between parentheses, and
+// optionally `where` and a condition. It does not look inside the arguments. The error is an *Error.
 func ParseCall(text string) (*Call, error) {
 	toks, err := tokens(text)
 	if err != nil {
@@ -92,9 +90,8 @@ func checkArgs(c *Call) error {
 	return nil
 }
 
-// tokens lexes a text and refuses what no expression may have: too great a
-// length, bytes that are not UTF-8, comments, nesting beyond MaxDepth. The last
-// token is EOF.
+// tokens lexes an expression. It rejects excessive length, invalid UTF-8, comments and
+// nesting beyond MaxDepth. The last token is EOF.
 func tokens(text string) ([]lexer.Token, *Error) {
 	if len(text) > MaxSourceBytes {
 		return nil, &Error{To: 1, Rule: "too-large", Msg: "the expression is longer than 16 KiB"}

@@ -34,12 +34,12 @@ type letVar struct {
 	bind    func(from, to int) node
 }
 
-// fault is an error at a node that exists already.
+// errorf returns an error positioned at a typed node.
 func (c *checker) errorf(i *base, rule, hint, format string, args ...any) *Error {
 	return &Error{From: i.from, To: max(i.to, i.from+1), Rule: rule, Hint: hint, Msg: fmt.Sprintf(format, args...)}
 }
 
-// faultAt is an error at a node of the syntax tree.
+// errorAt returns an error at a node of the syntax tree.
 func errorAt(n ast.Node, rule, hint, format string, args ...any) *Error {
 	l := n.Location()
 	return &Error{From: l.From, To: max(l.To, l.From+1), Rule: rule, Hint: hint, Msg: fmt.Sprintf(format, args...)}
@@ -130,8 +130,7 @@ func (c *checker) dispatch(n ast.Node) (node, *Error) {
 	return nil, errorAt(n, "syntax", "", "this construct is not supported")
 }
 
-// fold replaces a node over constants by its value. That it fails is known now,
-// then, and is a fault of the text.
+// fold replaces a node over constants by its value. A failure becomes a compile error.
 func (c *checker) fold(n node) (node, *Error) {
 	i := n.info()
 	if c.opts.noFold {

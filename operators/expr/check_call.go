@@ -65,7 +65,7 @@ func (c *checker) unknownFunction(cl *call) *Error {
 	return errorAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name)
 }
 
-// otherNames are functions of expr and of SQL that are called differently here.
+// otherNames maps function names from expr-lang and SQL to hints.
 var otherNames = map[string]string{
 	"uppercase": "write upper(s)", "toUpper": "write upper(s)", "lowercase": "write lower(s)", "toLower": "write lower(s)", "strip": "write trim(s)",
 	"substring": "write substr(s, from, n)", "length": "write len(s)", "size": "write len(s)",
@@ -106,8 +106,8 @@ func (c *checker) overloaded(name string, at span, args ...node) (node, *Error) 
 	return nil, c.noOverload(b, at, args)
 }
 
-// fits says whether the arguments have the parameters' kinds. A constant parameter
-// takes only a constant where another overload would take the argument.
+// fits reports whether the arguments have the parameters' kinds. A constant parameter takes
+// only a constant where another overload would take the argument.
 func (o *overload) fits(args []node, promote bool) bool {
 	if len(args) != len(o.params) {
 		return false
@@ -171,7 +171,7 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 	return newApply(result, fn, o.fails, cost, at.from, at.to, operands...), nil
 }
 
-// noOverload says why no overload fits, by the one that comes nearest.
+// noOverload explains why no overload fits, using the closest one.
 func (c *checker) noOverload(b *builtin, at span, args []node) *Error {
 	usage := "usage: " + strings.Join(b.Signatures, ", or ")
 	best, bestAt := -1, -1

@@ -12,14 +12,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Types with decimals:
+// Typing rules for decimals:
 //
-//   - An integer, and a literal such as 12.30, is a decimal beside one.
-//   - + and - have the digits of the operand with more behind the point, * has the digits
-//     of both.
-//   - / gives a float64, and so does everything with a float64 that is no literal.
+//   - Next to a decimal, an integer or a literal such as 12.30 is a decimal too.
+//   - + and - take the larger scale of their operands; * takes the sum of the scales.
+//   - / gives a float64, as does any operation with a non-literal float64.
 
-// literalTexts are the numbers with a point or an exponent as they are written, by place.
+// literalTexts returns the source text of each float literal, by position.
 func literalTexts(toks []lexer.Token) map[int]string {
 	texts := map[int]string{}
 	for _, t := range toks {
@@ -30,7 +29,7 @@ func literalTexts(toks []lexer.Token) map[int]string {
 	return texts
 }
 
-// floatLiteral is a constant that also knows its text, so that it can be a decimal.
+// floatLiteral returns a constant that also knows its text, so that it can be a decimal.
 func (c *checker) floatLiteral(n *ast.FloatNode) node {
 	l := n.Location()
 	text := c.literals[l.From]
@@ -40,7 +39,7 @@ func (c *checker) floatLiteral(n *ast.FloatNode) node {
 	return newConstant(typ{kind: kFloat}, l.From, l.To, value{f: n.Value, s: text})
 }
 
-// negateLiteral is the literal with a minus in front.
+// negateLiteral negates a float literal, preserving its text.
 func negateLiteral(n node, at span) (node, bool) {
 	v, ok := constOf(n)
 	if !ok || n.info().t.kind != kFloat || v.s == "" {
@@ -53,7 +52,7 @@ func negateLiteral(n node, at span) (node, bool) {
 	return newConstant(typ{kind: kFloat}, at.from, at.to, value{f: -v.f, s: text}), true
 }
 
-// literalDecimal is a literal as the shortest decimal.
+// literalDecimal returns a literal as the shortest decimal.
 func literalDecimal(n node) (*constant, bool) {
 	v, ok := constOf(n)
 	if !ok || n.info().t.kind != kFloat || v.s == "" {
@@ -72,8 +71,8 @@ func literalDecimal(n node) (*constant, bool) {
 	return newConstant(typ{kind: decimalOf(uint8(scale))}, i.from, i.to, value{i: units}), true
 }
 
-// besideDecimals makes decimals of literals if one of the nodes is a decimal. exact says
-// whether all nodes are decimals, integers or nil then.
+// promoteLiterals converts literals to decimals if any node is a decimal. exact reports
+// whether all nodes are then decimals, integers or nil.
 func promoteLiterals(nodes []node) (out []node, exact bool) {
 	any := false
 	for _, n := range nodes {
@@ -96,7 +95,7 @@ func promoteLiterals(nodes []node) (out []node, exact bool) {
 	return out, true
 }
 
-// digitsBehind is how many digits of an exact number stand behind the point.
+// fractionDigits returns the scale of a decimal, or 0 for an integer.
 func fractionDigits(k kind) uint8 {
 	if k.isDecimal() {
 		return k.scale()
@@ -106,7 +105,7 @@ func fractionDigits(k kind) uint8 {
 
 func scaleOf(n node) uint8 { return fractionDigits(n.info().t.kind) }
 
-// toScale is an exact number as a decimal with at least as many digits behind the point.
+// toScale converts an exact number to a decimal of the same or a larger scale.
 func (c *checker) toScale(n node, scale uint8) (node, *Error) {
 	i := n.info()
 	if i.t.kind == decimalOf(scale) {
@@ -183,9 +182,8 @@ func (c *checker) compareExact(op cmpOp, l, r node, at span) node {
 	return newApply(typ{kind: kBool}, kern, false, costLoop, at.from, at.to, l, r)
 }
 
-// unitsConst rewrites a comparison of scale a with a constant of scale b as one with
-// units of scale a. It says no where there is none: for digits that scale a does not
-// have, under == and !=, and beyond int64.
+// unitsConst rewrites a comparison of scale a with a constant of scale b as one with units of scale
+// a. It returns false for digits that scale a does not have, under == and !=, and beyond int64.
 func unitsConst(op cmpOp, units int64, a, b uint8) (cmpOp, int64, bool) {
 	if a >= b {
 		units, over := mulInt(units, columnar.PowersOfTen[a-b])
@@ -204,8 +202,8 @@ func unitsConst(op cmpOp, units int64, a, b uint8) (cmpOp, int64, bool) {
 	return op, 0, false
 }
 
-// saturated is x * power, or the end of int64 that it is beyond: every decimal compares
-// with that as it does with the product.
+// saturated returns x * power clamped to int64, which compares with any decimal as the true
+// product would.
 func saturated(x, power int64) int64 {
 	if product, over := mulInt(x, power); over == 0 {
 		return product

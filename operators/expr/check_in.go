@@ -74,7 +74,7 @@ func (c *checker) between(x node, r *ast.BinaryNode, at span) (node, *Error) {
 	return newLogic(false, sides[0], sides[1], at.from, at.to), nil
 }
 
-// anyOf is x == a or x == b or ...
+// anyOf returns x == a or x == b or ...
 func (c *checker) anyOf(x node, items []node, at span) (node, *Error) {
 	var out node
 	for _, item := range items {
@@ -94,9 +94,8 @@ func (c *checker) anyOf(x node, items []node, at span) (node, *Error) {
 	return out, nil
 }
 
-// constSet is membership in a list of constants of x's kind, as a set. ok is false
-// where there is no such set: the list has other things in it, or is short enough
-// for comparisons.
+// constSet compiles membership in a list of constants of x's kind to a set lookup. ok is
+// false if the list has other items or is short enough for comparisons.
 func (c *checker) constSet(x node, items []node, at span) (out node, ok bool, err *Error) {
 	i := x.info()
 	if len(items) == 0 {

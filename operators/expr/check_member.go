@@ -7,8 +7,8 @@ import (
 	"github.com/expr-lang/expr/parser"
 )
 
-// checkMember types x.name and x[i]: of objects, of JSON values, of the parts of split, and of
-// $env, which reaches columns whose names are no identifiers.
+// checkMember types x.name and x[i]: of objects, of JSON values, of the parts of split, and
+// of $env, which reaches columns whose names are not identifiers.
 func (c *checker) checkMember(n *ast.MemberNode) (node, *Error) {
 	if object, name, ok := constantMember(n); ok && object == "$env" {
 		return c.columnNamed(name, n)
@@ -35,7 +35,7 @@ func (c *checker) checkMember(n *ast.MemberNode) (node, *Error) {
 	}
 }
 
-// constantMember takes object.name and object["name"] apart.
+// constantMember splits object.name or object["name"].
 func constantMember(n *ast.MemberNode) (object, name string, ok bool) {
 	id, isName := n.Node.(*ast.IdentifierNode)
 	text, isText := n.Property.(*ast.StringNode)
@@ -45,8 +45,8 @@ func constantMember(n *ast.MemberNode) (object, name string, ok bool) {
 	return id.Value, text.Value, true
 }
 
-// Members lists what an expression names of an object, each once: a and b in
-// object.a == object["b"]. A text that is no expression has none; Compile says why.
+// Members lists the distinct members of object that an expression uses: a and b in object.a
+// == object["b"]. It returns nil for an invalid expression; Compile reports the error.
 func Members(text, object string) []string {
 	if _, err := tokens(text); err != nil {
 		return nil

@@ -11,7 +11,7 @@ import (
 // Members of objects are columns: customer.id is found by its path, and nothing is left
 // of the object when the expression runs.
 
-// objectMember is the column that x.name means if x is an object; nil if x is none.
+// objectMember returns the column that x.name refers to, or nil if x is not an object.
 func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
 	path := c.path(n)
 	if len(path) < 2 {
@@ -36,13 +36,13 @@ func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
 	return nil, errorAt(n, "unknown-column", hint, "%s has no member %q", strings.Join(outer, "."), name)
 }
 
-// isObject is the error of an object where a value is needed.
+// isObject returns the error of an object where a value is needed.
 func isObject(n ast.Node, name string, members []string) *Error {
 	return errorAt(n, "type-mismatch", fmt.Sprintf("name one of its members, such as %s.%s", name, members[0]), "%s is an object", name)
 }
 
-// path is the names that lead to a member, from a column or an object on; nil if the node
-// is something else, or if no member stands as deep.
+// path returns the names that lead from a column or object to a member. It returns nil for
+// other nodes, and for paths longer than any in the schema.
 func (c *checker) path(n ast.Node) []string {
 	var names []string // the innermost first
 	for len(names) < c.deepest {

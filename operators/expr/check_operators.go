@@ -4,7 +4,7 @@ import (
 	"github.com/expr-lang/expr/ast"
 )
 
-// span is a place in the text.
+// span is a range in the text.
 type span struct{ from, to int }
 
 func spanOf(n ast.Node) span {
@@ -95,7 +95,7 @@ func (c *checker) checkLogic(n *ast.BinaryNode, l, r node) (node, *Error) {
 		return r, nil
 	}
 	if !l.info().fails && !r.info().fails && r.info().cost < l.info().cost {
-		l, r = r, l // nobody can tell which side came first, and the cheap one narrows the rows
+		l, r = r, l // the order is unobservable, and the cheap side narrows the rows
 	}
 	at := spanOf(n)
 	return newLogic(or, l, r, at.from, at.to), nil
@@ -115,7 +115,7 @@ func (c *checker) checkTextOperator(n *ast.BinaryNode, l, r node) (node, *Error)
 	return newApply(typ{kind: kBool}, textOperators[n.Operator], false, costCall, at.from, at.to, l, r), nil
 }
 
-// isNil says whether n is the literal nil.
+// isNil reports whether n is the literal nil.
 func isNil(n node) bool { return n.info().t.kind == kNull }
 
 func (c *checker) checkCompare(n *ast.BinaryNode, l, r node) (node, *Error) {
@@ -257,7 +257,7 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 	return newIntArith(kInt, op, l, r, at.from, at.to), nil
 }
 
-// timeArith is the kind of an operation with timestamps or durations on integers.
+// timeArith returns the kind of an operation with timestamps or durations on integers.
 func timeArith(op arithOp, l, r kind) (kind, bool) {
 	switch {
 	case op == opAdd && l == kTime && r == kDuration, op == opAdd && l == kDuration && r == kTime, op == opSub && l == kTime && r == kDuration:

@@ -17,8 +17,8 @@ func (c *checker) needBool(n node, what string) *Error {
 	return c.errorf(i, "type-mismatch", hint, "%s must be bool, got %s", what, i.t.kind)
 }
 
-// unify gives all nodes one kind: integers become floats beside floats, exact numbers
-// take the most digits behind the point, and nil takes the kind of the others.
+// unify gives all nodes one kind: integers become floats next to floats, exact numbers take
+// the largest scale, and nil takes the kind of the others.
 func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
 	k := kNull
 	nodes, exact := promoteLiterals(nodes)
@@ -49,7 +49,7 @@ func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
 	return out, nil
 }
 
-// as is n with kind k, which it has, or is nil, or an exact number where k is float.
+// as converts n to kind k. n must have that kind, be nil, or be an exact number if k is kFloat.
 func (c *checker) as(k kind, n node) node {
 	i := n.info()
 	switch {
@@ -63,7 +63,7 @@ func (c *checker) as(k kind, n node) node {
 	return newToFloat(n)
 }
 
-// castHint says how a value of kind from becomes one of kind to.
+// castHint suggests a conversion between two kinds.
 func castHint(from, to kind) string {
 	if from == kTime && to == kString || from == kString && to == kTime {
 		return `convert with timestamp("2026-01-02T03:04:05Z") or string(...)`

@@ -57,7 +57,7 @@ func (c *column) row(e *Eval, i int32) (value, *Fault) {
 	panic(fmt.Sprintf("expr: column %T passed checkColumn", arr))
 }
 
-// checkColumn says whether column c of the batch is what the schema says.
+// checkColumn checks that column c of the batch matches the schema.
 func checkColumn(b *columnar.Batch, c int, want columnar.Column) error {
 	arr := b.Cols[c]
 	if arr == nil {
@@ -73,7 +73,7 @@ func checkColumn(b *columnar.Batch, c int, want columnar.Column) error {
 	return nil
 }
 
-// load is an Arrow array as a vec. Values are shared; a bitmap becomes bytes.
+// load returns an Arrow array as a vec. Values are shared; a bitmap becomes bytes.
 func (e *Eval) load(arr arrow.Array) vec {
 	v := vec{mask: -1}
 	switch a := arr.(type) {
@@ -100,8 +100,7 @@ func (e *Eval) load(arr arrow.Array) vec {
 	return v
 }
 
-// bufferBytes is a whole buffer, from before the array's offset. An empty array may
-// have none.
+// bufferBytes returns a whole buffer, ignoring the array's offset. An empty array may have none.
 func bufferBytes(a arrow.Array, which int) []byte {
 	if b := a.Data().Buffers()[which]; b != nil {
 		return b.Bytes()

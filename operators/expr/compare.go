@@ -16,7 +16,7 @@ const (
 
 var cmpOps = map[string]cmpOp{"==": cmpEq, "!=": cmpNe, "<": cmpLt, "<=": cmpLe, ">": cmpGt, ">=": cmpGe}
 
-// flip is the comparison with its operands exchanged.
+// flip returns the comparison with its operands exchanged.
 func (op cmpOp) flip() cmpOp {
 	return [...]cmpOp{cmpEq, cmpNe, cmpGt, cmpGe, cmpLt, cmpLe}[op]
 }
@@ -50,8 +50,8 @@ func b2i(b bool) int {
 // number is what the fast comparisons work on.
 type number interface{ int64 | float64 }
 
-// compare is a comparison of two numbers of one lane: integers, timestamps and
-// durations (T is int64) or floats. A constant stands on the right.
+// compare is a comparison of two numbers of one lane: integers, timestamps and durations (T
+// is int64) or floats. A constant is always on the right.
 type compare[T number] struct {
 	base
 	op   cmpOp

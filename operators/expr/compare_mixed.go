@@ -20,9 +20,8 @@ func compareMixed(op cmpOp, i int64, f float64) bool {
 	return holds(op, whole, f) // i is the floor of f; what is left decides
 }
 
-// mixedConst rewrites a comparison of an integer with a float constant as one of
-// integers, for the fast loops. It says no where there is none: NaN, a fraction
-// under == or !=, and values beyond the integers.
+// mixedConst rewrites a comparison of an integer with a float constant as one of integers, for the
+// fast loops. It returns false for NaN, a fraction under == or !=, and values beyond the integers.
 func mixedConst(op cmpOp, f float64) (cmpOp, int64, bool) {
 	if f != f || f >= 1<<63 || f < -1<<63 {
 		return op, 0, false
@@ -40,7 +39,7 @@ func mixedConst(op cmpOp, f float64) (cmpOp, int64, bool) {
 	return op, 0, false
 }
 
-// exactFloat says whether a float64 holds the integer exactly.
+// exactFloat reports whether a float64 holds the integer exactly.
 func exactFloat(i int64) bool {
 	f := float64(i)
 	return f < 1<<63 && int64(f) == i

@@ -27,7 +27,7 @@ func newTextKey(want string) textKey {
 	return key
 }
 
-// headAt is the eight bytes from place at, those beyond the end as zeros.
+// headAt returns the eight bytes at offset at, padded with zeros.
 func headAt(data []byte, at int32) uint64 {
 	if int(at)+8 <= len(data) {
 		return binary.LittleEndian.Uint64(data[at:])
@@ -37,13 +37,13 @@ func headAt(data []byte, at int32) uint64 {
 	return binary.LittleEndian.Uint64(word[:])
 }
 
-// short is 1 if a text of that size which begins with head is the key, for keys of
-// at most eight bytes. It is small enough to be inlined.
+// short returns 1 if a text of that size which begins with head is the key, for keys of at
+// most eight bytes. It is small enough to be inlined.
 func (k *textKey) short(size int32, head uint64) int {
 	return b2i(size == k.size) & b2i(head&k.mask == k.head)
 }
 
-// matches is 1 if data[from:to], which begins with head, is the key.
+// matches returns 1 if data[from:to], which begins with head, is the key.
 func (k *textKey) matches(data []byte, from, to int32, head uint64) int {
 	same := k.short(to-from, head)
 	if k.size > 8 {

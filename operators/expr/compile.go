@@ -9,8 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Compile parses text, checks it against the schema and makes a program of it.
-// The error is an *Error.
+// Compile parses text, checks it against the schema and returns a Program. The error is an *Error.
 func Compile(text string, schema *columnar.Schema, opts Options) (*Program, error) {
 	p, err := compile(text, schema, opts)
 	if err != nil {
@@ -73,8 +72,8 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	return prog, nil
 }
 
-// finestUnit is the finest unit among the timestamps that are read, so that a
-// column computed from others loses nothing on the wire; milliseconds if none are.
+// finestUnit returns the finest unit among the timestamps that are read, so that a column
+// computed from others loses nothing on the wire; milliseconds if none are.
 func finestUnit(schema *columnar.Schema, reads []int) columnar.Unit {
 	fineness := map[columnar.Unit]int{columnar.Second: 1, columnar.Millisecond: 2, columnar.Microsecond: 3, columnar.Nanosecond: 4}
 	var unit columnar.Unit
@@ -91,7 +90,7 @@ func finestUnit(schema *columnar.Schema, reads []int) columnar.Unit {
 func (c *checker) want(root node) (node, *Error) {
 	i := root.info()
 	if _, ok := root.(*column); ok && i.t.kind == kAny && c.opts.Want == columnar.Invalid {
-		return root, nil // a list that is only handed on
+		return root, nil // a list that is only passed through
 	}
 	switch i.t.kind {
 	case kNull:

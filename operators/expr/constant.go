@@ -1,6 +1,6 @@
 package expr
 
-// constant is a literal, or what folding made of a subtree of literals.
+// constant is a literal or a folded subtree of literals.
 type constant struct {
 	base
 	v   value
@@ -37,7 +37,7 @@ func newConstant(t typ, from, to int, v value) *constant {
 func (c *constant) columns(*Eval, []int32) vec       { return c.vec }
 func (c *constant) row(*Eval, int32) (value, *Fault) { return c.v, nil }
 
-// constOf is n's value if n is a constant that is not null.
+// constOf returns n's value if n is a constant that is not null.
 func constOf(n node) (value, bool) {
 	c, ok := n.(*constant)
 	if !ok || c.v.null {

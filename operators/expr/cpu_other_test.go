@@ -6,5 +6,5 @@ import "time"
 
 var processStart = time.Now()
 
-// cpuTime is the clock where the processor time is not to be had.
+// cpuTime returns wall-clock time where CPU time is unavailable.
 func cpuTime() time.Duration { return time.Since(processStart) }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// cpuTime is the processor time that this process has used, which other processes
-// on the machine disturb less than they do the clock.
+// cpuTime returns the processor time that this process has used, which other processes on
+// the machine disturb less than they do the clock.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

@@ -16,7 +16,7 @@ var errDecimalOverflow = errors.New(msgDecimalOverflow)
 // numeral is a number as it is written.
 type numeral struct {
 	digits   string // without sign and exponent; may have a point
-	whole    int    // how many digits stand before the point
+	whole    int    // number of digits before the point
 	exponent int
 	negative bool
 }
@@ -48,8 +48,8 @@ func readNumeral(s string) (n numeral, ok bool) {
 	return n, count > 0 && s[end]|0x20 == 'e' && (err == nil || errors.Is(err, strconv.ErrRange))
 }
 
-// units is the number in units of a decimal, halves rounded away from zero. For that the
-// first digit that is dropped is enough.
+// units returns the number in units of a decimal, halves rounded away from zero. For that
+// the first digit that is dropped is enough.
 func (n numeral) units(scale uint8) (int64, error) {
 	keep := n.whole + n.exponent + int(scale)
 	units := int64(0)
@@ -85,7 +85,7 @@ func (n numeral) units(scale uint8) (int64, error) {
 	return units, nil
 }
 
-// behind is how many digits behind the point the number needs.
+// fractionDigits returns the number of decimal places that n needs.
 func (n numeral) fractionDigits() int {
 	last, i := 0, 0
 	for _, c := range []byte(n.digits) {
@@ -99,14 +99,14 @@ func (n numeral) fractionDigits() int {
 	return max(0, last-n.whole-n.exponent)
 }
 
-// floatToUnits is a float in units of a decimal. The float is taken for the number that
-// it is written as, so that 2.675 becomes 2.68, though in binary it is a little less.
+// floatToUnits converts a float to an unscaled decimal. It rounds the printed value, so
+// 2.675 becomes 2.68 even though the binary value is slightly less.
 func floatToUnits(x float64, scale uint8) (int64, error) {
 	if x != x || math.IsInf(x, 0) {
 		return 0, errNotFinite
 	}
-	// Both the product and the number as written are within 2^-52 of x, so only close to
-	// a half can the text say otherwise.
+	// Both the product and the number as written are within 2^-52 of x, so only close to a half
+	// can the text round differently.
 	y := math.Abs(x) * float64(columnar.PowersOfTen[scale])
 	if y < 1<<51 {
 		whole := math.Floor(y)
@@ -136,7 +136,7 @@ func roundUnits(units, power int64) int64 {
 	return whole
 }
 
-// rescale is the function from units of one scale to those of another.
+// rescale returns the function from units of one scale to those of another.
 func rescale(from, to uint8) func(int64) (int64, error) {
 	if to < from {
 		power := columnar.PowersOfTen[from-to]

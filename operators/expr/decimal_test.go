@@ -71,7 +71,7 @@ func TestDecimalsAgainstRationals(t *testing.T) {
 	}
 }
 
-// rounded is x with so many digits behind the point, halves away from zero.
+// rounded returns x with so many decimal places, halves away from zero.
 func rounded(x *big.Rat, digits uint8) *big.Rat {
 	r, _ := new(big.Rat).SetString(x.FloatString(int(digits))) // which rounds halves away from zero
 	return r

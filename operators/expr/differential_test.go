@@ -99,7 +99,7 @@ func TestEqualsExprMachine(t *testing.T) {
 	}
 }
 
-// machineRow is a row as expr's environment.
+// machineRow returns a row as expr's environment.
 func machineRow(b *columnar.Batch, i int) map[string]any {
 	env := map[string]any{}
 	c := &column{}

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// Error is a fault in an expression's text.
+// Error is a compile error in an expression.
 type Error struct {
 	From, To int    // runes of the text that are at fault: [From, To)
 	Msg      string // what is wrong
@@ -25,8 +25,8 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Shift is the error as seen from a text in which the expression starts at rune
-// offset by, for instance the argument of a call (see Arg.From).
+// Shift returns the error as seen from a text in which the expression starts at rune offset
+// by, for instance the argument of a call (see Arg.From).
 func (e *Error) Shift(by int) *Error {
 	c := *e
 	c.From += by
@@ -34,16 +34,16 @@ func (e *Error) Shift(by int) *Error {
 	return &c
 }
 
-// within moves the place into the text: expr gives some nodes none, and the end of
-// the text lies beyond it.
+// within clamps the position to the text: expr-lang gives some nodes no position, and EOF
+// lies beyond the end.
 func (e *Error) within(text string) {
 	n := max(1, utf8.RuneCountInString(text))
 	e.From = min(e.From, n-1)
 	e.To = min(max(e.To, e.From+1), n)
 }
 
-// Fault is why an expression has no value for a row: an overflow, a division by
-// zero, a text that is not a number.
+// Fault is a runtime error for one row, such as an overflow, a division by zero or a failed
+// conversion.
 type Fault struct {
 	Text     string // the whole expression
 	From, To int    // runes of Text that failed
@@ -60,13 +60,13 @@ type RowError struct {
 	Err error // a *Fault
 }
 
-// RowErrors are the rows of a batch that failed, ascending, each at most once. A
-// nil *RowErrors means none. It is lent until the Eval's next call.
+// RowErrors are the rows of a batch that failed, ascending, each at most once. A nil
+// *RowErrors means none. It is valid until the Eval's next call.
 type RowErrors struct {
 	List []RowError
 }
 
-// Len is the number of rows that failed; it may be called on nil.
+// Len returns the number of rows that failed; it may be called on nil.
 func (r *RowErrors) Len() int {
 	if r == nil {
 		return 0
@@ -74,7 +74,7 @@ func (r *RowErrors) Len() int {
 	return len(r.List)
 }
 
-// Get is the fault of a row, or nil; it may be called on nil.
+// Get returns the fault of a row, or nil; it may be called on nil.
 func (r *RowErrors) Get(row int32) error {
 	if r == nil {
 		return nil

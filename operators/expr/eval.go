@@ -47,21 +47,19 @@ type Eval struct {
 	vm  vm.VM
 }
 
-// New makes an evaluator with its own scratch memory.
+// New returns an evaluator with its own scratch memory.
 func (p *Program) New() *Eval {
 	n := len(p.schema.Columns)
 	return &Eval{p: p, maxText: maxBatchText, cols: make([]vec, n), have: make([]bool, n),
 		vars: make([]vec, p.slots), rowVars: make([]value, p.slots)}
 }
 
-// Run computes the expression for the rows of b.Sel. The array is b.Rows long and
-// of type Type().Arrow(); rows outside b.Sel and rows in the errors hold nothing
-// of meaning. The array is lent until the next call of Run or Filter on this Eval
-// (or is one of b.Cols, if the expression is just a column) and must not be kept.
+// Run evaluates the expression for the rows of b.Sel. The array has length b.Rows and type
+// Type().Arrow(); unselected and failed rows are undefined. It is valid until the next Run
+// or Filter on this Eval, and is one of b.Cols if the expression is just a column.
 //
-// The error is for a batch that does not fit the schema that the program was
-// compiled against, or for more than 256 MiB of computed text, which a smaller batch
-// may stay below; row faults are RowErrors.
+// Run returns an error if the batch does not match the program's schema or produces more
+// than 256 MiB of text, which a smaller batch may avoid. Per-row failures are in RowErrors.
 func (e *Eval) Run(b *columnar.Batch) (arrow.Array, *RowErrors, error) {
 	return e.run(b, e.p.mode)
 }
@@ -90,9 +88,9 @@ func (e *Eval) run(b *columnar.Batch, mode Mode) (arrow.Array, *RowErrors, error
 	return arr, e.end(), nil
 }
 
-// Filter is the rows of b.Sel for which a boolean program is true (not false, not
-// null, not failed), ascending and never nil. They are written into the memory of
-// into, which may be nil, is grown as needed, and must not be b.Sel.
+// Filter returns the rows of b.Sel for which a boolean program is true (not false, not
+// null, not failed), ascending and never nil. They are written into the memory of into,
+// which may be nil, is grown as needed, and must not be b.Sel.
 func (e *Eval) Filter(b *columnar.Batch, into []int32) ([]int32, *RowErrors, error) {
 	return e.runFilter(b, into, e.p.mode)
 }
@@ -122,7 +120,7 @@ func (e *Eval) runFilter(b *columnar.Batch, into []int32, mode Mode) ([]int32, *
 	return into, e.end(), nil
 }
 
-// begin checks the batch and forgets the last call.
+// begin checks the batch and resets the per-call state.
 func (e *Eval) begin(b *columnar.Batch) error {
 	if len(b.Cols) != len(e.cols) {
 		return e.wrap(fmt.Errorf("the batch has %d columns, the program was compiled for %d", len(b.Cols), len(e.cols)))
@@ -152,7 +150,7 @@ func (e *Eval) begin(b *columnar.Batch) error {
 	return nil
 }
 
-// wrap is the error of a whole batch.
+// wrap adds the expression to an error that affects the whole batch.
 func (e *Eval) wrap(err error) error {
 	return fmt.Errorf("evaluate %q: %w", clip(e.p.text, 200), err)
 }
@@ -166,8 +164,8 @@ func (e *Eval) end() *RowErrors {
 	return &e.errs
 }
 
-// dropFailed removes the rows that failed, in place. A node such as `x == nil` is
-// true or false whatever became of x.
+// dropFailed removes the rows that failed, in place. A node such as `x == nil` is true or
+// false even if x failed.
 func (e *Eval) dropFailed(rows []int32) []int32 {
 	if e.failed == nil {
 		return rows
@@ -219,7 +217,7 @@ func (e *Eval) fault(n *base, msg string) *Fault {
 	return &Fault{Text: e.p.text, From: n.from, To: n.to, Msg: msg}
 }
 
-// filter is the rows of sel where n is true, in a slice from e.sels.
+// filter returns the rows of sel where n is true, in a slice from e.sels.
 func (e *Eval) filter(n node, sel []int32) []int32 {
 	if f, ok := n.(filterer); ok {
 		return f.filter(e, sel)
@@ -230,7 +228,7 @@ func (e *Eval) filter(n node, sel []int32) []int32 {
 	return out
 }
 
-// whereTrue is the rows of sel where a boolean column is true.
+// whereTrue returns the rows of sel where a boolean column is true.
 func (e *Eval) whereTrue(v *vec, sel []int32) []int32 {
 	rows := e.rows(sel)
 	out := e.sels.get(len(rows) + 1)
@@ -242,7 +240,7 @@ func (e *Eval) whereTrue(v *vec, sel []int32) []int32 {
 	return out[:k]
 }
 
-// clock is now() of this call in microseconds.
+// clock returns now() of this call in microseconds.
 func (e *Eval) clock() int64 {
 	if e.now == 0 {
 		e.now = time.Now().UnixMicro()

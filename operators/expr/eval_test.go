@@ -87,7 +87,7 @@ func TestCanonical(t *testing.T) {
 	}
 }
 
-// Want converts integers for a float and refuses the rest.
+// Want converts integers for a float and rejects the rest.
 func TestWant(t *testing.T) {
 	schema := mustSchema(t, "a int64")
 	p, err := Compile(`a`, schema, Options{Want: columnar.Float64})

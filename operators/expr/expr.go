@@ -1,21 +1,20 @@
-// Package expr compiles the expressions of a pipeline and evaluates them over
-// batches.
+// Package expr compiles the expressions of a pipeline and evaluates them over batches.
 //
-// The text is expr-lang's, parsed by its parser. Types and meaning are ours and
-// are written down in docs/expressions.md: int64 and float64 compared exactly,
-// `/` is float, overflow and bad casts are row errors, every operation on null is
-// null except `== nil` and `!= nil`, and/or/not are three-valued.
+// The syntax and parser are expr-lang's. The types and semantics are described in
+// docs/expressions.md: int64 and float64 compare exactly, `/` is float division, overflow
+// and bad casts are row errors, null propagates except through `== nil` and `!= nil`, and
+// and/or/not are three-valued.
 //
-// A program is compiled once against a schema and is immutable; each operator
-// instance makes an Eval of its own, which holds the scratch memory:
+// A Program is compiled once against a schema and is immutable. Each operator instance
+// creates its own Eval, which holds the scratch memory:
 //
 //	p, err := expr.Compile(`price * 2 > limit and kind == "click"`, schema, expr.Options{Deterministic: true})
 //	...
 //	ev := p.New()
 //	sel, rowErrs, err := ev.Filter(batch, sel)
 //
-// The package does not know operators, pipelines or YAML. It does not evaluate
-// aggregate calls such as sum(price); ParseCall takes those apart.
+// The package knows nothing of operators, pipelines or YAML. It does not evaluate aggregate
+// calls such as sum(price), but ParseCall parses them.
 package expr
 
 import (
@@ -33,22 +32,21 @@ const (
 	MaxValueBytes   = 1 << 20  // length of a string that repeat, replace or concat may build
 )
 
-// Options say what an expression may use and must yield. The zero value allows
-// everything and wants nothing.
+// Options configures Compile. The zero value imposes no restrictions.
 type Options struct {
-	// Deterministic refuses now(): the result must depend on the row alone.
+	// Deterministic rejects now(): the result must depend on the row alone.
 	Deterministic bool
 	// Want is the kind that the expression must have, for instance Bool for a
 	// filter. Invalid means any. An int64 expression is accepted for Float64 and
 	// converted.
 	Want columnar.Kind
-	// Zone is whose clocks time functions read that name no zone; nil is UTC.
+	// Zone is the default time zone of time functions; nil means UTC.
 	Zone *time.Location
 
 	noFold bool // in tests: leave operations on constants to the evaluation
 }
 
-// Mode says how a program is evaluated.
+// Mode is how a program is evaluated.
 type Mode string
 
 // The modes of evaluation.

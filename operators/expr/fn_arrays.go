@@ -53,19 +53,18 @@ func arrayFunction(name, signature, doc, example, result string) builtin {
 	}
 }
 
-// isArrayFunction says whether calls of name are opaque.
+// isArrayFunction reports whether calls of name are opaque.
 func isArrayFunction(name string) bool {
 	b, ok := builtins[name]
 	return ok && b.Category == "arrays"
 }
 
-// checkArrayCall is reached by the name of an array function with wrong use only:
-// right use is found by untyped before.
+// checkArrayCall handles misuse of an array function; untyped catches valid uses earlier.
 func checkArrayCall(c *checker, cl *call) (node, *Error) {
 	return c.checkOpaque(cl.at)
 }
 
-// splitPart is part i of s, as split(s, sep)[i].
+// splitPart returns part i of s, as split(s, sep)[i].
 func splitPart(s, sep string, i int64) (string, error) {
 	if i < 0 {
 		n := int64(strings.Count(s, sep)) + 1
@@ -94,8 +93,8 @@ func splitPart(s, sep string, i int64) (string, error) {
 	return part, nil
 }
 
-// untyped says whether a node of the syntax tree yields something that only the
-// virtual machine can compute: arrays, objects, and what is made of them.
+// untyped reports whether a node of the syntax tree yields something that only the virtual
+// machine can compute: arrays, objects, and what is made of them.
 func (c *checker) untyped(n ast.Node) (bool, *Error) {
 	if err := c.count(n); err != nil {
 		return false, err

@@ -55,7 +55,7 @@ var decimalFunctions = []builtin{
 	},
 }
 
-// toDecimal is the overload of decimal for one kind of argument.
+// toDecimal returns the overload of decimal for one kind of argument.
 func toDecimal(name string, from kind, null bool, convert func(arg kind, scale uint8) kernel) overload {
 	return overload{params: []param{p(name, from), fixed("digits", kInt)}, result: typ{kDecimal, null}, fails: true,
 		typed: func(arg kind, consts []value) (kind, kernel, *argError) {
@@ -79,10 +79,10 @@ func textToUnits(s string, scale uint8) (int64, error) {
 type numberLayout struct {
 	group  string // between thousands
 	point  string
-	digits uint8 // behind the point
+	digits uint8 // decimal places
 }
 
-// readNumberLayout takes a layout apart: 1, a mark, 234, and maybe another mark and digits.
+// readNumberLayout parses a layout: 1, a separator, 234, and optionally another separator and digits.
 func readNumberLayout(text string) (l numberLayout, ok bool) {
 	rest, ok := strings.CutPrefix(text, "1")
 	if !ok {
@@ -97,7 +97,7 @@ func readNumberLayout(text string) (l numberLayout, ok bool) {
 	return l, l.point != "" && l.point != l.group && rest != "" && len(rest) <= columnar.DecimalDigits && strings.Trim(rest, "0123456789") == ""
 }
 
-// cutMark takes a character off that is no digit.
+// cutMark removes a leading non-digit character.
 func cutMark(s string) (mark, rest string) {
 	r, n := utf8.DecodeRuneInString(s)
 	if n == 0 || unicode.IsDigit(r) {
@@ -135,7 +135,7 @@ func (l *numberLayout) appendFloat(dst []byte, x float64) ([]byte, error) {
 	return nil, errNotFinite
 }
 
-// marked writes the marks and the missing zeros into the number that begins at from.
+// marked inserts separators and trailing zeros into the number that begins at from.
 func (l *numberLayout) marked(dst []byte, from int) []byte {
 	if dst[from] == '-' {
 		from++

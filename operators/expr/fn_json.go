@@ -37,8 +37,8 @@ func validJSON(s string) (string, error) {
 	return s, nil
 }
 
-// member is the value of the first member with that name; null if there is none,
-// or it is null, or j is not an object.
+// member returns the value of the first member with that name; null if there is none, or it
+// is null, or j is not an object.
 func member(j, name string) (string, error) {
 	sc := jsonScanner{text: j}
 	if sc.space(); !sc.take('{') {
@@ -61,8 +61,8 @@ func member(j, name string) (string, error) {
 	return "", sc.missing()
 }
 
-// element is element i of an array; negative counts from the end. Null if there
-// is none, or it is null, or j is not an array.
+// element returns element i of an array; negative counts from the end. Null if there is
+// none, or it is null, or j is not an array.
 func element(j string, i int64) (string, error) {
 	if i < 0 {
 		n, ok, err := jsonCount(j, '[', ']')
@@ -183,14 +183,14 @@ func jsonToBool(j string) (uint8, error) {
 	return b, nil
 }
 
-// jsonScalar is the text of a JSON value, a string's without its quotes.
+// jsonScalar returns the text of a JSON value, a string's without its quotes.
 func jsonScalar(j string) (string, error) {
 	s := trimJSON(j)
 	switch {
 	case s == "null":
 		return "", errNull
 	case len(s) > 1 && s[0] == '"':
-		return s[1 : len(s)-1], nil // with an escape it is no number or boolean anyway
+		return s[1 : len(s)-1], nil // with an escape it is not a number or boolean anyway
 	}
 	return s, nil
 }

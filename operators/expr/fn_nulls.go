@@ -10,7 +10,7 @@ var nullFunctions = []builtin{
 	},
 }
 
-// checkArgs types the arguments of a special form that takes at least two.
+// checkArgs types a call's arguments and checks their minimum number.
 func (c *checker) checkArgs(cl *call, least int) ([]node, *Error) {
 	if len(cl.args) < least {
 		return nil, errorAt(cl.at, "argument-count", "usage: "+builtins[cl.name].Signatures[0], "%s needs at least %d arguments", cl.name, least)

@@ -49,8 +49,8 @@ var numberFunctions = []builtin{
 	extreme("max", "The greatest of the arguments: numbers, strings, timestamps or durations. NaN if one of them is.", "max(3, 1.5, 2)", "3.0"),
 }
 
-// rounding is a function that leaves integers as they are. Of decimals it makes those
-// without digits behind the point, by a division of their units.
+// rounding builds a rounding function. It leaves integers unchanged and reduces decimals to
+// scale 0 with divide.
 func rounding(name, doc, example, result string, f func(float64) float64, divide func(units, power int64) int64) builtin {
 	return builtin{
 		Function: Function{Name: name, Category: "numbers", Doc: doc, Examples: []Example{{example, result}, {name + "(7)", "7"}}},
@@ -65,7 +65,7 @@ func rounding(name, doc, example, result string, f func(float64) float64, divide
 	}
 }
 
-// roundFunction is rounding with a second argument: how many digits are kept.
+// roundFunction builds round, which optionally takes the number of decimal places.
 func roundFunction() builtin {
 	b := rounding("round", "Rounds to a whole number or to `digits` decimal places; halves are rounded away from zero.",
 		"round(2.5)", "3.0", math.Round, roundUnits)
@@ -88,7 +88,7 @@ func roundFunction() builtin {
 	return b
 }
 
-// digitsArg is a constant number of digits behind the point, the second argument.
+// digitsArg validates a constant number of decimal places, the second argument.
 func digitsArg(v value) (uint8, *argError) {
 	if v.i < 0 || v.i > columnar.DecimalDigits {
 		return 0, &argError{1, fmt.Sprintf("the number of decimal places must be from 0 to %d", columnar.DecimalDigits), ""}
@@ -96,7 +96,7 @@ func digitsArg(v value) (uint8, *argError) {
 	return uint8(v.i), nil
 }
 
-// roundFloat rounds to so many digits. A float beyond a decimal has none behind them.
+// roundFloat rounds to the given decimal places. A float too large for a decimal has none to round.
 func roundFloat(x float64, digits uint8) float64 {
 	units, err := floatToUnits(x, digits)
 	if err != nil {
@@ -113,7 +113,7 @@ func extreme(name, doc, example, result string) builtin {
 	}
 }
 
-// float1 makes a scalar function of one from math.
+// float1 adapts a function from package math.
 func float1(f func(float64) float64) func(float64) (float64, error) {
 	return func(x float64) (float64, error) { return f(x), nil }
 }
@@ -137,7 +137,7 @@ func negate(x int64) (int64, error) {
 	return -x, nil
 }
 
-// A decimal has a counterpart of the other sign.
+// The range of decimals is symmetric, so these cannot overflow.
 func negateDecimal(x int64) (int64, error)   { return -x, nil }
 func absoluteDecimal(x int64) (int64, error) { return max(x, -x), nil }
 
@@ -169,7 +169,7 @@ func power(a, b float64) (float64, error) { return math.Pow(a, b), nil }
 func least[T int64 | float64 | string](a, b T) (T, error)    { return min(a, b), nil }
 func greatest[T int64 | float64 | string](a, b T) (T, error) { return max(a, b), nil }
 
-// extremeKernel is min or max of two values of a kind.
+// extremeKernel returns min or max of two values of a kind.
 func extremeKernel(k kind, greater bool) kernel {
 	switch {
 	case k == kFloat && greater:

@@ -81,15 +81,15 @@ func bindParseTime(consts []value, zone *time.Location, named bool) (kernel, *ar
 	}}, nil
 }
 
-// hasElement says whether two different moments look different in the layout.
+// hasElement reports whether two different moments look different in the layout.
 func hasElement(layout string) bool {
 	a := time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC)
 	b := time.Date(2012, 11, 12, 13, 14, 15, 0, time.UTC)
 	return a.Format(layout) != b.Format(layout)
 }
 
-// layoutHasYear says whether a change of the year alone can be seen. Both years
-// begin on the same day of the week and neither is a leap year.
+// layoutHasYear reports whether a change of the year alone can be seen. Both years begin on
+// the same day of the week and neither is a leap year.
 func layoutHasYear(layout string) bool {
 	a, b := time.Date(2001, 3, 4, 5, 6, 7, 0, time.UTC), time.Date(2007, 3, 4, 5, 6, 7, 0, time.UTC)
 	return a.Format(layout) != b.Format(layout)

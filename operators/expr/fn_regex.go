@@ -69,8 +69,8 @@ func bindExtract(consts []value) (kernel, *argError) {
 	}), nil
 }
 
-// findGroup is the number of a group given by number or name. A name is never
-// empty, which is how the two are told apart.
+// findGroup returns the number of a group given by number or name. A name is never empty,
+// which is how the two are told apart.
 func findGroup(re *regexp.Regexp, v value) (int, *argError) {
 	if v.s != "" {
 		if i := re.SubexpIndex(v.s); i >= 0 {

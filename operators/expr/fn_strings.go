@@ -190,7 +190,7 @@ func repeat(dst []byte, s string, n int64) ([]byte, error) {
 func indexOf(s, sub string) (int64, error)     { return runeIndex(s, strings.Index(s, sub)), nil }
 func lastIndexOf(s, sub string) (int64, error) { return runeIndex(s, strings.LastIndex(s, sub)), nil }
 
-// runeIndex is a byte position in runes; negative stays.
+// runeIndex converts a byte position to a rune position, or -1 if it is negative.
 func runeIndex(s string, at int) int64 {
 	if at < 0 {
 		return -1
@@ -214,7 +214,7 @@ func substr(s string, from, n int64) (string, error) {
 	return s[:runeOffset(s, n)], nil
 }
 
-// runeOffset is the byte position of rune n, or the end.
+// runeOffset returns the byte position of rune n, or the end.
 func runeOffset(s string, n int64) int {
 	if n >= int64(len(s)) {
 		return len(s)

@@ -126,7 +126,7 @@ func (a always) columns(*Eval, *apply, []vec, []int32) vec {
 	return vec{mask: 0, ints: []int64{int64(a)}}
 }
 
-// parseDuration reads a duration, perhaps with a sign in front, as microseconds.
+// parseDuration parses an optionally negative duration as microseconds.
 func parseDuration(text string) (int64, error) {
 	rest, negative := strings.CutPrefix(strings.TrimSpace(text), "-")
 	d, err := duration.Parse(rest)

@@ -14,7 +14,7 @@ type generator struct {
 	vars map[kind][]string
 }
 
-// gen is an expression of kind k with at most depth levels below it.
+// gen returns an expression of kind k with at most depth levels below it.
 func (g *generator) gen(k kind, depth int) string {
 	if depth <= 0 {
 		return g.leaf(k)
@@ -47,7 +47,7 @@ func (g *generator) fill(form string, depth int) string {
 	return out.String()
 }
 
-// shared are the forms that every kind has.
+// shared returns the forms that every kind has.
 func (g *generator) shared(k kind, n, depth int) string {
 	switch {
 	case n == 0:

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// jsonScanner walks over the raw text of a JSON value without decoding it. The
-// text of a json column was checked when it was decoded, so the scanner looks only
-// at structure; on malformed text it stops and says so, whatever the bytes are.
+// jsonScanner walks over the raw text of a JSON value without decoding it. The text of a
+// json column was checked when it was decoded, so the scanner looks only at structure; on
+// malformed text it stops and reports failure.
 type jsonScanner struct {
 	text  string
 	at    int
@@ -35,8 +35,8 @@ func (s *jsonScanner) take(c byte) bool {
 	return false
 }
 
-// more steps to the next member of an object or array that ends with end. After
-// it the scanner stands at the member.
+// more steps to the next member of an object or array that ends with end. It reports
+// whether there is one.
 func (s *jsonScanner) more(end byte) bool {
 	s.space()
 	if s.take(end) {
@@ -54,7 +54,7 @@ func (s *jsonScanner) more(end byte) bool {
 	return !s.bad
 }
 
-// missing is the error of a lookup that came to the end.
+// missing returns the error of a lookup that came to the end.
 func (s *jsonScanner) missing() error {
 	if s.bad {
 		return errBadJSON
@@ -62,7 +62,7 @@ func (s *jsonScanner) missing() error {
 	return errNull
 }
 
-// str is the string at the scanner with its quotes.
+// str returns the string at the scanner with its quotes.
 func (s *jsonScanner) str() (string, bool) {
 	from := s.at
 	if !s.take('"') {
@@ -81,7 +81,7 @@ func (s *jsonScanner) str() (string, bool) {
 	return "", false
 }
 
-// value is the raw value at the scanner. Nesting is counted, not recursed into.
+// value returns the raw value at the scanner. Nesting is counted, not recursed into.
 func (s *jsonScanner) value() (string, bool) {
 	from, depth := s.at, 0
 	for s.at < len(s.text) {
@@ -126,8 +126,8 @@ func sameKey(quoted, name string) bool {
 	return err == nil && string(decoded) == name
 }
 
-// unquoteJSON appends the text of a JSON string that stands in quotes. A lone
-// surrogate becomes the replacement character, as in encoding/json.
+// unquoteJSON appends the text of a quoted JSON string. A lone surrogate becomes the
+// replacement character, as in encoding/json.
 func unquoteJSON(dst []byte, quoted string) ([]byte, error) {
 	if len(quoted) < 2 || quoted[len(quoted)-1] != '"' {
 		return nil, errBadJSON

@@ -2,10 +2,9 @@ package expr
 
 import "github.com/millrace/millrace/operators/columnar"
 
-// kind is the static family of an expression. It is columnar.Kind with three
-// more that exist only inside expressions: the literal nil, durations, and values
-// that only expr's virtual machine understands. Decimals are a kind for each number of
-// digits behind the point (see decimalOf).
+// kind is the static family of an expression. It is columnar.Kind with three more that
+// exist only inside expressions: the literal nil, durations, and values that only expr's
+// virtual machine understands. Each decimal scale is a separate kind (see decimalOf).
 type kind uint8
 
 const (
@@ -22,12 +21,12 @@ const (
 	kDecimal  // any decimal, as the parameter of a function; the kinds of decimals follow it
 )
 
-// decimalOf is the kind of decimals with scale digits behind the point.
+// decimalOf returns the kind of decimals with the given scale.
 func decimalOf(scale uint8) kind { return kDecimal + 1 + kind(scale) }
 
 func (k kind) isDecimal() bool { return k > kDecimal }
 
-// scale of a decimal.
+// scale returns a decimal's number of decimal places.
 func (k kind) scale() uint8 { return uint8(k - kDecimal - 1) }
 
 var kindNames = [...]string{"nil", "bool", "int64", "float64", "string", "bytes", "timestamp", "duration", "json", "untyped", "decimal"}
@@ -52,7 +51,7 @@ func (t typ) String() string {
 	return t.kind.String()
 }
 
-// orNull is t, nullable if null.
+// orNull returns t, nullable if null.
 func (t typ) orNull(null bool) typ {
 	t.null = t.null || null
 	return t
@@ -63,7 +62,7 @@ var fromColumnar = map[columnar.Kind]kind{
 	columnar.Bytes: kBytes, columnar.Timestamp: kTime, columnar.JSON: kJSON, columnar.List: kAny,
 }
 
-// typeOf is a column's type in an expression.
+// typeOf returns a column's type in an expression.
 func typeOf(t columnar.Type) typ {
 	if t.Kind == columnar.Decimal {
 		return typ{decimalOf(t.Scale), t.Nullable}
@@ -71,7 +70,7 @@ func typeOf(t columnar.Type) typ {
 	return typ{fromColumnar[t.Kind], t.Nullable}
 }
 
-// columnar is the type as the rest of the system sees it.
+// columnar returns the type as the rest of the system sees it.
 func (t typ) columnar() columnar.Type {
 	out := columnar.Type{Nullable: t.null}
 	switch t.kind {
@@ -97,7 +96,7 @@ func (t typ) columnar() columnar.Type {
 	return out
 }
 
-// lane is where a kind's values stand in a vec.
+// lane identifies the slice of a vec that holds a kind's values.
 type lane uint8
 
 const (
@@ -107,7 +106,7 @@ const (
 	laneText              // strings, bytes, JSON
 )
 
-// lane of a kind that columns can hold; not for kNull and kAny.
+// lane returns the lane for k, which must not be kNull or kAny.
 func (k kind) lane() lane {
 	switch k {
 	case kFloat:

@@ -30,8 +30,8 @@ func (n *let) columns(e *Eval, sel []int32) vec {
 	return out
 }
 
-// lendVar ends the variable's life. If the result is the variable itself, what it
-// owned passes to the result.
+// releaseVar frees a variable. If the result aliases it, ownership of its slices passes to
+// the result.
 func (e *Eval) releaseVar(out *vec, slot int) {
 	v := &e.vars[slot]
 	if sharesValues(out, v) && out.own&ownValues == 0 {
@@ -50,7 +50,7 @@ func sharesValues(a, b *vec) bool {
 	return same(a.ints, b.ints) || same(a.floats, b.floats) || same(a.tri, b.tri) || same(a.text, b.text)
 }
 
-// same says whether two slices are the same memory, also if they are empty.
+// same reports whether two slices are the same memory, even if they are empty.
 func same[T any](a, b []T) bool { return a != nil && unsafe.SliceData(a) == unsafe.SliceData(b) }
 
 // variable reads a let.

@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Columns of lists are operands of the virtual machine, as arrays whose elements it knows
-// the types of: so tags[0] is a string, and a member that is not there is a fault of the text.
+// List columns are passed to the virtual machine as typed arrays, so tags[0] is a string
+// and an unknown member is a compile error.
 
-// isList says whether a node names a column of lists.
+// isList reports whether a node names a column of lists.
 func (c *checker) isList(n ast.Node) bool {
 	k := -1
 	switch n := n.(type) {
@@ -35,8 +35,8 @@ func (c *checker) isList(n ast.Node) bool {
 	return k >= 0 && c.schema.Columns[k].Type.Kind == columnar.List
 }
 
-// machineElement is the type of a list's elements. What can be null is of any type, since
-// the machine's own types have no null.
+// machineElement returns the type of a list's elements. Nullable values have type any,
+// since the machine's own types have no null.
 func machineElement(elem *columnar.Schema) types.Type {
 	if elem.Plain() {
 		return machineColumn(elem.Columns[0].Type)
@@ -66,7 +66,7 @@ func machineColumn(t columnar.Type) types.Type {
 	return machineType(typeOf(t).kind)
 }
 
-// listValue is the list of a row as the machine has it.
+// listValue converts a row's list to a value of the virtual machine.
 func listValue(a *array.List, elem *columnar.Schema, row int) ([]any, error) {
 	from, to := a.ValueOffsets(row)
 	columns := columnar.Elements(a)

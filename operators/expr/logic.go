@@ -46,7 +46,7 @@ func (n *logic) combine(a, b uint8) uint8 {
 	return and3(a, b)
 }
 
-// decides is the state of the left side that makes the right one irrelevant.
+// decides returns the state of the left side that makes the right one irrelevant.
 func (n *logic) decides() uint8 { return uint8(b2i(n.or)) }
 
 func (n *logic) row(e *Eval, i int32) (value, *Fault) {

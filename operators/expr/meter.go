@@ -39,7 +39,7 @@ func (m *meter) take(n int) error {
 // meterName is the machine's variable that holds the *meter of the row.
 const meterName = "meter"
 
-// machineOwn are our functions in the machine. Their first argument is the meter.
+// meteredFunctions are our functions in the machine. Their first argument is the meter.
 var meteredFunctions = map[string]func(m *meter, args []any) (any, error){
 	"step":   func(m *meter, _ []any) (any, error) { return true, m.take(1) },
 	"charge": func(m *meter, args []any) (any, error) { return true, m.take(elements(args[0])) },
@@ -59,10 +59,10 @@ var meteredFunctions = map[string]func(m *meter, args []any) (any, error){
 	},
 }
 
-// ownName is the name of one of our functions in the machine; users cannot write it.
+// meteredName returns the name of one of our functions in the machine; users cannot write it.
 func meteredName(name string) string { return "millrace_" + name }
 
-// addOwn makes our functions known to the machine's checker and compiler.
+// addMetered makes our functions known to the machine's checker and compiler.
 func addMetered(config *conf.Config) {
 	for name, f := range meteredFunctions {
 		config.Functions[meteredName(name)] = &exprbuiltin.Function{
@@ -73,7 +73,7 @@ func addMetered(config *conf.Config) {
 	}
 }
 
-// own is a call of one of our functions.
+// callMetered returns a call of one of our functions.
 func callMetered(at ast.Node, name string, args ...ast.Node) ast.Node {
 	callee := &ast.IdentifierNode{Value: meteredName(name)}
 	n := &ast.CallNode{Callee: callee, Arguments: append([]ast.Node{&ast.IdentifierNode{Value: meterName}}, args...)}
@@ -82,15 +82,14 @@ func callMetered(at ast.Node, name string, args ...ast.Node) ast.Node {
 	return n
 }
 
-// before is `first; then`, with then's type.
+// before builds `first; then`, which has then's type.
 func before(first, then ast.Node) ast.Node {
 	n := &ast.SequenceNode{Nodes: []ast.Node{first, then}}
 	n.SetLocation(then.Location())
 	return n
 }
 
-// charged computes array once, pays for its elements, and goes on with what use
-// makes of it.
+// charged builds a node that evaluates array once, charges for its elements and passes it to use.
 func (b *opaqueBuilder) charged(price string, array ast.Node, use func(array ast.Node) ast.Node) ast.Node {
 	b.charges++
 	name := fmt.Sprintf("array%d", b.charges)
@@ -104,7 +103,7 @@ func (b *opaqueBuilder) charged(price string, array ast.Node, use func(array ast
 	return n
 }
 
-// metered replaces a node, whose children have been rewritten, by one that pays.
+// metered replaces a node, whose children have been rewritten, by one that charges the meter.
 func (b *opaqueBuilder) metered(n ast.Node) ast.Node {
 	switch n := n.(type) {
 	case *ast.PredicateNode:
@@ -149,7 +148,7 @@ func (b *opaqueBuilder) meteredCall(n *ast.BuiltinNode) ast.Node {
 	return n
 }
 
-// elements is what going over x costs: its length if it is an array, else 1.
+// elements returns the cost of iterating over x: its length if it is an array, else 1.
 func elements(x any) int {
 	switch v := reflect.ValueOf(x); v.Kind() {
 	case reflect.Slice, reflect.Array, reflect.Map:
@@ -158,7 +157,7 @@ func elements(x any) int {
 	return 1
 }
 
-// machineCast is int, float or string of a value of the machine.
+// machineCast returns int, float or string of a value of the machine.
 func machineCast(name string, x any) (any, error) {
 	if x == nil {
 		return nil, nil
@@ -176,7 +175,7 @@ func machineCast(name string, x any) (any, error) {
 	return v.s, nil
 }
 
-// machineArith is + - * / % of two values of the machine, by our rules.
+// machineArith returns + - * / % of two values of the machine, by our rules.
 func machineArith(m *meter, op string, a, b any) (any, error) {
 	x, xInt := machineInt(a)
 	y, yInt := machineInt(b)
@@ -227,7 +226,7 @@ func joinText(m *meter, s, t string) (any, error) {
 	return s + t, nil
 }
 
-// machineTypeName is what a user calls the type of a value of the machine.
+// machineTypeName returns the user-facing type name of a virtual machine value.
 func machineTypeName(x any) string {
 	if _, ok := machineInt(x); ok {
 		return "int64"

@@ -20,23 +20,23 @@ type node interface {
 // filterer is a boolean node that finds the rows where it is true faster than by
 // way of three-valued bytes.
 type filterer interface {
-	// filter is the rows of sel where the node is true, in a slice from e.sels.
+	// filter returns the rows of sel where the node is true, in a slice from e.sels.
 	filter(e *Eval, sel []int32) []int32
 }
 
-// base is what all nodes have.
+// base holds the fields common to all nodes.
 type base struct {
 	t        typ
 	from, to int  // runes of the text, for messages
 	fails    bool // this node or one below may report a fault
-	opaque   bool // this node or one below has no columns
+	opaque   bool // this node or one below cannot be vectorized
 	cost     int  // a rough measure of the work per row
 	children []node
 }
 
 func (b *base) info() *base { return b }
 
-// newBase sums up what the children say. Own faults are added by the caller.
+// newBase combines the children's properties. The caller sets fails if the node itself can fail.
 func newBase(t typ, from, to, cost int, children ...node) base {
 	b := base{t: t, from: from, to: to, cost: cost, children: children}
 	for _, k := range children {
@@ -57,8 +57,7 @@ const (
 	costHeavy = 60 // regular expressions, parsing
 )
 
-// cheap says that computing n on rows that will not be needed costs less than
-// leaving them out.
+// cheap reports whether computing n on rows that will not be needed costs less than leaving them out.
 func cheap(n node) bool { return n.info().cost <= 4*costLoop && !n.info().fails }
 
 func nullable(nodes ...node) bool {

@@ -11,15 +11,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// opaque is a subtree that only expr's virtual machine can compute: closures over
-// arrays, arrays, objects.
+// opaque is a subtree that only expr-lang's virtual machine can compute: arrays, objects
+// and closures over arrays.
 //
-// The machine has its own rules: nil is an error, for instance. To keep them away
-// from rows where ours would say null, the largest parts of the subtree that have
-// a type and do not depend on the element of a closure are taken out as operands.
-// They are evaluated by us, before the machine runs, and if one of them is null
-// the result is null and the machine does not run. What the machine reports is a
-// row fault. The meter bounds its work.
+// The machine has different semantics; for instance, nil is an error. To preserve null propagation,
+// the largest typed subexpressions that do not depend on a closure's element are hoisted out as
+// operands and evaluated first. If one is null, the result is null and the machine does not run.
+// Machine errors become row errors, and the meter bounds its work.
 type opaque struct {
 	base
 	prog     *vm.Program
@@ -28,7 +26,7 @@ type opaque struct {
 }
 
 func (n *opaque) columns(*Eval, []int32) vec {
-	panic("expr: an opaque node has no columns") // Program.Mode keeps such programs from here
+	panic("expr: an opaque node has no columns") // unreachable: such programs run in Rows mode
 }
 
 func (n *opaque) row(e *Eval, i int32) (value, *Fault) {
@@ -64,7 +62,7 @@ func (n *opaque) row(e *Eval, i int32) (value, *Fault) {
 	return v, nil
 }
 
-// toMachine is the value of an operand as the virtual machine knows it.
+// toMachine converts an operand to a value of the virtual machine.
 func (n *opaque) toMachine(e *Eval, o node, v value) (any, *Fault) {
 	if v.null {
 		return nil, nil
@@ -97,7 +95,7 @@ func (n *opaque) toMachine(e *Eval, o node, v value) (any, *Fault) {
 	return v.x, nil
 }
 
-// fromMachine is a result of the virtual machine as a value of kind k.
+// fromMachine returns a result of the virtual machine as a value of kind k.
 func fromMachine(k kind, x any) (value, bool) {
 	if x == nil {
 		return nullValue, true

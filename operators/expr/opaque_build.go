@@ -66,7 +66,7 @@ func (c *checker) checkOpaque(n ast.Node) (node, *Error) {
 	return out, nil
 }
 
-// machineKind is the kind of a result that expr's checker knows.
+// machineKind returns the kind of a result that expr's checker knows.
 func machineKind(t reflect.Type) kind {
 	if t == nil {
 		return kAny
@@ -132,7 +132,7 @@ func (b *opaqueBuilder) mark(n ast.Node) *Error {
 	return nil
 }
 
-// rewrite is a copy of n in which the operands are variables of the machine.
+// rewrite returns a copy of n in which the operands are variables of the machine.
 func (b *opaqueBuilder) rewrite(n ast.Node) (ast.Node, *Error) {
 	if n == nil {
 		return nil, nil
@@ -156,7 +156,7 @@ func (b *opaqueBuilder) rewrite(n ast.Node) (ast.Node, *Error) {
 	return b.inside(n)
 }
 
-// inside is a copy of a node that the machine computes itself.
+// inside returns a copy of a node that the machine computes itself.
 func (b *opaqueBuilder) inside(n ast.Node) (ast.Node, *Error) {
 	if err := b.allowed(n); err != nil {
 		return nil, err
@@ -168,8 +168,8 @@ func (b *opaqueBuilder) inside(n ast.Node) (ast.Node, *Error) {
 	return b.metered(out), nil
 }
 
-// operand takes n out. What it is can be known only by typing it; an array inside
-// of it makes an opaque node of its own.
+// operand hoists n out of the subtree and types it. An array inside it becomes a separate
+// opaque node.
 func (b *opaqueBuilder) operand(n ast.Node) (ast.Node, *Error) {
 	x, err := b.c.check(n)
 	if err != nil {
@@ -207,8 +207,8 @@ func machineType(k kind) types.Type {
 	return types.Any
 }
 
-// isOperand says whether a node can stand alone and is worth it: literals and parts
-// of the syntax stay where they are.
+// isOperand reports whether a node can stand alone and is worth hoisting: literals and
+// parts of the syntax stay where they are.
 func isOperand(n ast.Node) bool {
 	switch n.(type) {
 	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.StringNode, *ast.NilNode, *ast.BytesNode, *ast.PairNode, *ast.PredicateNode:
@@ -217,7 +217,7 @@ func isOperand(n ast.Node) bool {
 	return true
 }
 
-// allowed refuses what the virtual machine must not do.
+// allowed rejects what the virtual machine must not do.
 func (b *opaqueBuilder) allowed(n ast.Node) *Error {
 	name := ""
 	switch n := n.(type) {

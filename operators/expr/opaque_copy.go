@@ -2,7 +2,7 @@ package expr
 
 import "github.com/expr-lang/expr/ast"
 
-// syntaxKids are the children of a node of expr's syntax tree that can occur in an
+// syntaxChildren returns the children of a node of expr's syntax tree that can occur in an
 // opaque subtree.
 func syntaxChildren(n ast.Node) []ast.Node {
 	var children []ast.Node

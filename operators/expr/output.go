@@ -10,8 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// output turns a vec into an Arrow array whose buffers stay this Eval's: they are
-// lent until the next call and then used again.
+// output turns a vec into an Arrow array. The Eval owns the buffers and reuses them in its next call.
 type output struct {
 	validity []byte
 	bits     []byte
@@ -20,7 +19,7 @@ type output struct {
 	lent     vec // values that the last array refers to
 }
 
-// giveBack returns the buffers of the last array to the pools.
+// release returns the buffers of the last array to the pools.
 func (o *output) release(e *Eval) {
 	e.release(&o.lent)
 	o.lent = vec{}
@@ -57,7 +56,7 @@ func (o *output) array(e *Eval, v *vec, k kind, sel []int32) (arrow.Array, error
 	return array.MakeFromData(data), nil
 }
 
-// spread is v as a full column: a constant is repeated, what is owned moves over.
+// spread returns v as a full column, repeating a constant or taking over owned values.
 func (e *Eval) spread(v *vec, l lane) vec {
 	if v.mask != 0 {
 		out := *v
@@ -75,7 +74,7 @@ func (e *Eval) spread(v *vec, l lane) vec {
 	return out
 }
 
-// packValidity is the validity bitmap, nil if nothing is null, and the null count.
+// packValidity returns the validity bitmap, nil if nothing is null, and the null count.
 func (o *output) packValidity(e *Eval, v *vec) (*memory.Buffer, int) {
 	switch {
 	case v.tri != nil:
@@ -95,7 +94,7 @@ func (o *output) packValidity(e *Eval, v *vec) (*memory.Buffer, int) {
 	return memory.NewBufferBytes(o.validity), e.n - valid
 }
 
-// packBits writes a bitmap of n bits: bit i says whether src[i&mask]&and == want.
+// packBits writes a bitmap of n bits: bit i is set if src[i&mask]&and == want.
 func packBits(dst []byte, n int, src []uint8, mask int32, and, want uint8) []byte {
 	dst = append(dst[:0], make([]byte, (n+7)/8)...)
 	for i := range n {
@@ -106,8 +105,8 @@ func packBits(dst []byte, n int, src []uint8, mask int32, and, want uint8) []byt
 	return dst
 }
 
-// maxBatchText bounds the text that one call computes, maxKeptText what an Eval
-// keeps for the next. Smaller batches get by where a large one does not.
+// maxBatchText bounds the text that one call computes, maxKeptText what an Eval keeps for
+// the next. Smaller batches may succeed where a large one fails.
 const (
 	maxBatchText = 256 << 20
 	maxKeptText  = 16 << 20
@@ -141,7 +140,7 @@ func (o *output) packText(e *Eval, v *vec, sel []int32) error {
 	return nil
 }
 
-// rawBytes is the memory of a slice of numbers.
+// rawBytes returns the memory of a slice of numbers.
 func rawBytes[T int32 | int64 | float64](s []T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(s))), len(s)*int(unsafe.Sizeof(*new(T))))
 }

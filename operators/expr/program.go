@@ -19,25 +19,25 @@ type Program struct {
 	mayFail   bool
 }
 
-// Text is the expression as it was written.
+// Text returns the expression as it was written.
 func (p *Program) Text() string { return p.text }
 
-// Canonical is the expression in a normal form: white space, redundant
-// parentheses and the spelling of operators do not show. Equal canonical texts
-// over equal schemas, with an equal Zone, mean equal programs, so both can identify state.
+// Canonical returns the expression in a normal form: white space, redundant parentheses and
+// the spelling of operators do not show. Equal canonical texts over equal schemas, with an
+// equal Zone, mean equal programs, so both can identify state.
 func (p *Program) Canonical() string { return p.canonical }
 
-// Zone is the name of Options.Zone if that is not UTC and the result hangs on it, else "".
+// Zone returns the name of Options.Zone if that is not UTC and the result depends on it, else "".
 func (p *Program) Zone() string { return p.zone }
 
-// Type is the type of the result. It says whether the result can be null.
+// Type returns the type of the result, including its nullability.
 func (p *Program) Type() columnar.Type { return p.typ }
 
 // Columns lists the columns that the expression reads, each once, in the order
 // of the schema.
 func (p *Program) Columns() []string { return p.columns }
 
-// Column is the name of the column, if the expression is just a column.
+// Column returns the name of the column, if the expression is just a column.
 func (p *Program) Column() (string, bool) {
 	if _, ok := p.root.(*column); ok {
 		return p.columns[0], true
@@ -45,8 +45,8 @@ func (p *Program) Column() (string, bool) {
 	return "", false
 }
 
-// Mode says how the program runs, for explain.
+// Mode returns how the program runs, for explain.
 func (p *Program) Mode() Mode { return p.mode }
 
-// MayFail says whether Run or Filter can report row errors.
+// MayFail reports whether Run or Filter can report row errors.
 func (p *Program) MayFail() bool { return p.mayFail }

@@ -21,8 +21,7 @@ func newRand(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewSource(int64(testseed.Get(t))))
 }
 
-// mustSchema is a schema of columns such as "i int64"; "user/id int64" is an object's
-// member.
+// mustSchema returns a schema of columns such as "i int64"; "user/id int64" is an object's member.
 func mustSchema(t testing.TB, columns ...string) *columnar.Schema {
 	t.Helper()
 	var cols []columnar.Column
@@ -90,7 +89,7 @@ func (d *data) float() float64 {
 	return d.r.NormFloat64() * 10
 }
 
-// units are those of a decimal.
+// units returns an unscaled decimal.
 func (d *data) units() int64 {
 	if v := d.int(); columnar.IsDecimal(v) && d.r.Intn(3) > 0 {
 		return v * pick(d.r, []int64{1, 10, 50, 100, 125, 5000})
@@ -116,8 +115,8 @@ func (d *data) time() int64 {
 	return d.r.Int63n(4e15) - 1e15
 }
 
-// array is a column of n random values; pad rows stand before it in the buffers,
-// so that offsets into bitmaps are tried.
+// array returns a column of n random values; pad rows stand before it in the buffers, so
+// that offsets into bitmaps are tried.
 func (d *data) array(t columnar.Type, n int) arrow.Array {
 	pad := 0
 	if d.r.Intn(3) == 0 {
@@ -154,7 +153,7 @@ func (d *data) array(t columnar.Type, n int) arrow.Array {
 	return array.NewSlice(b.NewArray(), int64(pad), int64(n+pad))
 }
 
-// batch is a random batch with a random selection.
+// batch returns a random batch with a random selection.
 func (d *data) batch(s *columnar.Schema, rows int) *columnar.Batch {
 	b := &columnar.Batch{Schema: s, Rows: rows}
 	for _, c := range s.Columns {
@@ -179,7 +178,7 @@ func (d *data) batch(s *columnar.Schema, rows int) *columnar.Batch {
 	return b
 }
 
-// cellText is row i of an array as an expression would write it.
+// cellText returns row i of an array as an expression would write it.
 func cellText(arr arrow.Array, t columnar.Type, i int) string {
 	if arr.IsNull(i) {
 		return "nil"
@@ -211,7 +210,7 @@ func cellText(arr arrow.Array, t columnar.Type, i int) string {
 	return fmt.Sprintf("%T", arr)
 }
 
-// results are the values and faults of a program by row of b.Sel, as text.
+// results returns the values and faults of a program by row of b.Sel, as text.
 func results(t testing.TB, p *Program, e *Eval, b *columnar.Batch, mode Mode) map[int32]string {
 	t.Helper()
 	arr, errs, err := e.run(b, mode)

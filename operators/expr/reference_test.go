@@ -28,7 +28,7 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// evaluateOne is the value of an expression without columns.
+// evaluateOne returns the value of an expression without columns.
 func evaluateOne(t *testing.T, text string, opts Options) string {
 	t.Helper()
 	p, err := compile(text, emptySchema, opts)
@@ -81,7 +81,7 @@ func operatorTable() string {
 	return b.String()
 }
 
-// names are the spellings of an operator: "and &&".
+// names returns the spellings of an operator: "and &&".
 func names(s string) []string {
 	if s == "? : if" {
 		return []string{"? :", "if"}
@@ -110,7 +110,7 @@ func examples(f Function) string {
 	return strings.Join(out, "<br>")
 }
 
-// codes is code, one line for each text.
+// codes returns code, one line for each text.
 func codes(texts ...string) string {
 	out := make([]string, len(texts))
 	for i, s := range texts {
@@ -119,5 +119,5 @@ func codes(texts ...string) string {
 	return strings.Join(out, "<br>")
 }
 
-// inCell is text in a table, where a bar would end the cell.
+// inCell returns text in a table, where a bar would end the cell.
 func inCell(s string) string { return strings.ReplaceAll(s, "|", `\|`) }

@@ -21,7 +21,7 @@ func (e *Eval) set(out *vec, i int32, v value) {
 	}
 }
 
-// rows is sel with nil spelt out. It is lent.
+// rows returns sel, expanding nil to all rows. The caller does not own the result.
 func (e *Eval) rows(sel []int32) []int32 {
 	if sel != nil {
 		return sel
@@ -32,10 +32,10 @@ func (e *Eval) rows(sel []int32) []int32 {
 	return e.all[:e.n]
 }
 
-// dense says whether a loop over all rows is cheaper than one over sel.
+// dense reports whether a loop over all rows is cheaper than one over sel.
 func (e *Eval) dense(sel []int32) bool { return sel == nil || 2*len(sel) >= e.n }
 
-// newVec is a column of the lane with undefined values and no nulls.
+// newVec returns a column of the lane with undefined values and no nulls.
 func (e *Eval) newVec(l lane) vec {
 	v := vec{mask: -1, own: ownValues}
 	switch l {
@@ -51,7 +51,7 @@ func (e *Eval) newVec(l lane) vec {
 	return v
 }
 
-// release gives the owned slices of v back.
+// release returns v's owned slices to the pools.
 func (e *Eval) release(v *vec) {
 	if v.own&ownValues != 0 {
 		switch {
@@ -71,8 +71,7 @@ func (e *Eval) release(v *vec) {
 	v.own = 0
 }
 
-// setNull makes row i of a column from newVec null. A mask that was lent by an
-// operand is copied first.
+// setNull makes row i of a column from newVec null. A mask borrowed from an operand is copied first.
 func (e *Eval) setNull(v *vec, i int32) {
 	if v.tri != nil {
 		v.tri[i] = triNull
@@ -86,16 +85,15 @@ func (e *Eval) setNull(v *vec, i int32) {
 	v.nulls[i] = 1
 }
 
-// zeroed is a mask without nulls.
+// zeroed returns a mask without nulls.
 func (e *Eval) zeroed() []uint8 {
 	m := e.bytes.get(e.n)
 	clear(m)
 	return m
 }
 
-// takeNulls gives out the rows where any of the operands is null. If one operand
-// alone has nulls its mask is taken over, or lent if it is not the operand's own:
-// what lends a mask (a column, a variable) outlives the result.
+// takeNulls makes out null wherever an operand is. If only one operand has nulls, its mask is taken
+// over, or borrowed if it belongs to a column or variable, which outlives the result.
 func (e *Eval) takeNulls(out *vec, args ...*vec) {
 	var only *vec
 	for _, a := range args {
@@ -116,7 +114,7 @@ func (e *Eval) takeNulls(out *vec, args ...*vec) {
 	}
 }
 
-// nullsOf is the rows where any of the operands is null, as an owned mask; nil if
+// nullsOf returns the rows where any of the operands is null, as an owned mask; nil if
 // there are none.
 func (e *Eval) nullsOf(args ...*vec) []uint8 {
 	var out []uint8

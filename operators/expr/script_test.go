@@ -63,8 +63,8 @@ func script(t *testing.T, path string, run func(b *columnar.Batch, input string)
 
 var gap = regexp.MustCompile(`  +`)
 
-// table is a batch from lines of "name type", then values, two spaces apart. A
-// value is an expression.
+// table returns a batch from lines of "name type", then values, two spaces apart. A value
+// is an expression.
 func table(t *testing.T, rows []string) *columnar.Batch {
 	var names []string
 	var cells [][]string

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// oddColumn is the column whose name stands in text around the rune at, if it is a name
-// that an expression does not read as one, such as Unit Price or order-id.
+// oddColumn returns the column whose name covers rune at of text, if that name is not an
+// identifier (Unit Price, order-id).
 func oddColumn(text string, schema *columnar.Schema, at int) string {
 	runes := []rune(text)
 	for _, c := range schema.Columns {
@@ -27,7 +27,7 @@ func oddColumn(text string, schema *columnar.Schema, at int) string {
 	return ""
 }
 
-// didYouMean is a hint with the nearest candidate, empty if none is near.
+// didYouMean returns a hint with the nearest candidate, empty if none is near.
 func didYouMean(name string, candidates []string) string {
 	best, dist := "", 1+len(name)/3
 	for _, c := range candidates {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// checkComments refuses comments. The lexer drops them silently, so they are
-// found as text between tokens that is not white space.
+// checkComments rejects comments. The lexer drops them silently, so they are found as text
+// between tokens that is not white space.
 func checkComments(text string, toks []lexer.Token) *Error {
 	runes := []rune(text)
 	at := 0
@@ -58,7 +58,7 @@ func tooDeep(from, to int) *Error {
 		Hint: "compute a part of it in a map operator before this one"}
 }
 
-// syntaxError is a fault of expr's lexer or parser.
+// syntaxError converts an error from expr-lang's lexer or parser.
 func syntaxError(err error) *Error {
 	var fe *file.Error
 	if !errors.As(err, &fe) {
@@ -78,8 +78,7 @@ func syntaxError(err error) *Error {
 	return out
 }
 
-// pasted are the characters that word processors and web pages put in place of others,
-// by their code, and those others.
+// lookalikes maps code points that word processors and web pages substitute to what was meant.
 var lookalikes = map[string]string{
 	"201C": `a plain quote "`, "201D": `a plain quote "`, "201E": `a plain quote "`, "00AB": `a plain quote "`, "00BB": `a plain quote "`,
 	"2018": "a plain quote '", "2019": "a plain quote '", "201A": "a plain quote '",
@@ -88,8 +87,7 @@ var lookalikes = map[string]string{
 	"200B": "nothing there: it is a zero width space", "FEFF": "nothing there: it is a byte order mark", "00AD": "nothing there: it is a soft hyphen",
 }
 
-// habits are tokens of other languages at which the parser stops, and what to
-// write here.
+// foreignTokens maps tokens from other languages to hints.
 var foreignTokens = map[string]string{
 	"=":   "write == to compare",
 	"&":   "write and",
@@ -135,8 +133,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 	return err
 }
 
-// aggregateHint explains a call such as count() or avg(x) where no aggregate can
-// stand; empty if name is none.
+// aggregateHint returns a hint if name is an aggregate function used outside an aggregate, else "".
 func aggregateHint(name string) string {
 	switch name {
 	case "count", "sum", "min", "max", "avg", "count_distinct":

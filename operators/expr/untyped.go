@@ -37,7 +37,7 @@ func newUntypedCast(name string, at span, arg node) (node, bool) {
 }
 
 func (n *untypedCast) columns(*Eval, []int32) vec {
-	panic("expr: an untyped value has no columns") // Program.Mode keeps such programs from here
+	panic("expr: an untyped value has no columns") // unreachable: such programs run in Rows mode
 }
 
 func (n *untypedCast) row(e *Eval, i int32) (value, *Fault) {
@@ -119,7 +119,7 @@ func errNotConvertible(to string, x any) error {
 	return fmt.Errorf("%s: cannot convert %s", to, machineTypeName(x))
 }
 
-// decodeJSON is a JSON value for the virtual machine. Integers stay integers.
+// decodeJSON returns a JSON value for the virtual machine. Integers stay integers.
 func decodeJSON(j string) (any, error) {
 	dec := json.NewDecoder(strings.NewReader(j))
 	dec.UseNumber()

@@ -20,7 +20,7 @@ func boolValue(b bool) value {
 	return value{}
 }
 
-// cellOf is the value as a cell of type T.
+// cellOf returns the value as a cell of type T.
 func cellOf[T cell](v *value) T {
 	var out T
 	switch p := any(&out).(type) {
@@ -36,7 +36,7 @@ func cellOf[T cell](v *value) T {
 	return out
 }
 
-// valueOf is the cell as a value. A triNull becomes null.
+// valueOf returns the cell as a value. A triNull becomes null.
 func valueOf[T cell](c T) value {
 	switch x := any(c).(type) {
 	case int64:

@@ -14,7 +14,7 @@ const (
 // The simple way, an Arrow array per intermediate result, costs a builder, two
 // bitmaps and a wrapper for each operation. A vec is plain slices from a pool:
 //
-//  1. Rows keep their physical index: the value of row i stands at i&mask, where
+//  1. Rows keep their physical index: the value of row i is at i&mask, where
 //     mask is -1 for a column and 0 for a constant, so that one loop serves both.
 //  2. Exactly one of ints, floats, tri, and text is set, by the kind's lane. Text
 //     is views (text) or Arrow's layout (off and data), never both.
@@ -43,7 +43,7 @@ const (
 	ownNulls
 )
 
-// str is the text at row i.
+// str returns the text at row i.
 func (v *vec) str(i int32) string {
 	i &= v.mask
 	if v.text != nil {
@@ -52,14 +52,14 @@ func (v *vec) str(i int32) string {
 	return view(v.data, v.off[i], v.off[i+1])
 }
 
-// view is data[from:to] as a string without a copy. The bytes must not change
-// while it is used: they belong to the batch, which is lent for the call.
+// view returns data[from:to] as a string without a copy. The bytes must not change while it
+// is used: they belong to the batch, which is borrowed for the call.
 func view(data []byte, from, to int32) string {
 	b := data[from:to]
 	return unsafe.String(unsafe.SliceData(b), len(b))
 }
 
-// isNull says whether row i is null; not for tri.
+// isNull reports whether row i is null; not for tri.
 func (v *vec) isNull(i int32) bool { return v.nulls != nil && v.nulls[i&v.mask] != 0 }
 
 // cell is what a lane holds.
@@ -67,7 +67,7 @@ type cell interface {
 	int64 | float64 | uint8 | string
 }
 
-// laneOf is the slice of v that holds cells of type T. Text in Arrow's layout must
+// laneOf returns the slice of v that holds cells of type T. Text in Arrow's layout must
 // have been turned into views before (Eval.views).
 func laneOf[T cell](v *vec) *[]T {
 	var zero *[]T
@@ -83,11 +83,10 @@ func laneOf[T cell](v *vec) *[]T {
 	}
 }
 
-// pool hands out slices of one type and takes them back. Slices are reused
-// without clearing.
+// pool recycles slices of one type without clearing them.
 type pool[T any] struct {
 	free   [][]T
-	minCap int // capacity of new slices, so that the smallest request makes one that serves all
+	minCap int // minimum capacity of new slices, so that each can serve any request
 }
 
 // get returns a slice of length n, never nil.

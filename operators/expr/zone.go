@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// localBind makes the kernel of a function of what clocks read. named says that the call
-// names the zone; its argument is not among consts.
+// localBind builds the kernel of a function of local time. named is true if the call has a
+// zone argument, which is not in consts.
 type localBind func(consts []value, zone *time.Location, named bool) (kernel, *argError)
 
 // zoned adds to each overload the one with a zone as last argument.
@@ -24,7 +24,7 @@ func zoned(overloads ...overload) []overload {
 
 const zoneParam = "zone"
 
-// zoneOf is the zone of a call, and whether the call names it.
+// zoneOf returns the zone of a call, and whether the call names it.
 func (c *checker) zoneOf(o *overload, args []node) (zone *time.Location, named bool, fault *Error) {
 	last := len(args) - 1
 	if o.params[last].name == zoneParam {
@@ -46,7 +46,7 @@ func (c *checker) zoneOf(o *overload, args []node) (zone *time.Location, named b
 	return zone, false, nil
 }
 
-// withClock is a kernel that is made anew for each batch, around a clock of its own.
+// withClock is a kernel that is recreated for each batch with its own clock.
 type withClock struct {
 	zone *time.Location
 	make func(*calendar.Clock) kernel
@@ -62,7 +62,7 @@ func (k withClock) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 	return k.make(&clock).columns(e, n, args, sel)
 }
 
-// readClock binds a function of a clock's reading.
+// readClock binds a function of local wall-clock time.
 func readClock(f func(wall int64) (int64, error)) localBind {
 	return func(_ []value, zone *time.Location, _ bool) (kernel, *argError) {
 		if zone == time.UTC {

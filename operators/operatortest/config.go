@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Config is a node's configuration as Go values, by the names of Spec.Fields:
+// Config is a node's configuration as Go values, keyed by the names in Spec.Fields:
 //
 //	String, Enum, Expr   string
 //	Int, Size            int or int64
@@ -24,8 +24,8 @@ import (
 //	Mapping              Config
 //	List                 []Config
 //
-// What is not given has its default. A place in an error message is the field's path
-// as the file and, in expressions, the rune counted from 1 as the column.
+// Omitted fields get their defaults. In error positions, the file is the field's path and
+// the column is the rune within an expression, counted from 1.
 type Config map[string]any
 
 // Map is an ordered mapping: pairs of a name and an expression or text.

@@ -12,10 +12,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A trial goes through lives: from open to a crash or the end. Epochs divide a life.
+// A trial runs from open to a crash or the end of input, and reopens after each crash.
 
-// open starts a life on a disk: opens the store, restores the state and makes
-// instances.
+// open opens the store on fsys, restores the state and creates the instances.
 func (tr *trial) open(fsys *vfs.Mem) {
 	tr.fsys = fsys
 	if tr.plan.Key == nil {
@@ -46,7 +45,7 @@ func (tr *trial) open(fsys *vfs.Mem) {
 	}
 }
 
-// restore brings an instance's state up from the disk and the changelog.
+// restore loads an instance's state from disk and replays the changelog.
 func (tr *trial) restore(inst *instance) {
 	task, err := tr.store.Task(inst.partitions)
 	if err == nil {
@@ -66,7 +65,7 @@ func (tr *trial) restore(inst *instance) {
 	}
 }
 
-// start makes and opens an operator.
+// start creates and opens an operator.
 func (tr *trial) start(inst *instance) {
 	op, err := tr.plan.New()
 	if err != nil {
@@ -85,7 +84,7 @@ func (tr *trial) start(inst *instance) {
 	}
 }
 
-// commit ends the epoch: changes go to the changelog, output and positions count.
+// commit ends the epoch: it writes the changelog and commits output and positions.
 func (tr *trial) commit() {
 	tr.epoch++
 	for _, inst := range tr.instances {
@@ -113,7 +112,7 @@ func (tr *trial) commit() {
 	tr.forwarded = tr.out.forwarded
 }
 
-// abort takes the epoch back: instances are discarded, rows will come again.
+// abort rolls the epoch back: instances are recreated and rows will be replayed.
 func (tr *trial) abort() {
 	for _, inst := range tr.instances {
 		tr.closeOperator(inst)
@@ -133,7 +132,7 @@ func (tr *trial) rewind() {
 	tr.out.forwarded = tr.forwarded
 }
 
-// crash ends a life; the next one begins on what the disk kept, or on a new one.
+// crash restarts the trial on whatever survived on disk, or on an empty disk.
 func (tr *trial) crash() {
 	fsys := tr.fsys
 	switch tr.rng.IntN(3) {
@@ -168,7 +167,7 @@ func (tr *trial) checkpoint() {
 	}
 }
 
-// stop ends a life.
+// stop closes all instances and the store.
 func (tr *trial) stop() {
 	for _, inst := range tr.instances {
 		tr.closeOperator(inst)

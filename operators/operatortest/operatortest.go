@@ -1,5 +1,5 @@
-// Package operatortest is the conformance suite for operators. An operator that
-// passes it keeps the contract of package operators and has the class it declares:
+// Package operatortest is the conformance suite for operators. It checks that an operator
+// follows the contract of package operators and has the class it declares:
 //
 //	func TestEwma(t *testing.T) {
 //		operatortest.Test(t, operatortest.Case{
@@ -14,19 +14,17 @@
 //		})
 //	}
 //
-// The suite first runs the rows plainly, one batch at the end of which time ends, and
-// compares with Want. Then it runs them many times over with everything changed that
-// an engine may change: where batches begin and end; how the rows of different
-// splits interleave (for class exact and convergent); how many instances share the
-// keys; rows that are not selected and hold garbage; where the watermark advances;
-// epochs that abort between any two calls and are replayed; instances that crash and
-// are restored from the changelog, with and without a checkpoint. What is emitted must
-// be the same: the same rows for class exact, the same last row per key for convergent
-// (a table's changes are applied, and have to fit what it holds), the same rows for an equal order of arrival for arrival.
+// The suite first does a plain run (one batch, then end of input) and compares it with Want. It then
+// repeats the run many times, randomizing everything that an engine may vary: batch boundaries, the
+// interleaving of splits (for Exact and Convergent), the number of instances, garbage in unselected
+// rows, watermark timing, aborted and replayed epochs, and crashes with recovery from the changelog,
+// with or without a checkpoint. The output must match: the same rows for Exact, the same last row per
+// key for Convergent (each change must be consistent with the table), and the same rows given the
+// same arrival order for Arrival.
 //
-// It also checks what no output shows: that a batch is not written to, that nothing of
-// it is kept (it is overwritten after the call), that emitted batches are well formed,
-// and that no result is behind the watermark that was passed on before it.
+// It also checks that the operator neither modifies nor retains a batch (it is overwritten
+// after the call), that emitted batches are well formed, and that no result is behind a
+// watermark already sent downstream.
 package operatortest
 
 import (
@@ -49,19 +47,17 @@ var (
 type Case struct {
 	Spec   *operators.Spec
 	Config Config
-	// Schema is of the one unnamed input; Schemas of several, in the order of
-	// Spec.Inputs.
+	// Schema describes a single input; Schemas describes several, in the order of Spec.Inputs.
 	Schema  *columnar.Schema
 	Schemas []*columnar.Schema
 
-	// Rows in the order in which each split has them; rows of one split may come from
-	// anywhere in the list.
+	// Rows are in order within each split. Splits may be interleaved.
 	Rows []Row
-	// Table says that the rows are changes of a table; then Row.Back may be set. nil: a stream.
+	// Table marks the rows as changes of a table, so Row.Back may be set. Nil means a stream.
 	Table *operators.Table
-	// Tables says so of each input; with Changes, the changes are those that sources have read
-	// (see operators.Plan.Changes). Their Row.At is when they take effect, as long as it does
-	// not fall within a split.
+	// Tables is Table for each input. With Changes, the tables come straight from sources (see
+	// operators.Plan.Changes) and Row.At is when a change takes effect, made non-decreasing
+	// within each split.
 	Tables  []*operators.Table
 	Changes bool
 	// NoEventTime: the source declares none.
@@ -70,9 +66,9 @@ type Case struct {
 	// in microseconds.
 	OutOfOrder int64
 
-	// Want, if not nil, is what the plain run emits, in any order: per row its values
-	// separated by blanks, nulls as "null", then "@" and the event time, with the
-	// port in front if it is not the main one ("late: a 1 @5", "errors: ...").
+	// Want, if not nil, is the expected output of the plain run, in any order. A row is its
+	// values separated by spaces ("null" for null), then "@" and the event time. Rows on other
+	// ports are prefixed with the port ("late: a 1 @5", "errors: ...").
 	Want []string
 }
 
@@ -82,9 +78,9 @@ type Row struct {
 	// microseconds, a list []any of its elements, and an element that is an object []any of its columns.
 	Values []any
 	At     int64 // event time, microseconds
-	Split  int32 // the source's split that it is in
+	Split  int32 // the source split
 	Input  int   // index into Spec.Inputs
-	Back   bool  // the row is taken back
+	Back   bool  // the row is a retraction
 }
 
 // Test runs the suite.
@@ -111,13 +107,13 @@ func Test(t testing.TB, c Case) {
 	}
 }
 
-// Run is what the plain run emits, in order, in the form of Case.Want.
+// Run returns the output of the plain run, in order, in the form of Case.Want.
 func Run(t testing.TB, c Case) []string {
 	t.Helper()
 	return runPlain(t, c, c.Plan(t)).texts()
 }
 
-// Plan plans the case's operator; a fault fails the test.
+// Plan plans the case's operator; an error fails the test.
 func (c Case) Plan(t testing.TB) *operators.Plan {
 	t.Helper()
 	p, err := c.TryPlan()
@@ -127,7 +123,7 @@ func (c Case) Plan(t testing.TB) *operators.Plan {
 	return p
 }
 
-// TryPlan is Plan for tests of faults.
+// TryPlan is like Plan but returns the error.
 func (c Case) TryPlan() (*operators.Plan, error) {
 	config, err := c.Config.build(c.Spec.Fields, "")
 	if err != nil {
@@ -178,8 +174,7 @@ func Schema(t testing.TB, text string) *columnar.Schema {
 	return s
 }
 
-// Contains says whether an error of TryPlan has the given fault among its lines, or
-// one that ends with it.
+// Contains reports whether a line of an error from TryPlan ends with fault.
 func Contains(err error, fault string) bool {
 	for _, line := range strings.Split(err.Error(), "\n") {
 		if strings.HasSuffix(line, fault) {

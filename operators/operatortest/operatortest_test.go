@@ -74,7 +74,7 @@ func (o *bad) Watermark(t int64, out operators.Output) error {
 func (o *bad) Timer(int32, []byte, int64, operators.Output) error { return nil }
 func (o *bad) Close() error                                       { return nil }
 
-// badCase is 60 rows over three keys and two splits, for a keyed operator.
+// badCase returns 60 rows over three keys and two splits, for a keyed operator.
 func badCase(t *testing.T, change func(*operators.Plan), make func() *bad) Case {
 	schema := Schema(t, "key: string, n: int64")
 	c := Case{Schema: schema, Spec: &operators.Spec{Name: "bad", Plan: func(in operators.PlanInput) (*operators.Plan, error) {

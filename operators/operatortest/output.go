@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// emitted is one row that came out.
+// emitted is one output row.
 type emitted struct {
 	text    string
-	table   bool   // it is a table's
-	retract bool   // and is taken back
-	key     string // of a keyed operator: the values of the key's columns that the output has
+	table   bool   // the row belongs to a table
+	retract bool   // the row is a retraction
+	key     string // the values of the key columns present in the output
 }
 
 // output is an operators.Output that keeps the rows of the open epoch apart from those
@@ -152,7 +152,7 @@ func (o *output) texts() []string {
 	return texts
 }
 
-// lastPerKey is, for a convergent operator, what matters.
+// lastPerKey returns the final row of each key, which is all that Convergent guarantees.
 func (o *output) lastPerKey() []string {
 	last := map[string]string{}
 	for _, e := range o.committed {
@@ -184,8 +184,7 @@ func compareWant(t testing.TB, plain *output, want []string) {
 	}
 }
 
-// compare says how a run differs from the plain one, as far as the class promises
-// that it does not.
+// compare describes how a run differs from the plain run in ways that its class forbids.
 func compare(plan *operators.Plan, plain, got *output) string {
 	if plan.Class == operators.Convergent {
 		return difference(got.lastPerKey(), plain.lastPerKey(), "only here", "only in the plain run")

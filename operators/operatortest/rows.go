@@ -13,16 +13,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// lent is a batch whose memory the suite owns, so that it can overwrite it after the
-// call that it was lent for.
+// ownedBatch is a batch whose memory the suite owns and overwrites after the operator returns.
 type ownedBatch struct {
 	columnar.Batch
 	buffers []*columnar.Buffer
-	from    []int // the row of Case.Rows behind each physical row, or -1 for garbage
+	from    []int // index into Case.Rows per physical row, or -1 for garbage
 }
 
-// lend makes a batch of rows. With an rng some physical rows are garbage: copies of
-// other rows, or nulls, with absurd event times, outside Sel.
+// newOwnedBatch makes a batch of rows. With an rng some physical rows are garbage: copies
+// of other rows, or nulls, with absurd event times, outside Sel.
 func newOwnedBatch(t testing.TB, c *Case, input int, rows []int, rng *rand.Rand) *ownedBatch {
 	t.Helper()
 	schema := c.schemas()[input]
@@ -156,7 +155,7 @@ func Append(t testing.TB, buf *columnar.Buffer, v any) {
 	t.Fatalf("a value %v (%T) for a column of type %s", v, v, buf.Type)
 }
 
-// poison overwrites everything that was lent.
+// poison overwrites the batch's memory.
 func (l *ownedBatch) poison() {
 	poison(l.buffers)
 	fill(l.EventTime, 0x2152411021524111)
@@ -185,7 +184,7 @@ func fill[T any](s []T, v T) {
 	}
 }
 
-// dump is everything in the batch, to see that nobody writes to it.
+// dump returns the batch's contents as text, to detect modifications.
 func (l *ownedBatch) dump() string {
 	var out strings.Builder
 	for _, col := range l.Cols {
@@ -200,7 +199,7 @@ func (l *ownedBatch) dump() string {
 	return out.String()
 }
 
-// cell is one value as text.
+// cell returns one value as text.
 func cell(a arrow.Array, i int) string {
 	if a.IsNull(i) {
 		return "null"
@@ -233,7 +232,7 @@ func cell(a arrow.Array, i int) string {
 	return fmt.Sprintf("a column of %s", a.DataType())
 }
 
-// rowText is one row in the form of Case.Want.
+// rowText returns one row in the form of Case.Want.
 func rowText(port string, b *columnar.Batch, i int) string {
 	var parts []string
 	for _, col := range b.Cols {

@@ -23,8 +23,8 @@ type stream struct {
 	committed int
 }
 
-// trial is one run of a case: a small engine, with an operator where a pipeline has
-// many, that does at random everything that an engine may do.
+// trial is one run of a case: a small single-operator engine that randomly does everything
+// a real engine may do.
 type trial struct {
 	t       testing.TB
 	c       *Case
@@ -66,10 +66,10 @@ func runPlain(t testing.TB, c Case, plan *operators.Plan) *output {
 	return newTrial(t, c, plan, nil).run()
 }
 
-// chance is true once in n times, never in the plain run.
+// chance returns true once in n times, never in the plain run.
 func (tr *trial) chance(n int) bool { return tr.rng != nil && tr.rng.IntN(n) == 0 }
 
-// rise makes the event times of each split rise where the engine does.
+// makeMonotonic makes each split's event times non-decreasing where the engine would.
 func (tr *trial) makeMonotonic() {
 	rows, top := slices.Clone(tr.c.Rows), map[[2]int32]int64{}
 	for i, r := range rows {
@@ -85,7 +85,7 @@ func (tr *trial) makeMonotonic() {
 	tr.c.Rows = rows
 }
 
-// changes says whether the operator reads the changes of an input's table themselves.
+// changes reports whether an input is marked in Plan.Changes.
 func (tr *trial) changes(input int) bool {
 	return input < len(tr.plan.Changes) && tr.plan.Changes[input]
 }
@@ -112,7 +112,7 @@ func (tr *trial) split() {
 	}
 }
 
-// run takes all rows, ends time, and returns what came out.
+// run processes all rows, signals the end of input and returns the output.
 func (tr *trial) run() *output {
 	for tr.step() {
 		if tr.chance(4) {
@@ -129,7 +129,7 @@ func (tr *trial) run() *output {
 			tr.checkpoint()
 		}
 	}
-	for tr.chance(2) { // the end itself may have to be done again
+	for tr.chance(2) { // the final epoch can abort too
 		tr.advance(columnar.MaxTime)
 		tr.abort()
 		for tr.step() {
@@ -184,8 +184,8 @@ func (tr *trial) choose() *stream {
 	return open[tr.rng.IntN(len(open))]
 }
 
-// size is how many rows of a stream the next batch takes. Where the order of arrival
-// counts, it ends where another stream's row is next in the list.
+// size returns the size of a stream's next batch. If arrival order matters, the batch ends
+// before the next row of another stream.
 func (tr *trial) size(s *stream) int {
 	most := len(s.rows) - s.taken
 	if tr.plan.Class == operators.Arrival || tr.rng == nil {
@@ -200,7 +200,7 @@ func (tr *trial) size(s *stream) int {
 	return min(most, 1+tr.rng.IntN(1+tr.rng.IntN(40)))
 }
 
-// withoutLate decides lateness as the engine does in front of an operator with Timing.
+// withoutLate decides lateness as the engine does upstream of an operator with Timing.
 func (tr *trial) withoutLate(input int, rows []int, before []int64) []int {
 	if tr.plan.Timing == nil || tr.c.NoEventTime || tr.changes(input) {
 		return rows
@@ -240,7 +240,7 @@ func (tr *trial) process(inst *instance, input int, rows []int) {
 	l.poison()
 }
 
-// exchange encodes the keys and leaves the rows whose partition is the instance's.
+// exchange encodes the keys and selects the rows in the instance's partitions.
 func (tr *trial) exchange(inst *instance, input int, l *ownedBatch) {
 	var cols []int
 	for _, name := range tr.plan.Key[input] {
@@ -260,7 +260,7 @@ func (tr *trial) exchange(inst *instance, input int, l *ownedBatch) {
 	l.Sel = sel
 }
 
-// watermark is the stage's: the minimum over the streams.
+// watermark returns the minimum watermark of all streams.
 func (tr *trial) watermark() int64 {
 	low := columnar.MaxTime
 	for _, s := range tr.streams {
@@ -269,7 +269,7 @@ func (tr *trial) watermark() int64 {
 	return low
 }
 
-// tableWatermark is the minimum over the streams that are changes of tables.
+// tableWatermark returns the minimum over the streams that are changes of tables.
 func (tr *trial) tableWatermark() int64 {
 	low := columnar.MaxTime
 	for _, s := range tr.streams {

@@ -2,8 +2,8 @@ package spec
 
 import "strings"
 
-// DidYouMean is the hint for a name that is not among the known ones: the nearest
-// of them if there is one, else all of them if they are few.
+// DidYouMean returns a hint for an unknown name: the nearest known name, or all of them if
+// they are few.
 func DidYouMean(name string, known []string) string {
 	best := Nearest(name, known)
 	switch {
@@ -17,10 +17,9 @@ func DidYouMean(name string, known []string) string {
 	return ""
 }
 
-// Nearest is the known name that name most likely was meant to be: near enough to be
-// a slip of the finger (one edit in short names, a third of the letters in longer
-// ones), in whatever case; "" if none is. Of equally near ones the first in the
-// alphabet wins.
+// Nearest returns the known name of which name is most likely a typo, or "". It ignores
+// case and allows one edit in short names and a third of the letters in longer ones. Ties
+// are broken alphabetically.
 func Nearest(name string, known []string) string {
 	if name == "" {
 		return ""
@@ -34,8 +33,8 @@ func Nearest(name string, known []string) string {
 	return best
 }
 
-// edits counts the insertions, deletions, substitutions and swaps of neighbours
-// between a and b; beyond limit it may say any larger number.
+// edits counts the insertions, deletions, substitutions and swaps of neighbours between a
+// and b; beyond limit it may return any larger number.
 func edits(a, b string, limit int) int {
 	s, t := []rune(a), []rune(b)
 	if d := len(s) - len(t); d > limit || -d > limit {

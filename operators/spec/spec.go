@@ -1,7 +1,6 @@
-// Package spec describes what may stand in a YAML node and carries what did
-// stand there, with positions. Operators and connectors declare Fields; the dsl
-// reads YAML into a Config by them; documentation, defaults and the JSON Schema
-// are derived from them. It knows no YAML library and no verb.
+// Package spec declares the configuration fields of a YAML node and holds their parsed values with
+// positions. Operators and connectors declare Fields, from which package dsl derives parsing,
+// defaults, documentation and the JSON Schema. It depends on no YAML library or operator.
 package spec
 
 import (
@@ -10,7 +9,7 @@ import (
 	"time"
 )
 
-// Type is what a field's value may be.
+// Type is the type of a field's value.
 type Type uint8
 
 // The types of fields.
@@ -30,7 +29,7 @@ const (
 	List                  // a list of mappings with Field.Fields
 	Any                   // whatever YAML holds, as a Value tree
 	Period                // 1d, 1w, 1mo, 1y of the calendar, or a Duration
-	Zone                  // the name of a time zone, such as Europe/Berlin; without one, the pipeline's
+	Zone                  // the name of a time zone, such as Europe/Berlin; defaults to the pipeline's
 	Schema                // an ordered mapping from column to type: text, or for an object its members
 )
 
@@ -38,24 +37,24 @@ var typeNames = [...]string{"string", "int", "float", "bool", "duration", "size"
 
 func (t Type) String() string { return typeNames[t] }
 
-// Field is one key that may stand under a verb.
+// Field declares one configuration key.
 type Field struct {
 	Name     string
 	Type     Type
 	Doc      string
 	Required bool
-	Primary  bool     // the field that a scalar under the verb stands for; at most one
+	Primary  bool     // set by the scalar shorthand; at most one field
 	Default  string   // as YAML would write it; "" means the zero value
-	Values   []string // of Enum; of other scalars, words that may stand for a value (never): Text is then the word
+	Values   []string // Enum's choices; for other scalars, keywords (such as never) returned in Text
 	Fields   []Field  // of Mapping and List
-	Scalar   string   // of Mapping: the name of the field that a scalar stands for
+	Scalar   string   // for Mapping: the field that the scalar shorthand sets
 	Example  string
 	Min, Max string // bounds of Int, Float, Duration and Size, as YAML would write them
 	Secret   bool   // never echoed
 }
 
-// Pos is a place in a pipeline file. Line and Col count from 1; Col counts runes.
-// The zero Pos means unknown.
+// Pos is a position in a pipeline file. Line and Col count from 1; Col counts runes. The
+// zero Pos means unknown.
 type Pos struct {
 	File string
 	Line int
@@ -69,36 +68,35 @@ func (p Pos) String() string {
 	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Col)
 }
 
-// Value is one value of a configuration, with its place. Exactly the fields that
-// its Type names are set.
+// Value is a configuration value with its position. Only the fields for its Type are set.
 type Value struct {
 	Type Type
 	Pos  Pos
 	Set  bool // false if the value comes from Field.Default
 
-	// Secret says that the field is: the value may be used and never shown.
+	// Secret values may be used but never shown.
 	Secret bool
 
 	Text     string // String, Enum, Expr; the source text for all scalars
-	Shown    string // Text with ${NAME} where it holds a value of the environment; "" if it holds none. See Show
+	Shown    string // Text with environment values masked as ${NAME}; "" if it has none. See Show
 	Int      int64  // Int; Size in bytes; Period in its Unit
 	Unit     string // of a Period: d, w, mo or y of the calendar, or us of elapsed time
 	Float    float64
 	Bool     bool
 	Duration time.Duration
-	Zone     *time.Location // Zone, never nil; of Expr the pipeline's, for expr.Options
+	Zone     *time.Location // Zone, never nil; for Expr, the pipeline's zone
 	Names    []Value        // Names, as String values; elements of an Any list
 	Map      []Entry        // ExprMap, StringMap, Schema; entries of an Any mapping
 	Sub      *Config        // Mapping
 	List     []Config       // List
 
-	// Locate maps a rune offset in Text to a place in the file; it knows about
-	// YAML's quoting and block scalars. Nil where Text does not come from a file.
+	// Locate maps a rune offset in Text to a position in the file; it knows about YAML's
+	// quoting and block scalars. Nil where Text does not come from a file.
 	Locate func(runeOffset int) Pos
 }
 
-// Show is the text as messages and explanations may have it: values of the environment
-// may be secrets and appear as ${NAME}.
+// Show returns the text for use in messages. Environment values may be secrets, so they
+// appear as ${NAME}.
 func (v Value) Show() string {
 	if v.Shown != "" {
 		return v.Shown
@@ -106,7 +104,7 @@ func (v Value) Show() string {
 	return v.Text
 }
 
-// At is the place of a rune offset in Text, as exactly as it is known.
+// At returns the best known position of a rune offset in Text.
 func (v Value) At(runeOffset int) Pos {
 	if v.Locate != nil {
 		return v.Locate(runeOffset)
@@ -121,15 +119,14 @@ type Entry struct {
 	Value Value
 }
 
-// Config is a node's configuration after checking against its Fields: every
-// field is present, defaults filled in, Enum values valid, bounds kept.
+// Config is a node's validated configuration: every field is present, defaults are filled
+// in, and enums and bounds are checked.
 type Config struct {
 	Pos    Pos
 	Values map[string]Value
 }
 
-// Get is the value of the named field; a name that the Fields do not have is a
-// programming error and panics.
+// Get returns the value of the named field. It panics if the field was not declared.
 func (c Config) Get(name string) Value {
 	v, ok := c.Values[name]
 	if !ok {
@@ -138,7 +135,7 @@ func (c Config) Get(name string) Value {
 	return v
 }
 
-// Error is a fault in a configuration, with its place.
+// Error is a configuration error with its position.
 type Error struct {
 	Pos  Pos
 	Msg  string
@@ -157,7 +154,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Errors is every fault that was found, in the order of the file.
+// Errors lists all errors found, in file order.
 type Errors []*Error
 
 func (es Errors) Error() string {
@@ -168,12 +165,12 @@ func (es Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Errorf makes an Error at a place.
+// Errorf returns an Error at position p.
 func Errorf(p Pos, rule, format string, args ...any) *Error {
 	return &Error{Pos: p, Rule: rule, Msg: fmt.Sprintf(format, args...)}
 }
 
-// DurationText is a duration without the zero units that Go prints: 1h, not 1h0m0s.
+// DurationText formats a duration without the zero units that Go prints: 1h, not 1h0m0s.
 func DurationText(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {

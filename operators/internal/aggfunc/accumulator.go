@@ -9,61 +9,59 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// accumulator is one computed column of a running aggregate. Its state is in the
-// table; it has none of its own. Whatever the order in which values are added, the
-// result is the same, to the last bit.
+// Accumulator computes one column of an aggregate. All its state is in the table. The
+// result must be bit-identical for any order of values.
 type Accumulator interface {
-	// add takes in the values of arg, which is nil for count(), at p.rows.
+	// Add accumulates the values of arg at p.Rows. arg is nil for count().
 	Add(p *Input, arg arrow.Array) error
-	// merge takes states in, as if the rows behind them had been added.
+	// Merge combines groups as if their rows had been added.
 	Merge(m *Merge) error
-	// emit appends the results of slots to out; for one that does not exist it appends
-	// null and calls fail with its index.
+	// Emit appends the results of slots to out. For a failed result it appends null and calls
+	// fail with its index.
 	Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(j int, cause error))
 }
 
-// place is where an accumulator has its state.
+// Location tells an accumulator where its state is.
 type Location struct {
 	Word    uint32          // index of its first word in a row
 	Blob    int             // index of its first blob
 	Element int             // index of its table of elements
-	Key     []columnar.Kind // of the groups, whose keys elements begin with
+	Key     []columnar.Kind // kinds of the group key, which prefixes each element
 }
 
-// groups is the state of one window: a row per key, and for each call that keeps
-// elements a table of them.
+// Groups is the state of one window: a row per key, and for each call that keeps elements a
+// table of them.
 type Groups struct {
 	Table    *statestore.Table
 	Elements []*statestore.Table
 }
 
-// part is the rows of a batch that go into one window.
+// Input holds the rows of a batch that belong to one window.
 type Input struct {
 	Groups
 	Batch   *columnar.Batch
 	Keys    *columnar.Keys
 	Rows    []int32           // physical rows
-	Slots   []statestore.Slot // where each row's key has its state
+	Slots   []statestore.Slot // the group of each row
 	By      arrow.Array       // the second argument of the call
-	Retract bool              // the rows are taken back
+	Retract bool              // the rows are retractions
 }
 
-// locate sets the input to rows of b and finds or inserts the group of each.
+// Locate sets the input to rows of b and finds or inserts the group of each.
 func (p *Input) Locate(b *columnar.Batch, rows []int32) error {
 	p.Batch, p.Keys, p.Rows = b, b.Keys, rows
 	p.Slots = slices.Grow(p.Slots[:0], len(rows))[:len(rows)]
 	return p.Table.Upsert((*statestore.Keys)(b.Keys), rows, p.Slots)
 }
 
-// merging is keys that two windows have: the state of src[i] in from is to become part
-// of that of dst[i] in into.
+// Merge describes a merge between two windows: group Src[i] of From is merged into Dst[i] of Into.
 type Merge struct {
 	Into, From Groups
 	Dst, Src   []statestore.Slot
-	Partial    bool // from has more keys, perhaps many
+	Partial    bool // From may have many groups that are not in Src
 }
 
-// locate finds or inserts the destination of each source group.
+// Locate finds or inserts the destination of each source group.
 func (m *Merge) Locate() error {
 	m.Dst = slices.Grow(m.Dst[:0], len(m.Src))[:len(m.Src)]
 	return m.Into.Table.UpsertFrom(m.From.Table, m.Src, m.Dst)

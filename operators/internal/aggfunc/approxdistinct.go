@@ -31,12 +31,10 @@ var approxDistinctFunction = &Function{
 	},
 }
 
-// approxDistinct keeps the hashes of values while there are few, then a HyperLogLog: for
-// each value of a hash's first bits the longest run of zeros that followed. Both are
-// functions of the set of values, whatever their order.
+// approxDistinct keeps exact hashes while there are few, then switches to a HyperLogLog.
+// Both forms depend only on the set of values, not on their order.
 //
-// State: a list of hashes, ascending; or, with more than exactHashes in it, a register per
-// byte of the blob.
+// State: a sorted list of hashes or, above exactHashes, one register per byte of the blob.
 type approxDistinct struct {
 	list     wordList
 	encoder  columnar.KeyEncoder
@@ -69,7 +67,7 @@ func (c *approxDistinct) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// take adds the hash of a value.
+// addHash adds the hash of a value.
 func (c *approxDistinct) addHash(t *statestore.Table, s statestore.Slot, hash uint64) error {
 	if t.Words()[s+c.list.used] > exactHashes {
 		return c.raise(t, s, hash>>(64-registerBits), zeroRun(hash))
@@ -88,7 +86,7 @@ func (c *approxDistinct) addHash(t *statestore.Table, s statestore.Slot, hash ui
 	return nil
 }
 
-// run is the number of a hash's zeros behind the bits that choose its register, plus one.
+// zeroRun returns the number of leading zeros after a hash's register bits, plus one.
 func zeroRun(hash uint64) byte {
 	return byte(min(bits.LeadingZeros64(hash<<registerBits)+1, maxRun))
 }
@@ -104,7 +102,7 @@ func (c *approxDistinct) raise(t *statestore.Table, s statestore.Slot, register 
 	return err
 }
 
-// spread makes registers of a list of hashes.
+// toRegisters converts a list of hashes to HyperLogLog registers.
 func (c *approxDistinct) toRegisters(t *statestore.Table, s statestore.Slot) error {
 	var all [registers]byte
 	hashes := c.list.words(t, s)
@@ -154,9 +152,8 @@ func (c *approxDistinct) Emit(t *statestore.Table, slots []statestore.Slot, out 
 	}
 }
 
-// estimate is the number of values behind the registers, after O. Ertl, "New cardinality
-// estimation algorithms for HyperLogLog sketches" (2017), algorithm 6: it needs no
-// corrections found by experiment.
+// estimate returns the cardinality, following O. Ertl, "New cardinality estimation algorithms for
+// HyperLogLog sketches" (2017), algorithm 6: it needs no empirical bias correction.
 func estimate(all []byte) uint64 {
 	var with [maxRun + 1]float64 // how many registers have each value
 	for _, r := range all {

@@ -32,7 +32,7 @@ func planAvg(arg columnar.Type) (*Plan, error) {
 	return f, nil
 }
 
-// avgInts is avg over int64, and over decimals, which are integers of units.
+// avgInts is avg over int64 and decimals.
 type avgInts struct {
 	tally tally
 	sum   intSum
@@ -63,7 +63,7 @@ func (c avgInts) Emit(t *statestore.Table, slots []statestore.Slot, out *columna
 	}
 }
 
-// mean is a sum of n values in units of 10^-scale, divided and rounded once.
+// mean divides a sum in units of 10^-scale by n, rounding once.
 func mean(sum [intSumWords]uint64, n uint64, scale uint8) float64 {
 	negative := absolute(sum[:])
 	// 10^scale is 2^scale, for the exponent, times 5^scale.

@@ -42,16 +42,15 @@ var collectFunction = &Function{
 	},
 }
 
-// maxCollected is how many bytes the entries of a list may take. State holds values of up to
-// 16 MiB, and a topic takes records of one unless it is told otherwise.
+// maxCollected limits the size of a list's entries. State values can have up to 16 MiB, and
+// topics accept 1 MiB records by default.
 const maxCollected = 8 << 20
 
-// collected is the values of a group, each behind what orders it: event time, source and
-// partition, offset. State: the bytes that the entries take, and the entries in any order.
-// Beyond maxCollected they are dropped and only the number grows, so that whether a list is
-// too long does not depend on the order either.
+// collected stores a group's values, each prefixed with its event time, source, partition and offset.
+// State: the total size, and the entries in any order. Above maxCollected the entries are dropped but
+// the size keeps growing, so that overflow does not depend on row order.
 type collected struct {
-	size uint32 // the word
+	size uint32 // index of the word
 	blob int
 	kind [1]columnar.Kind
 
@@ -91,7 +90,7 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// take adds entries of the given size; those of a list that is too long are nil.
+// addEntries appends entries of the given size. They are nil if their list has overflowed.
 func (c *collected) addEntries(t *statestore.Table, s statestore.Slot, entries []byte, size uint64) error {
 	used := t.Words()[s+c.size]
 	t.Words()[s+c.size] = used + size
@@ -111,7 +110,7 @@ func (c *collected) addEntries(t *statestore.Table, s statestore.Slot, entries [
 	return err
 }
 
-// entries are those of a group; nil if there are none or too many.
+// entries returns a group's entries, or nil if it is empty or has overflowed.
 func (c *collected) entries(t *statestore.Table, s statestore.Slot) []byte {
 	if size := t.Words()[s+c.size]; size <= maxCollected {
 		return t.Blob(s, c.blob)[:size]

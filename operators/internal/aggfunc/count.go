@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// Count is the count function.
 var Count = &Function{
 	Name: "count",
 	Doc:  "the number of rows; with an argument, the number of rows where it is not null",
@@ -20,7 +21,7 @@ var Count = &Function{
 	},
 }
 
-// count keeps one word: the number.
+// count keeps one word: the count.
 type count struct{ word uint32 }
 
 func (c count) Add(p *Input, arg arrow.Array) error {
@@ -57,5 +58,5 @@ func (c count) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.
 	}
 }
 
-// countRows updates the row count that the caller keeps in word 0 of each group.
+// CountRows updates the row count that the caller keeps in word 0 of each group.
 func (p *Input) CountRows() { tally{0}.add(p, nil) }

@@ -36,35 +36,34 @@ var distinctFunction = &Function{
 	},
 }
 
-// distinct is count_distinct. A set as a value would be written to the changelog
-// whole for every new element, so each element is a key of its own, without a value:
-// the group's key followed by the element's, in the partition and window of the group.
-// The row of the group keeps the number of them.
+// Distinct implements count_distinct. A set stored as one value would be rewritten to the changelog
+// for every new element, so each element is its own state key (the group's key followed by the value)
+// in the group's partition and window. The group's row holds the count.
 type Distinct struct {
 	count    count
 	location Location
 	encoder  columnar.KeyEncoder
 	elements columnar.Keys
 	keys     statekey.Builder // group and element
-	from     []int32          // of each key, the index into the part's rows
+	from     []int32          // by key: its index in Input.Rows or Merge.Src
 	slots    []statestore.Slot
-	at       []int32 // by slot of a group that is merged, its index
+	at       []int32 // by slot of a merged group: its index in Merge.Src
 	group    []byte
 	fresh    []int32
 	cols     [1]arrow.Array
 	selected columnar.Batch
 }
 
-// countWord returns the word of a group that holds its number of elements.
+// CountWord returns the word of a group that holds its number of elements.
 func (d *Distinct) CountWord() uint32 { return d.count.word }
 
+// Add implements Accumulator.
 func (d *Distinct) Add(p *Input, arg arrow.Array) error {
 	d.stageAll(p, arg)
 	return d.upsert(&p.Groups, p.Slots)
 }
 
-// upsert takes the keys in d.keys as elements of the slots that d.from names, and counts
-// the new ones.
+// upsert inserts the staged elements and counts the new ones in their groups.
 func (d *Distinct) upsert(g *Groups, slots []statestore.Slot) error {
 	if _, err := d.find(g); err != nil {
 		return err
@@ -76,15 +75,14 @@ func (d *Distinct) upsert(g *Groups, slots []statestore.Slot) error {
 	return nil
 }
 
-// find is the slots of the elements whose keys are in d.keys. Those of new ones are in d.fresh.
+// find upserts the staged elements and returns their slots. d.fresh lists the new ones.
 func (d *Distinct) find(g *Groups) (slots []statestore.Slot, err error) {
 	keys, rows, slots := d.keys.Args()
 	d.fresh, err = g.Elements[d.location.Element].UpsertNew(keys, rows, slots, d.fresh[:0])
 	return slots, err
 }
 
-// join makes the keys of the elements that are not null, and notes in from which row
-// of the part each is.
+// stageAll replaces the staged elements with the non-null values of arg.
 func (d *Distinct) stageAll(p *Input, arg arrow.Array) {
 	d.cols[0] = arg
 	d.selected = columnar.Batch{Cols: d.cols[:], Rows: arg.Len(), Sel: p.Rows}
@@ -98,21 +96,22 @@ func (d *Distinct) stageAll(p *Input, arg arrow.Array) {
 	}
 }
 
-// element makes the key of an element of the j-th row of a part.
+// Stage queues value as an element of the group of p.Rows[j].
 func (d *Distinct) Stage(p *Input, j int, value []byte) {
 	d.from = append(d.from, int32(j))
 	d.keys.Add(p.Keys.Partition[p.Rows[j]], p.Keys.Key(p.Rows[j]), value)
 }
 
+// Reset discards the staged elements.
 func (d *Distinct) Reset() {
 	d.keys.Reset()
 	d.from = d.from[:0]
 }
 
-// merge finds the elements of the groups by their keys, which begin with the group's.
+// Merge finds each group's elements by key prefix.
 func (d *Distinct) Merge(m *Merge) error {
 	if len(m.From.Elements) == 0 {
-		return d.count.Merge(m) // into a new key it is right; else see slidingElements
+		return d.count.Merge(m) // correct for a new key; otherwise the caller must recount
 	}
 	d.Reset()
 	elements := m.From.Elements[d.location.Element]
@@ -139,13 +138,14 @@ func (d *Distinct) Merge(m *Merge) error {
 	return d.upsert(&m.Into, m.Dst)
 }
 
-// take makes an element one of the i-th key of a merge.
+// stageMerged queues a stored element for the i-th group of a merge.
 func (d *Distinct) stageMerged(elements *statestore.Table, e statestore.Slot, i int32) {
 	d.from = append(d.from, i)
 	d.group = elements.Key(d.group[:0], e)
 	d.keys.Add(elements.Partition(e), d.group, nil)
 }
 
+// Emit implements Accumulator.
 func (d *Distinct) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
 	d.count.Emit(t, slots, out, fail)
 }

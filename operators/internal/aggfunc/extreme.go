@@ -43,9 +43,8 @@ func planExtreme(name string, arg columnar.Type, flip uint64) (*Plan, error) {
 	return f, nil
 }
 
-// extreme is min or max over values that fit into a word. State: the tally, and the
-// largest of the values' images under a map to unsigned integers that keeps their
-// order, for min with all bits flipped. So zero is what every value replaces.
+// extreme is min or max over values that fit into a word. State: the tally and the largest
+// sort key (see ordered), inverted for min, so any value replaces the initial zero.
 type extreme struct {
 	tally tally
 	word  uint32
@@ -70,8 +69,8 @@ func (c extreme) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// ordered maps the values of a column that fit into a word to unsigned integers of the
-// same order.
+// ordered returns a function that maps a column's word-sized values to order-preserving
+// unsigned sort keys.
 func ordered(arg arrow.Array) (func(row int32) uint64, error) {
 	switch a := arg.(type) {
 	case *array.Int64, *array.Timestamp, *array.Decimal64:
@@ -91,7 +90,7 @@ func ordered(arg arrow.Array) (func(row int32) uint64, error) {
 	return nil, fmt.Errorf("aggfunc: %s has no order", arg.DataType())
 }
 
-// orderedFloat is ordered for a column of numbers as float64.
+// orderedFloat is like ordered, but converts numbers to float64 first.
 func orderedFloat(arg arrow.Array) (func(row int32) uint64, error) {
 	switch a := arg.(type) {
 	case *array.Int64:
@@ -104,7 +103,7 @@ func orderedFloat(arg arrow.Array) (func(row int32) uint64, error) {
 	return ordered(arg)
 }
 
-// appendOrdered appends the value of which ordered made an image.
+// appendOrdered appends the value that a sort key from ordered represents.
 func appendOrdered(out *columnar.Buffer, sortKey uint64) {
 	switch out.Type.Kind {
 	case columnar.Float64:
@@ -162,7 +161,7 @@ func (c extremeBytes) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// take keeps a value if it is beyond the one that a group has.
+// offer keeps v if it beats the group's current value.
 func (c extremeBytes) offer(t *statestore.Table, s statestore.Slot, v []byte) error {
 	if have := t.Blob(s, c.blob); have != nil {
 		if order := bytes.Compare(v, have); order == 0 || (order < 0) != c.smaller {
@@ -183,7 +182,7 @@ func (c extremeBytes) Merge(m *Merge) error {
 	return nil
 }
 
-// byteValues are the offsets and bytes of a column of text or bytes.
+// byteValues returns the offsets and bytes of a column of text or bytes.
 func byteValues(arg arrow.Array) (off []int32, data []byte, err error) {
 	switch a := arg.(type) {
 	case *array.String:
@@ -199,7 +198,7 @@ func byteValues(arg arrow.Array) (off []int32, data []byte, err error) {
 	return off, data, nil
 }
 
-// nonNil is v, empty instead of nil: a nil blob is an absent one.
+// nonNil returns v, empty instead of nil: a nil blob is an absent one.
 func nonNil(v []byte) []byte {
 	if v == nil {
 		return []byte{}

@@ -42,8 +42,8 @@ var maxByFunction = &Function{
 	},
 }
 
-// planChosen plans a function that takes arg from one row: that with the least by, or the
-// greatest if flip has all bits set. Without by it is the event time that decides.
+// planFirstByRank plans a function that returns arg from the row with the smallest by, or
+// the largest if flip is all ones. Without by it orders by event time.
 func planFirstByRank(name string, arg, by columnar.Type, flip uint64) (*Plan, error) {
 	if err := needsArgument(name, arg); err != nil {
 		return nil, err
@@ -77,22 +77,21 @@ func planFirstByRank(name string, arg, by columnar.Type, flip uint64) (*Plan, er
 	return f, nil
 }
 
-// rankWords order rows that nothing else does: event time, source and partition, offset.
+// rankWords is the size of the tie-breaker: event time, source and partition, offset.
 const rankWords = 3
 
-// chosen is a value of the one row that comes first by its rank.
+// firstByRank keeps the value of the lowest-ranked row.
 //
-// State: a word that says whether there is a row, and the words of its rank: what the
-// rows are ordered by, event time, a hash of the source with the partition, and the
-// offset. Last come the value's own bits, or its text as a blob: rows behind a keyed
-// operator have no position, and then the value decides.
+// State: a presence word, then the rank (ordering argument, event time, source hash and
+// partition, offset), then the value as a word or blob. The value is the final tie-breaker,
+// since rows downstream of a keyed operator have no position.
 type firstByRank struct {
 	count uint32
 	rank  uint32 // where the rank begins
 	words int    // of the rank, with the value if it is one word
-	blob  int    // of a value that is text; -1
+	blob  int    // holds a text value; otherwise -1
 	by    bool   // the rank begins with an argument's value
-	flip  uint64 // of that, or, without it, of the whole rank
+	flip  uint64 // XOR mask for that argument or, without one, the whole rank
 	next  [rankWords + 2]uint64
 }
 
@@ -145,7 +144,7 @@ func (c *firstByRank) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// turn makes the rank of a row, which is ordered by time, that of the last one.
+// invert reverses the order of a time-based rank for last.
 func (c *firstByRank) invert(rank []uint64) {
 	if !c.by {
 		for i := range rank {
@@ -154,7 +153,7 @@ func (c *firstByRank) invert(rank []uint64) {
 	}
 }
 
-// take keeps a row if it comes before the one that a group has.
+// offer keeps a row if it ranks before the group's current row.
 func (c *firstByRank) offer(t *statestore.Table, s statestore.Slot, rank []uint64, text []byte) error {
 	w := t.Words()
 	have := w[s+c.rank:][:c.words]

@@ -13,16 +13,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// floatSum is an exact sum of float64 values: the result is the same in any order,
-// and is the true sum rounded once.
+// floatSum is an exact sum of float64 values: in any order, the result is the true sum rounded once.
 //
-// The simple way, adding floats, depends on the order. A fixed-point number wide
-// enough for every float64 does not, but is 34 words per key. Real values of one
-// column differ by a few orders of magnitude, so a narrow window of such a number
-// does: 192 bits, placed by the first value with 64 bits to spare below it and 74
-// above. A value outside the window moves what has been summed into the wide number
-// (the spill, a blob that most keys never have) and places the window anew. Both are
-// exact, so it does not matter when that happens.
+// Floating-point addition depends on order. A fixed-point number wide enough for every float64 does
+// not, but takes 34 words per key. Real columns span few orders of magnitude, so a 192-bit window of
+// that number suffices, positioned by the first value with 64 spare bits below it and 74 above. A
+// value outside the window moves the sum into the wide number (the spill, a blob that most keys never
+// have) and repositions the window. Both are exact, so it does not matter when that happens.
 //
 // State: four words and a blob.
 //
@@ -31,9 +28,8 @@ import (
 //	low, middle, high   the window, two's complement
 //	blob      absent, or the spill: 34 words little endian, two's complement, lowest bit 2^-1074
 //
-// Rules: any NaN, or infinities of both signs, give NaN; one infinity gives itself.
-// A sum of nothing but zeros, and an exact cancellation, is +0. A finite sum beyond
-// the largest float64 rounds to an infinity.
+// Any NaN, or infinities of both signs, give NaN; one infinity gives itself. A sum of zeros or an
+// exact cancellation is +0. A finite sum beyond the largest float64 rounds to an infinity.
 type floatSum struct {
 	word uint32
 	blob int
@@ -86,7 +82,7 @@ func (c floatSum) add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// take adds one value.
+// addValue adds one value.
 func (c floatSum) addValue(t *statestore.Table, s statestore.Slot, v float64) error {
 	if addFast(t.Words()[s+c.word:][:floatSumWords], v) {
 		return nil
@@ -94,7 +90,7 @@ func (c floatSum) addValue(t *statestore.Table, s statestore.Slot, v float64) er
 	return c.addSlow(t, s, v)
 }
 
-// split is a finite value as mantissa * 2^(position-1074).
+// decompose returns a finite value as mantissa * 2^(position-1074).
 func decompose(v float64) (mantissa uint64, position int) {
 	u := math.Float64bits(v)
 	exponent := int(u >> 52 & 0x7ff)
@@ -105,9 +101,8 @@ func decompose(v float64) (mantissa uint64, position int) {
 	return mantissa | 1<<52, exponent - 1
 }
 
-// addFast adds a value that fits into the window; otherwise it does nothing and
-// returns false. Before, the window must be less than half full, which it leaves so:
-// a sum in the upper half is refused too.
+// addFast adds v if it fits into the window and the window is less than half full.
+// Otherwise it changes nothing and returns false.
 func addFast(cell []uint64, v float64) bool {
 	u := math.Float64bits(v)
 	exponent := int(u >> 52 & 0x7ff)
@@ -136,8 +131,8 @@ func addFast(cell []uint64, v float64) bool {
 	return true
 }
 
-// addSlow adds any value: it places the first window, keeps NaN and infinities as
-// flags, and moves the window if need be.
+// addSlow adds any value: it places the first window, keeps NaN and infinities as flags,
+// and moves the window if needed.
 func (c floatSum) addSlow(t *statestore.Table, s statestore.Slot, v float64) error {
 	cell := t.Words()[s+c.word:][:floatSumWords]
 	switch {
@@ -191,7 +186,7 @@ func (c floatSum) spill(t *statestore.Table, s statestore.Slot) error {
 	return nil
 }
 
-// merge adds sums. Where one window can hold both, it does; else both go into the spill.
+// merge adds sums, using the spill only if one window cannot hold both.
 func (c floatSum) merge(m *Merge) error {
 	for i, s := range m.Src {
 		d := m.Dst[i]
@@ -248,8 +243,8 @@ func mergeWindows(into, from []uint64) bool {
 	return true
 }
 
-// moved is a window's number times 2^by; false if that fills more than a quarter of the
-// window.
+// shifted returns a window's number times 2^by; false if that fills more than a quarter of
+// the window.
 func shifted(window [3]uint64, by int) ([3]uint64, bool) {
 	negative := absolute(window[:])
 	length := bits.Len64(window[2]) + 128
@@ -308,7 +303,7 @@ func addWide(wide, more *[spillWords]uint64) {
 	}
 }
 
-// shiftInto sets the bits of v from bit position on; they are clear.
+// shiftInto ORs v into words at a bit position. The target bits must be clear.
 func shiftInto(words []uint64, v uint64, position int) {
 	if v == 0 {
 		return
@@ -327,7 +322,7 @@ func negate(words []uint64) {
 	}
 }
 
-// value is the sum divided by divisor, rounded once.
+// value returns the sum divided by divisor, rounded once.
 func (c floatSum) value(t *statestore.Table, s statestore.Slot, divisor uint64) float64 {
 	cell := t.Words()[s+c.word:][:floatSumWords]
 	switch cell[0] & seenAny {
@@ -351,8 +346,7 @@ func (c floatSum) value(t *statestore.Table, s statestore.Slot, divisor uint64) 
 	return nearest(negative, window[:], lowestExponent+int(cell[0]&placeMask)-1, divisor)
 }
 
-// exact makes mantissa the sum times 2^-exponent; false if it is infinite or NaN. word is
-// scratch.
+// exact sets mantissa to the sum times 2^-exponent; false if it is infinite or NaN. word is scratch.
 func (c floatSum) exact(t *statestore.Table, s statestore.Slot, mantissa, word *big.Int) (exponent int, finite bool) {
 	cell := t.Words()[s+c.word:][:floatSumWords]
 	if cell[0]&seenAny != 0 {

@@ -110,8 +110,8 @@ func exactSum(values []float64) *big.Rat {
 	return sum
 }
 
-// TestFloatSumFillsItsWindow adds the largest value that fits into the window until
-// the window must give way; nothing may be lost at its top.
+// TestFloatSumFillsItsWindow adds the largest value that fits into the window until the
+// window must move; nothing may be lost at its top.
 func TestFloatSumFillsItsWindow(t *testing.T) {
 	cell := []uint64{0, 0, 0, 0}
 	cell[0] = 500

@@ -15,19 +15,19 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// function is one aggregate function; each lives in a file of its own.
+// Function is an aggregate function.
 type Function struct {
 	Name string
-	Doc  string // empty if that of another function says it
-	// plan says what the function is over an argument of the given type; Invalid is
-	// no argument. An error is for the user and does not repeat the call.
+	Doc  string // empty if another function's Doc covers it
+	// plan specializes the function for an argument type; Invalid means no argument. Errors are
+	// shown to the user and do not repeat the call.
 	plan func(arg columnar.Type) (*Plan, error)
-	// planBy is plan for a function of two columns, planAt for one of a column and a
-	// number. An error of type second is about the second argument.
+	// planBy replaces plan for functions of two columns, planAt for a column and a constant.
 	planBy func(arg, by columnar.Type) (*Plan, error)
 	planAt func(arg columnar.Type, number float64) (*Plan, error)
 }
 
+// All lists the functions in documentation order.
 var All = []*Function{Count, Sum, minFunction, maxFunction, avgFunction, distinctFunction,
 	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, collectFunction,
 	medianFunction, Percentile, p50Function, p75Function, p90Function, p95Function, p99Function,
@@ -42,8 +42,8 @@ func functionNames() []string {
 	return names
 }
 
-// functionHint suggests a replacement for an unknown function. For p80 the nearest name, p50,
-// would be another percentile.
+// Hint suggests a replacement for an unknown function. For p80 the nearest name, p50, would
+// be another percentile.
 func Hint(name string) string {
 	percent, ok := strings.CutPrefix(name, "p")
 	if _, err := strconv.ParseUint(percent, 10, 64); !ok || err != nil {
@@ -55,7 +55,7 @@ func Hint(name string) string {
 	return fmt.Sprintf("write 'percentile(x, %s)'", percent)
 }
 
-// arguments is how many arguments a function takes at most.
+// MaxArgs returns the maximum number of arguments.
 func (f *Function) MaxArgs() int {
 	if f.plan != nil {
 		return 1
@@ -63,7 +63,7 @@ func (f *Function) MaxArgs() int {
 	return 2
 }
 
-// params returns the function's parameters as the documentation shows them.
+// Params returns the function's parameters as the documentation shows them.
 func (f *Function) Params() string {
 	switch {
 	case f == Count:
@@ -76,20 +76,20 @@ func (f *Function) Params() string {
 	return "x"
 }
 
-// takesConstant reports whether the second argument is a number, not an expression.
+// TakesConstant reports whether the second argument is a number, not an expression.
 func (f *Function) TakesConstant() bool { return f.planAt != nil }
 
-// argument is one of a call's two arguments.
+// Argument is one of a call's two arguments.
 type Argument struct {
 	Text    string // as the user wrote it; empty if there is none
 	Type    columnar.Type
-	Program int // index into computation.programs; -1 for none
+	Program int // the caller's index of the compiled expression; -1 for none
 }
 
-// second is an error of a call's second argument.
+// SecondArgError marks an error in a call's second argument.
 type SecondArgError struct{ error }
 
-// formula plans the function over its arguments.
+// Plan specializes the function for its arguments.
 func (f *Function) Plan(args [2]Argument) (*Plan, error) {
 	if f.plan != nil {
 		return f.plan(args[0].Type)
@@ -111,32 +111,31 @@ func (f *Function) Plan(args [2]Argument) (*Plan, error) {
 	return f.planAt(args[0].Type, number)
 }
 
-// formula is a function over a type of argument: what it keeps per key and how it is
-// made.
+// Plan is a function specialized for its argument types, with the state it needs per group.
 type Plan struct {
 	Result columnar.Type
-	Words  int // of state, zero at first
+	Words  int // state words, initially zero
 	Blobs  int
-	// elements: it keeps entries of its own beside the row, in a space of its own.
+	// Elements is set if the function needs a table of elements in its own state space.
 	Elements bool
-	// counts: the result is a number of rows or values, and 0 where there are none.
+	// Counts is set if the result is a count, and so 0 for no rows.
 	Counts bool
-	// mayFail: a result may not exist although its rows did not fail.
+	// MayFail is set if a result can fail even though its rows did not.
 	MayFail bool
-	// positions: ties are broken by where rows come from.
+	// Positions is set if source positions break ties.
 	Positions bool
-	// takesBack: a row of a table can be taken back (see part.back).
+	// Retractable is set if the accumulator supports Input.Retract.
 	Retractable bool
-	// most is the largest float64 that can; 0 is any.
+	// MaxRetractable is the largest float64 that can be retracted; 0 means no limit.
 	MaxRetractable float64
-	// overTable is the function over a table, if it has to keep the values there; see kept.
+	// OverTable replaces this plan for table input if retraction needs a Multiset.
 	OverTable *Plan
-	// shared names a state that all calls with the same name and arguments have together.
+	// Shared names state that calls with the same Shared and arguments have in common.
 	Shared string
 	New    func(Location) Accumulator
 }
 
-// needsArgument refuses a call without argument.
+// needsArgument rejects a call without argument.
 func needsArgument(name string, arg columnar.Type) error {
 	if arg.Kind == columnar.Invalid {
 		return fmt.Errorf("%s needs an argument, for instance %s(price)", name, name)
@@ -144,7 +143,7 @@ func needsArgument(name string, arg columnar.Type) error {
 	return nil
 }
 
-// numeric refuses arguments that are not numbers.
+// numeric rejects arguments that are not numbers.
 func numeric(name string, arg columnar.Type) error {
 	if err := needsArgument(name, arg); err != nil {
 		return err

@@ -10,25 +10,25 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// kept is the values of a table's rows, for functions that cannot take one back: each value
-// is an element with the number of rows that have it. Within an epoch the number may be
-// below zero, since a row can be taken back before it is added.
+// Multiset stores each group's values with their row counts, for functions that cannot
+// retract a value from a summary. A count can be negative within an epoch, since a
+// retraction can arrive before its insert.
 //
-// A group's result is worked out at the end of the epoch and put into the group's own row:
-// there the undo list finds what it was.
+// A group's result is computed at the end of the epoch and stored in the group's row, so
+// that the undo log has the previous result.
 type Multiset struct {
 	Distinct
 	changed []statestore.Changed
-	Touched []statestore.Slot // with changed values
+	Touched []statestore.Slot // groups affected by the last call to Changes
 }
 
-// newKept returns a multiset that uses the element table at p.
+// NewMultiset returns a multiset that uses the element table at p.
 func NewMultiset(p Location) Multiset { return Multiset{Distinct: Distinct{location: p}} }
 
-// keeper is an accumulator that works out results at the end of an epoch.
+// Finalizer is an accumulator that computes its results at the end of an epoch.
 type Finalizer interface{ Finalize(g *Groups) error }
 
-// take counts the rows whose elements are in k.keys.
+// Apply increments the counts of the staged elements, or decrements them for retractions.
 func (k *Multiset) Apply(p *Input) error {
 	slots, err := k.find(&p.Groups)
 	if err != nil {
@@ -45,8 +45,8 @@ func (k *Multiset) Apply(p *Input) error {
 	return nil
 }
 
-// changes calls fn for each value that now has another number of rows, with its group, and
-// forgets values without rows.
+// Changes calls fn for each value whose count changed in this epoch, and removes values
+// that reached zero.
 func (k *Multiset) Changes(g *Groups, fn func(group statestore.Slot, value []byte, was, is uint64) error) error {
 	elements := g.Elements[k.location.Element]
 	before, changed := elements.Changed(k.changed[:0])
@@ -76,7 +76,7 @@ func (k *Multiset) Changes(g *Groups, fn func(group statestore.Slot, value []byt
 	return nil
 }
 
-// keptDistinct is count_distinct over a table.
+// tableDistinct is count_distinct over a table.
 type tableDistinct struct{ Multiset }
 
 func (k *tableDistinct) Add(p *Input, arg arrow.Array) error {
@@ -97,8 +97,8 @@ func (k *tableDistinct) Finalize(g *Groups) error {
 	})
 }
 
-// planKeptFirst plans a function over a table whose result is the first of its values: in
-// their own order, or in that of a second argument of the kind by, of equal ones the least.
+// planTableExtreme plans a function over a table that returns its first value, ordered by a
+// second argument of kind by, if any, and then by the value itself.
 func planTableExtreme(result columnar.Type, by columnar.Kind, desc bool) *Plan {
 	return &Plan{Result: result, Blobs: 1, Elements: true, New: func(p Location) Accumulator {
 		k := &tableExtreme{Multiset: NewMultiset(p), desc: desc}
@@ -112,17 +112,17 @@ func planTableExtreme(result columnar.Type, by columnar.Kind, desc bool) *Plan {
 	}}
 }
 
-// How many bytes a second argument takes in a key. It is neither text nor null.
+// Encoded sizes of the second argument, which is neither text nor null.
 const (
 	byWidth     = 9
 	byBoolWidth = 2
 )
 
-// keptFirst is min, max, min_by and max_by over a table. State: the value, as in a key.
+// tableExtreme is min, max, min_by and max_by over a table. State: the value, as in a key.
 type tableExtreme struct {
 	Multiset
-	by   int  // bytes of the second argument, in front of the value
-	desc bool // the greatest is wanted: bytes that order it are turned
+	by   int  // bytes of the second argument, which precedes the value
+	desc bool // the ordering bytes are inverted, so the largest comes first
 	cols [2]arrow.Array
 	key  []byte
 	out  [1]*columnar.Buffer
@@ -199,8 +199,8 @@ func (k *tableExtreme) Emit(t *statestore.Table, slots []statestore.Slot, out *c
 	}
 }
 
-// keptPercentile is percentile over a table. What a group has is the same as over a stream:
-// the values while there are few, else buckets.
+// tablePercentile is percentile over a table. A group's summary is the same as over a
+// stream: the values while there are few, then buckets.
 type tablePercentile struct {
 	percentile
 	Multiset
@@ -250,7 +250,7 @@ func (k *tablePercentile) Finalize(g *Groups) error {
 	return nil
 }
 
-// relist makes a group's list of its values.
+// relist rebuilds a group's list from its multiset.
 func (k *tablePercentile) relist(g *Groups, group statestore.Slot) error {
 	t, elements := g.Table, g.Elements[k.location.Element]
 	few := t.Words()[group+k.tally.word] <= exactValues

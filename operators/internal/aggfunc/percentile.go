@@ -16,6 +16,7 @@ var medianFunction = &Function{
 	plan: func(arg columnar.Type) (*Plan, error) { return planPercentile("median", arg, 50) },
 }
 
+// Percentile is the percentile function.
 var Percentile = &Function{
 	Name: "percentile",
 	Doc: "the given percentile as a float64, interpolated between values; null if there are none. Exact for up to 100 values; beyond that," +
@@ -28,7 +29,7 @@ var Percentile = &Function{
 	},
 }
 
-// The usual percentiles without a comma, which ends a value inside {...} of YAML.
+// Shorthands for common percentiles. They avoid the comma, which ends a value inside YAML's {...}.
 var (
 	p50Function = fixedPercentile("p50", 50)
 	p75Function = fixedPercentile("p75", 75)
@@ -70,13 +71,12 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, err
 	return f, nil
 }
 
-// percentile keeps values, or how many of them are alike. A digest of centroids would be
-// smaller, but depends on the order of rows; here the state is a function of the values.
+// percentile keeps exact values, then a histogram. A t-digest would be smaller but depends
+// on row order; this state depends only on the values.
 //
-// State: the tally, and a list. Up to exactValues it holds the values' images in any
-// order, beyond that buckets, ascending. A bucket is the values whose images are equal in
-// the highest bucketBits: sign, exponent and seven bits of mantissa. So it is less than
-// 1 % wide, and whole numbers up to 256 have one of their own.
+// State: the tally and a list. Up to exactValues the list holds sort keys in any order, beyond that
+// sorted buckets. A bucket covers the sort keys that share their top bucketBits (sign, exponent and
+// seven mantissa bits), so it is less than 1 % wide and integers up to 256 each have their own.
 type percentile struct {
 	tally   tally
 	list    wordList
@@ -109,7 +109,7 @@ func (c *percentile) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// take adds one value.
+// addValue adds one value.
 func (c *percentile) addValue(t *statestore.Table, s statestore.Slot, sortKey uint64) error {
 	n := t.Words()[s+c.tally.word]
 	if n == exactValues {
@@ -124,7 +124,7 @@ func (c *percentile) addValue(t *statestore.Table, s statestore.Slot, sortKey ui
 	return c.count(t, s, sortKey, 1)
 }
 
-// divide puts the values of a group into buckets.
+// toBuckets puts the values of a group into buckets.
 func (c *percentile) toBuckets(t *statestore.Table, s statestore.Slot) error {
 	c.sort(c.list.words(t, s))
 	t.Words()[s+c.list.used] = 0
@@ -144,7 +144,7 @@ func (c *percentile) sort(values packed) {
 	slices.Sort(c.sorted)
 }
 
-// count adds a number of values to the bucket of an image. Over a table it can be below zero.
+// count adds by, which can be negative over a table, to the bucket of a sort key.
 func (c *percentile) count(t *statestore.Table, s statestore.Slot, sortKey, by uint64) error {
 	have, bucket := c.list.words(t, s), sortKey&^countMask
 	at := have.search(bucket)
@@ -214,7 +214,7 @@ func (c *percentile) Emit(t *statestore.Table, slots []statestore.Slot, out *col
 	}
 }
 
-// value is the i-th smallest of n values.
+// value returns the i-th smallest of n values.
 func (c *percentile) value(list packed, n, i uint64) float64 {
 	if n <= exactValues {
 		return columnar.FromOrderedFloat64(c.sorted[i])

@@ -5,9 +5,9 @@ import (
 	"math/bits"
 )
 
-// nearest is the float64 nearest to magnitude * 2^exponent / divisor, ties to even,
-// with the given sign. magnitude is little endian and at most spillWords long. Beyond
-// the largest float64 it is infinite, as IEEE 754 rounds; of nothing it is 0, never -0.
+// nearest returns the float64 nearest to magnitude * 2^exponent / divisor, ties to even,
+// with the given sign. magnitude is little endian and at most spillWords long. Beyond the
+// largest float64 it is infinite, as IEEE 754 rounds; a zero result is +0, never -0.
 func nearest(negative bool, magnitude []uint64, exponent int, divisor uint64) float64 {
 	for len(magnitude) > 0 && magnitude[len(magnitude)-1] == 0 {
 		magnitude = magnitude[:len(magnitude)-1]
@@ -56,7 +56,7 @@ func bit(words []uint64, i int) bool {
 	return i/64 < len(words) && words[i/64]>>(i%64)&1 == 1
 }
 
-// field is the 64 bits from bit i on.
+// field returns the 64 bits from bit i on.
 func field(words []uint64, i int) uint64 {
 	w, s := i/64, i%64
 	if w >= len(words) {
@@ -69,7 +69,7 @@ func field(words []uint64, i int) uint64 {
 	return v
 }
 
-// anyBelow says whether a bit below i is set.
+// anyBelow reports whether a bit below i is set.
 func anyBelow(words []uint64, i int) bool {
 	w, s := i/64, i%64
 	for _, v := range words[:min(w, len(words))] {
@@ -80,7 +80,7 @@ func anyBelow(words []uint64, i int) bool {
 	return w < len(words) && words[w]&(1<<s-1) != 0
 }
 
-// absolute makes a two's complement number its magnitude, in place.
+// absolute converts a two's complement number to its magnitude, in place.
 func absolute(words []uint64) (negative bool) {
 	if int64(words[len(words)-1]) >= 0 {
 		return false

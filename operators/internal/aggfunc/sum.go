@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// Sum is the sum function.
 var Sum = &Function{
 	Name: "sum",
 	Doc: "the sum of the non-null values; null if there are none. Integers give an int64 and decimals a decimal, and " +

@@ -8,40 +8,41 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailDistinct is count_distinct over the windows of a trail. Sets cannot be merged for
-// each row; but an element can leave a window when its last row does. So there is a table of
-// elements, by key, with the number of rows in the window that have each.
+// TrailingDistinct implements count_distinct over trailing windows. Merging sets for every
+// row would be too slow, so it counts the rows in the window that have each element, and
+// removes the element with its last row.
 type TrailingDistinct struct {
 	*Distinct
-	arg        int    // of the call, an index into the computation's programs
-	Word       uint32 // of a key: how many elements its window has
+	arg        int    // index of the call's argument in the values passed to Lift
+	Word       uint32 // index of the key's word that holds its distinct count
 	table      *statestore.Table
 	ByRow      []statestore.Slot // by row of the batch, its element; 0 for null
-	at         []int32           // by row of the batch, its element in distinct.keys; -1 for null
+	at         []int32           // by row of the batch, its element in Distinct.keys; -1 for null
 	byTrailRow []statestore.Slot // by row of the trail, its element
-	one        statekey.Builder  // that was stored
+	one        statekey.Builder  // scratch for Restore
 }
 
-// Words of an element: rows that have it, and those of them that are in the window. The
-// others are still to come in their batch.
+// Words of an element: the rows that have it, and how many of those have entered the
+// window. The rest come later in their batch.
 const (
 	elementRows = iota
 	elementIn
 	elementWords
 )
 
-// elsewhere stands for count_distinct among the functions whose states are merged.
+// emitOnly is the placeholder for count_distinct among accumulators that are merged.
 type emitOnly struct{ count }
 
 func (emitOnly) Add(*Input, arrow.Array) error { return nil }
 func (emitOnly) Merge(*Merge) error            { return nil }
 
-// trailing returns d's form for trailing windows, and an accumulator to use in place
-// of d, which only emits.
+// Trailing returns d's form for trailing windows, and an accumulator to use in place of d,
+// which only emits.
 func (d *Distinct) Trailing(arg int, word uint32) (*TrailingDistinct, Accumulator) {
 	return &TrailingDistinct{Distinct: d, arg: arg, Word: word}, emitOnly{d.count}
 }
 
+// Open creates the element table in the given scratch space.
 func (d *TrailingDistinct) Open(scratch *statestore.View, space uint8) error {
 	tables, err := scratch.Tables(space, statestore.Layout{Words: elementWords})
 	if err == nil {
@@ -50,7 +51,7 @@ func (d *TrailingDistinct) Open(scratch *statestore.View, space uint8) error {
 	return err
 }
 
-// lift finds the elements of a batch's rows.
+// Lift finds the elements of a batch's rows.
 func (d *TrailingDistinct) Lift(b *columnar.Batch, values []arrow.Array, rows []int32) error {
 	d.stageAll(&Input{Keys: b.Keys, Rows: rows}, values[d.arg])
 	d.ByRow, d.at = d.ByRow[:0], d.at[:0]
@@ -79,7 +80,7 @@ func (d *TrailingDistinct) find(k *statekey.Builder) ([]statestore.Slot, error) 
 	return slots, nil
 }
 
-// element is that of a row of the batch, nil for null, without its key.
+// Element returns a batch row's encoded value without the group key, or nil for null.
 func (d *TrailingDistinct) Element(row int32, key []byte) []byte {
 	if d.at[row] < 0 {
 		return nil
@@ -87,7 +88,7 @@ func (d *TrailingDistinct) Element(row int32, key []byte) []byte {
 	return d.keys.Key(d.at[row])[len(key):]
 }
 
-// restore finds an element that was stored.
+// Restore finds or inserts a stored element and counts a row for it.
 func (d *TrailingDistinct) Restore(partition int32, key, element []byte) (statestore.Slot, error) {
 	if element == nil {
 		return 0, nil
@@ -98,7 +99,7 @@ func (d *TrailingDistinct) Restore(partition int32, key, element []byte) (states
 	return slots[0], err
 }
 
-// take notes the element of a row of the trail.
+// Assign records the element of a row of the trail.
 func (d *TrailingDistinct) Assign(row int32, element statestore.Slot) {
 	for len(d.byTrailRow) <= int(row) {
 		d.byTrailRow = append(d.byTrailRow, 0)
@@ -106,7 +107,7 @@ func (d *TrailingDistinct) Assign(row int32, element statestore.Slot) {
 	d.byTrailRow[row] = element
 }
 
-// enter counts a row that is now in the window of the key with the words k.
+// Enter counts a row that enters the window of the key whose words are k.
 func (d *TrailingDistinct) Enter(k []uint64, row int32) {
 	if e := d.byTrailRow[row]; e != 0 {
 		in := &d.table.Words()[e+elementIn]
@@ -116,7 +117,7 @@ func (d *TrailingDistinct) Enter(k []uint64, row int32) {
 	}
 }
 
-// leave takes it back.
+// Leave reverses Enter.
 func (d *TrailingDistinct) Leave(k []uint64, row int32) error {
 	e := d.byTrailRow[row]
 	if e == 0 {

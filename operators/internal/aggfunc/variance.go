@@ -30,7 +30,7 @@ func planVariance(name string, arg columnar.Type, of func(variance float64) floa
 	if err := numeric(name, arg); err != nil {
 		return nil, err
 	}
-	unit := float64(columnar.PowersOfTen[arg.Scale]) // of decimals the units are taken
+	unit := float64(columnar.PowersOfTen[arg.Scale]) // decimals are summed unscaled
 	return &Plan{
 		Result: columnar.Type{Kind: columnar.Float64, Nullable: true},
 		Words:  1 + 2*floatSumWords,
@@ -43,15 +43,15 @@ func planVariance(name string, arg columnar.Type, of func(variance float64) floa
 	}, nil
 }
 
-// variance keeps the exact sums of the values and of their squares: the usual formula over
-// them cancels nothing but what is really equal, and any order of rows gives the same.
-// Running means and deviations (Welford) need less, but depend on the order.
+// variance keeps exact sums of the values and their squares, so the textbook formula loses
+// nothing to cancellation and row order does not matter. Welford's algorithm needs less
+// state but depends on order.
 type variance struct {
 	tally        tally
 	sum, squares floatSum
 	of           func(variance float64) float64
 
-	// Of results, which are many when a window closes.
+	// Scratch, reused because a closing window has many results.
 	sums, squared, count, word big.Int
 	dividend, divisor, result  big.Float
 }
@@ -86,7 +86,7 @@ func (c *variance) Add(p *Input, arg arrow.Array) error {
 	return nil
 }
 
-// take adds a value, or takes it back if sign is -1.
+// addValue adds a value, or retracts it if sign is -1.
 func (c *variance) addValue(t *statestore.Table, s statestore.Slot, v, sign float64) error {
 	if err := c.sum.addValue(t, s, sign*v); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (c *variance) addValue(t *statestore.Table, s statestore.Slot, v, sign floa
 	return nil
 }
 
-// takeInt is take for an integer, exact also for one that no float64 holds.
+// addInt is like addValue, and exact even for integers that float64 cannot represent.
 func (c *variance) addInt(t *statestore.Table, s statestore.Slot, v int64, sign float64) error {
 	if v >= -1<<53 && v <= 1<<53 {
 		return c.addValue(t, s, float64(v), sign)
@@ -146,7 +146,7 @@ func (c *variance) Emit(t *statestore.Table, slots []statestore.Slot, out *colum
 	}
 }
 
-// value is (n*squares - sum*sum) / (n*(n-1)).
+// value returns (n*squares - sum*sum) / (n*(n-1)).
 func (c *variance) value(t *statestore.Table, s statestore.Slot, n uint64) float64 {
 	exponent, finite := c.sum.exact(t, s, &c.sums, &c.word)
 	squaresExponent, finiteToo := c.squares.exact(t, s, &c.squared, &c.word)

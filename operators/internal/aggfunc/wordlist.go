@@ -7,22 +7,22 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// wordList is a list of words that a group keeps in a blob, which grows by doubling. How
-// many are in use is a word of the group's row.
+// wordList is a group's list of words, stored in a blob that grows by doubling. Its length
+// is a word of the group's row.
 type wordList struct {
-	used uint32 // the word
+	used uint32 // index of the word
 	blob int
 }
 
-// leastList is the words that the first blob of a list has room for.
+// minListWords is a list's initial capacity.
 const minListWords = 4
 
-// words is the list, for reading.
+// words returns the list, for reading.
 func (l wordList) words(t *statestore.Table, s statestore.Slot) packed {
 	return packed(t.Blob(s, l.blob)[:8*t.Words()[s+l.used]])
 }
 
-// writable is the list with room behind it for one word more.
+// writable returns the list with capacity for one more word.
 func (l wordList) writable(t *statestore.Table, s statestore.Slot) (packed, error) {
 	used, have := int(t.Words()[s+l.used]), t.Blob(s, l.blob)
 	if 8*used < len(have) {
@@ -45,7 +45,7 @@ func (l wordList) add(t *statestore.Table, s statestore.Slot, word uint64) error
 	return nil
 }
 
-// insert puts a word at an index and moves those from there on.
+// insert puts a word at an index and shifts the rest.
 func (l wordList) insert(t *statestore.Table, s statestore.Slot, at int, word uint64) error {
 	b, err := l.writable(t, s)
 	if err != nil {
@@ -72,7 +72,7 @@ func (p packed) len() int               { return len(p) / 8 }
 func (p packed) at(i int) uint64        { return binary.LittleEndian.Uint64(p[8*i:]) }
 func (p packed) set(i int, word uint64) { binary.LittleEndian.PutUint64(p[8*i:], word) }
 
-// search is the index of the first word, of ascending ones, that is not below the given.
+// search returns the index of the first word >= word in a sorted list.
 func (p packed) search(word uint64) int {
 	return sort.Search(p.len(), func(i int) bool { return p.at(i) >= word })
 }

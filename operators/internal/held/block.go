@@ -13,8 +13,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Block is rows in memory, column by column, in the order in which they were added. It
-// owns what it holds.
+// Block stores copies of rows by column, in insertion order.
 type Block struct {
 	Cols  []*columnar.Buffer
 	Times []int64 // event time
@@ -24,7 +23,7 @@ type Block struct {
 	from   []int32
 	offset []int64
 
-	charged int // memory that state counts for the block, and for what is kept beside it
+	charged int // bytes charged to state, including overhead
 }
 
 // origin is a split of a source.
@@ -33,7 +32,7 @@ type origin struct {
 	partition int32
 }
 
-// origins numbers splits from 1 on.
+// origins numbers splits from 1.
 type origins struct {
 	list []origin
 	by   map[origin]int32
@@ -60,7 +59,7 @@ func newBlock(schema *columnar.Schema) *Block {
 	return b
 }
 
-// Len is the number of rows.
+// Len returns the number of rows.
 func (b *Block) Len() int { return len(b.Times) }
 
 func (b *Block) reset() {
@@ -71,7 +70,7 @@ func (b *Block) reset() {
 	b.Keys.Off, b.Keys.Data, b.Keys.Hash, b.Keys.Partition = b.Keys.Off[:1], b.Keys.Data[:0], b.Keys.Hash[:0], b.Keys.Partition[:0]
 }
 
-// bytes is the memory that the rows take.
+// bytes returns the size of the rows.
 func (b *Block) bytes() int {
 	n := 44*len(b.Times) + len(b.Keys.Data)
 	for _, c := range b.Cols {
@@ -80,7 +79,7 @@ func (b *Block) bytes() int {
 	return n
 }
 
-// memory is what the block has taken of it.
+// memory returns the allocated size, including spare capacity.
 func (b *Block) memory() int {
 	n := 8*(cap(b.Times)+cap(b.offset)+cap(b.Keys.Hash)) + 4*(cap(b.from)+cap(b.Keys.Off)+cap(b.Keys.Partition)) + cap(b.Keys.Data)
 	for _, c := range b.Cols {
@@ -89,7 +88,7 @@ func (b *Block) memory() int {
 	return n
 }
 
-// maxText is how many bytes of one column a block holds; its offsets have 31 bits.
+// maxText limits the bytes in one column of a block, whose offsets have 31 bits.
 const maxText = 1 << 30
 
 // add copies rows of a batch.
@@ -138,7 +137,7 @@ func gather[T any](dst, src []T, rows []int32) []T {
 	return dst
 }
 
-// check refuses more text than a block's offsets can tell apart.
+// check returns an error if a column exceeds maxText.
 func (b *Block) check() error {
 	size := len(b.Keys.Data)
 	for _, c := range b.Cols {
@@ -150,9 +149,9 @@ func (b *Block) check() error {
 	return nil
 }
 
-// compare orders two rows of one event time: by source, partition and position, and if
-// these are not known, as behind another keyed operator, by their values. Rows that are
-// equal in all of this are interchangeable.
+// compare orders two rows with the same event time by source, partition and offset, then by
+// value (rows downstream of a keyed operator have no position). Rows that compare equal are
+// interchangeable.
 func (b *Block) compare(o *origins, i, j int32) int {
 	if b.from[i] != b.from[j] {
 		x, y := o.list[b.from[i]], o.list[b.from[j]]
@@ -186,8 +185,7 @@ func compareValues(b *columnar.Buffer, i, j int32) int {
 	return bytes.Compare(b.Data[b.Off[i]:b.Off[i+1]], b.Data[b.Off[j]:b.Off[j+1]])
 }
 
-// compareLists compares element by element; of two that begin equally the shorter one is
-// first.
+// compareLists compares two lists lexicographically.
 func compareLists(b *columnar.Buffer, i, j int32) int {
 	x, y := b.Off[i], b.Off[j]
 	for ; x < b.Off[i+1] && y < b.Off[j+1]; x, y = x+1, y+1 {
@@ -207,7 +205,7 @@ func bit(v bool) int {
 	return 0
 }
 
-// Arrays wraps the columns; they are lent until the block changes.
+// Arrays wraps the columns; they are valid until the block changes.
 func (b *Block) Arrays(into []arrow.Array) []arrow.Array {
 	into = into[:0]
 	for _, c := range b.Cols {

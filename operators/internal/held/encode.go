@@ -21,7 +21,7 @@ import (
 //	of each split:                     source (length as uvarint, bytes), partition (varint)
 //	of each row, if there are splits:  number of its split from 1 on, 0 if unknown; offset (varint)
 //
-// Columns have names, so that rows can be read after the schema has got or lost some.
+// Columns have names, so that rows can be read after the schema gains or loses some.
 const batchVersion = 1
 
 // errBatch is wrapped when bytes from state are not a batch of rows.
@@ -65,8 +65,8 @@ func appendText(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-// decodeBatch appends a batch's rows to a block, without their keys. Columns that the
-// schema has no longer, or with another type, are left out; new ones are null.
+// decodeBatch appends a batch's rows to a block, without keys. Columns that were removed or
+// changed type are skipped; new columns are null.
 func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *origins) error {
 	d := &unpack.Reader{Src: src}
 	if d.Byte() != batchVersion {
@@ -80,7 +80,7 @@ func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *
 		if err != nil {
 			return fmt.Errorf("%w: column %s: %w", errBatch, name, err)
 		}
-		col := columnar.NewBuffer(typ, 0) // for nobody
+		col := columnar.NewBuffer(typ, 0) // discarded unless the schema has the column
 		if i := schema.Index(name); i >= 0 && schema.Columns[i].Type.SameValues(typ) && b.Cols[i].Len() == had {
 			col = b.Cols[i]
 		}
@@ -103,7 +103,7 @@ func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *
 	return fillMissing(schema, b)
 }
 
-// fillMissing makes the columns null that a batch had not.
+// fillMissing appends nulls for the columns that a stored batch lacks.
 func fillMissing(schema *columnar.Schema, b *Block) error {
 	for i, c := range schema.Columns {
 		if b.Cols[i].Len() == len(b.Times) {

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
-// example is two rows of two splits, as they came out of the exchange.
+// example returns two rows of two splits, as they came out of the exchange.
 func example(t testing.TB, schema *columnar.Schema, o *origins) *Block {
 	b := newBlock(schema)
 	for i, partition := range []int32{3, 7} {

@@ -14,39 +14,38 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Index keeps the rows of one input for a time, finds them by key, and says which of them
-// have met nobody.
+// Index buffers one input of an interval join, finds its rows by key and tracks which are unmatched.
 //
-// Rows lie in panes of event time, and each pane has a hash table that only grows, so that
-// a pane is forgotten as a whole. A look-up asks the few panes that lie within reach. All
-// rows are in memory; state has them, too, and the hash tables are made again from it.
+// Rows are grouped into event-time panes. Each pane has an insert-only hash table and is
+// evicted as a whole; a lookup probes the few panes in range. All rows are both in memory
+// and in state, from which the hash tables are rebuilt.
 type Index struct {
 	state  *store
 	length int64 // of a pane: whole seconds
-	outer  bool  // somebody asks for rows that have met nobody
+	outer  bool  // unmatched rows are tracked
 
 	panes      []*Pane // ascending
-	dirtyBytes int     // bytes of rows that state does not have, about
-	reported   int64   // rows before it have been asked for
+	dirtyBytes int     // approximate size of the rows not yet in state
+	reported   int64   // unmatched rows before this time have been reported
 	rows       []int32
 }
 
-// Pane is the rows of a stretch of event time.
+// Pane holds the rows of one event-time interval.
 type Pane struct {
 	*Block
 	Start, End int64
-	Matched    []bool // by row; of an Index that is asked for lonely rows
+	Matched    []bool // by row; only in an outer Index
 
-	saved int     // how many rows state has: the first ones
-	heads []int32 // by the low bits of the hash: the last row, from 1 on
-	next  []int32 // by row: the one before it with these bits
-	// waiting holds the rows that may be asked for as lonely, in buckets of event time.
+	saved int     // number of leading rows already in state
+	heads []int32 // hash buckets: the newest row + 1
+	next  []int32 // by row: the previous row in its bucket + 1
+	// waiting holds the rows that may be reported as unmatched, bucketed by event time.
 	waiting [][]int32
 	width   int64 // of a bucket
 }
 
-// OpenIndex finds the rows that an earlier epoch has kept in the given space of an
-// operator's state. Panes are about as long as length. Lonely says that Lonely will be called.
+// OpenIndex restores an Index from the given state space. length is the approximate pane
+// length. Set outer to use Unmatched.
 func OpenIndex(v *statestore.View, space uint8, schema *columnar.Schema, key []int, length int64, outer bool) (*Index, error) {
 	state, err := openStore(v, space, schema, key)
 	if err != nil {
@@ -73,15 +72,15 @@ func OpenIndex(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 	return x, nil
 }
 
-// marks is the namespace that says of each state partition, under the empty key, up to where
-// lonely rows have been asked for.
+// marks is the namespace that stores, per state partition and under the empty key, the time
+// up to which unmatched rows have been reported.
 const marks = math.MinInt64
 
-// Panes are all panes, ascending. They are lent until the next call.
+// Panes returns all panes, ascending. The slice is valid until the next call.
 func (x *Index) Panes() []*Pane { return x.panes }
 
-// Near are the panes with rows from low to high. There may be thousands of others where one
-// partition is far behind another.
+// Near returns the panes that overlap [low, high]. There can be thousands of others if one
+// partition lags.
 func (x *Index) Near(low, high int64) []*Pane {
 	from, _ := slices.BinarySearchFunc(x.panes, low, func(p *Pane, low int64) int { return cmp.Compare(p.End-1, low) })
 	to := from
@@ -91,8 +90,7 @@ func (x *Index) Near(low, high int64) []*Pane {
 	return x.panes[from:to]
 }
 
-// Add takes the rows of a batch in and calls fn with each run of them: the rows of a pane
-// from one on.
+// Add inserts a batch and calls fn for each run of rows added to a pane, with the index of the first.
 func (x *Index) Add(b *columnar.Batch, fn func(p *Pane, from int) error) error {
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("a batch without event time or keys")
@@ -140,7 +138,7 @@ func (x *Index) put(p *Pane, b *columnar.Batch, fn func(p *Pane, from int) error
 	return fn(p, from)
 }
 
-// beside is the memory that a pane takes for finding its rows.
+// overhead returns the memory used by the pane's lookup structures.
 func (p *Pane) overhead() int {
 	n := 4*(cap(p.heads)+cap(p.next)) + cap(p.Matched)
 	if p.waiting != nil {
@@ -158,8 +156,7 @@ func (x *Index) pane(t int64) *Pane {
 	return x.panes[i]
 }
 
-// link lets the new rows of a pane be found. Those with a null in their key are not: null
-// equals nothing.
+// link adds a pane's new rows to its hash table, except those with a null key, which match nothing.
 func (x *Index) link(p *Pane) {
 	if p.Len() > len(p.heads) {
 		p.heads = make([]int32, max(64, 2*len(p.heads), 1<<bits.Len(uint(p.Len()-1))))
@@ -177,8 +174,7 @@ func (x *Index) link(p *Pane) {
 	}
 }
 
-// wait notes the new rows of a pane that may turn out lonely: those of a partition from
-// the time that since says on.
+// wait queues a pane's new rows as candidates for Unmatched, except those before since(partition).
 func (x *Index) wait(p *Pane, since func(partition int32) int64) {
 	// A pane can span months, so the buckets grow in number with its rows, up to one per second.
 	if buckets := min(int64(len(p.heads)), x.length/second); buckets > int64(len(p.waiting)) {
@@ -209,7 +205,7 @@ func (p *Pane) enqueue(row int32) {
 	*at = append(*at, row)
 }
 
-// since is up to where the lonely rows of a partition have left, as far as state knows.
+// since returns the stored time up to which a partition's unmatched rows have been reported.
 func (x *Index) since(partition int32) int64 {
 	table := x.state.tables.Lookup(marks)
 	if table == nil {
@@ -222,8 +218,8 @@ func (x *Index) since(partition int32) int64 {
 	return int64(binary.LittleEndian.Uint64(table.Blob(slot, 0)))
 }
 
-// Find calls fn with the rows of a pane that have the key of a row of another pane and an
-// event time from low to high.
+// Find calls fn for each row of p in [low, high] whose key equals that of the given row of
+// another pane.
 func (p *Pane) Find(of *Pane, row int32, low, high int64, fn func(row int32)) {
 	if high < p.Start || low >= p.End {
 		return
@@ -237,7 +233,7 @@ func (p *Pane) Find(of *Pane, row int32, low, high int64, fn func(row int32)) {
 	}
 }
 
-// Lonely calls fn with the rows before t that have met nobody, once each.
+// Unmatched calls fn with the unmatched rows before t, reporting each once.
 func (x *Index) Unmatched(t int64, fn func(p *Pane, rows []int32) error) error {
 	for _, p := range x.panes {
 		if p.Start >= t {
@@ -277,7 +273,7 @@ func (x *Index) report(p *Pane, t int64, fn func(p *Pane, rows []int32) error) e
 	return nil
 }
 
-// Forget drops the panes that end at t or before.
+// Evict drops the panes that end at t or before.
 func (x *Index) Evict(t int64) {
 	for len(x.panes) > 0 && x.panes[0].End <= t {
 		x.state.tables.Drop(x.panes[0].Start)
@@ -286,7 +282,7 @@ func (x *Index) Evict(t int64) {
 	}
 }
 
-// Settle writes the rows of the epoch to state. It is to be called before an epoch ends.
+// Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
 func (x *Index) Flush() error {
 	x.dirtyBytes = 0
 	for _, p := range x.panes {
@@ -303,7 +299,7 @@ func (x *Index) Flush() error {
 		p.saved = p.Len()
 	}
 	if !x.outer || x.reported == columnar.MinTime || x.reported == columnar.MaxTime {
-		return nil // nobody has left, or nobody is left
+		return nil // nothing has been reported, or nothing remains
 	}
 	table := x.state.tables.At(marks)
 	for _, partition := range x.state.view.Partitions() {

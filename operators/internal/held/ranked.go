@@ -11,50 +11,46 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Ranked keeps the first rows of each key in each window, by an order that the caller
-// gives as bytes.
+// Ranked keeps the top rows of each key in each window, by a sort key that the caller supplies.
 //
-// A row that is behind the last one of a full key is dropped unseen. The others are
-// copied, and of each key those that count are a list from the last one to the first, so
-// that a row nearly always finds its place after a few steps. Rows that were displaced
-// stay where they are until they are more than half of all; then the window is written
-// anew, in memory and in state.
+// A row that ranks below the last row of a full key is dropped without copying. A key's live rows
+// form a linked list from worst to best, so insertion usually takes a few steps. Evicted rows stay
+// until they are more than half of a window, which is then compacted in memory and in state.
 type Ranked struct {
 	state *store
 	limit int32 // rows per key
-	// order gives each selected row of a batch bytes that sort as its rank does.
+	// order returns the sort key of each selected row.
 	order func(b *columnar.Batch) (*columnar.Keys, error)
 
 	windows    []*Ranking // ascending
 	spare      *Ranking   // memory of the last window that was dropped; nil if there is none
-	dirtyBytes int        // bytes of rows that state does not have, about
+	dirtyBytes int        // approximate size of the rows not yet in state
 	rows       []int32
-	of         []int32 // by element of rows: the number of its key, negative if it had none
+	of         []int32 // parallel to rows: the key's index, negative for a new key
 }
 
-// Ranking is the rows of a window.
+// Ranking holds the rows of a window.
 type Ranking struct {
 	*Block
 	Label int64 // names the window
 
 	order    columnar.Keys // by row; only Off and Data
-	prefixes []uint64      // by row: how its order begins, which mostly decides
-	better   []int32       // by row: the next better one of its key, none if negative
-	evicted  []bool        // by row: it has been displaced
-	live     int           // rows that are not out
-	saved    int           // rows that state has: the first ones
+	prefixes []uint64      // by row: the sort key's first 8 bytes, which usually decide
+	better   []int32       // by row: the next better row of its key, or -1
+	evicted  []bool        // by row
+	live     int           // rows not evicted
+	saved    int           // number of leading rows already in state
 
-	// Keys have numbers. What a look-up reads lies together: rows are many times larger than
-	// the processor's caches.
+	// Per-key data is stored compactly, because the rows far exceed the CPU caches.
 	keys      columnar.Keys // by key; without Partition
-	heads     []int32       // by the low bits of the hash: the last key, from 1 on
-	next      []int32       // by key: the one before it with these bits
-	last      []int32       // by key: its last row
-	threshold []uint64      // by key: begins of its last row
+	heads     []int32       // hash buckets: the newest key + 1
+	next      []int32       // by key: the previous key in its bucket + 1
+	last      []int32       // by key: its worst row
+	threshold []uint64      // by key: the prefix of its worst row
 	count     []int32       // by key: its rows
 }
 
-// OpenRanked finds what an earlier epoch has left in the given space of an operator's state.
+// OpenRanked restores a Ranked from the given state space.
 func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []int, limit int, order func(b *columnar.Batch) (*columnar.Keys, error)) (*Ranked, error) {
 	state, err := openStore(v, space, schema, key)
 	if err != nil {
@@ -79,7 +75,7 @@ func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []
 	return r, nil
 }
 
-// beside is the memory that a window takes for the ranks of its rows.
+// overhead returns the memory used by the window's ranking structures.
 func (w *Ranking) overhead() int {
 	return 4*(cap(w.order.Off)+cap(w.better)+cap(w.keys.Off)+cap(w.heads)+cap(w.next)+cap(w.last)+cap(w.count)) +
 		8*(cap(w.keys.Hash)+cap(w.threshold)+cap(w.prefixes)) + cap(w.order.Data) + cap(w.evicted) + cap(w.keys.Data)
@@ -89,7 +85,7 @@ func newRanking(b *Block, label int64) *Ranking {
 	return &Ranking{Block: b, Label: label, order: columnar.Keys{Off: []int32{0}}, keys: columnar.Keys{Off: []int32{0}}}
 }
 
-// reset makes an empty window of what was one, in the same memory.
+// reset empties the window and keeps its memory.
 func (w *Ranking) reset(label int64) {
 	w.Block.reset()
 	w.Label, w.live, w.saved = label, 0, 0
@@ -119,7 +115,7 @@ func (r *Ranked) window(label int64) *Ranking {
 	return r.windows[i]
 }
 
-// empty is a window without rows.
+// empty returns a window without rows.
 func (r *Ranked) empty(label int64) *Ranking {
 	w := r.spare
 	if r.spare = nil; w == nil {
@@ -129,8 +125,7 @@ func (r *Ranked) empty(label int64) *Ranking {
 	return w
 }
 
-// Add takes rows of a batch into a window; order is of the batch. Relieve is to be called
-// behind each batch.
+// Add offers rows of b to a window; order holds b's sort keys. Call FlushIfFull after each batch.
 func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *columnar.Keys) error {
 	if b.Keys == nil {
 		return errors.New("a batch without keys")
@@ -152,7 +147,7 @@ func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *column
 	}
 	for j, i := range r.rows {
 		k := r.of[j]
-		if k < 0 { // a row before it may have brought the key
+		if k < 0 { // an earlier row of the batch may have added the key
 			k = w.find(b.Keys.Hash[i], b.Keys.Key(i))
 		}
 		w.rank(int32(from+j), k, order.Key(i), r)
@@ -161,8 +156,8 @@ func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *column
 	return r.state.charge(w.Block, w.overhead())
 }
 
-// Relieve writes rows to state if many wait for it. It asks for orders again, so those of a
-// batch must no longer be needed.
+// FlushIfFull flushes if too many rows are unwritten. It may call order, which invalidates
+// earlier sort keys.
 func (r *Ranked) FlushIfFull() error {
 	if r.dirtyBytes <= maxDirtyBytes {
 		return nil
@@ -170,7 +165,7 @@ func (r *Ranked) FlushIfFull() error {
 	return r.Flush()
 }
 
-// find is the number of a key, negative if it has none.
+// find returns the index of a key, or -1.
 func (w *Ranking) find(hash uint64, key []byte) int32 {
 	if len(w.heads) == 0 {
 		return -1
@@ -183,7 +178,7 @@ func (w *Ranking) find(hash uint64, key []byte) int32 {
 	return -1
 }
 
-// behind says whether a row of the given order ranks below the last one of a key.
+// ranksBelow reports whether a sort key ranks below the worst row of key k.
 func (w *Ranking) ranksBelow(k int32, order []byte) bool {
 	if b := orderPrefix(order); b != w.threshold[k] {
 		return b > w.threshold[k]
@@ -191,7 +186,7 @@ func (w *Ranking) ranksBelow(k int32, order []byte) bool {
 	return bytes.Compare(order, w.order.Key(w.last[k])) > 0
 }
 
-// beginning is the first eight bytes as a number that compares as they do.
+// orderPrefix returns the first eight bytes as a number that compares as they do.
 func orderPrefix(order []byte) uint64 {
 	if len(order) >= 8 {
 		return binary.BigEndian.Uint64(order)
@@ -229,7 +224,7 @@ func (w *Ranking) rank(row, k int32, order []byte, r *Ranked) {
 	w.threshold[k] = w.prefixes[w.last[k]]
 }
 
-// before says whether row i ranks above row j.
+// before reports whether row i ranks above row j.
 func (w *Ranking) before(i, j int32, r *Ranked) bool {
 	if w.prefixes[i] != w.prefixes[j] {
 		return w.prefixes[i] < w.prefixes[j]
@@ -254,7 +249,7 @@ func (w *Ranking) addKey(row int32) {
 	}
 }
 
-// First is the first window, nil if there is none.
+// First returns the first window, nil if there is none.
 func (r *Ranked) First() *Ranking {
 	if len(r.windows) == 0 {
 		return nil
@@ -262,7 +257,7 @@ func (r *Ranked) First() *Ranking {
 	return r.windows[0]
 }
 
-// Drop forgets the first window.
+// Drop removes the first window.
 func (r *Ranked) Drop() {
 	r.state.tables.Drop(r.windows[0].Label)
 	if r.spare != nil {
@@ -272,8 +267,8 @@ func (r *Ranked) Drop() {
 	r.windows = slices.Delete(r.windows, 0, 1)
 }
 
-// Each calls fn with all rows that count, by key and from the first to the last, and with
-// the rank of each from 1 on. Both are lent.
+// Each calls fn with the live rows, ordered by key and rank, and their 1-based ranks. fn
+// must not retain the slices.
 func (w *Ranking) Each(fn func(rows []int32, ranks []int64) error) error {
 	keys := make([]int32, len(w.last))
 	for k := range keys {
@@ -301,11 +296,10 @@ func (w *Ranking) Each(fn func(rows []int32, ranks []int64) error) error {
 	return fn(rows, ranks)
 }
 
-// muchWaste is how many rows that no longer count a window may have beside as many as count.
+// compactSlack is the number by which evicted rows may exceed live rows before compaction.
 const compactSlack = 100
 
-// Settle writes the rows of the epoch that count to state. It is to be called before an
-// epoch ends.
+// Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
 func (r *Ranked) Flush() error {
 	r.dirtyBytes = 0
 	for i, w := range r.windows {
@@ -331,7 +325,7 @@ func (r *Ranked) Flush() error {
 	return nil
 }
 
-// counting appends the rows from the given one on that have not been displaced.
+// appendLive appends the indexes of the live rows, starting at from.
 func (w *Ranking) appendLive(rows []int32, from int) []int32 {
 	for i := from; i < w.Len(); i++ {
 		if !w.evicted[i] {

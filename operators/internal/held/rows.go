@@ -1,23 +1,21 @@
-// Package held keeps rows until event time has passed them, and hands them out in its
-// order. Verbs for which order counts stand on it.
+// Package held buffers rows in operator state until the watermark passes them. Rows releases them in
+// event-time order, Index serves interval joins, and Ranked keeps the top rows of windows.
 //
 //	Process    rows.Add(b)
-//	Watermark  rows.Pass(t, func(b *columnar.Batch) error { ... })
-//	Settle     rows.Settle()
+//	Watermark  rows.Release(t, func(b *columnar.Batch) error { ... })
+//	Settle     rows.Flush()
 //
-// The simple way is a key per row in state, in the order of time. It costs six times what
-// this does, most of it for rows that leave in the epoch in which they came. Here rows
-// lie in memory by panes, each a second of event time, and state gets those that are
-// left at the end of an epoch, a batch per pane and state partition. Panes beyond the first
-// few megabytes then give up their memory, and are read again when their time has come.
+// One state key per row would cost six times as much, mostly for rows that are released in the epoch
+// in which they arrived. Instead, rows are kept in memory in panes of one second of event time. Those
+// that remain at the end of an epoch are written to state, one batch per pane and state partition.
+// Panes beyond the first few megabytes are then dropped from memory and reloaded when due.
 //
 // Invariants:
 //
-//  1. Rows leave in the order of event time, then source, partition and position; behind
-//     a keyed operator, where rows have no position, by their values.
-//  2. Between epochs state holds every row that has not left, and says of a pane that has
-//     left in part up to where: so nothing leaves twice after a restart, when the
-//     watermark begins at nothing.
+//  1. Rows are released by event time, then source, partition and offset. Downstream of a
+//     keyed operator, where rows have no position, their values break ties.
+//  2. Between epochs, state holds every unreleased row and the progress of a partly
+//     released pane, so nothing is released twice when a restart resets the watermark.
 package held
 
 import (
@@ -33,15 +31,15 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Rows is the held rows of one task.
+// Rows is one task's event-time sort buffer.
 type Rows struct {
 	schema *columnar.Schema
 	state  *store
 
 	panes      []*pane // ascending
 	spare      []*Block
-	released   int64 // every row before it has left
-	dirtyBytes int   // of rows that state does not have yet, about
+	released   int64 // all rows before this time have been released
+	dirtyBytes int   // approximate size of the rows not yet in state
 
 	scratch []int32
 	order   []uint64
@@ -51,26 +49,24 @@ type Rows struct {
 // second is the length of a pane, in microseconds.
 const second = 1_000_000
 
-// pane is the rows of one second.
+// pane holds the rows of one second.
 type pane struct {
 	start   int64
 	rows    *Block  // nil: none are in memory
-	pending []int32 // rows that have not left
-	dirty   []int32 // rows that state does not have
-	// stored says that state has rows that are not in memory.
+	pending []int32 // rows not yet released
+	dirty   []int32 // rows not yet in state
+	// stored is true if state has rows that are not in memory.
 	stored bool
 }
 
-// maxKept is how many bytes of rows stay in memory when state has them: those of the first
-// panes, which are soon asked for.
+// maxCachedBytes limits the flushed rows that stay in memory: those of the earliest panes,
+// which are due soon.
 const maxCachedBytes = 8 << 20
 
-// maxFresh is how many bytes of rows wait for the end of the epoch until they are written to
-// state.
+// maxDirtyBytes is the size of unwritten rows that forces a flush before the epoch ends.
 const maxDirtyBytes = 16 << 20
 
-// Open finds the rows that an earlier epoch has left in the given space of an operator's
-// state. The rows have the given schema, of which the columns key are the key.
+// Open restores Rows from the given state space. key lists the key columns of schema.
 func Open(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (*Rows, error) {
 	state, err := openStore(v, space, schema, key)
 	if err != nil {
@@ -83,7 +79,7 @@ func Open(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (
 	return r, nil
 }
 
-// Add takes the rows of a batch in.
+// Add buffers the rows of a batch.
 func (r *Rows) Add(b *columnar.Batch) error {
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("a batch without event time or keys")
@@ -117,7 +113,7 @@ func (r *Rows) Add(b *columnar.Batch) error {
 	return nil
 }
 
-// inRange refuses event times whose sums and differences may not be what they seem.
+// inRange rejects event times whose sums or differences could overflow.
 func inRange(t int64) error {
 	if t < columnar.MinTime/4 || t > columnar.MaxTime/4 {
 		return fmt.Errorf("an event time of %d us is too far from 1970", t)
@@ -125,7 +121,7 @@ func inRange(t int64) error {
 	return nil
 }
 
-// pane is the pane of an event time, made if need be.
+// pane returns the pane for an event time, creating it if needed.
 func (r *Rows) pane(t int64) *pane {
 	start := calendar.FloorDiv(t, second) * second
 	i, found := slices.BinarySearchFunc(r.panes, start, func(p *pane, start int64) int { return cmp.Compare(p.start, start) })
@@ -163,7 +159,7 @@ func (r *Rows) block() *Block {
 	return newBlock(r.schema)
 }
 
-// maxSpare bounds the blocks whose memory waits for the next pane.
+// maxSpare limits the empty blocks kept for reuse.
 const maxSpare = 4
 
 func (r *Rows) free(p *pane) {
@@ -178,15 +174,14 @@ func (r *Rows) free(p *pane) {
 	p.rows, p.pending, p.dirty = nil, p.pending[:0], p.dirty[:0]
 }
 
-// Pass calls fn with every row before t that has not left, in order. Batches are dense and
-// have keys; they are lent for the call.
+// Release calls fn with all unreleased rows before t, in order. The batches are dense, have
+// keys and are valid only during the call.
 func (r *Rows) Release(t int64, fn func(b *columnar.Batch) error) error {
 	return r.ReleaseSome(t, nil, fn)
 }
 
-// PassSome is Pass for some of the rows. Choose gets them first, as a batch of keys and event
-// times without columns, and says which fn is to get; the others are gone. The columns of
-// those are never copied.
+// ReleaseSome is like Release with a filter. choose sees only keys and event times and
+// returns the rows to pass to fn; the rest are dropped without copying their columns.
 func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
 	for len(r.panes) > 0 && r.panes[0].start < t {
 		p := r.panes[0]
@@ -209,7 +204,7 @@ func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, err
 	return nil
 }
 
-// leave hands out the rows of a pane before t.
+// releasePane releases the rows of a pane before t.
 func (r *Rows) releasePane(p *pane, t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
 	r.order = r.order[:0]
 	rest := p.pending[:0]
@@ -263,7 +258,7 @@ func (r *Rows) breakTies(b *Block, rows []int32) {
 	}
 }
 
-// load brings the rows that state has of a pane into memory.
+// load reads a pane's stored rows into memory.
 func (r *Rows) load(p *pane) error {
 	if p.rows == nil {
 		p.rows = r.block()
@@ -276,8 +271,7 @@ func (r *Rows) load(p *pane) error {
 	return r.state.chargeRestored(p.rows, 0)
 }
 
-// Settle writes what is left of the rows of the epoch to state. It is to be called
-// before an epoch ends.
+// Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
 func (r *Rows) Flush() error {
 	r.dirtyBytes = 0
 	kept := 0
@@ -303,7 +297,7 @@ func (r *Rows) Flush() error {
 	return nil
 }
 
-// unsaved is the rows that state does not have and that have not left.
+// unsaved returns the rows that are neither in state nor released.
 func (r *Rows) unsaved(p *pane) []int32 {
 	rows := r.scratch[:0]
 	for _, i := range p.dirty {
@@ -315,10 +309,10 @@ func (r *Rows) unsaved(p *pane) []int32 {
 	return rows
 }
 
-// batchRows is how many rows are handed out at a time.
+// batchRows is the maximum size of a released batch.
 const batchRows = 4096
 
-// sorted is the batch in which rows leave; it owns its memory.
+// sorted owns the memory of released batches.
 type sorted struct {
 	batch columnar.Batch
 	cols  []*columnar.Buffer
@@ -330,7 +324,7 @@ func newSorted(schema *columnar.Schema) sorted {
 	return sorted{batch: columnar.Batch{Schema: schema, Cols: make([]arrow.Array, len(schema.Columns))}, cols: newBlock(schema).Cols}
 }
 
-// describe is the keys and event times of rows.
+// describe returns the keys and event times of rows.
 func (s *sorted) describe(b *Block, rows []int32) *columnar.Batch {
 	s.keys.Gather(&b.Keys, rows)
 	s.times = s.times[:0]

@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// shelf is where rows lie in state: a namespace per pane, named by its start. There,
-// batches have numbers of 8 bytes; under the empty key stands up to where the pane's rows
-// have left. What has no mark has not begun to.
+// store persists rows in state, in one namespace per pane, named by its start. Batches have
+// 8-byte sequence numbers as keys. The empty key holds the time up to which the pane has
+// been released, and is absent until release begins.
 type store struct {
 	schema  *columnar.Schema
 	key     []int // columns of the key
 	view    *statestore.View
 	tables  *statestore.Tables
 	origins *origins
-	next    uint64 // number of the next batch; above all that are there
+	next    uint64 // next batch number, above all stored ones
 
 	by      map[int32][]int32 // rows by state partition
 	buf     []byte
@@ -49,16 +49,15 @@ func openStore(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 	return s, nil
 }
 
-// charge counts the memory of a block, and so many bytes beside it, as state. Blocks that are
-// given up are released.
+// charge accounts a block's memory, plus overhead, to state. release undoes it.
 func (s *store) charge(b *Block, overhead int) error {
 	had := b.charged
 	b.charged = b.memory() + overhead
 	return s.view.Charge(int64(b.charged - had))
 }
 
-// reopen is charge for rows that an earlier epoch has left: what fitted then must fit now,
-// though memory grows in other steps.
+// chargeRestored is like charge but ignores the memory limit: rows that fit before a
+// restart must fit after it, even though slices grow differently.
 func (s *store) chargeRestored(b *Block, overhead int) error {
 	if err := s.charge(b, overhead); !errors.Is(err, statestore.ErrMemory) {
 		return err
@@ -67,12 +66,11 @@ func (s *store) chargeRestored(b *Block, overhead int) error {
 }
 
 func (s *store) release(b *Block) {
-	_ = s.view.Charge(int64(-b.charged)) // giving back does not fail
+	_ = s.view.Charge(int64(-b.charged)) // a negative charge cannot fail
 	b.charged = 0
 }
 
-// batchBytes is how large a batch in state becomes, about: a record of the changelog has to
-// get through every log.
+// batchBytes is the target size of a stored batch; its changelog record must fit any broker's limit.
 const batchBytes = 128 << 10
 
 // save writes rows of a block to the pane that begins at start.
@@ -110,7 +108,7 @@ func (s *store) put(t *statestore.Table, partition int32, key, value []byte) err
 	return t.SetBlob(slot, 0, value)
 }
 
-// mark writes down that the rows before t have left a pane, where state has rows of it.
+// mark records that a pane's rows before t have been released, if the pane has stored rows.
 func (s *store) mark(start, t int64) error {
 	table := s.tables.Lookup(start)
 	if table == nil {
@@ -129,8 +127,7 @@ func (s *store) mark(start, t int64) error {
 	return nil
 }
 
-// load appends the rows of a pane to a block, and to left the indexes of those that have
-// not left.
+// load appends a pane's rows to b, and the indexes of the unreleased ones to pending.
 func (s *store) load(start int64, b *Block, pending []int32) ([]int32, error) {
 	table := s.tables.Lookup(start)
 	if table == nil {
@@ -161,7 +158,7 @@ func (s *store) load(start int64, b *Block, pending []int32) ([]int32, error) {
 	return pending, b.check()
 }
 
-// encodeKeys gives the rows from the given one on their keys.
+// encodeKeys computes the keys of the rows starting at from.
 func (s *store) encodeKeys(b *Block, from int) {
 	batch := columnar.Batch{Schema: s.schema, Cols: b.Arrays(nil), Rows: b.Len(), Sel: make([]int32, 0, b.Len()-from)}
 	for i := from; i < b.Len(); i++ {

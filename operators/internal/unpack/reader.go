@@ -1,4 +1,4 @@
-// Package unpack reads what operators have packed into values of their state.
+// Package unpack decodes the varints and byte strings in operators' state values.
 package unpack
 
 import (
@@ -6,17 +6,16 @@ import (
 	"errors"
 )
 
-// ErrCut is the error of a Reader that has been asked for more than there is.
+// ErrTruncated reports a value with missing or trailing bytes.
 var ErrTruncated = errors.New("the value is truncated or has trailing bytes")
 
-// Reader takes values off the front of Src. After the first failure Err stays, and every
-// value is zero.
+// Reader consumes values from Src. Err is sticky: after a failure every read returns zero.
 type Reader struct {
 	Src []byte
 	Err error
 }
 
-// Fail ends the reading with ErrCut, unless it has failed.
+// Fail stops reading and sets Err to ErrTruncated, unless it is already set.
 func (r *Reader) Fail() {
 	if r.Err == nil {
 		r.Err = ErrTruncated
@@ -24,7 +23,7 @@ func (r *Reader) Fail() {
 	r.Src = nil
 }
 
-// Byte is the next byte.
+// Byte returns the next byte.
 func (r *Reader) Byte() byte {
 	if b := r.Bytes(1); b != nil {
 		return b[0]
@@ -32,7 +31,7 @@ func (r *Reader) Byte() byte {
 	return 0
 }
 
-// Uvarint is what binary.AppendUvarint has written.
+// Uvarint reads an unsigned varint.
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.Src)
 	if n <= 0 {
@@ -43,7 +42,7 @@ func (r *Reader) Uvarint() uint64 {
 	return v
 }
 
-// Varint is what binary.AppendVarint has written.
+// Varint reads a signed varint.
 func (r *Reader) Varint() int64 {
 	v, n := binary.Varint(r.Src)
 	if n <= 0 {
@@ -54,7 +53,7 @@ func (r *Reader) Varint() int64 {
 	return v
 }
 
-// Count is a number of things that take a byte each at least.
+// Count reads an element count and checks that at least one byte per element remains.
 func (r *Reader) Count() int {
 	n := r.Uvarint()
 	if n > uint64(len(r.Src)) {
@@ -64,7 +63,7 @@ func (r *Reader) Count() int {
 	return int(n)
 }
 
-// Bytes is the next n bytes, not copied.
+// Bytes returns the next n bytes, not copied.
 func (r *Reader) Bytes(n uint64) []byte {
 	if n > uint64(len(r.Src)) {
 		r.Fail()
@@ -75,5 +74,5 @@ func (r *Reader) Bytes(n uint64) []byte {
 	return b
 }
 
-// Text is bytes behind their length.
+// Text reads a length-prefixed string.
 func (r *Reader) Text() string { return string(r.Bytes(r.Uvarint())) }
