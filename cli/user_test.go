@@ -37,7 +37,7 @@ func TestUsers(t *testing.T) {
 
 	second := file(t, "second", "changed\n")
 	o = as("admin", admin, "user", "password", "anna", "--new-password-file", second, "--mechanism", "scram-sha-256")
-	o.want(t, 0, "setting passwords")
+	o.want(t, 0, "set the password")
 	if strings.Contains(o.stdout, "changed") {
 		t.Error("a password that was given is printed")
 	}
