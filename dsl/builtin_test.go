@@ -157,7 +157,7 @@ func TestOnlyWhatIsReadIsDecoded(t *testing.T) {
 		}
 	}
 	_, err := parse("  x: {from: s, split: {odd: a % 2 == 1}}\n", "x")
-	if want := "x has no rows but those of its ports; name one of x.odd, x.rest [unknown-port]"; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "x has only named output ports; name one of x.odd, x.rest [unknown-port]"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("reading a split itself: %v", err)
 	}
 }
@@ -198,7 +198,7 @@ func TestWhatIsHeld(t *testing.T) {
 	}
 }
 
-// What a row meets in a file hangs on when the file is read again, if the pipeline goes on.
+// In an unbounded pipeline, a join with a file depends on when the file is reloaded.
 func TestClassOfJoinsWithTables(t *testing.T) {
 	const schema = "schema: {id: int64, at: timestamp}, event_time: at"
 	for _, c := range []struct {
@@ -239,19 +239,19 @@ func TestRecord(t *testing.T) {
 		t.Errorf("the parts %s are read, not %s", got, want)
 	}
 	for record, want := range map[string]string{
-		"at: time, a: key":          `t.yaml:6:24: s has a column "a" already`,
+		"at: time, a: key":          `t.yaml:6:24: s already has a column "a"`,
 		"at: time, b: ky":           "t.yaml:6:27: a record has no part ky; did you mean key? [unknown-column]",
 		"at: time, b: upper(a)":     "t.yaml:6:33: a record has no part a;",
-		"at: time, b: headers":      `t.yaml:6:27: headers are read one by one; write headers["name"] [unknown-column]`,
+		"at: time, b: headers":      `t.yaml:6:27: headers must be read by name; write headers["name"] [unknown-column]`,
 		"at: time, b: key + offset": "t.yaml:6:31: + is not defined for string and int64",
-		"at: key":                   "event time is a timestamp, and column at is string|null",
+		"at: key":                   "event time must be a timestamp, but column at is string|null",
 	} {
 		if _, err := parse(record); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s says %v\nand not %s", record, err, want)
 		}
 	}
 	_, err = dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {generate: {fields: [{name: n, kind: sequence}]}, record: {k: key}}\nsinks:\n  out: {from: s, topic: out}\n"), catalog)
-	if want := "t.yaml:3:64: the rows of generate have nothing beside their value"; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "t.yaml:3:64: generate has no record metadata"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("a source without records: %v", err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Catalog is what a pipeline may be made of. The zero value is everything that
-// the program has registered, and the process's environment.
+// Catalog holds the operators, connectors and formats that a pipeline can use. The zero value
+// has everything the program has registered, and the process's environment.
 type Catalog struct {
 	Operators  *operators.Registry  // nil: operators.Default
 	Connectors *connectors.Registry // nil: connectors.Default
@@ -20,7 +20,7 @@ type Catalog struct {
 	Getenv func(name string) (string, bool)
 }
 
-// orDefault fills in what is nil.
+// orDefault replaces nil fields with their defaults.
 func (c Catalog) orDefault() Catalog {
 	if c.Operators == nil {
 		c.Operators = operators.Default
@@ -47,16 +47,16 @@ func (c Catalog) format(name string) (*codec.Format, bool) {
 	return nil, false
 }
 
-// verb is what is known here of a registered verb.
+// verb is the part of a spec that sources, operators and sinks share.
 type verb struct {
 	summary, doc, example string
 	fields                []spec.Field
-	formats               []string // that it reads or writes; nil if it has none
-	format                string   // the one it takes by itself
+	formats               []string // supported formats; nil if none
+	format                string   // default format
 	record                []connectors.Part
 }
 
-// verb finds a verb of a kind of node.
+// verb looks up a verb for a node kind.
 func (c Catalog) verb(k Kind, name string) (verb, bool) {
 	switch k {
 	case Source:

@@ -6,10 +6,10 @@ import (
 	"github.com/millrace/millrace/operators"
 )
 
-// A verb may read the changes of a source's table themselves instead of the table that stands
-// behind the source: that one emits what an epoch leaves of them. See operators.Plan.Changes.
+// An operator can read a table source's raw changes instead of its implicit table operator,
+// which emits only each epoch's net change. See operators.Plan.Changes.
 
-// ownTable is the source whose own table an edge brings; nil if there is none.
+// ownTable returns the source whose implicit table operator e reads, or nil.
 func (r *reader) ownTable(e Edge) *draft {
 	if e.From == nil || e.Port != "" || e.From.shown() == e.From.Name {
 		return nil
@@ -17,7 +17,7 @@ func (r *reader) ownTable(e Edge) *draft {
 	return r.byName[e.From.shown()]
 }
 
-// readChanges leads the edges of a planned operator to the sources whose changes it reads.
+// readChanges connects a planned operator directly to the sources whose raw changes it reads.
 func (r *reader) readChanges(d *draft) {
 	for i, changes := range d.Op.Changes {
 		if changes {
@@ -26,8 +26,8 @@ func (r *reader) readChanges(d *draft) {
 	}
 }
 
-// weaken marks operators whose results hang on when a table is read again: a file's, in a
-// pipeline that does not end.
+// weaken sets the class Arrival on operators whose results depend on when a reference file is
+// reloaded, which happens only in an unbounded pipeline.
 func weaken(g *Graph) {
 	if g.Bounded() {
 		return
@@ -41,8 +41,7 @@ func weaken(g *Graph) {
 	}
 }
 
-// dropTables takes out the tables behind sources that nobody reads, as long as the source has
-// another reader.
+// dropTables removes unread implicit table operators whose source has another consumer.
 func (r *reader) dropTables() {
 	read := readPorts(r.drafts)
 	r.drafts = slices.DeleteFunc(r.drafts, func(d *draft) bool {
@@ -59,12 +58,12 @@ func (r *reader) dropTables() {
 	})
 }
 
-// changesRead says whether an operator reads a source's changes themselves.
+// changesRead reports whether any operator reads the source's raw changes.
 func (r *reader) changesRead(source *Node) bool {
 	return slices.ContainsFunc(r.drafts, func(d *draft) bool { return d.ReadsChanges(source) })
 }
 
-// ReadsChanges says whether the node reads the changes of a source's table themselves.
+// ReadsChanges reports whether the node reads the raw changes of a table source.
 func (n *Node) ReadsChanges(source *Node) bool {
 	if n.Op == nil {
 		return false

@@ -7,13 +7,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// prune finds out which columns of each source anything downstream reads, so that
-// decoders can skip the rest. It walks from the sinks up. An operator needs the
-// columns that it says it reads; of those that pass through it, also the ones that are
-// wanted behind it.
+// prune pushes projections down to the sources, so that decoders can skip unused columns. It
+// walks upstream from the sinks. An operator needs the columns it declares, plus the
+// pass-through columns that are needed downstream.
 func prune(g *Graph) {
-	wanted := map[*Node]map[string]bool{} // of a node's rows: by any port but late
-	late := map[*Node]map[string]bool{}   // of its late rows
+	wanted := map[*Node]map[string]bool{} // columns needed from a node's ports, except late ones
+	late := map[*Node]map[string]bool{}   // columns needed from its late ports
 	for _, n := range slices.Backward(g.Nodes) {
 		for i, edges := range n.Inputs {
 			for _, e := range edges {
@@ -57,7 +56,7 @@ func inOrder(schema *columnar.Schema, wanted map[string]bool) []string {
 	return want
 }
 
-// portSchema is the schema of the rows that an edge brings.
+// portSchema returns the schema of the rows on an edge.
 func portSchema(e Edge) *columnar.Schema {
 	if e.From == nil {
 		return ErrorSchema
@@ -68,8 +67,7 @@ func portSchema(e Edge) *columnar.Schema {
 	return e.From.Ports[e.Port]
 }
 
-// reads is what a node needs of the rows of one input, given what is wanted of
-// its own rows and of its late ones.
+// reads returns the input columns a node needs, given those needed from its output and late ports.
 func reads(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool) map[string]bool {
 	need := map[string]bool{}
 	if n.Kind == Sink || input >= len(n.Op.Columns) || n.Op.Columns[input] == nil {
@@ -81,8 +79,7 @@ func reads(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool
 	for _, c := range n.Op.Columns[input] {
 		need[c] = true
 	}
-	// An operator whose output schema is the very one it was given hands rows on,
-	// whether it says so or not.
+	// An operator that returns its input schema passes rows through, even if undeclared.
 	through := n.Op.PassesThrough || n.Op.Output == in
 	for _, c := range in.Columns {
 		if late[c.Name] || through && wanted[c.Name] {
@@ -90,8 +87,8 @@ func reads(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool
 		}
 	}
 	if input < len(n.Op.Through) {
-		for behind, c := range n.Op.Through[input] {
-			if wanted[behind] {
+		for out, c := range n.Op.Through[input] {
+			if wanted[out] {
 				need[c] = true
 			}
 		}
@@ -99,9 +96,8 @@ func reads(n *Node, input int, in *columnar.Schema, wanted, late map[string]bool
 	return need
 }
 
-// sourceColumns is Node.Want: the wanted columns and those of the event time, in
-// schema order; nil if that is all of them. It also settles which parts of the records are
-// needed.
+// sourceColumns computes Node.Want: the wanted and event-time columns in schema order, or nil
+// for all. It also sets Record.Want.
 func sourceColumns(n *Node, wanted map[string]bool) []string {
 	if et := n.EventTime; et != nil {
 		wanted = maps.Clone(wanted)
@@ -121,12 +117,12 @@ func sourceColumns(n *Node, wanted map[string]bool) []string {
 	return inOrder(n.Schema, wanted)
 }
 
-// needPositions marks the nodes whose batches must carry the place that each row
-// came from: those in front of a node that may fail on a row or breaks ties by its
-// place, up to the next exchange, behind which a row has no single origin. A sink may
-// always fail, since it encodes; late rows leave before the exchange.
+// needPositions marks the nodes whose batches must carry each row's source position: those
+// upstream of a node that can fail on a row or breaks ties by position. Positions end at an
+// exchange, after which a row has no single origin. A sink can always fail, since it encodes.
+// Late rows leave before the exchange.
 func needPositions(g *Graph) {
-	fails := map[*Node]bool{} // the node, or one behind it, may fail on an input row
+	fails := map[*Node]bool{} // the node or one downstream can fail on an input row
 	for _, n := range slices.Backward(g.Nodes) {
 		fails[n] = n.Kind == Sink || n.Kind == Operator && (n.Op.MayFail || n.Op.Positions || n.NeedPos && n.Op.Key == nil) || fails[n]
 		for _, edges := range n.Inputs {
@@ -134,7 +130,7 @@ func needPositions(g *Graph) {
 				switch {
 				case e.From == nil || e.Port == errorsPort:
 				case e.From.IsLate(e.Port):
-					fails[e.From] = true // what is in front of it must carry positions to its late port
+					fails[e.From] = true // positions must reach its late port
 				case fails[n]:
 					e.From.NeedPos = true
 				}

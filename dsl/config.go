@@ -9,14 +9,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// config reads what stands under a verb (or another thing that declares fields)
-// into a Config in which every field is present. what names it in messages; at is
-// its place. Three forms are understood:
+// config reads t, the value of a verb or another key with fields, into a Config in which every
+// field is present. Messages use the name what and the position at. It accepts three forms:
 //
 //   - a mapping from field names to values;
 //   - a single value or a list, which is the primary field's value;
 //   - a mapping, where the only field is the primary one and itself holds a
-//     mapping of the user's own names (`map: {total: price * n}`): that field's value.
+//     mapping with user-chosen keys (`map: {total: price * n}`): that field's value.
 func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) spec.Config {
 	c := spec.Config{Pos: at, Values: make(map[string]spec.Value, len(fields))}
 	given := map[string]*tree{}
@@ -50,7 +49,7 @@ func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) sp
 				}
 				fault := f.faultf(p, "missing-key", "%s needs %q", orPipeline(what), field.Name)
 				if field.Primary && len(given) == 0 && !strings.Contains(what, "[") {
-					field.Name = what // a verb, whose value can be this field's
+					field.Name = what // the example uses the verb's shorthand
 				}
 				fault.Hint = exampleHint(field)
 			}
@@ -69,15 +68,15 @@ func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) sp
 	return c
 }
 
-// looksLikeExpression says whether a value is what YAML made of an expression
-// that begins with a bracket.
+// looksLikeExpression reports whether t is an expression that YAML misread because of a
+// leading bracket.
 func looksLikeExpression(fields []spec.Field, t *tree) bool {
 	return t.shape == isList || t.shape == isMapping && t.flow && len(t.entries) > 0 &&
 		!slices.ContainsFunc(t.entries, func(m member) bool { return spec.Nearest(m.key, fieldNames(fields)) != "" })
 }
 
-// keys sorts a mapping's values by field, reporting keys that no field has. It
-// returns the fields that these keys probably were meant to be.
+// keys stores a mapping's values in given and reports unknown keys. It returns the fields that
+// those keys probably misspell.
 func (f *file) keys(fields []spec.Field, t *tree, what string, given map[string]*tree) map[string]bool {
 	misspelt := map[string]bool{}
 	for _, m := range t.entries {
@@ -91,15 +90,15 @@ func (f *file) keys(fields []spec.Field, t *tree, what string, given map[string]
 	return misspelt
 }
 
-// defaults fills a Config in which nothing could be read.
+// defaults sets every field of c to its default.
 func (f *file) defaults(fields []spec.Field, c *spec.Config, at spec.Pos) {
 	for _, field := range fields {
 		c.Values[field.Name] = f.defaultValue(field, at)
 	}
 }
 
-// defaultValue is what a field holds when the file does not give it. A mapping is
-// there with its own defaults, so that a Plan can look into it without asking.
+// defaultValue returns the value of an omitted field. A mapping gets its nested defaults, so a
+// Plan needs no nil check.
 func (f *file) defaultValue(field spec.Field, at spec.Pos) spec.Value {
 	if field.Default != "" {
 		v := f.value(field, parseDefault(field.Default, at), field.Name)
@@ -118,7 +117,7 @@ func (f *file) defaultValue(field spec.Field, at spec.Pos) spec.Value {
 	return v
 }
 
-// parseDefault reads a default, which is YAML in a Go program.
+// parseDefault parses the YAML of a declared default.
 func parseDefault(text string, at spec.Pos) *tree {
 	var doc yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &doc); err != nil || len(doc.Content) == 0 {
@@ -146,8 +145,7 @@ func parseDefault(text string, at spec.Pos) *tree {
 	return convert(doc.Content[0])
 }
 
-// orPipeline names the thing that has keys; at the top of the file that is the
-// pipeline.
+// orPipeline returns what, or "a pipeline" at the top level.
 func orPipeline(what string) string {
 	if what == "" {
 		return "a pipeline"
@@ -164,12 +162,12 @@ func primaryField(fields []spec.Field) *spec.Field {
 	return nil
 }
 
-// onlyOwnNames says whether a mapping under a verb is its only field's value.
+// onlyOwnNames reports whether a mapping under a verb is the value of its only field.
 func onlyOwnNames(fields []spec.Field) bool {
 	return len(fields) == 1 && fields[0].Primary && ownNames(fields[0].Type)
 }
 
-// ownNames says whether a type holds a mapping with names of the user's.
+// ownNames reports whether t holds a mapping with user-chosen keys.
 func ownNames(t spec.Type) bool {
 	return t == spec.ExprMap || t == spec.StringMap || t == spec.Schema || t == spec.Any
 }

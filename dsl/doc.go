@@ -1,14 +1,12 @@
-// Package dsl reads a pipeline file into a Graph. It is data in, data out: it
-// parses YAML, checks every key, type, name and expression against what the
-// registered verbs declare, follows the schemas from source to sink, and never
-// runs anything.
+// Package dsl parses and validates a pipeline file into a Graph. It checks every key, type,
+// name and expression against the registered verbs and propagates schemas from sources to
+// sinks. It never runs anything.
 //
 //	graph, err := dsl.Load("pipeline.yaml", dsl.Catalog{})
-//	var faults spec.Errors
-//	if errors.As(err, &faults) {
-//		// every fault at once, each with file:line:col and what to do
+//	var errs spec.Errors
+//	if errors.As(err, &errs) {
+//		// all errors at once, each with file:line:col and a hint
 //	}
 //
-// From the same Graph come Lint (what is allowed but unwise) and Explain (what
-// the pipeline is); from the same Catalog come JSONSchema and Docs.
+// Lint warns about a valid Graph and Explain describes it. JSONSchema and Docs describe a Catalog.
 package dsl

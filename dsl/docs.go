@@ -14,13 +14,12 @@ import (
 //go:embed intro.md
 var introduction string
 
-// Docs is the reference of pipeline files over a catalog, as Markdown: a written
-// introduction, then every key, verb, format and message rule from what declares
-// it. docs/pipelines.md is this text for the built-in verbs.
+// Docs returns the Markdown manual for a catalog: the guide in intro.md, then a generated reference
+// of every key, verb, format and rule. docs/pipelines.md is its output for the built-in verbs.
 func Docs(catalog Catalog) []byte {
 	w := docWriter{catalog: catalog.orDefault()}
 	w.b.WriteString(introduction)
-	w.add("\n## Top of the file\n\n")
+	w.add("\n## Top-level keys\n\n")
 	w.fields("", topFields)
 	w.common()
 	w.errorPort()
@@ -28,8 +27,8 @@ func Docs(catalog Catalog) []byte {
 	w.section("Operators", Operator)
 	w.section("Sinks", Sink)
 	w.formats()
-	w.rules("Messages", "Every fault that a check finds has a rule, in brackets at its end. Verbs add rules of their own.", rules)
-	w.rules("Warnings", "`millrace lint` also prints what is allowed but unwise.", warnings)
+	w.rules("Messages", "Every validation error ends with its rule in brackets. Verbs add their own rules.", rules)
+	w.rules("Warnings", "`millrace lint` also warns about pipelines that are valid but risky.", warnings)
 	return []byte(w.b.String())
 }
 
@@ -40,7 +39,7 @@ type docWriter struct {
 
 func (w *docWriter) add(format string, args ...any) { fmt.Fprintf(&w.b, format, args...) }
 
-// fields writes a table of fields and, behind it, one of each field's own fields.
+// fields writes a table of fields, followed by a table for each nested mapping.
 func (w *docWriter) fields(prefix string, fields []spec.Field) {
 	if len(fields) == 0 {
 		w.add("It has no fields.\n")
@@ -83,14 +82,14 @@ func defaultText(f spec.Field) string {
 	return ""
 }
 
-// fieldText is a field's documentation with what the declaration adds to it.
+// fieldText returns a field's documentation with its shorthand, bounds and example.
 func fieldText(f spec.Field) string {
 	parts := []string{sentence(f.Doc)}
 	if f.Primary {
-		parts = append(parts, "A single value under the verb is this field's.")
+		parts = append(parts, "Can be given directly as the verb's value.")
 	}
 	if f.Scalar != "" {
-		parts = append(parts, fmt.Sprintf("A single value stands for `%s`.", f.Scalar))
+		parts = append(parts, fmt.Sprintf("A single value sets `%s`.", f.Scalar))
 	}
 	switch {
 	case f.Min != "" && f.Max != "":
@@ -109,7 +108,7 @@ func fieldText(f spec.Field) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), " ")
 }
 
-// sentence begins a text with a capital, unless it begins with code, and ends it.
+// sentence capitalizes s and ends it with a period if needed.
 func sentence(s string) string {
 	s = strings.TrimSpace(s)
 	if s == "" {
@@ -121,14 +120,14 @@ func sentence(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// cell makes a text fit into a table.
+// cell escapes s for a Markdown table.
 func cell(s string) string {
 	return strings.ReplaceAll(strings.Join(strings.Fields(s), " "), "|", `\|`)
 }
 
 // common writes the keys that nodes share.
 func (w *docWriter) common() {
-	w.add("\n## Keys of every node\n\nBesides its verb a node has these keys, where the table says so.\n\n")
+	w.add("\n## Keys of every node\n\nA node accepts these keys in addition to its verb.\n\n")
 	w.add("| key | on | default | |\n|---|---|---|---|\n")
 	for _, c := range commonFields {
 		var on []string
@@ -146,7 +145,7 @@ func (w *docWriter) common() {
 }
 
 func (w *docWriter) errorPort() {
-	w.add("\n## Error rows\n\nThe rows of an error port, whichever node failed, have these columns.\n\n| column | type | |\n|---|---|---|\n")
+	w.add("\n## Error rows\n\nEvery error port has these columns.\n\n| column | type | |\n|---|---|---|\n")
 	for _, c := range errorColumns {
 		w.add("| `%s` | %s | %s |\n", c.name, cell(c.typ.String()), c.doc)
 	}
@@ -164,12 +163,12 @@ func (w *docWriter) section(title string, k Kind) {
 		if len(v.formats) > 0 {
 			w.add("Formats: %s", codes(v.formats))
 			if v.format != "" {
-				w.add("; without `format` it is `%s`", v.format)
+				w.add("; the default is `%s`", v.format)
 			}
 			w.add(".\n\n")
 		}
 		if onlyOwnNames(v.fields) {
-			w.add("Under the verb stands a mapping: %s Example: `%s: %s`.\n", v.fields[0].Doc+".", name, v.fields[0].Example)
+			w.add("The verb takes a mapping: %s Example: `%s: %s`.\n", v.fields[0].Doc+".", name, v.fields[0].Example)
 		} else {
 			w.fields("", v.fields)
 		}
@@ -180,12 +179,12 @@ func (w *docWriter) section(title string, k Kind) {
 	}
 }
 
-// parts writes what `record` of a source can read.
+// parts writes the metadata available to a source's `record` key.
 func (w *docWriter) parts(parts []connectors.Part) {
 	if len(parts) == 0 {
 		return
 	}
-	w.add("\nFor `record` there are:\n\n| part | type | |\n|---|---|---|\n")
+	w.add("\nMetadata available to `record`:\n\n| part | type | |\n|---|---|---|\n")
 	for _, p := range parts {
 		name := p.Name
 		if p.Members {

@@ -12,21 +12,20 @@ import (
 // else after a $ is text: "${1}" belongs to a regular expression.
 var variableForm = regexp.MustCompile(`\$\{\{([A-Za-z_][A-Za-z0-9_]*(?::[^{}]*)?)\}\}|\$\{([A-Za-z_][A-Za-z0-9_]*)(:[^{}]*)?\}`)
 
-// ownSecret are variables from which this program takes passwords of its own. A
-// pipeline writes what it reads to topics and files, so it gets none of them.
+// ownSecret matches the variables that hold Millrace's own credentials. A pipeline could write
+// them to a topic or file, so they are never substituted.
 var ownSecret = regexp.MustCompile(`^MILLRACE_(.*_)?(PASSWORD|SECRET|TOKEN|KEY)$`)
 
-// variable is one ${NAME} in a scalar, with what stands for it.
+// variable is one ${NAME} in a scalar, with its value.
 type variable struct {
 	name     string // "" for the escape ${{NAME}}
-	from, to int    // bytes of the scalar's source
+	from, to int    // byte range in the scalar's source
 	value    string
 	set      bool // the value is the environment's, not a default
 }
 
-// substitute fills environment variables into a scalar. It works on the parsed
-// value, so a variable's content is never read as YAML: it cannot add keys, and
-// needs no quoting.
+// substitute expands environment variables in a scalar. It runs after parsing, so a value is
+// never read as YAML: it cannot add keys and needs no quoting.
 func (f *file) substitute(t *tree) {
 	if !strings.Contains(t.text, "${") {
 		return
@@ -43,7 +42,7 @@ func (f *file) substitute(t *tree) {
 		t.variables = append(t.variables, v)
 		if size += len(v.value); size > maxFileBytes {
 			t.bad = true
-			f.faultf(t.pos, "too-large", "with its environment variables this value has more than %d bytes", maxFileBytes)
+			f.faultf(t.pos, "too-large", "this value exceeds %d bytes after expanding environment variables", maxFileBytes)
 			return
 		}
 	}
@@ -52,7 +51,7 @@ func (f *file) substitute(t *tree) {
 	f.conceal(t)
 }
 
-// fill writes each variable into the scalar's source as write has it.
+// fill rebuilds the scalar's text, replacing each variable v with write(v).
 func (t *tree) fill(write func(variable) string) {
 	s := substitution{old: t.source}
 	for _, v := range t.variables {
@@ -65,15 +64,14 @@ func (t *tree) fill(write func(variable) string) {
 	t.locate = func(offset int) spec.Pos { return at(original(parts, offset)) }
 }
 
-// variable is the value of the reference that m found in t, and whether it comes from
-// the environment.
+// variable returns the value of match m in t and whether it came from the environment.
 func (f *file) variable(t *tree, m []int) (string, bool) {
 	name := t.text[m[4]:m[5]]
 	value, ok := f.getenv(name)
 	var msg, hint string
 	switch {
 	case ownSecret.MatchString(name):
-		msg, hint = "%s is a secret of this program, and no pipeline gets it", "give the pipeline a variable of another name"
+		msg, hint = "%s is a Millrace secret and is not available to pipelines", "use a variable with another name"
 	case ok && !utf8.ValidString(value):
 		msg = "the value of the environment variable %s is not UTF-8"
 	case ok:
@@ -82,7 +80,7 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 		return t.text[m[6]+1 : m[7]], false
 	default:
 		msg = "the environment variable %s is not set"
-		hint = "set it, give a default as ${" + name + ":default}, or write ${{" + name + "}} for the text itself"
+		hint = "set it, give a default as ${" + name + ":default}, or write ${{" + name + "}} for the literal text"
 	}
 	t.bad = true
 	f.faultf(t.locate(utf8.RuneCountInString(t.text[:m[0]])), "environment", msg, name).Hint = hint
@@ -93,15 +91,15 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 // remembers which part came from where.
 type substitution struct {
 	old   string
-	done  int // bytes of old that are dealt with
+	done  int // bytes of old consumed
 	runes int // the same in runes
 	text  strings.Builder
 	size  int // runes in text
 	parts []part
 }
 
-// part says that from rune offset to of the new text on, runes come from offset
-// from of the old text; those of a fixed part all come from that one place.
+// part maps the new text from rune offset to onward to the old text at offset from. In a fixed
+// part, every rune maps to from itself.
 type part struct {
 	to, from int
 	fixed    bool
@@ -128,7 +126,7 @@ func (s *substitution) replace(end int, value string) {
 	s.done = end
 }
 
-// original is the offset in the old text of an offset in the new one.
+// original maps an offset in the new text to one in the old text.
 func original(parts []part, offset int) int {
 	from := offset
 	for _, p := range parts {

@@ -54,13 +54,13 @@ func TestValuesAreNoCode(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ expression, value, says string }{
-		{`n > ${V}`, `0 or true`, "7:18: outside of a text"},
+		{`n > ${V}`, `0 or true`, "7:18: outside quotes,"},
 		{`${V} == "ada"`, `user`, `$env["${V}"] for the column`},
-		{`n${V} > 0`, `1`, "outside of a text"},
-		{`n > ${V}${V}`, `1`, "outside of a text"},
-		{`n > ${V}`, `NaN`, "outside of a text"},
+		{`n${V} > 0`, `1`, "outside quotes,"},
+		{`n > ${V}${V}`, `1`, "outside quotes,"},
+		{`n > ${V}`, `NaN`, "outside quotes,"},
 		{`user == "\${V}"`, `nick`, "backslash"},
-		{`user == "${MILLRACE_PASSWORD:x}"`, ``, "no pipeline gets it"},
+		{`user == "${MILLRACE_PASSWORD:x}"`, ``, "not available to pipelines"},
 	} {
 		_, err := withEnvironment("filter: '"+c.expression+"'", map[string]string{"V": c.value, "MILLRACE_PASSWORD": "hunter2"})
 		if err == nil || !strings.Contains(err.Error(), c.says) || strings.Count(err.Error(), "\n") > 0 {

@@ -14,7 +14,7 @@ import "github.com/millrace/millrace/operators/columnar"
 //	raw     bytes|null          the record's bytes, if the row did not decode
 //	row     json|null           the row as it reached the node, if it had decoded
 //
-// source, split and offset are null behind a keyed operator, where a row has no
+// source, split and offset are null after a keyed operator, where a row has no
 // single origin. row holds the columns that the pipeline reads.
 var ErrorSchema = errorSchema()
 
@@ -25,10 +25,10 @@ var errorColumns = []struct {
 	doc  string
 }{
 	{"node", columnar.Type{Kind: columnar.String}, "The node at which the row failed."},
-	{"cause", columnar.Type{Kind: columnar.String}, "Why."},
-	{"source", columnar.Type{Kind: columnar.String, Nullable: true}, "The source that read the row; null behind a keyed operator, where a row has no single origin."},
-	{"split", columnar.Type{Kind: columnar.String, Nullable: true}, "The part of the source, for a topic `topic/partition`."},
-	{"offset", columnar.Type{Kind: columnar.Int64, Nullable: true}, "The row's position in that part; in a file its line."},
+	{"cause", columnar.Type{Kind: columnar.String}, "The error message."},
+	{"source", columnar.Type{Kind: columnar.String, Nullable: true}, "The source that read the row; null after a keyed operator, where a row has no single origin."},
+	{"split", columnar.Type{Kind: columnar.String, Nullable: true}, "The source split; for a topic, `topic/partition`."},
+	{"offset", columnar.Type{Kind: columnar.Int64, Nullable: true}, "The row's position in the split; for a file, the line number."},
 	{"time", columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond, Nullable: true}, "The row's event time, or the time of its record if it has none."},
 	{"key", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The record's key, if the row did not decode."},
 	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The record's bytes, if the row did not decode."},
@@ -41,7 +41,7 @@ func errorSchema() *columnar.Schema {
 		columns[i] = columnar.Column{Name: c.name, Type: c.typ}
 	}
 	s, err := columnar.NewSchema(columns...)
-	if err != nil { // a name twice in the list above
+	if err != nil { // duplicate name in errorColumns
 		panic(err)
 	}
 	return s

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// eventTime reads `event_time` as far as it needs no schema.
+// eventTime reads `event_time`; checkEventTime validates it once the schema is known.
 func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 	et := &EventTime{
 		Pos:        pos,
@@ -30,8 +30,7 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 	return et
 }
 
-// checkEventTime looks for the column, or compiles the expression, that gives a
-// source's rows their event time.
+// checkEventTime resolves a source's event-time column or compiles its expression.
 func (r *reader) checkEventTime(d *draft) {
 	et := d.EventTime
 	if et.Field == "" {
@@ -49,7 +48,7 @@ func (r *reader) checkEventTime(d *draft) {
 		return
 	}
 	if c := d.Schema.Columns[i]; c.Type.Kind != columnar.Timestamp {
-		e := r.faultf(et.Pos, "type", "event time is a timestamp, and column %s is %s", c.Name, c.Type)
+		e := r.faultf(et.Pos, "type", "event time must be a timestamp, but column %s is %s", c.Name, c.Type)
 		if c.Type.Kind == columnar.Int64 {
 			e.Hint = "declare it as timestamp(ms), or timestamp(s), (us), (ns)"
 		} else {

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Format is a form in which Explain writes.
+// Format is an output format of Explain.
 type Format string
 
 // The formats of Explain.
@@ -23,8 +23,8 @@ const (
 
 // Explain describes a pipeline to w: for every node what it reads, its schema, key,
 // parallelism, state, class, and whether each expression runs over whole columns.
-// The text is for people; the JSON keeps its names and gains new ones only.
-// Secrets appear as ***, values of the environment as ${NAME}.
+// The text format may change; the JSON format only gains fields.
+// Secrets appear as ***, environment values as ${NAME}.
 func Explain(w io.Writer, g *Graph, format Format) error {
 	d := describe(g)
 	var out []byte
@@ -40,13 +40,13 @@ func Explain(w io.Writer, g *Graph, format Format) error {
 	case Mermaid:
 		out = d.mermaid()
 	default:
-		return fmt.Errorf("explain has no format %q; it has %s, %s and %s", format, Text, JSON, Mermaid)
+		return fmt.Errorf("unknown explain format %q; use %s, %s or %s", format, Text, JSON, Mermaid)
 	}
 	_, err := w.Write(out)
 	return err
 }
 
-// description is what explain says of a pipeline, in the form of its JSON.
+// description is the output of Explain, in its JSON layout.
 type description struct {
 	Pipeline    string            `json:"pipeline"`
 	Description string            `json:"description,omitempty"`
@@ -77,7 +77,7 @@ type nodeDescription struct {
 	From        []string            `json:"from,omitempty"`
 	Format      string              `json:"format,omitempty"`
 	Schema      []columnDescription `json:"schema"`
-	Reads       []string            `json:"reads,omitempty"` // of a source: the columns that are decoded
+	Reads       []string            `json:"reads,omitempty"` // the columns a source decodes
 	EventTime   string              `json:"event_time,omitempty"`
 	Key         []string            `json:"key,omitempty"`
 	Global      bool                `json:"global,omitempty"` // one key for all rows
@@ -109,8 +109,8 @@ func describe(g *Graph) *description {
 		Class: g.Class().String(), Guarantee: g.Guarantee().String(), Bounded: g.Bounded(),
 		Zone: g.Zone.String(),
 		Options: describedOptions{
-			StatePartitions: g.Options.StatePartitions, EpochMax: durationText(g.Options.EpochMax),
-			UncommittedMaxBytes: g.Options.UncommittedMaxBytes, Checkpoint: durationText(g.Options.Checkpoint),
+			StatePartitions: g.Options.StatePartitions, EpochMax: spec.DurationText(g.Options.EpochMax),
+			UncommittedMaxBytes: g.Options.UncommittedMaxBytes, Checkpoint: spec.DurationText(g.Options.Checkpoint),
 			StateMemoryBytes: g.Options.StateMemory, MaxSkew: orWord(g.Options.MaxSkew, unlimited),
 		},
 	}
@@ -184,7 +184,7 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 	}
 }
 
-// keptColumns says which columns of the rows that an operator keeps are left out, if any.
+// keptColumns describes the columns that an operator stores, if some are pruned.
 func keptColumns(n *Node) string {
 	text := ""
 	for i, needs := range n.Needs {
@@ -203,10 +203,10 @@ func columns(s *columnar.Schema) []columnDescription {
 	return all
 }
 
-// show is Hide for the short texts of an explanation, in which any value stands out.
+// show is Hide without a minimum length, for the short strings of an explanation.
 func (g *Graph) show(text string) string { return g.hidden.hide(text, 1) }
 
-// plainConfig is a configuration as JSON can hold it, secrets blotted out.
+// plainConfig converts c to JSON-compatible values, with secrets redacted.
 func plainConfig(c spec.Config) map[string]any {
 	plain := map[string]any{}
 	for name, v := range c.Values {

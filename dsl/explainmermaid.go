@@ -3,11 +3,11 @@ package dsl
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// mermaid draws the graph in the language of mermaid.js. Nodes have numbers for
-// names there, so that no name of the user's can be read as syntax.
+// mermaid renders a Mermaid flowchart. Node ids are numbers, so names cannot be read as syntax.
 func (d *description) mermaid() []byte {
 	var b bytes.Buffer
 	b.WriteString("flowchart LR\n")
@@ -45,17 +45,10 @@ func (d *description) mermaid() []byte {
 }
 
 func (d *description) readsErrors() bool {
-	for _, n := range d.Nodes {
-		for _, from := range n.From {
-			if from == errorsName {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(d.Nodes, func(n nodeDescription) bool { return slices.Contains(n.From, errorsName) })
 }
 
-// mermaidText makes a text safe between mermaid's quotes.
+// mermaidText escapes s for a quoted Mermaid label.
 func mermaidText(s string) string {
 	return strings.NewReplacer(`"`, "#quot;", "<", "#lt;", ">", "#gt;").Replace(s)
 }

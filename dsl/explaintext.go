@@ -18,7 +18,7 @@ func (d *description) text() []byte {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "  class\t%s\n", d.Class)
 	fmt.Fprintf(w, "  guarantee\t%s\n", d.Guarantee)
-	fmt.Fprintf(w, "  ends by itself\t%s\n", map[bool]string{true: "yes", false: "no"}[d.Bounded])
+	fmt.Fprintf(w, "  bounded\t%s\n", map[bool]string{true: "yes", false: "no"}[d.Bounded])
 	if d.Zone != "UTC" {
 		fmt.Fprintf(w, "  time zone\t%s\n", d.Zone)
 	}
@@ -34,7 +34,7 @@ func (d *description) text() []byte {
 	return b.Bytes()
 }
 
-// text lays out one node. What is true of every node is left out.
+// text lays out one node, omitting empty properties.
 func (n *nodeDescription) text(b *bytes.Buffer) {
 	fmt.Fprintf(b, "\n%s %s: %s\n", n.Kind, n.Name, n.Verb)
 	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
@@ -56,14 +56,14 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	line("event time", n.EventTime)
 	line("key", strings.Join(n.Key, ", "))
 	if n.Global {
-		line("key", "none: all rows meet in one task")
+		line("key", "none: all rows go to one task")
 	}
 	line("tasks", n.Parallelism)
 	line("state", n.State)
 	line("keeps", n.Keeps)
 	line("class", n.Class)
 	if n.Lateness != "" {
-		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided before"}[n.DecidesLate])
+		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])
 	}
 	line("guarantee", n.Guarantee)
 	line("on error", n.OnError)

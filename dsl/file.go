@@ -7,9 +7,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Limits on a pipeline file. They are far above what a person writes and keep
-// a hostile file from taking memory or stack: the largest real pipelines that
-// people publish are some 100 KiB and ten levels deep.
+// Limits that keep a hostile file from exhausting memory or stack. The largest published
+// pipelines are about 100 KiB and ten levels deep.
 const (
 	maxFileBytes = 1 << 20
 	maxDepth     = 64
@@ -17,7 +16,7 @@ const (
 	maxFaults    = 200     // reported at once
 )
 
-// file is the text of a pipeline with its lines, and the faults found in it.
+// file holds a pipeline's text and the errors found in it.
 type file struct {
 	name   string
 	lines  [][]rune // without line breaks
@@ -25,7 +24,7 @@ type file struct {
 	zone   *time.Location // the pipeline's
 	hidden hidden
 	faults spec.Errors
-	count  int // faults found, those beyond maxFaults too
+	count  int // errors found, including those beyond maxErrors
 }
 
 func newFile(name string, text []byte, getenv func(string) (string, bool)) *file {
@@ -36,12 +35,12 @@ func newFile(name string, text []byte, getenv func(string) (string, bool)) *file
 	return f
 }
 
-// pos is a place in the file; line and col count from 1.
+// pos returns the position of a 1-based line and column.
 func (f *file) pos(line, col int) spec.Pos {
 	return spec.Pos{File: f.name, Line: line, Col: col}
 }
 
-// line is the text of a line that counts from 1; nil outside of the file.
+// line returns line n (1-based), or nil if it is out of range.
 func (f *file) line(n int) []rune {
 	if n < 1 || n > len(f.lines) {
 		return nil
@@ -49,8 +48,7 @@ func (f *file) line(n int) []rune {
 	return f.lines[n-1]
 }
 
-// fault records an error. Beyond maxFaults they are only counted: a reader
-// fixes the first ten and asks again.
+// fault records an error. Beyond maxErrors it only counts: users fix the first few and retry.
 func (f *file) fault(e *spec.Error) {
 	if f.count++; f.count > maxFaults {
 		return
@@ -61,7 +59,7 @@ func (f *file) fault(e *spec.Error) {
 	f.faults = append(f.faults, e)
 }
 
-// faultf records an error with a rule, a place and a message.
+// faultf records an error with a rule, a position and a message.
 func (f *file) faultf(p spec.Pos, rule, format string, args ...any) *spec.Error {
 	e := spec.Errorf(p, rule, format, args...)
 	f.fault(e)

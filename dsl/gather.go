@@ -6,11 +6,11 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// gatherSuffix ends the name of the operator that stands in front of sinks of a table whose rows
-// come from several tasks. Nobody can choose such a name.
+// gatherSuffix ends the name of the implicit operator that repartitions a table by its key for
+// sinks. User names cannot contain a dot, so they never collide with it.
 const gatherSuffix = ".gather"
 
-// gathers puts the verb gather in front of sinks that need it, one behind each node that they read.
+// gathers inserts gather operators before the sinks that need one, one per upstream port.
 func (r *reader) gathers() {
 	const verb = "gather"
 	for i := 0; i < len(r.drafts); i++ {
@@ -22,7 +22,7 @@ func (r *reader) gathers() {
 		g := r.byName[from.String()+gatherSuffix]
 		if g == nil {
 			if _, ok := r.catalog.Operators.Lookup(verb); !ok {
-				r.faultf(d.verbPos, "unknown-key", "there is no verb %s, which sinks of joined tables need", verb)
+				r.faultf(d.verbPos, "unknown-key", "sinks of joined tables need the verb %s, which is not registered", verb)
 				return
 			}
 			g = &draft{
@@ -38,8 +38,8 @@ func (r *reader) gathers() {
 	}
 }
 
-// scattered says whether rows of one key of a node's table may come from several tasks: the
-// last exchange in front of it was by other columns.
+// scattered reports whether rows with the same table key can come from several tasks, because
+// the last exchange upstream used other columns.
 func scattered(n *Node) bool {
 	for n.Kind == Operator && n.Op.Key == nil {
 		n = n.Inputs[0][0].From

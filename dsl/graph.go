@@ -17,8 +17,7 @@ import (
 // Invariants:
 //  1. Nodes is in topological order: every Edge points to an earlier node.
 //  2. Every source has a Source, every operator an Op, every sink a Sink.
-//  3. A name is unique among sources and operators; sinks have names of their
-//     own. Names have no dots.
+//  3. Names are unique among sources and operators, and among sinks. They have no dots.
 //  4. At least one source and one sink exist.
 //  5. A topic has one source at most: a group has one offset per partition.
 //  6. No late rows reach an operator with Timing again.
@@ -27,15 +26,15 @@ type Graph struct {
 	Description string
 	Path        string // the file it was read from, as given
 	Nodes       []*Node
-	Zone        *time.Location // of windows, time functions and text that name none
+	Zone        *time.Location // default for windows, time functions and times in text
 	Options     Options
-	OnError     Policy // the pipeline's own; nodes carry theirs
+	OnError     Policy // the pipeline's default; each node has its effective policy
 	Tests       []Test // checked for names, not run
 
 	hidden hidden // see Hide
 }
 
-// Kind is where a node stands.
+// Kind is a node's role in the graph.
 type Kind uint8
 
 // The kinds of node.
@@ -54,9 +53,9 @@ type Node struct {
 	Verb        string // the registered name: topic, filter, stdout
 	Pos         spec.Pos
 	Description string
-	Was         string // the name it had before, so that it keeps its state; "" if none
+	Was         string // previous name, whose state the node keeps; "" if none
 	Parallelism int    // tasks; 0 leaves it to the engine
-	OnError     Policy // the node's own or the pipeline's; Action is always settled
+	OnError     Policy // the effective policy, defaults resolved
 
 	// Inputs are the edges that end here, per input of the verb (sources have
 	// none, sinks one). Several edges on one input merge rows of equal schema.
@@ -65,45 +64,42 @@ type Node struct {
 	Config spec.Config
 	Format connectors.Format // of sources and sinks; zero where the verb has none
 
-	// Schema is that of the main port; for a sink that of the rows that arrive.
+	// Schema is the schema of the main port, or of a sink's input.
 	Schema *columnar.Schema
-	// Ports are the schemas of the further ports, by name: "errors" on sources
+	// Ports are the schemas of the other ports, by name: "errors" on sources
 	// and operators, "late" on operators, and what Op.Ports declares.
 	Ports map[string]*columnar.Schema
-	// Record is where a source's last columns come from; nil if all come from the value.
+	// Record computes a source's trailing columns from record metadata; nil if it has none.
 	Record *Record
-	// LatePorts are those of Ports that take late rows, per input: "late" where all inputs
-	// have the same columns, and "<input>_late" where inputs have names.
+	// LatePorts lists the ports for late rows, per input: "late" if all inputs have the same
+	// columns, and "<input>_late" if the inputs are named.
 	LatePorts [][]string
-	// HasEventTime says whether rows of the main port (for a sink: rows that
-	// arrive) carry event time.
+	// HasEventTime is set if rows of the main port, or of a sink's input, carry event time.
 	HasEventTime bool
-	// EventTime is how a source's rows get theirs; nil if they get none.
+	// EventTime configures a source's event time; nil if it has none.
 	EventTime *EventTime
-	// RecordTimes says that a source declares no event time, and that a node behind it needs
-	// the times of its records.
+	// RecordTimes is set if a source has no event time but a downstream node needs record timestamps.
 	RecordTimes bool
-	// History says that a source's table has every change since the beginning. Otherwise what
-	// the source held when it was first read counts since ever.
+	// History is set if a table source has its full history. Otherwise its contents when first
+	// read also apply to all earlier times.
 	History bool
-	// Table is set if the rows of the main port, or those that a sink gets, are a table's.
+	// Table is set if the main port, or a sink's input, is a table.
 	Table *operators.Table
-	// DecidesLate says that this is the first operator with Timing on the path of
-	// its rows: rows are divided into accepted and late here, by Batch.Before, and
-	// nowhere further down.
+	// DecidesLate is set on the first operator with Timing on a row's path. Rows are classified as
+	// accepted or late here, by Batch.Before, and never again downstream.
 	DecidesLate bool
 
 	// Want lists the columns of a source that anything downstream reads, in schema
 	// order, its event time included; nil means all.
 	Want []string
-	// Needs lists, per input of a keyed operator, the columns that it or anything behind it
+	// Needs lists, per input of a keyed operator, the columns that it or anything downstream
 	// reads, in schema order; nil, as a whole or for an input, means all.
 	Needs [][]string
-	// NeedPos says that batches on the node's main port must keep Batch.Pos,
-	// because a node further down, before the next exchange, may fail on a row.
+	// NeedPos is set if batches on the main port must keep Batch.Pos, because a downstream node
+	// before the next exchange can fail on a row.
 	NeedPos bool
 
-	// Key are the columns of a sink's common key `key`, checked to exist.
+	// Key lists a sink's key columns, all of which exist.
 	Key []spec.Value
 
 	Source *connectors.SourcePlan
@@ -111,22 +107,21 @@ type Node struct {
 	Sink   *connectors.SinkPlan
 }
 
-// IsLate says whether a port takes late rows.
+// IsLate reports whether a port carries late rows.
 func (n *Node) IsLate(port string) bool {
 	return slices.ContainsFunc(n.LatePorts, func(ports []string) bool { return slices.Contains(ports, port) })
 }
 
 // Edge is where an input's rows come from.
 type Edge struct {
-	// From is the node; nil is the pipeline's own port `errors`, which gathers the
-	// error rows of every node whose own port `<name>.errors` nobody reads.
+	// From is the upstream node. Nil means the pipeline's `errors` port, which collects the error
+	// rows of every node whose `<name>.errors` port is unread.
 	From *Node
 	// Port is "" for the main port, "late", "errors" or a port of the operator.
 	Port string
 }
 
-// EventTime says how a source's rows get their event time and how far it is to
-// be trusted.
+// EventTime configures a source's event time and watermark.
 type EventTime struct {
 	Pos spec.Pos
 	// Field is the timestamp column that holds it; "" if Expr gives it. A row
@@ -146,7 +141,7 @@ type EventTime struct {
 	// before the row is an error; 0 means no limit.
 	MaxAhead time.Duration
 
-	// Stated and IdleStated say that the file gives OutOfOrder and Idle, for lint.
+	// Stated and IdleStated record whether the file sets OutOfOrder and Idle, for lint.
 	Stated, IdleStated bool
 }
 
@@ -157,7 +152,7 @@ type Action uint8
 const (
 	Fail  Action = iota // stop the pipeline, naming the row
 	Route               // send it to the error port
-	Drop                // count it and go on
+	Drop                // count it and continue
 )
 
 func (a Action) String() string { return [...]string{"fail", "route", "drop"}[a] }
@@ -165,9 +160,8 @@ func (a Action) String() string { return [...]string{"fail", "route", "drop"}[a]
 // Policy is what happens to rows that fail at a node.
 type Policy struct {
 	Action Action
-	// MaxRate is the share of a node's rows, 0 to 1, that may fail before the
-	// pipeline stops. It is measured over all rows of the node since the start of
-	// the run, once there were PolicyMinRows. 0 means no limit.
+	// MaxRate is the fraction of a node's rows, 0 to 1, that may fail before the pipeline stops.
+	// It covers the whole run and applies after PolicyMinRows rows. 0 means no limit.
 	MaxRate float64
 }
 
@@ -177,9 +171,9 @@ const PolicyMinRows = 1000
 
 // Options are the pipeline's `options`, defaults filled in.
 type Options struct {
-	StatePartitions     int           // keys hash into so many; fixed for the pipeline's life
-	EpochMax            time.Duration // an epoch is committed at the latest after this
-	UncommittedMaxBytes int64         // or when it has produced so many bytes
+	StatePartitions     int           // number of key partitions; fixed for the pipeline's life
+	EpochMax            time.Duration // longest time before an epoch commits
+	UncommittedMaxBytes int64         // output size at which an epoch commits
 	Checkpoint          time.Duration // how often state is written back
 	StateMemory         int64         // bytes of live state per worker
 	MaxSkew             time.Duration // how far a split may run ahead in event time; 0 is no limit

@@ -7,23 +7,20 @@ import (
 	"unicode/utf8"
 )
 
-// hidden keeps values of the environment out of what a pipeline says: messages, logs
-// and explanations show ${NAME} instead, since nobody can know which values are
-// secrets. Configurations and expressions keep the text that the file has (see
-// spec.Value.Shown). Everything else is made of texts of many hands, so there each
-// value is looked for and replaced.
+// hidden replaces environment values with ${NAME} in messages, logs and explanations, since
+// any of them may be a secret. Configs and expressions keep their source text (see
+// spec.Value.Shown). Other text has many origins, so it is searched for each value.
 //
-// The longest come first: an expression as a whole before the values in it.
+// Replacements are sorted longest first, so a whole expression precedes the values in it.
 type hidden []replacement
 
 type replacement struct{ text, shown string }
 
-// leastHidden is the length from which a value is replaced wherever it stands as a
-// word. A shorter one is found in any text by chance, so it has to stand in quotes.
+// leastHidden is the minimum length at which a value is replaced wherever it forms a word.
+// Shorter values match by chance, so they are replaced only in quotes.
 const leastHidden = 4
 
-// conceal has messages show a scalar, and each variable in it, as the file has them.
-// Defaults stand in the file themselves.
+// conceal registers a scalar and its variables for redaction. Defaults are in the file anyway.
 func (f *file) conceal(t *tree) {
 	for _, v := range t.variables {
 		if v.set {
@@ -51,8 +48,7 @@ func (h *hidden) add(text, shown string) {
 	}
 }
 
-// hide replaces what is hidden in a text. Of the values in it, those shorter than
-// least are only replaced between quotes.
+// hide redacts text. Values shorter than least are replaced only in quotes.
 func (h hidden) hide(text string, least int) string {
 	for _, r := range h {
 		if !strings.Contains(text, r.text) {
@@ -79,8 +75,7 @@ func (h hidden) hide(text string, least int) string {
 	return text
 }
 
-// standsAlone says whether the text between before and after is meant, and not a piece
-// of a longer word.
+// standsAlone reports whether the match between before and after is not part of a longer word.
 func (r replacement) standsAlone(before, after string, least int) bool {
 	last, _ := utf8.DecodeLastRuneInString(before)
 	next, _ := utf8.DecodeRuneInString(after)
@@ -92,7 +87,6 @@ func (r replacement) standsAlone(before, after string, least int) bool {
 	return !(inWord(last) && inWord(first)) && !(inWord(final) && inWord(next))
 }
 
-// Hide is a text with ${NAME} in place of each value that the pipeline has from the
-// environment. Whatever leaves the pipeline for a person, a message or a log goes
-// through it.
+// Hide replaces the values of the pipeline's environment variables in text with ${NAME}. Every
+// message and log line about the pipeline must pass through it.
 func (g *Graph) Hide(text string) string { return g.hidden.hide(text, leastHidden) }

@@ -7,33 +7,33 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Text copied from a web page, a chat or a word processor has characters that look like
-// a space, or like nothing, and are neither to YAML. It then takes `file: x` for one
-// word, and its message speaks of something else, often on another line.
+// Text pasted from a web page, chat or word processor can contain characters that look blank
+// but are not YAML whitespace. YAML then reads `file: x` as one word and reports an unrelated
+// error, often on another line.
 
-// visibleNames are the characters that people meet.
+// visibleNames names the common invisible characters.
 var visibleNames = map[rune]string{
 	0x00a0: "a no-break space", 0x00ad: "a soft hyphen", 0x2009: "a thin space", 0x200b: "a zero width space",
 	0x202f: "a narrow no-break space", 0x2028: "a line separator", 0x3000: "an ideographic space", 0xfeff: "a byte order mark",
 }
 
-// invisible says whether a character cannot be seen, or not be told from a space.
+// invisible reports whether r is invisible or looks like a space.
 func invisible(r rune) bool {
 	return r > 0x7e && (unicode.IsSpace(r) || unicode.In(r, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Cc))
 }
 
-// faultInvisible reports a character that cannot be seen.
+// faultInvisible reports an invisible character.
 func (f *file) faultInvisible(p spec.Pos, r rune) {
 	name := fmt.Sprintf("U+%04X", r)
 	if known := visibleNames[r]; known != "" {
 		name = known + " (" + name + ")"
 	}
-	f.faultf(p, "yaml-invisible", "%s stands here, which cannot be seen and is no space to YAML", name).Hint =
-		"delete it, or write a plain space; text that has to have it needs quotes"
+	f.faultf(p, "yaml-invisible", "found %s, which is invisible but is not YAML whitespace", name).Hint =
+		"delete it or use a plain space; quote the value if it is intended"
 }
 
-// blameInvisible reports the nearest invisible character up to a line if the library
-// no longer complains there once all of them are plain spaces.
+// blameInvisible reports the nearest invisible character at or before line, if replacing all
+// of them with spaces fixes the parse error there.
 func (f *file) blameInvisible(line int) bool {
 	clean := make([]rune, 0, len(f.lines))
 	at, col := 0, 0
@@ -60,9 +60,8 @@ func (f *file) blameInvisible(line int) bool {
 	return true
 }
 
-// checkInvisible reports a character that cannot be seen where YAML, had it been a
-// space, would have read something else: around a word without quotes, or behind a
-// colon.
+// checkInvisible reports an invisible character where a space would have parsed differently:
+// at either end of an unquoted scalar, or after a colon.
 func (f *file) checkInvisible(t *tree) {
 	text := []rune(t.text)
 	for i, r := range text {

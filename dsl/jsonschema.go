@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// A schema object of JSON Schema.
+// object is a JSON Schema object.
 type object = map[string]any
 
-// JSONSchema is the JSON Schema (draft-07, the newest that common YAML editors
-// read) of pipeline files over a catalog, for completion and checks in an editor.
-// It refuses unknown keys. It cannot follow names and columns: Parse is stricter.
+// JSONSchema returns the schema of pipeline files for editor completion and validation. It
+// uses draft-07, the newest that common YAML editors support. It rejects unknown keys but,
+// unlike Parse, cannot resolve names and columns.
 func JSONSchema(catalog Catalog) ([]byte, error) {
 	catalog = catalog.orDefault()
 	s := schemaOf(topFields)
@@ -45,7 +45,7 @@ func JSONSchema(catalog Catalog) ([]byte, error) {
 	return append(out, '\n'), err
 }
 
-// nodeSchema is the schema of a node: the common keys and exactly one verb.
+// nodeSchema returns the schema of a node: the common keys and exactly one verb.
 func (c Catalog) nodeSchema(k Kind) object {
 	properties := object{}
 	for _, field := range commonFor(k) {
@@ -55,7 +55,7 @@ func (c Catalog) nodeSchema(k Kind) object {
 		properties["from"] = described(commonFor(k)[0], fromSchema())
 	}
 	if k != Operator {
-		properties["format"] = described(spec.Field{Doc: "How rows are written as bytes."}, c.formatSchema(k))
+		properties["format"] = described(spec.Field{Doc: "The serialization format."}, c.formatSchema(k))
 	}
 	var oneVerb []any
 	for _, name := range c.verbs(k) {
@@ -77,8 +77,7 @@ func (c Catalog) nodeSchema(k Kind) object {
 	return s
 }
 
-// verbSchema is what may stand under a verb: its primary field's value, or a
-// mapping of all fields.
+// verbSchema accepts the primary field's value or a mapping of all fields.
 func verbSchema(fields []spec.Field) object {
 	primary := primaryField(fields)
 	if onlyOwnNames(fields) {
@@ -89,7 +88,7 @@ func verbSchema(fields []spec.Field) object {
 	if primary != nil {
 		alternatives = append(alternatives, described(*primary, valueSchema(*primary)))
 	}
-	if all["required"] == nil { // nothing at all under the verb is fine
+	if all["required"] == nil { // the verb's value may be empty
 		all["type"] = orNull("object", true)
 	}
 	if alternatives == nil {
@@ -98,7 +97,7 @@ func verbSchema(fields []spec.Field) object {
 	return object{"anyOf": append(alternatives, all)}
 }
 
-// schemaOf is a mapping of fields.
+// schemaOf returns the schema of a mapping with the given fields.
 func schemaOf(fields []spec.Field) object {
 	properties := object{}
 	var required []string
@@ -127,10 +126,10 @@ func described(field spec.Field, s object) object {
 	return s
 }
 
-// variableText is a value that holds an environment variable: any scalar may.
+// variableText matches a value with an environment variable, which any scalar may be.
 var variableText = object{"type": "string", "pattern": `\$\{`}
 
-// valueSchema is what a field may hold.
+// valueSchema returns the schema of a field's value.
 func valueSchema(field spec.Field) object {
 	scalar := object{"type": []string{"string", "number", "boolean"}}
 	switch field.Type {
@@ -168,7 +167,7 @@ func valueSchema(field spec.Field) object {
 	return scalar // String and Expr: YAML reads 5 and true as other types
 }
 
-// mappingSchema allows the scalar that stands for one of the mapping's fields.
+// mappingSchema accepts a mapping or its scalar shorthand.
 func mappingSchema(field spec.Field) object {
 	all := schemaOf(field.Fields)
 	for _, inner := range field.Fields {
@@ -199,7 +198,7 @@ func bounded(field spec.Field, s object) object {
 
 var typeReference = object{"$ref": "#/definitions/type"}
 
-// typeSchema is a column's type. The pattern is for the other decimals.
+// typeSchema accepts a column type. The pattern covers the decimals not in TypeNames.
 func typeSchema() object {
 	var all []string
 	for _, name := range append([]string{"timestamp"}, columnar.TypeNames...) {
@@ -217,8 +216,7 @@ func fromSchema() object {
 	return object{"anyOf": []any{name, list, object{"type": "object", "additionalProperties": object{"anyOf": []any{name, list}}}}}
 }
 
-// formatSchema is a format's name, or a mapping from it to its options, among
-// those that some connector of the kind takes.
+// formatSchema accepts the formats that connectors of kind k support, by name or with options.
 func (c Catalog) formatSchema(k Kind) object {
 	taken := map[string]bool{}
 	for _, name := range c.verbs(k) {
@@ -247,7 +245,7 @@ func orNull(typ string, null bool) any {
 	return typ
 }
 
-// testsSchema is the form of `tests`.
+// testsSchema returns the schema of `tests`.
 func testsSchema() object {
 	rows := object{"type": "object", "additionalProperties": object{"type": []string{"array", "null"}, "items": object{"type": "object"}}}
 	stepSchemas := object{

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Lint lists what is allowed but unwise, or not what a reader may expect, in the
-// order of the file. It never reports what Parse refuses.
+// Lint returns warnings about risky or surprising constructs, in file order. It never reports
+// anything that Parse rejects.
 func Lint(g *Graph) spec.Errors {
 	l := linter{g: g, read: map[Edge]bool{}}
 	for _, n := range g.Nodes {
@@ -37,16 +37,11 @@ func Lint(g *Graph) spec.Errors {
 			l.warn(e.Pos, e.Rule, "the test %q cannot be run: %s", t.Name, e.Msg)
 		}
 	}
-	slices.SortStableFunc(l.found, func(a, b *spec.Error) int {
-		if a.Pos.Line != b.Pos.Line {
-			return a.Pos.Line - b.Pos.Line
-		}
-		return a.Pos.Col - b.Pos.Col
-	})
+	sortByPosition(l.found)
 	return l.found
 }
 
-// Class is the pipeline's determinism, the weakest of its operators'.
+// Class returns the weakest determinism class among the operators.
 func (g *Graph) Class() operators.Class {
 	class := operators.Exact
 	for _, n := range g.Nodes {
@@ -57,8 +52,7 @@ func (g *Graph) Class() operators.Class {
 	return class
 }
 
-// Guarantee is what the pipeline promises of its output under crashes, the
-// weakest of its sinks'.
+// Guarantee returns the weakest delivery guarantee among the sinks.
 func (g *Graph) Guarantee() connectors.Guarantee {
 	guarantee := connectors.ExactlyOnce
 	for _, n := range g.Nodes {
@@ -69,7 +63,7 @@ func (g *Graph) Guarantee() connectors.Guarantee {
 	return guarantee
 }
 
-// Bounded says whether every source ends by itself, and so the pipeline.
+// Bounded reports whether every source is bounded, so that the pipeline terminates.
 func (g *Graph) Bounded() bool {
 	for _, n := range g.Nodes {
 		if n.Kind == Source && !n.Source.Bounded {
@@ -91,7 +85,7 @@ func (l *linter) warn(p spec.Pos, rule, format string, args ...any) *spec.Error 
 	return e
 }
 
-// unused finds nodes whose rows go nowhere.
+// unused warns about a node whose output is never read.
 func (l *linter) unused(n *Node) {
 	if n.Kind == Sink {
 		return
@@ -104,23 +98,23 @@ func (l *linter) unused(n *Node) {
 	l.warn(n.Pos, "unused", "nothing reads %s", n.shown()).Hint = "add a sink for it, or remove it"
 }
 
-// eventTime finds assumptions about time that nobody wrote down.
+// eventTime warns about watermark settings left at their defaults.
 func (l *linter) eventTime(n *Node) {
 	et := n.EventTime
 	if et == nil {
 		return
 	}
 	if !et.Stated {
-		l.warn(et.Pos, "out-of-order", "%s does not say how far its rows may be out of order; a row older than the one before may be late", n.Name).Hint =
-			"give event_time an out_of_order, 0s if the rows are sorted"
+		l.warn(et.Pos, "out-of-order", "%s does not set out_of_order, so any row older than the one before may be late", n.Name).Hint =
+			"set event_time.out_of_order, to 0s if the rows are sorted"
 	}
 	if !et.IdleStated && !n.Source.Bounded {
-		l.warn(et.Pos, "idle", "%s does not say when it is idle: a partition that is silent for %s advances with the clock", n.Name, durationText(et.Idle)).Hint =
-			"give event_time an idle, or `idle: never`"
+		l.warn(et.Pos, "idle", "%s does not set idle, so the watermark of a partition that is silent for %s advances with the wall clock", n.Name, spec.DurationText(et.Idle)).Hint =
+			"set event_time.idle to a duration or to never"
 	}
 }
 
-// late finds what happens to late rows without anyone having said so.
+// late warns about implicit handling of late rows.
 func (l *linter) late(n *Node) {
 	if n.Kind != Operator {
 		return
@@ -151,15 +145,15 @@ func (l *linter) late(n *Node) {
 	switch {
 	case !n.DecidesLate || n.Op.Timing.Lateness > 0 || stated(n.Config, "lateness"):
 	case n.Op.Timing.FirstEnd(0) == 1:
-		l.warn(n.Pos, "late-early", "%s decides by a row's own time whether it is late, not by the end of a window", n.Name).Hint =
-			"say lateness: 10m to wait for rows that come up to so much later, 0s if none do"
+		l.warn(n.Pos, "late-early", "%s judges lateness by each row's own time, not by the end of a window", n.Name).Hint =
+			"set lateness: 10m to wait that long for delayed rows, or 0s not to wait"
 	default:
-		l.warn(n.Pos, "lateness", "%s does not say how late a row may be; the watermark alone closes its windows", n.Name).Hint =
-			"give its window a lateness, 0s if none"
+		l.warn(n.Pos, "lateness", "%s does not set lateness, so its windows close as soon as the watermark passes their end", n.Name).Hint =
+			"set the window's lateness, to 0s if that is intended"
 	}
 }
 
-// stated says whether the file gives a field of this name, at any depth.
+// stated reports whether the file sets the named field, at any depth.
 func stated(c spec.Config, name string) bool {
 	for key, v := range c.Values {
 		if key == name && v.Set || v.Sub != nil && stated(*v.Sub, name) {
@@ -169,7 +163,7 @@ func stated(c spec.Config, name string) bool {
 	return false
 }
 
-// operator passes on what the node's verb has found.
+// operator forwards the warnings of the operator's plan.
 func (l *linter) operator(n *Node) {
 	if n.Kind == Operator {
 		for _, w := range n.Op.Warnings {
@@ -178,8 +172,8 @@ func (l *linter) operator(n *Node) {
 	}
 }
 
-// isShown says whether a sink that may lose rows only shows what another one writes exactly
-// once, as stdout does beside a topic.
+// isShown reports whether an at-most-once sink only mirrors an exactly-once sink, as stdout
+// does next to a topic.
 func (l *linter) isShown(n *Node) bool {
 	return n.Sink.Guarantee == connectors.AtMostOnce && slices.ContainsFunc(l.g.Nodes, func(o *Node) bool {
 		return o.Kind == Sink && o.Sink.Guarantee == connectors.ExactlyOnce && slices.Equal(o.Inputs[0], n.Inputs[0])
@@ -193,8 +187,8 @@ func (l *linter) sink(n *Node) {
 	}
 }
 
-// weakest names the operator that gives the pipeline its class. That a table's last value of
-// each key is what counts needs no warning.
+// weakest warns about the operator that determines the pipeline's class. Tables are convergent
+// by nature and need no warning.
 func (l *linter) weakest(c operators.Class) {
 	for _, n := range l.g.Nodes {
 		if n.Kind == Operator && n.Op.Class == c && (c != operators.Convergent || n.Op.Table == nil) {

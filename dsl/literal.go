@@ -8,12 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// In an expression a value of the environment is data, never code. Inside of a text
-// it is escaped, so that quotes and backslashes arrive as they are. Outside of one it
-// may be a number, true or false: anything else would let whoever sets a variable
-// decide what the expression means.
+// In an expression, an environment value is data, never code. Inside a string literal it is
+// escaped, preserving quotes and backslashes. Elsewhere it must be a number, true or false;
+// anything else would allow injection.
 
-// literals fills the variables of an expression in as literals.
+// literals substitutes an expression's variables as literals.
 func (f *file) literals(t *tree) {
 	var q quoting
 	done := 0
@@ -33,16 +32,16 @@ func (f *file) literals(t *tree) {
 			return "0"
 		}
 		if q.escaped {
-			return fault("the backslash in front of the environment variable %s would change its value",
-				`write \\ for a backslash, or ${{NAME}} for the text ${NAME} itself`)
+			return fault("the backslash before the environment variable %s would change its value",
+				`write \\ for a backslash, or ${{NAME}} for the text ${NAME} literally`)
 		}
 		if q.open != 0 {
 			return q.escape(v.value)
 		}
 		number, ok := literal(v.value)
 		if !ok || partOfWord(before, after) {
-			return fault("outside of a text the environment variable %s can only be a number, true or false",
-				`write "${NAME}" for a text, $env["${NAME}"] for the column of that name`)
+			return fault("outside quotes, the environment variable %s can only be a number, true or false",
+				`write "${NAME}" for a string, $env["${NAME}"] for the column of that name`)
 		}
 		if power := strings.TrimSpace(after); number[0] == '-' && (strings.HasPrefix(power, "**") || strings.HasPrefix(power, "^")) {
 			return "(" + number + ")" // -2 ** 2 is -(2 ** 2)
@@ -51,7 +50,7 @@ func (f *file) literals(t *tree) {
 	})
 }
 
-// literal is a number or a truth value as expressions have it.
+// literal returns value as a number or boolean literal, if it is one.
 func literal(value string) (string, bool) {
 	value = strings.TrimSpace(value)
 	if n, err := strconv.ParseInt(value, 10, 64); err == nil {
@@ -64,8 +63,7 @@ func literal(value string) (string, bool) {
 	return word, word == "true" || word == "false"
 }
 
-// partOfWord says whether a reference between before and after is only a piece of a
-// name or a number.
+// partOfWord reports whether a reference between before and after is part of a name or number.
 func partOfWord(before, after string) bool {
 	last, _ := utf8.DecodeLastRuneInString(before)
 	next, _ := utf8.DecodeRuneInString(after)
@@ -75,13 +73,13 @@ func partOfWord(before, after string) bool {
 
 func inWord(r rune) bool { return r == '_' || r == '$' || unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// quoting follows an expression from rune to rune and knows when it is in a text.
+// quoting tracks whether a scan of an expression is inside a string literal.
 type quoting struct {
-	open    rune // the quote that closes the text; 0 outside of one
-	escaped bool // a backslash stands in front
+	open    rune // the closing quote; 0 outside a string
+	escaped bool // the previous rune was a backslash
 }
 
-// next reads a rune; it says whether that belongs to a text, quotes included.
+// next consumes r and reports whether it belongs to a string, quotes included.
 func (q *quoting) next(r rune) bool {
 	switch {
 	case q.open == 0:
@@ -99,7 +97,7 @@ func (q *quoting) next(r rune) bool {
 	return true
 }
 
-// escape is a value as it has to stand in the open text.
+// escape escapes value for the open string.
 func (q *quoting) escape(value string) string {
 	if q.open == '`' {
 		return strings.ReplaceAll(value, "`", "``")

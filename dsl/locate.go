@@ -9,28 +9,25 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// A scanner re-reads one YAML scalar from the file to learn where each rune of
-// its value stands. The simple way, adding an offset to the scalar's column, is
-// wrong as soon as there are quotes, escapes, line folds or a block, and these
-// are exactly the forms that this program tells people to use for expressions.
+// A scanner finds the file position of each rune in a YAML scalar. Adding an offset to the
+// scalar's column fails with quotes, escapes, folded lines and blocks, which are exactly the
+// forms we recommend for expressions.
 //
-// So the scalar is read a second time by YAML's rules, and each rune of the
-// value is written down with its line and column. If what was read differs from
-// the value that the YAML library found, the map is thrown away and positions
-// fall back to the start of the scalar: a wrong place is worse than a coarse one.
+// The scanner therefore re-reads the scalar by YAML's rules. If its result differs from the
+// library's, positions fall back to the start of the scalar: coarse is better than wrong.
 type scanner struct {
 	f         *file
 	line, col int // of the next rune; both count from 1
 	out       []located
 }
 
-// located is a rune of a scalar's value and where it stands.
+// located is a rune of a scalar's value with its position.
 type located struct {
 	r         rune
 	line, col int
 }
 
-// eol is what peek returns behind the last rune of a line, eof behind the last line.
+// peek returns eol at the end of a line and eof at the end of the file.
 const (
 	eol rune = '\n'
 	eof rune = -1
@@ -63,8 +60,7 @@ func (s *scanner) emit(r rune, line, col int) {
 	s.out = append(s.out, located{r, line, col})
 }
 
-// locator maps rune offsets in a scalar's value to places in the file. It returns
-// nil if the scalar could not be followed.
+// locator maps rune offsets in a scalar to file positions. It returns nil if the scan fails.
 func locator(f *file, n *yaml.Node) func(int) spec.Pos {
 	s := &scanner{f: f, line: n.Line, col: n.Column}
 	s.skipProperties()
@@ -87,7 +83,7 @@ func locator(f *file, n *yaml.Node) func(int) spec.Pos {
 		switch {
 		case offset < 0 || len(runes) == 0:
 			return f.pos(n.Line, n.Column)
-		case offset >= len(runes): // behind the last rune
+		case offset >= len(runes): // past the last rune
 			last := runes[len(runes)-1]
 			return f.pos(last.line, last.col+1)
 		}
@@ -95,8 +91,7 @@ func locator(f *file, n *yaml.Node) func(int) spec.Pos {
 	}
 }
 
-// reads says whether what was scanned is the value. A block's last line breaks may
-// be missing from the value: chomping took them.
+// reads reports whether the scanned runes equal value, ignoring chomped trailing newlines.
 func (s *scanner) reads(value []rune) bool {
 	if len(s.out) < len(value) {
 		return false
@@ -114,7 +109,7 @@ func (s *scanner) reads(value []rune) bool {
 	return true
 }
 
-// skipProperties moves over a tag and an anchor in front of the scalar.
+// skipProperties skips a tag and an anchor before the scalar.
 func (s *scanner) skipProperties() {
 	for r := s.peek(); r == '!' || r == '&'; r = s.peek() {
 		for r = s.peek(); r != ' ' && r != '\t' && r != eol && r != eof; r = s.peek() {
@@ -126,8 +121,7 @@ func (s *scanner) skipProperties() {
 	}
 }
 
-// plain reads a scalar without quotes. Where it ends depends on what is around
-// it, so the value says how far to read.
+// plain reads an unquoted scalar. Its end depends on context, so value gives the length.
 func (s *scanner) plain(value []rune) {
 	for len(s.out) < len(value) {
 		r, line, col := s.peek(), s.line, s.col
@@ -143,7 +137,7 @@ func (s *scanner) plain(value []rune) {
 	}
 }
 
-// blanks reads white space between two words. Within a line it stands for itself;
+// blanks reads white space between two words. Within a line it is kept;
 // around line breaks it folds: one break is a space, n breaks are n-1 line feeds.
 func (s *scanner) blanks() {
 	start, breaks := *s, 0
@@ -196,20 +190,20 @@ func (s *scanner) quoted(quote rune) {
 	}
 }
 
-// simpleEscapes are the escapes of double quotes that stand for one rune.
+// simpleEscapes maps the single-character escapes of double-quoted scalars.
 var simpleEscapes = map[rune]rune{
 	'0': 0, 'a': '\a', 'b': '\b', 't': '\t', '\t': '\t', 'n': '\n', 'v': '\v', 'f': '\f', 'r': '\r',
 	'e': '\x1b', ' ': ' ', '"': '"', '\'': '\'', '/': '/', '\\': '\\', 'N': '\u0085', '_': '\u00a0', 'L': '\u2028', 'P': '\u2029',
 }
 
-// escape reads what follows a backslash that stands at line and col.
+// escape reads the escape whose backslash is at line and col.
 func (s *scanner) escape(line, col int) {
 	c := s.next()
 	if r, ok := simpleEscapes[c]; ok {
 		s.emit(r, line, col)
 		return
 	}
-	if c == eol { // the line goes on behind the next line's indentation
+	if c == eol { // line continuation: skip the indentation
 		for r := s.peek(); r == ' ' || r == '\t'; r = s.peek() {
 			s.next()
 		}

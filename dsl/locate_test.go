@@ -110,7 +110,7 @@ func styled(rng *rand.Rand, expr string) string {
 }
 
 // Offsets beyond the value, as an expression that ends too early has them, are
-// placed behind its last rune.
+// placed after its last rune.
 func TestLocateBehindTheEnd(t *testing.T) {
 	f := newFile("t.yaml", []byte("k: 'ab'\n"), nil)
 	var doc yaml.Node

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// merged is what arrives at one input.
+// merged describes the rows arriving at one input.
 type merged struct {
 	schema    *columnar.Schema
 	eventTime bool
@@ -20,7 +20,7 @@ type merged struct {
 	table     *operators.Table
 }
 
-// merge checks that everything that meets at an input has the same columns.
+// merge checks that all edges into an input have the same columns.
 func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 	var m merged
 	if len(edges) == 0 {
@@ -37,8 +37,8 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 		}
 		switch first := edges[0]; {
 		case !one.schema.Equal(m.schema):
-			r.faultf(d.fromPos, "schema-mismatch", "%s merges rows of different columns: %s", d.Name,
-				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "bring them into one form with map first"
+			r.faultf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
+				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
 			return m, false
 		case m.table != nil || one.table != nil:
 			r.tableMerge(d, first, e, m.table != nil && one.table != nil)
@@ -53,14 +53,14 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 	return m, true
 }
 
-// arriving is what one edge brings.
+// arriving describes the rows on one edge.
 func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	if e.From == nil {
 		return merged{schema: ErrorSchema, decided: true}, true
 	}
 	from := r.byName[e.From.Name]
 	if e.Port == "" && from.Op != nil && from.Op.OnlyPorts {
-		f := r.faultf(d.fromPos, "unknown-port", "%s has no rows but those of its ports", from.Name)
+		f := r.faultf(d.fromPos, "unknown-port", "%s has only named output ports", from.Name)
 		f.Hint = "name one of " + from.Name + "." + strings.Join(slices.Sorted(maps.Keys(from.Op.Ports)), ", "+from.Name+".")
 		return merged{}, false
 	}
@@ -70,7 +70,7 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	schema, ok := from.Ports[e.Port]
 	if !ok {
 		f := r.faultf(d.fromPos, "unknown-port", "%s has no port %q", from.Name, e.Port)
-		if f.Hint = spec.DidYouMean(e.Port, portNames(from.Node)); e.Port == latePort {
+		if f.Hint = spec.DidYouMean(e.Port, slices.Sorted(maps.Keys(from.Ports))); e.Port == latePort {
 			f.Hint = "its inputs differ in their columns; name one of " + from.Name + "." + strings.Join(slices.Concat(from.LatePorts...), ", "+from.Name+".")
 		}
 		return merged{}, false
@@ -84,16 +84,7 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	return merged{schema: schema, eventTime: from.HasEventTime, decided: from.decided, late: from.late, table: from.Table}, true
 }
 
-func portNames(n *Node) []string {
-	var names []string
-	for name := range n.Ports {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
-
-// String is the edge as `from` writes it.
+// String returns the edge in the syntax of `from`.
 func (e Edge) String() string {
 	switch {
 	case e.From == nil:
@@ -104,7 +95,7 @@ func (e Edge) String() string {
 	return e.From.shown() + "." + e.Port
 }
 
-// schemaDiff says where two schemas differ, in words.
+// schemaDiff describes how two schemas differ.
 func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Schema) string {
 	var diffs []string
 	for _, c := range a.Columns {
@@ -121,7 +112,7 @@ func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Sche
 		}
 	}
 	if len(diffs) == 0 {
-		return fmt.Sprintf("they stand in another order, %s in %s and %s in %s", strings.Join(a.Names(), ", "), aName, strings.Join(b.Names(), ", "), bName)
+		return fmt.Sprintf("the column order is %s in %s and %s in %s", strings.Join(a.Names(), ", "), aName, strings.Join(b.Names(), ", "), bName)
 	}
 	return strings.Join(diffs, "; ")
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// A draft is a node while it is being read: what the file says of it, before
-// names are resolved and schemas known.
+// A draft is a node under construction, before names are resolved and schemas are known.
 type draft struct {
 	*Node
 	from    map[string][]reference // by input; "" is the only input of most verbs
@@ -21,12 +20,12 @@ type draft struct {
 	format  *tree
 	schema  *columnar.Schema // as declared; nil if it is not
 	record  spec.Value       // as declared
-	table   *tree            // of a source: what it says of its table; nil if it is a stream
-	behind  *draft           // of a source that is a table: the operator that makes it one
+	table   *tree            // a source's `table` value; nil for a stream
+	behind  *draft           // a table source's implicit table operator
 	own     *Policy          // the node's own on_error
 	ownPos  spec.Pos
-	broken  bool // has a fault, or reads a node that has: it is not planned
-	decided bool // rows that leave it have been divided into accepted and late
+	broken  bool // it or an upstream node has an error, so it is not planned
+	decided bool // lateness is already decided for its output
 	late    bool // its rows come from a `.late` port
 }
 
@@ -45,12 +44,12 @@ const (
 	errorsPort    = "errors"
 )
 
-// section reads the nodes of one kind. Each is read whatever the others hold.
+// section reads the nodes of one kind, continuing past errors.
 func (r *reader) section(k Kind, t *tree) {
 	what := k.String() + "s"
 	if t == nil || t.shape == isNull {
 		if t != nil && k != Operator {
-			r.faultf(t.pos, "missing-key", "%s is empty; a pipeline has at least one %s", what, k)
+			r.faultf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
 		}
 		return
 	}
@@ -59,7 +58,7 @@ func (r *reader) section(k Kind, t *tree) {
 		return
 	}
 	if len(t.entries) == 0 && k != Operator {
-		r.faultf(t.pos, "missing-key", "%s is empty; a pipeline has at least one %s", what, k)
+		r.faultf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
 	}
 	for _, m := range t.entries {
 		r.node(k, m)
@@ -92,12 +91,12 @@ func (r *reader) node(k Kind, m member) {
 func (r *reader) checkName(d *draft) {
 	switch {
 	case !nodeName.MatchString(d.Name) || len(d.Name) > maxNameLength:
-		r.faultf(d.Pos, "name", "%q is not a name", d.Name).Hint =
+		r.faultf(d.Pos, "name", "%q is not a valid name", d.Name).Hint =
 			fmt.Sprintf("use letters, digits, _ and -, at most %d, beginning with a letter", maxNameLength)
 	case d.Kind != Sink && d.Name == errorsName:
 		r.faultf(d.Pos, "name", "errors is the name of the pipeline's error port").Hint = "choose another name"
 	case d.Kind == Operator && r.byName[d.Name] != nil:
-		r.faultf(d.Pos, "name", "%s is already a source; sources and operators share one set of names", d.Name)
+		r.faultf(d.Pos, "name", "%s is already a source; sources and operators share one namespace", d.Name)
 	}
 }
 
@@ -115,7 +114,7 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 			continue
 		}
 		if verb != nil {
-			r.faultf(m.pos, "one-verb", "%s has two verbs, %s and %s", d.Name, verb.key, m.key).Hint = "make a node of each"
+			r.faultf(m.pos, "one-verb", "%s has two verbs, %s and %s", d.Name, verb.key, m.key).Hint = "use one node per verb"
 			continue
 		}
 		verb = &t.entries[i]
@@ -147,25 +146,25 @@ func (r *reader) unknownKey(d *draft, t *tree, m member, common []string) {
 	}
 	for k := Source; k <= Sink; k++ {
 		if _, ok := r.catalog.verb(k, m.key); ok {
-			r.faultf(m.pos, "unknown-key", "%s is not a verb of %s", m.key, a(d.Kind)).Hint = fmt.Sprintf("put it under %ss", k)
+			r.faultf(m.pos, "unknown-key", "%s is not a verb of %s", m.key, article(d.Kind)).Hint = fmt.Sprintf("put it under %ss", k)
 			return
 		}
 	}
 	for _, c := range commonFields {
 		if c.Name == m.key {
-			r.faultf(m.pos, "unknown-key", "%s has no %q", a(d.Kind), m.key).Hint = "its keys are " + strings.Join(common, ", ") + " and one verb"
+			r.faultf(m.pos, "unknown-key", "%s has no %q", article(d.Kind), m.key).Hint = "its keys are " + strings.Join(common, ", ") + " and one verb"
 			return
 		}
 	}
 	known := append(slices.Clone(common), r.catalog.verbs(d.Kind)...)
-	e := r.faultf(m.pos, "unknown-key", "%q is neither a verb nor a key of %s", m.key, a(d.Kind))
+	e := r.faultf(m.pos, "unknown-key", "%q is neither a verb nor a key of %s", m.key, article(d.Kind))
 	if e.Hint = r.verbHint(d.Kind); spec.Nearest(m.key, known) != "" {
 		e.Hint = spec.DidYouMean(m.key, known)
 	}
 }
 
-// a is a kind of node with its article.
-func a(k Kind) string {
+// article returns the kind's name with "a" or "an".
+func article(k Kind) string {
 	if k == Operator {
 		return "an operator"
 	}
@@ -173,7 +172,7 @@ func a(k Kind) string {
 }
 
 func (r *reader) verbHint(k Kind) string {
-	return "its verb is one of " + strings.Join(r.catalog.verbs(k), ", ")
+	return "use one of the verbs " + strings.Join(r.catalog.verbs(k), ", ")
 }
 
 // common reads the keys that do not belong to the verb.
@@ -223,7 +222,7 @@ func (r *reader) commonValue(d *draft, name string, t *tree, v spec.Value) {
 	case "was":
 		d.Was = v.Text
 		if !nodeName.MatchString(v.Text) || len(v.Text) > maxNameLength {
-			r.faultf(v.Pos, "name", "%q cannot have been a node's name", v.Text)
+			r.faultf(v.Pos, "name", "%q is not a valid node name", v.Text)
 		}
 	case "description":
 		d.Description = v.Text
@@ -270,7 +269,7 @@ func (r *reader) readFormat(d *draft, v verb) {
 	at, pos := (*tree)(nil), d.verbPos
 	switch t := d.format; {
 	case t == nil && name == "":
-		return // the connector does without one
+		return // the connector needs no format
 	case t == nil:
 	case t.shape == isMapping && len(t.entries) == 1:
 		name, pos, at = t.entries[0].key, t.entries[0].pos, t.entries[0].value

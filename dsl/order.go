@@ -1,10 +1,12 @@
 package dsl
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// order sorts the drafts so that every node stands after those it reads, and
-// otherwise as in the file: sources, operators, sinks. Nodes on a circle are
-// reported, once per circle, and stand at the end.
+// order sorts the drafts topologically, and otherwise as in the file: sources, operators,
+// sinks. It reports each cycle once.
 func (r *reader) order() {
 	drafts := make(map[*Node]*draft, len(r.drafts))
 	for _, d := range r.drafts {
@@ -25,12 +27,11 @@ type visit uint8
 
 const (
 	unseen visit = iota
-	open         // on the path that is being followed
+	open         // on the current path
 	done
 )
 
-// sorter is a depth-first search along the edges, against their direction. Its
-// depth is the length of the longest chain, which the limit on values bounds.
+// sorter is a depth-first search upstream. Its depth is the longest chain, which maxValues bounds.
 type sorter struct {
 	drafts map[*Node]*draft
 	state  map[*draft]visit
@@ -51,22 +52,13 @@ func (s *sorter) visit(d *draft) {
 			case unseen:
 				s.visit(from)
 			case open:
-				s.report(s.path[s.index(from):])
+				s.report(s.path[slices.Index(s.path, from):])
 			}
 		}
 	}
 	s.path = s.path[:len(s.path)-1]
 	s.state[d] = done
 	s.sorted = append(s.sorted, d)
-}
-
-func (s *sorter) index(d *draft) int {
-	for i, p := range s.path {
-		if p == d {
-			return i
-		}
-	}
-	return 0
 }
 
 // circle reports nodes that read from each other.
@@ -77,5 +69,5 @@ func (r *reader) circle(path []*draft) {
 		d.broken = true
 	}
 	names = append(names, path[0].Name)
-	r.faultf(path[0].fromPos, "cycle", "%s", strings.Join(names, " reads ")).Hint = "a pipeline runs in one direction; write to a topic and read that if you need a loop"
+	r.faultf(path[0].fromPos, "cycle", "%s", strings.Join(names, " reads ")).Hint = "a pipeline cannot have cycles; for a feedback loop, write to a topic and read it back"
 }

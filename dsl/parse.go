@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Load reads the pipeline in a file; "-" is standard input. Faults of the file's
-// content are returned as spec.Errors, in the order of the file.
+// Load reads a pipeline file; "-" is standard input. It returns validation errors as
+// spec.Errors, in file order.
 func Load(path string, catalog Catalog) (*Graph, error) {
 	in, name := io.Reader(os.Stdin), path
 	if path == "-" {
@@ -23,7 +24,7 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 	} else {
 		f, err := os.Open(path)
 		if errors.Is(err, os.ErrNotExist) {
-			return nil, fmt.Errorf("there is no pipeline file %s: %w", path, err)
+			return nil, fmt.Errorf("pipeline file %s does not exist: %w", path, err)
 		} else if err != nil {
 			return nil, err
 		}
@@ -37,13 +38,13 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 	return Parse(name, text, catalog)
 }
 
-// Parse reads a pipeline from its text; name is what positions call the file.
-// Every fault that can be found at once is in the returned spec.Errors; a node
-// that reads a faulty one is not judged, since its schema is not known.
+// Parse reads a pipeline from text, using name as the file name in positions. It returns all
+// errors at once as spec.Errors. Nodes downstream of an invalid one are not checked, since
+// their input schema is unknown.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
 	catalog = catalog.orDefault()
 	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
-		text = decoded // a byte order mark says that it was UTF-16, or is no part of it
+		text = decoded // strip a byte order mark and convert UTF-16
 	}
 	r := &reader{
 		file:    newFile(name, text, catalog.Getenv),
@@ -77,19 +78,20 @@ type reader struct {
 	ownPos  spec.Pos
 }
 
-// sorted are the faults in the order of the file.
+// sorted returns the errors in file order.
 func (r *reader) sorted() spec.Errors {
-	slices.SortStableFunc(r.faults, func(a, b *spec.Error) int {
-		if a.Pos.Line != b.Pos.Line {
-			return a.Pos.Line - b.Pos.Line
-		}
-		return a.Pos.Col - b.Pos.Col
-	})
+	sortByPosition(r.faults)
 	if more := r.count - len(r.faults); more > 0 {
 		last := r.faults[len(r.faults)-1].Pos
-		r.faults = append(r.faults, spec.Errorf(last, "too-many-faults", "%d more faults are not shown", more))
+		r.faults = append(r.faults, spec.Errorf(last, "too-many-faults", "%d more errors are not shown", more))
 	}
 	return r.faults
+}
+
+func sortByPosition(errs spec.Errors) {
+	slices.SortStableFunc(errs, func(a, b *spec.Error) int {
+		return cmp.Or(a.Pos.Line-b.Pos.Line, a.Pos.Col-b.Pos.Col)
+	})
 }
 
 var pipelineName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
@@ -101,7 +103,7 @@ const maxPipelineName = 100
 // document reads the whole file.
 func (r *reader) document(t *tree) {
 	if t.shape != isMapping {
-		r.faultf(t.pos, "type", "a pipeline file is a mapping, not %s", t.shape).Hint = "it begins with `pipeline: <name>`"
+		r.faultf(t.pos, "type", "a pipeline file must be a mapping, not %s", t.shape).Hint = "it begins with `pipeline: <name>`"
 		return
 	}
 	top := r.config(topFields, t, r.pos(1, 1), "")
@@ -134,11 +136,11 @@ func (r *reader) document(t *tree) {
 	}
 }
 
-// head reads what is not a node.
+// head reads the top-level settings.
 func (r *reader) head(top spec.Config) {
 	name := top.Get("pipeline")
 	if name.Set && (!pipelineName.MatchString(name.Text) || len(name.Text) > maxPipelineName) {
-		r.faultf(name.Pos, "name", "%q is not a pipeline's name", name.Text).Hint =
+		r.faultf(name.Pos, "name", "%q is not a valid pipeline name", name.Text).Hint =
 			fmt.Sprintf("use lower-case letters, digits, _ and -, at most %d", maxPipelineName)
 	}
 	r.graph.Name = name.Text
@@ -161,8 +163,7 @@ func (r *reader) head(top spec.Config) {
 	}
 }
 
-// formerNames checks that every `was` names a node that is no longer there, or has
-// changed its name itself, once.
+// formerNames checks that each `was` is unique and names a node that is gone or itself renamed.
 func (r *reader) formerNames() {
 	taken := map[string]string{}
 	for _, d := range r.drafts {
@@ -175,15 +176,15 @@ func (r *reader) formerNames() {
 		}
 		key := d.Was
 		if d.Kind == Sink {
-			key += " " // sinks have names of their own
+			key += " " // sinks have their own namespace
 		}
 		switch other, exists := space[d.Was]; {
 		case exists && other == d:
-			r.faultf(d.Pos, "name", "%s cannot have been itself", d.Name)
+			r.faultf(d.Pos, "name", "%s names itself in `was`", d.Name)
 		case exists && (other.Was == "" || other.Was == other.Name):
-			r.faultf(d.Pos, "name", "%s says that it was %s, but there still is a node %s", d.Name, d.Was, d.Was)
+			r.faultf(d.Pos, "name", "%s has `was: %s`, but a node %s still exists", d.Name, d.Was, d.Was)
 		case taken[key] != "":
-			r.faultf(d.Pos, "name", "%s and %s both say that they were %s", taken[key], d.Name, d.Was)
+			r.faultf(d.Pos, "name", "%s and %s both have `was: %s`", taken[key], d.Name, d.Was)
 		}
 		taken[key] = d.Name
 	}

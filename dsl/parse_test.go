@@ -97,7 +97,7 @@ func TestSecrets(t *testing.T) {
 func TestByteOrderMarks(t *testing.T) {
 	for _, text := range []string{"\ufeffpipeline: X\n", "\xff\xfep\x00i\x00p\x00e\x00l\x00i\x00n\x00e\x00:\x00 \x00X\x00\n\x00"} {
 		_, err := Parse("marked.yaml", []byte(text), testCatalog())
-		if err == nil || !strings.Contains(err.Error(), `marked.yaml:1:11: "X" is not a pipeline's name`) {
+		if err == nil || !strings.Contains(err.Error(), `marked.yaml:1:11: "X" is not a valid pipeline name`) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -12,8 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// plan asks a node's verb what it will be, now that the schemas in front of it
-// are known. A node behind a faulty one is not judged.
+// plan calls the verb's Plan with the input schemas. It skips a node with an invalid input.
 func (r *reader) plan(d *draft) {
 	if d.Kind != Source && len(d.Inputs) == 0 {
 		d.broken = true
@@ -47,7 +46,7 @@ func (r *reader) planSource(d *draft) {
 	}
 	p, err := s.Plan(in)
 	if err == nil && (p == nil || p.Schema == nil || p.New == nil) {
-		err = fmt.Errorf("the connector %s made no plan", d.Verb)
+		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
 	}
 	if err != nil {
 		r.planFault(d, err)
@@ -65,15 +64,14 @@ func (r *reader) planSource(d *draft) {
 	}
 }
 
-// onlyReader refuses a second source of one topic: the pipeline's group has one
-// offset for each of its partitions.
+// onlyReader rejects a second source for a topic: the pipeline's group has one offset per partition.
 func (r *reader) onlyReader(d *draft) {
 	topic := connectors.LogTopic(d.Source)
 	if topic == "" {
 		return
 	}
 	if first := r.readers[topic]; first != nil {
-		r.faultf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s reads already", d.Name, topic, first.Name).Hint =
+		r.faultf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s already reads", d.Name, topic, first.Name).Hint =
 			"declare it once; several nodes can read `from: " + first.Name + "`"
 		return
 	}
@@ -83,7 +81,7 @@ func (r *reader) onlyReader(d *draft) {
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
 	in := operators.PlanInput{Name: d.Name, Config: d.Config}
-	timed, timeless, undecided := false, false, false // of the streams among the inputs
+	timed, timeless, undecided := false, false, false // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)
 		if !ok {
@@ -101,7 +99,7 @@ func (r *reader) planOperator(d *draft) {
 	}
 	p, err := s.Plan(in)
 	if err == nil && (p == nil || p.Output == nil || p.New == nil) {
-		err = fmt.Errorf("the operator %s made no plan", d.Verb)
+		err = fmt.Errorf("the operator %s returned no plan", d.Verb)
 	}
 	if err != nil {
 		r.planFault(d, err)
@@ -119,16 +117,15 @@ func (r *reader) planOperator(d *draft) {
 	r.ports(d, s.Inputs, in)
 	switch {
 	case p.Timing != nil && timeless:
-		r.faultf(d.verbPos, "event-time", "%s works on event time, and its rows have none", d.Verb).Hint = "give the source an event_time"
+		r.faultf(d.verbPos, "event-time", "%s needs event time, but its input has none", d.Verb).Hint = "give the source an event_time"
 	case p.Timing != nil && d.late:
 		r.faultf(d.fromPos, "late-again", "late rows cannot be windowed: their windows are closed").Hint =
-			"raise lateness, or write them to a topic and window that in a pipeline of its own"
+			"raise lateness, or write them to a topic and window that in a separate pipeline"
 	}
 }
 
-// ports sets the schemas of an operator's further ports. Late rows leave as they
-// came, so an operator whose inputs differ has no single schema for them. Beside a stream, a
-// table has none.
+// ports sets the schemas of an operator's side outputs. Late rows keep their input schema, so
+// inputs with different schemas share no late port. A table joined with a stream has none.
 func (r *reader) ports(d *draft, names []string, in operators.PlanInput) {
 	d.Ports = map[string]*columnar.Schema{errorsPort: ErrorSchema}
 	d.LatePorts = make([][]string, len(in.Inputs))
@@ -184,7 +181,7 @@ func (r *reader) planSink(d *draft) {
 	}
 	p, err := s.Plan(connectors.SinkInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: m.schema, Key: d.Key, Table: m.table != nil})
 	if err == nil && (p == nil || p.Log == nil && p.Staged == nil && p.AfterCommit == nil) {
-		err = fmt.Errorf("the connector %s made no plan", d.Verb)
+		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
 	}
 	if err != nil {
 		r.planFault(d, err)
@@ -193,7 +190,7 @@ func (r *reader) planSink(d *draft) {
 	d.Sink, d.Schema, d.HasEventTime, d.Table = p, m.schema, m.eventTime, m.table
 }
 
-// planFault records what a verb's Plan found. Faults without a place get the verb's.
+// planFault records the errors of a verb's Plan. Those without a position get the verb's.
 func (r *reader) planFault(d *draft, err error) {
 	var many spec.Errors
 	var one *spec.Error
@@ -217,7 +214,7 @@ func (r *reader) placed(d *draft, e *spec.Error) {
 	r.fault(e)
 }
 
-// exprFault records a fault inside an expression at its own place.
+// exprFault records an error at its position inside an expression.
 func (r *reader) exprFault(v spec.Value, err error) {
 	var e *expr.Error
 	if !errors.As(err, &e) {

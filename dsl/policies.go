@@ -2,9 +2,8 @@ package dsl
 
 import "github.com/millrace/millrace/operators/spec"
 
-// policies settles what happens to failing rows at every node: what the node
-// says, else what the pipeline says, else `route` where the error port is read and
-// `fail` where it is not. An action that nobody chose never loses a row.
+// policies resolves each node's error policy: its own, else the pipeline's, else `route` if
+// the error port is read and `fail` if not. The default never loses a row.
 func (r *reader) policies() {
 	read := readPorts(r.drafts)
 	unread := false
@@ -33,21 +32,21 @@ func (r *reader) policies() {
 	}
 }
 
-// errorSink settles a sink that writes error rows: its own failures would come
-// back to it, so they stop the pipeline unless it says that they are dropped.
+// errorSink resolves the policy of a sink for error rows. Routing its own failures would loop,
+// so they stop the pipeline unless the sink drops them.
 func (r *reader) errorSink(d *draft) {
 	d.OnError = Policy{Action: Fail}
 	if d.own == nil {
 		return
 	}
 	if d.own.Action == Route {
-		r.faultf(d.ownPos, "errors-loop", "%s writes error rows; its own would come back to it", d.Name).Hint = "choose drop or fail"
+		r.faultf(d.ownPos, "errors-loop", "%s writes error rows, so routing its own errors would loop", d.Name).Hint = "choose drop or fail"
 		return
 	}
 	d.OnError = *d.own
 }
 
-// readsErrors says whether a sink is fed by an error port.
+// readsErrors reports whether a sink is fed by an error port.
 func readsErrors(n *Node) bool {
 	for _, edges := range n.Inputs {
 		for _, e := range edges {
@@ -59,7 +58,7 @@ func readsErrors(n *Node) bool {
 	return false
 }
 
-// readPorts is the set of ports that some node reads.
+// readPorts returns the set of ports that some node reads.
 func readPorts(drafts []*draft) map[Edge]bool {
 	read := map[Edge]bool{}
 	for _, d := range drafts {

@@ -10,14 +10,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Record is the columns of a source that are made of what its records have beside their
-// value: they are the last ones of the source's Schema.
+// Record computes columns from record metadata. They come last in the source's Schema.
 type Record struct {
-	// Parts are what the expressions may read, members such as headers.trace by their names.
+	// Parts is the metadata that expressions can read, with members such as headers.trace by name.
 	Parts *columnar.Schema
 	// Programs compute the columns, one each, from a batch of Parts.
 	Programs []*expr.Program
-	// Want lists the parts that are needed for the columns that anything downstream reads.
+	// Want lists the parts needed for the columns that are read downstream.
 	Want []string
 }
 
@@ -25,14 +24,14 @@ type Record struct {
 func (r *reader) record(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
 	if len(s.Record) == 0 {
-		r.faultf(d.record.Pos, "unknown-key", "the rows of %s have nothing beside their value", d.Verb)
+		r.faultf(d.record.Pos, "unknown-key", "%s has no record metadata", d.Verb)
 		return
 	}
 	rec := &Record{Parts: partsSchema(s.Record, d.record.Map)}
 	columns := slices.Clone(d.Schema.Columns)
 	for _, e := range d.record.Map {
 		if slices.ContainsFunc(columns, func(c columnar.Column) bool { return c.Name == e.Key }) {
-			r.faultf(e.Pos, "duplicate-key", "%s has a column %q already", d.Name, e.Key).Hint = "choose another name"
+			r.faultf(e.Pos, "duplicate-key", "%s already has a column %q", d.Name, e.Key).Hint = "choose another name"
 			continue
 		}
 		p, err := expr.Compile(e.Value.Text, rec.Parts, expr.Options{Deterministic: true, Zone: e.Value.Zone})
@@ -51,7 +50,7 @@ func (r *reader) record(d *draft) {
 	d.Record, d.Schema = rec, schema
 }
 
-// partsSchema has a column for each part, and for each member of one that is named.
+// partsSchema returns a schema with a column for each part and each referenced member.
 func partsSchema(parts []connectors.Part, entries []spec.Entry) *columnar.Schema {
 	var columns []columnar.Column
 	seen := map[string]bool{}
@@ -76,7 +75,7 @@ func partsSchema(parts []connectors.Part, entries []spec.Entry) *columnar.Schema
 	return schema
 }
 
-// explainPart says of a name that is no part which parts there are.
+// explainPart rewords an unknown-column error in terms of record parts.
 func explainPart(text string, parts []connectors.Part, err error) error {
 	var e *expr.Error
 	if !errors.As(err, &e) || e.Rule != "unknown-column" {
@@ -87,7 +86,7 @@ func explainPart(text string, parts []connectors.Part, err error) error {
 	for _, p := range parts {
 		names = append(names, p.Name)
 		if p.Members && p.Name == name {
-			e.Msg, e.Hint = p.Name+" are read one by one", "write "+p.Name+`["name"]`
+			e.Msg, e.Hint = p.Name+" must be read by name", "write "+p.Name+`["name"]`
 			return e
 		}
 	}
@@ -95,7 +94,7 @@ func explainPart(text string, parts []connectors.Part, err error) error {
 	return e
 }
 
-// want finds the parts that are needed, given the columns of the source that are.
+// want sets Want from the source columns that are needed.
 func (rec *Record) want(schema *columnar.Schema, wanted map[string]bool) {
 	needed := map[string]bool{}
 	for i, c := range schema.Columns[len(schema.Columns)-len(rec.Programs):] {

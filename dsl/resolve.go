@@ -28,15 +28,14 @@ func (r *reader) resolve() {
 	}
 }
 
-// inputs are the names of a node's inputs in the order of its verb; it reports a
-// `from` of the wrong form.
+// inputs returns a node's input names in the verb's order. It reports a malformed `from`.
 func (r *reader) inputs(d *draft) []string {
 	only := []string{""}
 	s, ok := r.catalog.Operators.Lookup(d.Verb)
 	_, plain := d.from[""]
 	if d.Kind != Operator || !ok || len(s.Inputs) == 0 {
 		if !plain {
-			r.faultf(d.fromPos, "type", "%s has one input", d.Name).Hint = "from is a name or a list of names here"
+			r.faultf(d.fromPos, "type", "%s has one input", d.Name).Hint = "set from to a name or a list of names"
 			return nil
 		}
 		return only
@@ -59,8 +58,7 @@ func (r *reader) inputs(d *draft) []string {
 	return s.Inputs
 }
 
-// edge resolves one reference. A port that only the plan of its node knows is
-// checked when schemas are.
+// edge resolves one reference. Ports declared by a plan are checked later, with the schemas.
 func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	name, port, hasPort := strings.Cut(ref.text, ".")
 	from := r.byName[name]
@@ -68,18 +66,18 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	case name == errorsName && !hasPort:
 		return r.errorEdge(d, ref, Edge{Port: errorsPort})
 	case from == nil && r.sinks[name] != nil:
-		r.faultf(ref.pos, "sink-as-input", "%s is a sink; nothing reads from a sink", name).Hint = "read what the sink reads"
+		r.faultf(ref.pos, "sink-as-input", "%s is a sink and has no output", name).Hint = "read the sink's input instead"
 		return Edge{}, false
 	case from == nil:
-		r.faultf(ref.pos, "unknown-name", "there is no source or operator %q", name).Hint = spec.DidYouMean(ref.text, r.readable())
+		r.faultf(ref.pos, "unknown-name", "unknown source or operator %q", name).Hint = spec.DidYouMean(ref.text, r.readable())
 		return Edge{}, false
 	case hasPort && port == "":
-		r.faultf(ref.pos, "unknown-port", "a port's name is missing after %s.", name).Hint = "known are " + name + ".late and " + name + ".errors"
+		r.faultf(ref.pos, "unknown-port", "a port's name is missing after %s.", name).Hint = "the ports are " + name + ".late and " + name + ".errors"
 		return Edge{}, false
 	case port == errorsPort:
 		return r.errorEdge(d, ref, Edge{From: from.Node, Port: port})
 	case port == latePort && from.Kind == Source:
-		r.faultf(ref.pos, "unknown-port", "a source has no late rows").Hint = "what is late is decided at the first windowed operator; read its .late"
+		r.faultf(ref.pos, "unknown-port", "a source has no late rows").Hint = "lateness is decided at the first windowed operator; read its .late"
 		return Edge{}, false
 	case hasPort && from.Kind == Source:
 		r.faultf(ref.pos, "unknown-port", "source %s has no port %q", name, port).Hint = "it has " + name + ".errors"
@@ -88,12 +86,11 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	return Edge{From: from.Node, Port: port}, true
 }
 
-// errorEdge allows error ports to sinks only: an operator on the error port of the
-// pipeline could feed its own failures back to itself.
+// errorEdge lets only sinks read error ports: an operator could receive its own failures.
 func (r *reader) errorEdge(d *draft, ref reference, e Edge) (Edge, bool) {
 	if d.Kind == Operator {
-		r.faultf(ref.pos, "errors-to-operator", "only a sink reads an error port").Hint =
-			"write " + ref.text + " to a topic and process that in a pipeline of its own"
+		r.faultf(ref.pos, "errors-to-operator", "only a sink can read an error port").Hint =
+			"write " + ref.text + " to a topic and process that in a separate pipeline"
 		return Edge{}, false
 	}
 	return e, true

@@ -13,14 +13,13 @@ import (
 	"github.com/millrace/millrace/internal/duration"
 )
 
-// parseDuration reads a length of time: 200ms, 1m30s, 2d12h, 5 min. Negative ones do not
-// exist in a pipeline.
+// parseDuration parses a non-negative duration: 200ms, 1m30s, 2d12h, 5 min.
 func parseDuration(text string) (time.Duration, error) {
 	d, err := duration.Parse(text)
 	return d, durationError(text, err, "a duration", "200ms, 5s, 1m30s, 2d")
 }
 
-// parsePeriod reads a length of time that the calendar may measure: 1d, 1w, 1mo, 1y, 90m.
+// parsePeriod parses a duration that may use calendar units: 1d, 1w, 1mo, 1y, 90m.
 func parsePeriod(text string) (count int64, unit string, err error) {
 	p, err := calendar.ParsePeriod(text)
 	return p.Count, string(p.Unit), durationError(text, err, "a length of time", "10s, 1h30m, 1d, 1w, 1mo, 1y")
@@ -59,7 +58,7 @@ func parseSize(text string) (int64, error) {
 	if err != nil || n*float64(unit) >= math.MaxInt64 {
 		return 0, fmt.Errorf("%q is too large", text)
 	}
-	if whole, err := strconv.ParseInt(m[1], 10, 64); err == nil { // exact, where a float is not
+	if whole, err := strconv.ParseInt(m[1], 10, 64); err == nil { // avoid float rounding
 		return whole * unit, nil
 	}
 	return int64(n * float64(unit)), nil
@@ -83,8 +82,7 @@ func parseFloat(text string) (float64, error) {
 	return n, nil
 }
 
-// parseBool reads true or false in the three ways of YAML 1.2, and nothing else: yes, on
-// and their kin mean different things to different readers.
+// parseBool accepts only YAML 1.2's spellings of true and false; parsers disagree on yes and on.
 func parseBool(text string) (bool, error) {
 	switch text {
 	case "true", "True", "TRUE":

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// schema reads a mapping from columns to types. What the types are is looked at later.
+// schema reads a mapping from columns to types. The types are validated later.
 func (f *file) schema(field spec.Field, t *tree, what string) []spec.Entry {
 	if t.shape != isMapping {
 		f.faultf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = exampleHint(field)
@@ -50,7 +50,7 @@ func (r *reader) declaredSchema(v spec.Value) *columnar.Schema {
 	return s
 }
 
-// columns is the columns of a schema, or of the object that path leads to.
+// columns returns the columns of a schema, or of the object at path.
 func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column {
 	columns := make([]columnar.Column, 0, len(entries))
 	for _, e := range entries {
@@ -60,7 +60,7 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 		case e.Key == "":
 			r.faultf(e.Pos, "name", "a column needs a name")
 		case e.Value.Type == spec.List && len(e.Value.Names) != 1:
-			r.faultf(e.Value.Pos, "unknown-type", "column %s: a list has one type of elements, not %d", name, len(e.Value.Names)).Hint = "write " + e.Key + ": [string]"
+			r.faultf(e.Value.Pos, "unknown-type", "column %s: a list takes one element type, not %d", name, len(e.Value.Names)).Hint = "write " + e.Key + ": [string]"
 		case e.Value.Type == spec.List:
 			if elem := r.elements(e.Value.Names[0].Map, path); elem != nil {
 				columns = append(columns, columnar.Member(columnar.ListOf(elem), path...))
@@ -81,11 +81,10 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 	return columns
 }
 
-// elementKey stands for the elements of a list where a column's name would.
+// elementKey is the placeholder column name for list elements.
 const elementKey = "[]"
 
-// elements is the columns of the elements of the list that path leads to; nil if there is
-// a fault.
+// elements returns the element schema of the list at path, or nil on error.
 func (r *reader) elements(entries []spec.Entry, path []string) *columnar.Schema {
 	before := r.count
 	columns := r.columns(entries, path)
@@ -107,10 +106,10 @@ func (r *reader) elements(entries []spec.Entry, path []string) *columnar.Schema 
 	return elem
 }
 
-// withPrecision is a decimal as databases declare it: all digits, and those behind the point.
+// withPrecision matches a SQL-style decimal(precision, scale).
 var withPrecision = regexp.MustCompile(`^(?i:decimal|numeric|number|dec)\s*\(\s*\d+\s*,\s*(\d|1[0-8])\s*\)\s*(\|\s*null)?$`)
 
-// decimalHint says what a type of withPrecision is here; "" if the text is none.
+// decimalHint suggests our equivalent of a SQL-style decimal, or returns "".
 func decimalHint(text string) string {
 	m := withPrecision.FindStringSubmatch(text)
 	if m == nil {
@@ -146,5 +145,5 @@ func typeHint(text string) string {
 	if best := spec.Nearest(base, columnar.TypeNames); best != "" {
 		return "did you mean " + best + suffix + "?"
 	}
-	return "known are " + strings.Join(columnar.TypeNames, ", ") + ", each with |null"
+	return "the types are " + strings.Join(columnar.TypeNames, ", ") + ", each optionally with |null"
 }

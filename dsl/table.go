@@ -11,19 +11,18 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// tableSuffix ends the name of the operator that makes a table of a source's rows. Nobody can
-// choose such a name.
+// tableSuffix ends the name of a table source's implicit operator. User names cannot contain it.
 const tableSuffix = ".table"
 
-// sourceTable puts the verb table behind a source that is one. Who reads the source reads that.
+// sourceTable inserts the implicit table operator that a table source's consumers read.
 func (r *reader) sourceTable(d *draft) {
 	const verb = "table"
 	s, ok := r.catalog.Operators.Lookup(verb)
 	if !ok {
-		r.faultf(d.table.pos, "unknown-key", "there is no verb %s, which makes tables", verb)
+		r.faultf(d.table.pos, "unknown-key", "table sources need the verb %s, which is not registered", verb)
 		return
 	}
-	own := *d.table // of what the verb does not know
+	own := *d.table // copied to remove a key that the verb lacks
 	own.entries = slices.DeleteFunc(slices.Clone(own.entries), func(m member) bool { return m.key == "history" })
 	d.behind = &draft{
 		Node:    &Node{Name: d.Name + tableSuffix, Kind: Operator, Verb: verb, Pos: d.Pos, Config: r.config(s.Fields, &own, d.table.pos, verb)},
@@ -37,7 +36,7 @@ func (r *reader) sourceTable(d *draft) {
 	r.byName[d.behind.Name] = d.behind
 }
 
-// tableEdges is an edge as it has to be if its source is a table.
+// tableEdges redirects an edge from a table source to its implicit table operator.
 func (r *reader) tableEdges(e Edge) []Edge {
 	if e.From == nil || r.byName[e.From.Name].behind == nil {
 		return []Edge{e}
@@ -49,22 +48,21 @@ func (r *reader) tableEdges(e Edge) []Edge {
 	return []Edge{table}
 }
 
-// tableDeletes finds topics that are tables and whose records without a value say nothing of the
-// table's key.
+// tableDeletes warns about a table topic whose tombstones do not carry the table's key.
 func (l *linter) tableDeletes(source *Node) {
 	if source.Kind != Source || connectors.LogTopic(source.Source) == "" || source.Source.Changes {
 		return
 	}
 	for _, name := range l.g.tableKey(source) {
 		if source.Source.Schema.Index(name) >= 0 {
-			l.warn(source.Pos, "table-deletes", "a record of %s without a value deletes nothing: it cannot say which %s is gone", source.Name, name).Hint =
+			l.warn(source.Pos, "table-deletes", "tombstones in %s delete nothing, because they lack the key column %s", source.Name, name).Hint =
 				"take the column from the record's key, record: {" + name + ": key}, instead of from its value"
 			return
 		}
 	}
 }
 
-// tableKey is the key of the table that a source is; nil if it is a stream.
+// tableKey returns the key of a table source, or nil for a stream.
 func (g *Graph) tableKey(source *Node) []string {
 	for _, n := range g.Nodes {
 		switch {
@@ -77,11 +75,11 @@ func (g *Graph) tableKey(source *Node) []string {
 	return nil
 }
 
-// shown is the node's name as the file has it.
+// shown returns the node's name as written in the file.
 func (n *Node) shown() string { return strings.TrimSuffix(n.Name, tableSuffix) }
 
-// TableInputs returns the nodes that bring the tables of which a keyed operator must have seen
-// every row. A gather has none, since it keeps nothing beyond an epoch.
+// TableInputs returns the upstream tables that a keyed operator must have seen in full. A
+// gather has none, since it keeps nothing beyond an epoch.
 func (n *Node) TableInputs() []*Node {
 	if strings.HasSuffix(n.Name, gatherSuffix) {
 		return nil
@@ -103,7 +101,7 @@ func isTable(t *operators.Table) bool { return t != nil }
 
 func isStream(t *operators.Table) bool { return t == nil }
 
-// takesTables refuses a table in front of an operator that is for streams.
+// takesTables reports whether the operator accepts its table inputs, and records an error if not.
 func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tables []*operators.Table) bool {
 	from := d.Inputs[slices.IndexFunc(tables, isTable)][0]
 	switch {
@@ -111,8 +109,8 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 		r.faultf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
 			`group by a column, for instance set: {day: 'truncate(at, "1d")'}`
 	case !s.Tables:
-		r.faultf(d.verbPos, "table-input", "%s is for streams, and %s is a table, whose rows are taken back when they change", d.Verb, from).Hint =
-			"put it in front of the table"
+		r.faultf(d.verbPos, "table-input", "%s takes only streams, but %s is a table, whose rows are retracted when they change", d.Verb, from).Hint =
+			"move it upstream of the table"
 	default:
 		return true
 	}
@@ -120,14 +118,14 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 }
 
 func (r *reader) tableMerge(d *draft, first, other Edge, both bool) {
-	text, hint := "from merges two tables, which may have the same keys", "merge the streams in front of them"
+	text, hint := "from merges two tables, which may have the same keys", "merge their input streams instead"
 	if !both {
-		text, hint = "from merges a table and a stream", "a table's rows are taken back when they change, a stream's never are"
+		text, hint = "from merges a table and a stream", "a table's rows are retracted when they change, a stream's never are"
 	}
 	r.faultf(d.fromPos, "table-merge", "%s (%s and %s)", text, first, other).Hint = hint
 }
 
-// tableBehind is what is known of a table behind an operator; nil if a stream is there.
+// tableBehind returns the table that an operator emits, or nil for a stream.
 func tableBehind(p *operators.Plan, inputs []*operators.Table) *operators.Table {
 	if p.Table != nil || p.Key != nil || !slices.ContainsFunc(inputs, isTable) {
 		return p.Table
@@ -136,7 +134,7 @@ func tableBehind(p *operators.Plan, inputs []*operators.Table) *operators.Table 
 	if p.PassesThrough || in.Key == nil {
 		return in
 	}
-	names := map[string]string{} // from a column of the input to the one that it is now
+	names := map[string]string{} // input column -> output column
 	if len(p.Through) > 0 {
 		for _, name := range slices.Sorted(maps.Keys(p.Through[0])) {
 			if from := p.Through[0][name]; names[from] == "" || name == from {
@@ -154,23 +152,23 @@ func tableBehind(p *operators.Plan, inputs []*operators.Table) *operators.Table 
 	return out
 }
 
-// tableSink settles the key of a sink that gets a table, and the columns: a sink that cannot
-// replace rows writes each change with what it is.
+// tableSink resolves the key and schema of a sink that receives a table. A sink that cannot
+// upsert gets an extra column with the kind of change.
 func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columnar.Schema, bool) {
 	from := d.Inputs[0][0].String()
 	key := m.table.Key
 	if key == nil {
-		r.faultf(d.fromPos, "table-key", "%s is a table whose rows have no key any more, so nobody can tell which one a change replaces", from).Hint =
-			"keep the columns of the key, aggregate, or give it a key with the verb table"
+		r.faultf(d.fromPos, "table-key", "%s is a table that has lost its key, so the sink cannot tell which row a change replaces", from).Hint =
+			"keep the key columns, aggregate, or give it a key with the verb table"
 		return nil, false
 	}
 	if named := texts(d.Key); named != nil && !sameNames(named, key) {
 		known := strings.Join(key, ", ")
 		if known == "" {
-			known = "nothing, for there is only one"
+			known = "nothing (it has a single row)"
 		}
-		r.faultf(d.Key[0].Pos, "table-key", "rows of %s are known by %s, but the sink's key is %s", from, known, strings.Join(named, ", ")).Hint =
-			"leave key out, or make a table by " + strings.Join(named, ", ") + " first"
+		r.faultf(d.Key[0].Pos, "table-key", "%s is keyed by %s, but the sink's key is %s", from, known, strings.Join(named, ", ")).Hint =
+			"omit key, or build a table keyed by " + strings.Join(named, ", ") + " first"
 		return nil, false
 	}
 	if d.Key == nil {
@@ -188,8 +186,7 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 	return withChange(m.schema), true
 }
 
-// withChange is a schema with the column `change` in front. One that has such a column stays
-// as it is.
+// withChange returns s with a leading `change` column, unless it already has one.
 func withChange(s *columnar.Schema) *columnar.Schema {
 	change := columnar.Column{Name: connectors.ChangeColumn, Type: columnar.Type{Kind: columnar.String}}
 	if with, err := columnar.NewSchema(append([]columnar.Column{change}, s.Columns...)...); err == nil {
@@ -198,8 +195,8 @@ func withChange(s *columnar.Schema) *columnar.Schema {
 	return s
 }
 
-// ChangeSchema is the schema of the rows of a sink, which for a table say what they change,
-// whether or not the sink needs it.
+// ChangeSchema returns a sink's schema, with the `change` column if it receives a table, even
+// if the sink does not write that column.
 func (n *Node) ChangeSchema() *columnar.Schema {
 	if n.Table == nil {
 		return n.Schema
@@ -219,8 +216,7 @@ func sameNames(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-// needTimes marks the sources whose rows need the time of their record: those without event
-// time in front of an operator that asks for times.
+// needTimes sets RecordTimes on sources without event time that feed an operator needing timestamps.
 func needTimes(g *Graph) {
 	needs := map[*Node]bool{}
 	for _, n := range slices.Backward(g.Nodes) {

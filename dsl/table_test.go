@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// The key of a table is known through the verbs behind it, and a sink that cannot replace rows
+// The key of a table propagates through downstream verbs, and a sink that cannot replace rows
 // has a column that says what a row is.
 func TestTablesThroughVerbs(t *testing.T) {
 	for _, test := range []struct{ verb, sink, want string }{
@@ -16,9 +16,9 @@ func TestTablesThroughVerbs(t *testing.T) {
 		{"rename: {a: c, b: a}", "topic: out, key: [a, c]", "key a, c: {c: int64, a: string, n: int64}"},
 		{"map: {b: b, first: a, a: a}", "stdout: {}", "key a, b: {change: string, b: string, first: int64, a: int64}"},
 		{"set: {change: n}", "stdout: {}", "the rows of x have a column change"},
-		{"set: {a: a + 1}", "topic: out", "x is a table whose rows have no key any more"},
-		{"drop: b", "stdout: {}", "x is a table whose rows have no key any more"},
-		{"split: {large: n > 5}", "topic: out, key: a", "rows of x.large are known by a, b, but the sink's key is a;"},
+		{"set: {a: a + 1}", "topic: out", "x is a table that has lost its key"},
+		{"drop: b", "stdout: {}", "x is a table that has lost its key"},
+		{"split: {large: n > 5}", "topic: out, key: a", "x.large is keyed by a, b, but the sink's key is a;"},
 	} {
 		from := "x"
 		if strings.HasPrefix(test.verb, "split") {
@@ -58,7 +58,7 @@ func TestSourceTables(t *testing.T) {
 	}
 	for source, want := range map[string]string{
 		"record: {id: int(key)}, schema: {a: int64}, table: {key: id}": "by [id], 2 error ports, ",
-		"record: {id: int(key)}, schema: {a: int64}, table: [id, a]":   "by [id a], 2 error ports, t.yaml:3:3: a record of s without a value deletes nothing: it cannot say which a is gone; take",
+		"record: {id: int(key)}, schema: {a: int64}, table: [id, a]":   "by [id a], 2 error ports, t.yaml:3:3: tombstones in s delete nothing, because they lack the key column a; take",
 		"schema: {a: int64}, table: {key: b}":                          `t.yaml:3:50: unknown column "b"`,
 		"schema: {a: int64}, table: {key: a, order: a}":                `t.yaml:3:53: table has no key "order"`,
 	} {

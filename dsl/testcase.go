@@ -14,10 +14,9 @@ import (
 type Test struct {
 	Name   string
 	Pos    spec.Pos
-	Steps  int // how many
+	Steps  int // number of steps
 	Script []Step
-	// Faults are values that their columns cannot hold, and the like. They are no reason
-	// not to run the pipeline, but the test cannot be run.
+	// Faults lists errors, such as mistyped values, that block the test but not the pipeline.
 	Faults spec.Errors
 }
 
@@ -30,7 +29,7 @@ type Step struct {
 	Expect  []Rows
 }
 
-// Advance moves a source's event time on.
+// Advance moves a source's event time forward.
 type Advance struct {
 	Source *Node
 	To     int64 // microseconds
@@ -44,17 +43,17 @@ type Rows struct {
 	Each  []TestRow       // one for each row of Batch
 }
 
-// TestRow is what the file says of a row.
+// TestRow records how a row is written in the file.
 type TestRow struct {
 	Pos    spec.Pos
-	Named  []int      // the columns that it gives, in its order; the others are null or empty
-	Values []spec.Pos // where their values stand
+	Named  []int      // the columns it sets, in file order; the others are null or empty
+	Values []spec.Pos // positions of their values
 }
 
 // steps are the kinds of step that a test may hold.
 var steps = []string{"in", "advance", "crash", "expect"}
 
-// crashes are the moments at which a `crash` step may strike.
+// crashes lists the valid crash points.
 var crashes = []string{"between_epochs", "before_commit", "after_commit"}
 
 // tests checks the section `tests`.
@@ -76,7 +75,7 @@ func (r *reader) tests(t *tree) {
 		c := r.config(fields, item, item.pos, what)
 		name := c.Get("name").Text
 		if names[name] && name != "" {
-			r.faultf(c.Get("name").Pos, "duplicate-key", "a test named %q stands before", name)
+			r.faultf(c.Get("name").Pos, "duplicate-key", "duplicate test name %q", name)
 		}
 		names[name] = true
 		list := item.get("steps")
@@ -103,7 +102,7 @@ type testReader struct {
 	times map[*Node]int64 // the event time of each source's last row
 }
 
-// unfit records what is wrong with the test alone.
+// unfit records an error that affects only this test.
 func (r *testReader) unfit(p spec.Pos, format string, args ...any) {
 	r.test.Faults = append(r.test.Faults, spec.Errorf(p, "test-value", format, args...))
 }
@@ -125,7 +124,7 @@ func (r *testReader) step(t *tree) Step {
 	case "crash":
 		s.Crash = m.value.text
 		if m.value.shape != isScalar || !slices.Contains(crashes, m.value.text) {
-			r.faultf(m.value.pos, "unknown-value", "%q is not a moment to crash at", m.value.text).Hint = spec.DidYouMean(m.value.text, crashes)
+			r.faultf(m.value.pos, "unknown-value", "%q is not a crash point", m.value.text).Hint = spec.DidYouMean(m.value.text, crashes)
 		}
 	default:
 		r.faultf(m.pos, "unknown-key", "%q is not a step", m.key).Hint = spec.DidYouMean(m.key, steps)
@@ -180,7 +179,7 @@ func (r *testReader) advance(m member) []Advance {
 	return all
 }
 
-// known finds the source or sink that a step names; nil if there is none.
+// known looks up the source or sink that a step names. It reports an unknown one and returns nil.
 func (r *reader) known(node member, k Kind) *draft {
 	known := map[string]*draft{}
 	for _, d := range r.drafts {
@@ -190,7 +189,7 @@ func (r *reader) known(node member, k Kind) *draft {
 	}
 	d := known[node.key]
 	if d == nil {
-		r.faultf(node.pos, "unknown-name", "there is no %s %q", k, node.key).Hint = spec.DidYouMean(node.key, slices.Sorted(maps.Keys(known)))
+		r.faultf(node.pos, "unknown-name", "unknown %s %q", k, node.key).Hint = spec.DidYouMean(node.key, slices.Sorted(maps.Keys(known)))
 	}
 	return d
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// The values of a test are read as those of a JSON record are, whatever format the source
-// or sink has: so a test can give whatever a column can hold.
+// Test values are decoded as JSON whatever the node's format, so tests can express any value.
 
 // rows reads a list of rows of a source or sink.
 func (r *testReader) rows(d *draft, list *tree) Rows {
@@ -36,7 +35,7 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 			continue
 		}
 		row := TestRow{Pos: item.pos}
-		if schema != nil { // else there is a fault elsewhere
+		if schema != nil { // otherwise an error is already reported
 			r.members(d, schema, columns, &row, item, "")
 		}
 		if d.Table != nil || d.behind != nil {
@@ -58,7 +57,7 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 	return rows
 }
 
-// change settles the first column of a table's n-th row, which says whether the row is deleted.
+// change defaults and validates the `change` column of a table's nth row.
 func (r *testReader) change(row *TestRow, c *testColumn, n int) {
 	if c.Name != connectors.ChangeColumn {
 		return
@@ -68,7 +67,7 @@ func (r *testReader) change(row *TestRow, c *testColumn, n int) {
 		row.Named, row.Values = append(row.Named, 0), append(row.Values, row.Pos)
 	}
 	if text := c.text(n - 1); text != connectors.ChangeSet && text != connectors.ChangeDelete {
-		r.unfit(row.Pos, "change is %s or %s, not %q", connectors.ChangeSet, connectors.ChangeDelete, text)
+		r.unfit(row.Pos, "change must be %s or %s, not %q", connectors.ChangeSet, connectors.ChangeDelete, text)
 	}
 }
 
@@ -92,13 +91,12 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 	}
 }
 
-// isObject says whether columns are members of an object of that name.
+// isObject reports whether s has an object with that name.
 func isObject(s *columnar.Schema, name string) bool {
 	return slices.ContainsFunc(s.Columns, func(c columnar.Column) bool { return c.Path() != nil && strings.HasPrefix(c.Name, name+".") })
 }
 
-// fill gives the columns that a row leaves out a value, so that all have n: null or what is
-// empty, and for the event time that of the source's row before.
+// fill pads omitted columns to n values with null or zero. Event time repeats the previous row's.
 func (r *testReader) fill(d *draft, columns []testColumn, n int) {
 	for _, c := range columns {
 		isTime := d.EventTime != nil && c.Name == d.EventTime.Field
@@ -121,15 +119,15 @@ func (r *testReader) fill(d *draft, columns []testColumn, n int) {
 type testColumn struct {
 	columnar.Column
 	values *columnar.Buffer
-	decode codec.Decoder // of rows with this column alone; nil before the first value
+	decode codec.Decoder // decodes this column alone; created on first use
 }
 
-// text is a value of a column of text.
+// text returns value i of a string column.
 func (c *testColumn) text(i int) string {
 	return string(c.values.Data[c.values.Off[i]:c.values.Off[i+1]])
 }
 
-// read appends a value. If there is none the column stays as it is.
+// read appends a value. On error the column is unchanged.
 func (r *testReader) read(c *testColumn, t *tree) error {
 	if c.decode == nil {
 		schema, err := columnar.NewSchema(columnar.Column{Name: "value", Type: c.Type})
@@ -156,9 +154,9 @@ func (r *testReader) read(c *testColumn, t *tree) error {
 	return nil
 }
 
-// appendJSON writes a value as JSON. A single value is written as text, which columns of
-// every kind read; in a json column that would make a string of everything. Inside an
-// element of a list, typ is the list's type and prefix is the path so far, such as "customer.".
+// appendJSON appends t as JSON. Scalars become strings, which every column kind accepts,
+// except in a json column, where they keep their type. Inside a list element, typ is the
+// list's type and prefix is the path so far, such as "customer.".
 func appendJSON(dst []byte, t *tree, typ columnar.Type, prefix string) []byte {
 	switch t.shape {
 	case isScalar:

@@ -15,19 +15,16 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// ExpectedRows says how a test's expected rows have to change. Rows that are not named
-// stay as they are.
+// ExpectedRows describes an edit to a test's expected rows. Other rows are left unchanged.
 type ExpectedRows struct {
 	Old *Rows
 	New *columnar.Batch
-	// Replace gives expected rows another row of New, Remove takes expected rows out, and
-	// Add appends rows of New.
+	// Replace maps rows of Old to rows of New. Remove lists rows of Old, and Add rows of New.
 	Replace     map[int]int
 	Remove, Add []int
 }
 
-// UpdateTests writes expected rows into the text of a pipeline file. Only what changes is
-// written anew: comments and the form of everything else stay.
+// UpdateTests applies changes to a pipeline file's text, preserving comments and other formatting.
 func UpdateTests(text []byte, changes []ExpectedRows) ([]byte, error) {
 	if !utf8.Valid(text) || bytes.HasPrefix(text, []byte("\ufeff")) {
 		return nil, fmt.Errorf("only a file in UTF-8 without a byte order mark can be updated")
@@ -56,17 +53,17 @@ func UpdateTests(text []byte, changes []ExpectedRows) ([]byte, error) {
 // updater collects edits of a text.
 type updater struct {
 	text  string
-	lines []int // where each begins
+	lines []int // byte offset of each line
 	edits []edit
 }
 
-// edit puts a text in the place of the bytes from up to end.
+// edit replaces bytes [from, end) with text.
 type edit struct {
 	from, end int
 	text      string
 }
 
-// offset is the byte at a place; columns count characters.
+// offset converts a position, whose column counts runes, to a byte offset.
 func (u *updater) offset(p spec.Pos) int {
 	at := u.lines[p.Line-1]
 	for range p.Col - 1 {
@@ -116,8 +113,8 @@ func (u *updater) values(c *ExpectedRows, e, row int) error {
 	return nil
 }
 
-// columns are those that the expected rows name, in the order of the first; all if there
-// is no row.
+// columns returns the columns that the expected rows set, in order of appearance, or all if
+// there are no rows.
 func (c *ExpectedRows) columns() []int {
 	var columns []int
 	for _, row := range c.Old.Each {
@@ -135,10 +132,10 @@ func (c *ExpectedRows) columns() []int {
 	return columns
 }
 
-// widest is how long a line may get before its rows have lines of their own.
+// widest is the line length above which each row gets its own line.
 const widest = 120
 
-// flow changes the number of rows in a list in brackets, or in one that is not there yet.
+// flow adds and removes rows in a flow-style or missing list.
 func (u *updater) flow(c *ExpectedRows, begin int, added []string) error {
 	end, err := begin, error(nil)
 	if begin < len(u.text) && u.text[begin] == '[' {
@@ -172,8 +169,7 @@ func (u *updater) flow(c *ExpectedRows, begin int, added []string) error {
 	return nil
 }
 
-// edited is a part of the text with the edits that are already made in it, which it takes
-// out of the list.
+// edited returns text[from:end] with its pending edits applied, and removes them from the list.
 func (u *updater) edited(from, end int) string {
 	var within []edit
 	u.edits = slices.DeleteFunc(u.edits, func(e edit) bool {
@@ -192,14 +188,14 @@ func (u *updater) edited(from, end int) string {
 	return out.String() + u.text[from:end]
 }
 
-// block changes the number of rows in a list with a dash for each.
+// block adds and removes rows in a block-style list.
 func (u *updater) block(c *ExpectedRows, added []string) error {
 	first := c.Old.Pos.Line - 1
 	indent := u.text[u.lines[first]:u.offset(c.Old.Pos)]
 	if strings.TrimSpace(indent) != "" {
-		return fmt.Errorf("%s: these rows begin in the line of their key, which cannot be updated", c.Old.Pos)
+		return fmt.Errorf("%s: cannot update rows that begin on the same line as their key", c.Old.Pos)
 	}
-	ends := make([]int, len(c.Old.Each)) // the line behind each row
+	ends := make([]int, len(c.Old.Each)) // the line after each row
 	for e := range ends {
 		line := c.Old.Each[e].Pos.Line
 		for next := line; next < len(u.lines) && u.within(next, indent); next++ {
@@ -231,7 +227,7 @@ func (u *updater) block(c *ExpectedRows, added []string) error {
 	return nil
 }
 
-// within says whether a line belongs to the list item above it.
+// within reports whether a line belongs to the list item above it.
 func (u *updater) within(line int, indent string) bool {
 	text := u.line(line)
 	return strings.TrimSpace(text) == "" || strings.HasPrefix(text, indent+" ")
@@ -239,7 +235,7 @@ func (u *updater) within(line int, indent string) bool {
 
 func (u *updater) line(i int) string { return u.text[u.lines[i]:u.start(i+1)] }
 
-// start is where a line begins; behind the last one it is the end.
+// start returns a line's byte offset, or the text's length past the last line.
 func (u *updater) start(line int) int {
 	if line < len(u.lines) {
 		return u.lines[line]
@@ -247,7 +243,7 @@ func (u *updater) start(line int) int {
 	return len(u.text)
 }
 
-// end is where the value ends that begins at a byte.
+// end returns the end offset of the value that starts at from.
 func (u *updater) end(from int, inFlow bool) (int, error) {
 	if from == len(u.text) {
 		return from, nil
@@ -268,7 +264,7 @@ func (u *updater) end(from int, inFlow bool) (int, error) {
 	return from + len(strings.TrimRight(u.text[from:end], " \t\r")), nil
 }
 
-// quoted is the end of a text in quotes.
+// quoted returns the end offset of a quoted string.
 func (u *updater) quoted(from int) (int, error) {
 	quote := u.text[from]
 	for i := from + 1; i < len(u.text); i++ {
@@ -282,7 +278,7 @@ func (u *updater) quoted(from int) (int, error) {
 	return 0, fmt.Errorf("a quote is not closed")
 }
 
-// collection is the end of a list or mapping in brackets.
+// collection returns the end offset of a flow-style list or mapping.
 func (u *updater) collection(from int) (int, error) {
 	depth := 0
 	for i := from; i < len(u.text); i++ {
@@ -313,26 +309,26 @@ func (u *updater) collection(from int) (int, error) {
 	return 0, fmt.Errorf("a bracket is not closed")
 }
 
-// rowText is a row as a mapping in braces.
+// rowText formats a row as a flow-style mapping.
 func rowText(b *columnar.Batch, row int, columns []int) string {
 	var parts []string
 	for _, col := range columns {
 		if b.Schema.Columns[col].Name == connectors.ChangeColumn && valueText(b, row, col) == connectors.ChangeSet {
-			continue // as for every row of a table that is not deleted
+			continue // the default
 		}
 		parts = append(parts, plainText(b.Schema.Columns[col].Name)+": "+valueText(b, row, col))
 	}
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// valueText is a value as a test gives it.
+// valueText formats a value for a test.
 func valueText(b *columnar.Batch, row, col int) string {
 	typ := b.Schema.Columns[col].Type
 	value, err := codec.AppendJSON(nil, typ, b.Cols[col], row)
 	if err != nil { // NaN and the infinities
 		return b.Cols[col].ValueStr(row)
 	}
-	// A text like that would be replaced by a variable.
+	// Escape text that would be expanded as a variable.
 	text := variableForm.ReplaceAllStringFunc(string(value), func(s string) string { return "${{" + strings.Trim(s, "${}") + "}}" })
 	var s string
 	if typ.Kind == columnar.String && json.Unmarshal([]byte(text), &s) == nil && text != "null" {
@@ -341,10 +337,10 @@ func valueText(b *columnar.Batch, row, col int) string {
 	return text
 }
 
-// plainWord is text that YAML reads as it stands, in braces too.
+// plainWord matches strings that need no quotes, even in flow style.
 var plainWord = regexp.MustCompile(`^[\pL\d_./][\pL\d_./@+-]*( [\pL\d_./@+-]+)*$`)
 
-// plainText is a text for YAML, in quotes if it needs them.
+// plainText quotes s for YAML if necessary.
 func plainText(s string) string {
 	if plainWord.MatchString(s) && !strings.EqualFold(s, "null") {
 		return s

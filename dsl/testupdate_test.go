@@ -9,7 +9,7 @@ import (
 )
 
 // TestUpdateTests: each test of testdata/update.yaml expects other rows than the ones that
-// come, which stand in the test behind it. The golden file shows what is written.
+// come, which are in the following test. The golden file shows what is written.
 func TestUpdateTests(t *testing.T) {
 	const path = "testdata/update.yaml"
 	text, err := os.ReadFile(path)

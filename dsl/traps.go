@@ -12,20 +12,16 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// YAML has opinions about characters that expressions are full of: `? :`, a
-// leading `!`, `*`, `&`, `"`, `>`, `[`, and ` #`. Its own messages for them name
-// a line at best and speak of anchors and block mappings. This file turns them
-// into the one advice that helps.
+// YAML gives special meaning to characters that are common in expressions: `? :`, a leading
+// `!`, `*`, `&`, `"`, `>` or `[`, and ` #`. The library's errors give a line at best and talk
+// about anchors and block mappings. This file turns them into useful advice.
 //
-// The library names the line where the mapping around the fault began, or none. So
-// the line is found by experiment: it is the last line of the shortest beginning
-// of the file about which the library complains in the same words. If the value
-// on that line begins or continues in a way that YAML would misread, it is put in
-// quotes, by way of trial; when the complaint then goes away or moves further
-// down, that value was the cause.
+// The library reports where the enclosing mapping began, if anything. We find the real line by
+// searching for the shortest prefix of the file that gives the same error. If YAML could
+// misread the value on that line, we replace it and parse again. If the error disappears or
+// moves down, that value was the cause.
 
-// maxTrapBytes is the size up to which files are examined in this way; larger ones
-// get the library's message. It bounds the time that the experiments take.
+// maxTrapBytes bounds the time spent reparsing. Larger files get the library's message.
 const maxTrapBytes = 128 << 10
 
 var (
@@ -36,8 +32,7 @@ var (
 	anchorIn   = regexp.MustCompile(`^unknown anchor '(.*)' referenced$`)
 )
 
-// explainYAML records the library's complaint, in the terms of the cause if that
-// can be found.
+// explainYAML records a YAML parse error, described by its cause if that can be found.
 func (f *file) explainYAML(err error) {
 	m := yamlLine.FindStringSubmatch(err.Error())
 	if m == nil {
@@ -81,7 +76,7 @@ func (f *file) trapped(line int, msg string) bool {
 	return false
 }
 
-// yamlAdvice adds what usually is the reason to messages of the library.
+// yamlAdvice returns the usual cause of a library error.
 func yamlAdvice(msg string) string {
 	switch {
 	case strings.Contains(msg, "expected key"):
@@ -96,7 +91,7 @@ func yamlAdvice(msg string) string {
 	return ""
 }
 
-// unknownAnchor places the complaint about *name, which the library does not place.
+// unknownAnchor reports an undefined alias with the position that the library omits.
 func (f *file) unknownAnchor(name string) {
 	for i := range f.lines {
 		text := string(f.lines[i])
@@ -109,8 +104,7 @@ func (f *file) unknownAnchor(name string) {
 	f.faultf(f.pos(1, 1), "yaml-alias", "there is no anchor &%s for the alias *%s", name, name)
 }
 
-// culprit is the line with which the complaint begins: files that end before it
-// do not give rise to it.
+// culprit returns the last line of the shortest prefix that fails with msg.
 func (f *file) culprit(line int, msg string) int {
 	n := sort.Search(len(f.lines)-line, func(i int) bool {
 		_, said := complaint(f.head(line + i))
@@ -128,8 +122,7 @@ func (f *file) tabIndent(line int) (spec.Pos, bool) {
 	return spec.Pos{}, false
 }
 
-// quoteTrap reports the value on a line if quotes around it silence the library
-// there.
+// quoteTrap reports the value on a line if quoting it would fix the parse error there.
 func (f *file) quoteTrap(line int) bool {
 	text := string(f.line(line))
 	m := keyValue.FindStringSubmatchIndex(text)
@@ -150,8 +143,7 @@ func (f *file) quoteTrap(line int) bool {
 	return true
 }
 
-// trap says at which byte offset of a value in block style YAML misreads it, and
-// how; "" if it does not.
+// trap returns the byte offset at which YAML misreads a block-style value and why, or "".
 func trap(value string) (int, string) {
 	switch c := value[0]; c {
 	case '"', '\'':
@@ -169,7 +161,7 @@ func trap(value string) (int, string) {
 		return 0, fmt.Sprintf("YAML reads a leading %c as the start of a text block", c)
 	case '{', '[':
 		if balanced(value) && !strings.HasSuffix(value, "}") && !strings.HasSuffix(value, "]") {
-			return 0, fmt.Sprintf("YAML reads a leading %c as a mapping or list of its own", c)
+			return 0, fmt.Sprintf("YAML reads a leading %c as a mapping or list", c)
 		}
 		return 0, ""
 	case '-', '?':
@@ -188,7 +180,7 @@ func trap(value string) (int, string) {
 	return 0, ""
 }
 
-// closingQuote is the offset of the quote that closes the one value begins with.
+// closingQuote returns the offset of the quote matching value[0], or -1.
 func closingQuote(value string) int {
 	quote := value[0]
 	for i := 1; i < len(value); i++ {
@@ -204,8 +196,7 @@ func closingQuote(value string) int {
 	return -1
 }
 
-// flowTrap finds the character in a {...} on a line that YAML does not take in a
-// plain value there.
+// flowTrap finds a character on a line that is not allowed unquoted inside {...}.
 func (f *file) flowTrap(line int) (spec.Pos, string, bool) {
 	text := f.line(line)
 	depth, value := 0, nothing
@@ -225,7 +216,7 @@ func (f *file) flowTrap(line int) (spec.Pos, string, bool) {
 			depth, value = depth-1, nothing
 		case r == ',':
 			value = nothing
-		case r == ':' && (i+1 == len(text) || text[i+1] == ' '): // what was read was a key
+		case r == ':' && (i+1 == len(text) || text[i+1] == ' '): // end of a key
 			value = nothing
 		case (r == '"' || r == '\'') && value == nothing:
 			quote, value = r, quoted
@@ -243,10 +234,10 @@ const (
 	quoted
 )
 
-// text is the whole file.
+// text returns the whole file.
 func (f *file) text() string { return f.withLine(0, "") }
 
-// withLine is the file with one line (from 1) replaced.
+// withLine returns the file with one line (from 1) replaced.
 func (f *file) withLine(n int, text string) string {
 	var b strings.Builder
 	for i, line := range f.lines {
@@ -260,7 +251,7 @@ func (f *file) withLine(n int, text string) string {
 	return b.String()
 }
 
-// head is the beginning of the file up to and with line n.
+// head returns the first n lines.
 func (f *file) head(n int) string {
 	var b strings.Builder
 	for _, line := range f.lines[:n] {
@@ -270,8 +261,7 @@ func (f *file) head(n int) string {
 	return b.String()
 }
 
-// complaint is the line that the library names when it refuses a text, and its
-// words: 0 if it does not refuse it.
+// complaint returns the line and message of the library's error for text; line 0 if it parses.
 func complaint(text string) (line int, msg string) {
 	_, err := decodeNode(yaml.NewDecoder(strings.NewReader(text)))
 	if err == nil {
@@ -293,8 +283,7 @@ func yamlQuote(text string) string {
 	return strconv.Quote(text)
 }
 
-// balanced says whether every bracket and quote that an expression opens is
-// closed in it.
+// balanced reports whether an expression closes every bracket and quote it opens.
 func balanced(expression string) bool {
 	depth := 0
 	var q quoting

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// shape is what a value is in YAML.
+// shape is the kind of a YAML value.
 type shape uint8
 
 const (
@@ -26,9 +26,8 @@ func (s shape) String() string {
 	return [...]string{"nothing", "a single value", "a mapping", "a list"}[s]
 }
 
-// tree is a YAML value with its place: the one form in which the rest of the
-// package sees the file. Aliases are expanded, environment variables filled in,
-// duplicate keys already reported and left out.
+// tree is a YAML value with its position, the only view of the file that the rest of the package
+// uses. Aliases and environment variables are expanded; duplicate keys are reported and removed.
 type tree struct {
 	shape   shape
 	pos     spec.Pos
@@ -37,13 +36,12 @@ type tree struct {
 	flow    bool   // a mapping or list in braces
 	cut     bool   // a plain scalar directly followed by a comment
 	tag     string // an explicit tag, as written
-	bad     bool   // a fault is already reported in it: it is not judged further
+	bad     bool   // contains a reported error, so further checks skip it
 	entries []member
 	items   []*tree
 	locate  func(int) spec.Pos // of a scalar
 
-	// Of a scalar with environment variables: its text in the file, the places of
-	// that, and the variables. text has their values.
+	// For a scalar with environment variables: the unexpanded text, its positions and the variables.
 	source    string
 	sourceAt  func(int) spec.Pos
 	variables []variable
@@ -56,7 +54,7 @@ type member struct {
 	value *tree
 }
 
-// get is the value of a key, or nil.
+// get returns the value of a key, or nil.
 func (t *tree) get(key string) *tree {
 	for _, m := range t.entries {
 		if m.key == key {
@@ -66,11 +64,10 @@ func (t *tree) get(key string) *tree {
 	return nil
 }
 
-// parseTree reads the file's only YAML document. It returns nil if there is no
-// usable one; the reason is then among the file's faults.
+// parseTree parses the file's single YAML document. On failure it records why and returns nil.
 func parseTree(f *file, text []byte) *tree {
 	if len(text) > maxFileBytes {
-		f.faultf(f.pos(1, 1), "too-large", "the file has more than %d bytes, which a pipeline may have at most", maxFileBytes)
+		f.faultf(f.pos(1, 1), "too-large", "the file exceeds the limit of %d bytes", maxFileBytes)
 		return nil
 	}
 	if !utf8.Valid(text) {
@@ -87,7 +84,7 @@ func parseTree(f *file, text []byte) *tree {
 		return nil
 	}
 	if next, err := decodeNode(decoder); err == nil {
-		f.faultf(f.pos(next.Line, max(next.Column, 1)), "one-document", "a second YAML document begins here").Hint = "put each pipeline into a file of its own"
+		f.faultf(f.pos(next.Line, max(next.Column, 1)), "one-document", "a second YAML document begins here").Hint = "put each pipeline in its own file"
 		return nil
 	} else if !errors.Is(err, io.EOF) {
 		f.explainYAML(err)
@@ -105,9 +102,8 @@ func parseTree(f *file, text []byte) *tree {
 	return t
 }
 
-// decodeNode reads one document. The library reports broken YAML as an error, but
-// has known inputs on which it panics instead; a pipeline file is input like any
-// other and must not end the process.
+// decodeNode decodes one document. The library panics on some malformed input, which must not
+// crash the process.
 func decodeNode(d *yaml.Decoder) (doc *yaml.Node, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -119,7 +115,7 @@ func decodeNode(d *yaml.Decoder) (doc *yaml.Node, err error) {
 	return doc, err
 }
 
-// firstInvalid is the place of the first byte that is not UTF-8.
+// firstInvalid returns the position of the first invalid UTF-8 byte.
 func (f *file) firstInvalid(text []byte) spec.Pos {
 	line, col := 1, 1
 	for len(text) > 0 {
@@ -138,7 +134,7 @@ func (f *file) firstInvalid(text []byte) spec.Pos {
 // builder turns the library's nodes into a tree within the limits.
 type builder struct {
 	f       *file
-	left    int // values that may still be built
+	left    int // remaining budget of values
 	refused bool
 }
 
@@ -203,12 +199,12 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 			t.bad = true
 			continue
 		case key.Tag == "!!merge" || key.Value == "<<":
-			b.f.faultf(p, "merge-key", "merge keys (<<) are not part of a pipeline file").Hint = "write the keys out, or use an alias for a whole value"
+			b.f.faultf(p, "merge-key", "merge keys (<<) are not supported").Hint = "write the keys out, or use an alias for a whole value"
 			t.bad = true
 			continue
 		}
 		if before, dup := first[key.Value]; dup {
-			b.f.faultf(p, "duplicate-key", "%q stands twice in this mapping, first on line %d", key.Value, before.Line)
+			b.f.faultf(p, "duplicate-key", "%q appears twice in this mapping, first on line %d", key.Value, before.Line)
 			continue
 		}
 		name := key.Value
@@ -227,9 +223,8 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 	}
 }
 
-// afterComma finds keys without value that are no keys: in `{a: max(x, y)}` YAML
-// ends the value at the comma and reads `y)` as a key. What it belongs to is the
-// value before it, whose brackets are open.
+// afterComma detects a value split at a comma: in `{a: max(x, y)}` YAML reads `y)` as a key
+// without a value. It rejoins that key with the previous value, whose brackets are unbalanced.
 func (b *builder) afterComma(t *tree, m member) bool {
 	if len(t.entries) == 0 {
 		return false
@@ -272,8 +267,7 @@ func (b *builder) scalar(t *tree, n *yaml.Node) {
 	f.substitute(t)
 }
 
-// lazily makes a locator that does its work when the first place is asked for:
-// most scalars never appear in a message.
+// lazily defers building a locator until first use: most scalars never appear in a message.
 func lazily(prepare func() func(int) spec.Pos) func(int) spec.Pos {
 	var at func(int) spec.Pos
 	return func(offset int) spec.Pos {

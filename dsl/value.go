@@ -44,7 +44,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 	return v
 }
 
-// value is what all values have.
+// value returns a Value with the fields common to all types.
 func (t *tree) value(typ spec.Type) spec.Value {
 	return spec.Value{Type: typ, Pos: t.pos, Set: true, Text: t.text, Shown: t.source, Locate: t.locate}
 }
@@ -55,10 +55,10 @@ func (f *file) scalarValue(field spec.Field, t *tree, what string, v *spec.Value
 		return
 	}
 	if field.Type != spec.Enum && slices.Contains(field.Values, t.text) {
-		return // a word that stands in for a value: never, unlimited
+		return // a keyword such as never or unlimited
 	}
 	if err := readScalar(field, t.text, v); err != nil {
-		if field.Secret { // what is wrong with a secret must not show it
+		if field.Secret { // the message must not reveal the value
 			f.faultf(t.pos, "type", "%s is not a valid %s", what, field.Type)
 			return
 		}
@@ -89,7 +89,7 @@ func (f *file) scalarValue(field spec.Field, t *tree, what string, v *spec.Value
 	}
 }
 
-// readScalar fills the member of v that the field's type names.
+// readScalar parses text into the member of v that matches the field's type.
 func readScalar(field spec.Field, text string, v *spec.Value) (err error) {
 	switch field.Type {
 	case spec.Int:
@@ -108,7 +108,7 @@ func readScalar(field spec.Field, text string, v *spec.Value) (err error) {
 		v.Zone, err = calendar.Zone(text)
 	case spec.Enum:
 		if !slices.Contains(field.Values, text) {
-			err = fmt.Errorf("%q is not one of its values", text)
+			err = fmt.Errorf("%q is not an allowed value", text)
 		}
 	}
 	return err
@@ -119,7 +119,7 @@ func checkBounds(field spec.Field, v spec.Value) error {
 	for _, bound := range []struct {
 		text, verb string
 		sign       int
-	}{{field.Min, "must be at least", -1}, {field.Max, "may be at most", 1}} {
+	}{{field.Min, "must be at least", -1}, {field.Max, "must be at most", 1}} {
 		if bound.text == "" {
 			continue
 		}
@@ -146,7 +146,7 @@ func checkBounds(field spec.Field, v spec.Value) error {
 	return nil
 }
 
-// isSingle reports a value that is not a scalar, or has a tag.
+// isSingle reports whether t is a scalar without a custom tag, and records an error if not.
 func (f *file) isSingle(t *tree, what string) bool {
 	switch {
 	case t.shape != isScalar:
@@ -174,10 +174,10 @@ func (f *file) names(t *tree, what string) []spec.Value {
 	return names
 }
 
-// ownMap reads a mapping whose keys are the user's.
+// ownMap reads a mapping with user-chosen keys.
 func (f *file) ownMap(field spec.Field, t *tree, what string) []spec.Entry {
 	if t.shape != isMapping {
-		field.Name = what[strings.LastIndexByte(what, '.')+1:] // the verb, if its value is this field's
+		field.Name = what[strings.LastIndexByte(what, '.')+1:] // the verb's name, in shorthand form
 		f.faultf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = exampleHint(field)
 		return nil
 	}
@@ -219,7 +219,7 @@ func (f *file) list(field spec.Field, t *tree, what string) []spec.Config {
 	return configs
 }
 
-// anyValue is a value whose meaning only its verb knows.
+// anyValue converts t without validation; the verb interprets it.
 func anyValue(t *tree) spec.Value {
 	v := t.value(spec.Any)
 	v.Set = t.shape != isNull
@@ -232,8 +232,8 @@ func anyValue(t *tree) spec.Value {
 	return v
 }
 
-// expression checks the YAML around an expression and fills its variables in; what it
-// says is the verb's to compile. It reports the traps that leave valid YAML behind.
+// expression expands an expression's variables and reports quoting mistakes that still parse
+// as valid YAML. The verb compiles the expression.
 func (f *file) expression(t *tree, what string) {
 	if t.source != "" && !t.bad {
 		f.literals(t)

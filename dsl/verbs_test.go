@@ -54,7 +54,7 @@ func testCatalog() Catalog {
 var words = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|'[^']*'|[0-9][A-Za-z0-9_.]*|[A-Za-z_][A-Za-z0-9_.]*`)
 
 // check stands in for the compiler of expressions: every word outside quotes must
-// be a column, a keyword or a function's name in front of a parenthesis.
+// be a column, a keyword or a function's name before a parenthesis.
 func check(v spec.Value, s *columnar.Schema) ([]string, error) {
 	if strings.TrimSpace(v.Text) == "" {
 		return nil, spec.Errorf(v.Pos, "syntax", "the expression is empty")

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// String is the policy in words: "route", "drop up to 1% of rows".
+// String describes the policy: "route", "drop up to 1% of rows".
 func (p Policy) String() string {
 	if p.MaxRate == 0 {
 		return p.Action.String()
@@ -16,7 +16,7 @@ func (p Policy) String() string {
 	return fmt.Sprintf("%s up to %g%% of rows", p.Action, p.MaxRate*100)
 }
 
-// describe is the event time in words; "" for nil.
+// describe summarizes the settings, or returns "" for nil.
 func (et *EventTime) describe() string {
 	if et == nil {
 		return ""
@@ -25,31 +25,29 @@ func (et *EventTime) describe() string {
 	if what == "" {
 		what = et.Expr.Show()
 	}
-	parts := []string{what, "out of order by " + durationText(et.OutOfOrder)}
+	parts := []string{what, "out of order by " + spec.DurationText(et.OutOfOrder)}
 	if et.Idle == 0 {
 		parts = append(parts, "never idle")
 	} else {
-		parts = append(parts, "idle after "+durationText(et.Idle))
+		parts = append(parts, "idle after "+spec.DurationText(et.Idle))
 	}
 	if et.MaxAhead > 0 {
-		parts = append(parts, "at most "+durationText(et.MaxAhead)+" ahead")
+		parts = append(parts, "at most "+spec.DurationText(et.MaxAhead)+" ahead")
 	}
 	return strings.Join(parts, ", ")
 }
 
-// orWord is a duration, or the word that stands for its zero.
+// orWord formats d, or returns word if d is zero.
 func orWord(d time.Duration, word string) string {
 	if d == 0 {
 		return word
 	}
-	return durationText(d)
+	return spec.DurationText(d)
 }
 
-func micros(us int64) string { return durationText(time.Duration(us) * time.Microsecond) }
+func micros(us int64) string { return spec.DurationText(time.Duration(us) * time.Microsecond) }
 
-func durationText(d time.Duration) string { return spec.DurationText(d) }
-
-// bytesText is a number of bytes in the largest unit that divides it.
+// bytesText formats n in the largest unit that divides it.
 func bytesText(n int64) string {
 	for _, u := range []struct {
 		size int64
