@@ -12,10 +12,10 @@ import (
 )
 
 func (a *app) aclCommand() *cobra.Command {
-	return parentCommand("acl", "Say who may do what", a.aclCreate(), a.aclList(), a.aclDelete())
+	return parentCommand("acl", "Create, list and delete ACLs", a.aclCreate(), a.aclList(), a.aclDelete())
 }
 
-// aclFlags name ACLs: those to create, or a filter for list and delete.
+// aclFlags describes the ACLs to create, or a filter for list and delete.
 type aclFlags struct {
 	remote                remote
 	allow, deny           []string
@@ -31,17 +31,17 @@ func (f *aclFlags) flags(a *app, c *cobra.Command, patterns ...string) {
 	f.remote.flags(c)
 	outputFlag(c, &f.output)
 	fl := c.Flags()
-	// Names of users (those of certificates), groups and transactional ids hold commas.
-	fl.StringArrayVar(&f.allow, "allow", nil, "who is allowed: User:NAME, or User:* for everybody; repeatable")
-	fl.StringArrayVar(&f.deny, "deny", nil, "who is denied, whatever else allows it; repeatable")
-	fl.StringSliceVar(&f.allowHosts, "allow-host", nil, "from which address (default: any)")
-	fl.StringSliceVar(&f.denyHosts, "deny-host", nil, "from which address (default: any)")
+	// StringArray, because certificate subjects, groups and transactional ids can contain commas.
+	fl.StringArrayVar(&f.allow, "allow", nil, "principal to allow: User:NAME, or User:* for all; repeatable")
+	fl.StringArrayVar(&f.deny, "deny", nil, "principal to deny, overriding any allow; repeatable")
+	fl.StringSliceVar(&f.allowHosts, "allow-host", nil, "client address that --allow applies to (default: any)")
+	fl.StringSliceVar(&f.denyHosts, "deny-host", nil, "client address that --deny applies to (default: any)")
 	fl.StringSliceVar(&f.operations, "operation", nil, "read, write, create, delete, alter, describe, alter_configs, describe_configs, idempotent_write, cluster_action or all; repeatable")
 	fl.StringSliceVar(&f.topics, "topic", nil, "topics, or * for all; repeatable")
 	fl.StringArrayVar(&f.groups, "group", nil, "groups; repeatable")
 	fl.StringArrayVar(&f.ids, "transactional-id", nil, "transactional ids; repeatable")
 	fl.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
-	fl.StringVar(&f.pattern, "pattern", patterns[0], "how names are meant: "+strings.Join(patterns, ", "))
+	fl.StringVar(&f.pattern, "pattern", patterns[0], "resource pattern type: "+strings.Join(patterns, ", "))
 	oneOf(c, "pattern", &f.pattern, patterns...)
 	_ = c.RegisterFlagCompletionFunc("operation", cobra.FixedCompletions([]string{
 		"all", "read", "write", "create", "delete", "alter", "describe", "alter_configs", "describe_configs", "idempotent_write", "cluster_action",
@@ -50,7 +50,7 @@ func (f *aclFlags) flags(a *app, c *cobra.Command, patterns ...string) {
 	_ = c.RegisterFlagCompletionFunc("group", a.completeWith(&f.remote, groupNames))
 }
 
-// builder is what the flags say, without what is not given.
+// builder returns an ACL builder with only the flags that were set.
 func (f *aclFlags) builder() (*kadm.ACLBuilder, error) {
 	if err := errors.Join(checkPrincipals("--allow", f.allow), checkPrincipals("--deny", f.deny)); err != nil {
 		return nil, err
@@ -76,13 +76,12 @@ func (f *aclFlags) builder() (*kadm.ACLBuilder, error) {
 	return b, nil
 }
 
-// checkPrincipals refuses what looks like a type of principal and is none: it would be
-// the name of a user whom nobody meant.
+// checkPrincipals rejects a miscapitalized "User:" prefix, which would become part of the user name.
 func checkPrincipals(flag string, principals []string) error {
 	for _, p := range principals {
 		kind, name, ok := strings.Cut(p, ":")
 		if ok && kind != "User" && strings.EqualFold(kind, "User") {
-			return usagef("%s %q: the type of a principal is written User:%s", flag, p, name)
+			return usagef("%s %q: the principal type is case-sensitive; write User:%s", flag, p, name)
 		}
 	}
 	return nil
@@ -122,11 +121,11 @@ func (a *app) aclCreate() *cobra.Command {
 			}
 			switch {
 			case len(f.allow)+len(f.deny) == 0:
-				return usagef("%s needs --allow or --deny: who", c.CommandPath())
+				return usagef("%s needs --allow or --deny", c.CommandPath())
 			case len(f.operations) == 0:
-				return usagef("%s needs --operation: what", c.CommandPath())
+				return usagef("%s needs --operation", c.CommandPath())
 			case !b.HasResource():
-				return usagef("%s needs --topic, --group, --transactional-id or --cluster: on what", c.CommandPath())
+				return usagef("%s needs --topic, --group, --transactional-id or --cluster", c.CommandPath())
 			}
 			if err := b.ValidateCreate(); err != nil {
 				return usageError{err}
@@ -159,13 +158,13 @@ func (f *aclFlags) create(ctx context.Context, c *cobra.Command, adm *kadm.Clien
 	return errors.Join(errs...)
 }
 
-// narrows tells whether the flags leave out any ACL.
+// narrows reports whether any filter flag is set.
 func (f *aclFlags) narrows() bool {
 	return len(f.allow)+len(f.deny)+len(f.allowHosts)+len(f.denyHosts)+len(f.operations) > 0 ||
 		len(f.topics)+len(f.groups)+len(f.ids) > 0 || f.cluster || f.pattern != "any"
 }
 
-// filter is the flags as a filter: what is not given matches everything.
+// filter returns an ACL filter in which unset flags match everything.
 func (f *aclFlags) filter() (*kadm.ACLBuilder, error) {
 	b, err := f.builder()
 	if err != nil {
@@ -193,7 +192,7 @@ func (a *app) aclList() *cobra.Command {
 	var f aclFlags
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List ACLs; flags narrow them down",
+		Short: "List ACLs, filtered by the flags",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			b, err := f.filter()
@@ -213,7 +212,7 @@ func (a *app) aclList() *cobra.Command {
 	return c
 }
 
-// listACLs are what the filters match, each once.
+// listACLs returns the matching ACLs without duplicates.
 func listACLs(ctx context.Context, adm *kadm.Client, b *kadm.ACLBuilder) ([]aclInfo, error) {
 	results, err := adm.DescribeACLs(ctx, b)
 	if err != nil {
@@ -250,7 +249,7 @@ func (a *app) aclDelete() *cobra.Command {
 				return err
 			}
 			if !f.narrows() && !all {
-				return usagef("%s without a filter deletes every ACL: say --all if that is meant", c.CommandPath())
+				return usagef("%s without a filter deletes every ACL: pass --all to confirm", c.CommandPath())
 			}
 			if b, err = f.filter(); err != nil {
 				return err
@@ -268,8 +267,8 @@ func (a *app) aclDelete() *cobra.Command {
 		},
 	}
 	f.flags(a, c, "any", "match", "literal", "prefixed")
-	c.Flags().BoolVar(&all, "all", false, "delete all, if nothing narrows it down")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")
+	c.Flags().BoolVar(&all, "all", false, "delete every ACL if no filter is given")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	return c
 }
 

@@ -20,31 +20,29 @@ import (
 	millog "github.com/millrace/millrace/log"
 )
 
-// defaultAdminListen is where a server shows how it is.
+// defaultAdminListen is the default address of a server's metrics and health endpoints.
 const defaultAdminListen = "127.0.0.1:9644"
 
-// adminFlags say where the node is watched.
+// adminFlags configures the admin HTTP server.
 type adminFlags struct {
 	listen   string
 	insecure bool
-	given    func() bool // whether the address was chosen
+	given    func() bool // reports whether --admin-listen was set
 }
 
-// flags adds the flags, with a default for the address. A default that is taken does
-// not keep a node from starting: two on one machine are no fault of anybody.
+// flags registers the flags with listen as the default address. A node still starts if the
+// default is in use, so that two nodes can share a machine.
 func (f *adminFlags) flags(c *cobra.Command, listen string) {
 	f.given = func() bool { return c.Flags().Changed("admin-listen") }
 	c.Flags().StringVar(&f.listen, "admin-listen", listen, "address for /metrics, /livez and /readyz, or none")
-	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow --admin-listen beyond loopback: everybody who reaches it can read it")
+	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read it")
 }
 
-// admin is the HTTP server for those who watch a node: /metrics for Prometheus, and
-// /livez and /readyz for whatever starts and stops it. It shows and changes nothing.
+// admin is a node's read-only HTTP server: /metrics for Prometheus, /livez and /readyz for
+// health probes.
 //
-// It has neither encryption nor authentication, and what it shows (names of topics,
-// groups and listeners) is not everybody's. So it listens on loopback unless told
-// otherwise, and there answers only requests that were addressed to this machine: a
-// page in a browser that has its own name resolve to 127.0.0.1 gets nothing.
+// It has no encryption or authentication, yet exposes topic, group and listener names. It therefore
+// listens on loopback by default, where it also checks the Host header to defeat DNS rebinding.
 type admin struct {
 	listener net.Listener
 	server   *http.Server
@@ -52,8 +50,8 @@ type admin struct {
 	done     chan struct{}
 }
 
-// open binds the address and answers from then on; until show the node counts as
-// starting. It is nil without an address.
+// open starts the server, or returns nil if it has no address. The server reports the node as
+// starting until setNode is called.
 func (f *adminFlags) open(logger *slog.Logger) (*admin, error) {
 	if f.listen == "none" {
 		return nil, nil
@@ -80,42 +78,41 @@ func (f *adminFlags) open(logger *slog.Logger) (*admin, error) {
 	go func() {
 		defer close(a.done)
 		if err := a.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			logger.Error("metrics and health are not served any more", "address", l.Addr().String(), "error", err)
+			logger.Error("the metrics and health server stopped", "address", l.Addr().String(), "error", err)
 		}
 	}()
 	return a, nil
 }
 
-// check refuses what other machines could connect to.
+// check rejects a non-loopback address unless --admin-insecure is set.
 func (f *adminFlags) check() error {
 	host, _, err := net.SplitHostPort(f.listen)
 	if err != nil {
-		return usagef("--admin-listen %q is not HOST:PORT, nor none", f.listen)
+		return usagef("--admin-listen %q is not HOST:PORT or none", f.listen)
 	}
 	if !f.insecure && !isLocal(host) {
 		return usagef("--admin-listen %s: other machines can reach this address, and there is neither encryption nor authentication: "+
-			"use 127.0.0.1, or say that it is meant (--admin-insecure)", f.listen)
+			"use 127.0.0.1, or allow it with --admin-insecure", f.listen)
 	}
 	return nil
 }
 
-// isLocal tells whether a host is loopback's, by name or address.
+// isLocal reports whether host is localhost or a loopback address.
 func isLocal(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// addr is where the server listens.
 func (a *admin) addr() string { return a.listener.Addr().String() }
 
-// show makes n what is shown.
+// show sets the node to report on.
 func (a *admin) show(n *millog.Node) {
 	if a != nil {
 		a.node.Store(n)
 	}
 }
 
-// close ends the server; requests under way have a second. It may be called on nil.
+// close shuts the server down, giving in-flight requests one second. a may be nil.
 func (a *admin) close() {
 	if a == nil {
 		return
@@ -140,7 +137,7 @@ func (a *admin) handler() http.Handler {
 	return mux
 }
 
-// addressedHere refuses requests for a name that is not this machine's.
+// addressedHere rejects requests whose Host header is not local.
 func addressedHere(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
@@ -148,14 +145,14 @@ func addressedHere(next http.Handler) http.Handler {
 			host = r.Host
 		}
 		if !isLocal(host) {
-			http.Error(w, "this address answers requests to localhost alone", http.StatusForbidden)
+			http.Error(w, "this address only serves requests to localhost", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// readyz says why the node is not ready, a reason in each line.
+// readyz responds with "ready", or with the reasons why the node is not, one per line.
 func (a *admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	err := errors.New("the node is starting")
 	if n := a.node.Load(); n != nil {
@@ -168,31 +165,31 @@ func (a *admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ready")
 }
 
-// maxScrapes bounds the scrapes that run at a time.
+// maxScrapes limits concurrent scrapes.
 const maxScrapes = 3
 
-// metrics shows the process from the start, and the node once it is there.
+// metrics serves process metrics, plus the node's once it has started.
 func (a *admin) metrics() http.Handler {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(), &nodeMetrics{a})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.ContinueOnError})
 }
 
-// newBuildInfo is 1, with what the program is as labels.
+// newBuildInfo returns a constant gauge labelled with the build's version.
 func newBuildInfo() prometheus.Collector {
 	v := buildVersion()
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "millrace_build_info", Help: "1; the labels say which program this is.",
+		Name: "millrace_build_info", Help: "Always 1; the labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": v.Version, "revision": v.Revision, "go": v.Go},
 	})
 	g.Set(1)
 	return g
 }
 
-// nodeMetrics are those of a node that may not be there yet.
+// nodeMetrics collects the metrics of a node that may still be starting.
 type nodeMetrics struct{ a *admin }
 
-// Describe implements prometheus.Collector: what is not known yet is not checked.
+// Describe implements prometheus.Collector. Sending nothing makes the collector unchecked.
 func (nodeMetrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

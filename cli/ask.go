@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,13 +48,12 @@ func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Contex
 	defer conn.Close()
 	err = firstShard(do(c.Context(), conn))
 	if errors.Is(err, client.ErrUnknownTopic) {
-		return fmt.Errorf("%w (millrace topic list names those that are)", err)
+		return fmt.Errorf("%w (see millrace topic list)", err)
 	}
 	return r.explainRefusal(c, err)
 }
 
-// sayWaiting tells a person what is waited for, if it takes long, until answered is
-// called.
+// sayWaiting prints a notice unless answered is called within waitNoticeDelay.
 func (a *app) sayWaiting(r *remote) (answered func()) {
 	if r.silent {
 		return func() {}
@@ -63,16 +63,15 @@ func (a *app) sayWaiting(r *remote) (answered func()) {
 		how = " (--timeout)"
 	}
 	note := time.AfterFunc(patience, func() {
-		fmt.Fprintf(a.term.errors(), "millrace: no broker at %s answers yet; trying for %v%s\n", r.brokers, r.timeout, how)
+		fmt.Fprintf(a.term.errors(), "millrace: waiting for a broker at %s; trying for %v%s\n", r.brokers, r.timeout, how)
 	})
 	return func() { note.Stop() }
 }
 
-// patience is how long a person is left without a word while no broker answers.
+// patience is how long a command waits silently for a broker.
 const patience = 1500 * time.Millisecond
 
-// firstShard unpacks the error of a request that was sent to several brokers, when
-// all parts failed alike: a person asked once.
+// firstShard reduces the error of a sharded request to the first shard's if all shards failed.
 func firstShard(err error) error {
 	var shards *kadm.ShardErrors
 	if errors.As(err, &shards) && shards.AllFailed && len(shards.Errs) > 0 {
@@ -81,20 +80,18 @@ func firstShard(err error) error {
 	return err
 }
 
-// parentCommand is a command that only holds others.
+// parentCommand returns a command that only groups subcommands.
 func parentCommand(use, short string, children ...*cobra.Command) *cobra.Command {
-	names := ""
-	for i, child := range children {
-		if i > 0 {
-			names += ", "
-		}
-		names += child.Name()
+	var all []string
+	for _, child := range children {
+		all = append(all, child.Name())
 	}
+	names := strings.Join(all, ", ")
 	c := &cobra.Command{
 		Use:   use,
 		Short: short,
 		Args:  cobra.ArbitraryArgs,
-		// A flag behind a command that is not there must not be what is complained of.
+		// Report an unknown subcommand rather than the flags that follow it.
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -107,7 +104,7 @@ func parentCommand(use, short string, children ...*cobra.Command) *cobra.Command
 	return c
 }
 
-// someArgs wants at least one argument.
+// someArgs requires at least one argument.
 func someArgs(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -125,7 +122,7 @@ func printList(w io.Writer, output string, values any, rows [][]string) error {
 	return printTable(w, rows)
 }
 
-// withMessage is err with what the broker had to say about it.
+// withMessage adds the broker's error message to err.
 func withMessage(err error, message string) error {
 	if err == nil || message == "" {
 		return err
@@ -137,8 +134,8 @@ func withMessage(err error, message string) error {
 	return fmt.Errorf("%w (%s)", err, message)
 }
 
-// said is a broker's error in its own words. The code stands behind: those who know
-// Kafka look for it, and its usual description says less than the message.
+// said is a Kafka error with the broker's message in place of the generic description. The
+// code's name follows, because Kafka users search for it.
 type said struct {
 	error
 	message string
@@ -152,12 +149,10 @@ func (s said) Error() string {
 
 func (s said) Unwrap() error { return s.error }
 
-// completionTime bounds a question to the brokers while a person waits for the
-// shell to complete a word.
+// completionTime bounds broker requests during shell completion.
 const completionTime = 2 * time.Second
 
-// completeWith offers what names finds at the brokers; nothing if they do not
-// answer soon.
+// completeWith completes from the result of names, or offers nothing if the brokers are slow.
 func (a *app) completeWith(r *remote, names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		r.silent = true
@@ -202,5 +197,4 @@ func transactionNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
 	return txns.TransactionalIDs(), err
 }
 
-// sortedKeys are a map's keys in order.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

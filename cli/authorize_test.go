@@ -50,7 +50,7 @@ func TestRunWithFewRights(t *testing.T) {
 	serve("User:admin", func() { millrace(t, "", args...).want(t, 0, "100 rows in") })
 }
 
-// TestTopicWithoutItsConfigs: whoever may read a topic, and no more, was told nothing of it
+// TestTopicWithoutItsConfigs: a user with only READ on a topic was told nothing about it
 // because its settings were denied.
 func TestTopicWithoutItsConfigs(t *testing.T) {
 	addr := freeAddress(t)

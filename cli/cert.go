@@ -24,7 +24,7 @@ import (
 func (a *app) certCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cert",
-		Short: "Make certificates for development",
+		Short: "Create certificates for development",
 		Args:  noArgs,
 		RunE:  func(*cobra.Command, []string) error { return usagef("cert needs init") },
 	}
@@ -32,7 +32,7 @@ func (a *app) certCommand() *cobra.Command {
 	return c
 }
 
-// certFlags are those of cert init.
+// certFlags holds the flags of cert init.
 type certFlags struct {
 	dir   string
 	hosts []string
@@ -43,10 +43,10 @@ func (a *app) certInit() *cobra.Command {
 	var f certFlags
 	c := &cobra.Command{
 		Use:   "init",
-		Short: "Make an authority, and certificates of a server and a client signed by it",
-		Long: `Make a certificate authority of your own, a server's certificate for localhost and
-every --host, and a client's certificate. They are for development: the key of the
-authority lies beside them, without a password. Nothing is overwritten.`,
+		Short: "Create a CA and sign a server and a client certificate",
+		Long: `Create a private certificate authority (CA), a server certificate for localhost and
+every --host, and a client certificate. Use them for development only: the CA's key
+is stored unencrypted next to them. Existing files are never overwritten.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.make(c.OutOrStdout()) },
 	}
@@ -56,7 +56,7 @@ authority lies beside them, without a password. Nothing is overwritten.`,
 	return c
 }
 
-// How long certificates last. The authority's outlives those that it signs.
+// Certificate lifetimes. The CA outlives the certificates it signs.
 const (
 	authorityLife   = 10 * 365 * 24 * time.Hour
 	certificateLife = 365 * 24 * time.Hour
@@ -68,7 +68,7 @@ type identity struct {
 	key  *ecdsa.PrivateKey
 }
 
-// make makes the certificates, writes them and says what to do with them.
+// make creates and writes the certificates, then prints how to use them.
 func (f *certFlags) make(out io.Writer) error {
 	ca, err := sign(template("Millrace development CA", authorityLife, 0), nil)
 	if err != nil {
@@ -97,12 +97,12 @@ func (f *certFlags) make(out io.Writer) error {
 	return err
 }
 
-// template is a certificate to be; without a use it is an authority's.
+// template returns a certificate template, for a CA if use is 0.
 func template(name string, life time.Duration, use x509.ExtKeyUsage) *x509.Certificate {
 	now := time.Now()
 	t := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, BasicConstraintsValid: true,
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(life), // clocks differ
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(life), // allow for clock skew
 	}
 	if use == 0 {
 		t.IsCA, t.MaxPathLenZero, t.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
@@ -112,14 +112,14 @@ func template(name string, life time.Duration, use x509.ExtKeyUsage) *x509.Certi
 	return t
 }
 
-// sign makes a key for t and has ca sign it; without a ca t signs itself.
+// sign generates a key for t and signs t with ca, or self-signs it if ca is nil.
 func sign(t *x509.Certificate, ca *identity) (*identity, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("generate a key: %w", err)
 	}
 	if t.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
-		return nil, fmt.Errorf("make a serial number: %w", err)
+		return nil, fmt.Errorf("generate a serial number: %w", err)
 	}
 	parent, signer := t, key
 	if ca != nil {
@@ -136,7 +136,7 @@ func sign(t *x509.Certificate, ca *identity) (*identity, error) {
 	return &identity{cert, key}, nil
 }
 
-// write writes all files or, if one is there already, none.
+// write writes all files, or none if any already exists.
 func (f *certFlags) write(ca, server, client *identity) error {
 	files := []struct {
 		name  string
@@ -152,7 +152,7 @@ func (f *certFlags) write(ca, server, client *identity) error {
 		{"client-keystore.pem", []*pem.Block{client.keyBlock(), client.certBlock(), ca.certBlock()}, 0o600},
 	}
 	if err := os.MkdirAll(f.dir, 0o755); err != nil {
-		return fmt.Errorf("make certificates: %w", err)
+		return fmt.Errorf("create certificates: %w", err)
 	}
 	var there []string
 	for _, file := range files {
@@ -161,7 +161,7 @@ func (f *certFlags) write(ca, server, client *identity) error {
 		}
 	}
 	if len(there) > 0 {
-		return fmt.Errorf("%s has %s already, and nothing is overwritten: choose another --dir, or move them away", f.dir, strings.Join(there, ", "))
+		return fmt.Errorf("%s already contains %s: choose another --dir, or move the files away", f.dir, strings.Join(there, ", "))
 	}
 	for _, file := range files {
 		var text []byte
@@ -169,13 +169,13 @@ func (f *certFlags) write(ca, server, client *identity) error {
 			text = append(text, pem.EncodeToMemory(p)...)
 		}
 		if err := writeNew(filepath.Join(f.dir, file.name), text, file.mode); err != nil {
-			return fmt.Errorf("make certificates: %w", err)
+			return fmt.Errorf("create certificates: %w", err)
 		}
 	}
 	return nil
 }
 
-// writeNew writes a file that must not be there.
+// writeNew writes a file that must not exist yet.
 func writeNew(name string, text []byte, mode fs.FileMode) error {
 	w, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
@@ -189,29 +189,29 @@ func (i *identity) certBlock() *pem.Block {
 	return &pem.Block{Type: "CERTIFICATE", Bytes: i.cert.Raw}
 }
 
-// keyBlock is in PKCS #8, the only form that Java reads.
+// keyBlock encodes the key as PKCS #8, the only format Java reads.
 func (i *identity) keyBlock() *pem.Block {
 	der, err := x509.MarshalPKCS8PrivateKey(i.key)
 	if err != nil {
-		panic(err) // a P-256 key has this form
+		panic(err) // a P-256 key always marshals
 	}
 	return &pem.Block{Type: "PRIVATE KEY", Bytes: der}
 }
 
-// next says what the certificates are good for.
+// next returns example commands that use the certificates.
 func (f *certFlags) next() string {
-	return strings.ReplaceAll(strings.ReplaceAll(`Made an authority, a server's and a client's certificate in DIR, for development.
+	return strings.ReplaceAll(strings.ReplaceAll(`Created development certificates for a CA, a server and a client in DIR.
 
-A node that asks for a certificate of every client (mutual TLS; the client is User:CN=WHO):
+A node that requires client certificates (mutual TLS; the client is User:CN=WHO):
   millrace server --data data --listen ssl://localhost:9093 \
     --tls-cert DIR/server.pem --tls-key DIR/server.key --tls-client-ca DIR/ca.pem
 
-A node that asks for a user and a password:
+A node that requires a user and a password:
   millrace server --data data --listen sasl_ssl://localhost:9093 \
     --tls-cert DIR/server.pem --tls-key DIR/server.key \
     --first-user admin --first-user-password-file admin.password
 
-Clients of the first:
+Clients of the first node:
   millrace topic list --brokers localhost:9093 --tls-ca DIR/ca.pem --tls-cert DIR/client.pem --tls-key DIR/client.key
   kcat -b localhost:9093 -L -X security.protocol=ssl -X ssl.ca.location=DIR/ca.pem \
     -X ssl.certificate.location=DIR/client.pem -X ssl.key.location=DIR/client.key

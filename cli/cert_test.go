@@ -44,7 +44,7 @@ func TestCertInit(t *testing.T) {
 		}
 	}
 
-	millrace(t, "", "cert", "init", "--dir", dir).want(t, 1, "ca.pem", "nothing is overwritten")
+	millrace(t, "", "cert", "init", "--dir", dir).want(t, 1, "ca.pem", "already contains")
 	if again, _ := os.ReadFile(filepath.Join(dir, "ca.pem")); string(again) != string(ca) {
 		t.Error("the authority was overwritten")
 	}

@@ -1,12 +1,10 @@
-// Package cli is the command tree of millrace, importable: a program that
-// registers operators or connectors of its own and calls Main is a millrace with
-// those verbs.
+// Package cli implements the millrace command line. A program that registers its own operators
+// or connectors and then calls Main is a millrace binary with those verbs added:
 //
 //	func main() { os.Exit(cli.Main(os.Args[1:])) }
 //
-// It is the only room that wires the log to the engine. Exit status 0 means that
-// the command did what it says; 1 that it failed; 2 that what it was given is
-// wrong, and nothing was started.
+// The package wires the log to the engine. The exit status is 0 on success, 1 on failure, and
+// 2 if the input was invalid and nothing was started.
 package cli
 
 import (
@@ -26,7 +24,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators/spec"
 
-	// What a pipeline may be made of.
+	// Register the built-in connectors and operators.
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
 	_ "github.com/millrace/millrace/connectors/stdout"
@@ -47,7 +45,7 @@ func Main(args []string) int {
 	return Run(context.Background(), args, os.Stdin, os.Stdout, os.Stderr)
 }
 
-// Run is Main with its surroundings given, for tests and embedding.
+// Run is Main with an explicit context and standard streams, for tests and embedding.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{stdin: stdin, term: newTerminal(stdout, stderr)}
 	a.grace.Store(int64(idleGrace))
@@ -66,9 +64,9 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return report(stderr, err, a.hide)
 }
 
-// signals cancels ctx at the first SIGINT or SIGTERM. The process ends at the second,
-// or when the command has not ended in its grace: it may wait for a disk, a named pipe
-// or a connector that does not listen.
+// signals cancels ctx on the first SIGINT or SIGTERM. It exits the process on a second signal
+// or when the grace period expires, since the command may be blocked on a disk, a named pipe
+// or a connector that ignores ctx.
 func (a *app) signals(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	got := make(chan os.Signal, 2)
@@ -77,7 +75,7 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 	go func() {
 		select {
 		case <-got:
-			a.term.interrupt("millrace: shutting down cleanly (again to stop at once)\n")
+			a.term.interrupt("millrace: shutting down cleanly (interrupt again to force)\n")
 			cancel()
 		case <-done:
 			return
@@ -87,7 +85,7 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 		case impatient:
 			os.Exit(exitFailed)
 		case stuck:
-			a.term.interrupt(fmt.Sprintf("millrace: not stopped after %v, so the process ends now; what was committed is safe\n", grace))
+			a.term.interrupt(fmt.Sprintf("millrace: not stopped after %v, exiting now; committed data is safe\n", grace))
 			os.Exit(exitFailed)
 		}
 	}()
@@ -98,13 +96,13 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 	}
 }
 
-// sameWish is how long after a signal another one means no more than the first:
-// timeout(1) sends its signal to the process and then to the group that it is in.
+// sameWish is how long a repeated signal is ignored: timeout(1) signals the process and then
+// its process group.
 const sameWish = 500 * time.Millisecond
 
-// How long a command may take to stop. One that has begun nothing yet may wait for a pipe.
-// A pipeline finishes its epoch, for which the engine gives it half a minute; a node waits
-// for disks alone, and ending it early means a longer start.
+// Grace periods for shutdown. A command that has not started work may be blocked on a pipe. A
+// pipeline finishes its epoch, for which the engine allows 30 seconds. A node only waits for
+// its disks, and killing it early makes the next start slower.
 const (
 	idleGrace = time.Second
 	stopGrace = 10 * time.Second
@@ -117,11 +115,11 @@ type ending int
 
 const (
 	inOrder   ending = iota
-	impatient        // a second signal came
-	stuck            // its grace is over
+	impatient        // a second signal arrived
+	stuck            // the grace period expired
 )
 
-// again waits until the command is done, or has to end at once.
+// again waits until the command finishes or must be terminated.
 func again(got <-chan os.Signal, done <-chan struct{}, grace time.Duration) ending {
 	first := time.Now()
 	over := time.After(grace)
@@ -144,7 +142,7 @@ type app struct {
 	stdin   io.Reader
 	term    *terminal
 	verbose bool
-	loaded  *dsl.Graph   // the pipeline that the command is about; nil if there is none
+	loaded  *dsl.Graph   // the command's pipeline, or nil
 	grace   atomic.Int64 // a time.Duration: how long the command may take to stop
 }
 
@@ -156,7 +154,7 @@ func (a *app) root() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log what happens, to standard error")
+	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log informational messages to standard error")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageError{fmt.Errorf("%w (see %s --help)", err, c.CommandPath())}
 	})
@@ -181,7 +179,7 @@ func (a *app) root() *cobra.Command {
 	return root
 }
 
-// logger writes to standard error; without --verbose only what needs attention.
+// logger returns a logger for standard error, at level Warn or, with --verbose, Info.
 func (a *app) logger() *slog.Logger {
 	level := slog.LevelWarn
 	if a.verbose {
@@ -190,7 +188,7 @@ func (a *app) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(a.term.errors(), &slog.HandlerOptions{Level: level, ReplaceAttr: a.hideAttribute}))
 }
 
-// hide takes the pipeline's values of the environment out of a message.
+// hide redacts the values of the pipeline's environment variables from text.
 func (a *app) hide(text string) string {
 	if a.loaded == nil {
 		return text
@@ -198,7 +196,7 @@ func (a *app) hide(text string) string {
 	return a.loaded.Hide(text)
 }
 
-// hideAttribute is hide for a part of a log line.
+// hideAttribute applies hide to a log attribute.
 func (a *app) hideAttribute(_ []string, part slog.Attr) slog.Attr {
 	switch v := part.Value.Any().(type) {
 	case string:
@@ -209,14 +207,14 @@ func (a *app) hideAttribute(_ []string, part slog.Attr) slog.Attr {
 	return part
 }
 
-// usageError is a fault of what the command was given.
+// usageError marks invalid input, which results in exit status 2.
 type usageError struct{ error }
 
 func (u usageError) Unwrap() error { return u.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// report prints an error and says how to exit.
+// report prints err and returns the exit status.
 func report(stderr io.Writer, err error, hide func(string) string) int {
 	if err == nil {
 		return exitOK
@@ -228,7 +226,7 @@ func report(stderr io.Writer, err error, hide func(string) string) int {
 		for _, f := range faults {
 			fmt.Fprintln(stderr, f)
 		}
-		fmt.Fprintf(stderr, "%s\n", plural(len(faults), "fault", "faults"))
+		fmt.Fprintf(stderr, "%s\n", plural(len(faults), "error", "errors"))
 		return exitUsage
 	case errors.As(err, &usage):
 		fmt.Fprintln(stderr, "millrace:", printableLines(hide(err.Error())))
@@ -245,7 +243,7 @@ func plural(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// exactArgs is cobra.ExactArgs with a sentence that says what is missing.
+// exactArgs is cobra.ExactArgs with an error that names the missing argument.
 func exactArgs(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == len(names) {
@@ -257,9 +255,9 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 		if len(names) == 0 {
 			return usagef("%s takes no argument, not %q", c.CommandPath(), args[0])
 		}
-		return usagef("%s takes %s, not also %q", c.CommandPath(), plural(len(names), "argument", "arguments"), args[len(names)])
+		return usagef("%s takes %s; unexpected %q", c.CommandPath(), plural(len(names), "argument", "arguments"), args[len(names)])
 	}
 }
 
-// noArgs refuses arguments of a command that has none.
+// noArgs rejects all arguments.
 func noArgs(c *cobra.Command, args []string) error { return exactArgs()(c, args) }

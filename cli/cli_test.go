@@ -28,13 +28,13 @@ func TestUsage(t *testing.T) {
 	}{
 		{"run", "needs a pipeline file"},
 		{"run a b", "takes 1 argument"},
-		{"run no-such-file.yaml", "no pipeline file"},
+		{"run no-such-file.yaml", "pipeline file no-such-file.yaml does not exist"},
 		{"run --nonsense x", "--nonsense"},
 		{"server", "--data"},
 		{"lint", "needs a pipeline file"},
 		{"list gadgets", "sources, operators, sinks, functions"},
 		{"list -o xml", "text, json"},
-		{"topic create", "a topic's name"},
+		{"topic create", "a topic name"},
 		{"topic", "create, list, describe"},
 		{"server --data x --sync sometimes", "always, interval, os"},
 	} {
@@ -75,7 +75,7 @@ sinks:
   out: {from: few, stdout: {}}
 `
 
-// TestFaultsStartNothing: a fault has its place, reason and nearest name; status
+// TestFaultsStartNothing: an error has its position, reason and nearest name; status
 // is 2 and nothing was started.
 func TestFaultsStartNothing(t *testing.T) {
 	path := file(t, "wrong.yaml", wrongPipeline)

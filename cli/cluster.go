@@ -17,18 +17,18 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	return parentCommand("cluster", "Show the cluster, finalize an upgrade", a.clusterInfo(), a.clusterFinalize())
+	return parentCommand("cluster", "Describe the cluster or finalize an upgrade", a.clusterInfo(), a.clusterFinalize())
 }
 
-// clusterInfo is what cluster info shows.
+// clusterInfo is the output of cluster info.
 type clusterInfo struct {
 	ID         string         `json:"id"`
 	Controller int32          `json:"controller"`
 	Brokers    []brokerInfo   `json:"brokers"`
-	Topics     int            `json:"topics"` // without the log's own
+	Topics     int            `json:"topics"` // excluding internal topics
 	Partitions int            `json:"partitions"`
 	Features   []featureInfo  `json:"features"`
-	Quorum     *quorumInfo    `json:"quorum,omitempty"` // nil if the cluster does not tell
+	Quorum     *quorumInfo    `json:"quorum,omitempty"` // nil if unavailable
 	Offline    []offlinePlace `json:"offline,omitempty"`
 }
 
@@ -136,7 +136,7 @@ func askFeatures(ctx context.Context, conn *client.Connection) ([]featureInfo, e
 	return features, nil
 }
 
-// askQuorum is nil for a cluster that does not serve DescribeQuorum, or not to us.
+// askQuorum returns nil if DescribeQuorum is unsupported or not authorized.
 func askQuorum(ctx context.Context, conn *client.Connection) (*quorumInfo, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -195,8 +195,8 @@ func printCluster(c *cobra.Command, info clusterInfo) error {
 	return nil
 }
 
-// finalize asks by itself: kadm leaves out the broker's words, which name the levels
-// that there are, or the node that cannot.
+// finalize sends UpdateFeatures directly, because kadm drops the broker's message, which names
+// the supported levels or the node that lacks one.
 func finalize(ctx context.Context, conn *client.Connection, level int16, dryRun bool) error {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = dryRun
@@ -219,15 +219,15 @@ func (a *app) clusterFinalize() *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "finalize LEVEL",
-		Short: "Raise the cluster's feature level, after every node runs the new program",
+		Short: "Raise the cluster's feature level after upgrading every node",
 		Long: `Raise millrace.version, the level that decides which record versions and API
-ranges the cluster uses. Every node must run a program that knows it; there is no
-way back to a lower level. millrace cluster info shows the present one.`,
+ranges the cluster uses. Every node must support the new level, and it cannot be
+lowered again. millrace cluster info shows the current level.`,
 		Args: exactArgs("a level"),
 		RunE: func(c *cobra.Command, args []string) error {
 			level, err := strconv.ParseInt(args[0], 10, 16)
 			if err != nil || level < 1 {
-				return usagef("%q is not a level: they are numbers from 1", args[0])
+				return usagef("%q is not a level: use a positive integer", args[0])
 			}
 			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
 				if err := finalize(ctx, conn, int16(level), dryRun); err != nil {
@@ -243,6 +243,6 @@ way back to a lower level. millrace cluster info shows the present one.`,
 		},
 	}
 	r.flags(c)
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "check whether every node can, and change nothing")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check that every node supports the level")
 	return c
 }

@@ -21,11 +21,11 @@ func (a *app) configCommand() *cobra.Command {
 	return parentCommand("config", "Show and change the settings of topics, groups and brokers", a.configList(), a.configSet(), a.configUnset())
 }
 
-// resource is what has configs.
+// resource identifies the topic, group or broker that configs belong to.
 type resource struct {
 	topic  string
 	group  string
-	broker []int32 // none: the defaults of all
+	broker []int32 // empty for the cluster-wide defaults
 }
 
 func parseResource(s string) (resource, error) {
@@ -97,7 +97,7 @@ func (a *app) configList() *cobra.Command {
 	c.ValidArgsFunction = a.completeResource(&r)
 	r.flags(c)
 	outputFlag(c, &output)
-	c.Flags().BoolVar(&changed, "changed", false, "only what was set, not defaults")
+	c.Flags().BoolVar(&changed, "changed", false, "omit settings that come from defaults")
 	return c
 }
 
@@ -137,16 +137,16 @@ func (res resource) configs(ctx context.Context, conn *client.Connection) ([]con
 	return infos, nil
 }
 
-// unknownBroker is err, or that there is no such broker.
+// unknownBroker replaces err with a clearer error if the broker does not exist.
 func unknownBroker(ctx context.Context, adm *kadm.Client, id int32, err error) error {
 	brokers, listed := adm.ListBrokers(ctx)
 	if listed != nil || slices.Contains(brokers.NodeIDs(), id) {
 		return err
 	}
-	return fmt.Errorf("there is no broker %d (millrace cluster info names those that are)", id)
+	return fmt.Errorf("unknown broker %d (see millrace cluster info)", id)
 }
 
-// sourceName says in words where a setting comes from.
+// sourceName returns the display name of a config source.
 func sourceName(s kmsg.ConfigSource) string {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:
@@ -189,7 +189,7 @@ func (a *app) configSet() *cobra.Command {
 	}
 	c.ValidArgsFunction = a.completeResource(&r)
 	r.flags(c)
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "check the change, and change nothing")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
@@ -198,8 +198,8 @@ func (a *app) configUnset() *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "unset RESOURCE KEY...",
-		Short: "Put settings back to their defaults",
-		Long:  "Put settings back to their defaults.\n\n" + configResources,
+		Short: "Reset settings to their defaults",
+		Long:  "Reset settings to their defaults.\n\n" + configResources,
 		Args:  someArgs("a resource, like topic/NAME"),
 		RunE: func(c *cobra.Command, args []string) error {
 			var changes []kadm.AlterConfig
@@ -211,7 +211,7 @@ func (a *app) configUnset() *cobra.Command {
 	}
 	c.ValidArgsFunction = a.completeResource(&r)
 	r.flags(c)
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "check the change, and change nothing")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
@@ -262,7 +262,7 @@ func (res resource) alter(ctx context.Context, conn *client.Connection, changes 
 
 // completeResource offers resources for the first argument.
 func (a *app) completeResource(r *remote) cobra.CompletionFunc {
-	resources := a.completeWith(r, func(ctx context.Context, adm *kadm.Client) ([]string, error) {
+	return a.completeOne(r, func(ctx context.Context, adm *kadm.Client) ([]string, error) {
 		topics, err := topicNames(ctx, adm)
 		names := []string{"broker"}
 		for _, t := range topics {
@@ -277,10 +277,4 @@ func (a *app) completeResource(r *remote) cobra.CompletionFunc {
 		}
 		return names, err
 	})
-	return func(c *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return resources(c, args, toComplete)
-	}
 }

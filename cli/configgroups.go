@@ -11,8 +11,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// describeGroupConfigs asks for the configs of a group, which kadm has no words for. There
-// need not be such a group.
+// describeGroupConfigs fetches a group's configs, which kadm cannot. The group need not exist.
 func describeGroupConfigs(ctx context.Context, conn *client.Connection, group string) (kadm.ResourceConfigs, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms = true
@@ -25,7 +24,7 @@ func describeGroupConfigs(ctx context.Context, conn *client.Connection, group st
 	}
 	resp := answer.(*kmsg.DescribeConfigsResponse)
 	if len(resp.Resources) != 1 {
-		return nil, fmt.Errorf("the broker describes %d resources, one was asked for", len(resp.Resources))
+		return nil, fmt.Errorf("the broker described %d resources instead of one", len(resp.Resources))
 	}
 	r := resp.Resources[0]
 	all := kadm.ResourceConfig{Name: group, Err: kerr.ErrorForCode(r.ErrorCode), ErrMessage: deref(r.ErrorMessage)}

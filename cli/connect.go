@@ -21,23 +21,22 @@ const defaultListen = "127.0.0.1:9092"
 
 // remote is a cluster that a command talks to over the network.
 type remote struct {
-	brokers  string
-	timeout  time.Duration
-	security securityFlags
-	silent   bool // no word while it waits
-	// adjustable says that the command has --timeout.
-	adjustable bool
+	brokers    string
+	timeout    time.Duration
+	security   securityFlags
+	silent     bool      // print no notices or warnings
+	adjustable bool      // the command has a --timeout flag
 	stdin      io.Reader // nil is os.Stdin
 }
 
 func (r *remote) flags(c *cobra.Command) {
-	c.Flags().StringVarP(&r.brokers, "brokers", "b", defaultListen, "brokers to ask, host:port,...")
+	c.Flags().StringVarP(&r.brokers, "brokers", "b", defaultListen, "bootstrap brokers (host:port,...)")
 	r.adjustable = true
-	durationVar(c.Flags(), &r.timeout, "timeout", 10*time.Second, "how long to look for the brokers")
+	durationVar(c.Flags(), &r.timeout, "timeout", 10*time.Second, "how long to try connecting to the brokers")
 	r.security.flags(c)
 }
 
-// seeds splits the list of brokers; a host alone means Kafka's port.
+// seeds parses a broker list. The port defaults to 9092.
 func seeds(brokers string) ([]string, error) {
 	var all []string
 	for _, b := range strings.Split(brokers, ",") {
@@ -50,7 +49,7 @@ func seeds(brokers string) ([]string, error) {
 		}
 		_, port, err := net.SplitHostPort(b)
 		if n, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil || n == 0 {
-			return nil, usagef("--brokers has %q: write host:port, the port a number from 1 to 65535, an IPv6 address in brackets", b)
+			return nil, usagef("--brokers has %q: write host:port, with a port from 1 to 65535 and any IPv6 address in brackets", b)
 		}
 		all = append(all, b)
 	}
@@ -60,7 +59,7 @@ func seeds(brokers string) ([]string, error) {
 	return all, nil
 }
 
-// connection connects to the brokers and makes sure that one lets this command in.
+// connection connects and authenticates to the brokers.
 func (r *remote) connection(ctx context.Context) (*client.Connection, error) {
 	addrs, err := seeds(r.brokers)
 	if err != nil {
@@ -83,7 +82,7 @@ func (r *remote) connection(ctx context.Context) (*client.Connection, error) {
 	return conn, nil
 }
 
-// hints are what to do about a broker that refuses; the first whose cause fits counts.
+// hints maps connection errors to advice. The first match wins.
 var hints = []struct {
 	cause error
 	hint  string
@@ -91,22 +90,22 @@ var hints = []struct {
 	{client.ErrAuthentication, "check --user and the password, in --password-file or the variable " + passwordVariable},
 	{client.ErrMechanism, "choose another with --sasl-mechanism: " + strings.Join(client.Mechanisms, ", ")},
 	{client.ErrNoAuthentication, "leave out --user, or use the port of a listener with SASL"},
-	{client.ErrOtherName, "connect to a name that it is for, or say it with --tls-server-name"},
-	{client.ErrExpired, "give the broker a new one; if it is valid, check the clock of this machine"},
-	{client.ErrUntrusted, "name the authority that signed it with --tls-ca FILE"},
-	{client.ErrWantsCertificate, "show one with --tls-cert FILE and --tls-key FILE"},
-	{client.ErrCertificateRefused, "show one with --tls-cert and --tls-key that is valid, and signed by an authority that the broker knows (its --tls-client-ca)"},
+	{client.ErrOtherName, "connect to a name in the certificate, or set --tls-server-name"},
+	{client.ErrExpired, "renew the broker's certificate; if it is valid, check this machine's clock"},
+	{client.ErrUntrusted, "pass the CA that signed it with --tls-ca FILE"},
+	{client.ErrWantsCertificate, "provide one with --tls-cert FILE and --tls-key FILE"},
+	{client.ErrCertificateRefused, "use --tls-cert and --tls-key with a valid certificate, signed by a CA in the broker's --tls-client-ca"},
 	{client.ErrPlaintextBroker, "leave out the --tls flags, or use the port of a listener with TLS"},
 	{client.ErrHungUpOnTLS, "leave out the --tls flags, or use the port of a listener with TLS"},
-	{client.ErrTLSBroker, "add --tls, or --tls-ca FILE with the authority that signed its certificate"},
-	{client.ErrHungUpOnPlaintext, "add --tls, or --tls-ca FILE with the authority that signed its certificate"},
-	{client.ErrHungUpOnNobody, "add --user and --password-file; of a listener that demands certificates, --tls-cert and --tls-key"},
-	{client.ErrNotKafka, "use the port of a listener for Kafka clients: 9092 if nobody has chosen another"},
-	{client.ErrSilent, "is it the port of a listener for Kafka clients, and not one for HTTP like --admin-listen? If it has TLS, add --tls or --tls-ca FILE"},
-	{client.ErrHungUp, "the broker's log says why; its listener may want a certificate (--tls-cert, --tls-key) or a user (--user)"},
+	{client.ErrTLSBroker, "add --tls, or --tls-ca FILE with the CA that signed its certificate"},
+	{client.ErrHungUpOnPlaintext, "add --tls, or --tls-ca FILE with the CA that signed its certificate"},
+	{client.ErrHungUpOnNobody, "add --user and --password-file, or --tls-cert and --tls-key if the listener requires certificates"},
+	{client.ErrNotKafka, "use the port of a Kafka listener, 9092 by default"},
+	{client.ErrSilent, "check that this is a Kafka listener, not an HTTP port such as --admin-listen; if it uses TLS, add --tls or --tls-ca FILE"},
+	{client.ErrHungUp, "see the broker's log; the listener may require a certificate (--tls-cert, --tls-key) or a user (--user)"},
 }
 
-// refusal says what to do about brokers that cannot be reached or refuse.
+// refusal adds advice to a connection error.
 func refusal(brokers string, err error) error {
 	for _, h := range hints {
 		if errors.Is(err, h.cause) {
@@ -121,7 +120,7 @@ func refusal(brokers string, err error) error {
 	return fmt.Errorf("no broker at %s answers: %w (%s)", brokers, unreached(err), hint)
 }
 
-// unreached is what of an error says more than the address that was tried.
+// unreached strips the redundant address from a DNS or dial error.
 func unreached(err error) error {
 	var lookup *net.DNSError
 	var dial *net.OpError

@@ -75,9 +75,9 @@ func TestRefusals(t *testing.T) {
 		"no user":                           {secret, [][]string{ca}, []string{"probably requires a user", "--user"}},
 		"no user, in plaintext":             {open, nil, []string{"probably requires a user", "--user"}},
 		"nobody listens":                    {freeAddress(t), nil, []string{"connection refused", "is a node running there?"}},
-		"a web server":                      {strict.Addr().String(), nil, []string{"not a Kafka broker", "HTTP", "port of a listener for Kafka clients"}},
+		"a web server":                      {strict.Addr().String(), nil, []string{"not a Kafka broker", "HTTP", "port of a Kafka listener"}},
 		"TLS to a web server without":       {strings.TrimPrefix(web.URL, "http://"), [][]string{ca}, []string{"does not speak TLS", "leave out"}},
-		"a web server that waits":           {strings.TrimPrefix(web.URL, "http://"), nil, []string{"does not respond", "not one for HTTP like --admin-listen"}},
+		"a web server that waits":           {strings.TrimPrefix(web.URL, "http://"), nil, []string{"does not respond", "not an HTTP port such as --admin-listen"}},
 		"a host that is not there":          {"millrace.invalid:9092", nil, []string{"millrace.invalid", "check the name in --brokers"}},
 		"a certificate that nobody asks of": {secret, [][]string{ca, anna, own("certs")}, nil},
 	} {

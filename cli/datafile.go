@@ -19,28 +19,28 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// dataFile is a file of rows without a pipeline that describes it.
+// dataFile is a file of rows whose format and schema are inferred.
 type dataFile struct {
 	path   string
-	zone   string // of times that name none
+	zone   string // for times without a zone
 	format string
 	schema *columnar.Schema
 }
 
-// guessRows is how many lines a guess is made from.
+// guessRows is the number of lines sampled for inference.
 const guessRows = 1000
 
-// openData looks into a file: its name or its first character says the format, and its
-// first rows the types.
+// openData infers a file's format from its name or first character, and its schema from its
+// first rows.
 func openData(ctx context.Context, path, zone string) (*dataFile, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, usagef("there is no file %s", path)
+		return nil, usagef("file %s does not exist", path)
 	} else if err != nil {
 		return nil, usageError{err}
 	}
 	if !info.Mode().IsRegular() {
-		return nil, usagef("%s is no regular file, which it must be to be read twice", path)
+		return nil, usagef("%s is not a regular file; eval must read it twice", path)
 	}
 	f := &dataFile{path: path, zone: zone, format: "lines"}
 	var text bytes.Buffer
@@ -79,8 +79,8 @@ func openData(ctx context.Context, path, zone string) (*dataFile, error) {
 	return f, nil
 }
 
-// formatOf guesses a format by a file's name, less the suffix of a compressed one, or else
-// by what it begins with.
+// formatOf infers the format from the extension, ignoring a compression suffix, or else from
+// the first bytes.
 func formatOf(path string, text []byte) string {
 	name := strings.ToLower(path)
 	for _, packed := range []string{".gz", ".zst", ".bz2"} {
@@ -98,7 +98,7 @@ func formatOf(path string, text []byte) string {
 	return "lines"
 }
 
-// table takes the rows of a CSV file whose first line names the columns.
+// table samples CSV rows. The first line is the header.
 func (g *guess) table(text []byte) error {
 	r := csv.NewReader(bytes.NewReader(text))
 	r.LazyQuotes, r.FieldsPerRecord = true, -1
@@ -129,14 +129,14 @@ func (g *guess) table(text []byte) error {
 		}
 	}
 	for i := range g.columns {
-		if c := &g.columns[i]; c.kind == columnar.JSON { // numbers and other texts
+		if c := &g.columns[i]; c.kind == columnar.JSON { // a mix of numbers and text
 			c.kind = columnar.String
 		}
 	}
 	return nil
 }
 
-// read gives the file's rows to do until that says false. A batch is lent.
+// read passes each batch to do until it returns false. do must not retain the batch.
 func (f *dataFile) read(ctx context.Context, do func(*columnar.Batch, []connectors.DecodeError) bool) error {
 	source := map[string]any{"file": map[string]string{"path": f.path}, "format": f.format}
 	if f.schema != nil && f.format != "lines" {
@@ -150,7 +150,7 @@ func (f *dataFile) read(ctx context.Context, do func(*columnar.Batch, []connecto
 		}
 		source["schema"] = json.RawMessage(append(types, '}'))
 	}
-	text, err := json.Marshal(map[string]any{ // YAML, too
+	text, err := json.Marshal(map[string]any{ // JSON is valid YAML
 		"pipeline": "rows", "zone": f.zone, "sources": map[string]any{"rows": source}, "sinks": map[string]any{"out": map[string]any{"from": "rows", "stdout": nil}},
 	})
 	if err != nil {

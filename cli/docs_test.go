@@ -15,17 +15,17 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated pages")
 
-// TestDocs: docs/cli.md is what the commands say of themselves.
+// TestDocs: docs/cli.md matches the commands' help texts.
 func TestDocs(t *testing.T) {
 	const file = "../docs/cli.md"
 	var b bytes.Buffer
 	b.WriteString("# The command line\n\n<!-- Generated from the commands: go test ./cli -run TestDocs -update -->\n\n" +
-		"Exit status 0: the command did what it says. 1: it failed. 2: what it was given is wrong, and nothing was\n" +
+		"Exit status 0 means success, 1 means failure, and 2 means that the input was invalid and nothing was\n" +
 		"done. Commands that print lists take `-o json`. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
 		"prints a script that completes commands, flags, topics, groups and settings.\n")
 	root := (&app{}).root()
 	root.SetContext(context.Background())
-	b.WriteString("\n## Connecting\n\nEvery command that asks brokers has these flags.\n")
+	b.WriteString("\n## Connecting\n\nEvery command that connects to brokers takes these flags.\n")
 	connecting := &cobra.Command{}
 	new(remote).flags(connecting)
 	writeFlags(&b, connecting, nil)
@@ -114,6 +114,6 @@ func writeFlags(b *bytes.Buffer, c *cobra.Command, connecting *pflag.FlagSet) {
 		heading = ""
 	})
 	if asEverywhere {
-		b.WriteString("\nIt also has the flags of [Connecting](#connecting).\n")
+		b.WriteString("\nIt also takes the [connection flags](#connecting).\n")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/duration"
 )
 
-// durationVar is a flag for a length of time as pipelines have them, so also 7d.
+// durationVar defines a duration flag that accepts pipeline syntax, such as 7d.
 func durationVar(flags *pflag.FlagSet, to *time.Duration, name string, value time.Duration, usage string) {
 	*to = value
 	flags.Var((*durationValue)(to), name, usage)
@@ -39,7 +39,7 @@ func (v *durationValue) String() string {
 // Type implements pflag.Value.
 func (v *durationValue) Type() string { return "duration" }
 
-// timeAgo is the time that -1h30m means at now.
+// timeAgo parses a relative time such as -1h30m.
 func timeAgo(text string, now time.Time) (time.Time, bool) {
 	ago, ok := strings.CutPrefix(text, "-")
 	d, err := duration.Parse(ago)

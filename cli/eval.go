@@ -24,10 +24,10 @@ func (a *app) evalCommand() *cobra.Command {
 	var o evalOptions
 	c := &cobra.Command{
 		Use:   "eval EXPRESSION [FILE]",
-		Short: "Try an expression on a row, or on the rows of a file",
-		Long: `Try an expression of a pipeline: on nothing, on a row given as JSON, or on the rows of a file of
-JSON, CSV or text lines. The types of the columns are guessed from the values and shown; in a
-pipeline they are those of its schema.`,
+		Short: "Evaluate an expression on a row or on the rows of a file",
+		Long: `Evaluate a pipeline expression by itself, on a JSON row, or on the rows of a JSON, CSV or
+text file. Column types are inferred from the values and printed; in a pipeline they come
+from the schema.`,
 		Example: `  millrace eval 'price / 1e6 > 1' --row '{"price": 1500000}'
   millrace eval 'regex_extract(line, "from (\\S+)", 1)' auth.log -n 5`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ pipeline they are those of its schema.`,
 			case len(args) == 0:
 				return usagef("eval needs an expression, in quotes")
 			case len(args) > 2:
-				return usagef("eval takes an expression and a file, not also %q; put the expression in quotes", args[2])
+				return usagef("unexpected argument %q after the expression and the file; put the expression in quotes", args[2])
 			case len(args) == 2 && o.row != "":
 				return usagef("eval takes --row or a file, not both")
 			}
@@ -53,7 +53,7 @@ pipeline they are those of its schema.`,
 		},
 	}
 	c.Flags().StringVar(&o.row, "row", "", "a row, as a JSON object")
-	c.Flags().IntVarP(&o.count, "count", "n", 20, "how many rows of the file; 0 is all")
+	c.Flags().IntVarP(&o.count, "count", "n", 20, "number of rows to read from the file; 0 for all")
 	c.Flags().StringVar(&o.zone, "zone", "UTC", "the pipeline's time zone")
 	return c
 }
@@ -61,11 +61,11 @@ pipeline they are those of its schema.`,
 // evalOptions are the flags of eval.
 type evalOptions struct {
 	row, zone string
-	location  *time.Location // of zone
+	location  *time.Location // zone, resolved
 	count     int
 }
 
-// compile is expr.Compile with an error that shows the place.
+// compile is expr.Compile with an error that underlines the position.
 func (o *evalOptions) compile(text string, schema *columnar.Schema) (*expr.Program, error) {
 	p, err := expr.Compile(text, schema, expr.Options{Zone: o.location})
 	var fault *expr.Error
@@ -79,8 +79,7 @@ func (o *evalOptions) compile(text string, schema *columnar.Schema) (*expr.Progr
 	return p, err
 }
 
-// underlined is the line of a text with the runes from up to end, and a line that marks
-// them.
+// underlined returns the line of text that holds runes [from, end), with carets below them.
 func underlined(text string, from, end int) string {
 	runes := []rune(text)
 	from, end = min(from, len(runes)), min(end, len(runes))
@@ -94,7 +93,7 @@ func underlined(text string, from, end int) string {
 	return "  " + printable(line) + "\n  " + strings.Repeat(" ", drawn(before)) + strings.Repeat("^", max(1, drawn(printable(string(runes[from:from+marked])))))
 }
 
-// rowFault is an error of a row with its place in the expression.
+// rowFault underlines the part of the expression on which a row failed.
 func rowFault(err error) error {
 	var fault *expr.Fault
 	if errors.As(err, &fault) {
@@ -103,7 +102,7 @@ func rowFault(err error) error {
 	return err
 }
 
-// one evaluates the expression on a row, or on nothing.
+// one evaluates the expression once, on --row if given.
 func (o *evalOptions) one(out io.Writer, text string) error {
 	b := &columnar.Batch{Rows: 1}
 	var err error
@@ -134,7 +133,7 @@ func (o *evalOptions) one(out io.Writer, text string) error {
 	return nil
 }
 
-// rowBatch reads a row as a JSON record is read, with guessed types.
+// rowBatch decodes --row as a JSON record with inferred types.
 func (o *evalOptions) rowBatch() (*columnar.Batch, error) {
 	var g guess
 	if err := g.objects([]byte(o.row)); err != nil || g.rows != 1 {
@@ -158,7 +157,7 @@ func (o *evalOptions) rowBatch() (*columnar.Batch, error) {
 	return d.Flush(), nil
 }
 
-// file prints a table: the columns that the expression reads, and what comes out.
+// file prints the expression's input columns and result for each row of a file.
 func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string) error {
 	f, err := openData(ctx, path, o.zone)
 	if err != nil {
@@ -196,14 +195,14 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 			}
 		}
 		for _, e := range undecoded {
-			table = append(table, append(make([]string, len(p.Columns())+1), "no row: "+e.Err.Error()))
+			table = append(table, append(make([]string, len(p.Columns())+1), "cannot decode: "+e.Err.Error()))
 		}
 		return true
 	})
 	return errors.Join(err, failed, printTable(out, table))
 }
 
-// valueText is a value as JSON has it.
+// valueText formats a value as JSON.
 func valueText(t columnar.Type, col arrow.Array, row int) string {
 	text, err := codec.AppendJSON(nil, t, col, row)
 	if err != nil { // NaN and the infinities

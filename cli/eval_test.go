@@ -35,8 +35,8 @@ func TestEval(t *testing.T) {
 		{[]string{`int(b)`, "orders.json"}, 0, []string{`error: int: "x" is not an integer`}},
 		{[]string{`nothing`, "orders.json"}, 2, []string{"the file has the columns {a: float64"}},
 		{[]string{`upper(line)`, "notes", "-n", "1"}, 0, []string{`  1  "one two"  "ONE TWO"`}},
-		{[]string{"a", "missing"}, 2, []string{"there is no file missing"}},
-		{[]string{"a", "."}, 2, []string{"no regular file"}},
+		{[]string{"a", "missing"}, 2, []string{"file missing does not exist"}},
+		{[]string{"a", "."}, 2, []string{"not a regular file"}},
 		{[]string{"a", "+", "b"}, 2, []string{"put the expression in quotes"}},
 		{nil, 2, []string{"eval needs an expression"}},
 	} {

@@ -9,8 +9,7 @@ import (
 	millog "github.com/millrace/millrace/log"
 )
 
-// firstUser is a user who is made when a node starts and does not have him yet:
-// somebody has to be let in to make the others.
+// firstUser is the bootstrap user, created at startup if missing, who can then create others.
 type firstUser struct {
 	name     string
 	password passwordFile
@@ -18,11 +17,11 @@ type firstUser struct {
 
 func (u *firstUser) flags(c *cobra.Command) {
 	u.password.name = "first-user-password-file"
-	c.Flags().StringVar(&u.name, "first-user", "", "user to make if there is none of that name; with --authorize a super user")
-	u.password.flag(c, "--first-user; read only when he is made")
+	c.Flags().StringVar(&u.name, "first-user", "", "user to create at startup if missing; a super user with --authorize")
+	u.password.flag(c, "--first-user (read only when creating the user)")
 }
 
-// add makes the user before anybody can connect.
+// add creates the user. It runs before the node accepts connections.
 func (u *firstUser) add(ctx context.Context, n *millog.Node, logger *slog.Logger) error {
 	if u.name == "" || n.HasUser(u.name) {
 		return nil
@@ -34,6 +33,6 @@ func (u *firstUser) add(ctx context.Context, n *millog.Node, logger *slog.Logger
 	if _, err := n.AddUser(ctx, u.name, password); err != nil {
 		return usageError{err}
 	}
-	logger.Info("the first user was made", "user", u.name)
+	logger.Info("created the first user", "user", u.name)
 	return nil
 }

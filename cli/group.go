@@ -54,7 +54,7 @@ func (a *app) groupList() *cobra.Command {
 	return c
 }
 
-// listGroups asks twice, because an answer does not say a group's type.
+// listGroups also lists by type, because kadm's result omits a group's type.
 func listGroups(ctx context.Context, adm *kadm.Client, states []string) ([]groupInfo, error) {
 	all, err := adm.ListGroups(ctx, states...)
 	if err != nil {
@@ -71,7 +71,7 @@ func listGroups(ctx context.Context, adm *kadm.Client, states []string) ([]group
 	infos := []groupInfo{}
 	for _, g := range all.Sorted() {
 		info := groupInfo{g.Group, "classic", g.State, g.ProtocolType, g.Coordinator}
-		_, isClassic := classic[g.Group] // brokers that know no types name every group for every type
+		_, isClassic := classic[g.Group] // older brokers ignore the type filter
 		if _, ok := consumer[g.Group]; ok && !isClassic {
 			info.Type = "consumer"
 		}
@@ -86,7 +86,7 @@ func (a *app) groupDescribe() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show groups' members, offsets and lag",
-		Args:  someArgs("a group's name"),
+		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				groups := []groupDetail{}
@@ -148,7 +148,7 @@ func printGroup(c *cobra.Command, g groupDetail) error {
 	return nil
 }
 
-// offsetText is an offset or a lag, or a dash where there is none.
+// offsetText formats an offset or lag, or "-" for nil.
 func offsetText(o *int64) string {
 	if o == nil {
 		return "-"
@@ -162,7 +162,7 @@ func (a *app) groupDelete() *cobra.Command {
 		Use:   "delete GROUP...",
 		Short: "Delete groups and their offsets",
 		Long:  "Delete groups and their offsets. A group must have no members.",
-		Args:  someArgs("a group's name"),
+		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				responses, err := adm.DeleteGroups(ctx, args...)
@@ -192,9 +192,9 @@ func (a *app) groupForget() *cobra.Command {
 	var topics []string
 	c := &cobra.Command{
 		Use:   "offset-delete GROUP --topic TOPIC[:PARTITION,...]",
-		Short: "Delete a group's offsets of some topics",
-		Long:  "Delete a group's offsets of some topics. The group must not be subscribed to them.",
-		Args:  exactArgs("a group's name"),
+		Short: "Delete a group's offsets for the given topics",
+		Long:  "Delete a group's offsets for the given topics. The group must not be subscribed to them.",
+		Args:  exactArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(topics) == 0 {
 				return usagef("%s needs --topic", c.CommandPath())
@@ -216,7 +216,7 @@ func (a *app) groupForget() *cobra.Command {
 					errs = append(errs, fmt.Errorf("%s/%d: %w", topic, partition, err))
 				})
 				if len(errs) == 0 {
-					fmt.Fprintf(c.OutOrStdout(), "deleted %s of %s\n", plural(len(chosen.IntoList()), "topic's offsets", "topics' offsets"), args[0])
+					fmt.Fprintf(c.OutOrStdout(), "deleted the offsets of %s for %s\n", args[0], plural(len(chosen.IntoList()), "topic", "topics"))
 				}
 				return errors.Join(errs...)
 			})
@@ -229,8 +229,7 @@ func (a *app) groupForget() *cobra.Command {
 	return c
 }
 
-// parsePartitions reads TOPIC and TOPIC:0,1,2. A topic alone is there with no
-// partitions, which means all.
+// parsePartitions parses TOPIC and TOPIC:0,1,2. A bare topic gets an empty set, meaning all.
 func parsePartitions(args []string) (kadm.TopicsSet, error) {
 	set := kadm.TopicsSet{}
 	for _, arg := range args {
@@ -253,8 +252,7 @@ func parsePartitions(args []string) (kadm.TopicsSet, error) {
 	return set, nil
 }
 
-// wholeTopics fills in the partitions of topics that stand without any, and names the
-// first topic or partition that is not there.
+// wholeTopics fills in all partitions of bare topics. It fails on an unknown topic or partition.
 func wholeTopics(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) error {
 	if len(set) == 0 {
 		return nil
@@ -266,14 +264,14 @@ func wholeTopics(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) erro
 	for _, topic := range sortedKeys(set) {
 		d := details[topic]
 		if errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
-			return fmt.Errorf("topic %s: there is no such topic (millrace topic list names those that are)", topic)
+			return fmt.Errorf("topic %s does not exist (see millrace topic list)", topic)
 		}
 		if d.Err != nil {
 			return fmt.Errorf("topic %s: %w", topic, d.Err)
 		}
 		for _, p := range sortedKeys(set[topic]) {
 			if _, ok := d.Partitions[p]; !ok {
-				return fmt.Errorf("topic %s has no partition %d, only %d of them from 0 on", topic, p, len(d.Partitions))
+				return fmt.Errorf("topic %s has no partition %d; it has %d, numbered from 0", topic, p, len(d.Partitions))
 			}
 		}
 		if len(set[topic]) == 0 {

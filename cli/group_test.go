@@ -37,7 +37,7 @@ func TestGroups(t *testing.T) {
 
 	run("group", "describe", "billing").want(t, 1, "no such group", "group list")
 	run("group", "describe", "billing", "-o", "json").want(t, 1, "[]") // was null, which scripts cannot loop over
-	run("group", "seek", "billing", "--to", "start").want(t, 1, "committed nothing", "--topic")
+	run("group", "seek", "billing", "--to", "start").want(t, 1, "no committed offsets", "--topic")
 	run("group", "seek", "billing", "--to", "start", "--topic", "nowhere").want(t, 1, "nowhere")
 	run("group", "seek", "billing").want(t, 2, "--to")
 	run("group", "seek", "billing", "--to", "4", "--topic", "orders:1", "--dry-run").want(t, 0)
@@ -118,7 +118,7 @@ func TestTopicAlterations(t *testing.T) {
 		run("topic", "trim", "orders:0", "--before", "99", dry).want(t, 1, "orders/0 ends at 3")
 		run("topic", "trim", "orders:7", "--before", "1", dry).want(t, 1, "orders has no partition 7")
 	}
-	run("topic", "trim", "elsewhere", "--before", "1").want(t, 1, "elsewhere", "no such topic")
+	run("topic", "trim", "elsewhere", "--before", "1").want(t, 1, "elsewhere", "topic elsewhere does not exist")
 	run("topic", "trim", "orders:0", "--before", "end", "--dry-run").want(t, 0, "3")
 	run("topic", "trim", "orders:0", "--before", "2").want(t, 0, "orders")
 	run("topic", "create", "none", "-p", "0").want(t, 2, "--partitions 0", "at least 1")

@@ -12,15 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// groupDetail is a group as describe shows it: one shape for both kinds of groups,
-// the classic ones whose clients assign partitions and the consumer groups of
-// KIP-848 whose coordinator does.
+// groupDetail is the output of group describe, for both classic groups (client-side
+// assignment) and KIP-848 consumer groups (assignment by the coordinator).
 type groupDetail struct {
 	Group       string           `json:"group"`
 	Type        string           `json:"type"`
 	State       string           `json:"state"`
 	Assignor    string           `json:"assignor,omitempty"`
-	Epoch       *int32           `json:"epoch,omitempty"` // of a consumer group
+	Epoch       *int32           `json:"epoch,omitempty"` // KIP-848 only
 	Coordinator int32            `json:"coordinator"`
 	Members     []memberInfo     `json:"members"`
 	Partitions  []groupPartition `json:"partitions"`
@@ -33,16 +32,15 @@ type memberInfo struct {
 	InstanceID *string            `json:"instance_id,omitempty"`
 	ClientID   string             `json:"client_id"`
 	Host       string             `json:"host"`
-	Epoch      *int32             `json:"epoch,omitempty"` // of a member of a consumer group
+	Epoch      *int32             `json:"epoch,omitempty"` // KIP-848 only
 	Assigned   map[string][]int32 `json:"assigned"`
 }
 
-// groupPartition is a partition that a group has committed in or that one of its
-// members has.
+// groupPartition is a partition that has a committed offset or is assigned to a member.
 type groupPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"` // nil: nothing
+	Committed *int64 `json:"committed"` // nil if none
 	Start     *int64 `json:"start"`
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"` // nil if nothing is committed
@@ -53,7 +51,7 @@ type groupPartition struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// describeGroup asks for everything that describe shows.
+// describeGroup fetches a group's members, offsets and lag.
 func describeGroup(ctx context.Context, adm *kadm.Client, name string) (groupDetail, error) {
 	g, err := groupMembers(ctx, adm, name)
 	if err != nil {
@@ -96,7 +94,7 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (groupDet
 	return g, nil
 }
 
-// measure fills in where the partitions begin and end, and the lag.
+// measure fills in each partition's start offset, end offset and lag.
 func (g *groupDetail) measure(ctx context.Context, adm *kadm.Client, parts map[string]map[int32]*groupPartition) error {
 	g.Partitions = []groupPartition{}
 	topics := sortedKeys(parts)
@@ -118,7 +116,7 @@ func (g *groupDetail) measure(ctx context.Context, adm *kadm.Client, parts map[s
 			end, endOK := ends.Lookup(topic, p)
 			switch {
 			case !endOK || !startOK:
-				part.Error = "the topic or partition does not exist any more"
+				part.Error = "the topic or partition no longer exists"
 			case errors.Join(start.Err, end.Err) != nil:
 				part.Error = errors.Join(start.Err, end.Err).Error()
 			default:
@@ -143,7 +141,7 @@ func (g *groupDetail) addLag(p *groupPartition) {
 	*g.Lag += lag
 }
 
-// groupMembers is a group without its offsets.
+// groupMembers describes a group without its offsets.
 func groupMembers(ctx context.Context, adm *kadm.Client, name string) (groupDetail, error) {
 	classic, err := adm.DescribeGroups(ctx, name)
 	if err != nil {
@@ -158,7 +156,7 @@ func groupMembers(ctx context.Context, adm *kadm.Client, name string) (groupDeta
 		return consumerGroup(consumer[name]), nil
 	}
 	if d.Err == nil || errors.Is(d.Err, kerr.GroupIDNotFound) {
-		return groupDetail{}, errors.New("there is no such group (millrace group list names those that are)")
+		return groupDetail{}, errors.New("no such group (see millrace group list)")
 	}
 	return groupDetail{}, withMessage(d.Err, d.ErrMessage)
 }
@@ -198,7 +196,6 @@ func consumerGroup(d kadm.DescribedConsumerGroup) groupDetail {
 	return g
 }
 
-// parsePartition reads a partition's number.
 func parsePartition(s string) (int32, error) {
 	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
 	if err != nil || n < 0 {

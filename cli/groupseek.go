@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// seekFlags are those of group seek.
+// seekFlags holds the flags of group seek.
 type seekFlags struct {
 	remote  remote
 	to      string
@@ -24,7 +24,7 @@ type seekFlags struct {
 	output  string
 }
 
-// seekResult is one partition's move.
+// seekResult is the outcome for one partition.
 type seekResult struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -41,16 +41,16 @@ func (a *app) groupSeek() *cobra.Command {
 		Long: `Set a group's committed offsets. The group must have no members: stop its consumers first.
 
 WHERE is one of
-  start, end                the first offset, the one after the last
-  12345                     an offset, kept within each partition's range
-  2026-01-31T12:00:00Z      the first record of that time or later (RFC 3339)
-  -2h30m                    the same, for so long ago
+  start, end                the partition's start or end offset
+  12345                     an offset, clamped to each partition's range
+  2026-01-31T12:00:00Z      the first record at or after that time (RFC 3339)
+  -2h30m                    the same, relative to now
 
-Without --topic it moves every topic in which the group has committed.`,
+Without --topic it applies to every topic for which the group has committed offsets.`,
 		Example: `  millrace group seek billing --to start
   millrace group seek billing --to -1h --topic orders --dry-run
   millrace group seek billing-new --to-group billing`,
-		Args: exactArgs("a group's name"),
+		Args: exactArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if (f.to == "") == (f.toGroup == "") {
 				return usagef("%s needs either --to or --to-group", c.CommandPath())
@@ -78,9 +78,9 @@ Without --topic it moves every topic in which the group has committed.`,
 	outputFlag(c, &f.output)
 	flags := c.Flags()
 	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time (RFC 3339), or a duration ago")
-	flags.StringVar(&f.toGroup, "to-group", "", "take another group's offsets")
-	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: what the group has committed)")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would change, and change nothing")
+	flags.StringVar(&f.toGroup, "to-group", "", "copy another group's offsets")
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would change")
 	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("topic", a.completeWith(&f.remote, topicNames))
 	_ = c.RegisterFlagCompletionFunc("to-group", a.completeWith(&f.remote, groupNames))
@@ -95,7 +95,7 @@ func (f *seekFlags) print(c *cobra.Command, results []seekResult) error {
 	return printList(c.OutOrStdout(), f.output, results, rows)
 }
 
-// target is where a seek goes.
+// target is the destination of a seek.
 type target struct {
 	kind   targetKind
 	offset int64
@@ -111,7 +111,7 @@ const (
 	toTime
 )
 
-// parseTarget reads what --to says; "" is toStart, which nobody uses then.
+// parseTarget parses --to. An empty value means that --to-group is set and the result is unused.
 func parseTarget(s string, now time.Time) (target, error) {
 	switch s {
 	case "", "start":
@@ -156,7 +156,7 @@ func (f *seekFlags) seek(ctx context.Context, adm *kadm.Client, group string, to
 		return nil, err
 	}
 	if len(wanted) == 0 {
-		return nil, fmt.Errorf("group %s has committed nothing: name the topics with --topic", group)
+		return nil, fmt.Errorf("group %s has no committed offsets: name the topics with --topic", group)
 	}
 	return f.commit(ctx, adm, group, prior, wanted)
 }
@@ -183,13 +183,12 @@ func (f *seekFlags) commit(ctx context.Context, adm *kadm.Client, group string, 
 		results = append(results, r)
 	}
 	if failed > 0 {
-		return results, fmt.Errorf("%s of %d were not moved", plural(failed, "partition", "partitions"), len(results))
+		return results, fmt.Errorf("failed to seek %s of %d", plural(failed, "partition", "partitions"), len(results))
 	}
 	return results, nil
 }
 
-// mustBeEmpty refuses a group that consumers are in: they would overwrite what is
-// committed, or be thrown out.
+// mustBeEmpty rejects a group with members, which would overwrite the new offsets or be evicted.
 func mustBeEmpty(ctx context.Context, adm *kadm.Client, group string) error {
 	listed, err := adm.ListGroups(ctx)
 	if err != nil {
@@ -202,10 +201,10 @@ func mustBeEmpty(ctx context.Context, adm *kadm.Client, group string) error {
 	return nil
 }
 
-// committedOffsets are a group's, without those that are none.
+// committedOffsets returns a group's offsets, omitting partitions without one.
 func committedOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.Offsets, error) {
 	responses, err := adm.FetchOffsets(ctx, group)
-	if errors.Is(err, kerr.GroupIDNotFound) { // some brokers say so of a group that has committed nothing
+	if errors.Is(err, kerr.GroupIDNotFound) { // some brokers' response for a group without commits
 		return kadm.Offsets{}, nil
 	}
 	if err != nil {
@@ -219,7 +218,7 @@ func committedOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm
 	return offsets, nil
 }
 
-// otherGroup are the offsets of a group to copy from, of all topics or the chosen.
+// otherGroup returns the offsets to copy from a group, restricted to chosen unless it is empty.
 func otherGroup(ctx context.Context, adm *kadm.Client, group string, chosen kadm.TopicsSet) (kadm.Offsets, error) {
 	offsets, err := committedOffsets(ctx, adm, group)
 	if err != nil {
@@ -229,12 +228,12 @@ func otherGroup(ctx context.Context, adm *kadm.Client, group string, chosen kadm
 		offsets.KeepFunc(func(o kadm.Offset) bool { return chosen.Lookup(o.Topic, o.Partition) })
 	}
 	if len(offsets) == 0 {
-		return nil, fmt.Errorf("group %s has committed nothing there", group)
+		return nil, fmt.Errorf("group %s has no committed offsets to copy", group)
 	}
 	return offsets, nil
 }
 
-// find asks where the target is in each partition.
+// find resolves the target to an offset in each partition.
 func (t target) find(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSet) (kadm.Offsets, error) {
 	if len(chosen) == 0 {
 		return nil, nil
@@ -271,7 +270,7 @@ func (t target) find(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSe
 		case toOffset:
 			offset = min(max(t.offset, start.Offset), end.Offset)
 		case toTime:
-			if at.Offset >= 0 { // else nothing is that late
+			if at.Offset >= 0 { // otherwise all records are older
 				offset = at.Offset
 			}
 		}
@@ -279,7 +278,7 @@ func (t target) find(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSe
 	})
 	if len(missing) > 0 {
 		slices.Sort(missing)
-		return nil, fmt.Errorf("no offsets of %s: the topic or partition does not exist", strings.Join(missing, ", "))
+		return nil, fmt.Errorf("no offsets for %s: the topic or partition does not exist", strings.Join(missing, ", "))
 	}
 	return found, nil
 }

@@ -18,7 +18,7 @@ func TestSeekWhereUnknownGroupsAreRefused(t *testing.T) {
 	run := func(args ...string) outcome {
 		return millrace(t, "", append(args, "--brokers", c.ListenAddrs()[0])...)
 	}
-	run("group", "seek", "billing", "--to", "end").want(t, 1, "committed nothing", "--topic")
+	run("group", "seek", "billing", "--to", "end").want(t, 1, "no committed offsets", "--topic")
 	run("group", "seek", "billing", "--to", "start", "--topic", "orders").want(t, 0, "orders")
 	run("group", "describe", "billing").want(t, 0, "Empty")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// guess finds out which columns rows have of which nobody has said it, and of which types.
+// guess infers a schema from sample rows.
 type guess struct {
 	columns []guessedColumn
 	at      map[string]int
@@ -21,10 +21,10 @@ type guess struct {
 type guessedColumn struct {
 	name string
 	kind columnar.Kind // Invalid: all values so far are null
-	rows int           // that have a value
+	rows int           // rows with a non-null value
 }
 
-// add takes a value of the current row, as JSON has it.
+// add records a decoded JSON value of the current row.
 func (g *guess) add(name string, value any) {
 	i, known := g.at[name]
 	if !known {
@@ -43,8 +43,8 @@ func (g *guess) add(name string, value any) {
 	c.kind = commonKind(c.kind, kindOf(value))
 }
 
-// objects takes JSON objects as rows: one after the other, or in an array. It reads up to
-// the first fault, which whoever reads the rows will meet, too.
+// objects samples a sequence or array of JSON objects. It stops at the first error, which the
+// real decoder will hit too.
 func (g *guess) objects(text []byte) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
@@ -82,9 +82,9 @@ func (g *guess) objects(text []byte) error {
 	}
 }
 
-var errNoObject = errors.New("a row is a JSON object")
+var errNoObject = errors.New("a row must be a JSON object")
 
-// schema is what all rows so far fit into.
+// schema returns a schema that fits all sampled rows.
 func (g *guess) schema() (*columnar.Schema, error) {
 	var columns []columnar.Column
 	for _, c := range g.columns {
@@ -97,7 +97,7 @@ func (g *guess) schema() (*columnar.Schema, error) {
 	return columnar.NewSchema(columns...)
 }
 
-// timeText is how times begin that nobody takes for other text.
+// timeText matches the start of an unambiguous timestamp.
 var timeText = regexp.MustCompile(`^\d{4}-\d\d-\d\d([T ]\d\d:\d\d|$)`)
 
 func kindOf(value any) columnar.Kind {
@@ -118,7 +118,7 @@ func kindOf(value any) columnar.Kind {
 	return columnar.JSON
 }
 
-// commonKind is the kind of a column with values of both.
+// commonKind returns a kind that can hold values of both a and b.
 func commonKind(a, b columnar.Kind) columnar.Kind {
 	pair := func(x, y columnar.Kind) bool { return a == x && b == y || a == y && b == x }
 	switch {
@@ -132,10 +132,10 @@ func commonKind(a, b columnar.Kind) columnar.Kind {
 	return columnar.JSON
 }
 
-// plainNumber is a number as programs write it; 007 is a text.
+// plainNumber matches a JSON number, so 007 stays a string.
 var plainNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$`)
 
-// cellValue is what a text without quotes, as of CSV, probably means.
+// cellValue infers the value of a CSV cell.
 func cellValue(text string) any {
 	switch {
 	case text == "":

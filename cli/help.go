@@ -12,8 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Help is as wide as the terminal, within these bounds; what is no terminal gets the
-// lesser.
+// Help wraps at the terminal's width within these bounds, and at minHelp without a terminal.
 const (
 	minHelp = 80
 	maxHelp = 120
@@ -21,8 +20,7 @@ const (
 
 func init() { cobra.AddTemplateFunc("foldedFlags", foldedFlags) }
 
-// foldHelp has the flags in the help of all commands folded: some need three lines to
-// say what they take.
+// foldHelp makes every command wrap its flag descriptions, some of which need three lines.
 func foldHelp(root *cobra.Command) {
 	root.SetUsageTemplate(strings.NewReplacer(
 		".LocalFlags.FlagUsages", "foldedFlags .LocalFlags",
@@ -34,11 +32,11 @@ func foldedFlags(f *pflag.FlagSet) string {
 	return foldFlags(f.FlagUsages(), max(minHelp, min(columns(os.Stdout), maxHelp)))
 }
 
-// flagLine is a flag with its type, and what it does.
+// flagLine splits a usage line into the flag with its type, and the description.
 var flagLine = regexp.MustCompile(`^( +(?:-\w, )?--[\w-]+(?: \w+)?)\s*(.*)$`)
 
-// foldFlags lays out what pflag says of flags, a line each, in width columns. What a
-// flag does begins in the same column for all; long names have a line of their own.
+// foldFlags wraps pflag's usage lines to width and aligns the descriptions. A long flag name
+// gets its own line.
 func foldFlags(usages string, width int) string {
 	const column = 30
 	var b strings.Builder
@@ -61,7 +59,7 @@ func foldFlags(usages string, width int) string {
 	return b.String()
 }
 
-// misspelt is what is wrong with the name of a command, before its flags are looked at.
+// misspelt rejects an unknown command before its flags are parsed.
 func misspelt(root *cobra.Command, args []string) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return nil
@@ -75,10 +73,10 @@ func misspelt(root *cobra.Command, args []string) error {
 			return nil
 		}
 	}
-	return usagef("there is no command %q%s (millrace --help lists those that there are)", name, didYouMean(root, name))
+	return usagef("unknown command %q%s (run millrace --help for a list)", name, didYouMean(root, name))
 }
 
-// didYouMean names the child of c that was probably meant.
+// didYouMean suggests the subcommand of c closest to name.
 func didYouMean(c *cobra.Command, name string) string {
 	var known []string
 	for _, child := range c.Commands() {

@@ -14,9 +14,9 @@ import (
 // tried.
 func TestMisspeltCommandsAreWhatIsComplainedOf(t *testing.T) {
 	for args, want := range map[string]string{
-		"topc list":                 `there is no command "topc"; did you mean topic?`,
+		"topc list":                 `unknown command "topc"; did you mean topic?`,
 		"topc list -b x --nonsense": `did you mean topic?`,
-		"frobnicate":                `there is no command "frobnicate" (millrace --help lists`,
+		"frobnicate":                `unknown command "frobnicate" (run millrace --help`,
 		"topic lst -b x":            `millrace topic has no command "lst"`,
 		"topic lst -o json":         "did you mean list?",
 		"topic":                     "needs one of create, list",

@@ -17,7 +17,7 @@ type consumed struct {
 	Key       *string          `json:"key"`
 	Value     *string          `json:"value"`
 	Headers   []consumedHeader `json:"headers,omitempty"`
-	Base64    bool             `json:"base64,omitempty"` // keys and values are, those of headers too
+	Base64    bool             `json:"base64,omitempty"` // all keys and values, including headers, are encoded
 }
 
 type consumedHeader struct {

@@ -192,7 +192,7 @@ func (l *life) advanced(t *testing.T, events int64) moment {
 }
 
 // run starts the process. Without a moment to be killed at it runs until it has
-// read everything and is then ended by SIGTERM. It says whether that was so.
+// read everything and is then ended by SIGTERM. It reports whether that happened.
 func (l *life) run(t *testing.T, kill moment) bool {
 	t.Helper()
 	addr := freeAddress(t)

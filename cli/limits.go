@@ -2,8 +2,7 @@ package cli
 
 import "github.com/spf13/cobra"
 
-// limitFlags bound what clients of a node may hold. Quotas, which bound how much they
-// may use in a second, are set while it runs.
+// limitFlags holds a node's connection limits. Rate quotas are set at run time instead.
 type limitFlags struct {
 	connections, perAddress int
 	unauthenticated         int
@@ -11,8 +10,8 @@ type limitFlags struct {
 }
 
 func (f *limitFlags) flags(c *cobra.Command) {
-	c.Flags().IntVar(&f.connections, "max-connections", 0, "connections of all clients (default 4096)")
-	c.Flags().IntVar(&f.perAddress, "max-connections-per-address", 0, "connections of one address (default a quarter of all; this machine's may be all)")
-	c.Flags().IntVar(&f.unauthenticated, "max-connections-unauthenticated", 0, "connections that have not done yet what their listener demands, of all clients (default an eighth of all, from 64 to 1024)")
-	c.Flags().StringToIntVar(&f.ofAddress, "max-connections-of", nil, "ADDRESS=N for an address with a limit of its own, 0 for none; may be repeated")
+	c.Flags().IntVar(&f.connections, "max-connections", 0, "maximum number of client connections (default 4096)")
+	c.Flags().IntVar(&f.perAddress, "max-connections-per-address", 0, "maximum connections from one address (default a quarter of the total; local clients may use all)")
+	c.Flags().IntVar(&f.unauthenticated, "max-connections-unauthenticated", 0, "maximum connections that have not yet authenticated (default an eighth of the total, from 64 to 1024)")
+	c.Flags().StringToIntVar(&f.ofAddress, "max-connections-of", nil, "ADDRESS=N overrides the limit for one address, or lifts it with 0; repeatable")
 }

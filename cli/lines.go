@@ -10,18 +10,17 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Bounds of what lines reads ahead.
+// Read-ahead limits.
 const (
 	maxLine  = 16 << 20 // one line
-	maxChunk = 1 << 20  // lines handed over together; one line may be longer
+	maxChunk = 1 << 20  // one chunk, unless a single line is longer
 )
 
-// lines reads lines and hands them over in chunks, each of what is there without
-// waiting, so that a fast input comes in large chunks and a slow one line by line.
+// lines delivers input in chunks of the lines available without blocking: fast input arrives
+// in large chunks, slow input line by line.
 //
-// A read of a terminal or a pipe cannot be interrupted, so it has a goroutine of
-// its own. It holds at most one chunk ahead and ends with the input, or with the
-// next line after done is closed.
+// Reading a terminal or pipe cannot be interrupted, so a goroutine does it. The goroutine
+// stays at most one chunk ahead, and exits at EOF or on the first line after done is closed.
 type lines struct {
 	chunks chan [][]byte
 	done   chan struct{}
@@ -34,7 +33,7 @@ func readLines(in io.Reader) *lines {
 	return l
 }
 
-// stop tells the reading goroutine that nobody listens any more.
+// stop signals the reading goroutine to exit.
 func (l *lines) stop() { close(l.done) }
 
 func (l *lines) read(input io.Reader) {
@@ -65,17 +64,17 @@ func (l *lines) read(input io.Reader) {
 	}
 }
 
-// unmarked is a text without the byte order mark that programs on Windows begin theirs
-// with. The mark says what the text is, UTF-8 or UTF-16; it comes out as UTF-8.
+// unmarked removes a byte order mark, as written by Windows programs, and converts to UTF-8 if
+// the mark indicates UTF-16.
 func unmarked(in io.Reader) io.Reader {
 	b := bufio.NewReader(in)
-	if first, _ := b.Peek(1); len(first) == 0 || first[0] < 0xef { // what cannot be a mark is not waited for
+	if first, _ := b.Peek(1); len(first) == 0 || first[0] < 0xef { // not a BOM: do not block for more bytes
 		return b
 	}
 	return transform.NewReader(b, unicode.BOMOverride(transform.Nop))
 }
 
-// hand waits until the chunk is taken; false says that nobody will take another.
+// hand blocks until the chunk is received. It returns false after stop.
 func (l *lines) hand(chunk [][]byte) bool {
 	select {
 	case l.chunks <- chunk:
@@ -90,8 +89,7 @@ func (l *lines) hand(chunk [][]byte) bool {
 	}
 }
 
-// readLine is the next line without its end, "\n" or "\r\n". The last one of an
-// input may have none and then comes with io.EOF.
+// readLine returns the next line without "\n" or "\r\n". An unterminated one comes with io.EOF.
 func readLine(in *bufio.Reader) ([]byte, error) {
 	var line []byte
 	for {
@@ -113,7 +111,7 @@ func readLine(in *bufio.Reader) ([]byte, error) {
 	}
 }
 
-// hasLine says whether a whole line can be read without waiting.
+// hasLine reports whether a whole line is buffered.
 func hasLine(in *bufio.Reader) bool {
 	ahead, _ := in.Peek(in.Buffered())
 	return bytes.IndexByte(ahead, '\n') >= 0

@@ -15,7 +15,7 @@ import (
 	millog "github.com/millrace/millrace/log"
 )
 
-// listenFlags say where a node listens, and for whom.
+// listenFlags configures a node's listeners.
 type listenFlags struct {
 	listen         []string
 	advertise      string
@@ -30,19 +30,19 @@ func (l *listenFlags) flags(c *cobra.Command) {
 	f.StringArrayVar(&l.listen, "listen", []string{defaultListen},
 		"where Kafka clients connect: [PROTOCOL://]HOST:PORT[?SETTING=VALUE&...] with PROTOCOL one of plaintext, ssl, "+
 			"sasl_plaintext, sasl_ssl, and settings advertise=HOST:PORT, client-cert=none, request or require, "+
-			"mechanisms=A,B and name=NAME; repeatable; none for nowhere")
-	f.StringVar(&l.advertise, "advertise", "", "host:port that clients are told, of a single --listen (default: the one they came to)")
+			"mechanisms=A,B and name=NAME; repeatable; none to disable")
+	f.StringVar(&l.advertise, "advertise", "", "host:port advertised to clients, with a single --listen (default: the address they connected to)")
 	shownTo := "clients of TLS listeners"
 	if f.Lookup("brokers") != nil {
 		shownTo += ", or to --brokers"
 	}
 	l.pair.flags(c, shownTo)
-	f.StringVar(&l.clientCA, "tls-client-ca", "", "PEM file with the authorities that sign certificates of clients; ssl listeners then require one")
-	f.StringVar(&l.principalRules, "principal-rules", "", "what user a client's certificate is, as Kafka's ssl.principal.mapping.rules (default: its whole name)")
-	durationVar(f, &l.session, "sasl-session", 0, "how long an authentication holds until the client must renew it (default: as long as the connection)")
+	f.StringVar(&l.clientCA, "tls-client-ca", "", "PEM file with the CAs for client certificates; ssl listeners then require one")
+	f.StringVar(&l.principalRules, "principal-rules", "", "rules that map a client certificate to a user, like Kafka's ssl.principal.mapping.rules (default: the full subject)")
+	durationVar(f, &l.session, "sasl-session", 0, "time after which a client must re-authenticate (default: never)")
 }
 
-// options are the listeners, none for --listen none. The error has every fault.
+// options returns the listeners, or nil for --listen none. It reports all errors at once.
 func (l *listenFlags) options() ([]millog.ListenerOptions, error) {
 	if slices.Equal(l.listen, []string{"none"}) {
 		return nil, nil
@@ -62,7 +62,7 @@ func (l *listenFlags) options() ([]millog.ListenerOptions, error) {
 	}
 	if l.advertise != "" {
 		if len(l.listen) > 1 {
-			faults = append(faults, errors.New("--advertise is for a single --listen: write ?advertise=HOST:PORT behind each"))
+			faults = append(faults, errors.New("--advertise is for a single --listen: append ?advertise=HOST:PORT to each"))
 		} else if len(all) == 1 {
 			all[0].Advertised = l.advertise
 			if err := all[0].Validate(); err != nil {
@@ -76,8 +76,8 @@ func (l *listenFlags) options() ([]millog.ListenerOptions, error) {
 	return all, nil
 }
 
-// readable reads the files of TLS before anything is started: one that is not there yet
-// is no reason to try again every two seconds.
+// readable reads the TLS files up front, so that a missing file fails the start instead of
+// being retried every two seconds.
 func (l *listenFlags) readable(all []millog.ListenerOptions) error {
 	if !slices.ContainsFunc(all, func(o millog.ListenerOptions) bool { return o.TLS != nil }) {
 		return nil
@@ -92,15 +92,14 @@ func (l *listenFlags) readable(all []millog.ListenerOptions) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return usagef("%w (millrace cert init makes certificates for development)", err)
+		return usagef("%w (millrace cert init creates certificates for development)", err)
 	case errors.Is(err, fs.ErrPermission):
-		return usagef("%w (the user that runs the node has to own it)", err)
+		return usagef("%w (the user that runs the node must own it)", err)
 	}
 	return usageError{err}
 }
 
-// unused are faults of flags that no listener has a use for: whoever gave them
-// believes that they have an effect.
+// unused returns an error for each flag that affects no listener, rather than ignoring it.
 func (l *listenFlags) unused(all []millog.ListenerOptions, incomplete bool) []error {
 	if incomplete {
 		return nil
@@ -136,7 +135,7 @@ func (l *listenFlags) parse(text string) (millog.ListenerOptions, error) {
 	case "sasl_ssl":
 		o.TLS, o.SASL = &millog.TLSOptions{}, &millog.SASLOptions{}
 	default:
-		return o, fmt.Errorf("there is no protocol %q: use plaintext, ssl, sasl_plaintext or sasl_ssl", protocol)
+		return o, fmt.Errorf("unknown protocol %q: use plaintext, ssl, sasl_plaintext or sasl_ssl", protocol)
 	}
 	if o.SASL != nil {
 		o.SASL.Session = l.session
@@ -156,11 +155,11 @@ func (l *listenFlags) parse(text string) (millog.ListenerOptions, error) {
 	return o, nil
 }
 
-// setListener reads what stands behind the question mark.
+// setListener applies the query string of a --listen value.
 func setListener(o *millog.ListenerOptions, query string) error {
 	values, err := url.ParseQuery(query)
 	if err != nil {
-		return fmt.Errorf("behind the question mark: %w", err)
+		return fmt.Errorf("invalid settings: %w", err)
 	}
 	var faults []error
 	for key, given := range values {
@@ -181,7 +180,7 @@ func setListener(o *millog.ListenerOptions, query string) error {
 		case key == "mechanisms":
 			faults = append(faults, errors.New("mechanisms need SASL: write sasl_ssl://"))
 		default:
-			faults = append(faults, fmt.Errorf("there is no setting %q: use advertise, client-cert, mechanisms or name", key))
+			faults = append(faults, fmt.Errorf("unknown setting %q: use advertise, client-cert, mechanisms or name", key))
 		}
 	}
 	return errors.Join(faults...)

@@ -39,7 +39,7 @@ func TestListenersAreParsed(t *testing.T) {
 }
 
 // TestListenersReportEveryFault: a person who sets up security by trial meets each
-// fault once.
+// error once.
 func TestListenersReportEveryFault(t *testing.T) {
 	l := listenFlags{listen: []string{
 		"https://h:1", "h", "ssl://h:2", "h:3?advertise=x", "h:4?client-cert=require", "h:5?mechanisms=PLAIN", "h:6?colour=red&name=a&name=b",
@@ -49,8 +49,8 @@ func TestListenersReportEveryFault(t *testing.T) {
 	if err == nil {
 		t.Fatal("taken")
 	}
-	for _, want := range []string{`no protocol "https"`, `"h"`, "TLS needs a certificate", "cert init", `"x" is not host:port`, "client-cert needs TLS",
-		"mechanisms need SASL", `no setting "colour"`, "name is given twice", "GSSAPI", `"none"`, "--advertise is for a single"} {
+	for _, want := range []string{`unknown protocol "https"`, `"h"`, "TLS needs a certificate", "cert init", `"x" is not host:port`, "client-cert needs TLS",
+		"mechanisms need SASL", `unknown setting "colour"`, "name is given twice", "GSSAPI", `"none"`, "--advertise is for a single"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("nothing of %s in:\n%v", want, err)
 		}

@@ -17,7 +17,7 @@ import (
 	millog "github.com/millrace/millrace/log"
 )
 
-// nodeFlags say how a node of the log runs in this process.
+// nodeFlags configures an in-process log node.
 type nodeFlags struct {
 	listen       listenFlags
 	first        firstUser
@@ -32,7 +32,7 @@ type nodeFlags struct {
 	limits       limitFlags
 	settings     settingFlags
 	compaction   int64
-	most         int // partitions of all topics
+	most         int // across all topics
 	offsets      time.Duration
 }
 
@@ -40,34 +40,33 @@ func (n *nodeFlags) flags(c *cobra.Command) {
 	f := c.Flags()
 	n.listen.flags(c)
 	n.first.flags(c)
-	f.StringVar(&n.sync, "sync", "always", "acknowledge after fdatasync (always), or at once (interval, os)")
-	f.BoolVar(&n.insecure, "insecure", false, "allow to listen beyond loopback without encryption or authentication")
-	f.BoolVar(&n.noAutoCreate, "no-auto-create", false, "do not create topics that clients ask for")
-	f.Int32Var(&n.partitions, "default-partitions", 1, "partitions of a topic created without saying how many")
-	f.BoolVar(&n.authorize, "authorize", false, "ask every request for rights: what no ACL allows is denied")
-	f.StringArrayVar(&n.superUsers, "super-user", nil, "principal who may do everything, as User:NAME; may be repeated")
-	f.BoolVar(&n.allowIfNoACL, "allow-if-no-acl", false, "with --authorize: let everybody use what no ACL is about")
-	f.IntVar(&n.most, "max-partitions", 0, "partitions of all topics together, beyond which none are created (default 20000)")
-	f.Int64Var(&n.compaction, "compaction-rate", 0, "bytes a second that compaction may read and write (default 64 MiB; -1 for no bound)")
-	durationVar(f, &n.offsets, "offsets-retention", 7*24*time.Hour, "how long offsets of a group without members are kept; -1s for ever")
+	f.StringVar(&n.sync, "sync", "always", "acknowledge after fdatasync (always), or immediately (interval, os)")
+	f.BoolVar(&n.insecure, "insecure", false, "allow non-loopback listeners without encryption or authentication")
+	f.BoolVar(&n.noAutoCreate, "no-auto-create", false, "disable automatic topic creation")
+	f.Int32Var(&n.partitions, "default-partitions", 1, "default partition count for new topics")
+	f.BoolVar(&n.authorize, "authorize", false, "enforce ACLs: deny every request that no ACL allows")
+	f.StringArrayVar(&n.superUsers, "super-user", nil, "principal that bypasses ACLs, as User:NAME; repeatable")
+	f.BoolVar(&n.allowIfNoACL, "allow-if-no-acl", false, "with --authorize, allow everyone access to resources that have no ACL")
+	f.IntVar(&n.most, "max-partitions", 0, "maximum number of partitions across all topics (default 20000)")
+	f.Int64Var(&n.compaction, "compaction-rate", 0, "compaction I/O limit in bytes per second (default 64 MiB; -1 for unlimited)")
+	durationVar(f, &n.offsets, "offsets-retention", 7*24*time.Hour, "how long to keep the offsets of an empty group; -1s for forever")
 	n.limits.flags(c)
 	n.settings.add(c)
 	oneOf(c, "sync", &n.sync, "always", "interval", "os")
 }
 
-// node is a running node and what ends with it.
+// node is a running log node with its listeners and admin server.
 type node struct {
 	*millog.Node
-	addr  string // where it listens, separated by commas; "" if it does not
-	admin *admin // nil if nobody watches
-	// failed ends when the node can no longer serve: the cause says why. close ends
-	// it too.
+	addr  string // comma-separated listener addresses; "" if none
+	admin *admin // nil if disabled
+	// failed is canceled by close, or with a cause when the node can no longer serve.
 	failed  context.Context
 	stop    context.CancelCauseFunc
 	serving sync.WaitGroup
 }
 
-// open starts a node in dir and has it listen.
+// open starts a node in dir and opens its listeners.
 func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (*node, error) {
 	listeners, err := n.listen.options()
 	if err != nil {
@@ -104,14 +103,14 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	return result, nil
 }
 
-// options are how the node is opened, but for what happens when it fails.
+// options returns the node's options, except for the Fatal callback.
 func (n *nodeFlags) options(dir string, logger *slog.Logger) (millog.Options, error) {
 	superUsers := n.superUsers
 	if n.authorize && n.first.name != "" {
 		superUsers = append(slices.Clone(superUsers), "User:"+n.first.name)
 	}
 	if n.offsets == 0 && n.settings.changed("offsets-retention") {
-		return millog.Options{}, usagef("--offsets-retention 0s: offsets cannot be kept for no time: name one, like 24h, or -1s for ever")
+		return millog.Options{}, usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
 	}
 	o := millog.Options{
 		DataDir: filepath.Join(dir, "log"), Logger: logger, Sync: millog.Sync(n.sync), Insecure: n.insecure,
@@ -124,7 +123,7 @@ func (n *nodeFlags) options(dir string, logger *slog.Logger) (millog.Options, er
 	return o, n.settings.apply(&o)
 }
 
-// addressInUse is an address that a node cannot listen on.
+// addressInUse is the error for a listener address that is already bound.
 type addressInUse string
 
 func (a addressInUse) Error() string {
@@ -162,14 +161,14 @@ func (n *node) listen(listeners []millog.ListenerOptions) error {
 // close stops serving, then the node.
 func (n *node) close(ctx context.Context) error {
 	err := n.Node.Close(context.WithoutCancel(ctx))
-	n.admin.close() // last, so that it can be seen that the node is not ready any more
+	n.admin.close() // last, so that probes see the node become unready
 	n.stop(nil)
 	n.serving.Wait()
 	cause := context.Cause(n.failed)
 	switch {
 	case cause == nil || cause == context.Canceled:
 		return err
-	case errors.Is(err, millog.ErrFailed): // of the same cause
+	case errors.Is(err, millog.ErrFailed): // err only repeats cause
 		return cause
 	}
 	return errors.Join(cause, err)
@@ -180,16 +179,16 @@ func (a *app) serverCommand() *cobra.Command {
 	var data string
 	c := &cobra.Command{
 		Use:   "server --data DIR",
-		Short: "Run a node of the log, without a pipeline",
+		Short: "Run a Kafka-compatible log node without a pipeline",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {
-				return usagef("server needs --data: the directory that keeps the log")
+				return usagef("server needs --data: the directory for the log")
 			}
 			return a.serve(c.Context(), &flags, data)
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "directory that keeps the log")
+	c.Flags().StringVar(&data, "data", "", "directory for the log")
 	flags.flags(c)
 	flags.admin.flags(c, defaultAdminListen)
 	return c

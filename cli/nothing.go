@@ -12,11 +12,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A run without rows, or without results, looks like a fault to whoever waited for them.
-// The reasons are few, and each can be looked up when the pipeline has ended.
-
-// whyNothing are sentences about sources that read nothing, and about the first node
-// that let nothing through.
+// explainNoOutput returns notes on the sources that read nothing and on the first operator
+// that emitted nothing. Without them an empty run looks like a bug.
 func whyNothing(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster client.Cluster) []string {
 	before := s.Epoch > uint64(s.Commits) // an earlier run has committed
 	var why []string
@@ -31,7 +28,7 @@ func whyNothing(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster clien
 			why = append(why, n.Name+" was read to its end by an earlier run")
 		case n.Kind == dsl.Operator && read > 0 && s.Nodes[i].Out == 0:
 			if n.Op.Timing != nil {
-				return append(why, n.Name+" has no result yet: a window's rows leave when event time has passed its end and its lateness")
+				return append(why, n.Name+" has no result yet: a window is emitted when the watermark passes its end plus lateness")
 			}
 			return append(why, fmt.Sprintf("%s let none of its %s through", n.Name, plural(int(read), "row", "rows")))
 		}
@@ -39,9 +36,9 @@ func whyNothing(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster clien
 	return why
 }
 
-const readAgain = "to read it again, give the pipeline another name, or a new --data"
+const readAgain = "to read it again, rename the pipeline or use a new --data"
 
-// fileSilent is why a source of files read nothing.
+// fileSilent explains why a file source read nothing.
 func fileSilent(n *dsl.Node, before bool) string {
 	pattern := n.Config.Get("path")
 	names, _ := filepath.Glob(pattern.Text)
@@ -57,15 +54,15 @@ func fileSilent(n *dsl.Node, before bool) string {
 	case before:
 		return pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain
 	}
-	return pattern.Show() + " holds no row"
+	return pattern.Show() + " has no rows"
 }
 
-// topicSilent is why a source of a topic read nothing.
+// topicSilent explains why a topic source read nothing.
 func topicSilent(ctx context.Context, g *dsl.Graph, n *dsl.Node, before bool, c *client.Client) string {
 	topic := connectors.LogTopic(n.Source)
 	parts, err := c.Partitions(ctx, topic)
 	if err != nil {
-		return "nothing came from " + topic
+		return "no records were read from " + topic
 	}
 	all := make([]client.TopicPartition, parts)
 	for i := range all {
@@ -75,7 +72,7 @@ func topicSilent(ctx context.Context, g *dsl.Graph, n *dsl.Node, before bool, c 
 	ends, err2 := c.ListOffsets(ctx, client.LastStable, all...)
 	positions, err3 := c.FetchOffsets(ctx, g.Name, false, all...)
 	if err1 != nil || err2 != nil || err3 != nil {
-		return "nothing came from " + topic
+		return "no records were read from " + topic
 	}
 	var records, left, ended int64
 	for _, tp := range all {
@@ -91,17 +88,16 @@ func topicSilent(ctx context.Context, g *dsl.Graph, n *dsl.Node, before bool, c 
 	case ended == 0:
 		return topic + " is empty"
 	case records == 0:
-		return topic + " is empty: retention has removed what it held"
+		return topic + " is empty: retention has deleted its records"
 	case n.Config.Get("start").Text == "latest" && !before:
-		return topic + " is read with `start: latest`: only what is written after the pipeline has started counts"
+		return topic + " is read with `start: latest`, which skips records written before the pipeline started"
 	case left == 0 && len(positions) > 0:
-		return fmt.Sprintf("%s was read to its end before (offset %d, over all partitions); %s", topic, ended, readAgain)
+		return fmt.Sprintf("%s was read to its end before (offset %d, summed over all partitions); %s", topic, ended, readAgain)
 	}
-	return "nothing came from " + topic
+	return "no records were read from " + topic
 }
 
-// warnRepeated says that a run without --data, which knows nothing of those before it,
-// adds all its results to files that have some already.
+// warnRepeated warns that a run without --data appends all its results to non-empty sink files.
 func (a *app) warnRepeated(g *dsl.Graph) {
 	for _, n := range g.Nodes {
 		if n.Kind != dsl.Sink || n.Verb != "file" {
@@ -109,7 +105,7 @@ func (a *app) warnRepeated(g *dsl.Graph) {
 		}
 		path := n.Config.Get("path")
 		if info, err := os.Stat(path.Text); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-			fmt.Fprintf(a.term.errors(), "millrace: %s has content, and this run adds all its results to it: without --data DIR every run begins from the start\n", path.Show())
+			fmt.Fprintf(a.term.errors(), "millrace: %s is not empty, and this run appends all its results: without --data DIR every run starts from scratch\n", path.Show())
 		}
 	}
 }

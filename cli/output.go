@@ -17,12 +17,12 @@ func outputFlag(c *cobra.Command, to *string) {
 	oneOf(c, "output", to, "text", "json")
 }
 
-// oneOf completes a flag's values and refuses others before the command runs.
+// oneOf restricts a flag to the allowed values and offers them for completion.
 func oneOf(c *cobra.Command, flag string, value *string, allowed ...string) {
 	_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
 	before := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
-		if !contains(allowed, *value) {
+		if !slices.Contains(allowed, *value) {
 			return usagef("--%s %q: use %s", flag, *value, strings.Join(allowed, ", "))
 		}
 		if before != nil {
@@ -32,8 +32,6 @@ func oneOf(c *cobra.Command, flag string, value *string, allowed ...string) {
 	}
 }
 
-func contains(list []string, s string) bool { return slices.Contains(list, s) }
-
 func printJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -41,8 +39,8 @@ func printJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-// printTable aligns rows; the first is the heading. Cells that are numbers, but
-// for the heading, stand at the right. Cells may be any bytes: see printable.
+// printTable prints rows in columns, right-aligning numeric ones. The first row is the header.
+// Cells may hold any bytes: see printable.
 func printTable(w io.Writer, rows [][]string) error {
 	rows = printableRows(rows)
 	widths := make([]int, len(rows[0]))
@@ -82,8 +80,7 @@ func printTable(w io.Writer, rows [][]string) error {
 	return err
 }
 
-// foldLast divides the last cells over rows of their own, so that a table is no wider
-// than a terminal; a width of 0 is none.
+// foldLast wraps the last column so that the table fits in width. Width 0 disables wrapping.
 func foldLast(rows [][]string, width int) [][]string {
 	last := len(rows[0]) - 1
 	room := width
@@ -111,11 +108,10 @@ func foldLast(rows [][]string, width int) [][]string {
 	return folded
 }
 
-// minFold is the least width that text is folded to; below it is left to the terminal.
+// minFold is the narrowest column worth wrapping; below it the terminal wraps instead.
 const minFold = 20
 
-// foldText divides text into lines of width at most, at spaces; a longer word has a
-// line of its own.
+// foldText wraps text at spaces. A word longer than width gets its own line.
 func foldText(text string, width int) []string {
 	var lines []string
 	line, at := "", 0
@@ -157,7 +153,7 @@ func isNumber(s string) bool {
 	return true
 }
 
-// thousands writes a count with separators: 1 234 567.
+// thousands formats n with separators: 1 234 567.
 func thousands(n int64) string {
 	s := fmt.Sprint(n)
 	sign := ""

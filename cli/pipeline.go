@@ -6,17 +6,18 @@ import (
 	"io"
 	"io/fs"
 	"regexp"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// load reads a pipeline file; a fault in it is spec.Errors, a file that cannot be
-// read a usage error.
+// load reads a pipeline file. It returns spec.Errors if invalid, a usageError if unreadable.
 func (a *app) load(path string) (*dsl.Graph, error) {
 	var g *dsl.Graph
 	var err error
@@ -36,10 +37,10 @@ func (a *app) load(path string) (*dsl.Graph, error) {
 	case errors.As(err, &faults):
 		return g, err
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, usagef("there is no pipeline file %s: name one, or - for standard input", path)
+		return nil, usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
 	}
 	var fault *fs.PathError
-	if errors.As(err, &fault) { // it names the file itself
+	if errors.As(err, &fault) { // already includes the path
 		return nil, usageError{fault}
 	}
 	return nil, usageError{err}
@@ -49,7 +50,7 @@ func (a *app) lintCommand() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "lint FILE...",
-		Short: "Check pipelines: every fault with its place, then what is unwise",
+		Short: "Check pipelines and report all errors and warnings",
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -62,7 +63,7 @@ func (a *app) lintCommand() *cobra.Command {
 	return c
 }
 
-// finding is a fault or a warning as lint prints it with -o json.
+// finding is an error or a warning as lint prints it with -o json.
 type finding struct {
 	File     string `json:"file"`
 	Line     int    `json:"line"`
@@ -101,7 +102,7 @@ func (a *app) lint(out io.Writer, output string, paths []string) error {
 			return err
 		}
 		if len(faults) > 0 {
-			return usagef("%s", plural(len(faults), "fault", "faults"))
+			return usagef("%s", plural(len(faults), "error", "errors"))
 		}
 	}
 	if len(faults) > 0 {
@@ -121,7 +122,7 @@ func (a *app) explainCommand() *cobra.Command {
 	format := "text"
 	c := &cobra.Command{
 		Use:   "explain FILE",
-		Short: "Show what a pipeline is: schemas, keys, state, guarantees",
+		Short: "Show a pipeline's schemas, keys, state and guarantees",
 		Args:  exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			g, err := a.load(args[0])
@@ -159,7 +160,7 @@ type verb struct {
 	Summary string `json:"summary"`
 }
 
-// markdownLink is a link in a description, which pages show too.
+// markdownLink matches a link in a summary; summaries also appear in the docs.
 var markdownLink = regexp.MustCompile(`\[([^\]]+)\]\([^)\s]+\)`)
 
 func (a *app) listCommand() *cobra.Command {
@@ -167,10 +168,10 @@ func (a *app) listCommand() *cobra.Command {
 	kinds := []string{"sources", "operators", "sinks", "functions"}
 	c := &cobra.Command{
 		Use:       "list [sources|operators|sinks|functions]",
-		Short:     "List what a pipeline may be made of",
+		Short:     "List the available sources, operators, sinks and functions",
 		ValidArgs: kinds,
 		Args: func(c *cobra.Command, args []string) error {
-			if len(args) > 1 || len(args) == 1 && !contains(kinds, args[0]) {
+			if len(args) > 1 || len(args) == 1 && !slices.Contains(kinds, args[0]) {
 				hint := ""
 				if near := spec.Nearest(args[0], kinds); near != "" {
 					hint = "; did you mean " + near + "?"
@@ -182,14 +183,7 @@ func (a *app) listCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			all := verbs()
 			if len(args) == 1 {
-				kind := args[0][:len(args[0])-1]
-				kept := all[:0]
-				for _, v := range all {
-					if v.Kind == kind {
-						kept = append(kept, v)
-					}
-				}
-				all = kept
+				all = slices.DeleteFunc(all, func(v verb) bool { return v.Kind+"s" != args[0] })
 			}
 			if output == "json" {
 				return printJSON(c.OutOrStdout(), all)
@@ -216,5 +210,8 @@ func verbs() []verb {
 	for _, s := range connectors.Default.Sinks() {
 		all = append(all, verb{"sink", s.Name, s.Summary})
 	}
-	return append(all, functions()...)
+	for _, f := range expr.Functions() {
+		all = append(all, verb{"function", f.Name, f.Doc})
+	}
+	return all
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// planFlags are those of plan.
+// planFlags holds the flags of plan.
 type planFlags struct {
 	data   string
 	remote remote
@@ -30,19 +30,18 @@ func (a *app) planCommand() *cobra.Command {
 	var f planFlags
 	c := &cobra.Command{
 		Use:   "plan FILE",
-		Short: "Show what a run would do with the state of the last one",
-		Long: `Show, for each operator with state, what a run of this file would do with what the last run
-has left: kept, migrated to a newer format, rebuilt from the input, or lost, with the reason
-and what to do.
+		Short: "Show what running a changed pipeline would do to its state",
+		Long: `Show what running this file would do to each operator's existing state: keep it, migrate it
+to a newer format, rebuild it from the input, or lose it, with the reason and the remedy.
 
-It reads the log in --data, whose node must not be running, or asks --brokers, where the
-pipeline may be running meanwhile. It changes nothing.
+plan changes nothing. With --data the node must be stopped; with --brokers the pipeline
+can keep running.
 
 The exit status is 1 if run would refuse to start because state would be lost.`,
 		Args: exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.data == "" && f.remote.brokers == "" {
-				return usagef("plan needs --data or --brokers, as they are given to run: without them every run begins from the start")
+				return usagef("plan needs --data or --brokers, as passed to run: without them a run has no earlier state")
 			}
 			g, err := a.load(args[0])
 			if err != nil {
@@ -65,8 +64,8 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 		},
 	}
 	flags := c.Flags()
-	flags.StringVar(&f.data, "data", "", "directory that keeps the log and the pipeline's state")
-	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "brokers over which the pipeline runs (host:port,...)")
+	flags.StringVar(&f.data, "data", "", "directory for the log and the pipeline's state")
+	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "brokers that the pipeline runs on (host:port,...)")
 	f.state.flags(flags)
 	f.remote.timeout = 10 * time.Second
 	f.remote.security.flags(c)
@@ -74,15 +73,15 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 	return c
 }
 
-// stateFlags say what run and plan may do with state that changed operators cannot read.
+// stateFlags selects what happens to state that a changed operator cannot read.
 type stateFlags struct{ rebuild, drop []string }
 
 func (f *stateFlags) flags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "changed operator whose state is rebuilt by reading the input again, or all; may be repeated")
-	flags.StringArrayVar(&f.drop, "drop-state", nil, "operator whose state may be lost, or all; may be repeated")
+	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by replaying the input (a name, or all); repeatable")
+	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state to be discarded (a name, or all); repeatable")
 }
 
-// lookInto opens the log of a data directory without changing a file of it.
+// lookInto runs do on the log in a data directory without modifying any file.
 func (a *app) lookInto(ctx context.Context, data string, do func(context.Context, client.Cluster) error) error {
 	dir := logDir(data)
 	if _, err := os.Stat(dir); err != nil {
@@ -90,7 +89,7 @@ func (a *app) lookInto(ctx context.Context, data string, do func(context.Context
 	}
 	n, err := millog.Open(ctx, millog.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("%s is in use by another process: stop that one, or name where it listens with --brokers", data)
+		return fmt.Errorf("%s is in use by another process: stop it, or connect to it with --brokers", data)
 	} else if err != nil {
 		return err
 	}
@@ -98,7 +97,7 @@ func (a *app) lookInto(ctx context.Context, data string, do func(context.Context
 	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 }
 
-// showPlan prints the plan. Its error is the exit status.
+// showPlan prints the plan. It returns an error if run would refuse to start.
 func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
 	refused := 0
@@ -115,7 +114,7 @@ func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorStat
 	case output == "json":
 		err = printJSON(out, append([]engine.OperatorState{}, states...))
 	case len(states) == 0:
-		_, err = fmt.Fprintf(out, "the last run of pipeline %s has left no state, or there was none\n", g.Name)
+		_, err = fmt.Fprintf(out, "pipeline %s has no state from an earlier run\n", g.Name)
 	default:
 		err = printTable(out, foldLast(rows, a.term.room()))
 	}

@@ -7,10 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// printable is a name as a terminal may get it. Names of groups, clients and
-// transactions are any bytes that their clients like, and a terminal takes some for
-// commands. What cannot be seen is written as in Go: \n, \x1b. Everything else is as it
-// was; JSON has the name itself.
+// printable escapes unprintable characters in Go syntax (\n, \x1b). Clients choose group,
+// client and transactional ids freely, so these can contain terminal escape sequences. JSON
+// output keeps the original name.
 func printable(s string) string {
 	if visible(s) {
 		return s
@@ -29,8 +28,8 @@ func printable(s string) string {
 	return b.String()
 }
 
-// drawn is how many columns of a terminal s takes: characters of East Asian scripts
-// and pictures take two, and accents that combine none.
+// drawn returns the terminal columns that s occupies: two for East Asian characters and emoji,
+// none for combining marks.
 func drawn(s string) int {
 	n := 0
 	for _, r := range s {
@@ -52,7 +51,7 @@ var wide = &unicode.RangeTable{
 	R16: []unicode.Range16{
 		{Lo: 0x1100, Hi: 0x115f, Stride: 1}, // Hangul Jamo
 		{Lo: 0x2e80, Hi: 0x303e, Stride: 1}, // radicals, punctuation
-		{Lo: 0x3041, Hi: 0x33ff, Stride: 1}, // kana, and what is put together of it
+		{Lo: 0x3041, Hi: 0x33ff, Stride: 1}, // kana and CJK compatibility
 		{Lo: 0x3400, Hi: 0x4dbf, Stride: 1}, // ideographs
 		{Lo: 0x4e00, Hi: 0x9fff, Stride: 1},
 		{Lo: 0xa000, Hi: 0xa4cf, Stride: 1}, // Yi
@@ -63,13 +62,13 @@ var wide = &unicode.RangeTable{
 		{Lo: 0xffe0, Hi: 0xffe6, Stride: 1},
 	},
 	R32: []unicode.Range32{
-		{Lo: 0x1f300, Hi: 0x1f64f, Stride: 1}, // pictures
+		{Lo: 0x1f300, Hi: 0x1f64f, Stride: 1}, // emoji
 		{Lo: 0x1f900, Hi: 0x1f9ff, Stride: 1},
 		{Lo: 0x20000, Hi: 0x3fffd, Stride: 1}, // ideographs
 	},
 }
 
-// printableLines is printable for a text of several lines.
+// printableLines is printable, but keeps newlines.
 func printableLines(s string) string {
 	all := strings.Split(s, "\n")
 	for i := range all {
@@ -89,14 +88,13 @@ func visible(s string) bool {
 	return true
 }
 
-// seen tells whether a rune of n bytes is drawn, or is a space.
+// seen reports whether r, decoded from n bytes, is printable or a space.
 func seen(r rune, n int) bool {
 	return (r != utf8.RuneError || n > 1) && (unicode.IsPrint(r) || unicode.Is(unicode.Zs, r))
 }
 
-// harmless is a text of many lines in which nothing is a command to a terminal: control
-// characters, bytes that are no UTF-8, and characters that turn the direction of writing,
-// with which a text can be drawn as another. Tabs and line ends stay.
+// harmless escapes control characters, invalid UTF-8 and bidirectional overrides, which can
+// disguise text. It keeps tabs and newlines.
 func harmless(text []byte) []byte {
 	var clean []byte
 	done := 0
@@ -117,8 +115,7 @@ func harmless(text []byte) []byte {
 	return append(clean, text[done:]...)
 }
 
-// commands tells whether a terminal may do something else with a rune of n bytes than
-// draw it.
+// commands reports whether a terminal might interpret r, decoded from n bytes.
 func commands(r rune, n int) bool {
 	switch {
 	case r == '\n', r == '\t':
@@ -129,7 +126,7 @@ func commands(r rune, n int) bool {
 	return unicode.IsControl(r) || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
 }
 
-// cutOff is how many bytes at the end of text are the beginning of a character.
+// cutOff returns the length of an incomplete UTF-8 sequence at the end of text.
 func cutOff(text []byte) int {
 	for n := 1; n <= min(utf8.UTFMax-1, len(text)); n++ {
 		if last := text[len(text)-n:]; utf8.RuneStart(last[0]) {

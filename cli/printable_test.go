@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestTablesHoldNoCommands: whoever may name a group, a client or a transaction chose
+// TestTablesHoldNoCommands: any client naming a group, a client or a transaction chose
 // what `millrace group list` sent to the administrator's terminal: colours, a title,
 // lines that look like others, and in some terminals more than that.
 func TestTablesHoldNoCommands(t *testing.T) {
@@ -40,7 +40,7 @@ func TestPrintable(t *testing.T) {
 	}
 }
 
-// TestRowsOnATerminal: a record could clear the screen of whoever looked at it, or have
+// TestRowsOnATerminal: a record could clear the screen of anyone who viewed it, or have
 // the terminal type an answer.
 func TestRowsOnATerminal(t *testing.T) {
 	const row = "a\tb\x1b]0;owned\a\x1b[2J\u009b2J\r\xff \u202egnp.exe é 日本 👩‍🚀\n"

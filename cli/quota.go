@@ -13,20 +13,20 @@ import (
 )
 
 func (a *app) quotaCommand() *cobra.Command {
-	return parentCommand("quota", "Bound what users, clients and addresses may take", a.quotaList(), a.quotaSet(), a.quotaUnset())
+	return parentCommand("quota", "Manage quotas for users, client ids and addresses", a.quotaList(), a.quotaSet(), a.quotaUnset())
 }
 
-const quotaEntities = `ENTITY is user/NAME, client-id/NAME or ip/ADDRESS; user, client-id or ip alone is the
-default of those without a quota of their own; user/NAME,client-id/NAME is one user's client.`
+const quotaEntities = `ENTITY is user/NAME, client-id/NAME, ip/ADDRESS, or user/NAME,client-id/NAME for one user's
+client. Without a name, user, client-id or ip selects the default for that entity type.`
 
-// parseEntity reads whose quota it is.
+// parseEntity parses an ENTITY argument.
 func parseEntity(s string) (kadm.ClientQuotaEntity, error) {
 	var e kadm.ClientQuotaEntity
 	for part := range strings.SplitSeq(s, ",") {
 		kind, name, named := strings.Cut(part, "/")
-		known := contains([]string{"user", "client-id", "ip"}, kind)
+		known := slices.Contains([]string{"user", "client-id", "ip"}, kind)
 		if last := len(e) - 1; !known && last >= 0 && e[last].Name != nil {
-			*e[last].Name += "," + part // names of certificates have commas
+			*e[last].Name += "," + part // certificate subjects contain commas
 			continue
 		}
 		if !known || named && name == "" {
@@ -41,9 +41,9 @@ func parseEntity(s string) (kadm.ClientQuotaEntity, error) {
 	return e, nil
 }
 
-// quotaInfo is the quotas of one entity.
+// quotaInfo holds the quotas of one entity.
 type quotaInfo struct {
-	Entity map[string]*string `json:"entity"` // a name of null is the default of its kind
+	Entity map[string]*string `json:"entity"` // a null name is the type's default entity
 	Quotas map[string]float64 `json:"quotas"`
 }
 
@@ -83,7 +83,7 @@ func (a *app) quotaList() *cobra.Command {
 	return c
 }
 
-// entityText is an entity for people: user anna, client-id (default).
+// entityText formats an entity: user anna, client-id (default).
 func entityText(e kadm.ClientQuotaEntity) string {
 	var parts []string
 	for _, x := range e {
@@ -97,20 +97,20 @@ func entityText(e kadm.ClientQuotaEntity) string {
 	return strings.Join(parts, ", ")
 }
 
-const quotaKeys = `Quotas of users and client ids:
-  producer_byte_rate        bytes a second that they may write
-  consumer_byte_rate        bytes a second that they may read
-  request_percentage        percent of one processor that their requests may take
-  controller_mutation_rate  partitions a second that they may create and delete
-Quotas of addresses:
-  connection_creation_rate  connections a second`
+const quotaKeys = `Quotas for users and client ids:
+  producer_byte_rate        bytes produced per second
+  consumer_byte_rate        bytes fetched per second
+  request_percentage        percent of one CPU spent on requests
+  controller_mutation_rate  partitions created or deleted per second
+Quotas for addresses:
+  connection_creation_rate  new connections per second`
 
 func (a *app) quotaSet() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:     "set ENTITY QUOTA=VALUE...",
-		Short:   "Set quotas of a user, client id or address",
-		Long:    "Set quotas of a user, client id or address.\n\n" + quotaEntities + "\n\n" + quotaKeys,
+		Short:   "Set quotas for a user, client id or address",
+		Long:    "Set quotas for a user, client id or address.\n\n" + quotaEntities + "\n\n" + quotaKeys,
 		Example: "  millrace quota set user/anna producer_byte_rate=1048576",
 		Args:    someArgs("an entity, like user/NAME"),
 		RunE: func(c *cobra.Command, args []string) error {

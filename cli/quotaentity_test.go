@@ -2,7 +2,7 @@ package cli
 
 import "testing"
 
-// TestQuotaEntities: a user who comes in with a certificate has commas in his name, and
+// TestQuotaEntities: a user name from a certificate contains commas, and
 // could have no quota by it.
 func TestQuotaEntities(t *testing.T) {
 	for from, want := range map[string]string{

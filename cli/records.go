@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// produceFlags are those of produce.
+// produceFlags holds the flags of produce.
 type produceFlags struct {
 	remote      remote
 	separator   string
@@ -32,23 +32,23 @@ func (a *app) produceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write the lines of standard input to a topic",
-		Long: `Write the lines of standard input to a topic, one record a line. A topic that is not
-there is made. With --key-separator what is before its first occurrence is the key; a
-line without one has no key.`,
+		Long: `Write each line of standard input to a topic as a record, creating the topic if needed.
+With --key-separator, the text before the first separator is the key; a line without
+the separator has no key.`,
 		Example: `  echo hello | millrace produce greetings
   printf 'ada\tsix\nbob\tten\n' | millrace produce scores -K '\t'
   echo ada | millrace produce scores -K '\t' --tombstones      # delete the key`,
-		Args: exactArgs("a topic's name"),
+		Args: exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("partition") && f.partition < 0 {
-				return usagef("--partition %d: partitions are counted from 0", f.partition)
+				return usagef("--partition %d: partitions are numbered from 0", f.partition)
 			}
 			var err error
 			if f.separator, err = unescape(f.separator); err != nil {
 				return usagef("--key-separator %q: %v", f.separator, err)
 			}
 			if f.tombstones && f.separator == "" {
-				return usagef("--tombstones needs --key-separator: only what has a key can be deleted")
+				return usagef("--tombstones needs --key-separator: a tombstone must have a key")
 			}
 			return a.withClient(c, &f.remote, func(ctx context.Context, cl *client.Client) error {
 				n, err := f.produce(ctx, cl, args[0], a.stdin)
@@ -64,9 +64,9 @@ line without one has no key.`,
 	c.ValidArgsFunction = a.completeOne(&f.remote, topicNames)
 	f.remote.flags(c)
 	flags := c.Flags()
-	flags.StringVarP(&f.separator, "key-separator", "K", "", "what divides a line into key and value; \\t is a tab")
-	flags.BoolVarP(&f.tombstones, "tombstones", "Z", false, "write an empty value as none, which deletes the key from a compacted topic")
-	flags.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, else in turn)")
+	flags.StringVarP(&f.separator, "key-separator", "K", "", "separator between key and value; \\t is a tab")
+	flags.BoolVarP(&f.tombstones, "tombstones", "Z", false, "write an empty value as null, which deletes the key from a compacted topic")
+	flags.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, else round-robin)")
 	flags.StringVarP(&f.compression, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	oneOf(c, "compression", &f.compression, "none", "gzip", "snappy", "lz4", "zstd")
 	return c
@@ -109,7 +109,7 @@ func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic str
 			}
 		}
 	}
-	if ctx.Err() != nil { // what was read is still written
+	if ctx.Err() != nil { // still flush the lines already read
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.remote.timeout)
 		defer cancel()
 		return n, p.Flush(ending)
@@ -120,8 +120,8 @@ func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic str
 	return n, p.Flush(ctx)
 }
 
-// nextChunk is what was read next, nil at the end of the input or of ctx. Before it
-// waits it sends what was appended, so that a slow input is seen line by line.
+// nextChunk returns the next lines, or nil at EOF or cancellation. It flushes before blocking,
+// so consumers see slow input line by line.
 func nextChunk(ctx context.Context, input *lines, p *client.Producer) ([][]byte, error) {
 	select {
 	case chunk := <-input.chunks:
@@ -139,7 +139,7 @@ func nextChunk(ctx context.Context, input *lines, p *client.Producer) ([][]byte,
 	}
 }
 
-// choose is the partition of the record after n others.
+// choose returns the partition for the nth record, counting from 0.
 func (f *produceFlags) choose(key []byte, n int, parts int32) int32 {
 	switch {
 	case f.partition >= 0:
@@ -166,7 +166,7 @@ func (f *produceFlags) split(line []byte) (key, value []byte) {
 	return k, v
 }
 
-// unescape reads \t, \n, \0 and \\, which shells hand over as they are written.
+// unescape expands \t, \n, \0 and \\, which shells pass through literally.
 func unescape(s string) (string, error) {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
@@ -191,7 +191,7 @@ func unescape(s string) (string, error) {
 	return b.String(), nil
 }
 
-// consumeFlags are those of consume.
+// consumeFlags holds the flags of consume.
 type consumeFlags struct {
 	remote      remote
 	from        string
@@ -207,14 +207,14 @@ func (a *app) consumeCommand() *cobra.Command {
 	var f consumeFlags
 	c := &cobra.Command{
 		Use:   "consume TOPIC",
-		Short: "Print a topic's records: those there are now, or with --follow also those to come",
-		Long: `Print a topic's records: those there are now, or with --follow also those to come.
-Text is the values as they are, a line each. With -o json each record is a line with its
-place, time, key, value and headers; what is no UTF-8 is in base64, and "base64" says so.`,
+		Short: "Print a topic's records",
+		Long: `Print a topic's records up to its current end, or keep waiting for more with --follow.
+Text output is one value per line. With -o json each line has a record's partition, offset,
+timestamp, key, value and headers; a record that is not UTF-8 is encoded and marked "base64".`,
 		Example: `  millrace consume orders -n 10
   millrace consume orders --from -1h --keys
   millrace consume orders -f -o json | jq .value`,
-		Args: exactArgs("a topic's name"),
+		Args: exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, flag := range []string{"partition", "count"} {
 				if n := c.Flags().Lookup(flag); n.Changed && strings.HasPrefix(n.Value.String(), "-") {
@@ -237,9 +237,9 @@ place, time, key, value and headers; what is no UTF-8 is in base64, and "base64"
 	flags := c.Flags()
 	flags.StringVar(&f.from, "from", "start", "where to begin: start, end, an offset, a time (RFC 3339), or a duration ago (-1h)")
 	_ = c.RegisterFlagCompletionFunc("from", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
-	flags.Int64VarP(&f.count, "count", "n", 0, "stop after so many records (default: no limit)")
-	flags.BoolVarP(&f.follow, "follow", "f", false, "wait for more at the end")
-	flags.BoolVar(&f.uncommitted, "uncommitted", false, "also records of open and aborted transactions")
+	flags.Int64VarP(&f.count, "count", "n", 0, "stop after this many records (default: no limit)")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "keep waiting for new records")
+	flags.BoolVar(&f.uncommitted, "uncommitted", false, "include records of open and aborted transactions")
 	flags.Int32VarP(&f.partition, "partition", "p", -1, "only this partition")
 	flags.BoolVarP(&f.keys, "keys", "k", false, "print the key and a tab before the value")
 	outputFlag(c, &f.output)
@@ -298,7 +298,7 @@ func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic str
 	return nil
 }
 
-// bounds are the first offset to read and the end as it is now, per partition.
+// bounds returns each partition's first offset to read and its current end offset.
 func (f *consumeFlags) bounds(ctx context.Context, cl *client.Client, topic string) (from, ends map[client.TopicPartition]int64, err error) {
 	t, err := cl.DescribeTopic(ctx, topic)
 	if err != nil {
@@ -349,7 +349,7 @@ func (f *consumeFlags) bounds(ctx context.Context, cl *client.Client, topic stri
 	return from, ends, err
 }
 
-// time is that of --from.
+// time parses --from as a time.
 func (f *consumeFlags) time() (time.Time, error) {
 	if at, ok := timeAgo(f.from, time.Now()); ok {
 		return at, nil

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestProduceSendsWhatItHas: whoever pipes a slow program into produce sees its lines
+// TestProduceSendsWhatItHas: a user who pipes a slow program into produce sees its lines
 // come, and an interrupt while it waits for more ends it with all of them written.
 func TestProduceSendsWhatItHas(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
@@ -50,7 +50,7 @@ func TestProduceTakesEscapesAsASeparator(t *testing.T) {
 	got.want(t, 0, `"key":"ada","value":"six"`, `"key":"bob","value":""`, `"key":"bob","value":null`, `"key":"cleo","value":null`)
 	millrace(t, "", "produce", "scores", "-K", `\x`, "-b", addr).want(t, 2, `write \t, \n, \0`)
 	millrace(t, "", "produce", "scores", "-Z", "-b", addr).want(t, 2, "--tombstones needs --key-separator")
-	millrace(t, "", "produce", "scores", "-p", "-2", "-b", addr).want(t, 2, "counted from 0")
+	millrace(t, "", "produce", "scores", "-p", "-2", "-b", addr).want(t, 2, "numbered from 0")
 	big := millrace(t, strings.Repeat("x", 2<<20)+"\n", "produce", "scores", "-b", addr)
 	big.want(t, 1, "too large", "max.message.bytes", "(1 line was read)")
 }
@@ -90,8 +90,8 @@ func TestConsumeShowsHeaders(t *testing.T) {
 func TestTopicDeleteSaysWhatIsGone(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "-b", addr).want(t, 0)
-	millrace(t, "", "topic", "delete", "nope", "orders", "-b", addr).want(t, 1, "deleted orders\n", "topic nope: unknown topic", "millrace topic list names")
-	millrace(t, "", "topic", "describe", "orders", "-b", addr).want(t, 1, "topic orders: unknown topic", "millrace topic list names")
+	millrace(t, "", "topic", "delete", "nope", "orders", "-b", addr).want(t, 1, "deleted orders\n", "topic nope: unknown topic", "see millrace topic list")
+	millrace(t, "", "topic", "describe", "orders", "-b", addr).want(t, 1, "topic orders: unknown topic", "see millrace topic list")
 }
 
 func TestNoBrokerIsSaidOnce(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 
 // TestDataOfReleasesOpens: testdata/releases has a directory for each release, with a
 // pipeline and the data that the release's own program had written when it was killed,
-// windows open. Today's program goes on with them, and the results are those of a run over
+// windows open. The current build resumes them, and the results are those of a run over
 // all rows by today's program alone.
 func TestDataOfReleasesOpens(t *testing.T) {
 	releases, err := filepath.Glob("testdata/releases/*")

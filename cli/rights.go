@@ -12,16 +12,14 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A cluster that refuses a request names the kind of resource at most. Commands say what
-// they do with their arguments, so the answer can be the command that gives the right.
-
-// takes notes the right that a command takes on what its arguments name: an operation as
-// acl create has it, and topic or group.
+// requiresACL records the operation and resource type (topic or group) that a command needs on
+// its arguments. A broker's error names at most the resource type; with this record the
+// command can print the exact acl create line.
 func takes(c *cobra.Command, operation, resource string) {
 	c.Annotations = map[string]string{"operation": operation, "resource": resource}
 }
 
-// explainRefusal adds to a missing right how it is given.
+// explainRefusal adds to an authorization error the command that grants access.
 func (r *remote) explainRefusal(c *cobra.Command, err error) error {
 	refused := false
 	for _, code := range []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed} {
@@ -32,7 +30,7 @@ func (r *remote) explainRefusal(c *cobra.Command, err error) error {
 	}
 	operation, resource := c.Annotations["operation"], c.Annotations["resource"]
 	if operation == "" {
-		return fmt.Errorf("%w (whoever may change ACLs gives the right with millrace acl create)", err)
+		return fmt.Errorf("%w (an administrator can grant access with millrace acl create)", err)
 	}
 	if at := (*client.BrokerError)(nil); errors.As(err, &at) && strings.HasPrefix(at.Op, "create topic") {
 		operation = "create"
@@ -51,12 +49,12 @@ func (r *remote) explainRefusal(c *cobra.Command, err error) error {
 		}
 		create += " --" + resource + " " + shellWord(name)
 	}
-	return fmt.Errorf("%w; whoever may change ACLs gives the right with\n  %s", err, create)
+	return fmt.Errorf("%w; an administrator can grant access with\n  %s", err, create)
 }
 
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:@=-]+$`)
 
-// shellWord quotes what a shell would take apart.
+// shellWord quotes s for a shell if necessary.
 func shellWord(s string) string {
 	if plainWord.MatchString(s) {
 		return s

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// runFlags are those of run.
+// runFlags holds the flags of run.
 type runFlags struct {
 	node        nodeFlags
 	remote      remote
@@ -31,17 +31,15 @@ func (a *app) runCommand() *cobra.Command {
 	var f runFlags
 	c := &cobra.Command{
 		Use:   "run FILE",
-		Short: "Run a pipeline, with a log of its own or over --brokers",
+		Short: "Run a pipeline on the built-in log or on --brokers",
 		Long: `Run a pipeline until its bounded sources have ended, or until SIGINT or SIGTERM.
 
-Without --brokers the log and the engine run in this process, and any Kafka
-client can connect to --listen meanwhile. With --data a second run goes on where the
-first stopped. Without it every run begins from the start, in a temporary directory. That
-is removed when the run has ended well, unless there are topics in it that somebody may
-want to read.
+Without --brokers the log runs in this process, and any Kafka client can connect to --listen.
+With --data the next run resumes where this one stopped. Without it every run starts from
+scratch in a temporary directory, which a successful run removes unless it holds user topics.
 
-A run that would lose what an operator has counted does not start: millrace plan says more.
-With --rebuild-state it first reads the input again, for operators that have changed.`,
+A run that would lose operator state refuses to start; see millrace plan. With
+--rebuild-state it first replays the input for the operators that changed.`,
 		Args: exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			g, err := a.load(args[0])
@@ -52,12 +50,12 @@ With --rebuild-state it first reads the input again, for operators that have cha
 		},
 	}
 	flags := c.Flags()
-	flags.StringVar(&f.data, "data", "", "directory that keeps the log and the pipeline's state (default: a temporary one)")
-	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "run over these brokers (host:port,...) instead of a log of its own")
-	flags.StringVar(&f.worker, "worker", "0", "this worker's name among those of the pipeline")
+	flags.StringVar(&f.data, "data", "", "directory for the log and the pipeline's state (default: a temporary one)")
+	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "use these brokers (host:port,...) instead of the built-in log")
+	flags.StringVar(&f.worker, "worker", "0", "name of this worker within the pipeline")
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	durationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
-	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress and no summary")
+	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
 	f.state.flags(flags)
 	f.remote.security.flagsBesidePair(c)
 	f.node.flags(c)
@@ -68,8 +66,8 @@ With --rebuild-state it first reads the input again, for operators that have cha
 // run wires a log to the engine:
 //
 //  1. open the log, in process or over the network;
-//  2. open the pipeline and run it, with progress beside it;
-//  3. when it ends: pipeline first, then the node, then the summary.
+//  2. open the pipeline and run it, showing progress;
+//  3. close the pipeline, then the node, then print the summary.
 func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	temporary := f.data == ""
 	if temporary {
@@ -109,7 +107,7 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	stats := p.Stats()
 	started := stats.Commits > 0 || rowsRead(stats) > 0
 	var why []string
-	wanted := started // what a failed run leaves may be looked at
+	wanted := started // keep a failed run's data for inspection
 	if err == nil {
 		why, wanted = a.afterwards(ctx, g, f, stats, cluster)
 	}
@@ -122,12 +120,10 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	return errors.Join(err, f.discard(removed))
 }
 
-// lookupTime bounds the questions to the log after a run: the summary must not wait for
-// brokers that are gone.
+// lookupTime bounds log requests after a run, so unreachable brokers cannot stall the summary.
 const lookupTime = 3 * time.Second
 
-// afterwards asks the log why nothing came out, if so, and whether a log of the run's own
-// holds topics that somebody may want to read.
+// afterwards explains missing output and reports whether the built-in log holds user topics.
 func (a *app) afterwards(ctx context.Context, g *dsl.Graph, f *runFlags, s engine.Stats, cluster client.Cluster) (why []string, wanted bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTime)
 	defer cancel()
@@ -137,8 +133,7 @@ func (a *app) afterwards(ctx context.Context, g *dsl.Graph, f *runFlags, s engin
 	return why, f.remote.brokers == "" && hasTopics(ctx, g, cluster)
 }
 
-// principal is whom the log takes the engine for; "" if only the brokers know whom its
-// certificate names.
+// principal returns the engine's principal, or "" if the brokers derive it from a certificate.
 func (f *runFlags) principal() string {
 	switch s := &f.remote.security; {
 	case f.remote.brokers == "":
@@ -151,7 +146,7 @@ func (f *runFlags) principal() string {
 	return "User:ANONYMOUS"
 }
 
-// openLog is the pipeline's cluster, what to say about it, and its end.
+// openLog returns the pipeline's cluster, a description of it, and a function that closes it.
 func (a *app) openLog(ctx context.Context, cancel context.CancelFunc, f *runFlags) (client.Cluster, string, func() error, error) {
 	if r := &f.remote; r.brokers != "" {
 		r.security.pair = f.node.listen.pair

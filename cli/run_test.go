@@ -40,7 +40,7 @@ func TestPortInUseLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestSameWorkerTwice: of two processes with one worker's name the later goes on,
+// TestSameWorkerTwice: of two processes with one worker's name the later continues,
 // and the earlier says why it ended.
 func TestSameWorkerTwice(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
@@ -67,7 +67,7 @@ sinks:
 `
 
 // TestRunTwice: every run left its directory in the temporary folder, and the second one
-// without --data wrote all its results behind those of the first without a word.
+// without --data silently appended all its results to those of the first.
 func TestRunTwice(t *testing.T) {
 	dir, tmp := t.TempDir(), t.TempDir()
 	t.Setenv("TMPDIR", tmp)
@@ -77,17 +77,17 @@ func TestRunTwice(t *testing.T) {
 	}
 	path := file(t, "copy.yaml", fmt.Sprintf(copyPipeline, in, out))
 	first := millrace(t, "", "run", path, "--listen", "none")
-	first.want(t, 0, "2 rows in", "nothing is kept of this run")
-	if strings.Contains(first.stderr, "has content") {
+	first.want(t, 0, "2 rows in", "this run saved no state")
+	if strings.Contains(first.stderr, "is not empty") {
 		t.Errorf("warned of nothing:\n%s", first.stderr)
 	}
-	millrace(t, "", "run", path, "--listen", "none").want(t, 0, out+" has content, and this run adds all its results")
+	millrace(t, "", "run", path, "--listen", "none").want(t, 0, out+" is not empty, and this run appends all its results")
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
 
-// TestNoRowsSaysWhy: "0 rows in" looked like a fault of the program.
+// TestNoRowsSaysWhy: "0 rows in" looked like a bug.
 func TestNoRowsSaysWhy(t *testing.T) {
 	dir := t.TempDir()
 	in, empty := filepath.Join(dir, "in.txt"), filepath.Join(dir, "empty.txt")

@@ -11,10 +11,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A run without --data works in a temporary directory. Nobody needs that afterwards,
-// unless the run failed and somebody wants to know why, or has topics that can be read.
-
-// makeData makes the directory of the run's data.
+// makeData creates the data directory. Without --data it is temporary, and is kept only if the
+// run fails or leaves user topics.
 func (f *runFlags) makeData(g *dsl.Graph) (err error) {
 	if f.data != "" {
 		return os.MkdirAll(f.data, 0o755)
@@ -23,16 +21,15 @@ func (f *runFlags) makeData(g *dsl.Graph) (err error) {
 	return err
 }
 
-// discard removes the directory, if it is to go.
-func (f *runFlags) discard(goes bool) error {
-	if !goes {
+// discard removes the data directory if remove is set.
+func (f *runFlags) discard(remove bool) error {
+	if !remove {
 		return nil
 	}
 	return os.RemoveAll(f.data)
 }
 
-// hasTopics says whether a log has topics beside the pipeline's own bookkeeping: results,
-// or what other clients have written.
+// hasTopics reports whether the log has topics other than internal ones and the pipeline's own.
 func hasTopics(ctx context.Context, g *dsl.Graph, cluster client.Cluster) bool {
 	all, err := client.New(cluster, client.Options{}).ListTopics(ctx)
 	return err != nil || slices.ContainsFunc(all, func(t *client.Topic) bool {
@@ -40,15 +37,15 @@ func hasTopics(ctx context.Context, g *dsl.Graph, cluster client.Cluster) bool {
 	})
 }
 
-// sayWhereDataIs ends the summary.
+// sayWhereDataIs prints the last line of the summary.
 func (a *app) sayWhereDataIs(f *runFlags, temporary, removed bool) {
 	w := a.term.errors()
 	switch remote := f.remote.brokers != ""; {
 	case removed && remote: // it was a cache
 	case removed:
-		fmt.Fprintln(w, "nothing is kept of this run; with --data DIR the next one goes on where it ended")
+		fmt.Fprintln(w, "this run saved no state; with --data DIR the next run resumes where it stopped")
 	case remote:
-		fmt.Fprintf(w, "state: %s (a cache of what is in the log: it may go)\n", f.data)
+		fmt.Fprintf(w, "state: %s (a cache of the log; safe to delete)\n", f.data)
 	case temporary:
 		fmt.Fprintf(w, "data: %s (millrace server --data %s serves its topics to Kafka clients; delete it when you are done)\n", f.data, f.data)
 	default:

@@ -15,16 +15,14 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// passwordVariable is where a password is looked for if no file is named. A
-// password is no flag: other users of the machine see command lines, and shells
-// keep them.
+// passwordVariable holds the password if no file is given. No flag takes a password, because
+// command lines show up in process lists and shell history.
 const passwordVariable = "MILLRACE_PASSWORD"
 
-// securityFlags say how a command connects to brokers, and as whom.
+// securityFlags configures TLS and SASL for connections to brokers.
 //
-// There is no flag that skips the check of the brokers' certificate: whoever needs
-// one has a private authority, which --tls-ca names, or a name on the way that is
-// not the broker's, which --tls-server-name does.
+// No flag skips certificate verification. --tls-ca covers a private CA, and --tls-server-name
+// covers reaching a broker under another name.
 type securityFlags struct {
 	tls        bool
 	ca         string
@@ -39,11 +37,11 @@ type securityFlags struct {
 type keyPair struct{ cert, key string }
 
 func (k *keyPair) flags(c *cobra.Command, shownTo string) {
-	c.Flags().StringVar(&k.cert, "tls-cert", "", "PEM file with the certificate, and those that lead to its authority, that is shown to "+shownTo)
+	c.Flags().StringVar(&k.cert, "tls-cert", "", "PEM file with the certificate chain to present to "+shownTo)
 	c.Flags().StringVar(&k.key, "tls-key", "", "PEM file with the key of --tls-cert")
 }
 
-// flags are those of a command that connects and serves nobody.
+// flags registers the flags for a command that is only a client.
 func (s *securityFlags) flags(c *cobra.Command) {
 	s.flagsBesidePair(c)
 	s.pair.flags(c, "brokers")
@@ -53,8 +51,8 @@ func (s *securityFlags) flags(c *cobra.Command) {
 func (s *securityFlags) flagsBesidePair(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&s.tls, "tls", false, "connect to --brokers with TLS; every other --tls flag implies it")
-	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the authorities that sign the brokers' certificates (default: the system's)")
-	f.StringVar(&s.serverName, "tls-server-name", "", "name that the brokers' certificates are for, where it is not that of --brokers")
+	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the CAs for broker certificates (default: the system's)")
+	f.StringVar(&s.serverName, "tls-server-name", "", "name to verify in broker certificates, if it differs from --brokers")
 	f.StringVar(&s.user, "user", "", "user to authenticate as")
 	f.StringVar(&s.mechanism, "sasl-mechanism", "", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default: "+client.DefaultMechanism+" with --user)")
 	s.password.flag(c, "--user")
@@ -109,7 +107,7 @@ func (s *securityFlags) tlsConfig() (*tls.Config, error) {
 
 func (k *keyPair) load() (tls.Certificate, error) {
 	if k.cert == "" || k.key == "" {
-		return tls.Certificate{}, errors.New("--tls-cert and --tls-key go together")
+		return tls.Certificate{}, errors.New("--tls-cert and --tls-key must be used together")
 	}
 	cert, err := tls.LoadX509KeyPair(k.cert, k.key)
 	if err != nil {
@@ -118,10 +116,9 @@ func (k *keyPair) load() (tls.Certificate, error) {
 	return cert, nil
 }
 
-// passwordFile is where a password comes from: a file, standard input, or the
-// environment.
+// passwordFile reads a password from a file, standard input or the environment.
 type passwordFile struct {
-	name string // of the flag; "" is password-file
+	name string // flag name; "" means password-file
 	path string
 }
 
@@ -132,11 +129,10 @@ func (p *passwordFile) flag(c *cobra.Command, of string) {
 	c.Flags().StringVar(&p.path, p.name, "", "file with the password of "+of+", - for standard input (default: the variable "+passwordVariable+")")
 }
 
-// maxPassword is more than a person or a generator makes.
+// maxPassword exceeds any realistic password length.
 const maxPassword = 4 << 10
 
-// read is the password without the newline at its end. Without a stdin it comes from
-// a file or the environment.
+// read returns the password without trailing newlines. If stdin is nil, "-" is rejected.
 func (p *passwordFile) read(stdin io.Reader) (string, error) {
 	from, where := stdin, "standard input"
 	switch p.path {
@@ -144,10 +140,10 @@ func (p *passwordFile) read(stdin io.Reader) (string, error) {
 		if password := os.Getenv(passwordVariable); password != "" {
 			return password, nil
 		}
-		return "", fmt.Errorf("a password is needed: put it into a file for --%s, or into the variable %s", p.name, passwordVariable)
+		return "", fmt.Errorf("a password is needed: use --%s or the variable %s", p.name, passwordVariable)
 	case "-":
 		if stdin == nil {
-			return "", fmt.Errorf("--%s: standard input is not read here: name a file", p.name)
+			return "", fmt.Errorf("--%s cannot read standard input: name a file", p.name)
 		}
 	default:
 		f, err := os.Open(p.path)
@@ -163,7 +159,7 @@ func (p *passwordFile) read(stdin io.Reader) (string, error) {
 	}
 	password := strings.TrimRight(string(text), "\r\n")
 	if password == "" || len(text) > maxPassword {
-		return "", fmt.Errorf("--%s: %s holds no password of 1 to %d bytes", p.name, where, maxPassword)
+		return "", fmt.Errorf("--%s: %s must hold a password of 1 to %d bytes", p.name, where, maxPassword)
 	}
 	return password, nil
 }

@@ -44,7 +44,7 @@ func TestSecurityFlagsReportEveryFault(t *testing.T) {
 	t.Setenv(passwordVariable, "")
 	s := securityFlags{ca: "nothing.pem", pair: keyPair{cert: "c.pem"}, user: "anna", mechanism: "LOGIN"}
 	_, err := s.security(nil)
-	for _, want := range []string{"nothing.pem", "go together", "a password is needed", `"LOGIN"`} {
+	for _, want := range []string{"nothing.pem", "must be used together", "a password is needed", `"LOGIN"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("nothing of %s in: %v", want, err)
 		}

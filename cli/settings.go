@@ -13,17 +13,16 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// settingFlags are the settings that a node is given by the names of Kafka's broker
-// configs.
+// settingFlags holds node settings given by their Kafka broker config names.
 type settingFlags struct {
 	given []string
-	flags *pflag.FlagSet // the others of the command
+	flags *pflag.FlagSet // all of the command's flags
 }
 
 func (s *settingFlags) add(c *cobra.Command) {
 	s.flags = c.Flags()
 	s.flags.StringArrayVarP(&s.given, "config", "c", nil,
-		"KEY=VALUE, a setting by the name of Kafka's broker config, like group.max.size=100 (docs/operations.md lists them); repeatable")
+		"Kafka broker config as KEY=VALUE, such as group.max.size=100 (see docs/operations.md); repeatable")
 	_ = c.RegisterFlagCompletionFunc("config", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		var keys []string
 		for _, s := range millog.Settings() {
@@ -33,10 +32,10 @@ func (s *settingFlags) add(c *cobra.Command) {
 	})
 }
 
-// changed says whether a flag of the command was given.
+// changed reports whether a flag of the command was given.
 func (s *settingFlags) changed(flag string) bool { return s.flags != nil && s.flags.Changed(flag) }
 
-// ownFlags are the settings that have a flag of their own.
+// ownFlags maps settings to their equivalent flags.
 var ownFlags = map[string]string{
 	"auto.create.topics.enable":        "no-auto-create",
 	"max.connections":                  "max-connections",
@@ -46,7 +45,7 @@ var ownFlags = map[string]string{
 	"offsets.retention.minutes":        "offsets-retention",
 }
 
-// elsewhere is what of a broker's configs is said by flags alone, and how.
+// elsewhere maps broker configs that --config rejects to the flags that replace them.
 var elsewhere = map[string]string{
 	"advertised.listeners":                "--listen 'PROTOCOL://HOST:PORT?advertise=HOST:PORT'",
 	"allow.everyone.if.no.acl.found":      "--allow-if-no-acl",
@@ -67,7 +66,7 @@ var elsewhere = map[string]string{
 	"super.users":                         "--super-user",
 }
 
-// inMilliseconds are the defaults of topics that Kafka also takes in other units.
+// inMilliseconds maps topic defaults in hours or minutes to their millisecond equivalents.
 var inMilliseconds = map[string]string{
 	"log.retention.hours":   "log.retention.ms",
 	"log.retention.minutes": "log.retention.ms",
@@ -75,7 +74,7 @@ var inMilliseconds = map[string]string{
 	"log.roll.jitter.hours": "log.roll.jitter.ms",
 }
 
-// apply gives o the settings, and says of all that cannot be what to write instead.
+// apply sets the settings on o. It reports every invalid one with what to write instead.
 func (s *settingFlags) apply(o *millog.Options) error {
 	var faults []error
 	seen := map[string]bool{}
@@ -89,11 +88,11 @@ func (s *settingFlags) apply(o *millog.Options) error {
 		case seen[key]:
 			faults = append(faults, fmt.Errorf("--config %s is given twice", key))
 		case elsewhere[key] != "":
-			faults = append(faults, fmt.Errorf("--config %s: say it with %s", key, elsewhere[key]))
+			faults = append(faults, fmt.Errorf("--config %s: use %s", key, elsewhere[key]))
 		case inMilliseconds[key] != "":
 			faults = append(faults, fmt.Errorf("--config %s: start the node, then millrace config set broker %s=MILLISECONDS", key, inMilliseconds[key]))
 		case own && s.changed(flag):
-			faults = append(faults, fmt.Errorf("--config %s and --%s mean the same: give one of them", key, flag))
+			faults = append(faults, fmt.Errorf("--config %s and --%s are the same setting: use only one", key, flag))
 		default:
 			faults = append(faults, setting(o, key, value))
 		}
@@ -115,7 +114,7 @@ func setting(o *millog.Options, key, value string) error {
 		if near := spec.Nearest(key, slices.Concat(keys, sortedKeys(elsewhere))); near != "" {
 			return fmt.Errorf("--config %w; did you mean %s?", err, near)
 		}
-		return fmt.Errorf("--config %w: docs/operations.md lists those that there are", err)
+		return fmt.Errorf("--config %w: see docs/operations.md for a list", err)
 	}
 	if err != nil {
 		return fmt.Errorf("--config %w", err)

@@ -15,7 +15,7 @@ func TestServerIsGivenSettingsByKafkasNames(t *testing.T) {
 		t.Errorf("a default is told as changed:\n%s", list.stdout)
 	}
 	millrace(t, "", "config", "set", "broker", "num.partitions=4", "-b", addr).want(t, 1, "set at startup (--config) (INVALID_REQUEST)")
-	millrace(t, "", "config", "list", "broker/2", "-b", addr).want(t, 1, "there is no broker 2 (millrace cluster info")
+	millrace(t, "", "config", "list", "broker/2", "-b", addr).want(t, 1, "unknown broker 2 (see millrace cluster info")
 	millrace(t, "", "topic", "create", "orders", "-b", addr).want(t, 0)
 	millrace(t, "", "topic", "list", "-b", addr).want(t, 0, "orders           3")
 }
@@ -26,12 +26,12 @@ func TestSettingsThatCannotBeSayWhatToWrite(t *testing.T) {
 		{"--config num.partitions", "write KEY=VALUE"},
 		{"--config num.partitions=three", "num.partitions=three: write a whole number"},
 		{"--config num.partitions=3 --config num.partitions=4", "given twice"},
-		{"--config num.partitions=3 --default-partitions 4", "--config num.partitions and --default-partitions mean the same"},
-		{"--config listeners=PLAINTEXT://:9092", "say it with --listen"},
+		{"--config num.partitions=3 --default-partitions 4", "--config num.partitions and --default-partitions are the same setting"},
+		{"--config listeners=PLAINTEXT://:9092", "use --listen"},
 		{"--config log.retention.ms=1000", "millrace config set broker log.retention.ms=1000"},
 		{"--config log.retention.hours=1", "millrace config set broker log.retention.ms=MILLISECONDS"},
-		{"--config zookeeper.connect=a", "docs/operations.md lists"},
-		{"--offsets-retention 0", "offsets cannot be kept for no time"},
+		{"--config zookeeper.connect=a", "see docs/operations.md"},
+		{"--offsets-retention 0", "use a positive duration"},
 	} {
 		args := append([]string{"server", "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none"}, strings.Fields(c.args)...)
 		millrace(t, "", args...).want(t, 2, c.want)

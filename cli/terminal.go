@@ -9,25 +9,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal shares a screen between rows on standard output and, on standard
-// error, messages and one progress line that is drawn over.
+// terminal interleaves rows on standard output with messages and a redrawn progress line on
+// standard error.
 type terminal struct {
 	mu     sync.Mutex
 	out    io.Writer
 	err    io.Writer
 	live   bool   // standard error is a terminal
-	shows  bool   // standard output is one: control characters are made visible
-	cut    []byte // the beginning of a character whose end is written next
+	shows  bool   // standard output is a terminal, so control characters are escaped
+	cut    []byte // incomplete UTF-8 sequence left by the last Write
 	shown  bool   // the progress line is on the screen
-	status string // what it says
+	status string // text of the progress line
 }
 
 func newTerminal(out, err io.Writer) *terminal {
 	return &terminal{out: out, err: err, live: isTerminal(err) && os.Getenv("TERM") != "dumb", shows: isTerminal(out)}
 }
 
-// fit cuts a line that would wrap: what has wrapped cannot be drawn over. A width
-// of 0 is one that is not known.
+// fit truncates s to width (0 if unknown), because a wrapped line cannot be redrawn.
 func fit(s string, width int) string {
 	if runes := []rune(s); width > 1 && len(runes) >= width {
 		return string(runes[:width-2]) + "…"
@@ -35,11 +34,11 @@ func fit(s string, width int) string {
 	return s
 }
 
-// width is that of the progress line's terminal, room that of standard output.
+// width and outWidth return the terminal widths of standard error and standard output.
 func (t *terminal) width() int { return columns(t.err) }
 func (t *terminal) room() int  { return columns(t.out) }
 
-// columns is how wide the terminal is now that w is; 0 if it is none or does not say.
+// columns returns the current width of w, or 0 if it is unknown or w is not a terminal.
 func columns(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok {
@@ -52,7 +51,6 @@ func columns(w io.Writer) int {
 	return int(size.Col)
 }
 
-// isTerminal says whether w is a terminal that a person looks at.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
@@ -64,8 +62,8 @@ func isTerminal(w io.Writer) bool {
 
 const eraseLine = "\r\x1b[K"
 
-// Write writes rows to standard output, above the progress line. What a terminal would
-// take for a command is written as in Go; a file or a pipe gets the bytes as they are.
+// Write writes to standard output, above the progress line. It escapes control characters for
+// a terminal; a file or pipe gets the bytes unchanged.
 func (t *terminal) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -83,7 +81,7 @@ func (t *terminal) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// progress replaces the progress line. It does nothing off a terminal.
+// progress replaces the progress line. It does nothing without a terminal.
 func (t *terminal) progress(s string) {
 	if !t.live {
 		return
@@ -95,20 +93,20 @@ func (t *terminal) progress(s string) {
 	t.draw()
 }
 
-// clear takes the progress line away for good.
+// clear removes the progress line permanently.
 func (t *terminal) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.hide()
 	t.status = ""
-	if len(t.cut) > 0 { // the end never came
+	if len(t.cut) > 0 { // the sequence was never completed
 		_, _ = t.out.Write(harmless(t.cut))
 		t.cut = nil
 	}
 }
 
-// interrupt writes a message without waiting for its turn: rows may be stuck in a
-// pager that reads no more, and a second signal must still be heard.
+// interrupt writes a message without taking mu: Write may be blocked on a pager, and a second
+// signal must still be handled.
 func (t *terminal) interrupt(s string) {
 	if t.live {
 		s = eraseLine + s
@@ -116,7 +114,7 @@ func (t *terminal) interrupt(s string) {
 	io.WriteString(t.err, s)
 }
 
-// errors is standard error for messages, above the progress line.
+// errors returns a writer for messages on standard error, above the progress line.
 func (t *terminal) errors() io.Writer { return errorWriter{t} }
 
 type errorWriter struct{ t *terminal }

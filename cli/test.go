@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/pipetest"
 )
 
-// testFlags are those of test.
+// testFlags holds the flags of test.
 type testFlags struct {
 	run    string
 	seed   uint64
@@ -31,33 +31,33 @@ func (a *app) testCommand() *cobra.Command {
 	var f testFlags
 	c := &cobra.Command{
 		Use:   "test FILE|FOLDER...",
-		Short: "Run the tests of pipelines: rows in, expected rows out",
-		Long: `Run the tests that stand under "tests:" in pipeline files, or in those of a folder.
+		Short: "Run the tests in pipeline files",
+		Long: `Run the "tests:" section of pipeline files, or of all pipeline files in a folder.
 
-A test runs on the engine, with a log in memory and without a clock. It opens nothing that the
-pipeline's sources and sinks name. Each runs three times: as written, row by row, and with rows
-spread over partitions that take turns at random.
+Tests run on the real engine with an in-memory log and no wall clock; sources and sinks are
+not opened. Each test runs three times: as written, row by row, and with the rows spread
+over randomly interleaved partitions.
 
-The exit status is 0 if all tests have passed, 1 if one has failed, 2 if a file has faults.`,
+The exit status is 0 if all tests pass, 1 if any fails, and 2 if a file is invalid.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("test needs a pipeline file, or a folder with some")
+				return usagef("test needs a pipeline file or a folder")
 			}
 			return a.test(c.Context(), args, &f)
 		},
 	}
 	c.Flags().StringVar(&f.run, "run", "", "run only tests with this in their name")
-	c.Flags().Uint64Var(&f.seed, "seed", 0, "how partitions take turns (default: drawn anew each time; a failure names it)")
-	c.Flags().BoolVar(&f.update, "update", false, "write the rows that came into the file, in the place of the expected ones")
+	c.Flags().Uint64Var(&f.seed, "seed", 0, "seed for interleaving partitions (default: random, printed on failure)")
+	c.Flags().BoolVar(&f.update, "update", false, "replace the expected rows in the file with the actual ones")
 	return c
 }
 
-// testRun is what test has seen so far.
+// testRun accumulates the results of the test command.
 type testRun struct {
 	*testFlags
 	faults         spec.Errors
-	names          []string // of tests that --run left out
+	names          []string // tests skipped by --run
 	passed, failed int
 }
 
@@ -94,12 +94,12 @@ func (a *app) test(ctx context.Context, args []string, f *testFlags) error {
 	return r.result(a)
 }
 
-// wants says whether a test is asked for.
+// wants reports whether test matches --run.
 func (f *testFlags) wants(test *dsl.Test) bool {
 	return strings.Contains(strings.ToLower(test.Name), strings.ToLower(f.run))
 }
 
-// updateTests writes the rows that came into a file and returns what the file says then.
+// updateTests replaces the file's expected rows with the actual ones and reloads it.
 func (a *app) updateTests(ctx context.Context, path string, g *dsl.Graph, f *testFlags) (*dsl.Graph, error) {
 	var changes []dsl.ExpectedRows
 	for i := range g.Tests {
@@ -124,16 +124,16 @@ func (a *app) updateTests(ctx context.Context, path string, g *dsl.Graph, f *tes
 		return nil, err
 	}
 	if _, err := dsl.Parse(path, text, dsl.Catalog{}); err != nil {
-		return nil, fmt.Errorf("%s stays as it is, since it could not be read any more with the new rows; change them by hand: %w", path, err)
+		return nil, fmt.Errorf("%s was not updated, because the new rows would make it invalid; edit them by hand: %w", path, err)
 	}
 	if err := os.WriteFile(path, text, 0o644); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(a.term, "%s: the rows of %s are updated\n", path, plural(len(changes), "sink", "sinks"))
+	fmt.Fprintf(a.term, "%s: updated the expected rows of %s\n", path, plural(len(changes), "sink", "sinks"))
 	return a.load(path)
 }
 
-// testOne runs a test if it is asked for, and says how it went.
+// testOne runs a test if it matches --run, and prints the outcome.
 func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *testRun) error {
 	if !r.wants(test) {
 		r.names = append(r.names, test.Name)
@@ -161,7 +161,7 @@ func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *test
 	return nil
 }
 
-// result sums up; its error is the exit status.
+// result prints the summary, or returns the error that determines the exit status.
 func (r *testRun) result(a *app) error {
 	switch {
 	case len(r.faults) > 0:
@@ -171,7 +171,7 @@ func (r *testRun) result(a *app) error {
 	case r.passed > 0:
 		fmt.Fprintf(a.term, "%s passed\n", plural(r.passed, "test", "tests"))
 	case r.run != "":
-		return usagef("no test has %q in its name; there are: %s", r.run, strings.Join(r.names, ", "))
+		return usagef("no test has %q in its name; the tests are: %s", r.run, strings.Join(r.names, ", "))
 	}
 	return nil
 }
@@ -179,12 +179,12 @@ func (r *testRun) result(a *app) error {
 // pipelineHead finds the key that makes a YAML file a pipeline.
 var pipelineHead = regexp.MustCompile(`(?m)^pipeline\s*:`)
 
-// pipelineFiles replaces folders by the pipeline files in them, at any depth.
+// pipelineFiles expands folders recursively to the pipeline files in them.
 func pipelineFiles(args []string) ([]string, error) {
 	var files []string
 	for _, arg := range args {
 		info, err := os.Stat(arg)
-		if err != nil || !info.IsDir() { // what is wrong with a file is said when it is loaded
+		if err != nil || !info.IsDir() { // load reports a bad path
 			files = append(files, arg)
 			continue
 		}
@@ -203,7 +203,7 @@ func pipelineFiles(args []string) ([]string, error) {
 			return nil, usageError{err}
 		}
 		if len(files) == before {
-			return nil, usagef("there is no pipeline file in the folder %s", arg)
+			return nil, usagef("no pipeline file in the folder %s", arg)
 		}
 	}
 	return files, nil

@@ -38,11 +38,11 @@ func TestTestCommand(t *testing.T) {
 	}{
 		{[]string{"pipelines/tested.yaml"}, 1, []string{"ok    Right", "FAIL  wrong", "tested.yaml:6:66: sink out", "~ 1, not 2", "1 of 2 tests failed"}},
 		{[]string{"pipelines", "--run", "right"}, 0, []string{"bare.yml has no tests", "1 test passed"}},
-		{[]string{"pipelines", "--run", "none"}, 2, []string{`no test has "none" in its name; there are: Right, wrong`}},
+		{[]string{"pipelines", "--run", "none"}, 2, []string{`no test has "none" in its name; the tests are: Right, wrong`}},
 		{[]string{"pipelines/deep/bare.yml"}, 0, []string{"has no tests"}},
 		{[]string{"unfit.yaml", "pipelines/tested.yaml"}, 2, []string{"unfit.yaml:5:40: a: \"x\" is not an int64 [test-value]", "ok    Right"}},
 		{[]string{"empty"}, 2, []string{"no pipeline file in the folder empty"}},
-		{[]string{"missing.yaml"}, 2, []string{"there is no pipeline file missing.yaml"}},
+		{[]string{"missing.yaml"}, 2, []string{"pipeline file missing.yaml does not exist"}},
 		{nil, 2, []string{"test needs a pipeline file"}},
 	} {
 		millrace(t, "", append([]string{"test"}, c.args...)...).want(t, c.status, c.says...)
@@ -56,7 +56,7 @@ func TestTestUpdate(t *testing.T) {
 		t.Fatal(err)
 	}
 	millrace(t, "", "test", "--update", "--run", "right", "tested.yaml").want(t, 0, "1 test passed")
-	millrace(t, "", "test", "--update", "tested.yaml").want(t, 0, "the rows of 1 sink are updated", "2 tests passed")
+	millrace(t, "", "test", "--update", "tested.yaml").want(t, 0, "updated the expected rows of 1 sink", "2 tests passed")
 	want := strings.Replace(tested, "{out: [{a: 2}]}", "{out: [{a: 1}]}", 1)
 	if got, err := os.ReadFile("tested.yaml"); err != nil || string(got) != want {
 		t.Errorf("%v, the file is\n%s\nwant\n%s", err, got, want)

@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) topicCommand() *cobra.Command {
-	return parentCommand("topic", "Create, list, describe, widen, trim and delete topics",
+	return parentCommand("topic", "Create, list, describe, expand, trim and delete topics",
 		a.topicCreate(), a.topicList(), a.topicDescribe(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete())
 }
 
@@ -25,12 +25,12 @@ func (a *app) topicCreate() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic",
-		Args:  exactArgs("a topic's name"),
+		Args:  exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			spec.Name, spec.Configs = args[0], map[string]string{}
 			for _, flag := range []string{"partitions", "replicas"} {
 				if f := c.Flags().Lookup(flag); f.Changed && (f.Value.String() == "0" || strings.HasPrefix(f.Value.String(), "-")) {
-					return usagef("--%s %s: a topic has at least 1", flag, f.Value)
+					return usagef("--%s %s: must be at least 1", flag, f.Value)
 				}
 			}
 			for _, kv := range configs {
@@ -52,7 +52,7 @@ func (a *app) topicCreate() *cobra.Command {
 	takes(c, "create", "topic")
 	r.flags(c)
 	c.Flags().Int32VarP(&spec.Partitions, "partitions", "p", 0, "number of partitions (default: the broker's)")
-	c.Flags().Int16VarP(&spec.ReplicationFactor, "replicas", "r", 0, "copies of each partition (default: the broker's)")
+	c.Flags().Int16VarP(&spec.ReplicationFactor, "replicas", "r", 0, "replication factor (default: the broker's)")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "a setting, key=value; repeatable")
 	return c
 }
@@ -64,7 +64,7 @@ type topicInfo struct {
 	Internal   bool              `json:"internal,omitempty"`
 	Partitions []partitionInfo   `json:"partitions"`
 	Configs    map[string]string `json:"configs,omitempty"`
-	// HiddenConfigs says that this user may not see them.
+	// HiddenConfigs is set if the user is not authorized to see Configs.
 	HiddenConfigs bool `json:"hidden_configs,omitempty"`
 }
 
@@ -115,15 +115,12 @@ func (a *app) topicList() *cobra.Command {
 					}
 					rows = append(rows, []string{t.Name, fmt.Sprint(len(t.Partitions)), fmt.Sprint(replicas)})
 				}
-				if output == "json" {
-					return printJSON(c.OutOrStdout(), infos)
-				}
-				return printTable(c.OutOrStdout(), rows)
+				return printList(c.OutOrStdout(), output, infos, rows)
 			})
 		},
 	}
 	r.flags(c)
-	c.Flags().BoolVar(&internal, "internal", false, "also the log's own topics")
+	c.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	outputFlag(c, &output)
 	return c
 }
@@ -134,7 +131,7 @@ func (a *app) topicDescribe() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's partitions, offsets and settings",
-		Args:  exactArgs("a topic's name"),
+		Args:  exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
 				info, err := fullTopic(ctx, cl, args[0])
@@ -155,14 +152,14 @@ func (a *app) topicDescribe() *cobra.Command {
 	return c
 }
 
-// fullTopic asks for everything that describe shows.
+// fullTopic fetches a topic's partitions, configs and offsets.
 func fullTopic(ctx context.Context, cl *client.Client, name string) (topicInfo, error) {
 	t, err := cl.DescribeTopic(ctx, name)
 	if err != nil {
 		return topicInfo{}, err
 	}
 	info := describeTopic(t)
-	// Who may read a topic need not be allowed to see its settings.
+	// A user who can read a topic may still lack DESCRIBE_CONFIGS.
 	info.Configs, err = cl.TopicConfigs(ctx, name)
 	var refused *client.BrokerError
 	if errors.As(err, &refused) && refused.Code == kerr.TopicAuthorizationFailed.Code {
@@ -223,7 +220,7 @@ func (a *app) topicDelete() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics and everything in them",
-		Args:  someArgs("a topic's name"),
+		Args:  someArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
 				var errs []error

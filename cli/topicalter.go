@@ -16,14 +16,13 @@ func (a *app) topicAddPartitions() *cobra.Command {
 	var total int
 	c := &cobra.Command{
 		Use:   "add-partitions TOPIC... --to COUNT",
-		Short: "Give topics more partitions",
-		Long: `Give topics more partitions. Records stay where they are; a key may get another
-partition than before, so what relies on the order of a key's records, or on state
-by key, has to be looked at first.`,
-		Args: someArgs("a topic's name"),
+		Short: "Add partitions to topics",
+		Long: `Add partitions to topics. Existing records do not move, but a key may map to a different
+partition afterwards. First check anything that relies on per-key ordering or keyed state.`,
+		Args: someArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if total < 1 {
-				return usagef("%s needs --to, the number of partitions then", c.CommandPath())
+				return usagef("%s needs --to, the new partition count", c.CommandPath())
 			}
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				responses, err := adm.UpdatePartitions(ctx, total, args...)
@@ -45,7 +44,7 @@ by key, has to be looked at first.`,
 	takes(c, "alter", "topic")
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
-	c.Flags().IntVar(&total, "to", 0, "the number of partitions then")
+	c.Flags().IntVar(&total, "to", 0, "the new partition count")
 	return c
 }
 
@@ -56,13 +55,13 @@ func (a *app) topicTrim() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trim TOPIC[:PARTITION,...]... --before OFFSET",
 		Short: "Delete the records before an offset",
-		Long: `Delete the records before an offset, or all with --before end. They are gone for
-every reader at once.`,
+		Long: `Delete the records before an offset, or all records with --before end. This takes effect
+immediately for all consumers.`,
 		Args: someArgs("a topic"),
 		RunE: func(c *cobra.Command, args []string) error {
 			offset, err := strconv.ParseInt(before, 10, 64)
 			if before == "end" {
-				offset, err = -1, nil // the high watermark, by the protocol
+				offset, err = -1, nil // -1 means the high watermark
 			}
 			if err != nil || before != "end" && offset < 0 {
 				return usagef("--before %q: write an offset, or end", before)
@@ -79,8 +78,8 @@ every reader at once.`,
 	takes(c, "delete", "topic")
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
-	c.Flags().StringVar(&before, "before", "", "an offset, or end for everything that is readable")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would go, and delete nothing")
+	c.Flags().StringVar(&before, "before", "", "an offset, or end for the high watermark")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	return c
 }
 
@@ -113,7 +112,7 @@ func trim(ctx context.Context, c *cobra.Command, adm *kadm.Client, chosen kadm.T
 			resp, done := responses.Lookup(list.Topic, p)
 			switch {
 			case !done && before > end.Offset, errors.Is(resp.Err, kerr.OffsetOutOfRange):
-				errs = append(errs, fmt.Errorf("%s/%d ends at %d: nothing is deleted before %d", list.Topic, p, end.Offset, before))
+				errs = append(errs, fmt.Errorf("%s/%d ends at %d: cannot trim to %d", list.Topic, p, end.Offset, before))
 				continue
 			case resp.Err != nil:
 				errs = append(errs, fmt.Errorf("%s/%d: %w", list.Topic, p, resp.Err))

@@ -62,11 +62,11 @@ func (a *app) txnList() *cobra.Command {
 	}
 	r.flags(c)
 	outputFlag(c, &output)
-	c.Flags().StringSliceVarP(&states, "state", "s", nil, "only those in these states (Ongoing, Empty, ...)")
+	c.Flags().StringSliceVarP(&states, "state", "s", nil, "list only entries in these states (Ongoing, Empty, ...)")
 	return c
 }
 
-// describeTxns leaves out what has gone meanwhile.
+// describeTxns describes the given transactional ids, skipping unknown ones.
 func describeTxns(ctx context.Context, adm *kadm.Client, ids []string) ([]txnInfo, error) {
 	described, err := adm.DescribeTransactions(ctx, ids...)
 	if err != nil {
@@ -103,7 +103,7 @@ func (t *txnInfo) count() (n int) {
 	return n
 }
 
-// age is how long a transaction has been open, for people.
+// age formats how long the transaction has been open.
 func (t *txnInfo) age() string {
 	if t.Started == nil || t.State == "Empty" || t.State == "CompleteCommit" || t.State == "CompleteAbort" {
 		return "-"
@@ -131,7 +131,7 @@ func (a *app) txnDescribe() *cobra.Command {
 				}
 				for _, id := range args {
 					if !slices.ContainsFunc(infos, func(t txnInfo) bool { return t.ID == id }) {
-						err = errors.Join(err, fmt.Errorf("there is no transactional id %s", id))
+						err = errors.Join(err, fmt.Errorf("unknown transactional id %s", id))
 					}
 				}
 				return err
@@ -170,7 +170,7 @@ func printTxns(c *cobra.Command, infos []txnInfo) error {
 	return nil
 }
 
-// producerInfo is a producer that a partition remembers.
+// producerInfo is a partition's state for one producer.
 type producerInfo struct {
 	Topic         string    `json:"topic"`
 	Partition     int32     `json:"partition"`
@@ -178,10 +178,10 @@ type producerInfo struct {
 	ProducerEpoch int16     `json:"producer_epoch"`
 	LastSequence  int32     `json:"last_sequence"`
 	LastWrite     time.Time `json:"last_write"`
-	// OpenSince is the first offset of its open transaction, which holds readers of
-	// committed data back; nil if none is open.
+	// OpenSince is the first offset of the producer's open transaction, which holds back the last
+	// stable offset; nil if none is open.
 	OpenSince *int64 `json:"open_since_offset"`
-	// ID is the transactional id, if one has this producer id now.
+	// ID is the transactional id that currently owns the producer id, if any.
 	ID string `json:"transactional_id,omitempty"`
 }
 
@@ -191,7 +191,7 @@ func (a *app) txnProducers() *cobra.Command {
 	var open bool
 	c := &cobra.Command{
 		Use:   "producers TOPIC[:PARTITION,...]...",
-		Short: "Show the producers of partitions, and whose transactions hold readers back",
+		Short: "Show the producers of partitions and their open transactions",
 		Args:  someArgs("a topic"),
 		RunE: func(c *cobra.Command, args []string) error {
 			chosen, err := parsePartitions(args)
@@ -217,7 +217,7 @@ func (a *app) txnProducers() *cobra.Command {
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
 	outputFlag(c, &output)
-	c.Flags().BoolVar(&open, "open", false, "only those with an open transaction")
+	c.Flags().BoolVar(&open, "open", false, "list only entries with an open transaction")
 	return c
 }
 
@@ -267,7 +267,7 @@ func (a *app) txnAbort() *cobra.Command {
 PRODUCER_FENCED at its next request. This is what a new producer with the same
 transactional id does when it starts, so it works on any Kafka.
 
-millrace txn producers TOPIC --open shows whose transaction holds readers back.`,
+millrace txn producers TOPIC --open shows which transactions block read_committed consumers.`,
 		Args: exactArgs("a transactional id"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
@@ -286,7 +286,7 @@ func abortTxn(ctx context.Context, c *cobra.Command, conn *client.Connection, id
 		return err
 	}
 	if len(before) == 0 {
-		return fmt.Errorf("there is no transactional id %s (millrace txn list names those that are)", id)
+		return fmt.Errorf("unknown transactional id %s (see millrace txn list)", id)
 	}
 	if s := before[0].State; s != "Ongoing" {
 		fmt.Fprintf(c.OutOrStdout(), "%s has no open transaction (it is %s); nothing was done\n", id, s)
@@ -310,7 +310,7 @@ func abortTxn(ctx context.Context, c *cobra.Command, conn *client.Connection, id
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return fmt.Errorf("abort the transaction of %s: %w; the last answer was %w", id, ctx.Err(), err)
+			return fmt.Errorf("abort the transaction of %s: %w; the last response was %w", id, ctx.Err(), err)
 		}
 	}
 }

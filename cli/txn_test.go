@@ -33,7 +33,7 @@ func TestStuckTransaction(t *testing.T) {
 	run("txn", "list").want(t, 0, "shop-7", "Ongoing")
 	run("txn", "list", "--state", "Empty", "-o", "json").want(t, 0, "[]")
 	run("txn", "describe", "shop-7").want(t, 0, "shop-7", "Ongoing", "orders", "[0]")
-	run("txn", "describe", "shop-8").want(t, 1, "no transactional id shop-8")
+	run("txn", "describe", "shop-8").want(t, 1, "unknown transactional id shop-8")
 	var open []producerInfo
 	o := run("txn", "producers", "orders", "--open", "-o", "json")
 	if err := json.Unmarshal([]byte(o.stdout), &open); err != nil || len(open) != 1 {
@@ -43,7 +43,7 @@ func TestStuckTransaction(t *testing.T) {
 		t.Errorf("the producer that holds readers back is %s", o.stdout)
 	}
 
-	run("txn", "abort", "shop-8").want(t, 1, "no transactional id shop-8")
+	run("txn", "abort", "shop-8").want(t, 1, "unknown transactional id shop-8")
 	run("txn", "abort", "shop-7").want(t, 0, "aborted")
 	run("txn", "abort", "shop-7").want(t, 0, "no open transaction")
 	if o := run("txn", "producers", "orders", "--open", "-o", "json"); strings.TrimSpace(o.stdout) != "[]" {

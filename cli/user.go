@@ -13,15 +13,15 @@ import (
 )
 
 func (a *app) userCommand() *cobra.Command {
-	return parentCommand("user", "Make, list and delete users and their passwords",
+	return parentCommand("user", "Manage users and their passwords",
 		a.userCreate(), a.userPassword(), a.userList(), a.userDelete())
 }
 
-// scramIterations is the most that brokers take: it is done once for each password
-// that is set, and a guesser does it for every guess.
+// scramIterations is the maximum that brokers accept. Setting a password pays the cost once;
+// an attacker pays it for every guess.
 const scramIterations = 16384
 
-// newPassword is where a user's new password comes from.
+// newPassword holds the flags of user create and user password.
 type newPassword struct {
 	remote     remote
 	file       passwordFile
@@ -32,11 +32,11 @@ func (n *newPassword) flags(c *cobra.Command) {
 	n.remote.flags(c)
 	n.file.name = "new-password-file"
 	c.Flags().StringVar(&n.file.path, n.file.name, "", "file with the user's password, - for standard input (default: a random one, which is printed)")
-	c.Flags().StringSliceVar(&n.mechanisms, "mechanism", []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, "how the user may authenticate; PLAIN works with either")
+	c.Flags().StringSliceVar(&n.mechanisms, "mechanism", []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, "SCRAM mechanisms to create credentials for; PLAIN works with either")
 	_ = c.RegisterFlagCompletionFunc("mechanism", cobra.FixedCompletions([]string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// password is the new one; made says that nobody knows it yet.
+// password returns the new password and whether it was generated.
 func (n *newPassword) password(a *app) (password string, made bool, err error) {
 	if n.file.path == "" {
 		return rand.Text(), true, nil
@@ -59,7 +59,7 @@ func parseMechanism(name string) (kadm.ScramMechanism, error) {
 	return 0, usagef("--mechanism %q: use SCRAM-SHA-256 or SCRAM-SHA-512", name)
 }
 
-// setPassword gives a user a password. The user must be there already, or must not be.
+// setPassword sets a user's password. It fails unless the user's existence matches exists.
 func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists bool) error {
 	var upserts []kadm.UpsertSCRAM
 	password, made, err := n.password(a)
@@ -77,9 +77,9 @@ func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists 
 			return err
 		}
 		if _, there := users[name]; there && !exists {
-			return fmt.Errorf("there is a user %s already (millrace user password sets another password)", name)
+			return fmt.Errorf("user %s already exists (millrace user password changes the password)", name)
 		} else if !there && exists {
-			return fmt.Errorf("there is no user %s (millrace user create makes one)", name)
+			return fmt.Errorf("unknown user %s (see millrace user create)", name)
 		}
 		if err := alterUsers(ctx, adm, nil, upserts); err != nil {
 			return err
@@ -126,11 +126,10 @@ func (a *app) userCreate() *cobra.Command {
 	var n newPassword
 	c := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Make a user",
-		Long: `Make a user. What he may do is said by ACLs (millrace acl create), if the nodes
-run with --authorize.`,
-		Args: exactArgs("a user's name"),
-		RunE: func(c *cobra.Command, args []string) error { return a.setPassword(c, &n, args[0], false) },
+		Short: "Create a user",
+		Long:  "Create a user. If the nodes run with --authorize, grant access with millrace acl create.",
+		Args:  exactArgs("a user name"),
+		RunE:  func(c *cobra.Command, args []string) error { return a.setPassword(c, &n, args[0], false) },
 	}
 	n.flags(c)
 	return c
@@ -141,7 +140,7 @@ func (a *app) userPassword() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "password NAME",
 		Short: "Set a user's password",
-		Args:  exactArgs("a user's name"),
+		Args:  exactArgs("a user name"),
 		RunE:  func(c *cobra.Command, args []string) error { return a.setPassword(c, &n, args[0], true) },
 	}
 	n.flags(c)
@@ -149,7 +148,7 @@ func (a *app) userPassword() *cobra.Command {
 	return c
 }
 
-// userInfo is a user and how he may authenticate.
+// userInfo is a user with its SCRAM mechanisms.
 type userInfo struct {
 	User       string   `json:"user"`
 	Mechanisms []string `json:"mechanisms"`
@@ -192,8 +191,8 @@ func (a *app) userDelete() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "delete NAME...",
-		Short: "Delete users; their connections are closed",
-		Args:  someArgs("a user's name"),
+		Short: "Delete users and close their connections",
+		Args:  someArgs("a user name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				users, err := adm.DescribeUserSCRAMs(ctx)
@@ -205,7 +204,7 @@ func (a *app) userDelete() *cobra.Command {
 				for _, name := range args {
 					u, there := users[name]
 					if !there {
-						errs = append(errs, fmt.Errorf("there is no user %s", name))
+						errs = append(errs, fmt.Errorf("unknown user %s", name))
 					}
 					for _, m := range u.CredInfos {
 						deletes = append(deletes, kadm.DeleteSCRAM{User: name, Mechanism: m.Mechanism})

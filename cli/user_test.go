@@ -10,7 +10,7 @@ import (
 )
 
 // TestUsers: the first user makes another, who comes in with the password that was
-// printed, gets one of his own, and is deleted.
+// printed, gets a chosen one, and is deleted.
 func TestUsers(t *testing.T) {
 	certs := filepath.Join(t.TempDir(), "certs")
 	millrace(t, "", "cert", "init", "--dir", certs).want(t, 0)
@@ -32,7 +32,7 @@ func TestUsers(t *testing.T) {
 	as("anna", first, "topic", "list").want(t, 0)
 	as("anna", first, "topic", "list", "--sasl-mechanism", "PLAIN").want(t, 0)
 	as("admin", admin, "user", "create", "anna").want(t, 1, "already")
-	as("admin", admin, "user", "password", "berta").want(t, 1, "no user berta")
+	as("admin", admin, "user", "password", "berta").want(t, 1, "unknown user berta")
 	as("admin", admin, "user", "list").want(t, 0, "admin", "anna", "SCRAM-SHA-256, SCRAM-SHA-512")
 
 	second := file(t, "second", "changed\n")
@@ -44,7 +44,7 @@ func TestUsers(t *testing.T) {
 	as("anna", second, "topic", "list", "--sasl-mechanism", "SCRAM-SHA-256").want(t, 0)
 	as("anna", file(t, "wrong", "x"), "topic", "list").want(t, 1, "check --user")
 	as("admin", admin, "user", "create", "x", "--mechanism", "MD5").want(t, 2, "MD5", "SCRAM-SHA-256 or SCRAM-SHA-512")
-	as("admin", admin, "user", "delete", "anna", "berta").want(t, 1, "no user berta")
+	as("admin", admin, "user", "delete", "anna", "berta").want(t, 1, "unknown user berta")
 	as("admin", admin, "user", "delete", "anna").want(t, 0, "deleted anna")
 	as("anna", second, "topic", "list", "--sasl-mechanism", "SCRAM-SHA-256").want(t, 1, "check --user")
 }

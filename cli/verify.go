@@ -13,22 +13,21 @@ import (
 )
 
 func (a *app) logCommand() *cobra.Command {
-	return parentCommand("log", "Look after a data directory", a.logVerify())
+	return parentCommand("log", "Inspect a data directory", a.logVerify())
 }
 
-// errDamaged ends log verify with a failure, after the findings were printed.
+// errDamaged makes log verify fail after it has printed its findings.
 var errDamaged = errors.New("the data directory is damaged")
 
 func (a *app) logVerify() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "verify DATA-DIR",
-		Short: "Read all data of a stopped node and check it",
-		Long: `Reads every record batch and every index of a data directory, and its metadata
-(topics, users, rights) down to the last entry, with checksums, and says what is damaged,
-where, and what to do. It also says where the metadata and the directories of partitions
-differ. It changes nothing, and needs the directory for itself: stop the node first.
-The exit status is 1 if anything is damaged.`,
+		Short: "Check a stopped node's data for corruption",
+		Long: `Verify the checksum of every record batch, index and metadata entry (topics, users, ACLs)
+in a data directory, and check that the partition directories match the metadata. Each
+finding has a location and a remedy. The command changes nothing but needs exclusive
+access: stop the node first. The exit status is 1 if anything is damaged.`,
 		Args: exactArgs("a data directory"),
 		RunE: func(c *cobra.Command, args []string) error {
 			r, err := log.Verify(c.Context(), logDir(args[0]))
@@ -50,8 +49,7 @@ The exit status is 1 if anything is damaged.`,
 	return c
 }
 
-// logDir is where the log of a node lives whose --data is dir; the folder itself will
-// do as well.
+// logDir returns the log directory, given either a node's --data or the log directory itself.
 func logDir(dir string) string {
 	if info, err := os.Stat(filepath.Join(dir, "log", "node")); err == nil && info.Mode().IsRegular() {
 		return filepath.Join(dir, "log")
@@ -59,7 +57,7 @@ func logDir(dir string) string {
 	return dir
 }
 
-// printVerified prints each finding and then what was read.
+// printVerified prints the findings, then the totals.
 func printVerified(w io.Writer, r *log.VerifyReport) error {
 	for _, f := range r.Findings {
 		if f.Partition != "" {

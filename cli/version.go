@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // version is set by release builds with -ldflags "-X .../cli.version=v1.2.3"; a
@@ -18,7 +16,7 @@ var version string
 type versionInfo struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"`
-	Program  string `json:"program,omitempty"` // the module around it, if that is another one
+	Program  string `json:"program,omitempty"` // the main module, if Millrace is a dependency
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 }
@@ -33,11 +31,10 @@ func buildVersion() versionInfo {
 	return v
 }
 
-// module is this one's path, by which a program of a user's own has it.
+// module is the path under which a custom binary lists Millrace as a dependency.
 const module = "github.com/millrace/millrace"
 
-// read takes what the build says. In a program of a user's own Millrace is a dependency,
-// and the revision is that program's.
+// read fills v from the build info. In a custom binary the revision is that binary's.
 func (v *versionInfo) read(info *debug.BuildInfo) {
 	of := &info.Main
 	if of.Path != module {
@@ -54,7 +51,7 @@ func (v *versionInfo) read(info *debug.BuildInfo) {
 	if v.Version == "" {
 		v.Version = of.Version
 	}
-	if v.Version == "" { // a folder
+	if v.Version == "" { // replaced by a local directory
 		v.Version = "(devel)"
 	}
 	for _, s := range info.Settings {
@@ -89,13 +86,4 @@ func (a *app) versionCommand() *cobra.Command {
 	}
 	outputFlag(c, &output)
 	return c
-}
-
-// functions lists the functions of expressions.
-func functions() []verb {
-	var all []verb
-	for _, f := range expr.Functions() {
-		all = append(all, verb{"function", f.Name, f.Doc})
-	}
-	return all
 }
