@@ -158,8 +158,8 @@ func (f *aclFlags) create(ctx context.Context, c *cobra.Command, adm *kadm.Clien
 	return errors.Join(errs...)
 }
 
-// narrows reports whether any filter flag is set.
-func (f *aclFlags) narrows() bool {
+// hasFilter reports whether any filter flag is set.
+func (f *aclFlags) hasFilter() bool {
 	return len(f.allow)+len(f.deny)+len(f.allowHosts)+len(f.denyHosts)+len(f.operations) > 0 ||
 		len(f.topics)+len(f.groups)+len(f.ids) > 0 || f.cluster || f.pattern != "any"
 }
@@ -248,7 +248,7 @@ func (a *app) aclDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !f.narrows() && !all {
+			if !f.hasFilter() && !all {
 				return usagef("%s without a filter deletes every ACL: pass --all to confirm", c.CommandPath())
 			}
 			if b, err = f.filter(); err != nil {

@@ -105,8 +105,8 @@ func isLocal(host string) bool {
 
 func (a *admin) addr() string { return a.listener.Addr().String() }
 
-// show sets the node to report on.
-func (a *admin) show(n *millog.Node) {
+// setNode sets the node to report on.
+func (a *admin) setNode(n *millog.Node) {
 	if a != nil {
 		a.node.Store(n)
 	}
@@ -132,13 +132,13 @@ func (a *admin) handler() http.Handler {
 	mux.Handle("GET /metrics", a.metrics())
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "/livez\n/readyz\n/metrics") })
 	if ip, err := netip.ParseAddrPort(a.addr()); err == nil && ip.Addr().IsLoopback() {
-		return addressedHere(mux)
+		return requireLocalHost(mux)
 	}
 	return mux
 }
 
-// addressedHere rejects requests whose Host header is not local.
-func addressedHere(next http.Handler) http.Handler {
+// requireLocalHost rejects requests whose Host header is not local.
+func requireLocalHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
 		if err != nil {

@@ -92,7 +92,7 @@ func TestNotReadyWhileStarting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.show(n.Node)
+	a.setNode(n.Node)
 	if err := n.close(t.Context()); err != nil {
 		t.Fatal(err)
 	}

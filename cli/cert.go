@@ -58,8 +58,8 @@ is stored unencrypted next to them. Existing files are never overwritten.`,
 
 // Certificate lifetimes. The CA outlives the certificates it signs.
 const (
-	authorityLife   = 10 * 365 * 24 * time.Hour
-	certificateLife = 365 * 24 * time.Hour
+	caLifetime   = 10 * 365 * 24 * time.Hour
+	certLifetime = 365 * 24 * time.Hour
 )
 
 // identity is a certificate with its key.
@@ -70,11 +70,11 @@ type identity struct {
 
 // make creates and writes the certificates, then prints how to use them.
 func (f *certFlags) make(out io.Writer) error {
-	ca, err := sign(template("Millrace development CA", authorityLife, 0), nil)
+	ca, err := sign(template("Millrace development CA", caLifetime, 0), nil)
 	if err != nil {
 		return err
 	}
-	server := template("localhost", certificateLife, x509.ExtKeyUsageServerAuth)
+	server := template("localhost", certLifetime, x509.ExtKeyUsageServerAuth)
 	for _, host := range append([]string{"localhost", "127.0.0.1", "::1"}, f.hosts...) {
 		if ip := net.ParseIP(host); ip != nil {
 			server.IPAddresses = append(server.IPAddresses, ip)
@@ -86,14 +86,14 @@ func (f *certFlags) make(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	clientID, err := sign(template(f.user, certificateLife, x509.ExtKeyUsageClientAuth), ca)
+	clientID, err := sign(template(f.user, certLifetime, x509.ExtKeyUsageClientAuth), ca)
 	if err != nil {
 		return err
 	}
 	if err := f.write(ca, serverID, clientID); err != nil {
 		return err
 	}
-	_, err = io.WriteString(out, f.next())
+	_, err = io.WriteString(out, f.instructions())
 	return err
 }
 
@@ -154,14 +154,14 @@ func (f *certFlags) write(ca, server, client *identity) error {
 	if err := os.MkdirAll(f.dir, 0o755); err != nil {
 		return fmt.Errorf("create certificates: %w", err)
 	}
-	var there []string
+	var existing []string
 	for _, file := range files {
 		if _, err := os.Lstat(filepath.Join(f.dir, file.name)); !errors.Is(err, fs.ErrNotExist) {
-			there = append(there, file.name)
+			existing = append(existing, file.name)
 		}
 	}
-	if len(there) > 0 {
-		return fmt.Errorf("%s already contains %s: choose another --dir, or move the files away", f.dir, strings.Join(there, ", "))
+	if len(existing) > 0 {
+		return fmt.Errorf("%s already contains %s: choose another --dir, or move the files away", f.dir, strings.Join(existing, ", "))
 	}
 	for _, file := range files {
 		var text []byte
@@ -198,8 +198,8 @@ func (i *identity) keyBlock() *pem.Block {
 	return &pem.Block{Type: "PRIVATE KEY", Bytes: der}
 }
 
-// next returns example commands that use the certificates.
-func (f *certFlags) next() string {
+// instructions returns example commands that use the certificates.
+func (f *certFlags) instructions() string {
 	return strings.ReplaceAll(strings.ReplaceAll(`Created development certificates for a CA, a server and a client in DIR.
 
 A node that requires client certificates (mutual TLS; the client is User:CN=WHO):

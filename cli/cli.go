@@ -56,7 +56,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetIn(stdin)
 	root.SetOut(a.term)
 	root.SetErr(stderr)
-	err := misspelt(root, args)
+	err := checkCommand(root, args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
@@ -81,10 +81,10 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 			return
 		}
 		grace := time.Duration(a.grace.Load())
-		switch again(got, done, grace) {
-		case impatient:
+		switch awaitShutdown(got, done, grace) {
+		case secondSignal:
 			os.Exit(exitFailed)
-		case stuck:
+		case graceExpired:
 			a.term.interrupt(fmt.Sprintf("millrace: not stopped after %v, exiting now; committed data is safe\n", grace))
 			os.Exit(exitFailed)
 		}
@@ -96,9 +96,9 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 	}
 }
 
-// sameWish is how long a repeated signal is ignored: timeout(1) signals the process and then
+// signalDebounce is how long a repeated signal is ignored: timeout(1) signals the process and then
 // its process group.
-const sameWish = 500 * time.Millisecond
+const signalDebounce = 500 * time.Millisecond
 
 // Grace periods for shutdown. A command that has not started work may be blocked on a pipe. A
 // pipeline finishes its epoch, for which the engine allows 30 seconds. A node only waits for
@@ -110,29 +110,29 @@ const (
 	nodeGrace = 2 * time.Minute
 )
 
-// ending is how a command ended after a signal.
-type ending int
+// shutdownResult is how a command ended after a signal.
+type shutdownResult int
 
 const (
-	inOrder   ending = iota
-	impatient        // a second signal arrived
-	stuck            // the grace period expired
+	cleanExit    shutdownResult = iota
+	secondSignal                // a second signal arrived
+	graceExpired                // the grace period expired
 )
 
-// again waits until the command finishes or must be terminated.
-func again(got <-chan os.Signal, done <-chan struct{}, grace time.Duration) ending {
+// awaitShutdown waits until the command finishes or must be terminated.
+func awaitShutdown(got <-chan os.Signal, done <-chan struct{}, grace time.Duration) shutdownResult {
 	first := time.Now()
 	over := time.After(grace)
 	for {
 		select {
 		case <-got:
-			if time.Since(first) >= sameWish {
-				return impatient
+			if time.Since(first) >= signalDebounce {
+				return secondSignal
 			}
 		case <-over:
-			return stuck
+			return graceExpired
 		case <-done:
-			return inOrder
+			return cleanExit
 		}
 	}
 }
@@ -175,7 +175,7 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(a.versionCommand())
 	root.Version = buildVersion().String() // --version
 	root.SetVersionTemplate("{{.Version}}\n")
-	foldHelp(root)
+	wrapHelp(root)
 	return root
 }
 
@@ -219,14 +219,14 @@ func report(stderr io.Writer, err error, hide func(string) string) int {
 	if err == nil {
 		return exitOK
 	}
-	var faults spec.Errors
+	var errs spec.Errors
 	var usage usageError
 	switch {
-	case errors.As(err, &faults):
-		for _, f := range faults {
+	case errors.As(err, &errs):
+		for _, f := range errs {
 			fmt.Fprintln(stderr, f)
 		}
-		fmt.Fprintf(stderr, "%s\n", plural(len(faults), "error", "errors"))
+		fmt.Fprintf(stderr, "%s\n", plural(len(errs), "error", "errors"))
 		return exitUsage
 	case errors.As(err, &usage):
 		fmt.Fprintln(stderr, "millrace:", printableLines(hide(err.Error())))

@@ -22,14 +22,14 @@ func (a *app) clusterCommand() *cobra.Command {
 
 // clusterInfo is the output of cluster info.
 type clusterInfo struct {
-	ID         string         `json:"id"`
-	Controller int32          `json:"controller"`
-	Brokers    []brokerInfo   `json:"brokers"`
-	Topics     int            `json:"topics"` // excluding internal topics
-	Partitions int            `json:"partitions"`
-	Features   []featureInfo  `json:"features"`
-	Quorum     *quorumInfo    `json:"quorum,omitempty"` // nil if unavailable
-	Offline    []offlinePlace `json:"offline,omitempty"`
+	ID         string             `json:"id"`
+	Controller int32              `json:"controller"`
+	Brokers    []brokerInfo       `json:"brokers"`
+	Topics     int                `json:"topics"` // excluding internal topics
+	Partitions int                `json:"partitions"`
+	Features   []featureInfo      `json:"features"`
+	Quorum     *quorumInfo        `json:"quorum,omitempty"` // nil if unavailable
+	Offline    []offlinePartition `json:"offline,omitempty"`
 }
 
 type brokerInfo struct {
@@ -54,8 +54,8 @@ type quorumInfo struct {
 	Observers     []int32 `json:"observers,omitempty"`
 }
 
-// offlinePlace is a partition without a leader.
-type offlinePlace struct {
+// offlinePartition is a partition without a leader.
+type offlinePartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 }
@@ -69,7 +69,7 @@ func (a *app) clusterInfo() *cobra.Command {
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
-				info, err := askCluster(ctx, conn)
+				info, err := describeCluster(ctx, conn)
 				if err != nil {
 					return err
 				}
@@ -85,7 +85,7 @@ func (a *app) clusterInfo() *cobra.Command {
 	return c
 }
 
-func askCluster(ctx context.Context, conn *client.Connection) (clusterInfo, error) {
+func describeCluster(ctx context.Context, conn *client.Connection) (clusterInfo, error) {
 	m, err := conn.Admin().Metadata(ctx)
 	if err != nil {
 		return clusterInfo{}, err
@@ -105,18 +105,18 @@ func askCluster(ctx context.Context, conn *client.Connection) (clusterInfo, erro
 		}
 		for _, p := range t.Partitions.Sorted() {
 			if p.Leader < 0 {
-				info.Offline = append(info.Offline, offlinePlace{p.Topic, p.Partition})
+				info.Offline = append(info.Offline, offlinePartition{p.Topic, p.Partition})
 			}
 		}
 	}
-	if info.Features, err = askFeatures(ctx, conn); err != nil {
+	if info.Features, err = describeFeatures(ctx, conn); err != nil {
 		return info, err
 	}
-	info.Quorum, err = askQuorum(ctx, conn)
+	info.Quorum, err = describeQuorum(ctx, conn)
 	return info, err
 }
 
-func askFeatures(ctx context.Context, conn *client.Connection) ([]featureInfo, error) {
+func describeFeatures(ctx context.Context, conn *client.Connection) ([]featureInfo, error) {
 	resp, err := conn.Cluster().Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		return nil, err
@@ -136,8 +136,8 @@ func askFeatures(ctx context.Context, conn *client.Connection) ([]featureInfo, e
 	return features, nil
 }
 
-// askQuorum returns nil if DescribeQuorum is unsupported or not authorized.
-func askQuorum(ctx context.Context, conn *client.Connection) (*quorumInfo, error) {
+// describeQuorum returns nil if DescribeQuorum is unsupported or not authorized.
+func describeQuorum(ctx context.Context, conn *client.Connection) (*quorumInfo, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
 	topic.Topic = topicname.ClusterMetadata

@@ -21,17 +21,17 @@ const defaultListen = "127.0.0.1:9092"
 
 // remote is a cluster that a command talks to over the network.
 type remote struct {
-	brokers    string
-	timeout    time.Duration
-	security   securityFlags
-	silent     bool      // print no notices or warnings
-	adjustable bool      // the command has a --timeout flag
-	stdin      io.Reader // nil is os.Stdin
+	brokers        string
+	timeout        time.Duration
+	security       securityFlags
+	silent         bool      // print no notices or warnings
+	hasTimeoutFlag bool      // the command has a --timeout flag
+	stdin          io.Reader // nil is os.Stdin
 }
 
 func (r *remote) flags(c *cobra.Command) {
 	c.Flags().StringVarP(&r.brokers, "brokers", "b", defaultListen, "bootstrap brokers (host:port,...)")
-	r.adjustable = true
+	r.hasTimeoutFlag = true
 	durationVar(c.Flags(), &r.timeout, "timeout", 10*time.Second, "how long to try connecting to the brokers")
 	r.security.flags(c)
 }
@@ -77,7 +77,7 @@ func (r *remote) connection(ctx context.Context) (*client.Connection, error) {
 	defer cancel()
 	conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: addrs, Security: sec})
 	if err != nil {
-		return nil, refusal(r.brokers, err)
+		return nil, explainConnectError(r.brokers, err)
 	}
 	return conn, nil
 }
@@ -105,8 +105,8 @@ var hints = []struct {
 	{client.ErrHungUp, "see the broker's log; the listener may require a certificate (--tls-cert, --tls-key) or a user (--user)"},
 }
 
-// refusal adds advice to a connection error.
-func refusal(brokers string, err error) error {
+// explainConnectError adds advice to a connection error.
+func explainConnectError(brokers string, err error) error {
 	for _, h := range hints {
 		if errors.Is(err, h.cause) {
 			return fmt.Errorf("%w (%s)", err, h.hint)
@@ -117,11 +117,11 @@ func refusal(brokers string, err error) error {
 	if errors.As(err, &lookup) {
 		hint = "check the name in --brokers"
 	}
-	return fmt.Errorf("no broker at %s answers: %w (%s)", brokers, unreached(err), hint)
+	return fmt.Errorf("no broker at %s answers: %w (%s)", brokers, networkCause(err), hint)
 }
 
-// unreached strips the redundant address from a DNS or dial error.
-func unreached(err error) error {
+// networkCause strips the redundant address from a DNS or dial error.
+func networkCause(err error) error {
 	var lookup *net.DNSError
 	var dial *net.OpError
 	switch {

@@ -68,13 +68,13 @@ type evalOptions struct {
 // compile is expr.Compile with an error that underlines the position.
 func (o *evalOptions) compile(text string, schema *columnar.Schema) (*expr.Program, error) {
 	p, err := expr.Compile(text, schema, expr.Options{Zone: o.location})
-	var fault *expr.Error
-	if errors.As(err, &fault) {
-		msg := fault.Msg
-		if fault.Hint != "" {
-			msg += "; " + fault.Hint
+	var exprErr *expr.Error
+	if errors.As(err, &exprErr) {
+		msg := exprErr.Msg
+		if exprErr.Hint != "" {
+			msg += "; " + exprErr.Hint
 		}
-		return nil, usagef("%s\n%s", msg, underlined(text, fault.From, fault.To))
+		return nil, usagef("%s\n%s", msg, underlined(text, exprErr.From, exprErr.To))
 	}
 	return p, err
 }
@@ -90,14 +90,14 @@ func underlined(text string, from, end int) string {
 	line, _, _ := strings.Cut(string(runes[begin:]), "\n")
 	before := printable(string(runes[begin:from]))
 	marked := min(end-from, utf8.RuneCountInString(line)-(from-begin))
-	return "  " + printable(line) + "\n  " + strings.Repeat(" ", drawn(before)) + strings.Repeat("^", max(1, drawn(printable(string(runes[from:from+marked])))))
+	return "  " + printable(line) + "\n  " + strings.Repeat(" ", displayWidth(before)) + strings.Repeat("^", max(1, displayWidth(printable(string(runes[from:from+marked])))))
 }
 
-// rowFault underlines the part of the expression on which a row failed.
-func rowFault(err error) error {
-	var fault *expr.Fault
-	if errors.As(err, &fault) {
-		return fmt.Errorf("%s\n%s", fault.Msg, underlined(fault.Text, fault.From, fault.To))
+// underlineRowError underlines the part of the expression on which a row failed.
+func underlineRowError(err error) error {
+	var exprErr *expr.Fault
+	if errors.As(err, &exprErr) {
+		return fmt.Errorf("%s\n%s", exprErr.Msg, underlined(exprErr.Text, exprErr.From, exprErr.To))
 	}
 	return err
 }
@@ -118,7 +118,7 @@ func (o *evalOptions) one(out io.Writer, text string) error {
 	if err != nil {
 		return err
 	}
-	values, faults, err := p.New().Run(b)
+	values, errs, err := p.New().Run(b)
 	if err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ func (o *evalOptions) one(out io.Writer, text string) error {
 		fmt.Fprintln(out, "row    ", printable(b.Schema.String()))
 	}
 	fmt.Fprintln(out, "type   ", p.Type())
-	if err := faults.Get(0); err != nil {
-		return rowFault(err)
+	if err := errs.Get(0); err != nil {
+		return underlineRowError(err)
 	}
 	fmt.Fprintln(out, "result ", valueText(p.Type(), values, 0))
 	return nil
@@ -173,7 +173,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 	n := 0
 	var failed error
 	err = f.read(ctx, func(b *columnar.Batch, undecoded []connectors.DecodeError) bool {
-		values, faults, err := ev.Run(b)
+		values, errs, err := ev.Run(b)
 		if failed = err; err != nil {
 			return false
 		}
@@ -184,7 +184,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 				at := b.Schema.Index(name)
 				cells = append(cells, valueText(b.Schema.Columns[at].Type, b.Cols[at], i))
 			}
-			if err := faults.Get(int32(i)); err != nil {
+			if err := errs.Get(int32(i)); err != nil {
 				cells = append(cells, "error: "+err.Error())
 			} else {
 				cells = append(cells, valueText(p.Type(), values, i))

@@ -13,7 +13,7 @@ import (
 
 func (a *app) groupCommand() *cobra.Command {
 	return parentCommand("group", "List, describe, seek and delete consumer groups",
-		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDelete(), a.groupForget())
+		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDelete(), a.groupOffsetDelete())
 }
 
 // groupInfo is a group as list shows it.
@@ -112,7 +112,7 @@ func (a *app) groupDescribe() *cobra.Command {
 			})
 		},
 	}
-	takes(c, "describe", "group")
+	requiresACL(c, "describe", "group")
 	c.ValidArgsFunction = a.completeWith(&r, groupNames)
 	r.flags(c)
 	outputFlag(c, &output)
@@ -181,13 +181,13 @@ func (a *app) groupDelete() *cobra.Command {
 			})
 		},
 	}
-	takes(c, "delete", "group")
+	requiresACL(c, "delete", "group")
 	c.ValidArgsFunction = a.completeWith(&r, groupNames)
 	r.flags(c)
 	return c
 }
 
-func (a *app) groupForget() *cobra.Command {
+func (a *app) groupOffsetDelete() *cobra.Command {
 	var r remote
 	var topics []string
 	c := &cobra.Command{
@@ -204,7 +204,7 @@ func (a *app) groupForget() *cobra.Command {
 				return err
 			}
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
-				if err := wholeTopics(ctx, adm, chosen); err != nil {
+				if err := expandPartitions(ctx, adm, chosen); err != nil {
 					return err
 				}
 				responses, err := adm.DeleteOffsets(ctx, args[0], chosen)
@@ -252,8 +252,8 @@ func parsePartitions(args []string) (kadm.TopicsSet, error) {
 	return set, nil
 }
 
-// wholeTopics fills in all partitions of bare topics. It fails on an unknown topic or partition.
-func wholeTopics(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) error {
+// expandPartitions fills in all partitions of bare topics. It fails on an unknown topic or partition.
+func expandPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) error {
 	if len(set) == 0 {
 		return nil
 	}

@@ -88,14 +88,14 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (groupDet
 			part.Committed, part.Metadata = &o.At, o.Metadata
 		}
 	})
-	if err := g.measure(ctx, adm, parts); err != nil {
+	if err := g.fetchLag(ctx, adm, parts); err != nil {
 		return g, err
 	}
 	return g, nil
 }
 
-// measure fills in each partition's start offset, end offset and lag.
-func (g *groupDetail) measure(ctx context.Context, adm *kadm.Client, parts map[string]map[int32]*groupPartition) error {
+// fetchLag fills in each partition's start offset, end offset and lag.
+func (g *groupDetail) fetchLag(ctx context.Context, adm *kadm.Client, parts map[string]map[int32]*groupPartition) error {
 	g.Partitions = []groupPartition{}
 	topics := sortedKeys(parts)
 	if len(topics) == 0 {

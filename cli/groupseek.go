@@ -72,7 +72,7 @@ Without --topic it applies to every topic for which the group has committed offs
 			})
 		},
 	}
-	takes(c, "read", "group")
+	requiresACL(c, "read", "group")
 	c.ValidArgsFunction = a.completeWith(&f.remote, groupNames)
 	f.remote.flags(c)
 	outputFlag(c, &f.output)
@@ -136,7 +136,7 @@ func (f *seekFlags) seek(ctx context.Context, adm *kadm.Client, group string, to
 	if err := mustBeEmpty(ctx, adm, group); err != nil {
 		return nil, err
 	}
-	if err := wholeTopics(ctx, adm, chosen); err != nil {
+	if err := expandPartitions(ctx, adm, chosen); err != nil {
 		return nil, err
 	}
 	prior, err := committedOffsets(ctx, adm, group)
@@ -145,7 +145,7 @@ func (f *seekFlags) seek(ctx context.Context, adm *kadm.Client, group string, to
 	}
 	var wanted kadm.Offsets
 	if f.toGroup != "" {
-		wanted, err = otherGroup(ctx, adm, f.toGroup, chosen)
+		wanted, err = offsetsToCopy(ctx, adm, f.toGroup, chosen)
 	} else {
 		if len(chosen) == 0 {
 			chosen = prior.TopicsSet()
@@ -218,8 +218,8 @@ func committedOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm
 	return offsets, nil
 }
 
-// otherGroup returns the offsets to copy from a group, restricted to chosen unless it is empty.
-func otherGroup(ctx context.Context, adm *kadm.Client, group string, chosen kadm.TopicsSet) (kadm.Offsets, error) {
+// offsetsToCopy returns the offsets to copy from a group, restricted to chosen unless it is empty.
+func offsetsToCopy(ctx context.Context, adm *kadm.Client, group string, chosen kadm.TopicsSet) (kadm.Offsets, error) {
 	offsets, err := committedOffsets(ctx, adm, group)
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", group, err)

@@ -18,26 +18,26 @@ const (
 	maxHelp = 120
 )
 
-func init() { cobra.AddTemplateFunc("foldedFlags", foldedFlags) }
+func init() { cobra.AddTemplateFunc("wrappedFlags", wrappedFlags) }
 
-// foldHelp makes every command wrap its flag descriptions, some of which need three lines.
-func foldHelp(root *cobra.Command) {
+// wrapHelp makes every command wrap its flag descriptions, some of which need three lines.
+func wrapHelp(root *cobra.Command) {
 	root.SetUsageTemplate(strings.NewReplacer(
-		".LocalFlags.FlagUsages", "foldedFlags .LocalFlags",
-		".InheritedFlags.FlagUsages", "foldedFlags .InheritedFlags",
+		".LocalFlags.FlagUsages", "wrappedFlags .LocalFlags",
+		".InheritedFlags.FlagUsages", "wrappedFlags .InheritedFlags",
 	).Replace(root.UsageTemplate()))
 }
 
-func foldedFlags(f *pflag.FlagSet) string {
-	return foldFlags(f.FlagUsages(), max(minHelp, min(columns(os.Stdout), maxHelp)))
+func wrappedFlags(f *pflag.FlagSet) string {
+	return wrapFlags(f.FlagUsages(), max(minHelp, min(columns(os.Stdout), maxHelp)))
 }
 
 // flagLine splits a usage line into the flag with its type, and the description.
 var flagLine = regexp.MustCompile(`^( +(?:-\w, )?--[\w-]+(?: \w+)?)\s*(.*)$`)
 
-// foldFlags wraps pflag's usage lines to width and aligns the descriptions. A long flag name
+// wrapFlags wraps pflag's usage lines to width and aligns the descriptions. A long flag name
 // gets its own line.
-func foldFlags(usages string, width int) string {
+func wrapFlags(usages string, width int) string {
 	const column = 30
 	var b strings.Builder
 	for line := range strings.Lines(usages) {
@@ -53,14 +53,14 @@ func foldFlags(usages string, width int) string {
 			at = 0
 		}
 		b.WriteString(strings.Repeat(" ", column-at))
-		b.WriteString(strings.Join(foldText(parts[2], width-column), "\n"+strings.Repeat(" ", column)))
+		b.WriteString(strings.Join(wrapText(parts[2], width-column), "\n"+strings.Repeat(" ", column)))
 		b.WriteByte('\n')
 	}
 	return b.String()
 }
 
-// misspelt rejects an unknown command before its flags are parsed.
-func misspelt(root *cobra.Command, args []string) error {
+// checkCommand rejects an unknown command before its flags are parsed.
+func checkCommand(root *cobra.Command, args []string) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return nil
 	}

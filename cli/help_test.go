@@ -52,10 +52,10 @@ func TestHelpFitsATerminal(t *testing.T) {
 // blanks where its last columns were empty.
 func TestTablesAreNoWiderThanTheyMust(t *testing.T) {
 	rows := [][]string{{"NAME", "WHAT"}, {"a", "one two three four five six"}, {"bcd", ""}}
-	if got, want := foldLast(rows, 30), [][]string{{"NAME", "WHAT"}, {"a", "one two three four five"}, {"", "six"}, {"bcd", ""}}; !slices.EqualFunc(got, want, slices.Equal) {
+	if got, want := wrapLastColumn(rows, 30), [][]string{{"NAME", "WHAT"}, {"a", "one two three four five"}, {"", "six"}, {"bcd", ""}}; !slices.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := foldLast(rows, 0); len(got) != len(rows) {
+	if got := wrapLastColumn(rows, 0); len(got) != len(rows) {
 		t.Errorf("folded for no terminal: %q", got)
 	}
 	var b strings.Builder
@@ -68,7 +68,7 @@ func TestTablesAreNoWiderThanTheyMust(t *testing.T) {
 // two characters.
 func TestTablesAlignWideCharacters(t *testing.T) {
 	for s, want := range map[string]int{"": 0, "abc": 3, "日本": 4, "жан": 3, "e\u0301": 1, "한국": 4, "😀": 2, "é": 1} {
-		if got := drawn(s); got != want {
+		if got := displayWidth(s); got != want {
 			t.Errorf("%q takes %d columns, want %d", s, got, want)
 		}
 	}

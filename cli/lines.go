@@ -38,7 +38,7 @@ func (l *lines) stop() { close(l.done) }
 
 func (l *lines) read(input io.Reader) {
 	defer close(l.chunks)
-	in := bufio.NewReaderSize(unmarked(input), 256<<10)
+	in := bufio.NewReaderSize(stripBOM(input), 256<<10)
 	var chunk [][]byte
 	size := 0
 	for {
@@ -50,7 +50,7 @@ func (l *lines) read(input io.Reader) {
 			continue
 		}
 		if len(chunk) > 0 {
-			if !l.hand(chunk) {
+			if !l.send(chunk) {
 				return
 			}
 			chunk, size = nil, 0
@@ -64,9 +64,9 @@ func (l *lines) read(input io.Reader) {
 	}
 }
 
-// unmarked removes a byte order mark, as written by Windows programs, and converts to UTF-8 if
+// stripBOM removes a byte order mark, as written by Windows programs, and converts to UTF-8 if
 // the mark indicates UTF-16.
-func unmarked(in io.Reader) io.Reader {
+func stripBOM(in io.Reader) io.Reader {
 	b := bufio.NewReader(in)
 	if first, _ := b.Peek(1); len(first) == 0 || first[0] < 0xef { // not a BOM: do not block for more bytes
 		return b
@@ -74,8 +74,8 @@ func unmarked(in io.Reader) io.Reader {
 	return transform.NewReader(b, unicode.BOMOverride(transform.Nop))
 }
 
-// hand blocks until the chunk is received. It returns false after stop.
-func (l *lines) hand(chunk [][]byte) bool {
+// send blocks until the chunk is received. It returns false after stop.
+func (l *lines) send(chunk [][]byte) bool {
 	select {
 	case l.chunks <- chunk:
 	case <-l.done:

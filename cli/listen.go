@@ -48,37 +48,37 @@ func (l *listenFlags) options() ([]millog.ListenerOptions, error) {
 		return nil, nil
 	}
 	var all []millog.ListenerOptions
-	var faults []error
+	var errs []error
 	for _, text := range l.listen {
 		o, err := l.parse(text)
 		if err == nil {
 			err = o.Validate()
 		}
 		if err != nil {
-			faults = append(faults, fmt.Errorf("--listen %q: %w", text, err))
+			errs = append(errs, fmt.Errorf("--listen %q: %w", text, err))
 			continue
 		}
 		all = append(all, o)
 	}
 	if l.advertise != "" {
 		if len(l.listen) > 1 {
-			faults = append(faults, errors.New("--advertise is for a single --listen: append ?advertise=HOST:PORT to each"))
+			errs = append(errs, errors.New("--advertise is for a single --listen: append ?advertise=HOST:PORT to each"))
 		} else if len(all) == 1 {
 			all[0].Advertised = l.advertise
 			if err := all[0].Validate(); err != nil {
-				faults = append(faults, fmt.Errorf("--advertise: %w", err))
+				errs = append(errs, fmt.Errorf("--advertise: %w", err))
 			}
 		}
 	}
-	if err := errors.Join(append(faults, l.unused(all, len(faults) > 0)...)...); err != nil {
+	if err := errors.Join(append(errs, l.unused(all, len(errs) > 0)...)...); err != nil {
 		return nil, usageError{err}
 	}
 	return all, nil
 }
 
-// readable reads the TLS files up front, so that a missing file fails the start instead of
+// checkTLSFiles reads the TLS files up front, so that a missing file fails the start instead of
 // being retried every two seconds.
-func (l *listenFlags) readable(all []millog.ListenerOptions) error {
+func (l *listenFlags) checkTLSFiles(all []millog.ListenerOptions) error {
 	if !slices.ContainsFunc(all, func(o millog.ListenerOptions) bool { return o.TLS != nil }) {
 		return nil
 	}
@@ -104,18 +104,18 @@ func (l *listenFlags) unused(all []millog.ListenerOptions, incomplete bool) []er
 	if incomplete {
 		return nil
 	}
-	var faults []error
+	var errs []error
 	has := func(f func(o millog.ListenerOptions) bool) bool { return slices.ContainsFunc(all, f) }
 	if l.pair != (keyPair{}) && !has(func(o millog.ListenerOptions) bool { return o.TLS != nil }) {
-		faults = append(faults, errors.New("--tls-cert and --tls-key are given, but no --listen has TLS: write ssl:// or sasl_ssl://"))
+		errs = append(errs, errors.New("--tls-cert and --tls-key are given, but no --listen has TLS: write ssl:// or sasl_ssl://"))
 	}
 	if l.clientCA != "" && !has(func(o millog.ListenerOptions) bool { return o.TLS != nil && o.TLS.ClientCAFile != "" }) {
-		faults = append(faults, errors.New("--tls-client-ca is given, but no --listen asks clients for certificates: write ssl://, or ?client-cert=require"))
+		errs = append(errs, errors.New("--tls-client-ca is given, but no --listen asks clients for certificates: write ssl://, or ?client-cert=require"))
 	}
 	if l.session != 0 && !has(func(o millog.ListenerOptions) bool { return o.SASL != nil }) {
-		faults = append(faults, errors.New("--sasl-session is given, but no --listen has SASL: write sasl_ssl://"))
+		errs = append(errs, errors.New("--sasl-session is given, but no --listen has SASL: write sasl_ssl://"))
 	}
-	return faults
+	return errs
 }
 
 // parse reads one --listen.
@@ -161,12 +161,12 @@ func setListener(o *millog.ListenerOptions, query string) error {
 	if err != nil {
 		return fmt.Errorf("invalid settings: %w", err)
 	}
-	var faults []error
+	var errs []error
 	for key, given := range values {
 		value := given[len(given)-1]
 		switch {
 		case len(given) > 1:
-			faults = append(faults, fmt.Errorf("%s is given twice", key))
+			errs = append(errs, fmt.Errorf("%s is given twice", key))
 		case key == "name":
 			o.Name = value
 		case key == "advertise":
@@ -174,14 +174,14 @@ func setListener(o *millog.ListenerOptions, query string) error {
 		case key == "client-cert" && o.TLS != nil:
 			o.TLS.ClientCertificates = millog.ClientCertificates(value)
 		case key == "client-cert":
-			faults = append(faults, errors.New("client-cert needs TLS: write ssl:// or sasl_ssl://"))
+			errs = append(errs, errors.New("client-cert needs TLS: write ssl:// or sasl_ssl://"))
 		case key == "mechanisms" && o.SASL != nil:
 			o.SASL.Mechanisms = strings.Split(value, ",")
 		case key == "mechanisms":
-			faults = append(faults, errors.New("mechanisms need SASL: write sasl_ssl://"))
+			errs = append(errs, errors.New("mechanisms need SASL: write sasl_ssl://"))
 		default:
-			faults = append(faults, fmt.Errorf("unknown setting %q: use advertise, client-cert, mechanisms or name", key))
+			errs = append(errs, fmt.Errorf("unknown setting %q: use advertise, client-cert, mechanisms or name", key))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -19,21 +19,21 @@ import (
 
 // nodeFlags configures an in-process log node.
 type nodeFlags struct {
-	listen       listenFlags
-	first        firstUser
-	sync         string
-	insecure     bool
-	noAutoCreate bool
-	partitions   int32
-	authorize    bool
-	superUsers   []string
-	allowIfNoACL bool
-	admin        adminFlags
-	limits       limitFlags
-	settings     settingFlags
-	compaction   int64
-	most         int // across all topics
-	offsets      time.Duration
+	listen        listenFlags
+	first         firstUser
+	sync          string
+	insecure      bool
+	noAutoCreate  bool
+	partitions    int32
+	authorize     bool
+	superUsers    []string
+	allowIfNoACL  bool
+	admin         adminFlags
+	limits        limitFlags
+	settings      settingFlags
+	compaction    int64
+	maxPartitions int // across all topics
+	offsets       time.Duration
 }
 
 func (n *nodeFlags) flags(c *cobra.Command) {
@@ -47,7 +47,7 @@ func (n *nodeFlags) flags(c *cobra.Command) {
 	f.BoolVar(&n.authorize, "authorize", false, "enforce ACLs: deny every request that no ACL allows")
 	f.StringArrayVar(&n.superUsers, "super-user", nil, "principal that bypasses ACLs, as User:NAME; repeatable")
 	f.BoolVar(&n.allowIfNoACL, "allow-if-no-acl", false, "with --authorize, allow everyone access to resources that have no ACL")
-	f.IntVar(&n.most, "max-partitions", 0, "maximum number of partitions across all topics (default 20000)")
+	f.IntVar(&n.maxPartitions, "max-partitions", 0, "maximum number of partitions across all topics (default 20000)")
 	f.Int64Var(&n.compaction, "compaction-rate", 0, "compaction I/O limit in bytes per second (default 64 MiB; -1 for unlimited)")
 	durationVar(f, &n.offsets, "offsets-retention", 7*24*time.Hour, "how long to keep the offsets of an empty group; -1s for forever")
 	n.limits.flags(c)
@@ -72,14 +72,14 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	if err != nil {
 		return nil, err
 	}
-	if err := n.listen.readable(listeners); err != nil {
+	if err := n.listen.checkTLSFiles(listeners); err != nil {
 		return nil, err
 	}
 	opts, err := n.options(dir, logger)
 	if err != nil {
 		return nil, err
 	}
-	watched, err := n.admin.open(logger)
+	adminServer, err := n.admin.open(logger)
 	if err != nil {
 		return nil, err
 	}
@@ -89,11 +89,11 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	}
 	opened, err := millog.Open(ctx, opts)
 	if err != nil {
-		watched.close()
+		adminServer.close()
 		return nil, err
 	}
-	watched.show(opened)
-	result := &node{Node: opened, admin: watched, failed: failed, stop: fail}
+	adminServer.setNode(opened)
+	result := &node{Node: opened, admin: adminServer, failed: failed, stop: fail}
 	if err := n.first.add(ctx, opened, logger); err != nil {
 		return nil, errors.Join(err, result.close(ctx))
 	}
@@ -116,8 +116,8 @@ func (n *nodeFlags) options(dir string, logger *slog.Logger) (millog.Options, er
 		DataDir: filepath.Join(dir, "log"), Logger: logger, Sync: millog.Sync(n.sync), Insecure: n.insecure,
 		Authorize: n.authorize, SuperUsers: superUsers, AllowIfNoACL: n.allowIfNoACL,
 		CompactionBytesPerSecond: n.compaction, OffsetsRetention: n.offsets, NoAutoCreate: n.noAutoCreate, DefaultPartitions: n.partitions,
-		MaxPartitions:  n.most,
-		MaxConnections: n.limits.connections, MaxConnectionsPerAddress: n.limits.perAddress, MaxConnectionsOfAddress: n.limits.ofAddress,
+		MaxPartitions:  n.maxPartitions,
+		MaxConnections: n.limits.connections, MaxConnectionsPerAddress: n.limits.perAddress, MaxConnectionsOfAddress: n.limits.overrides,
 		MaxConnectionsUnauthenticated: n.limits.unauthenticated,
 	}
 	return o, n.settings.apply(&o)

@@ -50,7 +50,7 @@ func printTable(w io.Writer, rows [][]string) error {
 	}
 	for r, row := range rows {
 		for i, cell := range row {
-			widths[i] = max(widths[i], drawn(cell))
+			widths[i] = max(widths[i], displayWidth(cell))
 			if r > 0 && !isNumber(cell) {
 				right[i] = false
 			}
@@ -60,7 +60,7 @@ func printTable(w io.Writer, rows [][]string) error {
 	for _, row := range rows {
 		line.Reset()
 		for i, cell := range row {
-			pad := strings.Repeat(" ", widths[i]-drawn(cell))
+			pad := strings.Repeat(" ", widths[i]-displayWidth(cell))
 			switch {
 			case right[i]:
 				line.WriteString(pad + cell)
@@ -80,43 +80,43 @@ func printTable(w io.Writer, rows [][]string) error {
 	return err
 }
 
-// foldLast wraps the last column so that the table fits in width. Width 0 disables wrapping.
-func foldLast(rows [][]string, width int) [][]string {
+// wrapLastColumn wraps the last column so that the table fits in width. Width 0 disables wrapping.
+func wrapLastColumn(rows [][]string, width int) [][]string {
 	last := len(rows[0]) - 1
-	room := width
+	available := width
 	for i := range last {
 		widest := 0
 		for _, row := range rows {
-			widest = max(widest, drawn(row[i]))
+			widest = max(widest, displayWidth(row[i]))
 		}
-		room -= widest + 2
+		available -= widest + 2
 	}
-	if width == 0 || room < minFold {
+	if width == 0 || available < minWrap {
 		return rows
 	}
-	var folded [][]string
+	var wrapped [][]string
 	for _, row := range rows {
-		for i, line := range foldText(row[last], room) {
+		for i, line := range wrapText(row[last], available) {
 			part := make([]string, last+1)
 			if i == 0 {
 				copy(part, row)
 			}
 			part[last] = line
-			folded = append(folded, part)
+			wrapped = append(wrapped, part)
 		}
 	}
-	return folded
+	return wrapped
 }
 
-// minFold is the narrowest column worth wrapping; below it the terminal wraps instead.
-const minFold = 20
+// minWrap is the narrowest column worth wrapping; below it the terminal wraps instead.
+const minWrap = 20
 
-// foldText wraps text at spaces. A word longer than width gets its own line.
-func foldText(text string, width int) []string {
+// wrapText wraps text at spaces. A word longer than width gets its own line.
+func wrapText(text string, width int) []string {
 	var lines []string
 	line, at := "", 0
 	for _, word := range strings.Fields(text) {
-		n := drawn(word)
+		n := displayWidth(word)
 		switch {
 		case line == "":
 			line, at = word, n

@@ -29,19 +29,19 @@ func (a *app) load(path string) (*dsl.Graph, error) {
 	} else {
 		g, err = dsl.Load(path, dsl.Catalog{})
 	}
-	var faults spec.Errors
+	var errs spec.Errors
 	switch {
 	case err == nil:
 		a.loaded = g
 		return g, nil
-	case errors.As(err, &faults):
+	case errors.As(err, &errs):
 		return g, err
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
 	}
-	var fault *fs.PathError
-	if errors.As(err, &fault) { // already includes the path
-		return nil, usageError{fault}
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) { // already includes the path
+		return nil, usageError{pathErr}
 	}
 	return nil, usageError{err}
 }
@@ -75,14 +75,14 @@ type finding struct {
 }
 
 func (a *app) lint(out io.Writer, output string, paths []string) error {
-	var faults spec.Errors
+	var errs spec.Errors
 	findings := []finding{}
 	for _, path := range paths {
 		g, err := a.load(path)
 		var found spec.Errors
 		switch {
 		case errors.As(err, &found):
-			faults = append(faults, found...)
+			errs = append(errs, found...)
 			findings = appendFindings(findings, "error", found)
 			continue
 		case err != nil:
@@ -101,12 +101,12 @@ func (a *app) lint(out io.Writer, output string, paths []string) error {
 		if err := printJSON(out, findings); err != nil {
 			return err
 		}
-		if len(faults) > 0 {
-			return usagef("%s", plural(len(faults), "error", "errors"))
+		if len(errs) > 0 {
+			return usagef("%s", plural(len(errs), "error", "errors"))
 		}
 	}
-	if len(faults) > 0 {
-		return faults
+	if len(errs) > 0 {
+		return errs
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (a *app) listCommand() *cobra.Command {
 			for _, v := range all {
 				rows = append(rows, []string{v.Kind, v.Name, markdownLink.ReplaceAllString(v.Summary, "$1")})
 			}
-			return printTable(c.OutOrStdout(), foldLast(rows, a.term.room()))
+			return printTable(c.OutOrStdout(), wrapLastColumn(rows, a.term.outWidth()))
 		},
 	}
 	outputFlag(c, &output)

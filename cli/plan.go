@@ -55,7 +55,7 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 			if f.remote.brokers != "" {
 				err = a.withConnection(c, &f.remote, func(ctx context.Context, conn *client.Connection) error { return look(ctx, conn.Cluster()) })
 			} else {
-				err = a.lookInto(c.Context(), f.data, look)
+				err = a.withReadOnlyLog(c.Context(), f.data, look)
 			}
 			if err != nil {
 				return err
@@ -81,8 +81,8 @@ func (f *stateFlags) flags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state to be discarded (a name, or all); repeatable")
 }
 
-// lookInto runs do on the log in a data directory without modifying any file.
-func (a *app) lookInto(ctx context.Context, data string, do func(context.Context, client.Cluster) error) error {
+// withReadOnlyLog runs do on the log in a data directory without modifying any file.
+func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.Context, client.Cluster) error) error {
 	dir := logDir(data)
 	if _, err := os.Stat(dir); err != nil {
 		return usageError{err}
@@ -116,7 +116,7 @@ func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorStat
 	case len(states) == 0:
 		_, err = fmt.Fprintf(out, "pipeline %s has no state from an earlier run\n", g.Name)
 	default:
-		err = printTable(out, foldLast(rows, a.term.room()))
+		err = printTable(out, wrapLastColumn(rows, a.term.outWidth()))
 	}
 	if err == nil && refused > 0 {
 		err = fmt.Errorf("run would not start: %s would lose state", plural(refused, "operator", "operators"))

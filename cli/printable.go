@@ -17,7 +17,7 @@ func printable(s string) string {
 	var b strings.Builder
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
-		if seen(r, n) {
+		if isVisible(r, n) {
 			b.WriteString(s[:n])
 		} else {
 			quoted := strconv.QuoteToASCII(s[:n])
@@ -28,9 +28,9 @@ func printable(s string) string {
 	return b.String()
 }
 
-// drawn returns the terminal columns that s occupies: two for East Asian characters and emoji,
+// displayWidth returns the terminal columns that s occupies: two for East Asian characters and emoji,
 // none for combining marks.
-func drawn(s string) int {
+func displayWidth(s string) int {
 	n := 0
 	for _, r := range s {
 		switch {
@@ -80,7 +80,7 @@ func printableLines(s string) string {
 func visible(s string) bool {
 	for i := 0; i < len(s); {
 		r, n := utf8.DecodeRuneInString(s[i:])
-		if !seen(r, n) {
+		if !isVisible(r, n) {
 			return false
 		}
 		i += n
@@ -88,19 +88,19 @@ func visible(s string) bool {
 	return true
 }
 
-// seen reports whether r, decoded from n bytes, is printable or a space.
-func seen(r rune, n int) bool {
+// isVisible reports whether r, decoded from n bytes, is printable or a space.
+func isVisible(r rune, n int) bool {
 	return (r != utf8.RuneError || n > 1) && (unicode.IsPrint(r) || unicode.Is(unicode.Zs, r))
 }
 
-// harmless escapes control characters, invalid UTF-8 and bidirectional overrides, which can
+// escapeControls escapes control characters, invalid UTF-8 and bidirectional overrides, which can
 // disguise text. It keeps tabs and newlines.
-func harmless(text []byte) []byte {
+func escapeControls(text []byte) []byte {
 	var clean []byte
 	done := 0
 	for i := 0; i < len(text); {
 		r, n := utf8.DecodeRune(text[i:])
-		if !commands(r, n) {
+		if !isControl(r, n) {
 			i += n
 			continue
 		}
@@ -115,8 +115,8 @@ func harmless(text []byte) []byte {
 	return append(clean, text[done:]...)
 }
 
-// commands reports whether a terminal might interpret r, decoded from n bytes.
-func commands(r rune, n int) bool {
+// isControl reports whether a terminal might interpret r, decoded from n bytes.
+func isControl(r rune, n int) bool {
 	switch {
 	case r == '\n', r == '\t':
 		return false
@@ -126,8 +126,8 @@ func commands(r rune, n int) bool {
 	return unicode.IsControl(r) || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
 }
 
-// cutOff returns the length of an incomplete UTF-8 sequence at the end of text.
-func cutOff(text []byte) int {
+// partialRuneLen returns the length of an incomplete UTF-8 sequence at the end of text.
+func partialRuneLen(text []byte) int {
 	for n := 1; n <= min(utf8.UTFMax-1, len(text)); n++ {
 		if last := text[len(text)-n:]; utf8.RuneStart(last[0]) {
 			if utf8.FullRune(last) {

@@ -47,7 +47,7 @@ func TestRowsOnATerminal(t *testing.T) {
 	const shown = "a\tb" + `\x1b]0;owned\a\x1b[2J\u009b2J\r\xff \u202egnp.exe é 日本 👩‍🚀` + "\n"
 	for size := 1; size <= len(row); size++ { // however it is cut
 		var out bytes.Buffer
-		screen, pipe := &terminal{out: &out, shows: true}, &terminal{out: &out}
+		screen, pipe := &terminal{out: &out, outIsTerminal: true}, &terminal{out: &out}
 		for part := range slices.Chunk([]byte(row), size) {
 			if n, err := screen.Write(part); n != len(part) || err != nil {
 				t.Fatal(n, err)

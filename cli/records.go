@@ -60,7 +60,7 @@ the separator has no key.`,
 			})
 		},
 	}
-	takes(c, "write", "topic")
+	requiresACL(c, "write", "topic")
 	c.ValidArgsFunction = a.completeOne(&f.remote, topicNames)
 	f.remote.flags(c)
 	flags := c.Flags()
@@ -231,7 +231,7 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 			})
 		},
 	}
-	takes(c, "read", "topic")
+	requiresACL(c, "read", "topic")
 	c.ValidArgsFunction = a.completeOne(&f.remote, topicNames)
 	f.remote.flags(c)
 	flags := c.Flags()

@@ -57,7 +57,7 @@ A run that would lose operator state refuses to start; see millrace plan. With
 	durationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
 	f.state.flags(flags)
-	f.remote.security.flagsBesidePair(c)
+	f.remote.security.flagsWithoutKeyPair(c)
 	f.node.flags(c)
 	f.node.admin.flags(c, "none")
 	return c
@@ -109,26 +109,26 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	var why []string
 	wanted := started // keep a failed run's data for inspection
 	if err == nil {
-		why, wanted = a.afterwards(ctx, g, f, stats, cluster)
+		why, wanted = a.inspectLog(ctx, g, f, stats, cluster)
 	}
 	err = errors.Join(err, closeLog())
 	removed := temporary && !wanted
 	if !f.quiet && (started || err == nil) {
 		a.summary(g, stats, time.Since(began), why)
-		a.sayWhereDataIs(f, temporary, removed)
+		a.printDataLocation(f, temporary, removed)
 	}
 	return errors.Join(err, f.discard(removed))
 }
 
-// lookupTime bounds log requests after a run, so unreachable brokers cannot stall the summary.
-const lookupTime = 3 * time.Second
+// lookupTimeout bounds log requests after a run, so unreachable brokers cannot stall the summary.
+const lookupTimeout = 3 * time.Second
 
-// afterwards explains missing output and reports whether the built-in log holds user topics.
-func (a *app) afterwards(ctx context.Context, g *dsl.Graph, f *runFlags, s engine.Stats, cluster client.Cluster) (why []string, wanted bool) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTime)
+// inspectLog explains missing output and reports whether the built-in log holds user topics.
+func (a *app) inspectLog(ctx context.Context, g *dsl.Graph, f *runFlags, s engine.Stats, cluster client.Cluster) (why []string, wanted bool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
 	if !f.quiet {
-		why = whyNothing(ctx, g, s, cluster)
+		why = explainNoOutput(ctx, g, s, cluster)
 	}
 	return why, f.remote.brokers == "" && hasTopics(ctx, g, cluster)
 }
@@ -152,7 +152,7 @@ func (a *app) openLog(ctx context.Context, cancel context.CancelFunc, f *runFlag
 		r.security.pair = f.node.listen.pair
 		r.timeout, r.stdin = 10*time.Second, a.stdin
 		a.warnExposed(r.security.secrets()...)
-		answered := a.sayWaiting(r)
+		answered := a.announceWait(r)
 		conn, err := r.connection(ctx)
 		answered()
 		if err != nil {

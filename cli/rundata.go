@@ -37,8 +37,8 @@ func hasTopics(ctx context.Context, g *dsl.Graph, cluster client.Cluster) bool {
 	})
 }
 
-// sayWhereDataIs prints the last line of the summary.
-func (a *app) sayWhereDataIs(f *runFlags, temporary, removed bool) {
+// printDataLocation prints the last line of the summary.
+func (a *app) printDataLocation(f *runFlags, temporary, removed bool) {
 	w := a.term.errors()
 	switch remote := f.remote.brokers != ""; {
 	case removed && remote: // it was a cache

@@ -43,12 +43,12 @@ func (k *keyPair) flags(c *cobra.Command, shownTo string) {
 
 // flags registers the flags for a command that is only a client.
 func (s *securityFlags) flags(c *cobra.Command) {
-	s.flagsBesidePair(c)
+	s.flagsWithoutKeyPair(c)
 	s.pair.flags(c, "brokers")
 }
 
-// flagsBesidePair leaves --tls-cert and --tls-key to the command.
-func (s *securityFlags) flagsBesidePair(c *cobra.Command) {
+// flagsWithoutKeyPair leaves --tls-cert and --tls-key to the command.
+func (s *securityFlags) flagsWithoutKeyPair(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&s.tls, "tls", false, "connect to --brokers with TLS; every other --tls flag implies it")
 	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the CAs for broker certificates (default: the system's)")
@@ -60,32 +60,32 @@ func (s *securityFlags) flagsBesidePair(c *cobra.Command) {
 
 // security reads the files that the flags name.
 func (s *securityFlags) security(stdin io.Reader) (client.Security, error) {
-	var faults []error
+	var errs []error
 	sec := client.Security{User: s.user, Mechanism: s.mechanism}
 	if s.tls || s.ca != "" || s.serverName != "" || s.pair != (keyPair{}) {
 		config, err := s.tlsConfig()
-		faults = append(faults, err)
+		errs = append(errs, err)
 		sec.TLS = config
 	}
 	if s.mechanism != "" && !slices.Contains(client.Mechanisms, strings.ToUpper(s.mechanism)) {
-		faults = append(faults, fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(client.Mechanisms, ", ")))
+		errs = append(errs, fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(client.Mechanisms, ", ")))
 	}
 	switch {
 	case s.user != "":
 		password, err := s.password.read(stdin)
-		faults = append(faults, err)
+		errs = append(errs, err)
 		sec.Password = password
 	case s.mechanism != "" || s.password.path != "":
-		faults = append(faults, errors.New("--sasl-mechanism and --password-file need --user"))
+		errs = append(errs, errors.New("--sasl-mechanism and --password-file need --user"))
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return client.Security{}, usageError{err}
 	}
 	return sec, nil
 }
 
 func (s *securityFlags) tlsConfig() (*tls.Config, error) {
-	var faults []error
+	var errs []error
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.serverName}
 	if s.ca != "" {
 		pem, err := os.ReadFile(s.ca)
@@ -94,15 +94,15 @@ func (s *securityFlags) tlsConfig() (*tls.Config, error) {
 			err = fmt.Errorf("%s has no certificate in PEM form", s.ca)
 		}
 		if err != nil {
-			faults = append(faults, fmt.Errorf("--tls-ca: %w", err))
+			errs = append(errs, fmt.Errorf("--tls-ca: %w", err))
 		}
 	}
 	if s.pair != (keyPair{}) {
 		cert, err := s.pair.load()
-		faults = append(faults, err)
+		errs = append(errs, err)
 		config.Certificates = []tls.Certificate{cert}
 	}
-	return config, errors.Join(faults...)
+	return config, errors.Join(errs...)
 }
 
 func (k *keyPair) load() (tls.Certificate, error) {

@@ -45,8 +45,8 @@ var ownFlags = map[string]string{
 	"offsets.retention.minutes":        "offsets-retention",
 }
 
-// elsewhere maps broker configs that --config rejects to the flags that replace them.
-var elsewhere = map[string]string{
+// flagOnlySettings maps broker configs that --config rejects to the flags that replace them.
+var flagOnlySettings = map[string]string{
 	"advertised.listeners":                "--listen 'PROTOCOL://HOST:PORT?advertise=HOST:PORT'",
 	"allow.everyone.if.no.acl.found":      "--allow-if-no-acl",
 	"authorizer.class.name":               "--authorize",
@@ -76,7 +76,7 @@ var inMilliseconds = map[string]string{
 
 // apply sets the settings on o. It reports every invalid one with what to write instead.
 func (s *settingFlags) apply(o *millog.Options) error {
-	var faults []error
+	var errs []error
 	seen := map[string]bool{}
 	for _, kv := range s.given {
 		key, value, ok := strings.Cut(kv, "=")
@@ -84,21 +84,21 @@ func (s *settingFlags) apply(o *millog.Options) error {
 		flag, own := ownFlags[key]
 		switch {
 		case !ok || key == "":
-			faults = append(faults, fmt.Errorf("--config %q: write KEY=VALUE", kv))
+			errs = append(errs, fmt.Errorf("--config %q: write KEY=VALUE", kv))
 		case seen[key]:
-			faults = append(faults, fmt.Errorf("--config %s is given twice", key))
-		case elsewhere[key] != "":
-			faults = append(faults, fmt.Errorf("--config %s: use %s", key, elsewhere[key]))
+			errs = append(errs, fmt.Errorf("--config %s is given twice", key))
+		case flagOnlySettings[key] != "":
+			errs = append(errs, fmt.Errorf("--config %s: use %s", key, flagOnlySettings[key]))
 		case inMilliseconds[key] != "":
-			faults = append(faults, fmt.Errorf("--config %s: start the node, then millrace config set broker %s=MILLISECONDS", key, inMilliseconds[key]))
+			errs = append(errs, fmt.Errorf("--config %s: start the node, then millrace config set broker %s=MILLISECONDS", key, inMilliseconds[key]))
 		case own && s.changed(flag):
-			faults = append(faults, fmt.Errorf("--config %s and --%s are the same setting: use only one", key, flag))
+			errs = append(errs, fmt.Errorf("--config %s and --%s are the same setting: use only one", key, flag))
 		default:
-			faults = append(faults, setting(o, key, value))
+			errs = append(errs, setting(o, key, value))
 		}
 		seen[key] = true
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return usageError{err}
 	}
 	return nil
@@ -111,7 +111,7 @@ func setting(o *millog.Options, key, value string) error {
 		for _, s := range millog.Settings() {
 			keys = append(keys, s.Key)
 		}
-		if near := spec.Nearest(key, slices.Concat(keys, sortedKeys(elsewhere))); near != "" {
+		if near := spec.Nearest(key, slices.Concat(keys, sortedKeys(flagOnlySettings))); near != "" {
 			return fmt.Errorf("--config %w; did you mean %s?", err, near)
 		}
 		return fmt.Errorf("--config %w: see docs/operations.md for a list", err)

@@ -49,7 +49,7 @@ func TestSettingsWithFlagsOfTheirOwn(t *testing.T) {
 			t.Errorf("%s: there is no --%s", key, flag)
 		}
 	}
-	for key, how := range elsewhere {
+	for key, how := range flagOnlySettings {
 		name, _, _ := strings.Cut(strings.TrimPrefix(how, "--"), " ")
 		if server.Flags().Lookup(name) == nil {
 			t.Errorf("%s: there is no --%s", key, name)

@@ -13,25 +13,25 @@ import (
 func TestOneWishTwoSignals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got, done := make(chan os.Signal, 2), make(chan struct{})
-		ended := make(chan ending, 1)
-		go func() { ended <- again(got, done, stopGrace) }()
+		ended := make(chan shutdownResult, 1)
+		go func() { ended <- awaitShutdown(got, done, stopGrace) }()
 		got <- syscall.SIGTERM
-		time.Sleep(sameWish)
+		time.Sleep(signalDebounce)
 		synctest.Wait()
 		if len(ended) > 0 {
 			t.Fatal("the same signal once more is taken for a second wish")
 		}
 		got <- syscall.SIGTERM
-		if <-ended != impatient {
+		if <-ended != secondSignal {
 			t.Error("a second wish is not heard")
 		}
-		go func() { ended <- again(got, done, stopGrace) }()
-		if <-ended != stuck {
+		go func() { ended <- awaitShutdown(got, done, stopGrace) }()
+		if <-ended != graceExpired {
 			t.Error("what does not stop is waited for without end")
 		}
-		go func() { ended <- again(got, done, stopGrace) }()
+		go func() { ended <- awaitShutdown(got, done, stopGrace) }()
 		close(done)
-		if <-ended != inOrder {
+		if <-ended != cleanExit {
 			t.Error("the end is taken for a signal")
 		}
 	})

@@ -12,18 +12,18 @@ import (
 // terminal interleaves rows on standard output with messages and a redrawn progress line on
 // standard error.
 type terminal struct {
-	mu     sync.Mutex
-	out    io.Writer
-	err    io.Writer
-	live   bool   // standard error is a terminal
-	shows  bool   // standard output is a terminal, so control characters are escaped
-	cut    []byte // incomplete UTF-8 sequence left by the last Write
-	shown  bool   // the progress line is on the screen
-	status string // text of the progress line
+	mu            sync.Mutex
+	out           io.Writer
+	err           io.Writer
+	live          bool   // standard error is a terminal
+	outIsTerminal bool   // standard output is a terminal, so control characters are escaped
+	cut           []byte // incomplete UTF-8 sequence left by the last Write
+	shown         bool   // the progress line is on the screen
+	status        string // text of the progress line
 }
 
 func newTerminal(out, err io.Writer) *terminal {
-	return &terminal{out: out, err: err, live: isTerminal(err) && os.Getenv("TERM") != "dumb", shows: isTerminal(out)}
+	return &terminal{out: out, err: err, live: isTerminal(err) && os.Getenv("TERM") != "dumb", outIsTerminal: isTerminal(out)}
 }
 
 // fit truncates s to width (0 if unknown), because a wrapped line cannot be redrawn.
@@ -35,8 +35,8 @@ func fit(s string, width int) string {
 }
 
 // width and outWidth return the terminal widths of standard error and standard output.
-func (t *terminal) width() int { return columns(t.err) }
-func (t *terminal) room() int  { return columns(t.out) }
+func (t *terminal) width() int    { return columns(t.err) }
+func (t *terminal) outWidth() int { return columns(t.out) }
 
 // columns returns the current width of w, or 0 if it is unknown or w is not a terminal.
 func columns(w io.Writer) int {
@@ -69,13 +69,13 @@ func (t *terminal) Write(b []byte) (int, error) {
 	defer t.mu.Unlock()
 	t.hide()
 	defer t.draw()
-	if !t.shows {
+	if !t.outIsTerminal {
 		return t.out.Write(b)
 	}
 	text := append(t.cut, b...)
-	whole := len(text) - cutOff(text)
+	whole := len(text) - partialRuneLen(text)
 	t.cut = slices.Clone(text[whole:])
-	if _, err := t.out.Write(harmless(text[:whole])); err != nil {
+	if _, err := t.out.Write(escapeControls(text[:whole])); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -100,7 +100,7 @@ func (t *terminal) clear() {
 	t.hide()
 	t.status = ""
 	if len(t.cut) > 0 { // the sequence was never completed
-		_, _ = t.out.Write(harmless(t.cut))
+		_, _ = t.out.Write(escapeControls(t.cut))
 		t.cut = nil
 	}
 }
@@ -127,7 +127,7 @@ func (w errorWriter) Write(b []byte) (int, error) {
 	if !w.t.live {
 		return w.t.err.Write(b)
 	}
-	if _, err := w.t.err.Write(harmless(b)); err != nil { // messages quote rows and names
+	if _, err := w.t.err.Write(escapeControls(b)); err != nil { // messages quote rows and names
 		return 0, err
 	}
 	return len(b), nil

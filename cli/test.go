@@ -56,7 +56,7 @@ The exit status is 0 if all tests pass, 1 if any fails, and 2 if a file is inval
 // testRun accumulates the results of the test command.
 type testRun struct {
 	*testFlags
-	faults         spec.Errors
+	errs           spec.Errors
 	names          []string // tests skipped by --run
 	passed, failed int
 }
@@ -78,7 +78,7 @@ func (a *app) test(ctx context.Context, args []string, f *testFlags) error {
 		var found spec.Errors
 		switch {
 		case errors.As(err, &found):
-			r.faults = append(r.faults, found...)
+			r.errs = append(r.errs, found...)
 			continue
 		case err != nil:
 			return err
@@ -141,9 +141,9 @@ func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *test
 	}
 	began := time.Now()
 	report, err := pipetest.Run(ctx, g, test, pipetest.Options{Seed: r.seed})
-	var faults spec.Errors
-	if errors.As(err, &faults) {
-		r.faults = append(r.faults, faults...)
+	var errs spec.Errors
+	if errors.As(err, &errs) {
+		r.errs = append(r.errs, errs...)
 		return nil
 	} else if err != nil {
 		return err
@@ -164,8 +164,8 @@ func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *test
 // result prints the summary, or returns the error that determines the exit status.
 func (r *testRun) result(a *app) error {
 	switch {
-	case len(r.faults) > 0:
-		return r.faults
+	case len(r.errs) > 0:
+		return r.errs
 	case r.failed > 0:
 		return fmt.Errorf("%d of %s failed", r.failed, plural(r.passed+r.failed, "test", "tests"))
 	case r.passed > 0:

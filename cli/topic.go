@@ -49,7 +49,7 @@ func (a *app) topicCreate() *cobra.Command {
 			})
 		},
 	}
-	takes(c, "create", "topic")
+	requiresACL(c, "create", "topic")
 	r.flags(c)
 	c.Flags().Int32VarP(&spec.Partitions, "partitions", "p", 0, "number of partitions (default: the broker's)")
 	c.Flags().Int16VarP(&spec.ReplicationFactor, "replicas", "r", 0, "replication factor (default: the broker's)")
@@ -145,7 +145,7 @@ func (a *app) topicDescribe() *cobra.Command {
 			})
 		},
 	}
-	takes(c, "describe", "topic")
+	requiresACL(c, "describe", "topic")
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
 	outputFlag(c, &output)
@@ -235,7 +235,7 @@ func (a *app) topicDelete() *cobra.Command {
 			})
 		},
 	}
-	takes(c, "delete", "topic")
+	requiresACL(c, "delete", "topic")
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
 	return c

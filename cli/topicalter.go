@@ -41,7 +41,7 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 			})
 		},
 	}
-	takes(c, "alter", "topic")
+	requiresACL(c, "alter", "topic")
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
 	c.Flags().IntVar(&total, "to", 0, "the new partition count")
@@ -75,7 +75,7 @@ immediately for all consumers.`,
 			})
 		},
 	}
-	takes(c, "delete", "topic")
+	requiresACL(c, "delete", "topic")
 	c.ValidArgsFunction = a.completeWith(&r, topicNames)
 	r.flags(c)
 	c.Flags().StringVar(&before, "before", "", "an offset, or end for the high watermark")
@@ -84,7 +84,7 @@ immediately for all consumers.`,
 }
 
 func trim(ctx context.Context, c *cobra.Command, adm *kadm.Client, chosen kadm.TopicsSet, before int64, dryRun bool) error {
-	if err := wholeTopics(ctx, adm, chosen); err != nil {
+	if err := expandPartitions(ctx, adm, chosen); err != nil {
 		return err
 	}
 	starts, err := adm.ListStartOffsets(ctx, chosen.Topics()...)

@@ -222,7 +222,7 @@ func (a *app) txnProducers() *cobra.Command {
 }
 
 func producers(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSet, open bool) ([]producerInfo, error) {
-	if err := wholeTopics(ctx, adm, chosen); err != nil {
+	if err := expandPartitions(ctx, adm, chosen); err != nil {
 		return nil, err
 	}
 	described, err := adm.DescribeProducers(ctx, chosen)

@@ -37,7 +37,7 @@ func (n *newPassword) flags(c *cobra.Command) {
 }
 
 // password returns the new password and whether it was generated.
-func (n *newPassword) password(a *app) (password string, made bool, err error) {
+func (n *newPassword) password(a *app) (password string, generated bool, err error) {
 	if n.file.path == "" {
 		return rand.Text(), true, nil
 	}
@@ -62,7 +62,7 @@ func parseMechanism(name string) (kadm.ScramMechanism, error) {
 // setPassword sets a user's password. It fails unless the user's existence matches exists.
 func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists bool) error {
 	var upserts []kadm.UpsertSCRAM
-	password, made, err := n.password(a)
+	password, generated, err := n.password(a)
 	for _, text := range n.mechanisms {
 		m, merr := parseMechanism(text)
 		err = errors.Join(err, merr)
@@ -76,9 +76,9 @@ func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists 
 		if err != nil {
 			return err
 		}
-		if _, there := users[name]; there && !exists {
+		if _, found := users[name]; found && !exists {
 			return fmt.Errorf("user %s already exists (millrace user password changes the password)", name)
-		} else if !there && exists {
+		} else if !found && exists {
 			return fmt.Errorf("unknown user %s (see millrace user create)", name)
 		}
 		if err := alterUsers(ctx, adm, nil, upserts); err != nil {
@@ -89,7 +89,7 @@ func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists 
 			done = "set the password of user"
 		}
 		fmt.Fprintf(c.OutOrStdout(), "%s %s\n", done, name)
-		if made {
+		if generated {
 			fmt.Fprintf(c.OutOrStdout(), "password %s\n", password)
 		}
 		return nil
@@ -100,12 +100,12 @@ func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists 
 // names a user twice (KIP-554).
 func alterUsers(ctx context.Context, adm *kadm.Client, deletes []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) error {
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-		mine := slices.DeleteFunc(slices.Clone(deletes), func(d kadm.DeleteSCRAM) bool { return d.Mechanism != m })
+		remove := slices.DeleteFunc(slices.Clone(deletes), func(d kadm.DeleteSCRAM) bool { return d.Mechanism != m })
 		set := slices.DeleteFunc(slices.Clone(upserts), func(u kadm.UpsertSCRAM) bool { return u.Mechanism != m })
-		if len(mine)+len(set) == 0 {
+		if len(remove)+len(set) == 0 {
 			continue
 		}
-		altered, err := adm.AlterUserSCRAMs(ctx, mine, set)
+		altered, err := adm.AlterUserSCRAMs(ctx, remove, set)
 		if err != nil {
 			return fmt.Errorf("%v: %w", m, err)
 		}
@@ -202,8 +202,8 @@ func (a *app) userDelete() *cobra.Command {
 				var deletes []kadm.DeleteSCRAM
 				var errs []error
 				for _, name := range args {
-					u, there := users[name]
-					if !there {
+					u, found := users[name]
+					if !found {
 						errs = append(errs, fmt.Errorf("unknown user %s", name))
 					}
 					for _, m := range u.CredInfos {

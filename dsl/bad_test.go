@@ -47,11 +47,11 @@ func TestBadFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = Parse(filepath.Base(path), text, testCatalog())
-			var faults spec.Errors
-			if !errors.As(err, &faults) || len(faults) == 0 {
+			var errs spec.Errors
+			if !errors.As(err, &errs) || len(errs) == 0 {
 				t.Fatalf("the file is not refused: %v", err)
 			}
-			for _, e := range faults {
+			for _, e := range errs {
 				if e.Pos.Line < 1 || e.Pos.Col < 1 || e.Rule == "" || e.Msg == "" {
 					t.Errorf("a fault without place, rule or message: %q", e)
 				}

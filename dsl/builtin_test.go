@@ -127,8 +127,8 @@ operators:
 		{"aggregate:\n      by: ad\n      window: {tumbling: 1m}\n      compute:\n        s: 'summ(price)'", "t.yaml:14:13: "},
 	} {
 		_, err := dsl.Parse("t.yaml", []byte(head+"    "+c.node+"\n"+tail), catalog)
-		var faults spec.Errors
-		if !errors.As(err, &faults) || len(faults) != 1 || !strings.HasPrefix(err.Error(), c.want) {
+		var errs spec.Errors
+		if !errors.As(err, &errs) || len(errs) != 1 || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%s\nsays %v\nand not %s…", c.node, err, c.want)
 		}
 	}

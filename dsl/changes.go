@@ -9,8 +9,8 @@ import (
 // An operator can read a table source's raw changes instead of its implicit table operator,
 // which emits only each epoch's net change. See operators.Plan.Changes.
 
-// ownTable returns the source whose implicit table operator e reads, or nil.
-func (r *reader) ownTable(e Edge) *draft {
+// tableSource returns the source whose implicit table operator e reads, or nil.
+func (r *reader) tableSource(e Edge) *draft {
 	if e.From == nil || e.Port != "" || e.From.shown() == e.From.Name {
 		return nil
 	}
@@ -21,14 +21,14 @@ func (r *reader) ownTable(e Edge) *draft {
 func (r *reader) readChanges(d *draft) {
 	for i, changes := range d.Op.Changes {
 		if changes {
-			d.Inputs[i] = []Edge{{From: r.ownTable(d.Inputs[i][0]).Node}}
+			d.Inputs[i] = []Edge{{From: r.tableSource(d.Inputs[i][0]).Node}}
 		}
 	}
 }
 
-// weaken sets the class Arrival on operators whose results depend on when a reference file is
+// markArrivalOrder sets the class Arrival on operators whose results depend on when a reference file is
 // reloaded, which happens only in an unbounded pipeline.
-func weaken(g *Graph) {
+func markArrivalOrder(g *Graph) {
 	if g.Bounded() {
 		return
 	}
@@ -41,11 +41,11 @@ func weaken(g *Graph) {
 	}
 }
 
-// dropTables removes unread implicit table operators whose source has another consumer.
-func (r *reader) dropTables() {
+// dropUnusedTables removes unread implicit table operators whose source has another consumer.
+func (r *reader) dropUnusedTables() {
 	read := readPorts(r.drafts)
 	r.drafts = slices.DeleteFunc(r.drafts, func(d *draft) bool {
-		source := r.ownTable(Edge{From: d.Node})
+		source := r.tableSource(Edge{From: d.Node})
 		if source == nil || read[Edge{From: d.Node}] || !r.changesRead(source.Node) {
 			return false
 		}

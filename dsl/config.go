@@ -25,10 +25,10 @@ func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) sp
 	case t == nil || t.shape == isNull:
 	case primary != nil && primary.Type == spec.Expr && looksLikeExpression(fields, t):
 		given[primary.Name] = t
-	case t.shape == isMapping && !onlyOwnNames(fields):
+	case t.shape == isMapping && !takesUserMap(fields):
 		misspelt = f.keys(fields, t, what, given)
-	case primary == nil || t.shape == isList && !takesList(primary.Type) && !onlyOwnNames(fields):
-		f.faultf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = keysHint(fields)
+	case primary == nil || t.shape == isList && !takesList(primary.Type) && !takesUserMap(fields):
+		f.errorf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = keysHint(fields)
 		f.defaults(fields, &c, at)
 		return c
 	default:
@@ -47,11 +47,11 @@ func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) sp
 				if ok {
 					p = value.pos
 				}
-				fault := f.faultf(p, "missing-key", "%s needs %q", orPipeline(what), field.Name)
+				e := f.errorf(p, "missing-key", "%s needs %q", orPipeline(what), field.Name)
 				if field.Primary && len(given) == 0 && !strings.Contains(what, "[") {
 					field.Name = what // the example uses the verb's shorthand
 				}
-				fault.Hint = exampleHint(field)
+				e.Hint = exampleHint(field)
 			}
 			c.Values[field.Name] = f.defaultValue(field, at)
 			continue
@@ -81,7 +81,7 @@ func (f *file) keys(fields []spec.Field, t *tree, what string, given map[string]
 	misspelt := map[string]bool{}
 	for _, m := range t.entries {
 		if !slices.ContainsFunc(fields, func(fd spec.Field) bool { return fd.Name == m.key }) {
-			f.faultf(m.pos, "unknown-key", "%s has no key %q", orPipeline(what), m.key).Hint = spec.DidYouMean(m.key, fieldNames(fields))
+			f.errorf(m.pos, "unknown-key", "%s has no key %q", orPipeline(what), m.key).Hint = spec.DidYouMean(m.key, fieldNames(fields))
 			misspelt[spec.Nearest(m.key, fieldNames(fields))] = true
 			continue
 		}
@@ -162,13 +162,13 @@ func primaryField(fields []spec.Field) *spec.Field {
 	return nil
 }
 
-// onlyOwnNames reports whether a mapping under a verb is the value of its only field.
-func onlyOwnNames(fields []spec.Field) bool {
-	return len(fields) == 1 && fields[0].Primary && ownNames(fields[0].Type)
+// takesUserMap reports whether a mapping under a verb is the value of its only field.
+func takesUserMap(fields []spec.Field) bool {
+	return len(fields) == 1 && fields[0].Primary && isUserMap(fields[0].Type)
 }
 
-// ownNames reports whether t holds a mapping with user-chosen keys.
-func ownNames(t spec.Type) bool {
+// isUserMap reports whether t holds a mapping with user-chosen keys.
+func isUserMap(t spec.Type) bool {
 	return t == spec.ExprMap || t == spec.StringMap || t == spec.Schema || t == spec.Any
 }
 

@@ -167,7 +167,7 @@ func (w *docWriter) section(title string, k Kind) {
 			}
 			w.add(".\n\n")
 		}
-		if onlyOwnNames(v.fields) {
+		if takesUserMap(v.fields) {
 			w.add("The verb takes a mapping: %s Example: `%s: %s`.\n", v.fields[0].Doc+".", name, v.fields[0].Example)
 		} else {
 			w.fields("", v.fields)

@@ -42,7 +42,7 @@ func (f *file) substitute(t *tree) {
 		t.variables = append(t.variables, v)
 		if size += len(v.value); size > maxFileBytes {
 			t.bad = true
-			f.faultf(t.pos, "too-large", "this value exceeds %d bytes after expanding environment variables", maxFileBytes)
+			f.errorf(t.pos, "too-large", "this value exceeds %d bytes after expanding environment variables", maxFileBytes)
 			return
 		}
 	}
@@ -83,7 +83,7 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 		hint = "set it, give a default as ${" + name + ":default}, or write ${{" + name + "}} for the literal text"
 	}
 	t.bad = true
-	f.faultf(t.locate(utf8.RuneCountInString(t.text[:m[0]])), "environment", msg, name).Hint = hint
+	f.errorf(t.locate(utf8.RuneCountInString(t.text[:m[0]])), "environment", msg, name).Hint = hint
 	return "", false
 }
 

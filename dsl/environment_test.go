@@ -99,8 +99,8 @@ func TestValuesAreNotShown(t *testing.T) {
 	}
 	for _, operator := range []string{`filter: 'int("${PEPPER}") > n'`, `filter: 'n > "${PEPPER}"'`, `map: '${PEPPER}'`, `${PEPPER}: x`, `aggregate: {by: ['${PEPPER}'], window: {tumbling: '${PEPPER}'}, compute: {n: 'max(${PEPPER})'}}`} {
 		_, err := withEnvironment(operator, env)
-		var faults spec.Errors
-		if !errors.As(err, &faults) || strings.Contains(err.Error(), "hunter2") {
+		var errs spec.Errors
+		if !errors.As(err, &errs) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", operator, err)
 		}
 	}

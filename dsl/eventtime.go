@@ -18,7 +18,7 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 	field, expr := c.Get("field"), c.Get("expr")
 	switch {
 	case field.Set == expr.Set:
-		r.faultf(pos, "missing-key", "event_time takes either field or expr").Hint = "name the timestamp column: event_time: {field: at, out_of_order: 5s}"
+		r.errorf(pos, "missing-key", "event_time takes either field or expr").Hint = "name the timestamp column: event_time: {field: at, out_of_order: 5s}"
 		return nil
 	case field.Set:
 		et.Pos = field.Pos
@@ -36,7 +36,7 @@ func (r *reader) checkEventTime(d *draft) {
 	if et.Field == "" {
 		p, err := expr.Compile(et.Expr.Text, d.Schema, expr.Options{Deterministic: true, Want: columnar.Timestamp, Zone: et.Expr.Zone})
 		if err != nil {
-			r.exprFault(et.Expr, err)
+			r.reportExprError(et.Expr, err)
 			return
 		}
 		et.Program = p
@@ -44,11 +44,11 @@ func (r *reader) checkEventTime(d *draft) {
 	}
 	i := d.Schema.Index(et.Field)
 	if i < 0 {
-		r.faultf(et.Pos, "unknown-column", "%s has no column %q", d.Name, et.Field).Hint = spec.DidYouMean(et.Field, d.Schema.Names())
+		r.errorf(et.Pos, "unknown-column", "%s has no column %q", d.Name, et.Field).Hint = spec.DidYouMean(et.Field, d.Schema.Names())
 		return
 	}
 	if c := d.Schema.Columns[i]; c.Type.Kind != columnar.Timestamp {
-		e := r.faultf(et.Pos, "type", "event time must be a timestamp, but column %s is %s", c.Name, c.Type)
+		e := r.errorf(et.Pos, "type", "event time must be a timestamp, but column %s is %s", c.Name, c.Type)
 		if c.Type.Kind == columnar.Int64 {
 			e.Hint = "declare it as timestamp(ms), or timestamp(s), (us), (ns)"
 		} else {

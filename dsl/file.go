@@ -13,7 +13,7 @@ const (
 	maxFileBytes = 1 << 20
 	maxDepth     = 64
 	maxValues    = 100_000 // scalars, mappings and lists, aliases counted at each use
-	maxFaults    = 200     // reported at once
+	maxErrors    = 200     // reported at once
 )
 
 // file holds a pipeline's text and the errors found in it.
@@ -22,8 +22,8 @@ type file struct {
 	lines  [][]rune // without line breaks
 	getenv func(string) (string, bool)
 	zone   *time.Location // the pipeline's
-	hidden hidden
-	faults spec.Errors
+	hidden redactor
+	errs   spec.Errors
 	count  int // errors found, including those beyond maxErrors
 }
 
@@ -48,20 +48,20 @@ func (f *file) line(n int) []rune {
 	return f.lines[n-1]
 }
 
-// fault records an error. Beyond maxErrors it only counts: users fix the first few and retry.
-func (f *file) fault(e *spec.Error) {
-	if f.count++; f.count > maxFaults {
+// report records an error. Beyond maxErrors it only counts: users fix the first few and retry.
+func (f *file) report(e *spec.Error) {
+	if f.count++; f.count > maxErrors {
 		return
 	}
 	if len(f.hidden) > 0 {
-		e.Msg = f.hidden.hide(e.Msg, leastHidden)
+		e.Msg = f.hidden.hide(e.Msg, minRedactedLen)
 	}
-	f.faults = append(f.faults, e)
+	f.errs = append(f.errs, e)
 }
 
-// faultf records an error with a rule, a position and a message.
-func (f *file) faultf(p spec.Pos, rule, format string, args ...any) *spec.Error {
+// errorf records an error with a rule, a position and a message.
+func (f *file) errorf(p spec.Pos, rule, format string, args ...any) *spec.Error {
 	e := spec.Errorf(p, rule, format, args...)
-	f.fault(e)
+	f.report(e)
 	return e
 }

@@ -37,12 +37,12 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		var faults spec.Errors
-		if !errors.As(err, &faults) {
+		var errs spec.Errors
+		if !errors.As(err, &errs) {
 			t.Fatalf("not a list of faults: %v", err)
 		}
 		lines := newFile("", text, nil).lines
-		for _, e := range faults {
+		for _, e := range errs {
 			if e.Pos.Line < 1 || e.Pos.Col < 1 || e.Pos.Line > len(lines)+1 {
 				t.Fatalf("a fault outside of the file, which has %d lines: %v", len(lines), e)
 			}

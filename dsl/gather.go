@@ -10,8 +10,8 @@ import (
 // sinks. User names cannot contain a dot, so they never collide with it.
 const gatherSuffix = ".gather"
 
-// gathers inserts gather operators before the sinks that need one, one per upstream port.
-func (r *reader) gathers() {
+// insertGathers inserts gather operators before the sinks that need one, one per upstream port.
+func (r *reader) insertGathers() {
 	const verb = "gather"
 	for i := 0; i < len(r.drafts); i++ {
 		d := r.drafts[i]
@@ -22,7 +22,7 @@ func (r *reader) gathers() {
 		g := r.byName[from.String()+gatherSuffix]
 		if g == nil {
 			if _, ok := r.catalog.Operators.Lookup(verb); !ok {
-				r.faultf(d.verbPos, "unknown-key", "sinks of joined tables need the verb %s, which is not registered", verb)
+				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the verb %s, which is not registered", verb)
 				return
 			}
 			g = &draft{

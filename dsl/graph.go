@@ -31,7 +31,7 @@ type Graph struct {
 	OnError     Policy // the pipeline's default; each node has its effective policy
 	Tests       []Test // checked for names, not run
 
-	hidden hidden // see Hide
+	hidden redactor // see Hide
 }
 
 // Kind is a node's role in the graph.

@@ -25,11 +25,11 @@ sinks:
 // The hint for a window over a table proposed a line that was not valid YAML.
 func TestTableWindowHintWorks(t *testing.T) {
 	_, err := parseOperator("from: orders, aggregate: {window: {tumbling: 1d}, compute: {n: count()}}")
-	var faults spec.Errors
-	if !errors.As(err, &faults) {
+	var errs spec.Errors
+	if !errors.As(err, &errs) {
 		t.Fatal(err)
 	}
-	_, proposed, _ := strings.Cut(faults[0].Hint, "for instance ")
+	_, proposed, _ := strings.Cut(errs[0].Hint, "for instance ")
 	if _, err := parseOperator("from: orders, " + proposed); err != nil {
 		t.Errorf("%s: %v", proposed, err)
 	}

@@ -11,8 +11,8 @@ import (
 // but are not YAML whitespace. YAML then reads `file: x` as one word and reports an unrelated
 // error, often on another line.
 
-// visibleNames names the common invisible characters.
-var visibleNames = map[rune]string{
+// invisibleNames names the common invisible characters.
+var invisibleNames = map[rune]string{
 	0x00a0: "a no-break space", 0x00ad: "a soft hyphen", 0x2009: "a thin space", 0x200b: "a zero width space",
 	0x202f: "a narrow no-break space", 0x2028: "a line separator", 0x3000: "an ideographic space", 0xfeff: "a byte order mark",
 }
@@ -22,13 +22,13 @@ func invisible(r rune) bool {
 	return r > 0x7e && (unicode.IsSpace(r) || unicode.In(r, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Cc))
 }
 
-// faultInvisible reports an invisible character.
-func (f *file) faultInvisible(p spec.Pos, r rune) {
+// reportInvisible reports an invisible character.
+func (f *file) reportInvisible(p spec.Pos, r rune) {
 	name := fmt.Sprintf("U+%04X", r)
-	if known := visibleNames[r]; known != "" {
+	if known := invisibleNames[r]; known != "" {
 		name = known + " (" + name + ")"
 	}
-	f.faultf(p, "yaml-invisible", "found %s, which is invisible but is not YAML whitespace", name).Hint =
+	f.errorf(p, "yaml-invisible", "found %s, which is invisible but is not YAML whitespace", name).Hint =
 		"delete it or use a plain space; quote the value if it is intended"
 }
 
@@ -52,11 +52,11 @@ func (f *file) blameInvisible(line int) bool {
 	if at == 0 {
 		return false
 	}
-	before, _ := complaint(f.text())
-	if after, _ := complaint(string(clean)); after != 0 && after <= before {
+	before, _ := yamlError(f.text())
+	if after, _ := yamlError(string(clean)); after != 0 && after <= before {
 		return false
 	}
-	f.faultInvisible(f.pos(at, col), f.line(at)[col-1])
+	f.reportInvisible(f.pos(at, col), f.line(at)[col-1])
 	return true
 }
 
@@ -66,7 +66,7 @@ func (f *file) checkInvisible(t *tree) {
 	text := []rune(t.text)
 	for i, r := range text {
 		if invisible(r) && (i == 0 || i == len(text)-1 || text[i-1] == ':') {
-			f.faultInvisible(t.locate(i), r)
+			f.reportInvisible(t.locate(i), r)
 			t.bad = true
 			return
 		}

@@ -80,7 +80,7 @@ func (c Catalog) nodeSchema(k Kind) object {
 // verbSchema accepts the primary field's value or a mapping of all fields.
 func verbSchema(fields []spec.Field) object {
 	primary := primaryField(fields)
-	if onlyOwnNames(fields) {
+	if takesUserMap(fields) {
 		return described(*primary, valueSchema(*primary))
 	}
 	all := schemaOf(fields)

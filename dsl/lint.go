@@ -172,16 +172,16 @@ func (l *linter) operator(n *Node) {
 	}
 }
 
-// isShown reports whether an at-most-once sink only mirrors an exactly-once sink, as stdout
+// isMirror reports whether an at-most-once sink only mirrors an exactly-once sink, as stdout
 // does next to a topic.
-func (l *linter) isShown(n *Node) bool {
+func (l *linter) isMirror(n *Node) bool {
 	return n.Sink.Guarantee == connectors.AtMostOnce && slices.ContainsFunc(l.g.Nodes, func(o *Node) bool {
 		return o.Kind == Sink && o.Sink.Guarantee == connectors.ExactlyOnce && slices.Equal(o.Inputs[0], n.Inputs[0])
 	})
 }
 
 func (l *linter) sink(n *Node) {
-	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && !l.isShown(n) {
+	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && !l.isMirror(n) {
 		verbs := map[connectors.Guarantee]string{connectors.AtLeastOnce: "repeat", connectors.AtMostOnce: "lose"}
 		l.warn(n.Pos, "guarantee", "%s writes %s: after a crash it may %s rows of the last epoch", n.Name, n.Sink.Guarantee, verbs[n.Sink.Guarantee])
 	}

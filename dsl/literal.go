@@ -25,14 +25,14 @@ func (f *file) literals(t *tree) {
 			return v.value
 		}
 		before, after := t.source[:v.from], t.source[v.to:]
-		fault := func(format, hint string) string {
+		report := func(format, hint string) string {
 			t.bad = true
 			at := t.sourceAt(utf8.RuneCountInString(before))
-			f.faultf(at, "environment", format, v.name).Hint = strings.ReplaceAll(hint, "NAME", v.name)
+			f.errorf(at, "environment", format, v.name).Hint = strings.ReplaceAll(hint, "NAME", v.name)
 			return "0"
 		}
 		if q.escaped {
-			return fault("the backslash before the environment variable %s would change its value",
+			return report("the backslash before the environment variable %s would change its value",
 				`write \\ for a backslash, or ${{NAME}} for the text ${NAME} literally`)
 		}
 		if q.open != 0 {
@@ -40,7 +40,7 @@ func (f *file) literals(t *tree) {
 		}
 		number, ok := literal(v.value)
 		if !ok || partOfWord(before, after) {
-			return fault("outside quotes, the environment variable %s can only be a number, true or false",
+			return report("outside quotes, the environment variable %s can only be a number, true or false",
 				`write "${NAME}" for a string, $env["${NAME}"] for the column of that name`)
 		}
 		if power := strings.TrimSpace(after); number[0] == '-' && (strings.HasPrefix(power, "**") || strings.HasPrefix(power, "^")) {

@@ -37,14 +37,14 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 		}
 		switch first := edges[0]; {
 		case !one.schema.Equal(m.schema):
-			r.faultf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
+			r.errorf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
 				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
 			return m, false
 		case m.table != nil || one.table != nil:
 			r.tableMerge(d, first, e, m.table != nil && one.table != nil)
 			return m, false
 		case one.eventTime != m.eventTime:
-			r.faultf(d.fromPos, "event-time", "%s merges rows with and without event time (%s and %s)", d.Name, first, e)
+			r.errorf(d.fromPos, "event-time", "%s merges rows with and without event time (%s and %s)", d.Name, first, e)
 			return m, false
 		}
 		m.decided = m.decided && one.decided
@@ -60,7 +60,7 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	}
 	from := r.byName[e.From.Name]
 	if e.Port == "" && from.Op != nil && from.Op.OnlyPorts {
-		f := r.faultf(d.fromPos, "unknown-port", "%s has only named output ports", from.Name)
+		f := r.errorf(d.fromPos, "unknown-port", "%s has only named output ports", from.Name)
 		f.Hint = "name one of " + from.Name + "." + strings.Join(slices.Sorted(maps.Keys(from.Op.Ports)), ", "+from.Name+".")
 		return merged{}, false
 	}
@@ -69,7 +69,7 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	}
 	schema, ok := from.Ports[e.Port]
 	if !ok {
-		f := r.faultf(d.fromPos, "unknown-port", "%s has no port %q", from.Name, e.Port)
+		f := r.errorf(d.fromPos, "unknown-port", "%s has no port %q", from.Name, e.Port)
 		if f.Hint = spec.DidYouMean(e.Port, slices.Sorted(maps.Keys(from.Ports))); e.Port == latePort {
 			f.Hint = "its inputs differ in their columns; name one of " + from.Name + "." + strings.Join(slices.Concat(from.LatePorts...), ", "+from.Name+".")
 		}

@@ -21,7 +21,7 @@ type draft struct {
 	schema  *columnar.Schema // as declared; nil if it is not
 	record  spec.Value       // as declared
 	table   *tree            // a source's `table` value; nil for a stream
-	behind  *draft           // a table source's implicit table operator
+	tableOp *draft           // a table source's implicit table operator
 	own     *Policy          // the node's own on_error
 	ownPos  spec.Pos
 	broken  bool // it or an upstream node has an error, so it is not planned
@@ -49,16 +49,16 @@ func (r *reader) section(k Kind, t *tree) {
 	what := k.String() + "s"
 	if t == nil || t.shape == isNull {
 		if t != nil && k != Operator {
-			r.faultf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
+			r.errorf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
 		}
 		return
 	}
 	if t.shape != isMapping {
-		r.faultf(t.pos, "type", "%s takes a mapping from names to %s, not %s", what, what, t.shape)
+		r.errorf(t.pos, "type", "%s takes a mapping from names to %s, not %s", what, what, t.shape)
 		return
 	}
 	if len(t.entries) == 0 && k != Operator {
-		r.faultf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
+		r.errorf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
 	}
 	for _, m := range t.entries {
 		r.node(k, m)
@@ -71,7 +71,7 @@ func (r *reader) node(k Kind, m member) {
 	d := &draft{Node: &Node{Name: m.key, Kind: k, Pos: m.pos}, fromPos: m.pos, verbPos: m.pos}
 	r.checkName(d)
 	if m.value.shape != isMapping {
-		r.faultf(m.value.pos, "type", "%s takes a mapping with a verb, not %s", m.key, m.value.shape).Hint = r.verbHint(k)
+		r.errorf(m.value.pos, "type", "%s takes a mapping with a verb, not %s", m.key, m.value.shape).Hint = r.verbHint(k)
 	} else {
 		r.nodeKeys(d, m.value)
 	}
@@ -91,12 +91,12 @@ func (r *reader) node(k Kind, m member) {
 func (r *reader) checkName(d *draft) {
 	switch {
 	case !nodeName.MatchString(d.Name) || len(d.Name) > maxNameLength:
-		r.faultf(d.Pos, "name", "%q is not a valid name", d.Name).Hint =
+		r.errorf(d.Pos, "name", "%q is not a valid name", d.Name).Hint =
 			fmt.Sprintf("use letters, digits, _ and -, at most %d, beginning with a letter", maxNameLength)
 	case d.Kind != Sink && d.Name == errorsName:
-		r.faultf(d.Pos, "name", "errors is the name of the pipeline's error port").Hint = "choose another name"
+		r.errorf(d.Pos, "name", "errors is the name of the pipeline's error port").Hint = "choose another name"
 	case d.Kind == Operator && r.byName[d.Name] != nil:
-		r.faultf(d.Pos, "name", "%s is already a source; sources and operators share one namespace", d.Name)
+		r.errorf(d.Pos, "name", "%s is already a source; sources and operators share one namespace", d.Name)
 	}
 }
 
@@ -114,7 +114,7 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 			continue
 		}
 		if verb != nil {
-			r.faultf(m.pos, "one-verb", "%s has two verbs, %s and %s", d.Name, verb.key, m.key).Hint = "use one node per verb"
+			r.errorf(m.pos, "one-verb", "%s has two verbs, %s and %s", d.Name, verb.key, m.key).Hint = "use one node per verb"
 			continue
 		}
 		verb = &t.entries[i]
@@ -122,7 +122,7 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 	r.common(d, common, t)
 	if verb == nil {
 		if !slices.ContainsFunc(t.entries, func(m member) bool { return !slices.Contains(names, m.key) }) {
-			r.faultf(d.Pos, "one-verb", "%s has no verb", d.Name).Hint = r.verbHint(d.Kind)
+			r.errorf(d.Pos, "one-verb", "%s has no verb", d.Name).Hint = r.verbHint(d.Kind)
 		}
 		d.broken = true
 		return
@@ -138,26 +138,26 @@ func (r *reader) unknownKey(d *draft, t *tree, m member, common []string) {
 	for _, other := range t.entries {
 		v, _ := r.catalog.verb(d.Kind, other.key)
 		primary := primaryField(v.fields)
-		if primary != nil && !onlyOwnNames(v.fields) && slices.Contains(fieldNames(v.fields), m.key) {
-			r.faultf(m.pos, "unknown-key", "%s belongs under %s", m.key, other.key).Hint =
+		if primary != nil && !takesUserMap(v.fields) && slices.Contains(fieldNames(v.fields), m.key) {
+			r.errorf(m.pos, "unknown-key", "%s belongs under %s", m.key, other.key).Hint =
 				fmt.Sprintf("write %s: {%s: ..., %s: ...}", other.key, primary.Name, m.key)
 			return
 		}
 	}
 	for k := Source; k <= Sink; k++ {
 		if _, ok := r.catalog.verb(k, m.key); ok {
-			r.faultf(m.pos, "unknown-key", "%s is not a verb of %s", m.key, article(d.Kind)).Hint = fmt.Sprintf("put it under %ss", k)
+			r.errorf(m.pos, "unknown-key", "%s is not a verb of %s", m.key, article(d.Kind)).Hint = fmt.Sprintf("put it under %ss", k)
 			return
 		}
 	}
 	for _, c := range commonFields {
 		if c.Name == m.key {
-			r.faultf(m.pos, "unknown-key", "%s has no %q", article(d.Kind), m.key).Hint = "its keys are " + strings.Join(common, ", ") + " and one verb"
+			r.errorf(m.pos, "unknown-key", "%s has no %q", article(d.Kind), m.key).Hint = "its keys are " + strings.Join(common, ", ") + " and one verb"
 			return
 		}
 	}
 	known := append(slices.Clone(common), r.catalog.verbs(d.Kind)...)
-	e := r.faultf(m.pos, "unknown-key", "%q is neither a verb nor a key of %s", m.key, article(d.Kind))
+	e := r.errorf(m.pos, "unknown-key", "%q is neither a verb nor a key of %s", m.key, article(d.Kind))
 	if e.Hint = r.verbHint(d.Kind); spec.Nearest(m.key, known) != "" {
 		e.Hint = spec.DidYouMean(m.key, known)
 	}
@@ -181,7 +181,7 @@ func (r *reader) common(d *draft, fields []spec.Field, t *tree) {
 		value := t.get(field.Name)
 		if value == nil || value.shape == isNull {
 			if field.Required {
-				r.faultf(d.Pos, "missing-key", "%s needs %q", d.Name, field.Name).Hint = exampleHint(field)
+				r.errorf(d.Pos, "missing-key", "%s needs %q", d.Name, field.Name).Hint = exampleHint(field)
 			}
 			continue
 		}
@@ -222,7 +222,7 @@ func (r *reader) commonValue(d *draft, name string, t *tree, v spec.Value) {
 	case "was":
 		d.Was = v.Text
 		if !nodeName.MatchString(v.Text) || len(v.Text) > maxNameLength {
-			r.faultf(v.Pos, "name", "%q is not a valid node name", v.Text)
+			r.errorf(v.Pos, "name", "%q is not a valid node name", v.Text)
 		}
 	case "description":
 		d.Description = v.Text
@@ -246,13 +246,13 @@ func (r *reader) referenceList(t *tree) []reference {
 	for _, name := range r.names(t, "from") {
 		ref := reference{name.Text, name.Pos}
 		if slices.ContainsFunc(refs, func(o reference) bool { return o.text == ref.text }) {
-			r.faultf(ref.pos, "duplicate-input", "%s is named twice; its rows would count twice", ref.text)
+			r.errorf(ref.pos, "duplicate-input", "%s is named twice; its rows would count twice", ref.text)
 			continue
 		}
 		refs = append(refs, ref)
 	}
 	if len(refs) == 0 && t.shape == isList {
-		r.faultf(t.pos, "missing-key", "from is an empty list")
+		r.errorf(t.pos, "missing-key", "from is an empty list")
 	}
 	return refs
 }
@@ -262,7 +262,7 @@ func (r *reader) readFormat(d *draft, v verb) {
 	name := v.format
 	if len(v.formats) == 0 {
 		if d.format != nil {
-			r.faultf(d.format.pos, "unknown-key", "%s has no format", d.Verb)
+			r.errorf(d.format.pos, "unknown-key", "%s has no format", d.Verb)
 		}
 		return
 	}
@@ -276,12 +276,12 @@ func (r *reader) readFormat(d *draft, v verb) {
 	case t.shape == isScalar:
 		name, pos = t.text, t.pos
 	default:
-		r.faultf(t.pos, "type", "format takes a name, or a mapping from one name to its options")
+		r.errorf(t.pos, "type", "format takes a name, or a mapping from one name to its options")
 		return
 	}
 	format, known := r.catalog.format(name)
 	if !known || !slices.Contains(v.formats, name) {
-		r.faultf(pos, "unknown-value", "%s has no format %q", d.Verb, name).Hint = spec.DidYouMean(name, v.formats)
+		r.errorf(pos, "unknown-value", "%s has no format %q", d.Verb, name).Hint = spec.DidYouMean(name, v.formats)
 		return
 	}
 	d.Format = connectors.Format{Name: name, Config: r.config(format.Fields, at, pos, "format."+name)}

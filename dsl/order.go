@@ -12,7 +12,7 @@ func (r *reader) order() {
 	for _, d := range r.drafts {
 		drafts[d.Node] = d
 	}
-	s := sorter{drafts: drafts, state: map[*draft]visit{}, report: r.circle}
+	s := sorter{drafts: drafts, state: map[*draft]visit{}, report: r.reportCycle}
 	for _, k := range []Kind{Source, Operator, Sink} {
 		for _, d := range r.drafts {
 			if d.Kind == k && s.state[d] == unseen {
@@ -61,13 +61,13 @@ func (s *sorter) visit(d *draft) {
 	s.sorted = append(s.sorted, d)
 }
 
-// circle reports nodes that read from each other.
-func (r *reader) circle(path []*draft) {
+// reportCycle reports nodes that read from each other.
+func (r *reader) reportCycle(path []*draft) {
 	names := make([]string, 0, len(path)+1)
 	for _, d := range path {
 		names = append(names, d.Name)
 		d.broken = true
 	}
 	names = append(names, path[0].Name)
-	r.faultf(path[0].fromPos, "cycle", "%s", strings.Join(names, " reads ")).Hint = "a pipeline cannot have cycles; for a feedback loop, write to a topic and read it back"
+	r.errorf(path[0].fromPos, "cycle", "%s", strings.Join(names, " reads ")).Hint = "a pipeline cannot have cycles; for a feedback loop, write to a topic and read it back"
 }

@@ -80,12 +80,12 @@ type reader struct {
 
 // sorted returns the errors in file order.
 func (r *reader) sorted() spec.Errors {
-	sortByPosition(r.faults)
-	if more := r.count - len(r.faults); more > 0 {
-		last := r.faults[len(r.faults)-1].Pos
-		r.faults = append(r.faults, spec.Errorf(last, "too-many-faults", "%d more errors are not shown", more))
+	sortByPosition(r.errs)
+	if more := r.count - len(r.errs); more > 0 {
+		last := r.errs[len(r.errs)-1].Pos
+		r.errs = append(r.errs, spec.Errorf(last, "too-many-faults", "%d more errors are not shown", more))
 	}
-	return r.faults
+	return r.errs
 }
 
 func sortByPosition(errs spec.Errors) {
@@ -103,7 +103,7 @@ const maxPipelineName = 100
 // document reads the whole file.
 func (r *reader) document(t *tree) {
 	if t.shape != isMapping {
-		r.faultf(t.pos, "type", "a pipeline file must be a mapping, not %s", t.shape).Hint = "it begins with `pipeline: <name>`"
+		r.errorf(t.pos, "type", "a pipeline file must be a mapping, not %s", t.shape).Hint = "it begins with `pipeline: <name>`"
 		return
 	}
 	top := r.config(topFields, t, r.pos(1, 1), "")
@@ -111,7 +111,7 @@ func (r *reader) document(t *tree) {
 	for _, k := range []Kind{Source, Operator, Sink} {
 		r.section(k, t.get(k.String()+"s"))
 	}
-	r.formerNames()
+	r.checkRenames()
 	if t.get("sources") != nil { // else every reference would be unknown
 		r.resolve()
 	}
@@ -121,15 +121,15 @@ func (r *reader) document(t *tree) {
 			r.plan(d)
 		}
 	}
-	r.dropTables()
-	r.gathers()
+	r.dropUnusedTables()
+	r.insertGathers()
 	r.policies()
 	r.tests(t.get("tests"))
 	for _, d := range r.drafts {
 		r.graph.Nodes = append(r.graph.Nodes, d.Node)
 	}
 	if r.count == 0 {
-		weaken(r.graph)
+		markArrivalOrder(r.graph)
 		prune(r.graph)
 		needPositions(r.graph)
 		needTimes(r.graph)
@@ -140,7 +140,7 @@ func (r *reader) document(t *tree) {
 func (r *reader) head(top spec.Config) {
 	name := top.Get("pipeline")
 	if name.Set && (!pipelineName.MatchString(name.Text) || len(name.Text) > maxPipelineName) {
-		r.faultf(name.Pos, "name", "%q is not a valid pipeline name", name.Text).Hint =
+		r.errorf(name.Pos, "name", "%q is not a valid pipeline name", name.Text).Hint =
 			fmt.Sprintf("use lower-case letters, digits, _ and -, at most %d", maxPipelineName)
 	}
 	r.graph.Name = name.Text
@@ -163,8 +163,8 @@ func (r *reader) head(top spec.Config) {
 	}
 }
 
-// formerNames checks that each `was` is unique and names a node that is gone or itself renamed.
-func (r *reader) formerNames() {
+// checkRenames checks that each `was` is unique and names a node that is gone or itself renamed.
+func (r *reader) checkRenames() {
 	taken := map[string]string{}
 	for _, d := range r.drafts {
 		if d.Was == "" {
@@ -180,11 +180,11 @@ func (r *reader) formerNames() {
 		}
 		switch other, exists := space[d.Was]; {
 		case exists && other == d:
-			r.faultf(d.Pos, "name", "%s names itself in `was`", d.Name)
+			r.errorf(d.Pos, "name", "%s names itself in `was`", d.Name)
 		case exists && (other.Was == "" || other.Was == other.Name):
-			r.faultf(d.Pos, "name", "%s has `was: %s`, but a node %s still exists", d.Name, d.Was, d.Was)
+			r.errorf(d.Pos, "name", "%s has `was: %s`, but a node %s still exists", d.Name, d.Was, d.Was)
 		case taken[key] != "":
-			r.faultf(d.Pos, "name", "%s and %s both have `was: %s`", taken[key], d.Name, d.Was)
+			r.errorf(d.Pos, "name", "%s and %s both have `was: %s`", taken[key], d.Name, d.Was)
 		}
 		taken[key] = d.Name
 	}

@@ -51,8 +51,8 @@ func TestLimits(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			_, err := Parse("big.yaml", []byte(c.text), catalog)
 			runtime.ReadMemStats(&after)
-			var faults spec.Errors
-			if !errors.As(err, &faults) || !slices.ContainsFunc(faults, func(e *spec.Error) bool { return e.Rule == c.rule }) {
+			var errs spec.Errors
+			if !errors.As(err, &errs) || !slices.ContainsFunc(errs, func(e *spec.Error) bool { return e.Rule == c.rule }) {
 				t.Fatalf("refused with %.200v, not %s", err, c.rule)
 			}
 			if took := after.TotalAlloc - before.TotalAlloc; took > 400<<20 {

@@ -41,20 +41,20 @@ func (r *reader) plan(d *draft) {
 func (r *reader) planSource(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
 	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, History: d.History}
-	if d.behind != nil {
-		in.Key = texts(d.behind.Config.Get("key").Names)
+	if d.tableOp != nil {
+		in.Key = texts(d.tableOp.Config.Get("key").Names)
 	}
 	p, err := s.Plan(in)
 	if err == nil && (p == nil || p.Schema == nil || p.New == nil) {
 		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
 	}
 	if err != nil {
-		r.planFault(d, err)
+		r.reportPlanError(d, err)
 		return
 	}
 	d.Source, d.Schema = p, p.Schema
 	d.Ports = map[string]*columnar.Schema{errorsPort: ErrorSchema}
-	r.onlyReader(d)
+	r.checkSingleSource(d)
 	if d.record.Set {
 		r.record(d)
 	}
@@ -64,14 +64,14 @@ func (r *reader) planSource(d *draft) {
 	}
 }
 
-// onlyReader rejects a second source for a topic: the pipeline's group has one offset per partition.
-func (r *reader) onlyReader(d *draft) {
+// checkSingleSource rejects a second source for a topic: the pipeline's group has one offset per partition.
+func (r *reader) checkSingleSource(d *draft) {
 	topic := connectors.LogTopic(d.Source)
 	if topic == "" {
 		return
 	}
 	if first := r.readers[topic]; first != nil {
-		r.faultf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s already reads", d.Name, topic, first.Name).Hint =
+		r.errorf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s already reads", d.Name, topic, first.Name).Hint =
 			"declare it once; several nodes can read `from: " + first.Name + "`"
 		return
 	}
@@ -81,7 +81,7 @@ func (r *reader) onlyReader(d *draft) {
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
 	in := operators.PlanInput{Name: d.Name, Config: d.Config}
-	timed, timeless, undecided := false, false, false // stream inputs only
+	timed, untimed, undecided := false, false, false // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)
 		if !ok {
@@ -90,10 +90,10 @@ func (r *reader) planOperator(d *draft) {
 		in.Inputs = append(in.Inputs, m.schema)
 		in.EventTime = append(in.EventTime, m.eventTime)
 		in.Tables = append(in.Tables, m.table)
-		in.Changes = append(in.Changes, m.table != nil && r.ownTable(edges[0]) != nil)
+		in.Changes = append(in.Changes, m.table != nil && r.tableSource(edges[0]) != nil)
 		d.late = d.late || m.late
 		if m.table == nil {
-			timed, timeless = timed || m.eventTime, timeless || !m.eventTime
+			timed, untimed = timed || m.eventTime, untimed || !m.eventTime
 			undecided = undecided || !m.decided
 		}
 	}
@@ -102,7 +102,7 @@ func (r *reader) planOperator(d *draft) {
 		err = fmt.Errorf("the operator %s returned no plan", d.Verb)
 	}
 	if err != nil {
-		r.planFault(d, err)
+		r.reportPlanError(d, err)
 		return
 	}
 	d.Op, d.Schema = p, p.Output
@@ -110,16 +110,16 @@ func (r *reader) planOperator(d *draft) {
 		return
 	}
 	r.readChanges(d)
-	d.Table = tableBehind(p, in.Tables)
-	d.HasEventTime = p.KeepsEventTime && timed && !timeless
+	d.Table = outputTable(p, in.Tables)
+	d.HasEventTime = p.KeepsEventTime && timed && !untimed
 	d.DecidesLate = p.Timing != nil && undecided
 	d.decided = p.Timing != nil || !undecided
 	r.ports(d, s.Inputs, in)
 	switch {
-	case p.Timing != nil && timeless:
-		r.faultf(d.verbPos, "event-time", "%s needs event time, but its input has none", d.Verb).Hint = "give the source an event_time"
+	case p.Timing != nil && untimed:
+		r.errorf(d.verbPos, "event-time", "%s needs event time, but its input has none", d.Verb).Hint = "give the source an event_time"
 	case p.Timing != nil && d.late:
-		r.faultf(d.fromPos, "late-again", "late rows cannot be windowed: their windows are closed").Hint =
+		r.errorf(d.fromPos, "late-again", "late rows cannot be windowed: their windows are closed").Hint =
 			"raise lateness, or write them to a topic and window that in a separate pipeline"
 	}
 }
@@ -152,7 +152,7 @@ func (r *reader) ports(d *draft, names []string, in operators.PlanInput) {
 	}
 	for name, schema := range d.Op.Ports {
 		if name == latePort || name == errorsPort {
-			r.faultf(d.verbPos, "name", "the operator %s declares the port %s, which every operator has", d.Verb, name)
+			r.errorf(d.verbPos, "name", "the operator %s declares the port %s, which every operator has", d.Verb, name)
 			continue
 		}
 		d.Ports[name] = schema
@@ -166,7 +166,7 @@ func (r *reader) planSink(d *draft) {
 	}
 	for _, key := range d.Key {
 		if m.schema.Index(key.Text) < 0 {
-			r.faultf(key.Pos, "unknown-column", "the rows of %s have no column %q", d.Name, key.Text).Hint = spec.DidYouMean(key.Text, m.schema.Names())
+			r.errorf(key.Pos, "unknown-column", "the rows of %s have no column %q", d.Name, key.Text).Hint = spec.DidYouMean(key.Text, m.schema.Names())
 			ok = false
 		}
 	}
@@ -184,42 +184,42 @@ func (r *reader) planSink(d *draft) {
 		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
 	}
 	if err != nil {
-		r.planFault(d, err)
+		r.reportPlanError(d, err)
 		return
 	}
 	d.Sink, d.Schema, d.HasEventTime, d.Table = p, m.schema, m.eventTime, m.table
 }
 
-// planFault records the errors of a verb's Plan. Those without a position get the verb's.
-func (r *reader) planFault(d *draft, err error) {
+// reportPlanError records the errors of a verb's Plan. Those without a position get the verb's.
+func (r *reader) reportPlanError(d *draft, err error) {
 	var many spec.Errors
 	var one *spec.Error
 	switch {
 	case errors.As(err, &many):
 		for _, e := range many {
-			r.placed(d, e)
+			r.reportAtVerb(d, e)
 		}
 	case errors.As(err, &one):
-		r.placed(d, one)
+		r.reportAtVerb(d, one)
 	default:
-		r.faultf(d.verbPos, "plan", "%s: %s", d.Name, err)
+		r.errorf(d.verbPos, "plan", "%s: %s", d.Name, err)
 	}
 }
 
-func (r *reader) placed(d *draft, e *spec.Error) {
+func (r *reader) reportAtVerb(d *draft, e *spec.Error) {
 	if e.Pos.Line == 0 {
 		at := *e
 		at.Pos, e = d.verbPos, &at
 	}
-	r.fault(e)
+	r.report(e)
 }
 
-// exprFault records an error at its position inside an expression.
-func (r *reader) exprFault(v spec.Value, err error) {
+// reportExprError records an error at its position inside an expression.
+func (r *reader) reportExprError(v spec.Value, err error) {
 	var e *expr.Error
 	if !errors.As(err, &e) {
-		r.faultf(v.Pos, "expression", "%s", err)
+		r.errorf(v.Pos, "expression", "%s", err)
 		return
 	}
-	r.fault(&spec.Error{Pos: v.At(e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule})
+	r.report(&spec.Error{Pos: v.At(e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule})
 }

@@ -16,7 +16,7 @@ func (r *reader) policies() {
 		case d.own != nil:
 			d.OnError = *d.own
 			if d.own.Action == Route && !reachable {
-				r.faultf(d.ownPos, "unread-errors", "%s routes failing rows to the error port, which nothing reads", d.Name).Hint =
+				r.errorf(d.ownPos, "unread-errors", "%s routes failing rows to the error port, which nothing reads", d.Name).Hint =
 					"add a sink with `from: errors`, or choose drop or fail"
 			}
 		case r.own != nil:
@@ -27,7 +27,7 @@ func (r *reader) policies() {
 		}
 	}
 	if unread {
-		r.faultf(r.ownPos, "unread-errors", "failing rows are routed to the error port, which nothing reads").Hint =
+		r.errorf(r.ownPos, "unread-errors", "failing rows are routed to the error port, which nothing reads").Hint =
 			"add a sink with `from: errors`, or choose drop or fail"
 	}
 }
@@ -40,7 +40,7 @@ func (r *reader) errorSink(d *draft) {
 		return
 	}
 	if d.own.Action == Route {
-		r.faultf(d.ownPos, "errors-loop", "%s writes error rows, so routing its own errors would loop", d.Name).Hint = "choose drop or fail"
+		r.errorf(d.ownPos, "errors-loop", "%s writes error rows, so routing its own errors would loop", d.Name).Hint = "choose drop or fail"
 		return
 	}
 	d.OnError = *d.own

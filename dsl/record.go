@@ -24,19 +24,19 @@ type Record struct {
 func (r *reader) record(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
 	if len(s.Record) == 0 {
-		r.faultf(d.record.Pos, "unknown-key", "%s has no record metadata", d.Verb)
+		r.errorf(d.record.Pos, "unknown-key", "%s has no record metadata", d.Verb)
 		return
 	}
 	rec := &Record{Parts: partsSchema(s.Record, d.record.Map)}
 	columns := slices.Clone(d.Schema.Columns)
 	for _, e := range d.record.Map {
 		if slices.ContainsFunc(columns, func(c columnar.Column) bool { return c.Name == e.Key }) {
-			r.faultf(e.Pos, "duplicate-key", "%s already has a column %q", d.Name, e.Key).Hint = "choose another name"
+			r.errorf(e.Pos, "duplicate-key", "%s already has a column %q", d.Name, e.Key).Hint = "choose another name"
 			continue
 		}
 		p, err := expr.Compile(e.Value.Text, rec.Parts, expr.Options{Deterministic: true, Zone: e.Value.Zone})
 		if err != nil {
-			r.exprFault(e.Value, explainPart(e.Value.Text, s.Record, err))
+			r.reportExprError(e.Value, explainPart(e.Value.Text, s.Record, err))
 			continue
 		}
 		rec.Programs = append(rec.Programs, p)
@@ -44,7 +44,7 @@ func (r *reader) record(d *draft) {
 	}
 	schema, err := columnar.NewSchema(columns...)
 	if err != nil {
-		r.faultf(d.record.Pos, "duplicate-key", "record: %s", err)
+		r.errorf(d.record.Pos, "duplicate-key", "record: %s", err)
 		return
 	}
 	d.Record, d.Schema = rec, schema

@@ -35,24 +35,24 @@ func (r *reader) inputs(d *draft) []string {
 	_, plain := d.from[""]
 	if d.Kind != Operator || !ok || len(s.Inputs) == 0 {
 		if !plain {
-			r.faultf(d.fromPos, "type", "%s has one input", d.Name).Hint = "set from to a name or a list of names"
+			r.errorf(d.fromPos, "type", "%s has one input", d.Name).Hint = "set from to a name or a list of names"
 			return nil
 		}
 		return only
 	}
 	if plain {
-		r.faultf(d.fromPos, "type", "%s has the inputs %s", d.Verb, strings.Join(s.Inputs, " and ")).Hint =
+		r.errorf(d.fromPos, "type", "%s has the inputs %s", d.Verb, strings.Join(s.Inputs, " and ")).Hint =
 			"from: {" + strings.Join(s.Inputs, ": <name>, ") + ": <name>}"
 		return nil
 	}
 	for _, given := range slices.Sorted(maps.Keys(d.from)) {
 		if !slices.Contains(s.Inputs, given) {
-			r.faultf(d.fromPos, "unknown-key", "%s has no input %q", d.Verb, given).Hint = spec.DidYouMean(given, s.Inputs)
+			r.errorf(d.fromPos, "unknown-key", "%s has no input %q", d.Verb, given).Hint = spec.DidYouMean(given, s.Inputs)
 		}
 	}
 	for _, input := range s.Inputs {
 		if _, ok := d.from[input]; !ok {
-			r.faultf(d.fromPos, "missing-key", "%s needs the input %q", d.Verb, input)
+			r.errorf(d.fromPos, "missing-key", "%s needs the input %q", d.Verb, input)
 		}
 	}
 	return s.Inputs
@@ -66,21 +66,21 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 	case name == errorsName && !hasPort:
 		return r.errorEdge(d, ref, Edge{Port: errorsPort})
 	case from == nil && r.sinks[name] != nil:
-		r.faultf(ref.pos, "sink-as-input", "%s is a sink and has no output", name).Hint = "read the sink's input instead"
+		r.errorf(ref.pos, "sink-as-input", "%s is a sink and has no output", name).Hint = "read the sink's input instead"
 		return Edge{}, false
 	case from == nil:
-		r.faultf(ref.pos, "unknown-name", "unknown source or operator %q", name).Hint = spec.DidYouMean(ref.text, r.readable())
+		r.errorf(ref.pos, "unknown-name", "unknown source or operator %q", name).Hint = spec.DidYouMean(ref.text, r.readable())
 		return Edge{}, false
 	case hasPort && port == "":
-		r.faultf(ref.pos, "unknown-port", "a port's name is missing after %s.", name).Hint = "the ports are " + name + ".late and " + name + ".errors"
+		r.errorf(ref.pos, "unknown-port", "a port's name is missing after %s.", name).Hint = "the ports are " + name + ".late and " + name + ".errors"
 		return Edge{}, false
 	case port == errorsPort:
 		return r.errorEdge(d, ref, Edge{From: from.Node, Port: port})
 	case port == latePort && from.Kind == Source:
-		r.faultf(ref.pos, "unknown-port", "a source has no late rows").Hint = "lateness is decided at the first windowed operator; read its .late"
+		r.errorf(ref.pos, "unknown-port", "a source has no late rows").Hint = "lateness is decided at the first windowed operator; read its .late"
 		return Edge{}, false
 	case hasPort && from.Kind == Source:
-		r.faultf(ref.pos, "unknown-port", "source %s has no port %q", name, port).Hint = "it has " + name + ".errors"
+		r.errorf(ref.pos, "unknown-port", "source %s has no port %q", name, port).Hint = "it has " + name + ".errors"
 		return Edge{}, false
 	}
 	return Edge{From: from.Node, Port: port}, true
@@ -89,7 +89,7 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 // errorEdge lets only sinks read error ports: an operator could receive its own failures.
 func (r *reader) errorEdge(d *draft, ref reference, e Edge) (Edge, bool) {
 	if d.Kind == Operator {
-		r.faultf(ref.pos, "errors-to-operator", "only a sink can read an error port").Hint =
+		r.errorf(ref.pos, "errors-to-operator", "only a sink can read an error port").Hint =
 			"write " + ref.text + " to a topic and process that in a separate pipeline"
 		return Edge{}, false
 	}

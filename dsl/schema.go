@@ -12,7 +12,7 @@ import (
 // schema reads a mapping from columns to types. The types are validated later.
 func (f *file) schema(field spec.Field, t *tree, what string) []spec.Entry {
 	if t.shape != isMapping {
-		f.faultf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = exampleHint(field)
+		f.errorf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = exampleHint(field)
 		return nil
 	}
 	var entries []spec.Entry
@@ -44,7 +44,7 @@ func (f *file) schema(field spec.Field, t *tree, what string) []spec.Entry {
 func (r *reader) declaredSchema(v spec.Value) *columnar.Schema {
 	s, err := columnar.NewSchema(r.columns(v.Map, nil)...)
 	if err != nil {
-		r.faultf(v.Pos, "duplicate-key", "schema: %s", err)
+		r.errorf(v.Pos, "duplicate-key", "schema: %s", err)
 		return nil
 	}
 	return s
@@ -58,9 +58,9 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 		name := strings.Join(path, ".")
 		switch {
 		case e.Key == "":
-			r.faultf(e.Pos, "name", "a column needs a name")
+			r.errorf(e.Pos, "name", "a column needs a name")
 		case e.Value.Type == spec.List && len(e.Value.Names) != 1:
-			r.faultf(e.Value.Pos, "unknown-type", "column %s: a list takes one element type, not %d", name, len(e.Value.Names)).Hint = "write " + e.Key + ": [string]"
+			r.errorf(e.Value.Pos, "unknown-type", "column %s: a list takes one element type, not %d", name, len(e.Value.Names)).Hint = "write " + e.Key + ": [string]"
 		case e.Value.Type == spec.List:
 			if elem := r.elements(e.Value.Names[0].Map, path); elem != nil {
 				columns = append(columns, columnar.Member(columnar.ListOf(elem), path...))
@@ -68,11 +68,11 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 		case len(e.Value.Map) > 0:
 			columns = append(columns, r.columns(e.Value.Map, path)...)
 		case e.Value.Text == "":
-			r.faultf(e.Pos, "unknown-type", "column %s needs a type", name).Hint = typeHint("")
+			r.errorf(e.Pos, "unknown-type", "column %s needs a type", name).Hint = typeHint("")
 		default:
 			typ, err := columnar.ParseType(e.Value.Text)
 			if err != nil {
-				r.faultf(e.Value.Pos, "unknown-type", "column %s: %s", name, err).Hint = typeHint(e.Value.Text)
+				r.errorf(e.Value.Pos, "unknown-type", "column %s: %s", name, err).Hint = typeHint(e.Value.Text)
 				continue
 			}
 			columns = append(columns, columnar.Member(typ, path...))
@@ -100,7 +100,7 @@ func (r *reader) elements(entries []spec.Entry, path []string) *columnar.Schema 
 	}
 	elem, err := columnar.NewSchema(columns...)
 	if err != nil {
-		r.faultf(entries[0].Pos, "duplicate-key", "schema: %s", err)
+		r.errorf(entries[0].Pos, "duplicate-key", "schema: %s", err)
 		return nil
 	}
 	return elem

@@ -19,29 +19,29 @@ func (r *reader) sourceTable(d *draft) {
 	const verb = "table"
 	s, ok := r.catalog.Operators.Lookup(verb)
 	if !ok {
-		r.faultf(d.table.pos, "unknown-key", "table sources need the verb %s, which is not registered", verb)
+		r.errorf(d.table.pos, "unknown-key", "table sources need the verb %s, which is not registered", verb)
 		return
 	}
 	own := *d.table // copied to remove a key that the verb lacks
 	own.entries = slices.DeleteFunc(slices.Clone(own.entries), func(m member) bool { return m.key == "history" })
-	d.behind = &draft{
+	d.tableOp = &draft{
 		Node:    &Node{Name: d.Name + tableSuffix, Kind: Operator, Verb: verb, Pos: d.Pos, Config: r.config(s.Fields, &own, d.table.pos, verb)},
 		fromPos: d.table.pos, verbPos: d.table.pos, own: d.own, ownPos: d.ownPos, broken: d.broken,
 	}
-	d.behind.Inputs = [][]Edge{{{From: d.Node}}}
+	d.tableOp.Inputs = [][]Edge{{{From: d.Node}}}
 	if d.Was != "" {
-		d.behind.Was = d.Was + tableSuffix
+		d.tableOp.Was = d.Was + tableSuffix
 	}
-	r.drafts = append(r.drafts, d.behind)
-	r.byName[d.behind.Name] = d.behind
+	r.drafts = append(r.drafts, d.tableOp)
+	r.byName[d.tableOp.Name] = d.tableOp
 }
 
 // tableEdges redirects an edge from a table source to its implicit table operator.
 func (r *reader) tableEdges(e Edge) []Edge {
-	if e.From == nil || r.byName[e.From.Name].behind == nil {
+	if e.From == nil || r.byName[e.From.Name].tableOp == nil {
 		return []Edge{e}
 	}
-	table := Edge{From: r.byName[e.From.Name].behind.Node, Port: e.Port}
+	table := Edge{From: r.byName[e.From.Name].tableOp.Node, Port: e.Port}
 	if e.Port == errorsPort {
 		return []Edge{e, table}
 	}
@@ -106,10 +106,10 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 	from := d.Inputs[slices.IndexFunc(tables, isTable)][0]
 	switch {
 	case p.Timing != nil && !slices.ContainsFunc(tables, isStream):
-		r.faultf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
+		r.errorf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
 			`group by a column, for instance set: {day: 'truncate(at, "1d")'}`
 	case !s.Tables:
-		r.faultf(d.verbPos, "table-input", "%s takes only streams, but %s is a table, whose rows are retracted when they change", d.Verb, from).Hint =
+		r.errorf(d.verbPos, "table-input", "%s takes only streams, but %s is a table, whose rows are retracted when they change", d.Verb, from).Hint =
 			"move it upstream of the table"
 	default:
 		return true
@@ -122,11 +122,11 @@ func (r *reader) tableMerge(d *draft, first, other Edge, both bool) {
 	if !both {
 		text, hint = "from merges a table and a stream", "a table's rows are retracted when they change, a stream's never are"
 	}
-	r.faultf(d.fromPos, "table-merge", "%s (%s and %s)", text, first, other).Hint = hint
+	r.errorf(d.fromPos, "table-merge", "%s (%s and %s)", text, first, other).Hint = hint
 }
 
-// tableBehind returns the table that an operator emits, or nil for a stream.
-func tableBehind(p *operators.Plan, inputs []*operators.Table) *operators.Table {
+// outputTable returns the table that an operator emits, or nil for a stream.
+func outputTable(p *operators.Plan, inputs []*operators.Table) *operators.Table {
 	if p.Table != nil || p.Key != nil || !slices.ContainsFunc(inputs, isTable) {
 		return p.Table
 	}
@@ -158,7 +158,7 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 	from := d.Inputs[0][0].String()
 	key := m.table.Key
 	if key == nil {
-		r.faultf(d.fromPos, "table-key", "%s is a table that has lost its key, so the sink cannot tell which row a change replaces", from).Hint =
+		r.errorf(d.fromPos, "table-key", "%s is a table that has lost its key, so the sink cannot tell which row a change replaces", from).Hint =
 			"keep the key columns, aggregate, or give it a key with the verb table"
 		return nil, false
 	}
@@ -167,7 +167,7 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 		if known == "" {
 			known = "nothing (it has a single row)"
 		}
-		r.faultf(d.Key[0].Pos, "table-key", "%s is keyed by %s, but the sink's key is %s", from, known, strings.Join(named, ", ")).Hint =
+		r.errorf(d.Key[0].Pos, "table-key", "%s is keyed by %s, but the sink's key is %s", from, known, strings.Join(named, ", ")).Hint =
 			"omit key, or build a table keyed by " + strings.Join(named, ", ") + " first"
 		return nil, false
 	}
@@ -180,7 +180,7 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 		return m.schema, true
 	}
 	if m.schema.Index(connectors.ChangeColumn) >= 0 {
-		r.faultf(d.fromPos, "duplicate-key", "the rows of %s have a column %s, which %s adds for tables", from, connectors.ChangeColumn, d.Verb).Hint = "rename it first"
+		r.errorf(d.fromPos, "duplicate-key", "the rows of %s have a column %s, which %s adds for tables", from, connectors.ChangeColumn, d.Verb).Hint = "rename it first"
 		return nil, false
 	}
 	return withChange(m.schema), true

@@ -62,7 +62,7 @@ func (r *reader) tests(t *tree) {
 		return
 	}
 	if t.shape != isList {
-		r.faultf(t.pos, "type", "tests takes a list, not %s", t.shape)
+		r.errorf(t.pos, "type", "tests takes a list, not %s", t.shape)
 		return
 	}
 	names := map[string]bool{}
@@ -75,7 +75,7 @@ func (r *reader) tests(t *tree) {
 		c := r.config(fields, item, item.pos, what)
 		name := c.Get("name").Text
 		if names[name] && name != "" {
-			r.faultf(c.Get("name").Pos, "duplicate-key", "duplicate test name %q", name)
+			r.errorf(c.Get("name").Pos, "duplicate-key", "duplicate test name %q", name)
 		}
 		names[name] = true
 		list := item.get("steps")
@@ -83,7 +83,7 @@ func (r *reader) tests(t *tree) {
 			continue
 		}
 		if list.shape != isList || len(list.items) == 0 {
-			r.faultf(list.pos, "type", "%s.steps takes a list of steps", what)
+			r.errorf(list.pos, "type", "%s.steps takes a list of steps", what)
 			continue
 		}
 		test := Test{Name: name, Pos: item.pos, Steps: len(list.items)}
@@ -102,8 +102,8 @@ type testReader struct {
 	times map[*Node]int64 // the event time of each source's last row
 }
 
-// unfit records an error that affects only this test.
-func (r *testReader) unfit(p spec.Pos, format string, args ...any) {
+// testErrorf records an error that affects only this test.
+func (r *testReader) testErrorf(p spec.Pos, format string, args ...any) {
 	r.test.Faults = append(r.test.Faults, spec.Errorf(p, "test-value", format, args...))
 }
 
@@ -111,7 +111,7 @@ func (r *testReader) unfit(p spec.Pos, format string, args ...any) {
 func (r *testReader) step(t *tree) Step {
 	s := Step{Pos: t.pos}
 	if t.shape != isMapping || len(t.entries) != 1 {
-		r.faultf(t.pos, "type", "a step is a mapping with one key").Hint = spec.DidYouMean("", steps)
+		r.errorf(t.pos, "type", "a step is a mapping with one key").Hint = spec.DidYouMean("", steps)
 		return s
 	}
 	switch m := t.entries[0]; m.key {
@@ -124,10 +124,10 @@ func (r *testReader) step(t *tree) Step {
 	case "crash":
 		s.Crash = m.value.text
 		if m.value.shape != isScalar || !slices.Contains(crashes, m.value.text) {
-			r.faultf(m.value.pos, "unknown-value", "%q is not a crash point", m.value.text).Hint = spec.DidYouMean(m.value.text, crashes)
+			r.errorf(m.value.pos, "unknown-value", "%q is not a crash point", m.value.text).Hint = spec.DidYouMean(m.value.text, crashes)
 		}
 	default:
-		r.faultf(m.pos, "unknown-key", "%q is not a step", m.key).Hint = spec.DidYouMean(m.key, steps)
+		r.errorf(m.pos, "unknown-key", "%q is not a step", m.key).Hint = spec.DidYouMean(m.key, steps)
 	}
 	return s
 }
@@ -135,7 +135,7 @@ func (r *testReader) step(t *tree) Step {
 // rowsOf reads a step that gives rows by node.
 func (r *testReader) rowsOf(m member, k Kind) []Rows {
 	if m.value.shape != isMapping {
-		r.faultf(m.value.pos, "type", "%s takes a mapping from %ss to rows", m.key, k)
+		r.errorf(m.value.pos, "type", "%s takes a mapping from %ss to rows", m.key, k)
 		return nil
 	}
 	var all []Rows
@@ -145,7 +145,7 @@ func (r *testReader) rowsOf(m member, k Kind) []Rows {
 			continue
 		}
 		if node.value.shape != isList && node.value.shape != isNull {
-			r.faultf(node.value.pos, "type", "%s takes a list of rows", node.key)
+			r.errorf(node.value.pos, "type", "%s takes a list of rows", node.key)
 			continue
 		}
 		all = append(all, r.rows(d, node.value))
@@ -156,7 +156,7 @@ func (r *testReader) rowsOf(m member, k Kind) []Rows {
 // advance reads a step that moves event time.
 func (r *testReader) advance(m member) []Advance {
 	if m.value.shape != isMapping {
-		r.faultf(m.value.pos, "type", "advance takes a mapping from sources to times")
+		r.errorf(m.value.pos, "type", "advance takes a mapping from sources to times")
 		return nil
 	}
 	var all []Advance
@@ -168,11 +168,11 @@ func (r *testReader) advance(m member) []Advance {
 		typ := columnar.Type{Kind: columnar.Timestamp}
 		to := testColumn{Column: columnar.Column{Type: typ}, values: columnar.NewBuffer(typ, 1)}
 		if err := r.read(&to, node.value); err != nil {
-			r.faultf(node.value.pos, "type", "%q is not a time", node.value.text).Hint = `write it as "2026-01-31T12:00:00Z"`
+			r.errorf(node.value.pos, "type", "%q is not a time", node.value.text).Hint = `write it as "2026-01-31T12:00:00Z"`
 			continue
 		}
 		if d.EventTime == nil && !d.broken {
-			r.unfit(node.pos, "%s has no event time to advance", node.key)
+			r.testErrorf(node.pos, "%s has no event time to advance", node.key)
 		}
 		all = append(all, Advance{d.Node, to.values.I64[0]})
 	}
@@ -189,7 +189,7 @@ func (r *reader) known(node member, k Kind) *draft {
 	}
 	d := known[node.key]
 	if d == nil {
-		r.faultf(node.pos, "unknown-name", "unknown %s %q", k, node.key).Hint = spec.DidYouMean(node.key, slices.Sorted(maps.Keys(known)))
+		r.errorf(node.pos, "unknown-name", "unknown %s %q", k, node.key).Hint = spec.DidYouMean(node.key, slices.Sorted(maps.Keys(known)))
 	}
 	return d
 }

@@ -22,7 +22,7 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 	columns := make([]testColumn, 0)
 	schema := d.Schema
 	if schema != nil {
-		if schema = d.ChangeSchema(); d.behind != nil {
+		if schema = d.ChangeSchema(); d.tableOp != nil {
 			schema = withChange(schema)
 		}
 		for _, c := range schema.Columns {
@@ -31,21 +31,21 @@ func (r *testReader) rows(d *draft, list *tree) Rows {
 	}
 	for _, item := range list.items {
 		if item.shape != isMapping {
-			r.faultf(item.pos, "type", "a row is a mapping from columns to values, not %s", item.shape)
+			r.errorf(item.pos, "type", "a row is a mapping from columns to values, not %s", item.shape)
 			continue
 		}
 		row := TestRow{Pos: item.pos}
 		if schema != nil { // otherwise an error is already reported
 			r.members(d, schema, columns, &row, item, "")
 		}
-		if d.Table != nil || d.behind != nil {
+		if d.Table != nil || d.tableOp != nil {
 			r.change(&row, &columns[0], len(rows.Each)+1)
 		}
 		r.fill(d, columns, len(rows.Each)+1)
 		rows.Each = append(rows.Each, row)
 	}
 	rows.Batch = &columnar.Batch{Schema: schema, Rows: len(rows.Each)}
-	if d.behind != nil && schema != d.Schema {
+	if d.tableOp != nil && schema != d.Schema {
 		for i := range rows.Each {
 			rows.Batch.Back = append(rows.Batch.Back, columns[0].text(i) == connectors.ChangeDelete)
 		}
@@ -67,7 +67,7 @@ func (r *testReader) change(row *TestRow, c *testColumn, n int) {
 		row.Named, row.Values = append(row.Named, 0), append(row.Values, row.Pos)
 	}
 	if text := c.text(n - 1); text != connectors.ChangeSet && text != connectors.ChangeDelete {
-		r.unfit(row.Pos, "change must be %s or %s, not %q", connectors.ChangeSet, connectors.ChangeDelete, text)
+		r.testErrorf(row.Pos, "change must be %s or %s, not %q", connectors.ChangeSet, connectors.ChangeDelete, text)
 	}
 }
 
@@ -81,11 +81,11 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 			continue
 		}
 		if i < 0 {
-			r.faultf(m.pos, "unknown-column", "the rows of %s have no column %q", d.Name, name).Hint = spec.DidYouMean(name, schema.Names())
+			r.errorf(m.pos, "unknown-column", "the rows of %s have no column %q", d.Name, name).Hint = spec.DidYouMean(name, schema.Names())
 			continue
 		}
 		if err := r.read(&columns[i], m.value); err != nil {
-			r.unfit(m.value.pos, "%s: %s", name, err)
+			r.testErrorf(m.value.pos, "%s: %s", name, err)
 		}
 		row.Named, row.Values = append(row.Named, i), append(row.Values, m.value.pos)
 	}

@@ -132,8 +132,8 @@ func (c *ExpectedRows) columns() []int {
 	return columns
 }
 
-// widest is the line length above which each row gets its own line.
-const widest = 120
+// maxLineWidth is the line length above which each row gets its own line.
+const maxLineWidth = 120
 
 // flow adds and removes rows in a flow-style or missing list.
 func (u *updater) flow(c *ExpectedRows, begin int, added []string) error {
@@ -158,7 +158,7 @@ func (u *updater) flow(c *ExpectedRows, begin int, added []string) error {
 	rows = append(rows, added...)
 	line := u.lines[c.Old.Pos.Line-1]
 	between := ", "
-	if strings.Contains(u.text[begin:end], "\n") || begin-line+len(strings.Join(rows, ", ")) > widest {
+	if strings.Contains(u.text[begin:end], "\n") || begin-line+len(strings.Join(rows, ", ")) > maxLineWidth {
 		between = ",\n" + strings.Repeat(" ", utf8.RuneCountInString(u.text[line:begin])+1)
 	}
 	now := "[" + strings.Join(rows, between) + "]"

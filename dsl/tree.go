@@ -67,31 +67,31 @@ func (t *tree) get(key string) *tree {
 // parseTree parses the file's single YAML document. On failure it records why and returns nil.
 func parseTree(f *file, text []byte) *tree {
 	if len(text) > maxFileBytes {
-		f.faultf(f.pos(1, 1), "too-large", "the file exceeds the limit of %d bytes", maxFileBytes)
+		f.errorf(f.pos(1, 1), "too-large", "the file exceeds the limit of %d bytes", maxFileBytes)
 		return nil
 	}
 	if !utf8.Valid(text) {
-		f.faultf(f.firstInvalid(text), "encoding", "this is not UTF-8")
+		f.errorf(f.firstInvalid(text), "encoding", "this is not UTF-8")
 		return nil
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	doc, err := decodeNode(decoder)
 	if errors.Is(err, io.EOF) {
-		f.faultf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
+		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
 		return nil
 	} else if err != nil {
 		f.explainYAML(err)
 		return nil
 	}
 	if next, err := decodeNode(decoder); err == nil {
-		f.faultf(f.pos(next.Line, max(next.Column, 1)), "one-document", "a second YAML document begins here").Hint = "put each pipeline in its own file"
+		f.errorf(f.pos(next.Line, max(next.Column, 1)), "one-document", "a second YAML document begins here").Hint = "put each pipeline in its own file"
 		return nil
 	} else if !errors.Is(err, io.EOF) {
 		f.explainYAML(err)
 		return nil
 	}
 	if len(doc.Content) == 0 {
-		f.faultf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
+		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
 		return nil
 	}
 	b := builder{f: f, left: maxValues}
@@ -179,10 +179,10 @@ func (b *builder) refuse(p spec.Pos, depth int) {
 	}
 	b.refused = true
 	if depth > maxDepth {
-		b.f.faultf(p, "too-deep", "values are nested deeper than %d levels here", maxDepth)
+		b.f.errorf(p, "too-deep", "values are nested deeper than %d levels here", maxDepth)
 		return
 	}
-	b.f.faultf(p, "too-many-values", "the file has more than %d values, aliases counted at each use", maxValues)
+	b.f.errorf(p, "too-many-values", "the file has more than %d values, aliases counted at each use", maxValues)
 }
 
 func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
@@ -195,22 +195,22 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 		}
 		switch {
 		case key.Kind != yaml.ScalarNode:
-			b.f.faultf(p, "key", "a key must be a single word, not %s", map[yaml.Kind]shape{yaml.MappingNode: isMapping, yaml.SequenceNode: isList}[key.Kind])
+			b.f.errorf(p, "key", "a key must be a single word, not %s", map[yaml.Kind]shape{yaml.MappingNode: isMapping, yaml.SequenceNode: isList}[key.Kind])
 			t.bad = true
 			continue
 		case key.Tag == "!!merge" || key.Value == "<<":
-			b.f.faultf(p, "merge-key", "merge keys (<<) are not supported").Hint = "write the keys out, or use an alias for a whole value"
+			b.f.errorf(p, "merge-key", "merge keys (<<) are not supported").Hint = "write the keys out, or use an alias for a whole value"
 			t.bad = true
 			continue
 		}
 		if before, dup := first[key.Value]; dup {
-			b.f.faultf(p, "duplicate-key", "%q appears twice in this mapping, first on line %d", key.Value, before.Line)
+			b.f.errorf(p, "duplicate-key", "%q appears twice in this mapping, first on line %d", key.Value, before.Line)
 			continue
 		}
 		name := key.Value
 		if at := strings.IndexFunc(name, invisible); at >= 0 && key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 {
 			r, _ := utf8.DecodeRuneInString(name[at:])
-			b.f.faultInvisible(b.f.pos(p.Line, p.Col+utf8.RuneCountInString(name[:at])), r)
+			b.f.reportInvisible(b.f.pos(p.Line, p.Col+utf8.RuneCountInString(name[:at])), r)
 			name = strings.Join(strings.FieldsFunc(name, invisible), "")
 		}
 		first[key.Value] = p
@@ -236,9 +236,9 @@ func (b *builder) afterComma(t *tree, m member) bool {
 	}
 	whole := v.text + ", " + m.key
 	if hint := decimalHint(whole); hint != "" {
-		b.f.faultf(v.pos, "unknown-type", "a comma ends the value inside {...}").Hint = hint
+		b.f.errorf(v.pos, "unknown-type", "a comma ends the value inside {...}").Hint = hint
 	} else if !v.bad {
-		b.f.faultf(v.pos, "yaml-flow", "inside {...} YAML ends a value at the comma, so %s is only %q", before.key, v.text).Hint =
+		b.f.errorf(v.pos, "yaml-flow", "inside {...} YAML ends a value at the comma, so %s is only %q", before.key, v.text).Hint =
 			"put this value in quotes, or write the mapping over several lines"
 	}
 	v.bad, t.bad = true, true

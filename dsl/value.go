@@ -25,7 +25,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 	case spec.Names:
 		v.Names = f.names(t, what)
 	case spec.ExprMap, spec.StringMap:
-		v.Map = f.ownMap(field, t, what)
+		v.Map = f.userMap(field, t, what)
 	case spec.Schema:
 		v.Map = f.schema(field, t, what)
 	case spec.Mapping:
@@ -59,13 +59,13 @@ func (f *file) scalarValue(field spec.Field, t *tree, what string, v *spec.Value
 	}
 	if err := readScalar(field, t.text, v); err != nil {
 		if field.Secret { // the message must not reveal the value
-			f.faultf(t.pos, "type", "%s is not a valid %s", what, field.Type)
+			f.errorf(t.pos, "type", "%s is not a valid %s", what, field.Type)
 			return
 		}
 		var unknown *spec.Error
 		if errors.As(err, &unknown) { // such as a zone
 			unknown.Pos = t.pos
-			f.fault(unknown)
+			f.report(unknown)
 			v.Zone = f.zone
 			return
 		}
@@ -73,7 +73,7 @@ func (f *file) scalarValue(field spec.Field, t *tree, what string, v *spec.Value
 		if t.source != "" {
 			msg = strings.ReplaceAll(msg, t.text, t.source)
 		}
-		e := f.faultf(t.pos, "type", "%s: %s", what, msg)
+		e := f.errorf(t.pos, "type", "%s: %s", what, msg)
 		switch {
 		case field.Type == spec.Enum:
 			e.Rule, e.Hint = "unknown-value", spec.DidYouMean(t.text, field.Values)
@@ -85,7 +85,7 @@ func (f *file) scalarValue(field spec.Field, t *tree, what string, v *spec.Value
 		return
 	}
 	if err := checkBounds(field, *v); err != nil {
-		f.faultf(t.pos, "range", "%s %s", what, err)
+		f.errorf(t.pos, "range", "%s %s", what, err)
 	}
 }
 
@@ -150,10 +150,10 @@ func checkBounds(field spec.Field, v spec.Value) error {
 func (f *file) isSingle(t *tree, what string) bool {
 	switch {
 	case t.shape != isScalar:
-		f.faultf(t.pos, "type", "%s takes a single value, not %s", what, t.shape)
+		f.errorf(t.pos, "type", "%s takes a single value, not %s", what, t.shape)
 		return false
 	case t.tag != "" && !strings.HasPrefix(t.tag, "!!"):
-		f.faultf(t.pos, "yaml-tag", "YAML reads %s as a tag, and tags mean nothing in a pipeline", t.tag).Hint = "quote the value"
+		f.errorf(t.pos, "yaml-tag", "YAML reads %s as a tag, and tags mean nothing in a pipeline", t.tag).Hint = "quote the value"
 		return false
 	}
 	return true
@@ -174,11 +174,11 @@ func (f *file) names(t *tree, what string) []spec.Value {
 	return names
 }
 
-// ownMap reads a mapping with user-chosen keys.
-func (f *file) ownMap(field spec.Field, t *tree, what string) []spec.Entry {
+// userMap reads a mapping with user-chosen keys.
+func (f *file) userMap(field spec.Field, t *tree, what string) []spec.Entry {
 	if t.shape != isMapping {
 		field.Name = what[strings.LastIndexByte(what, '.')+1:] // the verb's name, in shorthand form
-		f.faultf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = exampleHint(field)
+		f.errorf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = exampleHint(field)
 		return nil
 	}
 	entries := make([]spec.Entry, 0, len(t.entries))
@@ -209,7 +209,7 @@ func (f *file) mappingValue(field spec.Field, t *tree, what string) spec.Config 
 
 func (f *file) list(field spec.Field, t *tree, what string) []spec.Config {
 	if t.shape != isList {
-		f.faultf(t.pos, "type", "%s takes a list, not %s", what, t.shape)
+		f.errorf(t.pos, "type", "%s takes a list, not %s", what, t.shape)
 		return nil
 	}
 	configs := make([]spec.Config, len(t.items))
@@ -242,14 +242,14 @@ func (f *file) expression(t *tree, what string) {
 	switch {
 	case t.tag != "" && !strings.HasPrefix(t.tag, "!!"):
 		rest := strings.TrimSpace(t.tag + " " + t.text)
-		f.faultf(t.pos, "yaml-quote", "YAML reads a leading ! as a tag, so %s would be %q", what, t.text).Hint =
+		f.errorf(t.pos, "yaml-quote", "YAML reads a leading ! as a tag, so %s would be %q", what, t.text).Hint =
 			"quote this expression: " + yamlQuote(rest) + ", or write not instead of !"
 	case t.shape == isNull:
-		f.faultf(t.pos, "missing-key", "%s needs an expression", what)
+		f.errorf(t.pos, "missing-key", "%s needs an expression", what)
 	case t.shape != isScalar:
-		f.faultf(t.pos, "yaml-quote", "YAML reads %s as %s, not as an expression", what, t.shape).Hint = "quote this expression"
+		f.errorf(t.pos, "yaml-quote", "YAML reads %s as %s, not as an expression", what, t.shape).Hint = "quote this expression"
 	case t.cut && !balanced(t.text):
 		end := t.locate(len([]rune(t.text)))
-		f.faultf(end, "yaml-quote", "YAML reads ` #` as the start of a comment, so %s is only %q", what, t.text).Hint = "quote this expression"
+		f.errorf(end, "yaml-quote", "YAML reads ` #` as the start of a comment, so %s is only %q", what, t.text).Hint = "quote this expression"
 	}
 }

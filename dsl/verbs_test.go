@@ -103,13 +103,13 @@ func mapSpec() *operators.Spec {
 		Fields: []spec.Field{{Name: "columns", Type: spec.ExprMap, Primary: true, Required: true, Doc: "The columns of the result.", Example: "{ad: ad}"}},
 		Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 			p := &operators.Plan{Columns: [][]string{{}}, KeepsEventTime: true, MayFail: true, New: newNothing}
-			var faults spec.Errors
+			var errs spec.Errors
 			var columns []columnar.Column
 			for _, e := range in.Config.Get("columns").Map {
 				read, err := check(e.Value, in.Inputs[0])
 				var fault *spec.Error
 				if errors.As(err, &fault) {
-					faults = append(faults, fault)
+					errs = append(errs, fault)
 					continue
 				}
 				typ := columnar.Type{Kind: columnar.Float64}
@@ -120,8 +120,8 @@ func mapSpec() *operators.Spec {
 				p.Notes = append(p.Notes, operators.Note{Text: e.Key + ": " + e.Value.Text, Mode: "rows"})
 				columns = append(columns, columnar.Column{Name: e.Key, Type: typ})
 			}
-			if len(faults) > 0 {
-				return nil, faults
+			if len(errs) > 0 {
+				return nil, errs
 			}
 			var err error
 			p.Output, err = columnar.NewSchema(columns...)

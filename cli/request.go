@@ -36,7 +36,7 @@ func (a *app) withClient(c *cobra.Command, r *remote, do func(context.Context, *
 func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Context, *client.Connection) error) error {
 	r.stdin = a.stdin
 	a.grace.Store(int64(stopGrace))
-	answered := a.sayWaiting(r)
+	answered := a.announceWait(r)
 	conn, err := r.connection(c.Context())
 	answered()
 	if !r.silent {
@@ -50,26 +50,26 @@ func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Contex
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return fmt.Errorf("%w (see millrace topic list)", err)
 	}
-	return r.explainRefusal(c, err)
+	return r.explainDenied(c, err)
 }
 
-// sayWaiting prints a notice unless answered is called within waitNoticeDelay.
-func (a *app) sayWaiting(r *remote) (answered func()) {
+// announceWait prints a notice unless answered is called within waitNoticeDelay.
+func (a *app) announceWait(r *remote) (answered func()) {
 	if r.silent {
 		return func() {}
 	}
-	how := ""
-	if r.adjustable {
-		how = " (--timeout)"
+	hint := ""
+	if r.hasTimeoutFlag {
+		hint = " (--timeout)"
 	}
-	note := time.AfterFunc(patience, func() {
-		fmt.Fprintf(a.term.errors(), "millrace: waiting for a broker at %s; trying for %v%s\n", r.brokers, r.timeout, how)
+	note := time.AfterFunc(waitNoticeDelay, func() {
+		fmt.Fprintf(a.term.errors(), "millrace: waiting for a broker at %s; trying for %v%s\n", r.brokers, r.timeout, hint)
 	})
 	return func() { note.Stop() }
 }
 
-// patience is how long a command waits silently for a broker.
-const patience = 1500 * time.Millisecond
+// waitNoticeDelay is how long a command waits silently for a broker.
+const waitNoticeDelay = 1500 * time.Millisecond
 
 // firstShard reduces the error of a sharded request to the first shard's if all shards failed.
 func firstShard(err error) error {
@@ -129,34 +129,34 @@ func withMessage(err error, message string) error {
 	}
 	var known *kerr.Error
 	if errors.As(err, &known) {
-		return said{known, message}
+		return brokerError{known, message}
 	}
 	return fmt.Errorf("%w (%s)", err, message)
 }
 
-// said is a Kafka error with the broker's message in place of the generic description. The
+// brokerError is a Kafka error with the broker's message in place of the generic description. The
 // code's name follows, because Kafka users search for it.
-type said struct {
+type brokerError struct {
 	error
 	message string
 }
 
-func (s said) Error() string {
+func (s brokerError) Error() string {
 	var known *kerr.Error
 	errors.As(s.error, &known)
 	return fmt.Sprintf("%s (%s)", s.message, known.Message)
 }
 
-func (s said) Unwrap() error { return s.error }
+func (s brokerError) Unwrap() error { return s.error }
 
-// completionTime bounds broker requests during shell completion.
-const completionTime = 2 * time.Second
+// completionTimeout bounds broker requests during shell completion.
+const completionTimeout = 2 * time.Second
 
 // completeWith completes from the result of names, or offers nothing if the brokers are slow.
 func (a *app) completeWith(r *remote, names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		r.silent = true
-		ctx, cancel := context.WithTimeout(c.Context(), completionTime)
+		ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 		defer cancel()
 		c.SetContext(ctx)
 		var found []string

@@ -7,18 +7,18 @@ import (
 	"unicode/utf8"
 )
 
-// hidden replaces environment values with ${NAME} in messages, logs and explanations, since
+// redactor replaces environment values with ${NAME} in messages, logs and explanations, since
 // any of them may be a secret. Configs and expressions keep their source text (see
 // spec.Value.Shown). Other text has many origins, so it is searched for each value.
 //
 // Replacements are sorted longest first, so a whole expression precedes the values in it.
-type hidden []replacement
+type redactor []replacement
 
 type replacement struct{ text, shown string }
 
-// leastHidden is the minimum length at which a value is replaced wherever it forms a word.
+// minRedactedLen is the minimum length at which a value is replaced wherever it forms a word.
 // Shorter values match by chance, so they are replaced only in quotes.
-const leastHidden = 4
+const minRedactedLen = 4
 
 // conceal registers a scalar and its variables for redaction. Defaults are in the file anyway.
 func (f *file) conceal(t *tree) {
@@ -30,7 +30,7 @@ func (f *file) conceal(t *tree) {
 	}
 }
 
-func (h *hidden) add(text, shown string) {
+func (h *redactor) add(text, shown string) {
 	if text == "" || text == shown {
 		return
 	}
@@ -49,7 +49,7 @@ func (h *hidden) add(text, shown string) {
 }
 
 // hide redacts text. Values shorter than least are replaced only in quotes.
-func (h hidden) hide(text string, least int) string {
+func (h redactor) hide(text string, least int) string {
 	for _, r := range h {
 		if !strings.Contains(text, r.text) {
 			continue
@@ -89,4 +89,4 @@ func (r replacement) standsAlone(before, after string, least int) bool {
 
 // Hide replaces the values of the pipeline's environment variables in text with ${NAME}. Every
 // message and log line about the pipeline must pass through it.
-func (g *Graph) Hide(text string) string { return g.hidden.hide(text, leastHidden) }
+func (g *Graph) Hide(text string) string { return g.hidden.hide(text, minRedactedLen) }

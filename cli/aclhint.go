@@ -15,17 +15,17 @@ import (
 // requiresACL records the operation and resource type (topic or group) that a command needs on
 // its arguments. A broker's error names at most the resource type; with this record the
 // command can print the exact acl create line.
-func takes(c *cobra.Command, operation, resource string) {
+func requiresACL(c *cobra.Command, operation, resource string) {
 	c.Annotations = map[string]string{"operation": operation, "resource": resource}
 }
 
-// explainRefusal adds to an authorization error the command that grants access.
-func (r *remote) explainRefusal(c *cobra.Command, err error) error {
-	refused := false
+// explainDenied adds to an authorization error the command that grants access.
+func (r *remote) explainDenied(c *cobra.Command, err error) error {
+	denied := false
 	for _, code := range []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed} {
-		refused = refused || errors.Is(err, code)
+		denied = denied || errors.Is(err, code)
 	}
-	if !refused {
+	if !denied {
 		return err
 	}
 	operation, resource := c.Annotations["operation"], c.Annotations["resource"]
@@ -35,27 +35,27 @@ func (r *remote) explainRefusal(c *cobra.Command, err error) error {
 	if at := (*client.BrokerError)(nil); errors.As(err, &at) && strings.HasPrefix(at.Op, "create topic") {
 		operation = "create"
 	}
-	who := "User:NAME"
+	principal := "User:NAME"
 	switch s := &r.security; {
 	case s.user != "":
-		who = "User:" + s.user
+		principal = "User:" + s.user
 	case s.pair == (keyPair{}):
-		who = "User:ANONYMOUS"
+		principal = "User:ANONYMOUS"
 	}
-	create := "millrace acl create --allow " + shellWord(who) + " --operation " + operation
+	create := "millrace acl create --allow " + shellQuote(principal) + " --operation " + operation
 	for _, name := range c.Flags().Args() {
 		if c.Name() == "trim" { // TOPIC:PARTITION,...
 			name, _, _ = strings.Cut(name, ":")
 		}
-		create += " --" + resource + " " + shellWord(name)
+		create += " --" + resource + " " + shellQuote(name)
 	}
 	return fmt.Errorf("%w; an administrator can grant access with\n  %s", err, create)
 }
 
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:@=-]+$`)
 
-// shellWord quotes s for a shell if necessary.
-func shellWord(s string) string {
+// shellQuote quotes s for a shell if necessary.
+func shellQuote(s string) string {
 	if plainWord.MatchString(s) {
 		return s
 	}

@@ -14,17 +14,17 @@ import (
 
 // explainNoOutput returns notes on the sources that read nothing and on the first operator
 // that emitted nothing. Without them an empty run looks like a bug.
-func whyNothing(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster client.Cluster) []string {
-	before := s.Epoch > uint64(s.Commits) // an earlier run has committed
+func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster client.Cluster) []string {
+	resumed := s.Epoch > uint64(s.Commits) // an earlier run has committed
 	var why []string
 	for i, n := range g.Nodes {
 		switch read := s.Nodes[i].In; {
 		case n.Kind == dsl.Source && read > 0 || n.Kind != dsl.Source && (rowsRead(s) == 0 || s.RowsOut > 0):
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
-			why = append(why, topicSilent(ctx, g, n, before, client.New(cluster, client.Options{})))
+			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file":
-			why = append(why, fileSilent(n, before))
-		case n.Kind == dsl.Source && before:
+			why = append(why, explainEmptyFile(n, resumed))
+		case n.Kind == dsl.Source && resumed:
 			why = append(why, n.Name+" was read to its end by an earlier run")
 		case n.Kind == dsl.Operator && read > 0 && s.Nodes[i].Out == 0:
 			if n.Op.Timing != nil {
@@ -38,8 +38,8 @@ func whyNothing(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster clien
 
 const readAgain = "to read it again, rename the pipeline or use a new --data"
 
-// fileSilent explains why a file source read nothing.
-func fileSilent(n *dsl.Node, before bool) string {
+// explainEmptyFile explains why a file source read nothing.
+func explainEmptyFile(n *dsl.Node, resumed bool) string {
 	pattern := n.Config.Get("path")
 	names, _ := filepath.Glob(pattern.Text)
 	var size int64
@@ -51,14 +51,14 @@ func fileSilent(n *dsl.Node, before bool) string {
 	switch {
 	case size == 0:
 		return pattern.Show() + " is empty"
-	case before:
+	case resumed:
 		return pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain
 	}
 	return pattern.Show() + " has no rows"
 }
 
-// topicSilent explains why a topic source read nothing.
-func topicSilent(ctx context.Context, g *dsl.Graph, n *dsl.Node, before bool, c *client.Client) string {
+// explainEmptyTopic explains why a topic source read nothing.
+func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed bool, c *client.Client) string {
 	topic := connectors.LogTopic(n.Source)
 	parts, err := c.Partitions(ctx, topic)
 	if err != nil {
@@ -89,7 +89,7 @@ func topicSilent(ctx context.Context, g *dsl.Graph, n *dsl.Node, before bool, c 
 		return topic + " is empty"
 	case records == 0:
 		return topic + " is empty: retention has deleted its records"
-	case n.Config.Get("start").Text == "latest" && !before:
+	case n.Config.Get("start").Text == "latest" && !resumed:
 		return topic + " is read with `start: latest`, which skips records written before the pipeline started"
 	case left == 0 && len(positions) > 0:
 		return fmt.Sprintf("%s was read to its end before (offset %d, summed over all partitions); %s", topic, ended, readAgain)

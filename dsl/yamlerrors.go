@@ -36,7 +36,7 @@ var (
 func (f *file) explainYAML(err error) {
 	m := yamlLine.FindStringSubmatch(err.Error())
 	if m == nil {
-		f.faultf(f.pos(1, 1), "yaml", "%s", err)
+		f.errorf(f.pos(1, 1), "yaml", "%s", err)
 		return
 	}
 	line, _ := strconv.Atoi(m[1])
@@ -50,26 +50,26 @@ func (f *file) explainYAML(err error) {
 		return
 	}
 	if len(f.text()) <= maxTrapBytes {
-		line = f.culprit(line, msg)
+		line = f.errorLine(line, msg)
 		if f.blameInvisible(line) || f.trapped(line, msg) {
 			return
 		}
 	}
 	p := f.pos(line, leadingSpaces(f.line(line))+1)
-	f.faultf(p, "yaml", "this is not valid YAML: %s", msg).Hint = yamlAdvice(msg)
+	f.errorf(p, "yaml", "this is not valid YAML: %s", msg).Hint = yamlAdvice(msg)
 }
 
 // trapped reports the trap on a line, if there is one.
 func (f *file) trapped(line int, msg string) bool {
 	if p, ok := f.tabIndent(line); ok {
-		f.faultf(p, "yaml-tab", "a tab cannot indent YAML").Hint = "use spaces"
+		f.errorf(p, "yaml-tab", "a tab cannot indent YAML").Hint = "use spaces"
 		return true
 	}
 	if f.quoteTrap(line) {
 		return true
 	}
 	if p, what, ok := f.flowTrap(line); ok && strings.Contains(msg, "',' or") {
-		f.faultf(p, "yaml-flow", "inside {...} or [...] YAML does not read %s as part of a plain value", what).Hint =
+		f.errorf(p, "yaml-flow", "inside {...} or [...] YAML does not read %s as part of a plain value", what).Hint =
 			"put this value in quotes, or write the mapping over several lines"
 		return true
 	}
@@ -96,19 +96,19 @@ func (f *file) unknownAnchor(name string) {
 	for i := range f.lines {
 		text := string(f.lines[i])
 		if at := strings.Index(text, "*"+name); at >= 0 && !strings.HasPrefix(strings.TrimSpace(text), "#") {
-			f.faultf(f.pos(i+1, len([]rune(text[:at]))+1), "yaml-alias", "YAML reads *%s as an alias, and there is no &%s", name, name).Hint =
+			f.errorf(f.pos(i+1, len([]rune(text[:at]))+1), "yaml-alias", "YAML reads *%s as an alias, and there is no &%s", name, name).Hint =
 				"quote this expression if it is one"
 			return
 		}
 	}
-	f.faultf(f.pos(1, 1), "yaml-alias", "there is no anchor &%s for the alias *%s", name, name)
+	f.errorf(f.pos(1, 1), "yaml-alias", "there is no anchor &%s for the alias *%s", name, name)
 }
 
-// culprit returns the last line of the shortest prefix that fails with msg.
-func (f *file) culprit(line int, msg string) int {
+// errorLine returns the last line of the shortest prefix that fails with msg.
+func (f *file) errorLine(line int, msg string) int {
 	n := sort.Search(len(f.lines)-line, func(i int) bool {
-		_, said := complaint(f.head(line + i))
-		return said == msg
+		_, got := yamlError(f.head(line + i))
+		return got == msg
 	})
 	return line + n
 }
@@ -134,12 +134,12 @@ func (f *file) quoteTrap(line int) bool {
 	if why == "" {
 		return false
 	}
-	before, _ := complaint(f.text())
-	if after, _ := complaint(f.withLine(line, text[:m[6]]+"x")); after != 0 && after <= before {
+	before, _ := yamlError(f.text())
+	if after, _ := yamlError(f.withLine(line, text[:m[6]]+"x")); after != 0 && after <= before {
 		return false
 	}
 	col := len([]rune(text[:m[6]+offset])) + 1
-	f.faultf(f.pos(line, col), "yaml-quote", "%s", why).Hint = fmt.Sprintf("quote this expression: %s: %s", key, yamlQuote(value))
+	f.errorf(f.pos(line, col), "yaml-quote", "%s", why).Hint = fmt.Sprintf("quote this expression: %s: %s", key, yamlQuote(value))
 	return true
 }
 
@@ -261,8 +261,8 @@ func (f *file) head(n int) string {
 	return b.String()
 }
 
-// complaint returns the line and message of the library's error for text; line 0 if it parses.
-func complaint(text string) (line int, msg string) {
+// yamlError returns the line and message of the library's error for text; line 0 if it parses.
+func yamlError(text string) (line int, msg string) {
 	_, err := decodeNode(yaml.NewDecoder(strings.NewReader(text)))
 	if err == nil {
 		return 0, ""
