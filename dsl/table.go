@@ -105,12 +105,12 @@ func isStream(t *operators.Table) bool { return t == nil }
 func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tables []*operators.Table) bool {
 	from := d.Inputs[slices.IndexFunc(tables, isTable)][0]
 	switch {
-	case p.Timing != nil && !slices.ContainsFunc(tables, isStream):
-		r.errorf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
-			`group by a column, for instance set: {day: 'truncate(at, "1d")'}`
 	case !s.Tables:
 		r.errorf(d.verbPos, "table-input", "%s takes only streams, but %s is a table, whose rows are retracted when they change", d.Verb, from).Hint =
 			"move it upstream of the table"
+	case p.Timing != nil && !slices.ContainsFunc(tables, isStream):
+		r.errorf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
+			`group by a column, for instance set: {day: 'truncate(at, "1d")'}`
 	default:
 		return true
 	}

@@ -17,6 +17,7 @@ func TestTablesThroughVerbs(t *testing.T) {
 		{"map: {b: b, first: a, a: a}", "stdout: {}", "key a, b: {change: string, b: string, first: int64, a: int64}"},
 		{"set: {change: n}", "stdout: {}", "the rows of x have a column change"},
 		{"set: {a: a + 1}", "topic: out", "x is a table that has lost its key"},
+		{"dedup: {by: a, within: 1m}", "topic: out", "dedup takes only streams, but latest is a table"},
 		{"drop: b", "stdout: {}", "x is a table that has lost its key"},
 		{"split: {large: n > 5}", "topic: out, key: a", "x.large is keyed by a, b, but the sink's key is a;"},
 	} {

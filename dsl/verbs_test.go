@@ -132,7 +132,7 @@ func mapSpec() *operators.Spec {
 
 func aggregateSpec() *operators.Spec {
 	return &operators.Spec{
-		Name: "aggregate", Summary: "Groups rows by key and window.",
+		Name: "aggregate", Summary: "Groups rows by key and window.", Tables: true,
 		Fields: []spec.Field{
 			{Name: "by", Type: spec.Names, Doc: "The key."},
 			{Name: "window", Type: spec.Mapping, Scalar: "tumbling", Required: true, Doc: "The window.", Example: "{tumbling: 1m}", Fields: []spec.Field{
