@@ -30,7 +30,7 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 			if n.Op.Timing != nil {
 				return append(why, n.Name+" has no result yet: a window is emitted when the watermark passes its end plus lateness")
 			}
-			return append(why, fmt.Sprintf("%s let none of its %s through", n.Name, plural(int(read), "row", "rows")))
+			return append(why, fmt.Sprintf("%s received %s and emitted none", n.Name, quantity(read, "row")))
 		}
 	}
 	return why

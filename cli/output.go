@@ -153,6 +153,14 @@ func isNumber(s string) bool {
 	return true
 }
 
+// quantity formats n with separators and a regular noun: 1 row, 1 234 rows.
+func quantity(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return thousands(n) + " " + noun
+}
+
 // thousands formats n with separators: 1 234 567.
 func thousands(n int64) string {
 	s := fmt.Sprint(n)

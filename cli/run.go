@@ -211,9 +211,9 @@ func (a *app) showProgress(p *engine.Pipeline, began time.Time, quiet bool) (sto
 
 func progressLine(s engine.Stats, in int64, rate float64) string {
 	if s.Reread > 0 {
-		return fmt.Sprintf("  rebuilding state: %s rows read again", thousands(s.Reread))
+		return fmt.Sprintf("  rebuilding state: %s read again", quantity(s.Reread, "row"))
 	}
-	line := fmt.Sprintf("  %s rows in, %s out, %s rows/s, epoch %d", thousands(in), thousands(s.RowsOut), thousands(int64(rate)), s.Epoch)
+	line := fmt.Sprintf("  %s in, %s out, %s rows/s, epoch %d", quantity(in, "row"), thousands(s.RowsOut), thousands(int64(rate)), s.Epoch)
 	if s.HasTime {
 		line += ", event time " + s.Watermark.Format(time.RFC3339)
 	}
@@ -221,7 +221,7 @@ func progressLine(s engine.Stats, in int64, rate float64) string {
 		line += fmt.Sprintf(", %s late", thousands(s.Late))
 	}
 	if s.Errors > 0 {
-		line += fmt.Sprintf(", %s errors", thousands(s.Errors))
+		line += ", " + quantity(s.Errors, "error")
 	}
 	return line
 }
@@ -249,16 +249,12 @@ func (a *app) summary(g *dsl.Graph, s engine.Stats, took time.Duration, why []st
 	}
 	fmt.Fprintln(w)
 	_ = printTable(w, rows)
-	in := thousands(s.RowsIn) + " rows in"
+	in := quantity(s.RowsIn, "row") + " in"
 	if read := rowsRead(s); read > s.RowsIn {
-		in = fmt.Sprintf("%s of %s rows in committed", thousands(s.RowsIn), thousands(read))
-	}
-	errs := thousands(s.Errors) + " errors"
-	if s.Errors == 1 {
-		errs = "1 error"
+		in = fmt.Sprintf("%s in (%s committed)", quantity(read, "row"), thousands(s.RowsIn))
 	}
 	fmt.Fprintf(w, "\n%s: %s, %s out, %s late, %s in %s (%s rows/s), %s\n",
-		g.Name, in, thousands(s.RowsOut), thousands(s.Late), errs,
+		g.Name, in, thousands(s.RowsOut), thousands(s.Late), quantity(s.Errors, "error"),
 		took.Round(time.Millisecond), thousands(int64(float64(s.RowsIn)/took.Seconds())), plural(int(s.Commits), "epoch", "epochs"))
 	for _, n := range s.Nodes {
 		if n.LastError != "" {

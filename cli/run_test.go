@@ -101,6 +101,12 @@ func TestNoRowsSaysWhy(t *testing.T) {
 		return millrace(t, "", "run", path, "--listen", "none", "--data", dir+"/data")
 	}
 	run(empty).want(t, 0, "0 rows in", empty+" is empty")
-	run(in).want(t, 0, "2 rows in", "some let none of its 2 rows through")
+	run(in).want(t, 0, "2 rows in", "some received 2 rows and emitted none")
 	run(in).want(t, 0, "0 rows in", in+" was read to its end by an earlier run")
+}
+
+// The summary of a run over a single row said "1 rows in".
+func TestSummaryOfOneRow(t *testing.T) {
+	path := file(t, "copy.yaml", fmt.Sprintf(copyPipeline, file(t, "in.txt", "no\n"), filepath.Join(t.TempDir(), "out.txt")))
+	millrace(t, "", "run", path, "--listen", "none").want(t, 0, "copy: 1 row in, 0 out", "received 1 row and")
 }
