@@ -33,7 +33,7 @@ func (f *file) literals(t *tree) {
 		}
 		if q.escaped {
 			return report("the backslash before the environment variable %s would change its value",
-				`write \\ for a backslash, or ${{NAME}} for the text ${NAME} literally`)
+				`write \\ for a backslash, or ${{NAME}} for a literal ${NAME}`)
 		}
 		if q.open != 0 {
 			return q.escape(v.value)
