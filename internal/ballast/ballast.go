@@ -24,9 +24,8 @@ import (
 // lasts for a sixteenth of a second.
 const Size = 64 << 20
 
-// Load takes on a ballast of so many bytes until drop is called. It does nothing
-// where the environment has GOGC or GOMEMLIMIT: whoever says how the collector
-// should run does not want it changed.
+// Load allocates a ballast of that many bytes until drop is called. It does nothing if GOGC or
+// GOMEMLIMIT is set, because the user has then tuned the collector.
 func Load(bytes int) (drop func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return func() {}

@@ -1,7 +1,6 @@
-// Package calendar knows days, weeks, months and years, and the clocks that people in a
-// time zone look at. Instants are microseconds since 1970-01-01T00:00:00Z. A clock's
-// reading ("wall time") is written the same way: as the instant at which a clock in UTC
-// reads the same.
+// Package calendar computes days, weeks, months and years in a time zone. Instants are
+// microseconds since 1970-01-01T00:00:00Z. Wall time is written the same way: as the instant
+// at which a clock in UTC reads the same.
 //
 // The data of time zones is part of the program, so a pipeline gives the same results on
 // every machine.
@@ -23,7 +22,7 @@ func FloorDiv(a, d int64) int64 {
 	return q
 }
 
-// FloorMod is a - FloorDiv(a, d)*d, in [0, d).
+// FloorMod returns a - FloorDiv(a, d)*d, in [0, d).
 func FloorMod(a, d int64) int64 {
 	if r := a % d; r < 0 {
 		return r + d
@@ -40,7 +39,7 @@ const (
 	eraStart = 719468 // days from 0000-03-01 to 1970-01-01
 )
 
-// Date is the date in the proleptic Gregorian calendar of a day counted from 1970-01-01.
+// Date returns the proleptic Gregorian date of a day counted from 1970-01-01.
 func Date(days int64) (year, month, day int64) {
 	days += eraStart
 	era := FloorDiv(days, eraDays)
@@ -57,7 +56,7 @@ func Date(days int64) (year, month, day int64) {
 	return year, month, day
 }
 
-// DayNumber is the day of a date, counted from 1970-01-01.
+// DayNumber returns the day of a date, counted from 1970-01-01.
 func DayNumber(year, month, day int64) int64 {
 	if month <= 2 {
 		year--

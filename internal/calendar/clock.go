@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Clock converts between instants and what a clock in a zone reads. It remembers the
-// stretch between two changes of the clock in which it was asked last, so that most
-// calls cost one comparison. It belongs to one goroutine; a copy is a clock of its own.
+// Clock converts between instants and wall time in a zone. It caches the last interval between
+// two zone transitions, so most calls cost one comparison. It is not safe for concurrent use;
+// a copy is independent.
 type Clock struct {
 	zone   *time.Location
-	from   int64  // the stretch's first instant
-	length uint64 // from + length is the first behind it
-	offset int64  // what the clock is ahead of UTC
+	from   int64  // the interval's first instant
+	length uint64 // from + length is the first instant after it
+	offset int64  // from UTC
 }
 
 const (
@@ -26,7 +26,7 @@ const (
 // NewClock makes a clock of a zone; nil is UTC.
 func NewClock(zone *time.Location) Clock { return Clock{zone: zone} }
 
-// Read is what the clock reads at an instant.
+// Read returns the wall time of an instant.
 func (c *Clock) Read(t int64) int64 {
 	if uint64(t)-uint64(c.from) >= c.length {
 		c.find(t)
@@ -34,7 +34,7 @@ func (c *Clock) Read(t int64) int64 {
 	return t + c.offset
 }
 
-// find moves to the stretch of t.
+// find moves to the interval of t.
 func (c *Clock) find(t int64) {
 	from, end := int64(-farthest), int64(farthest)
 	switch {
@@ -62,19 +62,18 @@ func (c *Clock) find(t int64) {
 	c.from, c.length, c.offset = from, uint64(end)-uint64(from), int64(seconds)*Second
 }
 
-// HasOffset says whether a Go layout shows what a clock is ahead of UTC.
+// HasOffset reports whether a Go layout includes the UTC offset.
 func HasOffset(layout string) bool {
 	a, b := time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC), time.Date(2001, 2, 3, 4, 5, 6, 0, time.FixedZone("", 3600))
 	return a.Format(layout) != b.Format(layout)
 }
 
-// Reach is the first instant at which the clock reads wall or a later time. Of a reading
-// that exists twice it is the first, and of one that is skipped the end of the gap. It
-// never falls as wall rises.
+// Reach returns the first instant whose wall time is at least wall: the earlier one in an
+// overlap, the end of a gap. It is monotonic in wall.
 func (c *Clock) Reach(wall int64) int64 { return max(c.locate(wall), c.from) }
 
-// Instant is the time that a text without a zone means: of a reading that exists twice
-// the first; one that is skipped moves on by the length of the gap.
+// Instant returns the instant that a text without a zone means: the earlier one in an overlap;
+// in a gap, wall plus the gap's length.
 func (c *Clock) Instant(wall int64) int64 {
 	t := c.locate(wall)
 	if t >= c.from {
@@ -85,12 +84,12 @@ func (c *Clock) Instant(wall int64) int64 {
 	return wall - before.offset
 }
 
-// locate moves to the first stretch that does not end before the clock reads wall, and
-// converts wall by its offset. The result is in front of the stretch if wall is skipped
+// locate moves to the first interval that does not end before the clock reads wall, and
+// converts wall by its offset. The result is in front of the interval if wall is skipped
 // at its beginning.
 func (c *Clock) locate(wall int64) int64 {
 	t := wall - c.offset
-	// Far enough behind a change, no earlier stretch has this reading.
+	// Long enough after a transition, no earlier interval has this wall time.
 	if since := uint64(t) - uint64(c.from); since < c.length && since >= 2*uint64(maxOffset) {
 		return t
 	}

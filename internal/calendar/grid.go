@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Grid cuts time into stretches of one period that follow each other. Elapsed time is
+// Grid cuts time into intervals of one period that follow each other. Elapsed time is
 // counted from 1970-01-01T00:00:00Z. Days, months and years begin at midnight of the
 // zone and are counted from 1970-01-01, weeks begin on Mondays; an offset moves all
 // beginnings by wall time.
 //
-// A stretch is named by its label: what the clock reads at its end. New data for the
-// zone can move the end of a stretch, and the label stays. Where the clock skips the
-// label, the stretch ends with the gap; where the clock reads it twice, at the first
+// An interval is named by its label: what the clock reads at its end. New data for the
+// zone can move the end of an interval, and the label stays. Where the clock skips the
+// label, the interval ends with the gap; where the clock reads it twice, at the first
 // time. In UTC labels are instants.
 //
 // A Grid can be used by several goroutines.
@@ -28,9 +28,9 @@ type Grid struct {
 
 	phase int64 // where counting begins, in the same unit, from 1970-01-01
 	shift int64 // wall time from midnight to the beginning of a day or month
-	about int64 // roughly the length of the shortest stretch
+	about int64 // roughly the length of the shortest interval
 
-	// known holds stretches that were asked for, by the time in units of about: the last
+	// known holds intervals that were asked for, by the time in units of about: the last
 	// two of each, since rows that are out of order go back and forth over a beginning.
 	known [64]atomic.Pointer[[2]Stretch]
 }
@@ -79,7 +79,7 @@ func NewGrid(period, offset Period, zone *time.Location) (*Grid, error) {
 	return g, nil
 }
 
-// shortest is the length of the shortest such period, but for changes of the clock.
+// shortest returns the period's minimum length, ignoring zone transitions.
 func (p Period) shortest() int64 {
 	switch p.Unit {
 	case Months:
@@ -90,10 +90,10 @@ func (p Period) shortest() int64 {
 	return p.Count
 }
 
-// String names everything that the stretches hang on, and nothing else.
+// String describes exactly the settings that determine the intervals.
 func (g *Grid) String() string { return g.name }
 
-// Longest is a length that no stretch exceeds.
+// Longest returns an upper bound on an interval's length.
 func (g *Grid) Longest() int64 {
 	if g.step > 0 {
 		return g.step
@@ -101,14 +101,13 @@ func (g *Grid) Longest() int64 {
 	return (g.days + g.months*31 + 2) * Day
 }
 
-// Whole says whether all stretches begin and end at multiples of unit, which divides a
-// second.
+// Whole reports whether all boundaries are multiples of unit, which divides a second.
 func (g *Grid) Whole(unit int64) bool {
 	return g.shift%unit == 0 && (g.step == 0 || g.step%unit == 0 && g.phase%unit == 0)
 }
 
-// At is the stretch that holds t. Its end is monotonic in t; at the ends of time a
-// stretch is cut off.
+// At returns the interval that holds t, clamped to the range of int64. Its end is monotonic in
+// t.
 func (g *Grid) At(t int64) Stretch {
 	if g.step > 0 {
 		return g.fixed(t)
@@ -136,7 +135,7 @@ func (g *Grid) fixed(t int64) Stretch {
 	return Stretch{Start: min(t, t-since), End: end, Label: end}
 }
 
-// EndAt is the end of the stretch that holds t: At(t).End, in less time.
+// EndAt returns At(t).End, faster.
 func (g *Grid) EndAt(t int64) int64 {
 	if g.step > 0 {
 		return after(t, g.step-g.since(t))
@@ -144,7 +143,7 @@ func (g *Grid) EndAt(t int64) int64 {
 	return g.At(t).End
 }
 
-// since is how long a stretch of elapsed time has lasted at t.
+// since returns how far t lies into its interval of elapsed time.
 func (g *Grid) since(t int64) int64 {
 	since := t%g.step - g.phase
 	if since < 0 {
@@ -156,7 +155,7 @@ func (g *Grid) since(t int64) int64 {
 	return since
 }
 
-// after is t + d, or the end of time.
+// after returns t + d, saturating.
 func after(t, d int64) int64 {
 	if t > math.MaxInt64-d {
 		return math.MaxInt64
@@ -173,7 +172,7 @@ func (g *Grid) find(t int64) Stretch {
 	clock := NewClock(g.zone)
 	at := g.index(clock.Read(t)) + 1
 	s := Stretch{Label: g.label(at)}
-	// The clock can go back behind a beginning that it has read already.
+	// A transition can set the clock back across a boundary.
 	for s.End = clock.Reach(s.Label); s.End <= t; s.End = clock.Reach(s.Label) {
 		at++
 		s.Label = g.label(at)
@@ -182,7 +181,7 @@ func (g *Grid) find(t int64) Stretch {
 	return s
 }
 
-// End is the end of the stretch with a label.
+// End returns the end of the interval with a label.
 func (g *Grid) End(label int64) int64 {
 	if g.step > 0 {
 		return label
@@ -191,8 +190,7 @@ func (g *Grid) End(label int64) int64 {
 	return clock.Reach(label)
 }
 
-// Next is the label of the n-th stretch after that with a label; of an earlier one if n
-// is negative.
+// Next returns the label n intervals after a label; n may be negative.
 func (g *Grid) Next(label, n int64) int64 {
 	if g.step > 0 {
 		return label + n*g.step
@@ -200,7 +198,7 @@ func (g *Grid) Next(label, n int64) int64 {
 	return g.label(g.index(label) + n)
 }
 
-// label is the wall time at which the n-th stretch of the calendar begins.
+// label returns the wall time at which the n-th calendar interval begins.
 func (g *Grid) label(n int64) int64 {
 	if g.days > 0 {
 		return (n*g.days+g.phase)*Day + g.shift

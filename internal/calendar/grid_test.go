@@ -25,7 +25,7 @@ func grid(t testing.TB, length, offset string, z *time.Location) *Grid {
 	return g
 }
 
-// next is the naive model: the wall time at which the stretch ends that a clock is in
+// next is the naive model: the wall time at which the interval ends that a clock is in
 // when the latest time that it has read so far is wall. It counts with package time.
 func next(length, offset string, wall time.Time) time.Time {
 	var shift time.Duration
@@ -60,8 +60,8 @@ func next(length, offset string, wall time.Time) time.Time {
 	return midnight.Add(shift)
 }
 
-// TestGrid walks through a year by quarters of an hour and compares each stretch with the
-// naive model: a stretch ends when the clock first reads its label or a later time.
+// TestGrid walks through a year by quarters of an hour and compares each interval with the
+// naive model: an interval ends when the clock first reads its label or a later time.
 func TestGrid(t *testing.T) {
 	rng := random(t)
 	const quarter = 15 * 60 * Second
@@ -76,7 +76,7 @@ func TestGrid(t *testing.T) {
 			latest = max(latest, at+int64(offset)*Second)
 			if want := next(c[0], c[1], time.UnixMicro(latest).UTC()).UnixMicro(); want != label {
 				if start, label = at, want; end-at > 399*Day {
-					start = math.MinInt64 // the walk did not begin with a stretch
+					start = math.MinInt64 // the walk did not begin with an interval
 				}
 			}
 			s := g.At(at)
@@ -84,7 +84,7 @@ func TestGrid(t *testing.T) {
 				t.Fatalf("%s in %s: %+v at %s (%d), not %d from %d", g, z, s, time.UnixMicro(at).In(z), at, label, start)
 			}
 			if n := rng.Int64N(100); g.Next(g.Next(label, n), -n) != label || g.Next(label, n+1) <= label {
-				t.Fatalf("%s: %d stretches after %d and back is %d", g, n, label, g.Next(g.Next(label, n), -n))
+				t.Fatalf("%s: %d intervals after %d and back is %d", g, n, label, g.Next(g.Next(label, n), -n))
 			}
 		}
 	}

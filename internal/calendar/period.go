@@ -38,7 +38,7 @@ var unitNames = map[string]Unit{
 // longest is the highest count of each unit, 290 years.
 var longest = map[Unit]int64{Days: 106_751, Weeks: 15_250, Months: 3_480, Years: 290}
 
-// ErrFine says that a period is no whole number of microseconds.
+// ErrFine means that a period is not a whole number of microseconds.
 var ErrFine = errors.New("finer than a microsecond")
 
 // ParsePeriod reads a whole number of days (d), weeks (w), months (mo) or years (y), or
@@ -72,8 +72,8 @@ func (p Period) String() string {
 	return fmt.Sprintf("%d%s", p.Count, p.Unit)
 }
 
-// In is the period in the largest unit whose length is the same throughout the zone:
-// microseconds, days or months. In UTC, a day has as many hours as any other.
+// In converts the period to the largest unit of constant length in the zone: microseconds,
+// days or months. In UTC all days are equally long.
 func (p Period) In(zone *time.Location) Period {
 	switch p.Unit {
 	case Years:

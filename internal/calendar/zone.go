@@ -52,9 +52,8 @@ func Zone(name string) (*time.Location, error) {
 	return nil, e
 }
 
-// nearestZone is a hint for a name that no zone has: a slip of the finger, or a city
-// without its continent. Abbreviations such as PST are near to others that mean something
-// else.
+// nearestZone returns a hint for an unknown name: a typo, or a city without its continent.
+// Abbreviations such as PST resemble others that mean something else.
 func nearestZone(name string) string {
 	var names []string
 	meant := ""

@@ -1,5 +1,5 @@
-// Package duration reads lengths of time as people write them: 5s, 1h30m, 7d, 5 min,
-// 1 hour 30 minutes. What it gives is Go's time.Duration, so a day has 24 hours.
+// Package duration parses durations as people write them: 5s, 1h30m, 7d, 5 min, 1 hour 30
+// minutes. The result is a time.Duration, so a day has 24 hours.
 package duration
 
 import (
@@ -10,13 +10,13 @@ import (
 	"unicode"
 )
 
-// ErrSyntax says that a text is no duration.
+// ErrSyntax means that a text is not a duration.
 var ErrSyntax = errors.New("not a duration")
 
-// ErrRange says that a duration is longer than 292 years.
+// ErrRange means that a duration is longer than 292 years.
 var ErrRange = errors.New("too long a duration")
 
-// units are the names of units beside Go's own. M, which is a month to some, is none.
+// units are the unit names beyond Go's own. M is left out: it could mean month or minute.
 var units = map[string]string{
 	"nanosecond": "ns", "microsecond": "us", "usec": "us", "millisecond": "ms", "msec": "ms", "milli": "ms",
 	"second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "hr": "h",
@@ -49,7 +49,7 @@ func Parse(text string) (time.Duration, error) {
 	return total, nil
 }
 
-// cut takes the runes that belong from the front of text, and the spaces behind them.
+// cut splits off the leading runes that match, and skips the spaces after them.
 func cut(text string, belongs func(rune) bool) (front, rest string) {
 	end := strings.IndexFunc(text, func(r rune) bool { return !belongs(r) })
 	if end < 0 {
@@ -89,7 +89,7 @@ func part(number, unit string) (time.Duration, error) {
 	return d * hours, nil
 }
 
-// validUnit says whether a unit is one of Go's.
+// validUnit reports whether a unit is one of Go's.
 func validUnit(unit string) bool {
 	_, err := time.ParseDuration("1" + unit)
 	return err == nil

@@ -87,10 +87,9 @@ func (m *Mem) keepChanges(dir *inode) {
 	m.pending = rest
 }
 
-// CrashClone is the disk as a power cut now might leave it: everything that was
-// synced, and of the rest a subset drawn from rng. The Mem itself goes on
-// unharmed. The clone has the same limit, no hook, no locks, and everything in it
-// is durable. Equal states and equal seeds give equal clones.
+// CrashClone returns the disk as a power cut might leave it: everything synced, and a subset
+// of the rest drawn from rng. m is unchanged. The clone has the same limit, no hook and no
+// locks, and is fully durable. Equal states and seeds give equal clones.
 func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,9 +116,9 @@ func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	return clone
 }
 
-// KillClone is the disk as a killed process leaves it: everything written is there,
-// and what no crash would be sure to keep is still that. The Mem itself goes on
-// unharmed. The clone has the same limit, no hook and no locks.
+// KillClone returns the disk as a killed process leaves it: all writes are visible, and
+// unsynced ones stay unsynced. m is unchanged. The clone has the same limit, no hook and no
+// locks.
 func (m *Mem) KillClone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()

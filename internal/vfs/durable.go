@@ -15,9 +15,8 @@ const TempSuffix = ".tmp"
 // MkdirAll makes dir and its parents durably. FS.MkdirAll alone leaves directories
 // that a crash forgets.
 //
-// A directory that is there already may have been made by a process that was
-// killed before it could sync the parent. So the parent is synced in any case, and
-// on the way down that of the first directory that is there.
+// An existing directory may come from a process that was killed before it synced the parent.
+// So MkdirAll always syncs the parent, and that of the first existing ancestor.
 func MkdirAll(fsys FS, dir string) error {
 	parent := filepath.Dir(dir)
 	_, err := fsys.Stat(dir)
@@ -74,8 +73,8 @@ func ReplaceFile(fsys FS, name string, data []byte) (err error) {
 	return err
 }
 
-// ReadFile is the whole contents of a file. A file above limit bytes is an error
-// and nothing of it is read.
+// ReadFile returns a file's contents. It fails without reading if the file exceeds limit
+// bytes.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	f, err := fsys.Open(name)
 	if err != nil {

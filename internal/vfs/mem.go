@@ -53,7 +53,7 @@ type inode struct {
 	mod     time.Time
 }
 
-// NewMem is an empty disk without a limit.
+// NewMem returns an empty disk without a limit.
 func NewMem() *Mem {
 	return &Mem{root: newDir(), locked: map[string]struct{}{}}
 }
@@ -82,7 +82,7 @@ func (m *Mem) Limit(sizeBytes int64) {
 	m.limit = sizeBytes
 }
 
-// Used is the number of bytes in all files.
+// Used returns the number of bytes in all files.
 func (m *Mem) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

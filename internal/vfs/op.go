@@ -38,7 +38,7 @@ var opNames = [...]string{
 	OpOpenWrite: "open-write", OpWriteAt: "write-at",
 }
 
-// String is the call's name as it appears in test scripts.
+// String returns the call's name in test scripts.
 func (o Op) String() string {
 	if int(o) < len(opNames) && opNames[o] != "" {
 		return opNames[o]
@@ -64,5 +64,5 @@ type PartialWrite struct {
 
 func (p *PartialWrite) Error() string { return fmt.Sprintf("after %d bytes: %v", p.N, p.Err) }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (p *PartialWrite) Unwrap() error { return p.Err }

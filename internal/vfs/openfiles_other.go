@@ -4,6 +4,5 @@ package vfs
 
 import "math"
 
-// MaxOpenFiles is how many files and connections this process can have open at once: it
-// is not known here.
+// MaxOpenFiles returns the file descriptor limit, which is unknown on this system.
 func MaxOpenFiles() int { return math.MaxInt }

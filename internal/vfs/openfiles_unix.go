@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MaxOpenFiles is how many files and connections this process can have open at once. The
-// Go runtime has raised the soft limit to the hard one by then.
+// MaxOpenFiles returns the file descriptor limit. The Go runtime has already raised the soft
+// limit to the hard one.
 func MaxOpenFiles() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

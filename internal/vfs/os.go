@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// OS is the operating system's file system. Files are made with mode 0640 and
-// directories with 0700: a log holds other people's data, and the keys of users.
+// OS returns the operating system's file system. It creates files with mode 0640 and
+// directories with 0700, since a log holds users' data and credentials.
 func OS() FS { return osFS{} }
 
 const (

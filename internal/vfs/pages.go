@@ -94,7 +94,7 @@ func (f *pagedFile) sync() {
 	clear(f.old)
 }
 
-// fork is a copy with the same past.
+// fork returns a copy with the same sync history.
 func (f *pagedFile) fork() pagedFile {
 	out := *f
 	out.pages = make([][]byte, len(f.pages))
@@ -128,8 +128,7 @@ func (f *pagedFile) crash(rng *rand.Rand) pagedFile {
 	return left
 }
 
-// crashSize is one of the sizes the inode may have on disk. Sizes between two
-// syncs may reach the disk at any write.
+// crashSize draws a size that the inode may have on disk: any size since the last sync.
 func crashSize(kept, now int64, rng *rand.Rand) int64 {
 	switch {
 	case kept == now:

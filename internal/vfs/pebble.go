@@ -10,9 +10,8 @@ import (
 	pebble "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble lends a file system to Pebble. For OS it is Pebble's own, which knows
-// how to preallocate and prefetch; for any other FS an adapter, so that a
-// simulated disk sees Pebble's every write.
+// Pebble adapts a file system for Pebble, so that a simulated disk sees all of its writes. For
+// OS it returns Pebble's own, which preallocates and prefetches.
 //
 // The adapter does not write at offsets (Pebble does that only in its cache of
 // remote objects, which Millrace does not use) and does not recycle files.

@@ -13,14 +13,12 @@ import (
 	"time"
 )
 
-// Scratch is a file system that begins with what base has in dir and keeps every change in
-// memory: whoever writes finds what he wrote, and base stays as it is. So a log can be
-// opened, with all that opening one repairs, only to look at it. Names outside of dir are
-// not there.
+// Scratch returns a copy-on-write overlay of dir in base that keeps all changes in memory.
+// With it a log can be opened and recovered for inspection only. Names outside dir do not
+// exist.
 //
-// Files are read from base as they are needed, and only the pages that change take memory.
-// Nobody else may write to them meanwhile: a lock that is in base is taken there. Two names
-// that one file has in base are two files here.
+// It reads base lazily, so no other process may write there: Lock takes an existing lock in
+// base. Hard links in base appear as separate files.
 func Scratch(base FS, dir string) FS {
 	return &scratch{base: base, dir: dir, prefix: strings.TrimSuffix(clean(dir), "/"), root: &scratchNode{isDir: true, from: dir}}
 }
@@ -40,7 +38,7 @@ type scratchNode struct {
 	from  string // what it was in base; "" if it is new
 	mod   time.Time
 
-	// names are a directory's entries as far as anybody has asked for them; nil was removed.
+	// names caches the directory entries looked up so far; nil marks a removed one.
 	names map[string]*scratchNode
 
 	// A file is kept bytes of base, zeros up to size, and over both the pages that changed.
@@ -74,7 +72,7 @@ func (s *scratch) lookup(op, name string) (*scratchNode, error) {
 	return n, nil
 }
 
-// child is a directory's entry; nil if there is none. Needs mu.
+// child returns a directory entry, nil if there is none. Needs mu.
 func (s *scratch) child(dir *scratchNode, name string) (*scratchNode, error) {
 	if n, known := dir.names[name]; known || dir.from == "" {
 		return n, nil
@@ -389,7 +387,7 @@ func (f *scratchFile) readBase(p []byte, off int64) error {
 	}
 	_, err := f.base.ReadAt(p[:there], off)
 	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // somebody has cut it
+		err = io.ErrUnexpectedEOF // another process truncated it
 	}
 	return err
 }

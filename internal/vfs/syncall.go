@@ -10,8 +10,7 @@ type AllSyncer interface {
 	SyncAll(dir string) error
 }
 
-// SyncAll makes everything on the volume of dir durable, or is errors.ErrUnsupported if the
-// file system cannot.
+// SyncAll makes everything on the volume of dir durable, or returns errors.ErrUnsupported.
 func SyncAll(fs FS, dir string) error {
 	if s, ok := fs.(AllSyncer); ok {
 		return s.SyncAll(dir)

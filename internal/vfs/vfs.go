@@ -1,10 +1,8 @@
-// Package vfs is the file system under everything that Millrace keeps. All disk
-// access of the log and the state store goes through it, so that tests crash
-// between any two calls and one simulated disk sees every write.
+// Package vfs is the file system interface for all disk access of the log and the state store,
+// so that tests can crash between any two calls.
 //
-// OS is the operating system's; NewMem makes a simulated one that forgets what
-// was not synced; Pebble lends either to Pebble. The package knows no format and
-// keeps no cache.
+// OS is the real file system, Memory and Scratch keep changes in memory, and package vfstest
+// has a simulated disk. Pebble adapts any of them for Pebble.
 //
 //	fsys := vfs.OS()
 //	if err := vfs.MkdirAll(fsys, dir); err != nil { … }     // durable
@@ -15,6 +13,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"syscall"
 )
 
 // ErrLocked is wrapped by FS.Lock when another process holds the lock.
@@ -39,14 +38,14 @@ type FS interface {
 	Link(oldname, newname string) error
 	// Remove removes a file or an empty directory.
 	Remove(name string) error
-	// RemoveAll removes a tree; what is not there is no error.
+	// RemoveAll removes a tree; a missing one is no error.
 	RemoveAll(name string) error
 	// Rename replaces an existing target.
 	Rename(oldname, newname string) error
 	// MkdirAll makes a directory and its parents. The function MkdirAll of this
 	// package also makes them durable.
 	MkdirAll(dir string) error
-	// List is the names in a directory, sorted.
+	// List returns the names in a directory, sorted.
 	List(dir string) ([]string, error)
 	// Stat follows links.
 	Stat(name string) (fs.FileInfo, error)
@@ -55,12 +54,12 @@ type FS interface {
 	// Lock takes an exclusive lock for this process, or fails with ErrLocked. It
 	// makes the file if it is missing. A second Lock from the same process fails too.
 	Lock(name string) (io.Closer, error)
-	// Free is the number of bytes that can still be written below dir.
+	// Free returns the number of bytes that can still be written below dir.
 	Free(dir string) (uint64, error)
 }
 
 // File is an open file. ReadAt may run concurrently with everything; the other
-// calls come from one goroutine at a time, but for SyncData, which may run beside
+// calls come from one goroutine at a time, except SyncData, which may run beside
 // Write and WriteAt and covers at least what was written before it was called.
 type File interface {
 	io.ReaderAt
@@ -70,14 +69,20 @@ type File interface {
 	// WriteAt overwrites what is there, in a file from OpenWrite only. It neither
 	// changes nor keeps the slice.
 	io.WriterAt
-	// Truncate cuts the file to size; writing goes on there.
+	// Truncate cuts the file to size; writing continues there.
 	Truncate(size int64) error
 	// SyncData is fdatasync: contents and size are durable after it. After an
 	// error nothing is known about any byte since the last success, and a second
 	// call that succeeds means nothing.
 	SyncData() error
-	// Size is the length in bytes.
+	// Size returns the length in bytes.
 	Size() (int64, error)
-	// Name is the path that the file was opened with.
+	// Name returns the path that the file was opened with.
 	Name() string
+}
+
+// OutOfFiles reports whether a call failed because this process, or the whole system, can
+// open no further file. It says nothing about the disk, and the call has done nothing.
+func OutOfFiles(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

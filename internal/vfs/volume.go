@@ -2,15 +2,13 @@ package vfs
 
 import "errors"
 
-// Sized is a file system that knows how large the volumes below it are. The one of
-// the operating system does; one in memory has no size but what is free.
+// Sized is a file system that knows the size of its volumes.
 type Sized interface {
-	// Total is the number of bytes of the volume that holds dir.
+	// Total returns the size in bytes of the volume that holds dir.
 	Total(dir string) (uint64, error)
 }
 
-// Total is the number of bytes of the volume that holds dir, or
-// errors.ErrUnsupported if the file system does not know.
+// Total returns the size in bytes of the volume that holds dir, or errors.ErrUnsupported.
 func Total(fs FS, dir string) (uint64, error) {
 	if s, ok := fs.(Sized); ok {
 		return s.Total(dir)
