@@ -339,3 +339,11 @@ func (r *recovery) resumeSwap() error {
 	}
 	return onDisk("finish swap", l.dir.endSwap(&m))
 }
+
+// Clean compacts the log below a high watermark at once, without waiting for the disk's cleaner.
+// It returns ErrClosed if the log closes meanwhile.
+func (l *Log) Clean(ctx context.Context, now time.Time, highWatermark int64) (CleanStats, error) {
+	var stats CleanStats
+	err := l.compactor.clean(ctx, now, highWatermark, &throttle{}, &stats)
+	return stats, l.wrapError("compact", err)
+}

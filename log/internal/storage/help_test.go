@@ -211,16 +211,6 @@ func (v *view) scan(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Clean compacts the log as far as it can at a time below a high watermark,
-// whatever its configuration says about when. The disk does this by itself for
-// logs with Config.Compact; call it to have it done at a certain moment. It fails
-// with ErrClosed if the log is closed meanwhile.
-func (l *Log) Clean(ctx context.Context, now time.Time, highWatermark int64) (CleanStats, error) {
-	var stats CleanStats
-	err := l.compactor.clean(ctx, now, highWatermark, &throttle{}, &stats)
-	return stats, l.wrapError("compact", err)
-}
-
 // EpochAt is the leader epoch of the record at offset, -1 if it is not known.
 func (l *Log) EpochAt(offset int64) int32 {
 	l.mu.Lock()
