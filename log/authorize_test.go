@@ -285,7 +285,7 @@ func TestAuthorizedOperations(t *testing.T) {
 		}
 	}
 	// Whoever may do everything has all that makes sense.
-	all := [4]int32{int32(acl.Meaningful(acl.Topic)), int32(acl.Meaningful(acl.Cluster)), int32(acl.Meaningful(acl.Cluster)), int32(acl.Meaningful(acl.Group))}
+	all := [4]int32{int32(acl.Supported(acl.Topic)), int32(acl.Supported(acl.Cluster)), int32(acl.Supported(acl.Cluster)), int32(acl.Supported(acl.Group))}
 	if topic, cluster, oldCluster, group = ask("User:root"); [4]int32{topic, cluster, oldCluster, group} != all {
 		t.Errorf("a super user has %b %b %b %b, want %b", topic, cluster, oldCluster, group, all)
 	}

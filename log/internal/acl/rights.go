@@ -33,9 +33,9 @@ func denied(op Operation) Rights {
 	return bit(op)
 }
 
-// Meaningful returns the operations that apply to a resource type. The authorized
+// Supported returns the operations that apply to a resource type. The authorized
 // operations shown to clients are a subset.
-func Meaningful(kind ResourceType) Rights {
+func Supported(kind ResourceType) Rights {
 	switch kind {
 	case Topic:
 		return bit(Read) | bit(Write) | bit(Create) | bit(Delete) | bit(Alter) | bit(Describe) | bit(DescribeConfigs) | bit(AlterConfigs)

@@ -30,7 +30,7 @@ func init() {
 
 func offsetCommit(ctx context.Context, c *call, req *kmsg.OffsetCommitRequest) (kmsg.Response, error) {
 	if !c.allowed(acl.Read, acl.Group, req.Group) {
-		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.OffsetCommitRequestTopic) (string, bool) {
 		return c.topicName(req.Version >= 10, t.TopicID, t.Topic)
@@ -40,7 +40,7 @@ func offsetCommit(ctx context.Context, c *call, req *kmsg.OffsetCommitRequest) (
 	}
 	part := *req
 	part.Topics = denied
-	failed := group.Refuse(&part, kerr.TopicAuthorizationFailed).(*kmsg.OffsetCommitResponse)
+	failed := group.ErrorResponse(&part, kerr.TopicAuthorizationFailed).(*kmsg.OffsetCommitResponse)
 	if len(allowed) == 0 {
 		return failed, nil
 	}

@@ -52,7 +52,7 @@ func offsetFetch(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (km
 // names them, and are omitted if it asks for all topics.
 func fetchOffsets(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest, id string) (kmsg.Response, error) {
 	if !c.allowed(acl.Describe, acl.Group, id) {
-		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	if c.opts.Authorizer == nil {
 		return c.groups(ctx, req)

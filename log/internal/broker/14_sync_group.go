@@ -31,7 +31,7 @@ func init() {
 
 func syncGroup(ctx context.Context, c *call, req *kmsg.SyncGroupRequest) (kmsg.Response, error) {
 	if req.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
-		return group.Refuse(req, kerr.InconsistentGroupProtocol), nil
+		return group.ErrorResponse(req, kerr.InconsistentGroupProtocol), nil
 	}
 	return c.groupsFor(ctx, acl.Read, req.Group, req)
 }

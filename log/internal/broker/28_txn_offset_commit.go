@@ -32,9 +32,9 @@ func init() {
 func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
 	switch {
 	case !c.allowed(acl.Write, acl.TransactionalID, req.TransactionalID):
-		return group.Refuse(req, kerr.TransactionalIDAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.TransactionalIDAuthorizationFailed), nil
 	case !c.allowed(acl.Read, acl.Group, req.Group):
-		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) (string, bool) {
 		return c.topicName(req.Version >= 6, t.TopicID, t.Topic)
@@ -44,7 +44,7 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 	}
 	part := *req
 	part.Topics = denied
-	failed := group.Refuse(&part, kerr.TopicAuthorizationFailed).(*kmsg.TxnOffsetCommitResponse)
+	failed := group.ErrorResponse(&part, kerr.TopicAuthorizationFailed).(*kmsg.TxnOffsetCommitResponse)
 	if len(allowed) == 0 {
 		return failed, nil
 	}
@@ -76,7 +76,7 @@ func commitInTxn(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequest)
 		if !errors.As(err, &code) {
 			return nil, err
 		}
-		return group.Refuse(req, code), nil
+		return group.ErrorResponse(req, code), nil
 	}
 	defer release()
 	return c.groups(ctx, req)
@@ -100,7 +100,7 @@ func anyExists(c *call, req *kmsg.TxnOffsetCommitRequest) bool {
 
 // failUnknownPartitions answers a commit for partitions that do not exist.
 func failUnknownPartitions(c *call, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
-	resp := group.Refuse(req, kerr.UnknownTopicOrPartition).(*kmsg.TxnOffsetCommitResponse)
+	resp := group.ErrorResponse(req, kerr.UnknownTopicOrPartition).(*kmsg.TxnOffsetCommitResponse)
 	for i, rt := range resp.Topics {
 		if _, unknown := c.topic(req.Version >= 6, rt.TopicID, rt.Topic); unknown == kerr.UnknownTopicID {
 			for j := range rt.Partitions {

@@ -24,7 +24,7 @@ func init() {
 
 func offsetDelete(ctx context.Context, c *call, req *kmsg.OffsetDeleteRequest) (kmsg.Response, error) {
 	if !c.allowed(acl.Delete, acl.Group, req.Group) {
-		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.OffsetDeleteRequestTopic) (string, bool) { return t.Topic, true })
 	part := *req

@@ -31,11 +31,11 @@ func init() {
 
 func consumerGroupHeartbeat(ctx context.Context, c *call, req *kmsg.ConsumerGroupHeartbeatRequest) (kmsg.Response, error) {
 	if !c.allowed(acl.Read, acl.Group, req.Group) {
-		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	for _, topic := range req.SubscribedTopicNames {
 		if !c.allowed(acl.Describe, acl.Topic, topic) {
-			return group.Refuse(req, kerr.TopicAuthorizationFailed), nil
+			return group.ErrorResponse(req, kerr.TopicAuthorizationFailed), nil
 		}
 	}
 	return c.groups(ctx, req)

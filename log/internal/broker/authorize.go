@@ -52,7 +52,7 @@ func (c *call) allowedOnAny(op acl.Operation, kind acl.ResourceType) bool {
 
 // authorizedOperations returns the caller's permissions as the protocol's bit field.
 func (c *call) authorizedOperations(kind acl.ResourceType, name string) int32 {
-	rights := acl.Meaningful(kind)
+	rights := acl.Supported(kind)
 	if a := c.opts.Authorizer; a != nil {
 		rights &= a.Rights(c.image().ACLs(), c.subject(), kind, name)
 	}

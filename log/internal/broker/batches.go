@@ -42,7 +42,7 @@ func checkBatch(b []byte, r *batchRules, version int16) (record.Header, error) {
 		return h, meta.Errorf(kerr.CorruptMessage, "%v", err)
 	case h.Size() != len(b):
 		return h, meta.Errorf(kerr.InvalidRecord, "there must be exactly one record batch for each partition; this one says %d bytes of %d", h.Size(), len(b))
-	case h.Codec() == record.Zstd && version < 7:
+	case h.Codec() == record.Zstd && version < 7 && !h.Control():
 		return h, meta.Errorf(kerr.UnsupportedCompressionType, "zstd requires Produce version 7, not %d", version)
 	}
 	if err := storage.CheckClientHeader(&h); err != nil {

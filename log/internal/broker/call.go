@@ -100,7 +100,7 @@ func (c *call) groups(ctx context.Context, req kmsg.Request) (resp kmsg.Response
 // groupsFor authorizes op on one group, then calls groups.
 func (c *call) groupsFor(ctx context.Context, op acl.Operation, id string, req kmsg.Request) (kmsg.Response, error) {
 	if !c.allowed(op, acl.Group, id) {
-		return group.Refuse(req, kerr.GroupAuthorizationFailed), nil
+		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	return c.groups(ctx, req)
 }

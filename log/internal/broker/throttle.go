@@ -37,7 +37,7 @@ func (c *call) uncharged(f func()) {
 
 // fetchLimit caps a Fetch so that it incurs at most a few seconds of throttling.
 func (c *call) fetchLimit(limit int) int {
-	if most, ok := c.image().Quotas().Most(quota.ConsumerByteRate, c.Caller.QuotaClient()); ok && most < float64(limit) {
+	if most, ok := c.image().Quotas().Burst(quota.ConsumerByteRate, c.Caller.QuotaClient()); ok && most < float64(limit) {
 		return int(most)
 	}
 	return limit

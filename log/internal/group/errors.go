@@ -36,9 +36,11 @@ func errorCode(err error) int16 {
 	return k.Code
 }
 
-// Refuse returns the error response for a request that the broker rejects without calling
+// ErrorResponse returns the error response for a request that the broker rejects without calling
 // the coordinator. See errorResponse.
-func Refuse(req kmsg.Request, err *kerr.Error) kmsg.Response { return errorResponse(req, err.Code) }
+func ErrorResponse(req kmsg.Request, err *kerr.Error) kmsg.Response {
+	return errorResponse(req, err.Code)
+}
 
 // errorResponse returns a response with code in every field where clients of that version
 // look for it. A batched request must name exactly one group.

@@ -117,8 +117,8 @@ func (l *Limiter) Refund(t *Table, key Key, c Client, amount float64) {
 	}
 }
 
-// Most returns the client's burst size, or false if it has no quota.
-func (t *Table) Most(key Key, c Client) (float64, bool) {
+// Burst returns the client's burst size, or false if it has no quota.
+func (t *Table) Burst(key Key, c Client) (float64, bool) {
 	rate, _, ok := t.Find(key, c)
 	return rate * burst, ok
 }

@@ -22,9 +22,9 @@ func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	e.user = user
 	switch {
 	case user == "" || password == "":
-		return nil, fmt.Errorf("%w: the user or the password is empty", ErrRefused)
+		return nil, fmt.Errorf("%w: the user or the password is empty", ErrInvalidCredentials)
 	case as != "" && as != user:
-		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrRefused)
+		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrInvalidCredentials)
 	}
 	if err := e.server.deriving.acquire(ctx, e.address); err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func (e *Exchange) plain(ctx context.Context, token []byte) ([]byte, error) {
 	m := e.server.strongest(user)
 	c := e.server.find(user, m)
 	if !c.matches(m, password) {
-		return nil, ErrRefused
+		return nil, ErrInvalidCredentials
 	}
 	return nil, nil
 }

@@ -24,9 +24,9 @@ import (
 )
 
 var (
-	// ErrRefused means that the user, password or proof is wrong. One error covers all three
+	// ErrInvalidCredentials means that the user, password or proof is wrong. One error covers all three
 	// to prevent user enumeration.
-	ErrRefused = errors.New("invalid credentials")
+	ErrInvalidCredentials = errors.New("invalid credentials")
 	// ErrMalformed means that a token violates the mechanism's syntax.
 	ErrMalformed = errors.New("malformed SASL token")
 )
@@ -125,7 +125,7 @@ type Exchange struct {
 }
 
 // Step consumes the client's next token and returns the response, which may be empty. An
-// error ends the exchange. It wraps ErrRefused or ErrMalformed or, if the token was not
+// error ends the exchange. It wraps ErrInvalidCredentials or ErrMalformed or, if the token was not
 // checked, ErrBusy or ctx's cause.
 func (e *Exchange) Step(ctx context.Context, token []byte) (challenge []byte, err error) {
 	step := e.next
@@ -143,9 +143,9 @@ func (e *Exchange) Step(ctx context.Context, token []byte) (challenge []byte, er
 // Done reports whether the exchange is over. If no Step failed, User is authenticated.
 func (e *Exchange) Done() bool { return e.next == nil }
 
-// Looked returns when the check of the last token began, after any queueing. Its duration
+// CheckedAt returns when the check of the last token began, after any queueing. Its duration
 // depends on the credential, so callers time the delay of a failure from here.
-func (e *Exchange) Looked() time.Time { return e.looked }
+func (e *Exchange) CheckedAt() time.Time { return e.looked }
 
 // User returns the name that the client claims, or "" if not yet known. It is
 // authenticated only once the exchange is done without error.

@@ -34,7 +34,7 @@ func (e *Exchange) scramFirst(_ context.Context, token []byte) ([]byte, error) {
 	}
 	e.user = first.user
 	if first.authzid != "" && first.authzid != first.user {
-		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrRefused)
+		return nil, fmt.Errorf("%w: the authorization ID must match the user", ErrInvalidCredentials)
 	}
 	c := e.server.find(first.user, e.mechanism)
 	st := &e.scram
@@ -58,20 +58,20 @@ func (e *Exchange) scramFinal(_ context.Context, token []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the channel binding does not match the first message", ErrMalformed)
 	}
 	if !strings.HasSuffix(final.nonce, st.nonce) {
-		return nil, fmt.Errorf("%w: the nonce does not match this exchange", ErrRefused)
+		return nil, fmt.Errorf("%w: the nonce does not match this exchange", ErrInvalidCredentials)
 	}
 	m := e.mechanism
 	message := st.first.bare + "," + st.challenge + "," + final.withoutProof
 	signature := m.hmac(st.credential.StoredKey, message)
 	if len(final.proof) != len(signature) {
-		return nil, ErrRefused
+		return nil, ErrInvalidCredentials
 	}
 	clientKey := make([]byte, len(signature))
 	subtle.XORBytes(clientKey, signature, final.proof)
 	h := m.hash()()
 	h.Write(clientKey)
 	if subtle.ConstantTimeCompare(h.Sum(nil), st.credential.StoredKey) != 1 {
-		return nil, ErrRefused
+		return nil, ErrInvalidCredentials
 	}
 	return []byte("v=" + base64.StdEncoding.EncodeToString(m.hmac(st.credential.ServerKey, message))), nil
 }

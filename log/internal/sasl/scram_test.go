@@ -141,7 +141,7 @@ func TestScram(t *testing.T) {
 			{user: "alice", password: "wonder land", final: func(n string) string { return n + "x" }},
 		} {
 			c.m = m
-			if _, err := c.run(t, s); !errors.Is(err, ErrRefused) {
+			if _, err := c.run(t, s); !errors.Is(err, ErrInvalidCredentials) {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}

@@ -193,7 +193,7 @@ func (l *login) step(ctx context.Context, token []byte, now time.Time) (challeng
 		return challenge, false, err
 	}
 	if l.user != "" && l.user != l.exchange.User() {
-		return nil, false, fmt.Errorf("%w: user %q cannot become %q on one connection", sasl.ErrRefused, l.user, l.exchange.User())
+		return nil, false, fmt.Errorf("%w: user %q cannot become %q on one connection", sasl.ErrInvalidCredentials, l.user, l.exchange.User())
 	}
 	l.state, l.since = loginDone, now
 	l.user, l.mechanism = l.exchange.User(), l.exchange.Mechanism()
@@ -215,7 +215,7 @@ func (l *login) failed(ctx context.Context, caller *Caller, err error) string {
 	user, m := l.exchange.User(), l.exchange.Mechanism()
 	l.srv.logLogin(caller, err, "user", wire.Shorten(user), "by", m.String())
 	l.srv.loginLimiter.failed(l.subnet, time.Now())
-	sleep(failureDelay-time.Since(l.exchange.Looked())%failureDelay, ctx.Done(), nil)
+	sleep(failureDelay-time.Since(l.exchange.CheckedAt())%failureDelay, ctx.Done(), nil)
 	if errors.Is(err, sasl.ErrMalformed) {
 		return err.Error()
 	}

@@ -138,7 +138,7 @@ func TestLoginKeepsItsTime(t *testing.T) {
 	if err := l.handshake(1, "PLAIN", "", now); err != nil {
 		t.Fatal(err)
 	}
-	if err := step("bob"); !errors.Is(err, sasl.ErrRefused) || l.user != "anna" {
+	if err := step("bob"); !errors.Is(err, sasl.ErrInvalidCredentials) || l.user != "anna" {
 		t.Errorf("anna becomes %q: %v", l.user, err)
 	}
 }
@@ -153,7 +153,7 @@ func TestFailuresTakeTheSameTime(t *testing.T) {
 			l.exchange = s.opts.SASL.Begin(sasl.Plain)
 			began := time.Now()
 			time.Sleep(hashing)
-			if l.failed(t.Context(), &Caller{}, sasl.ErrRefused); time.Since(began) != failureDelay {
+			if l.failed(t.Context(), &Caller{}, sasl.ErrInvalidCredentials); time.Since(began) != failureDelay {
 				t.Errorf("with %v of hashing a failure takes %v", hashing, time.Since(began))
 			}
 		}
@@ -168,14 +168,14 @@ func TestFailuresTakeTime(t *testing.T) {
 		l := s.newLogin(plainOnly)
 		l.exchange = s.opts.SASL.Begin(sasl.Plain)
 		began := time.Now()
-		text := l.failed(t.Context(), &Caller{}, sasl.ErrRefused)
+		text := l.failed(t.Context(), &Caller{}, sasl.ErrInvalidCredentials)
 		if took := time.Since(began); took != failureDelay || text == "" {
 			t.Errorf("%v, %q", took, text)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		began = time.Now()
-		if l.failed(ctx, &Caller{}, sasl.ErrRefused); time.Since(began) != 0 {
+		if l.failed(ctx, &Caller{}, sasl.ErrInvalidCredentials); time.Since(began) != 0 {
 			t.Errorf("a closing node waits %v", time.Since(began))
 		}
 	})

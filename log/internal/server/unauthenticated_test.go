@@ -110,8 +110,8 @@ func TestInconclusiveLogins(t *testing.T) {
 		err, want error
 	}{
 		{t.Context(), nil, nil},
-		{t.Context(), sasl.ErrRefused, nil},
-		{late, sasl.ErrRefused, nil}, // it was looked at in time
+		{t.Context(), sasl.ErrInvalidCredentials, nil},
+		{late, sasl.ErrInvalidCredentials, nil}, // it was looked at in time
 		{late, errAuthTimeout, errPasswordUnchecked},
 		{t.Context(), sasl.ErrBusy, sasl.ErrBusy},
 		{gone, context.Canceled, context.Canceled},
