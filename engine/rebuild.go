@@ -83,7 +83,7 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 			sinks[&discard] = &sharedSink{node: &discard, after: discardSink{}}
 		}
 	}
-	o.Graph, o.FS, o.StateDir = &g, vfs.NewMem(), "/replay"
+	o.Graph, o.FS, o.StateDir = &g, vfs.Memory(), "/replay"
 	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.emitted}
 	r.client, r.writer, r.member, r.last.names, r.sinks = p.client, log, p.member, p.last.names, sinks
 	r.loadProvisional(newSplitsLog())

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -28,7 +28,7 @@ func TestRestoreFrom(t *testing.T) {
 		{"older than those of a short retention", time.Minute, time.Minute, 0, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			store, err := statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Pipeline: "p", Partitions: 1}, MemoryBytes: 1 << 20})
+			store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Pipeline: "p", Partitions: 1}, MemoryBytes: 1 << 20})
 			if err != nil {
 				t.Fatal(err)
 			}

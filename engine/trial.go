@@ -79,7 +79,7 @@ func OpenTrial(ctx context.Context, o TrialOptions) (*Trial, error) {
 		return nil, err
 	}
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	if t.p, err = Open(Options{Graph: g, StateDir: "/state", FS: vfs.NewMem(), Parallelism: parallelism, Logger: logger}); err != nil {
+	if t.p, err = Open(Options{Graph: g, StateDir: "/state", FS: vfs.Memory(), Parallelism: parallelism, Logger: logger}); err != nil {
 		return nil, err
 	}
 	t.p.writer, t.p.member, t.p.exchangeBytes = t.log, &client.Generation{}, unbounded
@@ -302,7 +302,7 @@ func (t *Trial) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.options.FS = vfs.NewMem()
+	p.options.FS = vfs.Memory()
 	if err := p.loadEpoch(last); err != nil {
 		return err
 	}

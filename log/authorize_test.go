@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/record"
 )
@@ -22,7 +22,7 @@ func authorized(o *Options) { o.Authorize, o.SuperUsers = true, []string{"User:r
 // TestAuthorizationNeedsSomebody: a node that nobody could administrate does not start,
 // and does once somebody may alter the cluster.
 func TestAuthorizationNeedsSomebody(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	nobody := Options{DataDir: "data", FS: fs, Logger: discard(), Authorize: true}
 	if n, err := Open(t.Context(), nobody); err == nil || !strings.Contains(err.Error(), "--super-user") {
 		t.Fatalf("opened %v, %v", n, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -165,7 +165,7 @@ func compactAll(t *testing.T, n *Node) (removed int64) {
 // After a restart they know what they knew, and the open transaction can be ended.
 func TestCoordinatorsReadCompactedLogs(t *testing.T) {
 	rng := seeded(t)
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	s := n.Session(SessionOptions{})
 	topic := create(t, s, "t", 1)

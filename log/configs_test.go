@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -54,7 +54,7 @@ func change(w *wire, kind kmsg.ConfigResourceType, resource string, configs ...[
 // where a value comes from by its source and synonyms.
 func TestDefaultsForAllNodes(t *testing.T) {
 	const topic, broker = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	addr := serve(t, n)
 	own := "900"
@@ -128,7 +128,7 @@ func TestWhatIsNotSetCanBeRemoved(t *testing.T) {
 // they do anything else: refused, the tool ended there.
 func TestThrottleRatesAreKept(t *testing.T) {
 	const broker, rate = kmsg.ConfigResourceTypeBroker, "leader.replication.throttled.rate"
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	w := dial(t, serve(t, n))
 	if code := change(w, broker, "1", [2]string{rate, "5000"}, [2]string{"follower.replication.throttled.rate", "5000"}); code != 0 {

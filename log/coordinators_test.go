@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
 )
@@ -64,7 +64,7 @@ func remembered(t *testing.T, n *Node) []string {
 // A topic that gets the name of one that was deleted starts without a past, and keeps
 // what is committed for it from then on.
 func TestOffsetsGoWithTheirTopic(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	for range 20 {
 		commit(t, s, create(t, s, "t", 1), 7)
@@ -86,7 +86,7 @@ func TestOffsetsGoWithTheirTopic(t *testing.T) {
 
 // Also if the node was killed between the deletion and what follows from it.
 func TestOffsetsOfATopicThatIsGoneAtTheStart(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	s := n.Session(SessionOptions{})
 	commit(t, s, create(t, s, "t", 1), 7)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -45,7 +45,7 @@ func (l *ledger) snapshot() told {
 // epoch is used again.
 func TestPowerCuts(t *testing.T) {
 	rng := seeded(t)
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	first := openNode(t, fs)
 	create(t, first.Session(SessionOptions{}), "t", 4)
 	closeNode(t, first)
@@ -75,7 +75,7 @@ func TestPowerCuts(t *testing.T) {
 
 // liveAndCut lets clients work until so many appends are acknowledged, cuts the
 // power and returns what is on the disk and what was told before.
-func liveAndCut(t *testing.T, n *Node, fs *vfs.Mem, l *ledger, life int, enough int64, rng *rand.Rand) (*vfs.Mem, told) {
+func liveAndCut(t *testing.T, n *Node, fs *vfstest.Mem, l *ledger, life int, enough int64, rng *rand.Rand) (*vfstest.Mem, told) {
 	ctx, stop := context.WithCancel(within(t))
 	var wg sync.WaitGroup
 	var done atomic.Int64

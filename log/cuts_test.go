@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -31,7 +31,7 @@ var everyCut = flag.Bool("every-cut", false, "TestCutsAtEveryCall looks at every
 func TestCutsAtEveryCall(t *testing.T) {
 	for _, mode := range []Journal{JournalAuto, JournalOff, JournalOn} {
 		t.Run(string(mode), func(t *testing.T) {
-			w := &cutWorkload{t: t, rng: seeded(t), fs: vfs.NewMem(), mode: mode}
+			w := &cutWorkload{t: t, rng: seeded(t), fs: vfstest.NewMem(), mode: mode}
 			w.clones = rand.New(rand.NewPCG(w.rng.Uint64(), 1))
 			w.run(14)
 			for _, c := range w.cuts {
@@ -79,14 +79,14 @@ func (k *cutKnowledge) clone() cutKnowledge {
 // powerCut is a disk as a cut has left it, and what was known at that moment.
 type powerCut struct {
 	where string
-	disk  *vfs.Mem
+	disk  *vfstest.Mem
 	known cutKnowledge
 }
 
 type cutWorkload struct {
 	t    *testing.T
 	rng  *rand.Rand
-	fs   *vfs.Mem
+	fs   *vfstest.Mem
 	mode Journal
 	s    *Session
 	id   [16]byte
@@ -113,7 +113,7 @@ func (w *cutWorkload) run(steps int) {
 	awaitCoordinator(w.t, w.s, "g")
 	w.known = cutKnowledge{sent: map[string]bool{}, offset: -1}
 	w.begin()
-	w.fs.Inject(func(op vfs.Op, name string) error {
+	w.fs.Inject(func(op vfstest.Op, name string) error {
 		if op.Changes() {
 			w.cut(fmt.Sprintf("before %v of %s", op, name))
 		}

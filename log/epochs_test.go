@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -40,7 +40,7 @@ func TestLeaderEpochsAreFenced(t *testing.T) {
 // A client that has read further in an old epoch than it lasted is told where the
 // two logs part (KIP-595).
 func TestDivergingEpochs(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	old := openNode(t, fs)
 	addr := serve(t, old)
 	createTopic(t, addr, "t", 1, nil)

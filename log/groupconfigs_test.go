@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 const groupResource = kmsg.ConfigResourceTypeGroupConfig
@@ -37,7 +37,7 @@ func configResources(w *wire, kinds ...int8) (names []string) {
 // configs, so one group of slow members needed a longer session for every group of the
 // node. What is set for a group is what its members are told at their next heartbeat.
 func TestGroupsHaveConfigs(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	addr := serve(t, n)
 	createTopic(t, addr, "in", 1, nil)

@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 func TestGroupOptionsAreConfigsOfTheBroker(t *testing.T) {
-	n := openNode(t, vfs.NewMem(), func(o *Options) {
+	n := openNode(t, vfstest.NewMem(), func(o *Options) {
 		o.Groups = GroupOptions{MaxSize: 7, ConsumerSession: 3 * time.Second, ConsumerHeartbeat: 100 * time.Millisecond}
 	})
 	w := dial(t, serve(t, n))

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
@@ -88,7 +89,7 @@ func serve(t testing.TB, n *Node) string {
 // newNode is a node on a file system in memory and its address.
 func newNode(t testing.TB, change ...func(*Options)) (*Node, string) {
 	t.Helper()
-	n := openNode(t, vfs.NewMem(), change...)
+	n := openNode(t, vfstest.NewMem(), change...)
 	return n, serve(t, n)
 }
 

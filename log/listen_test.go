@@ -10,11 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 func TestListenRefusesATakenPort(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	l, err := n.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestListenRefusesATakenPort(t *testing.T) {
 
 // Without encryption and authentication a node must not be reachable by accident.
 func TestListenRefusesAddressesThatOthersReach(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	for _, addr := range []string{":0", "0.0.0.0:0", "[::]:0", "192.0.2.1:9092"} {
 		if _, err := n.Listen(addr); !errors.Is(err, ErrInsecure) {
 			t.Errorf("%s: %v", addr, err)
@@ -37,7 +37,7 @@ func TestListenRefusesAddressesThatOthersReach(t *testing.T) {
 	if _, err := n.Listen("no port"); err == nil {
 		t.Error("an address without a port")
 	}
-	open := openNode(t, vfs.NewMem(), func(o *Options) { o.Insecure = true })
+	open := openNode(t, vfstest.NewMem(), func(o *Options) { o.Insecure = true })
 	l, err := open.Listen("0.0.0.0:0")
 	if err != nil {
 		t.Fatalf("with Insecure: %v", err)
@@ -47,7 +47,7 @@ func TestListenRefusesAddressesThatOthersReach(t *testing.T) {
 
 // librdkafka takes whichever address of localhost it finds first.
 func TestLocalhostIsBothFamilies(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	l, err := n.Listen("localhost:0")
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestAdvertisedAddress(t *testing.T) {
 }
 
 func TestServeEndsWithItsContext(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() { served <- n.Serve(ctx, "127.0.0.1:0") }()

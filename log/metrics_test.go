@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/metrics"
 )
@@ -277,7 +277,7 @@ func TestLag(t *testing.T) {
 // BenchmarkScrape scrapes a node of a thousand partitions and a hundred groups that
 // have committed offsets of ten each, as text.
 func BenchmarkScrape(b *testing.B) {
-	n := openNode(b, vfs.NewMem())
+	n := openNode(b, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.TimeoutMillis = 60_000

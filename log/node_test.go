@@ -13,11 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
 func TestCloseTwiceAndReopen(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	cluster := n.ClusterID()
 	id := create(t, n.Session(SessionOptions{}), "t", 1)
@@ -42,7 +43,7 @@ func TestCloseTwiceAndReopen(t *testing.T) {
 }
 
 func TestAKilledNodeIsNotTakenForAClosedOne(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	create(t, n.Session(SessionOptions{}), "t", 1)
 	killed := openNode(t, fs.CrashClone(seeded(t)))
@@ -52,7 +53,7 @@ func TestAKilledNodeIsNotTakenForAClosedOne(t *testing.T) {
 }
 
 func TestOpenRefusesWhatIsNotItsOwn(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	check := func(what string, fs vfs.FS, o Options, words ...string) {
 		t.Helper()
@@ -88,7 +89,7 @@ func TestOpenRefusesWhatIsNotItsOwn(t *testing.T) {
 // kills the node in between.
 func TestATopicCreatedAgainAcrossKills(t *testing.T) {
 	rng := seeded(t)
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	ids := map[[16]byte]bool{}
 	for life := range 6 {
 		n, err := Open(t.Context(), Options{DataDir: "data", FS: fs, Logger: discard(), strict: true})
@@ -128,7 +129,7 @@ func TestATopicCreatedAgainAcrossKills(t *testing.T) {
 // The first sync that fails ends the node's promises: what waits gets an error, and
 // the owner is told once.
 func TestAFailedSyncIsFatalOnce(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	told := make(chan error, 3)
 	n, err := Open(t.Context(), Options{DataDir: "data", FS: fs, Logger: discard(), strict: true, Fatal: func(err error) { told <- err }})
 	if err != nil {
@@ -138,8 +139,8 @@ func TestAFailedSyncIsFatalOnce(t *testing.T) {
 	s := n.Session(SessionOptions{})
 	id := create(t, s, "t", 2)
 	eio := errors.New("input/output error")
-	fs.Inject(func(op vfs.Op, _ string) error {
-		if op == vfs.OpSyncData {
+	fs.Inject(func(op vfstest.Op, _ string) error {
+		if op == vfstest.OpSyncData {
 			return eio
 		}
 		return nil
@@ -173,7 +174,7 @@ func TestCloseOfAFailedNode(t *testing.T) {
 	eio := &fs.PathError{Op: "sync", Path: "somewhere", Err: syscall.EIO}
 	for _, c := range []struct{ name, dir string }{{"log", "topics"}, {"metadata", metadataDir}} {
 		t.Run(c.name, func(t *testing.T) {
-			disk := vfs.NewMem()
+			disk := vfstest.NewMem()
 			failed := make(chan error, 1)
 			n, err := Open(t.Context(), Options{DataDir: "data", FS: disk, Logger: discard(), Journal: JournalOff, Fatal: func(err error) { failed <- err }})
 			if err != nil {
@@ -181,8 +182,8 @@ func TestCloseOfAFailedNode(t *testing.T) {
 			}
 			s := n.Session(SessionOptions{})
 			id := create(t, s, "t", 2)
-			disk.Inject(func(op vfs.Op, name string) error {
-				if op == vfs.OpSyncData && strings.Contains(name, "/"+c.dir+"/") {
+			disk.Inject(func(op vfstest.Op, name string) error {
+				if op == vfstest.OpSyncData && strings.Contains(name, "/"+c.dir+"/") {
 					return eio
 				}
 				return nil
@@ -213,7 +214,7 @@ func TestCloseOfAFailedNode(t *testing.T) {
 // A full disk is told to producers in a way that makes them try again, and when
 // there is room again they succeed.
 func TestAFullDisk(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	s := n.Session(SessionOptions{})
 	id := create(t, s, "t", 1)
@@ -228,8 +229,8 @@ func TestAFullDisk(t *testing.T) {
 	if code := send(); code != 0 {
 		t.Fatalf("error %d", code)
 	}
-	fs.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpWrite && strings.Contains(name, "topics") {
+	fs.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpWrite && strings.Contains(name, "topics") {
 			return fmt.Errorf("write %s: %w", name, syscall.ENOSPC)
 		}
 		return nil
@@ -247,7 +248,7 @@ func TestAFullDisk(t *testing.T) {
 }
 
 func TestCloseEndsWhatWaits(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	awaitCoordinator(t, s, "g")
 	// The second member of a rebalance waits for the first, which never comes.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
@@ -22,7 +22,7 @@ func TestConnectionsLeaveFilesForTheDisk(t *testing.T) {
 		{1024, 4096, 512, 256, 128, 1},
 		{10, 4096, 5, 2, 1, 2},
 	} {
-		o := Options{DataDir: "data", FS: vfs.NewMem(), Logger: out.logger(), MaxConnections: c.given}
+		o := Options{DataDir: "data", FS: vfstest.NewMem(), Logger: out.logger(), MaxConnections: c.given}
 		o.setDefaults()
 		var disk storage.Options
 		budgetOpenFiles(c.limit, &o, &disk)

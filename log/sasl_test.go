@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // mechanisms are a client's for a user.
@@ -39,7 +39,7 @@ var everyMechanism = &SASLOptions{Mechanisms: []string{"SCRAM-SHA-512", "SCRAM-S
 func saslNode(t *testing.T, change ...func(*Options)) (*Node, *logged) {
 	t.Helper()
 	seen := newLogged()
-	n := openNode(t, vfs.NewMem(), append([]func(*Options){func(o *Options) { o.Logger = seen.logger() }}, change...)...)
+	n := openNode(t, vfstest.NewMem(), append([]func(*Options){func(o *Options) { o.Logger = seen.logger() }}, change...)...)
 	if added, err := n.AddUser(t.Context(), "anna", "correct horse"); err != nil || !added {
 		t.Fatal(added, err)
 	}
@@ -312,7 +312,7 @@ func TestUsersOverTheWire(t *testing.T) {
 
 // TestUsersStay over a restart, and the first user is made once.
 func TestUsersStay(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	if _, err := n.AddUser(t.Context(), "anna", "one"); err != nil {
 		t.Fatal(err)
@@ -388,7 +388,7 @@ func TestKcat(t *testing.T) {
 func TestNobodyCanComeIn(t *testing.T) {
 	const said = "nobody can authenticate yet"
 	seen := newLogged()
-	n := openNode(t, vfs.NewMem(), func(o *Options) { o.Logger = seen.logger() })
+	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.Logger = seen.logger() })
 	serveOn(t, n, ListenerOptions{})
 	if strings.Contains(seen.String(), said) {
 		t.Error("of a listener without SASL")
@@ -421,7 +421,7 @@ func TestPasswordsGuardNothing(t *testing.T) {
 		{listeners: []ListenerOptions{{}, password}, authorize: true},
 	} {
 		seen := newLogged()
-		n := openNode(t, vfs.NewMem(), func(o *Options) {
+		n := openNode(t, vfstest.NewMem(), func(o *Options) {
 			o.Logger, o.Authorize = seen.logger(), c.authorize
 			if c.authorize {
 				o.SuperUsers = []string{"User:admin"}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -73,7 +73,7 @@ func sessionFetch(ctx context.Context, s *Session, req *kmsg.FetchRequest) (kmsg
 }
 
 func TestSessionProducesAndFetches(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{ClientID: "me"})
 	id := create(t, s, "t", 1)
 	batch := batchOf(record.Plain(), [2]string{"a", "1"})
@@ -97,7 +97,7 @@ func TestSessionProducesAndFetches(t *testing.T) {
 }
 
 func TestSessionRoutes(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	if _, err := s.Request(within(t), kmsg.NewPtrProduceRequest()); err == nil || !strings.Contains(err.Error(), "Broker") {
 		t.Errorf("Produce without a broker: %v", err)
@@ -117,7 +117,7 @@ func TestSessionRoutes(t *testing.T) {
 // Fetch waits until there is something, or the caller has waited enough, or the
 // node closes.
 func TestSessionFetchWaits(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	id := create(t, s, "t", 1)
 	long := func() *kmsg.FetchRequest {
@@ -171,7 +171,7 @@ func TestSessionFetchWaits(t *testing.T) {
 }
 
 func TestSessionsAreConcurrent(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	id := create(t, s, "t", 4)
 	var wg sync.WaitGroup
@@ -211,7 +211,7 @@ func TestSessionsAreConcurrent(t *testing.T) {
 // A group member that joins through a session keeps what it was given, though the
 // caller uses its bytes for something else then.
 func TestSessionLendsGroupBytes(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{ClientID: "member"})
 	ctx := within(t)
 	join := joinRequest("g", "")
@@ -251,7 +251,7 @@ func TestSessionLendsGroupBytes(t *testing.T) {
 
 // Errors of the protocol are in the response, as over the wire.
 func TestSessionErrorsAreCodes(t *testing.T) {
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	s := n.Session(SessionOptions{})
 	p, err := sessionProduce(within(t), s, produceRequest("", [16]byte{1}, batchOf(record.Plain(), [2]string{"a", "1"})))
 	if err != nil || p.ErrorCode != kerr.UnknownTopicID.Code {

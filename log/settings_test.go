@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // others are values of all settings that are not their defaults.
@@ -44,8 +44,8 @@ var others = map[string]string{
 // broker claimed to have been set. What is a default is told as one, and with what was
 // given the default is told that it stands before.
 func TestDescribeConfigsTellsWhatWasGivenAtTheStart(t *testing.T) {
-	plain := dial(t, serve(t, openNode(t, vfs.NewMem(), func(o *Options) { o.DefaultPartitions = 0 })))
-	given := dial(t, serve(t, openNode(t, vfs.NewMem(), func(o *Options) {
+	plain := dial(t, serve(t, openNode(t, vfstest.NewMem(), func(o *Options) { o.DefaultPartitions = 0 })))
+	given := dial(t, serve(t, openNode(t, vfstest.NewMem(), func(o *Options) {
 		for key, value := range others {
 			if err := o.Set(key, " "+value); err != nil {
 				t.Error(err)
@@ -109,7 +109,7 @@ func TestSettingsRefuseWhatCannotBe(t *testing.T) {
 }
 
 func TestSettingsHold(t *testing.T) {
-	w := dial(t, serve(t, openNode(t, vfs.NewMem(), func(o *Options) {
+	w := dial(t, serve(t, openNode(t, vfstest.NewMem(), func(o *Options) {
 		for _, kv := range [][2]string{{"transaction.max.timeout.ms", "60000"}, {"group.min.session.timeout.ms", "1000"}, {"group.max.session.timeout.ms", "8000"}} {
 			if err := o.Set(kv[0], kv[1]); err != nil {
 				t.Error(err)

@@ -15,14 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // TestTLS produces and consumes with TLS, and a megabyte of it in one fetch: a
 // response that leaves in pieces must come out as one.
 func TestTLS(t *testing.T) {
 	a := newAuthority(t)
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	addr := serveOn(t, n, ListenerOptions{TLS: a.server()})
 	cl := client(t, addr, kgo.DialTLSConfig(a.trusting()), kgo.ConsumeTopics("clicks"), kgo.AllowAutoTopicCreation())
 	values := make([]string, 20)
@@ -54,7 +54,7 @@ func TestTLS(t *testing.T) {
 func TestTLSRefusals(t *testing.T) {
 	a, otherCA := newAuthority(t), newAuthority(t)
 	seen := newLogged()
-	n := openNode(t, vfs.NewMem(), func(o *Options) { o.Logger = seen.logger() })
+	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.Logger = seen.logger() })
 	open, mutual := serveOn(t, n, ListenerOptions{TLS: a.server()}), serveOn(t, n, ListenerOptions{TLS: a.mutual(CertificatesRequire)})
 	plain := serve(t, n)
 	expired := otherCA.issue("expired", pkix.Name{CommonName: "late"}, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
@@ -91,7 +91,7 @@ func TestTLSRefusals(t *testing.T) {
 // TestCertificatesAreUsers: rights are those of whom the certificate names.
 func TestCertificatesAreUsers(t *testing.T) {
 	a := newAuthority(t)
-	n := openNode(t, vfs.NewMem(), func(o *Options) {
+	n := openNode(t, vfstest.NewMem(), func(o *Options) {
 		o.Authorize, o.SuperUsers = true, []string{"User:CN=anna,OU=Shop,O=Acme\\, Inc.", "User:anna"}
 	})
 	whole := serveOn(t, n, ListenerOptions{TLS: a.mutual(CertificatesRequire), Name: "whole"})
@@ -125,7 +125,7 @@ func TestCertificatesAreUsers(t *testing.T) {
 // certificate changes, none fails, and in the end it is the new one that they see.
 func TestCertificatesAreReplaced(t *testing.T) {
 	a := newAuthority(t)
-	n := openNode(t, vfs.NewMem())
+	n := openNode(t, vfstest.NewMem())
 	addr := serveOn(t, n, ListenerOptions{TLS: a.server()})
 	serial := func() (int64, error) {
 		nc, err := tls.Dial("tcp", addr, a.trusting())
@@ -165,7 +165,7 @@ func TestCertificatesAreReplaced(t *testing.T) {
 // stay.
 func TestHandshakesEnd(t *testing.T) {
 	a := newAuthority(t)
-	n := openNode(t, vfs.NewMem(), func(o *Options) { o.authTimeout = 50 * time.Millisecond })
+	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.authTimeout = 50 * time.Millisecond })
 	for _, o := range []ListenerOptions{{TLS: a.server()}, {SASL: &SASLOptions{}}} {
 		addr := serveOn(t, n, o)
 		dial(t, addr).closed()

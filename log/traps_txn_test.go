@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -117,7 +117,7 @@ func awaitState(w *wire, id, state string) {
 // ends what was open (what Kafka's tools call to force an abort). All of it works after
 // a restart, too.
 func TestAStuckTransactionIsFoundAndEnded(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	addr := serve(t, n)
 	createTopic(t, addr, "t", 1, nil)

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
@@ -26,9 +27,9 @@ import (
 
 // lived is a disk on which a node has made topics, as a kill and as a shutdown leave
 // it, and the topics' ids.
-func lived(t *testing.T) (killed, closed *vfs.Mem, ids map[string]meta.ID) {
+func lived(t *testing.T) (killed, closed *vfstest.Mem, ids map[string]meta.ID) {
 	t.Helper()
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	ids = map[string]meta.ID{}
 	for life := range 2 {
 		n := openNode(t, disk)
@@ -60,8 +61,8 @@ func mustVerify(t *testing.T, fsys vfs.FS) VerifyReport {
 // whose node was killed, with its metadata in Pebble's write-ahead log.
 func TestVerifyChangesNothing(t *testing.T) {
 	killed, closed, _ := lived(t)
-	for name, disk := range map[string]*vfs.Mem{"killed": killed, "closed": closed} {
-		disk.Inject(func(op vfs.Op, file string) error {
+	for name, disk := range map[string]*vfstest.Mem{"killed": killed, "closed": closed} {
+		disk.Inject(func(op vfstest.Op, file string) error {
 			if op.Changes() {
 				t.Errorf("%s: %s of %s", name, op, file)
 			}
@@ -86,17 +87,17 @@ func TestVerifyComparesMetadata(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name   string
-		disk   *vfs.Mem
-		change func(*vfs.Mem) error
+		disk   *vfstest.Mem
+		change func(*vfstest.Mem) error
 		kind   string
 		words  string
 	}{
-		{"lost", closed, func(m *vfs.Mem) error { return m.RemoveAll(dir("a0", 1)) }, storage.Damaged, `partition 1 of topic "a0" is missing`},
-		{"lost after a crash", killed, func(m *vfs.Mem) error { return m.RemoveAll(dir("a0", 1)) }, storage.Damaged, `partition 1 of topic "a0" is missing`},
-		{"lost, of a new topic", closed, func(m *vfs.Mem) error { return m.RemoveAll(dir("b1", 1)) }, storage.Damaged, `partition 1 of topic "b1" is missing`},
-		{"unknown", closed, func(m *vfs.Mem) error { return m.MkdirAll(path.Dir(dir("a0", 0)) + "/7") }, storage.Unknown, "knows no such partition"},
-		{"no metadata", closed, func(m *vfs.Mem) error { return m.RemoveAll("data/metadata") }, storage.Damaged, "metadata is missing"},
-		{"no metadata after a crash", killed, func(m *vfs.Mem) error { return m.RemoveAll("data/metadata") }, storage.Damaged, "metadata is missing"},
+		{"lost", closed, func(m *vfstest.Mem) error { return m.RemoveAll(dir("a0", 1)) }, storage.Damaged, `partition 1 of topic "a0" is missing`},
+		{"lost after a crash", killed, func(m *vfstest.Mem) error { return m.RemoveAll(dir("a0", 1)) }, storage.Damaged, `partition 1 of topic "a0" is missing`},
+		{"lost, of a new topic", closed, func(m *vfstest.Mem) error { return m.RemoveAll(dir("b1", 1)) }, storage.Damaged, `partition 1 of topic "b1" is missing`},
+		{"unknown", closed, func(m *vfstest.Mem) error { return m.MkdirAll(path.Dir(dir("a0", 0)) + "/7") }, storage.Unknown, "knows no such partition"},
+		{"no metadata", closed, func(m *vfstest.Mem) error { return m.RemoveAll("data/metadata") }, storage.Damaged, "metadata is missing"},
+		{"no metadata after a crash", killed, func(m *vfstest.Mem) error { return m.RemoveAll("data/metadata") }, storage.Damaged, "metadata is missing"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disk := c.disk.KillClone()
@@ -138,7 +139,7 @@ func TestVerifyComparesMetadata(t *testing.T) {
 	})
 
 	t.Run("of another cluster", func(t *testing.T) {
-		other := vfs.NewMem()
+		other := vfstest.NewMem()
 		closeNode(t, openNode(t, other))
 		b, err := vfs.ReadFile(other, "data/node", 1<<20)
 		if err != nil {
@@ -178,7 +179,7 @@ func TestLostMetadataRefusesEveryStart(t *testing.T) {
 // of segments was then called damage.
 func TestARefusedStartIsNoShutdown(t *testing.T) {
 	killed, closed, _ := lived(t)
-	for name, disk := range map[string]*vfs.Mem{"killed": killed, "closed": closed} {
+	for name, disk := range map[string]*vfstest.Mem{"killed": killed, "closed": closed} {
 		disk = disk.KillClone()
 		if err := disk.RemoveAll("data/metadata"); err != nil {
 			t.Fatal(err)
@@ -282,8 +283,8 @@ func treeOf(t *testing.T, dir string) map[string]string {
 // TestOpenSaysOnceWhatFailed: the disk fails while the node opens.
 func TestOpenSaysOnceWhatFailed(t *testing.T) {
 	_, disk, _ := lived(t)
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, ".log") && strings.Contains(name, "/"+metadataDir+"/") {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.HasSuffix(name, ".log") && strings.Contains(name, "/"+metadataDir+"/") {
 			return &fs.PathError{Op: "sync", Path: name, Err: syscall.EIO}
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 const benchRows = 4096
@@ -52,7 +52,7 @@ func benchBatches(distinct int, text bool) []*Keys {
 }
 
 func benchTask(b *testing.B) (*Store, *Task) {
-	s, err := Open(Options{FS: vfs.NewMem(), Dir: "/s", Identity: testIdentity, MemoryBytes: 4 << 30})
+	s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/s", Identity: testIdentity, MemoryBytes: 4 << 30})
 	if err != nil {
 		b.Fatal(err)
 	}

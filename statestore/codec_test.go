@@ -15,6 +15,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -23,7 +24,7 @@ var update = flag.Bool("update", false, "rewrite golden files")
 // identity file against those of released versions. A difference loses the state of
 // everyone who upgrades: raise a version and keep reading the old one instead.
 func TestFormatGolden(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := openStore(t, fsys)
 	defer s.Close()
 	task := restoreTask(t, s, []int32{0, 5}, &changelog{})
@@ -105,7 +106,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(append(appendNamespace(appendFamilyPrefix(nil, "op", spaceKV), -1), "k"...), []byte("\x01\x03ab"))
 	f.Add(appendNamespace(appendFamilyPrefix(nil, "op", spaceTimers), 0), []byte("\x01"))
 	f.Add([]byte{1, 0x82, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}, []byte{1})
-	s := openStore(f, vfs.NewMem())
+	s := openStore(f, vfstest.NewMem())
 	f.Cleanup(func() { s.Close() })
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		task, err := s.Task([]int32{0})

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // TestCrashLeavesAnEpochPrefix cuts the power at random calls of the file system
@@ -25,12 +25,12 @@ func TestCrashLeavesAnEpochPrefix(t *testing.T) {
 }
 
 func crashes(t *testing.T, rng *rand.Rand, slice int) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	var mu sync.Mutex
-	var clones []*vfs.Mem
+	var clones []*vfstest.Mem
 	var calls atomic.Int64
 	cutRng := rand.New(rand.NewPCG(rng.Uint64(), 1)) // guarded by mu
-	fsys.Inject(func(op vfs.Op, _ string) error {
+	fsys.Inject(func(op vfstest.Op, _ string) error {
 		calls.Add(1)
 		mu.Lock()
 		defer mu.Unlock()
@@ -82,7 +82,7 @@ func crashes(t *testing.T, rng *rand.Rand, slice int) {
 }
 
 // checkClone opens what a crash left and returns the epoch that it holds.
-func checkClone(t *testing.T, a *actor, clone *vfs.Mem, log *changelog, history map[uint64]map[modelKey]string, exact bool) uint64 {
+func checkClone(t *testing.T, a *actor, clone *vfstest.Mem, log *changelog, history map[uint64]map[modelKey]string, exact bool) uint64 {
 	t.Helper()
 	s := openStore(t, clone)
 	defer s.Close()
@@ -118,7 +118,7 @@ func checkClone(t *testing.T, a *actor, clone *vfs.Mem, log *changelog, history 
 // TestFullDisk: a flush onto a full disk says so, the task continues, and the next
 // flush works once there is space.
 func TestFullDisk(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := openStore(t, fsys)
 	defer s.Close()
 	log := &changelog{records: map[int32][]logRecord{}}
@@ -135,8 +135,8 @@ func TestFullDisk(t *testing.T) {
 	commitEpoch(t, task, log, 1)
 	var full atomic.Bool
 	full.Store(true)
-	fsys.Inject(func(op vfs.Op, _ string) error {
-		if full.Load() && (op == vfs.OpWrite || op == vfs.OpCreate) {
+	fsys.Inject(func(op vfstest.Op, _ string) error {
+		if full.Load() && (op == vfstest.OpWrite || op == vfstest.OpCreate) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -170,7 +170,7 @@ func TestFullDisk(t *testing.T) {
 // key that is gone already and the checkpoint skipped tables that are dropped, so the
 // key stayed on disk below the checkpoint's position, and a restart brought it back.
 func TestDropDuringCheckpoint(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := openStore(t, fsys)
 	log := &changelog{records: map[int32][]logRecord{}}
 	task := restoreTask(t, s, []int32{0}, log)

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 func TestCheckLayout(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := openStore(t, fsys)
 	log := &changelog{records: map[int32][]logRecord{}}
 	task := restoreTask(t, s, []int32{0, 1}, log)
@@ -25,7 +25,7 @@ func TestCheckLayout(t *testing.T) {
 	task.Release()
 	s.Close()
 
-	s = openStore(t, vfs.NewMem()) // another machine: the changelog alone
+	s = openStore(t, vfstest.NewMem()) // another machine: the changelog alone
 	defer s.Close()
 	task = restoreTask(t, s, []int32{0, 1}, log)
 	if err := task.View("op").CheckLayout(2, "sum"); err != nil {
@@ -75,7 +75,7 @@ func TestCheckLayout(t *testing.T) {
 // TestTablesRefuseOtherValues: a space that holds values of another layout is an
 // error that names the operator, not garbage.
 func TestTablesRefuseOtherValues(t *testing.T) {
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	task := restoreTask(t, s, []int32{0}, &changelog{})
 	key := append(appendNamespace(appendFamilyPrefix(nil, "op", 5), 0), "k"...)
@@ -111,7 +111,7 @@ func TestPositionFresh(t *testing.T) {
 
 // TestWipe: a wiped partition is gone from memory, disk and positions, and only it.
 func TestWipe(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := openStore(t, fsys)
 	defer s.Close()
 	log := &changelog{records: map[int32][]logRecord{}}

@@ -16,6 +16,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of random tests; 0 draws one")
@@ -396,7 +397,7 @@ func copyTask(t testing.TB, task *Task) *Task {
 		}
 	}
 	task.Release()
-	return restoreTask(t, openStore(t, vfs.NewMem()), task.Partitions(), entries)
+	return restoreTask(t, openStore(t, vfstest.NewMem()), task.Partitions(), entries)
 }
 
 // TestTaskAgainstModel does random things in random epochs that commit or abort,
@@ -405,7 +406,7 @@ func copyTask(t testing.TB, task *Task) *Task {
 func TestTaskAgainstModel(t *testing.T) {
 	rng := newRand(t)
 	for round := range 12 {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		s := openStore(t, fsys)
 		log := &changelog{records: map[int32][]logRecord{}}
 		all := []int32{0, 1, 2, 3, 4, 5}

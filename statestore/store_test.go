@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 func TestOpenRefusesWhatIsNotItsOwn(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := openStore(t, fsys)
 	if _, err := Open(Options{FS: fsys, Dir: "/state", Identity: testIdentity}); !errors.Is(err, vfs.ErrLocked) {
 		t.Errorf("a held directory: %v", err)
@@ -54,7 +55,7 @@ func TestOpenRefusesWhatIsNotItsOwn(t *testing.T) {
 }
 
 func TestTasksShareNoPartition(t *testing.T) {
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	a, err := s.Task([]int32{1, 0})
 	if err != nil {
@@ -78,7 +79,7 @@ func TestTasksShareNoPartition(t *testing.T) {
 // TestMemoryBudget fills a store beyond its budget: first the advice, then an error
 // that says what to do, and after the abort everything is as before.
 func TestMemoryBudget(t *testing.T) {
-	s, err := Open(Options{FS: vfs.NewMem(), Dir: "/state", Identity: testIdentity, MemoryBytes: 1 << 20})
+	s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/state", Identity: testIdentity, MemoryBytes: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,7 @@ func TestMemoryBudget(t *testing.T) {
 // TestAbortsLeaveNoGarbage: an epoch that aborts over and over, as a poison row makes
 // it, takes no more memory than one.
 func TestAbortsLeaveNoGarbage(t *testing.T) {
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	task := restoreTask(t, s, []int32{0}, &changelog{})
 	v := task.View("op")
@@ -152,7 +153,7 @@ func TestAbortsLeaveNoGarbage(t *testing.T) {
 // TestOverwritesAreCompacted: values written over and over leave garbage that is
 // cleared away between epochs, without harm to what lives.
 func TestOverwritesAreCompacted(t *testing.T) {
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	task := restoreTask(t, s, []int32{0}, &changelog{})
 	v := task.View("op")
@@ -179,7 +180,7 @@ func TestOverwritesAreCompacted(t *testing.T) {
 // TestFullStateComesBack: state that nearly fills the budget loads, from disk or from
 // the changelog, although it is there twice while it gets its layout.
 func TestFullStateComesBack(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := Options{FS: fsys, Dir: "/state", Identity: testIdentity, MemoryBytes: 1 << 20}
 	s, err := Open(o)
 	if err != nil {
@@ -203,7 +204,7 @@ func TestFullStateComesBack(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, disk := range []*vfs.Mem{fsys, vfs.NewMem()} {
+	for _, disk := range []*vfstest.Mem{fsys, vfstest.NewMem()} {
 		o.FS = disk
 		s, err := Open(o)
 		if err != nil {
@@ -227,7 +228,7 @@ func TestFullStateComesBack(t *testing.T) {
 // TestCheckpointOnADiskThatRefuses: a task that wrote its state back to a disk that takes
 // nothing waited for it forever, and the process did not end when it was told to.
 func TestCheckpointOnADiskThatRefuses(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s, err := Open(Options{FS: fsys, Dir: "/state", Identity: testIdentity, Logger: slog.New(slog.DiscardHandler), memTable: 8 << 20})
 	if err != nil {
 		t.Fatal(err)
@@ -241,8 +242,8 @@ func TestCheckpointOnADiskThatRefuses(t *testing.T) {
 		}
 	}
 	task.Commit()
-	fsys.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpCreate {
+	fsys.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpCreate {
 			return errors.New("no space left on device")
 		}
 		return nil

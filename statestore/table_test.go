@@ -8,14 +8,14 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // TestLargeTable counts a hundred thousand keys of all lengths, through growth, aborts
 // and batches that name a key several times, against a map.
 func TestLargeTable(t *testing.T) {
 	rng := newRand(t)
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	task := restoreTask(t, s, []int32{0, 1}, &changelog{})
 	ts, err := task.View("op").Tables(0, Layout{Words: 2})
@@ -105,7 +105,7 @@ func testFindAll(t *testing.T, table *Table, want map[string]uint64) {
 
 // TestUpsertFrom copies the keys of one table into another that has some of them.
 func TestUpsertFrom(t *testing.T) {
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	ts, err := restoreTask(t, s, []int32{0, 1}, &changelog{}).View("op").Tables(0, Layout{Words: 1})
 	if err != nil {
@@ -174,7 +174,7 @@ func TestUpsertFrom(t *testing.T) {
 // TestGrowBlob: a blob keeps its bytes, is padded with zeros, and is rolled back with its
 // epoch.
 func TestGrowBlob(t *testing.T) {
-	s := openStore(t, vfs.NewMem())
+	s := openStore(t, vfstest.NewMem())
 	defer s.Close()
 	task := restoreTask(t, s, []int32{0}, &changelog{})
 	ts, err := task.View("op").Tables(0, Layout{Words: 1, Blobs: 1})

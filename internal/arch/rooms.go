@@ -72,6 +72,7 @@ var House = []Room{
 	{"statestore", 20},
 
 	// Leaves.
+	{"internal/vfs/vfstest", 11},
 	{"operators/columnar", 10},
 	{"operators/spec", 10},
 	{"log/record", 10},
@@ -94,7 +95,8 @@ var Keepers = map[string][]string{
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
 	"github.com/santhosh-tekuri/jsonschema/v6": {},
 	// The log itself: whoever needs records speaks to a client.Cluster.
-	module + "/log": {"cli"},
+	module + "/log":                  {"cli"},
+	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }
 
 // free rooms may import any module.

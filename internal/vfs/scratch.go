@@ -13,6 +13,9 @@ import (
 	"time"
 )
 
+// pageSize is the unit in which a scratch copies on write.
+const pageSize = 4096
+
 // Scratch returns a copy-on-write overlay of dir in base that keeps all changes in memory.
 // With it a log can be opened and recovered for inspection only. Names outside dir do not
 // exist.
@@ -20,7 +23,7 @@ import (
 // It reads base lazily, so no other process may write there: Lock takes an existing lock in
 // base. Hard links in base appear as separate files.
 func Scratch(base FS, dir string) FS {
-	return &scratch{base: base, dir: dir, prefix: strings.TrimSuffix(clean(dir), "/"), root: &scratchNode{isDir: true, from: dir}}
+	return &scratch{base: base, dir: dir, prefix: strings.TrimSuffix(Clean(dir), "/"), root: &scratchNode{isDir: true, from: dir}}
 }
 
 type scratch struct {
@@ -48,7 +51,7 @@ type scratchNode struct {
 
 // lookup finds a node. Needs mu.
 func (s *scratch) lookup(op, name string) (*scratchNode, error) {
-	rest, inside := strings.CutPrefix(clean(name), s.prefix)
+	rest, inside := strings.CutPrefix(Clean(name), s.prefix)
 	if !inside || rest != "" && rest[0] != '/' {
 		return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 	}
@@ -99,7 +102,7 @@ func (n *scratchNode) set(name string, to *scratchNode) {
 // parent finds the directory of a name, the name within it, and what has that name now.
 // Needs mu.
 func (s *scratch) parent(op, name string) (dir *scratchNode, base string, now *scratchNode, err error) {
-	folder, base := path.Split(clean(name))
+	folder, base := path.Split(Clean(name))
 	if dir, err = s.lookup(op, folder); err != nil {
 		return nil, "", nil, err
 	}
@@ -230,7 +233,7 @@ func (s *scratch) Rename(oldname, newname string) error {
 func (s *scratch) MkdirAll(dir string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rest, _ := strings.CutPrefix(clean(dir), s.prefix)
+	rest, _ := strings.CutPrefix(Clean(dir), s.prefix)
 	n := s.root
 	for part := range strings.SplitSeq(strings.Trim(rest, "/"), "/") {
 		if part == "" {
@@ -289,7 +292,7 @@ func (s *scratch) Stat(name string) (fs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return memInfo{name: path.Base(clean(name)), isDir: n.isDir, size: n.size, mod: n.mod}, nil
+	return Info(name, n.isDir, n.size, n.mod), nil
 }
 
 // SyncDir implements FS.

@@ -20,30 +20,3 @@ func SyncAll(fs FS, dir string) error {
 
 // SyncAll implements AllSyncer.
 func (osFS) SyncAll(dir string) error { return syncVolume(dir) }
-
-// SyncAll implements AllSyncer. The hook of Inject sees an OpSyncDir.
-func (m *Mem) SyncAll(dir string) error {
-	if err := m.before(OpSyncDir, dir); err != nil {
-		return err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, change := range m.pending {
-		for _, e := range change {
-			set(e.dir.kept, e)
-		}
-	}
-	m.pending = nil
-	m.root.syncTree()
-	return nil
-}
-
-// syncTree makes the contents of all files below a directory durable.
-func (n *inode) syncTree() {
-	if !n.isDir {
-		n.content.sync()
-	}
-	for _, child := range n.names {
-		child.syncTree()
-	}
-}

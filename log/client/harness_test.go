@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
 )
 
@@ -85,7 +85,7 @@ func eachCluster(t *testing.T, need topics, f func(t *testing.T, cluster Cluster
 // openNode opens a node of the log on a disk in memory.
 func openNode(t *testing.T) *log.Node {
 	t.Helper()
-	n, err := log.Open(t.Context(), log.Options{DataDir: "data", FS: vfs.NewMem(), Logger: slog.New(slog.DiscardHandler)})
+	n, err := log.Open(t.Context(), log.Options{DataDir: "data", FS: vfstest.NewMem(), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
@@ -93,7 +93,7 @@ func benchAggregate(b *testing.B, window operatortest.Config, compute operatorte
 	plan := operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{
 		"by": "ad", "window": window, "compute": compute}}.Plan(b)
 	batches := benchInput(b, schema, distinct)
-	store, err := statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 16}, MemoryBytes: 8 << 30})
+	store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 16}, MemoryBytes: 8 << 30})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/testseed"
@@ -55,7 +55,7 @@ func TestMergeIsAdding(t *testing.T) {
 	schema := operatortest.Schema(t, eventSchema)
 	by := schema.Columns[:2]
 	c := everyCall(t, schema, by)
-	store, err := statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 4}})
+	store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 4}})
 	if err != nil {
 		t.Fatal(err)
 	}

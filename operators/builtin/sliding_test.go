@@ -8,7 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/testseed"
@@ -69,7 +69,7 @@ type slidingRun struct {
 func newSlidingRun(t *testing.T, plan *operators.Plan) *slidingRun {
 	r := &slidingRun{t: t}
 	var err error
-	if r.store, err = statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 4}}); err != nil {
+	if r.store, err = statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 4}}); err != nil {
 		t.Fatal(err)
 	}
 	if r.task, err = r.store.Task([]int32{0, 1, 2, 3}); err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
@@ -154,7 +154,7 @@ type trailingRun struct {
 func newTrailingRun(t *testing.T, window operatortest.Config) *trailingRun {
 	plan := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "key: int64"),
 		Config: operatortest.Config{"by": "key", "window": window, "compute": operatortest.Map{{"n", "count()"}}}}.Plan(t)
-	store, err := statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 1}})
+	store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -15,7 +15,7 @@ import (
 // A trial runs from open to a crash or the end of input, and reopens after each crash.
 
 // open opens the store on fsys, restores the state and creates the instances.
-func (tr *trial) open(fsys *vfs.Mem) {
+func (tr *trial) open(fsys *vfstest.Mem) {
 	tr.fsys = fsys
 	if tr.plan.Key == nil {
 		tr.instances = []*instance{{}}
@@ -137,7 +137,7 @@ func (tr *trial) crash() {
 	fsys := tr.fsys
 	switch tr.rng.IntN(3) {
 	case 0:
-		fsys = vfs.NewMem()
+		fsys = vfstest.NewMem()
 	case 1:
 		fsys = fsys.CrashClone(tr.rng)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -33,7 +33,7 @@ type trial struct {
 	streams []*stream
 	order   []int // of class arrival: the stream of each row, in the order of the list
 
-	fsys      *vfs.Mem
+	fsys      *vfstest.Mem
 	store     *statestore.Store
 	changelog map[int32][]change
 	epoch     uint64
@@ -58,7 +58,7 @@ func newTrial(t testing.TB, c Case, plan *operators.Plan, rng *rand.Rand) *trial
 		changelog: map[int32][]change{}, forwarded: columnar.MinTime}
 	tr.makeMonotonic()
 	tr.split()
-	tr.open(vfs.NewMem())
+	tr.open(vfstest.NewMem())
 	return tr
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
@@ -34,7 +34,7 @@ func testBrokerLogging(t testing.TB, logger *slog.Logger, limits server.Limits, 
 	rng := rand.New(rand.NewPCG(1, 2))
 	directory := meta.NewID(rng)
 	m, err := meta.Open(t.Context(), meta.Options{
-		FS: vfs.NewMem(), Dir: "meta", ClusterID: meta.NewID(rng), Directory: directory, Source: rng, Logger: testLogger(t),
+		FS: vfstest.NewMem(), Dir: "meta", ClusterID: meta.NewID(rng), Directory: directory, Source: rng, Logger: testLogger(t),
 	})
 	if err != nil {
 		t.Fatal(err)

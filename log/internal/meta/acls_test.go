@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
@@ -88,7 +88,7 @@ func TestACLsOfAnImage(t *testing.T) {
 }
 
 func TestMetaACLs(t *testing.T) {
-	m := openTest(t, vfs.NewMem())
+	m := openTest(t, vfstest.NewMem())
 	ctx := t.Context()
 	a, b := readsTopics("User:ada", "a"), readsTopics("User:ada", "b")
 	errs, err := m.CreateACLs(ctx, CreateACLs{Entries: []acl.Entry{a, b, a, {}}})

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 var (
@@ -40,11 +40,11 @@ func TestCrashIsNoDamage(t *testing.T) {
 }
 
 func crashLives(t *testing.T, rng *rand.Rand) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	may := []string{""} // the topics that there may be
 	for life := byte(1); life <= 6; life++ {
 		e := &end{how: []string{"power cut", "kill", "full disk"}[rng.IntN(3)], at: 1 + rng.Int64N(400), rng: rand.New(rand.NewPCG(rng.Uint64(), 4))}
-		disk.Inject(func(op vfs.Op, name string) error { return e.call(disk, op, name) })
+		disk.Inject(func(op vfstest.Op, name string) error { return e.call(disk, op, name) })
 		what := fmt.Sprintf("life %d, %s at call %d", life, e.how, e.at)
 		may = crashLife(t, disk, life, rng, what, may, e)
 		disk.Inject(nil)
@@ -66,10 +66,10 @@ type end struct {
 	calls atomic.Int64
 	came  atomic.Bool
 	open  atomic.Bool
-	left  atomic.Pointer[vfs.Mem] // the disk of the next life, nil if it is the same
+	left  atomic.Pointer[vfstest.Mem] // the disk of the next life, nil if it is the same
 }
 
-func (e *end) call(disk *vfs.Mem, op vfs.Op, name string) error {
+func (e *end) call(disk *vfstest.Mem, op vfstest.Op, name string) error {
 	n := e.calls.Add(1)
 	full := e.how == "full disk" && e.open.Load() && n >= e.at
 	if full {
@@ -84,7 +84,7 @@ func (e *end) call(disk *vfs.Mem, op vfs.Op, name string) error {
 			e.left.Store(disk.KillClone())
 		}
 	}
-	if full && (op == vfs.OpCreate || op == vfs.OpWrite || op == vfs.OpWriteAt || op == vfs.OpMkdirAll) {
+	if full && (op == vfstest.OpCreate || op == vfstest.OpWrite || op == vfstest.OpWriteAt || op == vfstest.OpMkdirAll) {
 		return &fs.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}
 	}
 	return nil
@@ -92,7 +92,7 @@ func (e *end) call(disk *vfs.Mem, op vfs.Op, name string) error {
 
 // crashLife opens, checks, makes and deletes topics until the end, and closes. It
 // returns what the next life may find.
-func crashLife(t *testing.T, disk *vfs.Mem, life byte, rng *rand.Rand, what string, may []string, e *end) []string {
+func crashLife(t *testing.T, disk *vfstest.Mem, life byte, rng *rand.Rand, what string, may []string, e *end) []string {
 	t.Helper()
 	o := testOptions(disk)
 	o.snapshotEvery = 5
@@ -181,9 +181,9 @@ func TestFullDiskAtTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO} {
-		for _, at := range []vfs.Op{vfs.OpCreate, vfs.OpWrite, vfs.OpSyncData} {
+		for _, at := range []vfstest.Op{vfstest.OpCreate, vfstest.OpWrite, vfstest.OpSyncData} {
 			clone := disk.KillClone()
-			clone.Inject(func(op vfs.Op, name string) error {
+			clone.Inject(func(op vfstest.Op, name string) error {
 				if op == at && strings.HasSuffix(name, tableSuffix) {
 					return &fs.PathError{Op: op.String(), Path: name, Err: errno}
 				}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 const metaDir = "data/metadata"
@@ -35,9 +36,9 @@ func damageSource(t *testing.T) *rand.Rand {
 
 // livedDisks are disks on which a node has lived three times and left tables, a
 // manifest with several records and a write-ahead log: shut down in order, and killed.
-func livedDisks(t *testing.T) map[string]*vfs.Mem {
+func livedDisks(t *testing.T) map[string]*vfstest.Mem {
 	t.Helper()
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	ctx := context.Background()
 	for life := byte(1); ; life++ {
 		o := testOptions(disk)
@@ -58,13 +59,13 @@ func livedDisks(t *testing.T) map[string]*vfs.Mem {
 			t.Fatal(err)
 		}
 		if life == 3 {
-			return map[string]*vfs.Mem{"killed": killed, "closed": disk}
+			return map[string]*vfstest.Mem{"killed": killed, "closed": disk}
 		}
 	}
 }
 
 // contentsOf are all files of the metadata directory.
-func contentsOf(t *testing.T, disk *vfs.Mem) map[string]string {
+func contentsOf(t *testing.T, disk *vfstest.Mem) map[string]string {
 	t.Helper()
 	names, err := disk.List(metaDir)
 	if err != nil {
@@ -81,7 +82,7 @@ func contentsOf(t *testing.T, disk *vfs.Mem) map[string]string {
 	return files
 }
 
-func replace(t *testing.T, disk *vfs.Mem, name string, b []byte) {
+func replace(t *testing.T, disk *vfstest.Mem, name string, b []byte) {
 	t.Helper()
 	if err := vfs.WriteFile(disk, metaDir+"/"+name, b); err != nil {
 		t.Fatal(err)
@@ -89,7 +90,7 @@ func replace(t *testing.T, disk *vfs.Mem, name string, b []byte) {
 }
 
 // imageOf opens the metadata and closes it again.
-func imageOf(disk *vfs.Mem) (fingerprint uint64, err error) {
+func imageOf(disk *vfstest.Mem) (fingerprint uint64, err error) {
 	m, err := Open(context.Background(), testOptions(disk))
 	if err != nil {
 		return 0, err
@@ -99,11 +100,11 @@ func imageOf(disk *vfs.Mem) (fingerprint uint64, err error) {
 }
 
 // verifyUnchanged is Verify, which must not change anything, nor try to.
-func verifyUnchanged(t *testing.T, disk *vfs.Mem) Report {
+func verifyUnchanged(t *testing.T, disk *vfstest.Mem) Report {
 	t.Helper()
 	before := contentsOf(t, disk)
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op.Changes() || op == vfs.OpLock {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op.Changes() || op == vfstest.OpLock {
 			t.Errorf("%s of %s by Verify", op, name)
 		}
 		return nil
@@ -177,7 +178,7 @@ func drawBits(rng *rand.Rand, size int) []int {
 }
 
 // flipBit flips one bit and reports whether it was found.
-func flipBit(t *testing.T, disk *vfs.Mem, name string, bit int, want uint64) (refused bool) {
+func flipBit(t *testing.T, disk *vfstest.Mem, name string, bit int, want uint64) (refused bool) {
 	t.Helper()
 	what := fmt.Sprintf("bit %d of byte %d of %s", bit%8, bit/8, name)
 	b := []byte(contentsOf(t, disk)[name])
@@ -271,7 +272,7 @@ func TestMissingFiles(t *testing.T) {
 // A node that began new metadata refused to continue once; at the start after that it
 // took all topics for strays.
 func TestLostMetadataIsNotBegunAnew(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	o := testOptions(disk)
 	o.Used = true
 	for range 2 {
@@ -338,7 +339,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 }
 
 // meddle changes a database behind everybody's back.
-func meddle(t *testing.T, disk *vfs.Mem, change func(*pebble.Batch)) {
+func meddle(t *testing.T, disk *vfstest.Mem, change func(*pebble.Batch)) {
 	t.Helper()
 	o, release := pebbleOptions(vfs.Pebble(disk), &pebbleLogger{logger: quiet})
 	defer release()
@@ -359,8 +360,8 @@ func meddle(t *testing.T, disk *vfs.Mem, change func(*pebble.Batch)) {
 // TestDiskThatCannotBeReadIsNotDamage: the bytes may be as they were written.
 func TestDiskThatCannotBeReadIsNotDamage(t *testing.T) {
 	disk := livedDisks(t)["killed"]
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpReadAt && strings.HasSuffix(name, ".sst") {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpReadAt && strings.HasSuffix(name, ".sst") {
 			return &fs.PathError{Op: "read", Path: name, Err: syscall.EIO}
 		}
 		return nil

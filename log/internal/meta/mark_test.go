@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 func TestMarkFormat(t *testing.T) {
@@ -85,10 +86,10 @@ func TestMarkIsNoTruth(t *testing.T) {
 
 	for _, c := range []struct {
 		name string
-		op   vfs.Op
-	}{{"made", vfs.OpCreate}, {"written", vfs.OpWriteAt}} {
+		op   vfstest.Op
+	}{{"made", vfstest.OpCreate}, {"written", vfstest.OpWriteAt}} {
 		clone := disk.KillClone()
-		clone.Inject(func(op vfs.Op, name string) error {
+		clone.Inject(func(op vfstest.Op, name string) error {
 			if op == c.op && strings.TrimSuffix(path.Base(name), vfs.TempSuffix) == markFile {
 				return &fs.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}
 			}

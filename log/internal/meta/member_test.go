@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/core"
 	"go.etcd.io/raft/v3"
 )
@@ -52,7 +52,7 @@ func featureRecord(n int) [][]byte {
 // TestSnapshotsBoundTheLog proposes through many snapshots and restarts; the image
 // is the same as without, and the log does not grow.
 func TestSnapshotsBoundTheLog(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	want := NewImage()
 	n := 0
 	for range 5 {
@@ -95,7 +95,7 @@ func TestSnapshotsBoundTheLog(t *testing.T) {
 }
 
 func TestMemberRefusesTokensOfOtherGenerations(t *testing.T) {
-	log, err := openPebbleLog(vfs.NewMem(), "m", false, quiet)
+	log, err := openPebbleLog(vfstest.NewMem(), "m", false, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestMemberRefusesTokensOfOtherGenerations(t *testing.T) {
 // TestUnknownEntryStopsTheNode lets a newer program write a record that this one
 // does not know, and opens the directory with this one.
 func TestUnknownEntryStopsTheNode(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	m := openTest(t, disk)
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func TestUnknownEntryStopsTheNode(t *testing.T) {
 }
 
 func TestOpenRefusesForeignMetadata(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	if err := openTest(t, disk).Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestOpenRefusesForeignMetadata(t *testing.T) {
 // TestFailedSyncIsFatal lets a sync of the raft log fail: Pebble's Commit says
 // nothing of it, so what is asked must not be told that it happened.
 func TestFailedSyncIsFatal(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	fatal := make(chan error, 10)
 	o := testOptions(disk)
 	o.Fatal = func(err error) { fatal <- err }
@@ -195,8 +195,8 @@ func TestFailedSyncIsFatal(t *testing.T) {
 		t.Fatal(err)
 	}
 	register(t, m, 1)
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(path.Base(name), ".log") {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.HasSuffix(path.Base(name), ".log") {
 			return &fs.PathError{Op: "sync", Path: name, Err: syscall.EIO}
 		}
 		return nil
@@ -225,11 +225,11 @@ func TestCrashAtEveryCall(t *testing.T) {
 	t.Logf("seed %d", seed)
 	for cut := int64(1); ; cut += 1 + cut/40 {
 		rng := rand.New(rand.NewPCG(seed, uint64(cut)))
-		disk := vfs.NewMem()
+		disk := vfstest.NewMem()
 		var calls atomic.Int64
 		var gone atomic.Bool // what is acknowledged from here on may be lost
-		var left atomic.Pointer[vfs.Mem]
-		disk.Inject(func(vfs.Op, string) error {
+		var left atomic.Pointer[vfstest.Mem]
+		disk.Inject(func(vfstest.Op, string) error {
 			if calls.Add(1) == cut {
 				gone.Store(true)
 				left.Store(disk.CrashClone(rng))
@@ -260,7 +260,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 
 // liveUntil creates, deletes and re-creates topics until the power is gone, and
 // returns those of which it knew before that they were there.
-func liveUntil(t *testing.T, disk *vfs.Mem, gone func() bool) map[string]ID {
+func liveUntil(t *testing.T, disk *vfstest.Mem, gone func() bool) map[string]ID {
 	ctx := context.Background()
 	acked := map[string]ID{}
 	m, err := Open(ctx, testOptions(disk))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -64,7 +65,7 @@ func createTopic(t *testing.T, m *Meta, name string, partitions int32) *Topic {
 }
 
 func TestFirstStart(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	m := openTest(t, fs)
 	if !m.Fresh() || m.Image().ClusterID() != testID(1) || m.Image().Feature(FeatureVersion) != 1 {
 		t.Fatalf("fresh %v, cluster %s, level %d", m.Fresh(), m.Image().ClusterID(), m.Image().Feature(FeatureVersion))
@@ -85,7 +86,7 @@ func TestFirstStart(t *testing.T) {
 }
 
 func TestRestartKeepsMetadataAndRaisesEpochs(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	ctx := context.Background()
 	m := openTest(t, fs)
 	first := register(t, m, 1)

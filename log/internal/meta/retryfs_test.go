@@ -11,20 +11,20 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // TestMetadataWaitsForAFile: Pebble panics, and with it the node, if there is no file left
 // when its write-ahead log is full.
 func TestMetadataWaitsForAFile(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	l, err := openPebbleLog(m, "metadata", false, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var refused atomic.Int64
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpCreate && refused.Add(1)%3 != 0 {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpCreate && refused.Add(1)%3 != 0 {
 			return fmt.Errorf("create %s: %w", name, syscall.EMFILE)
 		}
 		return nil

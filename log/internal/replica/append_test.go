@@ -7,14 +7,14 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/record"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func TestAppendRefuses(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a", meta.ConfigValue{Key: "max.message.bytes", Value: "200"})
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a", meta.ConfigValue{Key: "max.message.bytes", Value: "200"})
 	damaged := batch("x")
 	damaged[len(damaged)-1] ^= 1
 	for name, c := range map[string]struct {
@@ -47,7 +47,7 @@ func TestAppendRefuses(t *testing.T) {
 // TestAcknowledgementsLeaveInOrder appends from many goroutines, with different
 // wishes, while a sync ends whenever it likes.
 func TestAcknowledgementsLeaveInOrder(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a")
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
 	var mu sync.Mutex
 	var order []int64
 	var wg sync.WaitGroup
@@ -76,7 +76,7 @@ func TestAcknowledgementsLeaveInOrder(t *testing.T) {
 }
 
 func TestEnqueueKeepsOrder(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a")
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
 	done := make(chan int64, 300)
 	for i := range 300 {
 		p.Enqueue(batch(fmt.Sprint(i)), AppendOptions{Origin: FromCoordinator, Acks: AcksAll, LeaderEpoch: p.LeaderEpoch()}, func(r Result, err error) {

@@ -3,14 +3,14 @@ package replica
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
 // BenchmarkAppend is what a batch of 100 bytes costs on its way through the
 // partition: with acks=1 under the policy os, so that no sync is in it.
 func BenchmarkAppend(b *testing.B) {
-	n, err := openNode(vfs.NewMem(), storage.OS)
+	n, err := openNode(vfstest.NewMem(), storage.OS)
 	if err != nil {
 		b.Fatal(err)
 	}

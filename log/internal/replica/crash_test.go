@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 )
@@ -21,11 +21,11 @@ func TestTopicsAcrossCrashes(t *testing.T) {
 	t.Logf("seed %d", seed)
 	for cut := int64(1); ; cut += 1 + cut/25 {
 		var gone atomic.Bool // what is acknowledged from here on may be lost
-		var left atomic.Pointer[vfs.Mem]
+		var left atomic.Pointer[vfstest.Mem]
 		rng := rand.New(rand.NewPCG(seed, uint64(cut)))
 		disk := firstLife(t, rng)
 		var calls atomic.Int64
-		disk.Inject(func(op vfs.Op, _ string) error {
+		disk.Inject(func(op vfstest.Op, _ string) error {
 			if op.Changes() && calls.Add(1) == cut {
 				gone.Store(true)
 				left.Store(disk.CrashClone(rng))
@@ -44,8 +44,8 @@ func TestTopicsAcrossCrashes(t *testing.T) {
 }
 
 // firstLife leaves a disk with a topic "old", after a power cut or an orderly end.
-func firstLife(t *testing.T, rng *rand.Rand) *vfs.Mem {
-	disk := vfs.NewMem()
+func firstLife(t *testing.T, rng *rand.Rand) *vfstest.Mem {
+	disk := vfstest.NewMem()
 	n, err := openNode(disk, storage.Always)
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ type told struct {
 	epoch   int32    // in which it was written to
 }
 
-func fillTopics(t *testing.T, disk *vfs.Mem, gone func() bool) (k told) {
+func fillTopics(t *testing.T, disk *vfstest.Mem, gone func() bool) (k told) {
 	n, err := openNode(disk, storage.Always)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func fillTopics(t *testing.T, disk *vfs.Mem, gone func() bool) (k told) {
 	return k
 }
 
-func (k told) check(t *testing.T, cut int64, disk *vfs.Mem) {
+func (k told) check(t *testing.T, cut int64, disk *vfstest.Mem) {
 	n, err := openNode(disk, storage.Always)
 	if err != nil {
 		t.Fatalf("cut at call %d: %v", cut, err)

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/topicname"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func TestPartitionsFollowTheMetadata(t *testing.T) {
-	n := startNode(t, vfs.NewMem())
+	n := startNode(t, vfstest.NewMem())
 	for _, name := range []string{topicname.ConsumerOffsets, topicname.TransactionState} {
 		for i := range int32(meta.InternalPartitions) {
 			if _, err := n.manager.PartitionByName(name, i); err != nil {
@@ -63,7 +63,7 @@ func TestPartitionsFollowTheMetadata(t *testing.T) {
 // TestLeaderEpochRisesAtEachRestart restarts in order and by power cut, and finds
 // that no (epoch, offset) was used twice.
 func TestLeaderEpochRisesAtEachRestart(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	rng := rand.New(rand.NewPCG(1, 1))
 	for life := range int32(5) {
 		n, err := openNode(disk, storage.Always)
@@ -97,7 +97,7 @@ func TestLeaderEpochRisesAtEachRestart(t *testing.T) {
 }
 
 func TestCleanRestartIsRegistered(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	n := startNode(t, disk)
 	epoch := n.manager.Broker().Epoch
 	if err := n.close(); err != nil {
@@ -112,7 +112,7 @@ func TestCleanRestartIsRegistered(t *testing.T) {
 // TestUnknownDirectoriesGoToQuarantine leaves directories of topics that the
 // metadata does not know, and of one that it knows to be deleted.
 func TestUnknownDirectoriesGoToQuarantine(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := startNode(t, fs)
 	gone, err := n.createTopic("gone", 1)
 	if err != nil {
@@ -160,12 +160,12 @@ func TestUnknownDirectoriesGoToQuarantine(t *testing.T) {
 // TestDeletionHoldsUpNobody: while the files of 5000 partitions were removed, another
 // client waited 15 s for a new topic.
 func TestDeletionHoldsUpNobody(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := startNode(t, fs)
 	gone := n.newTopic(t, "gone").TopicID()
 	removing := make(chan struct{})
-	fs.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpRemoveAll && strings.Contains(name, gone.String()) {
+	fs.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpRemoveAll && strings.Contains(name, gone.String()) {
 			<-removing
 		}
 		return nil
@@ -189,7 +189,7 @@ func TestDeletionHoldsUpNobody(t *testing.T) {
 // the others work.
 func TestAMissingPartitionIsOutOfService(t *testing.T) {
 	for _, killed := range []bool{false, true} {
-		disk := vfs.NewMem()
+		disk := vfstest.NewMem()
 		n := startNode(t, disk)
 		topic, err := n.createTopic("a", 2)
 		if err != nil {
@@ -221,7 +221,7 @@ func TestAMissingPartitionIsOutOfService(t *testing.T) {
 // knows that its partitions have files.
 func TestANewPartitionIsMarkedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, err := openNode(vfs.NewMem(), storage.Always)
+		n, err := openNode(vfstest.NewMem(), storage.Always)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -252,14 +252,14 @@ func TestANewPartitionIsMarkedOnce(t *testing.T) {
 // is tried again without a restart.
 func TestAPartitionOpensOnceThereAreFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		n, err := openNode(fs, storage.Always)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer n.close()
-		fs.Inject(func(op vfs.Op, name string) error {
-			if op == vfs.OpCreate && strings.HasSuffix(name, ".log") {
+		fs.Inject(func(op vfstest.Op, name string) error {
+			if op == vfstest.OpCreate && strings.HasSuffix(name, ".log") {
 				return syscall.EMFILE
 			}
 			return nil
@@ -287,7 +287,7 @@ func TestAPartitionOpensOnceThereAreFiles(t *testing.T) {
 // TestLostMetadataRefusesTheStart removes the metadata under partitions: to begin a
 // new cluster would make everything there is unknown.
 func TestLostMetadataRefusesTheStart(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	if err := startNode(t, fs).close(); err != nil {
 		t.Fatal(err)
 	}
@@ -305,7 +305,7 @@ func TestLostMetadataRefusesTheStart(t *testing.T) {
 // changes while it is open.
 func TestRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, err := openNode(vfs.NewMem(), storage.Always)
+		n, err := openNode(vfstest.NewMem(), storage.Always)
 		if err != nil {
 			t.Fatal(err)
 		}

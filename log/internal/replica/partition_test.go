@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,13 +17,13 @@ import (
 // TestNothingUnsyncedIsShown holds every sync back: no reader sees the record, no
 // append that wants more than its order is acknowledged.
 func TestNothingUnsyncedIsShown(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	p := startNode(t, disk).newTopic(t, "a")
 	mustAppend(t, p, batch("synced"))
 	release := make(chan struct{})
 	syncing := make(chan struct{}, 100)
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.Contains(name, "topics") {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.Contains(name, "topics") {
 			syncing <- struct{}{}
 			<-release
 		}
@@ -68,12 +68,12 @@ func TestNothingUnsyncedIsShown(t *testing.T) {
 // TestDeletedTopicEndsWhatWaits deletes a topic under a waiting fetch, a waiting
 // append and an open queue.
 func TestDeletedTopicEndsWhatWaits(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	n := startNode(t, disk)
 	p := n.newTopic(t, "a")
 	release := make(chan struct{})
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.Contains(name, "topics") {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.Contains(name, "topics") {
 			<-release
 		}
 		return nil
@@ -118,14 +118,14 @@ func TestDeletedTopicEndsWhatWaits(t *testing.T) {
 // TestFailedSyncAcknowledgesNothing lets a sync fail: a caller that waits is told, or waits
 // on, but never hears that it is durable, and readers do not see it.
 func TestFailedSyncAcknowledgesNothing(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	n, err := openNode(disk, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := n.newTopic(t, "a")
-	disk.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.Contains(name, "topics") {
+	disk.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.Contains(name, "topics") {
 			return syscall.EIO
 		}
 		return nil
@@ -150,7 +150,7 @@ func TestFailedSyncAcknowledgesNothing(t *testing.T) {
 // TestMinInSyncAboveReplicas asks for more replicas in sync than the partition has. Producers
 // with acks=1 got their acknowledgement, and no reader ever saw a record.
 func TestMinInSyncAboveReplicas(t *testing.T) {
-	ctx, disk := t.Context(), vfs.NewMem()
+	ctx, disk := t.Context(), vfstest.NewMem()
 	n, err := openNode(disk, storage.Always)
 	if err != nil {
 		t.Fatal(err)

@@ -5,14 +5,14 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/record"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func TestAppendAndFetch(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a")
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
 	if r := mustAppend(t, p, batch("x", "y")); r.BaseOffset != 0 || r.LastOffset != 1 || r.AppendTimeMs != -1 {
 		t.Errorf("%+v", r)
 	}
@@ -47,7 +47,7 @@ func TestAppendAndFetch(t *testing.T) {
 
 // TestReadCommitted follows two transactions through their markers.
 func TestReadCommitted(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a")
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
 	marker := func(kind record.Marker, pid int64) {
 		t.Helper()
 		b := record.ControlBatch(record.Control{Marker: kind, CoordinatorEpoch: 1}, pid, 0, 1000)
@@ -91,7 +91,7 @@ func TestReadCommitted(t *testing.T) {
 }
 
 func TestOffsetsByTime(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a")
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
 	mustAppend(t, p, producerBatch(record.Plain(), 100, "a", "b", "c"))
 	mustAppend(t, p, producerBatch(record.Plain(), 50, "d"))
 	mustAppend(t, p, producerBatch(transactional(1, 0), 500, "e"))
@@ -114,7 +114,7 @@ func TestOffsetsByTime(t *testing.T) {
 }
 
 func TestDeleteRecords(t *testing.T) {
-	n := startNode(t, vfs.NewMem())
+	n := startNode(t, vfstest.NewMem())
 	p := n.newTopic(t, "a")
 	for range 5 {
 		mustAppend(t, p, batch("x", "y"))

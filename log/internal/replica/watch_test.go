@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // TestTenThousandWatches waits ten thousand times, stops half of them, and wakes
@@ -12,7 +12,7 @@ import (
 // for each call. (It once looked without waiting, and the race detector's run was
 // slow enough to see none.)
 func TestTenThousandWatches(t *testing.T) {
-	p := startNode(t, vfs.NewMem()).newTopic(t, "a")
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
 	const far, now = 10_000, 10_001
 	woken := make(chan int, 20_000)
 	watch := func(id int, offset int64, iso Isolation) *Watch {

@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
 func TestAppendStampsItsOwnCopy(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	mustAppend(t, l, plainBatch("first"))
 	for _, size := range []int{10, smallWrite + 1000} { // one write, and header and records apart
 		batch := plainBatch(strings.Repeat("x", size), "y")
@@ -36,7 +37,7 @@ func TestAppendStampsItsOwnCopy(t *testing.T) {
 }
 
 func TestAppendTime(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{AppendTime: true})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{AppendTime: true})
 	for _, size := range []int{10, smallWrite + 1000} {
 		ticket := mustAppend(t, l, plainBatch(strings.Repeat("x", size)))
 		if ticket.AppendTimeMs < 1_700_000_000_000 {
@@ -59,7 +60,7 @@ func TestAppendTime(t *testing.T) {
 }
 
 func TestAppendRefusesBadBatches(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{MaxBatchBytes: 5000})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{MaxBatchBytes: 5000})
 	flipped := plainBatch("x")
 	flipped[len(flipped)-1] ^= 1
 	stamped := record.Plain()
@@ -93,7 +94,7 @@ func TestAppendRefusesBadBatches(t *testing.T) {
 }
 
 func TestSeveralBatchesAtOnce(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	var batches []byte
 	for i := range 5 {
 		batches = append(batches, plainBatch(fmt.Sprint(i), strings.Repeat("y", i*smallWrite/3))...)
@@ -107,7 +108,7 @@ func TestSeveralBatchesAtOnce(t *testing.T) {
 }
 
 func TestReplicationKeepsOffsetsAndEpochs(t *testing.T) {
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	leader := openTestLog(t, n, Config{})
 	follower, err := n.OpenLog(topic, 1, Config{})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -295,7 +295,7 @@ func (m *cleanModel) continues(l *Log, now time.Time) error {
 type cleanRun struct {
 	t   *testing.T
 	rng *rand.Rand
-	fs  *vfs.Mem
+	fs  *vfstest.Mem
 	n   *node
 	l   *Log
 	m   *cleanModel
@@ -306,7 +306,7 @@ type cleanRun struct {
 }
 
 func newCleanRun(t *testing.T, rng *rand.Rand) *cleanRun {
-	r := &cleanRun{t: t, rng: rng, fs: vfs.NewMem(), m: newCleanModel(), now: time.Now(),
+	r := &cleanRun{t: t, rng: rng, fs: vfstest.NewMem(), m: newCleanModel(), now: time.Now(),
 		c: Config{SegmentBytes: 500 + rng.Int64N(2000), IndexInterval: 1 + rng.Int64N(500), DeleteRetention: time.Hour, Compact: true}, journal: rng.IntN(2) == 0}
 	r.reopen()
 	return r
@@ -448,14 +448,14 @@ func TestCleanCrash(t *testing.T) {
 		var failed error
 		var one sync.Mutex // the disk's other goroutines make calls, too, the last one perhaps late
 		over := false
-		r.fs.Inject(func(op vfs.Op, name string) error {
+		r.fs.Inject(func(op vfstest.Op, name string) error {
 			one.Lock()
 			defer one.Unlock()
 			if !op.Changes() || failed != nil || over {
 				return nil
 			}
 			cuts++
-			for _, clone := range []*vfs.Mem{r.fs.CrashClone(rng), r.fs.KillClone()} {
+			for _, clone := range []*vfstest.Mem{r.fs.CrashClone(rng), r.fs.KillClone()} {
 				if err := r.survives(clone); err != nil {
 					failed = fmt.Errorf("before %v of %s: %w", op, name, err)
 				}
@@ -473,7 +473,7 @@ func TestCleanCrash(t *testing.T) {
 	t.Logf("%d cuts", cuts)
 }
 
-func (r *cleanRun) survives(clone *vfs.Mem) error {
+func (r *cleanRun) survives(clone *vfstest.Mem) error {
 	n, err := tryDisk(clone, r.options)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -113,7 +114,7 @@ func expectDump(t *testing.T, l *Log, want string) {
 }
 
 func TestCleanKeepsTheLastOfEachKey(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openDisk(t, fs)
 	l := openTestLog(t, n, Config{Compact: true})
 	mustAppend(t, l, keyed(record.Plain(), "a", "1", "b", "1"))
@@ -153,7 +154,7 @@ func TestCleanKeepsTheLastOfEachKey(t *testing.T) {
 }
 
 func TestCleanTombstonesUntilTheirHorizon(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{Compact: true, DeleteRetention: time.Hour})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{Compact: true, DeleteRetention: time.Hour})
 	mustAppend(t, l, keyed(record.Plain(), "a", "1", "b", "1"))
 	mustAppend(t, l, keyed(record.Plain(), "a", "-"))
 	rollNow(t, l)
@@ -185,7 +186,7 @@ func TestCleanTombstonesUntilTheirHorizon(t *testing.T) {
 // them is left and its horizon has passed; of a producer the last batch and its
 // sequence stay, without records; an open transaction holds back what follows it.
 func TestCleanTransactions(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	n := openDisk(t, fs)
 	c := Config{Compact: true, DeleteRetention: time.Hour}
 	l := openTestLog(t, n, c)
@@ -255,7 +256,7 @@ func TestCleanTransactions(t *testing.T) {
 }
 
 // removeCaches removes everything that recovery can do without.
-func removeCaches(t *testing.T, fs *vfs.Mem) {
+func removeCaches(t *testing.T, fs *vfstest.Mem) {
 	t.Helper()
 	dir := "/data/" + topicsDir + "/" + TopicPartition{topic, 0}.String()
 	names, err := fs.List(dir)
@@ -273,7 +274,7 @@ func removeCaches(t *testing.T, fs *vfs.Mem) {
 
 // TestCleanInSeveralPasses: the map has room for a few keys only.
 func TestCleanInSeveralPasses(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem(), func(o *Options) { o.CleanerMemory = 1 }), Config{Compact: true, SegmentBytes: 30_000})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem(), func(o *Options) { o.CleanerMemory = 1 }), Config{Compact: true, SegmentBytes: 30_000})
 	last := map[string]int64{}
 	for i := range 4000 {
 		key := fmt.Sprint("key-", i*7%1900)
@@ -290,7 +291,7 @@ func TestCleanInSeveralPasses(t *testing.T) {
 }
 
 func TestCleanRemovesKeylessRecords(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	mustAppend(t, l, plainBatch("no", "key"))
 	mustAppend(t, l, keyed(record.Plain(), "a", "1"))
 	rollNow(t, l)
@@ -305,7 +306,7 @@ func TestCleanRemovesKeylessRecords(t *testing.T) {
 // TestCleanLeavesCleanSegmentsAlone: a segment without anything to remove is not
 // written.
 func TestCleanLeavesCleanSegmentsAlone(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{SegmentBytes: 200})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{SegmentBytes: 200})
 	for i := range 6 {
 		mustAppend(t, l, keyed(record.Plain(), fmt.Sprint("key-", i), strings.Repeat("v", 80)))
 	}
@@ -319,7 +320,7 @@ func TestCleanLeavesCleanSegmentsAlone(t *testing.T) {
 // is wrong about the room, it leaves the old segments and nothing else.
 func TestCleanOnAFullDisk(t *testing.T) {
 	for _, reserve := range []uint64{1, 64 << 10} {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		n := openDisk(t, fs, func(o *Options) { o.MinFreeBytes = reserve })
 		l := openTestLog(t, n, Config{})
 		for i := range 40 {
@@ -329,8 +330,8 @@ func TestCleanOnAFullDisk(t *testing.T) {
 		want := contents(t, l)
 		fs.Limit(fs.Used() + 70<<10)
 		if reserve == 1 {
-			fs.Inject(func(op vfs.Op, name string) error { // somebody else is faster
-				if op == vfs.OpWrite && strings.HasSuffix(name, cleanedSuffix) {
+			fs.Inject(func(op vfstest.Op, name string) error { // somebody else is faster
+				if op == vfstest.OpWrite && strings.HasSuffix(name, cleanedSuffix) {
 					return syscall.ENOSPC
 				}
 				return nil

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -27,7 +27,7 @@ func writeKeys(t *testing.T, l *Log, keys int, value string) {
 // enough, not what is too young, and in time what has waited too long.
 func TestCleanerGoesByTheConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := openDisk(t, vfs.NewMem())
+		n := openDisk(t, vfstest.NewMem())
 		open := func(partition int32, c Config) *Log {
 			c.Compact = true
 			l, err := n.OpenLog(topic, partition, c)
@@ -79,7 +79,7 @@ func TestCleanerGoesByTheConfiguration(t *testing.T) {
 // second, and closes the disk in the middle: it does not wait for the rest.
 func TestCleanerKeepsToItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		n := openDisk(t, fs, func(o *Options) { o.CleanerBytesPerSecond = 1 << 20 })
 		l := openTestLog(t, n, Config{Compact: true})
 		writeKeys(t, l, 16, strings.Repeat("v", 64<<10))
@@ -119,7 +119,7 @@ func TestCleanerKeepsToItsRate(t *testing.T) {
 // offsets rise, values of a key never go back, and nothing that is not there.
 func TestCleanBesideReadersAndWriters(t *testing.T) {
 	const total, keys = 3000, 20
-	n := openDisk(t, vfs.NewMem(), func(o *Options) { o.MaxOpenSegments = 2 })
+	n := openDisk(t, vfstest.NewMem(), func(o *Options) { o.MaxOpenSegments = 2 })
 	l := openTestLog(t, n, Config{SegmentBytes: 2000, IndexInterval: 200})
 	stop := make(chan struct{})
 	var wg, others sync.WaitGroup
@@ -217,7 +217,7 @@ func readForward(l *Log, to int64) error {
 // TestCleanLetsReadersFinish: a reader has opened a segment, with its index, when a
 // compaction replaces it and two more, and then reads to its end.
 func TestCleanLetsReadersFinish(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	l := openTestLog(t, openDisk(t, fs, func(o *Options) { o.MaxOpenSegments = 1 }), Config{IndexInterval: 1})
 	for i := range 3 {
 		writeKeys(t, l, 5, fmt.Sprint(i))

@@ -7,15 +7,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // countSyncs counts fdatasync calls on segments, each of which takes a while.
-func countSyncs(m *vfs.Mem, takes time.Duration) *atomic.Int64 {
+func countSyncs(m *vfstest.Mem, takes time.Duration) *atomic.Int64 {
 	var n atomic.Int64
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
 			n.Add(1)
 			time.Sleep(takes)
 		}
@@ -40,7 +40,7 @@ func TestPoliciesAndSyncs(t *testing.T) {
 	} {
 		t.Run(c.policy.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := vfs.NewMem()
+				m := vfstest.NewMem()
 				n := openDisk(t, m, func(o *Options) { o.Policy = c.policy })
 				l := openTestLog(t, n, Config{})
 				var told atomic.Int64
@@ -71,7 +71,7 @@ func TestPoliciesAndSyncs(t *testing.T) {
 // TestOneSyncForManyAppends: what is appended during a sync shares the next one.
 func TestOneSyncForManyAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		l := openTestLog(t, openDisk(t, m), Config{})
 		syncs := countSyncs(m, 10*time.Millisecond)
 		for range 100 {
@@ -88,7 +88,7 @@ func TestOneSyncForManyAppends(t *testing.T) {
 // one sync.
 func TestFilesAreSyncedSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n := openDisk(t, m)
 		var logs []*Log
 		for i := range int32(16) {
@@ -116,7 +116,7 @@ func TestFilesAreSyncedSideBySide(t *testing.T) {
 // continue, except for the second new segment, before which the first has to be synced.
 func TestSlowDiskDoesNotBlockAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		l := openTestLog(t, openDisk(t, m), Config{SegmentBytes: 1000})
 		countSyncs(m, time.Minute)
 		began := time.Now()
@@ -138,7 +138,7 @@ func TestSlowDiskDoesNotBlockAppends(t *testing.T) {
 // TestIdleFilesAreClosed counts what a log keeps open.
 func TestIdleFilesAreClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n := openDisk(t, m)
 		l := openTestLog(t, n, Config{})
 		mustAppend(t, l, plainBatch("x"))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -40,7 +41,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 		t.Run(c.policy.String()+"/"+journalNames[c.journal], func(t *testing.T) {
 			rng := randomSource(t)
 			for range 2 {
-				w := &crashWorkload{t: t, rng: rng, fs: vfs.NewMem(), policy: c.policy, journal: c.journal, truncating: math.MaxInt64}
+				w := &crashWorkload{t: t, rng: rng, fs: vfstest.NewMem(), policy: c.policy, journal: c.journal, truncating: math.MaxInt64}
 				w.run(60)
 			}
 		})
@@ -51,7 +52,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 type crashWorkload struct {
 	t       *testing.T
 	rng     *rand.Rand
-	fs      *vfs.Mem
+	fs      *vfstest.Mem
 	policy  SyncPolicy
 	journal JournalMode
 	// syncAllFrom is 1 or the default: half of the runs sync the volume after a crash.
@@ -92,7 +93,7 @@ func (w *crashWorkload) run(ops int) {
 	w.clones = rand.New(rand.NewPCG(w.rng.Uint64(), 1))
 	w.next, w.open = map[int64]int32{}, map[int64]bool{}
 	w.syncAllFrom = w.rng.IntN(2)
-	w.fs.Inject(func(op vfs.Op, name string) error {
+	w.fs.Inject(func(op vfstest.Op, name string) error {
 		if op.Changes() {
 			w.cut(op, name)
 		}
@@ -253,7 +254,7 @@ func (w *crashWorkload) truncate(to int64) {
 }
 
 // cut takes a clone of the disk as a power cut now would leave it, and checks it.
-func (w *crashWorkload) cut(op vfs.Op, name string) {
+func (w *crashWorkload) cut(op vfstest.Op, name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.cuts++
@@ -298,12 +299,12 @@ type crashExpect struct {
 	startLow, startHigh int64
 }
 
-func (e *crashExpect) check(fs *vfs.Mem, rng *rand.Rand, options func(*Options), again int) error {
+func (e *crashExpect) check(fs *vfstest.Mem, rng *rand.Rand, options func(*Options), again int) error {
 	bare := fs.CrashClone(rng) // all of it is durable: a copy
-	var second *vfs.Mem
+	var second *vfstest.Mem
 	if again > 0 {
 		left := rng.IntN(30)
-		fs.Inject(func(op vfs.Op, _ string) error {
+		fs.Inject(func(op vfstest.Op, _ string) error {
 			if op.Changes() {
 				if left--; left == 0 {
 					second = fs.CrashClone(rng)
@@ -343,7 +344,7 @@ func (e *crashExpect) check(fs *vfs.Mem, rng *rand.Rand, options func(*Options),
 }
 
 // checkKill starts again after a kill, and cuts the power once the log is open.
-func (e *crashExpect) checkKill(fs *vfs.Mem, rng *rand.Rand, options func(*Options)) error {
+func (e *crashExpect) checkKill(fs *vfstest.Mem, rng *rand.Rand, options func(*Options)) error {
 	n, l, err := e.open(fs, options)
 	if err != nil {
 		return err
@@ -362,7 +363,7 @@ func (e *crashExpect) checkKill(fs *vfs.Mem, rng *rand.Rand, options func(*Optio
 }
 
 // open recovers a disk and compares its log with what may be there.
-func (e *crashExpect) open(fs *vfs.Mem, options func(*Options)) (*node, *Log, error) {
+func (e *crashExpect) open(fs *vfstest.Mem, options func(*Options)) (*node, *Log, error) {
 	n, err := tryDisk(fs, options)
 	if err != nil {
 		return nil, nil, err
@@ -427,7 +428,7 @@ func describe(l *Log) string {
 
 // dropCaches removes or damages files that can be rebuilt. Producer snapshots can
 // only where the log has its first record.
-func dropCaches(fs *vfs.Mem, snapshotsToo bool, rng *rand.Rand) error {
+func dropCaches(fs *vfstest.Mem, snapshotsToo bool, rng *rand.Rand) error {
 	dir := "/data/topics/" + TopicPartition{topic, 0}.String()
 	names, err := fs.List(dir)
 	if err != nil {

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 func TestPartitionsDeleteQuarantine(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	other := [16]byte{1}
 	var want []TopicPartition
@@ -66,7 +67,7 @@ func TestPartitionsDeleteQuarantine(t *testing.T) {
 }
 
 func TestDeletedLogIsClosed(t *testing.T) {
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
 	if err := n.DeleteLog(topic, 0); err != nil {
@@ -88,15 +89,15 @@ func TestDeletedLogIsClosed(t *testing.T) {
 // returned it is gone.
 func TestDeletionSurvivesCrashes(t *testing.T) {
 	rng := randomSource(t)
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{SegmentBytes: 200})
 	for i := range 20 {
 		mustAppend(t, l, plainBatch(fmt.Sprint(i)))
 	}
 	durable(t, l, 20)
-	var clones []*vfs.Mem
-	m.Inject(func(op vfs.Op, _ string) error {
+	var clones []*vfstest.Mem
+	m.Inject(func(op vfstest.Op, _ string) error {
 		if op.Changes() {
 			clones = append(clones, m.CrashClone(rng))
 		}
@@ -132,7 +133,7 @@ func TestDeletionSurvivesCrashes(t *testing.T) {
 func TestKilledWhileOpening(t *testing.T) {
 	rng := randomSource(t)
 	for calls := 1; ; calls++ {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		first := &process{FS: m, left: calls}
 		n, err := tryDisk(first)
 		if err == nil {
@@ -174,7 +175,7 @@ func TestKilledWhileOpening(t *testing.T) {
 }
 
 func TestCloseTwice(t *testing.T) {
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	openTestLog(t, n, Config{})
 	for range 2 {
 		if err := n.Close(1); err != nil {
@@ -188,14 +189,14 @@ func TestCloseTwice(t *testing.T) {
 
 // TestCloseUnused: a caller that opens a directory and no log of it leaves the mark as it was.
 func TestCloseUnused(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	durable(t, openTestLog(t, n, Config{}), 0)
 	killed := m.KillClone()
 	if err := n.Close(7); err != nil {
 		t.Fatal(err)
 	}
-	for name, disk := range map[string]*vfs.Mem{"killed": killed, "closed": m} {
+	for name, disk := range map[string]*vfstest.Mem{"killed": killed, "closed": m} {
 		for range 2 {
 			d := openDisk(t, disk)
 			if epoch, clean := d.CleanShutdown(); clean != (name == "closed") || clean && epoch != 7 {
@@ -281,7 +282,7 @@ func TestRefusals(t *testing.T) {
 		}, nil, "in use by another process"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := vfstest.NewMem()
 			n, err := tryDisk(m)
 			if err != nil {
 				t.Fatal(err)
@@ -337,7 +338,7 @@ func tree(t *testing.T, fsys vfs.FS, dir string) string {
 }
 
 func TestForeignDirectoryIsRefused(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	if err := vfs.MkdirAll(m, "/data/photos"); err != nil {
 		t.Fatal(err)
 	}
@@ -350,7 +351,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 }
 
 func TestIdentityIsKept(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m, func(o *Options) { o.NodeID = 3; o.Entries = []string{"metadata"} })
 	first := n.Identity()
 	if !first.New || first.NodeID != 3 || first.ClusterID == [16]byte{} || first.DirectoryID == [16]byte{} {
@@ -370,7 +371,7 @@ func TestIdentityIsKept(t *testing.T) {
 }
 
 func TestUncleanShutdownIsSeen(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	openDisk(t, m)
 	after := openDisk(t, m.CrashClone(randomSource(t)))
 	if _, clean := after.CleanShutdown(); clean {

@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 func TestLeaderEpochs(t *testing.T) {
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	l := openTestLog(t, n, Config{})
 	if found, end := l.EpochEnd(0); found != -1 || end != -1 || l.LeaderEpoch() != -1 {
 		t.Fatal(found, end)
@@ -67,7 +67,7 @@ func TestLeaderEpochs(t *testing.T) {
 // TestEpochSurvivesACrash: an epoch that began is on the disk before anything is
 // written in it, so that after a restart nobody can write in it again.
 func TestEpochSurvivesACrash(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	l := openTestLog(t, openDisk(t, m), Config{})
 	if err := l.SetLeaderEpoch(6); err != nil {
 		t.Fatal(err)
@@ -86,8 +86,8 @@ func TestEpochSurvivesACrash(t *testing.T) {
 func TestEpochsOfManyPartitionsAreWrittenTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const partitions = 20
-		m := vfs.NewMem()
-		open := func(m *vfs.Mem) (n *node, logs []*Log) {
+		m := vfstest.NewMem()
+		open := func(m *vfstest.Mem) (n *node, logs []*Log) {
 			n = openDisk(t, m, func(o *Options) { o.syncAllFrom = partitions })
 			for p := range int32(partitions) {
 				l, err := n.OpenLog(topic, p, Config{})
@@ -110,13 +110,13 @@ func TestEpochsOfManyPartitionsAreWrittenTogether(t *testing.T) {
 		n, logs = open(m)
 		syncs, inStart := 0, true
 		var mu sync.Mutex
-		m.Inject(func(op vfs.Op, name string) error {
+		m.Inject(func(op vfstest.Op, name string) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if inStart && op.Changes() {
 				t.Errorf("%s of %s", op, name)
 			}
-			if op == vfs.OpSyncDir || op == vfs.OpSyncData {
+			if op == vfstest.OpSyncDir || op == vfstest.OpSyncData {
 				syncs++
 			}
 			return nil
@@ -167,7 +167,7 @@ func TestEpochsOfManyPartitionsAreWrittenTogether(t *testing.T) {
 // TestTruncateToTheEndForgetsAnEmptyEpoch: a follower that had begun an epoch its
 // new leader does not have must be able to take records of an older one.
 func TestTruncateToTheEndForgetsAnEmptyEpoch(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	mustAppend(t, l, plainBatch("x"))
 	if err := l.SetLeaderEpoch(5); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // TestDiskFull fills the disk with appends: each either succeeds as a whole or
@@ -20,7 +21,7 @@ import (
 func TestDiskFull(t *testing.T) {
 	for _, small := range []bool{true, false} {
 		t.Run(fmt.Sprint("small=", small), func(t *testing.T) {
-			m := vfs.NewMem()
+			m := vfstest.NewMem()
 			n := openDisk(t, m, func(o *Options) { o.MinFreeBytes = 1 })
 			l := openTestLog(t, n, Config{SegmentBytes: 200_000})
 			size := 700
@@ -75,7 +76,7 @@ func TestDiskFull(t *testing.T) {
 // TestClientsLeaveRoomForTheNode: below the reserve only coordinators and
 // replication append.
 func TestClientsLeaveRoomForTheNode(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m, func(o *Options) { o.MinFreeBytes = 10_000 })
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
@@ -94,9 +95,9 @@ func TestClientsLeaveRoomForTheNode(t *testing.T) {
 }
 
 // failNth fails one call of a kind, and after it all of them.
-func failNth(m *vfs.Mem, op vfs.Op, suffix string, nth int64, cause error) {
+func failNth(m *vfstest.Mem, op vfstest.Op, suffix string, nth int64, cause error) {
 	var calls atomic.Int64
-	m.Inject(func(o vfs.Op, name string) error {
+	m.Inject(func(o vfstest.Op, name string) error {
 		if o == op && strings.HasSuffix(name, suffix) && calls.Add(1) >= nth {
 			return cause
 		}
@@ -110,7 +111,7 @@ func failNth(m *vfs.Mem, op vfs.Op, suffix string, nth int64, cause error) {
 func TestFailedSyncEndsAcknowledgements(t *testing.T) {
 	for nth := range int64(4) {
 		t.Run(fmt.Sprint(nth), func(t *testing.T) {
-			m := vfs.NewMem()
+			m := vfstest.NewMem()
 			n := openDisk(t, m)
 			l := openTestLog(t, n, Config{})
 			other, err := n.OpenLog(topic, 1, Config{})
@@ -119,7 +120,7 @@ func TestFailedSyncEndsAcknowledgements(t *testing.T) {
 			}
 			told := make(chan int64, 100)
 			l.OnDurable(func(durable int64) { told <- durable })
-			failNth(m, vfs.OpSyncData, ".log", nth+1, syscall.EIO)
+			failNth(m, vfstest.OpSyncData, ".log", nth+1, syscall.EIO)
 			acked := int64(0)
 			for {
 				ticket := mustAppend(t, l, plainBatch("x"))
@@ -166,13 +167,13 @@ func TestFailedSyncEndsAcknowledgements(t *testing.T) {
 // TestFailedWriteFailsTheDisk: an error other than a full disk leaves nothing
 // visible and ends the node.
 func TestFailedWriteFailsTheDisk(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpWrite && strings.HasSuffix(name, ".log") {
-			return &vfs.PartialWrite{N: 30, Err: syscall.EIO}
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpWrite && strings.HasSuffix(name, ".log") {
+			return &vfstest.PartialWrite{N: 30, Err: syscall.EIO}
 		}
 		return nil
 	})
@@ -187,11 +188,11 @@ func TestFailedWriteFailsTheDisk(t *testing.T) {
 // TestFailedReadIsOnlyAnError: what cannot be read now may be readable later, and
 // other partitions are well.
 func TestFailedReadIsOnlyAnError(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
-	failNth(m, vfs.OpReadAt, ".log", 1, syscall.EIO)
+	failNth(m, vfstest.OpReadAt, ".log", 1, syscall.EIO)
 	if _, err := l.Read(0, 100, 1); !errors.Is(err, syscall.EIO) || errors.Is(err, ErrCorrupt) {
 		t.Fatal(err)
 	}
@@ -204,11 +205,11 @@ func TestFailedReadIsOnlyAnError(t *testing.T) {
 // TestCachesThatCannotBeWritten: without room for indexes and checkpoints a log
 // works, and opens again.
 func TestCachesThatCannotBeWritten(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{SegmentBytes: 200})
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpCreate && strings.HasSuffix(name, vfs.TempSuffix) && !strings.Contains(name, cleanFile) && !strings.Contains(name, epochsFile) {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpCreate && strings.HasSuffix(name, vfs.TempSuffix) && !strings.Contains(name, cleanFile) && !strings.Contains(name, epochsFile) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -233,10 +234,10 @@ func TestCachesThatCannotBeWritten(t *testing.T) {
 }
 
 func TestWaitDurableEnds(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	hold := make(chan struct{})
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, ".log") {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.HasSuffix(name, ".log") {
 			<-hold
 		}
 		return nil
@@ -278,14 +279,14 @@ func TestWaitDurableEnds(t *testing.T) {
 // sync, and acknowledged what the failed sync was to have made durable. On a real disk the
 // same would have turned a failed fsync into an acknowledgement.
 func TestAFailedSyncIsKnownAtOnce(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 1, func(o *Options) { o.Journal, o.JournalAge = JournalOff, time.Hour })
 	l := logs[0]
 	l.syncing.lock() // so that no round syncs
 	durableBefore := l.Durable()
 	mustAppend(t, l, plainBatch("x"))
-	m.Inject(func(op vfs.Op, _ string) error {
-		if op == vfs.OpSyncData {
+	m.Inject(func(op vfstest.Op, _ string) error {
+		if op == vfstest.OpSyncData {
 			return errKilled
 		}
 		return nil
@@ -306,7 +307,7 @@ func TestAFailedSyncIsKnownAtOnce(t *testing.T) {
 // what to do, and one when there is room again; and not another pair a moment later.
 func TestAFullDiskIsToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n := openDisk(t, m, func(o *Options) { o.MinFreeBytes = 10_000 })
 		l := openTestLog(t, n, Config{})
 		mustAppend(t, l, plainBatch("x"))

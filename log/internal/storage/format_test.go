@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -148,7 +149,7 @@ func FuzzRecover(f *testing.F) {
 				rest = after
 			}
 		}
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n, err := tryDisk(m)
 		if err != nil {
 			t.Fatal(err)

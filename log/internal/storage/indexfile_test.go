@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -59,7 +60,7 @@ func withoutCaches(t *testing.T, fs vfs.FS, snapshots bool) *Log {
 // and a reader come in the moment between the rename and when the log shows the new
 // segment.
 func TestIndexIsRebuiltWhileSegmentsBeforeItAreReplaced(t *testing.T) {
-	fs := &afterRename{FS: vfs.NewMem()}
+	fs := &afterRename{FS: vfstest.NewMem()}
 	l := withoutCaches(t, fs, false)
 	last := l.segments[2].Base
 	reads := 0
@@ -94,7 +95,7 @@ func (f *beforeOpen) Open(name string) (vfs.File, error) {
 // The same with a deletion of records: a caller that read something that was not deleted was
 // told that its offset is out of range, and may have restarted somewhere else.
 func TestIndexIsRebuiltWhileSegmentsBeforeItAreDeleted(t *testing.T) {
-	fs := &beforeOpen{FS: vfs.NewMem()}
+	fs := &beforeOpen{FS: vfstest.NewMem()}
 	l := withoutCaches(t, fs, false)
 	first, second, last := l.segments[0], l.segments[1].Base, l.segments[2].Base
 	deleted := false
@@ -119,7 +120,7 @@ func TestIndexIsRebuiltWhileSegmentsBeforeItAreDeleted(t *testing.T) {
 // log's start on, again for each segment: a consumer that came to a few hundred segments
 // without caches had the whole log read for each of them.
 func TestIndexIsRebuiltFromTheNearestSnapshot(t *testing.T) {
-	fs := &beforeOpen{FS: vfs.NewMem()}
+	fs := &beforeOpen{FS: vfstest.NewMem()}
 	l := withoutCaches(t, fs, true)
 	opened := map[string]bool{}
 	fs.then = func(name string) { opened[name] = true }
@@ -137,7 +138,7 @@ func TestIndexIsRebuiltFromTheNearestSnapshot(t *testing.T) {
 // from the same old snapshot on for every segment without caches: with three thousand
 // small segments the node needed minutes to start.
 func TestRecoveryReadsEachSegmentWithoutCachesOnce(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	n := openDisk(t, mem)
 	l := openTestLog(t, n, Config{SegmentBytes: 2500})
 	const segments = 20
@@ -188,7 +189,7 @@ func TestRecoveryReadsEachSegmentWithoutCachesOnce(t *testing.T) {
 // Where deletion has taken the producers' last batches and their snapshot, what is read
 // of the rest is no snapshot: recovery would prefer it to a later one that knows more.
 func TestRecoveryWritesNoSnapshotOfWhatItGuesses(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	n := openDisk(t, mem)
 	l := openTestLog(t, n, Config{SegmentBytes: 2500})
 	for i := range int32(8) {

@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // journalDisk is a disk with a small journal and some open logs.
-func journalDisk(t *testing.T, m *vfs.Mem, count int, change ...func(*Options)) (*node, []*Log) {
+func journalDisk(t *testing.T, m *vfstest.Mem, count int, change ...func(*Options)) (*node, []*Log) {
 	t.Helper()
 	small := func(o *Options) { o.JournalFileBytes, o.JournalFiles = testJournalBytes, 3 }
 	n := openDisk(t, m, append([]func(*Options){small}, change...)...)
@@ -36,17 +37,17 @@ func journalDisk(t *testing.T, m *vfs.Mem, count int, change ...func(*Options)) 
 // journalCalls counts what a disk does with its journal and its segments.
 type journalCalls struct{ records, segments, files atomic.Int64 }
 
-func countJournal(m *vfs.Mem) *journalCalls {
+func countJournal(m *vfstest.Mem) *journalCalls {
 	c := new(journalCalls)
-	m.Inject(func(op vfs.Op, name string) error {
+	m.Inject(func(op vfstest.Op, name string) error {
 		switch {
-		case op == vfs.OpWriteAt:
+		case op == vfstest.OpWriteAt:
 			c.records.Add(1)
-		case op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix):
+		case op == vfstest.OpSyncData && strings.HasSuffix(name, segment.LogSuffix):
 			c.segments.Add(1)
-		case op == vfs.OpCreate && strings.Contains(name, "/"+journal.Dir+"/"):
+		case op == vfstest.OpCreate && strings.Contains(name, "/"+journal.Dir+"/"):
 			c.files.Add(1)
-		case op == vfs.OpSyncData:
+		case op == vfstest.OpSyncData:
 			time.Sleep(time.Millisecond) // so that appends come together
 		}
 		return nil
@@ -82,7 +83,7 @@ func TestJournalIsChosen(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.policy, journalNames[c.mode], c.logs), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := vfs.NewMem()
+				m := vfstest.NewMem()
 				n, logs := journalDisk(t, m, c.logs, func(o *Options) { o.Policy, o.Journal = c.policy, c.mode })
 				calls := countJournal(m)
 				for range 10 {
@@ -119,7 +120,7 @@ func TestJournalStays(t *testing.T) {
 // TestLargeAppendsGoToSegments: in one round a log with a large append has its
 // segment synced, beside the record with the small ones.
 func TestLargeAppendsGoToSegments(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	_, logs := journalDisk(t, m, 5, func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour })
 	roundOver(t, logs)
 	calls := countJournal(m)
@@ -135,7 +136,7 @@ func TestLargeAppendsGoToSegments(t *testing.T) {
 
 // TestJournalFilesAreUsedAgain writes many times what they hold.
 func TestJournalFilesAreUsedAgain(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 8, func(o *Options) { o.Journal = JournalOn })
 	calls := countJournal(m)
 	for range 200 {
@@ -167,11 +168,11 @@ func TestJournalFilesAreUsedAgain(t *testing.T) {
 // refused, and the disk is not asked for room all the time.
 func TestJournalWithoutRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n, logs := journalDisk(t, m, 8, func(o *Options) { o.Journal = JournalOn })
 		tries := 0
-		m.Inject(func(op vfs.Op, name string) error {
-			if op == vfs.OpCreate && strings.Contains(name, "/"+journal.Dir+"/") {
+		m.Inject(func(op vfstest.Op, name string) error {
+			if op == vfstest.OpCreate && strings.Contains(name, "/"+journal.Dir+"/") {
 				tries++
 				return syscall.ENOSPC
 			}
@@ -208,10 +209,10 @@ func TestFullJournalIsFreed(t *testing.T) {
 }
 
 func fillJournal(t *testing.T, files int) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 8, func(o *Options) { o.Journal, o.JournalFiles, o.JournalAge = JournalOn, 2, time.Hour })
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpCreate && strings.HasSuffix(name, fmt.Sprintf("%06d", files)+vfs.TempSuffix) {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpCreate && strings.HasSuffix(name, fmt.Sprintf("%06d", files)+vfs.TempSuffix) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -237,10 +238,10 @@ func fillJournal(t *testing.T, files int) {
 
 // TestFailedJournalSyncEndsAcknowledgements: it is a failed sync like any other.
 func TestFailedJournalSyncEndsAcknowledgements(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 3, func(o *Options) { o.Journal = JournalOn })
 	roundOver(t, logs)
-	failNth(m, vfs.OpSyncData, "/000000", 1, syscall.EIO)
+	failNth(m, vfstest.OpSyncData, "/000000", 1, syscall.EIO)
 	mustAppend(t, logs[0], plainBatch("y"))
 	if err := logs[0].WaitDurable(t.Context(), 2); err == nil {
 		t.Fatal("acknowledged")
@@ -269,7 +270,7 @@ func TestFailedJournalSyncEndsAcknowledgements(t *testing.T) {
 // and an append in the moment between two steps of a round, which few seeds have; so
 // this test makes that moment.
 func TestNothingIsAcknowledgedAboveAGap(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 2, func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour })
 	held, other := logs[0], logs[1]
 	roundOver(t, logs)
@@ -282,8 +283,8 @@ func TestNothingIsAcknowledgedAboveAGap(t *testing.T) {
 	})
 	defer release()
 	var records atomic.Int64
-	m.Inject(func(op vfs.Op, _ string) error { // of a record: between the two steps
-		if op != vfs.OpWriteAt {
+	m.Inject(func(op vfstest.Op, _ string) error { // of a record: between the two steps
+		if op != vfstest.OpWriteAt {
 			return nil
 		}
 		switch records.Add(1) {
@@ -325,7 +326,7 @@ func TestNothingIsAcknowledgedAboveAGap(t *testing.T) {
 // a while, and then nothing more happens.
 func TestSegmentsFollowTheJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n, logs := journalDisk(t, m, 6, func(o *Options) { o.Journal, o.JournalAge, o.CheckpointInterval = JournalOn, 5*time.Second, time.Hour })
 		roundOver(t, logs)
 		calls := countJournal(m)
@@ -368,7 +369,7 @@ func TestSegmentsFollowTheJournal(t *testing.T) {
 // TestCheckpointsDoNotWaitForTheJournal: a caller that wants a segment synced gets it, while
 // rounds of others go to the journal.
 func TestCheckpointsDoNotWaitForTheJournal(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 6, func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour })
 	for range 5 {
 		roundOver(t, logs)
@@ -392,7 +393,7 @@ func TestCheckpointsDoNotWaitForTheJournal(t *testing.T) {
 // quarantine, that somebody had deleted. Whatever the moment, it is whole or gone.
 func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 	rng := randomSource(t)
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 3, func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour })
 	roundOver(t, logs) // the file is made
 	gone := logs[0]
@@ -409,8 +410,8 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 
 	reached, proceed := make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpRename && path.Base(path.Dir(name)) != journal.Dir && strings.Contains(name, "/"+topicsDir+"/") {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpRename && path.Base(path.Dir(name)) != journal.Dir && strings.Contains(name, "/"+topicsDir+"/") {
 			once.Do(func() { close(reached); <-proceed })
 		}
 		return nil
@@ -427,7 +428,7 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 			durable(t, l, l.LogEnd())
 		}
 	}
-	var before, after []*vfs.Mem
+	var before, after []*vfstest.Mem
 	for range 20 {
 		before = append(before, m.CrashClone(rng))
 	}
@@ -468,7 +469,7 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 // a whole, or not at all, and none once the deletion has returned. Another one keeps all.
 func TestTopicDeletionSurvivesCrashes(t *testing.T) {
 	rng := randomSource(t)
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	journaled := func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour }
 	n := openDisk(t, m, journaled)
 	const partitions, records = 3, 5
@@ -487,13 +488,13 @@ func TestTopicDeletionSurvivesCrashes(t *testing.T) {
 		roundOver(t, logs)
 	}
 	var mu sync.Mutex // the flusher makes calls, too
-	var clones []*vfs.Mem
+	var clones []*vfstest.Mem
 	cut := func() {
 		mu.Lock()
 		defer mu.Unlock()
 		clones = append(clones, m.CrashClone(rng))
 	}
-	m.Inject(func(op vfs.Op, _ string) error {
+	m.Inject(func(op vfstest.Op, _ string) error {
 		if op.Changes() {
 			cut()
 		}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
@@ -35,7 +35,7 @@ func TestJournalCrashAtEveryCall(t *testing.T) {
 		t.Run(journalNames[mode], func(t *testing.T) {
 			rng := randomSource(t)
 			for range 2 {
-				w := &journalWorkload{t: t, rng: rng, fs: vfs.NewMem(), mode: mode}
+				w := &journalWorkload{t: t, rng: rng, fs: vfstest.NewMem(), mode: mode}
 				w.run(60)
 			}
 		})
@@ -48,7 +48,7 @@ const journalLogs = 6
 type journalWorkload struct {
 	t    *testing.T
 	rng  *rand.Rand
-	fs   *vfs.Mem
+	fs   *vfstest.Mem
 	mode JournalMode
 	node *node
 	life *process
@@ -103,7 +103,7 @@ func (w *journalWorkload) run(ops int) {
 	for i := range w.logs {
 		w.logs[i] = journalLog{id: int32(i), truncating: math.MaxInt64, absent: true}
 	}
-	w.fs.Inject(func(op vfs.Op, name string) error {
+	w.fs.Inject(func(op vfstest.Op, name string) error {
 		if op.Changes() {
 			w.cut(op, name)
 		}
@@ -301,7 +301,7 @@ func (w *journalWorkload) kill() {
 }
 
 // cut looks at the disk as a power cut or a kill now would leave it.
-func (w *journalWorkload) cut(op vfs.Op, name string) {
+func (w *journalWorkload) cut(op vfstest.Op, name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.cuts++
@@ -325,11 +325,11 @@ func (w *journalWorkload) cut(op vfs.Op, name string) {
 }
 
 // check opens what is left, perhaps after another crash while it does so.
-func (w *journalWorkload) check(disk *vfs.Mem, expects *[journalLogs]crashExpect, again int) error {
-	var second *vfs.Mem
+func (w *journalWorkload) check(disk *vfstest.Mem, expects *[journalLogs]crashExpect, again int) error {
+	var second *vfstest.Mem
 	if again > 0 {
 		left := w.clones.IntN(40)
-		disk.Inject(func(op vfs.Op, _ string) error {
+		disk.Inject(func(op vfstest.Op, _ string) error {
 			if op.Changes() {
 				if left--; left == 0 {
 					second = disk.CrashClone(w.clones)

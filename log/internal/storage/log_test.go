@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -21,7 +22,7 @@ func TestAppendReadReopen(t *testing.T) {
 		name string
 		fs   vfs.FS
 		dir  string
-	}{{"mem", vfs.NewMem(), "/data"}, {"os", vfs.OS(), t.TempDir() + "/data"}} {
+	}{{"mem", vfstest.NewMem(), "/data"}, {"os", vfs.OS(), t.TempDir() + "/data"}} {
 		t.Run(fsys.name, func(t *testing.T) {
 			dir := func(o *Options) { o.Dir = fsys.dir }
 			n := openDisk(t, fsys.fs, dir)
@@ -63,7 +64,7 @@ func TestAppendReadReopen(t *testing.T) {
 }
 
 func TestReadRespectsItsBounds(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	size := len(plainBatch("0"))
 	for i := range 10 {
 		mustAppend(t, l, plainBatch(fmt.Sprint(i)))
@@ -119,7 +120,7 @@ func (m *modelLog) epochEnd(epoch int32) (int32, int64) {
 func TestAgainstAModel(t *testing.T) {
 	rng := randomSource(t)
 	for range 6 {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		n := openDisk(t, fs)
 		config := Config{SegmentBytes: 600 + rng.Int64N(3000), IndexInterval: 1 + rng.Int64N(500)}
 		l := openTestLog(t, n, config)
@@ -218,7 +219,7 @@ func compareWithModel(t *testing.T, l *Log, m *modelLog, rng *rand.Rand) {
 // see every record once, in order, and never one that is not durable.
 func TestConcurrentUse(t *testing.T) {
 	const total = 1500
-	n := openDisk(t, vfs.NewMem(), func(o *Options) { o.MaxOpenSegments = 3 })
+	n := openDisk(t, vfstest.NewMem(), func(o *Options) { o.MaxOpenSegments = 3 })
 	l := openTestLog(t, n, Config{SegmentBytes: 3000, IndexInterval: 300})
 	var wg sync.WaitGroup
 	for w := range 3 {
@@ -308,7 +309,7 @@ func followLog(t *testing.T, l *Log, total int64) {
 // asked for the highest timestamp while records were deleted was told so.
 func TestReadersWhileEverythingMoves(t *testing.T) {
 	rng := randomSource(t)
-	n := openDisk(t, vfs.NewMem(), func(o *Options) { o.MaxOpenSegments = 4 })
+	n := openDisk(t, vfstest.NewMem(), func(o *Options) { o.MaxOpenSegments = 4 })
 	b := &busy{t: t, l: openTestLog(t, n, Config{SegmentBytes: 600, Compact: true, DeleteRetention: time.Millisecond})}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

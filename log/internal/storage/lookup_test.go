@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -16,7 +17,7 @@ import (
 func TestTimesAgainstAList(t *testing.T) {
 	rng := randomSource(t)
 	for _, codec := range []record.Codec{record.None, record.Snappy} {
-		n := openDisk(t, vfs.NewMem())
+		n := openDisk(t, vfstest.NewMem())
 		config := Config{SegmentBytes: 700, IndexInterval: 150}
 		l := openTestLog(t, n, config)
 		var times []int64
@@ -73,7 +74,7 @@ func checkTimes(t *testing.T, l *Log, times []int64, start int64, rng *rand.Rand
 }
 
 func TestTimesOfAnEmptyLog(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	if _, ok, err := l.MaxTimestamp(); ok || err != nil {
 		t.Fatal(ok, err)
 	}
@@ -105,7 +106,7 @@ func (o *openHook) Open(name string) (vfs.File, error) {
 // noted first and its index later, when the index named a batch behind that size.
 func TestMaxTimestampWhileRecordsCome(t *testing.T) {
 	for _, more := range []int{1, 2, 20} {
-		disk := &openHook{FS: vfs.NewMem()}
+		disk := &openHook{FS: vfstest.NewMem()}
 		l := openTestLog(t, openDisk(t, disk), Config{IndexInterval: 1})
 		mustAppend(t, l, batchOf(record.Plain(), 100, "first"))
 		disk.hook = func() {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -31,7 +31,7 @@ const (
 func TestMixed(t *testing.T) {
 	rng := randomSource(t)
 	for range mixedRuns {
-		w := &mixedRun{t: t, rng: rng, fs: vfs.NewMem(), now: time.Now()}
+		w := &mixedRun{t: t, rng: rng, fs: vfstest.NewMem(), now: time.Now()}
 		w.mode = JournalMode(rng.IntN(3))
 		w.start(0)
 		for range 120 {
@@ -49,7 +49,7 @@ func TestMixed(t *testing.T) {
 type mixedRun struct {
 	t       *testing.T
 	rng     *rand.Rand
-	fs      *vfs.Mem
+	fs      *vfstest.Mem
 	mode    JournalMode
 	now     time.Time
 	life    *process

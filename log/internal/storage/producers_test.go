@@ -6,13 +6,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
 // TestSequences walks through a producer's life, one append after another.
 func TestSequences(t *testing.T) {
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	l := openTestLog(t, n, Config{})
 	two := func(epoch int16, seq int32) []byte { return producerBatch(7, epoch, seq, false, "a", "b") }
 	for i, step := range []struct {
@@ -58,7 +58,7 @@ func TestSequences(t *testing.T) {
 }
 
 func TestSequenceWraps(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	mustAppend(t, l, producerBatch(1, 0, math.MaxInt32-1, false, "a"))
 	mustAppend(t, l, producerBatch(1, 0, math.MaxInt32, false, "b", "c", "d")) // the last two are 0 and 1
 	if _, err := l.Append(producerBatch(1, 0, 0, false, "e"), AppendOptions{}); !errors.Is(err, ErrOutOfOrderSequence) {
@@ -68,7 +68,7 @@ func TestSequenceWraps(t *testing.T) {
 }
 
 func TestTransactions(t *testing.T) {
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	config := Config{SegmentBytes: 300} // nearly every batch in a segment of its own
 	l := openTestLog(t, n, config)
 	mustAppend(t, l, plainBatch("0"))
@@ -128,7 +128,7 @@ func TestTransactions(t *testing.T) {
 // TestCoordinatorsNeedNoSequence: offsets of a group are written for a producer
 // whose data goes elsewhere.
 func TestCoordinatorsNeedNoSequence(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	for range 3 {
 		h := record.Header{ProducerID: 3, ProducerEpoch: 1, BaseSequence: -1, Attributes: record.AttrTransactional}
 		if _, err := l.Append(batchOf(h, 1, "offset"), AppendOptions{Origin: Coordinator}); err != nil {

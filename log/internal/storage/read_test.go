@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -21,7 +22,7 @@ import (
 // file that it is appended to. A node with a thousand partitions that were written to
 // and read in turn once opened and closed a file for each of them in every Fetch.
 func TestReadAtTheEndOpensNothing(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	for i := range 3 {
 		mustAppend(t, l, plainBatch(fmt.Sprint(i), "more"))
 	}
@@ -36,7 +37,7 @@ func TestReadAtTheEndOpensNothing(t *testing.T) {
 // TestReadWhileTheFileIsClosed: nobody waits for readers to close the file that is
 // appended to. They notice it, and read on through a file of their own.
 func TestReadWhileTheFileIsClosed(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{})
 	mustAppend(t, l, plainBatch("a"))
 	durable(t, l, 1)
 	v, err := l.reader.view(0, 1, true)
@@ -133,7 +134,7 @@ func BenchmarkReadChecked(b *testing.B) {
 // counts the files that stay open.
 func TestOpenSegmentsAreBounded(t *testing.T) {
 	const limit = 5
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m, func(o *Options) { o.MaxOpenSegments = limit })
 	l := openTestLog(t, n, Config{SegmentBytes: 200})
 	for i := range 60 {
@@ -181,7 +182,7 @@ func (n narrow) Buffer(size int) []byte {
 // piece, also from the file that is appended to, and although the log closes that or
 // deletes the segment meanwhile.
 func TestLargeBatchStaysInItsFile(t *testing.T) {
-	l := openTestLog(t, openDisk(t, vfs.NewMem()), Config{SegmentBytes: 4000})
+	l := openTestLog(t, openDisk(t, vfstest.NewMem()), Config{SegmentBytes: 4000})
 	mustAppend(t, l, plainBatch("small"))
 	mustAppend(t, l, plainBatch(strings.Repeat("x", 3000)))
 	want, err := l.Read(1, 1, 2)

@@ -10,15 +10,16 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 const testDir = "/data/topics/aa010203-0405-0607-0809-0a0b0c0d0e0f/0/"
 
 // written is a disk with a log of batches, closed cleanly.
-func written(t *testing.T, batches int) *vfs.Mem {
+func written(t *testing.T, batches int) *vfstest.Mem {
 	t.Helper()
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{SegmentBytes: 1000, IndexInterval: 200})
 	for i := range batches {
@@ -30,7 +31,7 @@ func written(t *testing.T, batches int) *vfs.Mem {
 	return m
 }
 
-func addBytes(t *testing.T, m *vfs.Mem, name string, b []byte) {
+func addBytes(t *testing.T, m *vfstest.Mem, name string, b []byte) {
 	t.Helper()
 	f, err := m.OpenAppend(name)
 	if err != nil {
@@ -41,7 +42,7 @@ func addBytes(t *testing.T, m *vfs.Mem, name string, b []byte) {
 	}
 }
 
-func flipAt(t *testing.T, m *vfs.Mem, name string, at int) {
+func flipAt(t *testing.T, m *vfstest.Mem, name string, at int) {
 	t.Helper()
 	b, err := vfs.ReadFile(m, name, 1<<20)
 	if err != nil {
@@ -53,7 +54,7 @@ func flipAt(t *testing.T, m *vfs.Mem, name string, at int) {
 	}
 }
 
-func lastSegment(t *testing.T, m *vfs.Mem) string {
+func lastSegment(t *testing.T, m *vfstest.Mem) string {
 	t.Helper()
 	names, err := m.List(testDir)
 	if err != nil {
@@ -122,15 +123,15 @@ func TestTornTailGoesToQuarantine(t *testing.T) {
 // TestDamageBelowDurableRefusesTheLog damages what recovery knows to be durable.
 // The log does not open, and nothing on disk changes.
 func TestDamageBelowDurableRefusesTheLog(t *testing.T) {
-	remove := func(name string) func(*testing.T, *vfs.Mem) {
-		return func(t *testing.T, m *vfs.Mem) {
+	remove := func(name string) func(*testing.T, *vfstest.Mem) {
+		return func(t *testing.T, m *vfstest.Mem) {
 			if err := m.Remove(testDir + name); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	for name, damage := range map[string]func(*testing.T, *vfs.Mem){
-		"last segment cut": func(t *testing.T, m *vfs.Mem) {
+	for name, damage := range map[string]func(*testing.T, *vfstest.Mem){
+		"last segment cut": func(t *testing.T, m *vfstest.Mem) {
 			f, err := m.OpenAppend(lastSegment(t, m))
 			if err != nil {
 				t.Fatal(err)
@@ -140,7 +141,7 @@ func TestDamageBelowDurableRefusesTheLog(t *testing.T) {
 			}
 		},
 		"first segment gone": remove("00000000000000000000.log"),
-		"all segments gone": func(t *testing.T, m *vfs.Mem) {
+		"all segments gone": func(t *testing.T, m *vfstest.Mem) {
 			names, _ := m.List(testDir)
 			for _, name := range names {
 				if strings.HasSuffix(name, segment.LogSuffix) {
@@ -148,15 +149,15 @@ func TestDamageBelowDurableRefusesTheLog(t *testing.T) {
 				}
 			}
 		},
-		"leader epochs": func(t *testing.T, m *vfs.Mem) {
+		"leader epochs": func(t *testing.T, m *vfstest.Mem) {
 			flipAt(t, m, testDir+epochsFile, segment.FrameHeaderSize) // in the version it would be a newer format
 		},
-		"log start": func(t *testing.T, m *vfs.Mem) {
+		"log start": func(t *testing.T, m *vfstest.Mem) {
 			if err := vfs.WriteFile(m, testDir+startFile, []byte("rubbish")); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"no checkpoint, flipped bit": func(t *testing.T, m *vfs.Mem) {
+		"no checkpoint, flipped bit": func(t *testing.T, m *vfstest.Mem) {
 			remove(checkpointFile)(t, m)
 			remove("00000000000000000000.index")(t, m)
 			flipAt(t, m, testDir+"00000000000000000000.log", 300)
@@ -281,7 +282,7 @@ func TestDamagedCachesAreRebuilt(t *testing.T) {
 // TestMissingEndOfSegmentCutsTheNext: a crash may keep the entry of the newest
 // segment and lose the end of the one before.
 func TestMissingEndOfSegmentCutsTheNext(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{SegmentBytes: 300})
 	for i := range 4 {
@@ -331,7 +332,7 @@ func TestUnknownFilesAreLeftAlone(t *testing.T) {
 
 // TestRecoveryReadsOnlyTheTail counts the bytes behind a checkpoint.
 func TestRecoveryReadsOnlyTheTail(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	for range 100 {
@@ -364,7 +365,7 @@ func TestAMissingPartitionIsNotBegunAgain(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		for _, left := range []string{"nothing", "an empty directory", "all but the segments"} {
 			t.Run(left, func(t *testing.T) {
-				m := vfs.NewMem()
+				m := vfstest.NewMem()
 				n := openDisk(t, m)
 				l := openTestLog(t, n, Config{})
 				dir := l.dir.path
@@ -436,7 +437,7 @@ func TestAMissingPartitionIsNotBegunAgain(t *testing.T) {
 // TestFilesRemovedUnderTheNode: somebody deletes a partition's directory while the node
 // runs. That partition is damaged; the disk is well, and so are the others.
 func TestFilesRemovedUnderTheNode(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{SegmentBytes: 100})
 	other, err := n.OpenLog(topic, 1, Config{})
@@ -458,7 +459,7 @@ func TestFilesRemovedUnderTheNode(t *testing.T) {
 
 // TestMakeLogKeepsWhatIsThere: it is for partitions that may be new.
 func TestMakeLogKeepsWhatIsThere(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	if err := n.MakeLog(topic, 0); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
@@ -124,7 +125,7 @@ func TestReplayOnAFullDisk(t *testing.T) {
 // go to the journal: what was acknowledged survives the power cut that follows.
 func TestJournalTakesNoAcknowledgedBatchWithAFullDisk(t *testing.T) {
 	rng := randomSource(t)
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m, func(o *Options) {
 		o.Journal, o.JournalFileBytes, o.JournalFiles, o.JournalAge, o.MinFreeBytes = JournalOn, testJournalBytes, 2, time.Hour, 1
 	})
@@ -183,7 +184,7 @@ func TestJournalTakesNoAcknowledgedBatchWithAFullDisk(t *testing.T) {
 // appends are durable in the journal alone. They are in the files that are kept, after
 // a power cut too, and a log that is made again under that name gets none of them.
 func TestQuarantineKeepsWhatTheJournalHas(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n, logs := journalDisk(t, m, 4, func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour })
 	roundOver(t, logs)
 	roundOver(t, logs)
@@ -301,7 +302,7 @@ func appended(offset int64, value string) journalEntry {
 
 // writeJournal writes files of rounds, one file per list, and returns where each
 // record begins.
-func writeJournal(t *testing.T, m *vfs.Mem, files ...[]testRound) (at [][]int64) {
+func writeJournal(t *testing.T, m *vfstest.Mem, files ...[]testRound) (at [][]int64) {
 	t.Helper()
 	dir := "/data/" + journal.Dir
 	if err := vfs.MkdirAll(m, dir); err != nil {
@@ -324,9 +325,9 @@ func writeJournal(t *testing.T, m *vfs.Mem, files ...[]testRound) (at [][]int64)
 }
 
 // emptyLog makes a disk with log 0, which knows leader epoch 0, and closes it.
-func emptyLog(t *testing.T, values ...string) *vfs.Mem {
+func emptyLog(t *testing.T, values ...string) *vfstest.Mem {
 	t.Helper()
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	if err := l.SetLeaderEpoch(0); err != nil {
@@ -342,7 +343,7 @@ func emptyLog(t *testing.T, values ...string) *vfs.Mem {
 }
 
 // replayed opens the disk and returns log 0's values.
-func replayed(t *testing.T, m *vfs.Mem) []string {
+func replayed(t *testing.T, m *vfstest.Mem) []string {
 	t.Helper()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
@@ -356,12 +357,12 @@ func replayed(t *testing.T, m *vfs.Mem) []string {
 // TestReadJournal goes through what a crash may leave of a journal, and what not.
 func TestReadJournal(t *testing.T) {
 	abc := []testRound{{1, 1, []journalEntry{appended(0, "a")}}, {2, 1, []journalEntry{appended(1, "b")}}, {3, 1, []journalEntry{appended(2, "c")}}}
-	flip := func(pos int64) func(t *testing.T, m *vfs.Mem) {
-		return func(t *testing.T, m *vfs.Mem) { overwrite(t, m, "/data/journal/000000", pos, []byte{0xff}) }
+	flip := func(pos int64) func(t *testing.T, m *vfstest.Mem) {
+		return func(t *testing.T, m *vfstest.Mem) { overwrite(t, m, "/data/journal/000000", pos, []byte{0xff}) }
 	}
 	for name, c := range map[string]struct {
 		files  [][]testRound
-		change func(t *testing.T, m *vfs.Mem)
+		change func(t *testing.T, m *vfstest.Mem)
 		want   []string // nil: refused
 		why    string
 	}{
@@ -379,7 +380,7 @@ func TestReadJournal(t *testing.T) {
 		"damage before the last record": {files: [][]testRound{abc}, change: flip(2*journal.PageSize + 50), why: "round 2 of 1 to 3 is missing"},
 		"a file is missing":             {files: [][]testRound{abc[1:]}, why: "round 1 of 1 to 3 is missing"},
 		"a damaged header":              {files: [][]testRound{abc}, change: flip(30), why: "checksum"},
-		"a file that was cut": {files: [][]testRound{abc}, why: "12288 bytes of 65536", change: func(t *testing.T, m *vfs.Mem) {
+		"a file that was cut": {files: [][]testRound{abc}, why: "12288 bytes of 65536", change: func(t *testing.T, m *vfstest.Mem) {
 			f, err := m.OpenAppend("/data/journal/000000")
 			if err == nil {
 				err = errors.Join(f.Truncate(3*journal.PageSize), f.SyncData(), f.Close())
@@ -388,15 +389,15 @@ func TestReadJournal(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		"a newer format": {files: [][]testRound{abc}, why: "newer version", change: func(t *testing.T, m *vfs.Mem) {
+		"a newer format": {files: [][]testRound{abc}, why: "newer version", change: func(t *testing.T, m *vfstest.Mem) {
 			overwrite(t, m, "/data/journal/000000", 12, []byte{0, 2})
 		}},
-		"an unknown file": {files: [][]testRound{abc}, why: "newer version", change: func(t *testing.T, m *vfs.Mem) {
+		"an unknown file": {files: [][]testRound{abc}, why: "newer version", change: func(t *testing.T, m *vfstest.Mem) {
 			if err := vfs.WriteFile(m, "/data/journal/index", nil); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		"an unfinished file": {files: [][]testRound{abc}, want: []string{"0=a", "1=b", "2=c"}, change: func(t *testing.T, m *vfs.Mem) {
+		"an unfinished file": {files: [][]testRound{abc}, want: []string{"0=a", "1=b", "2=c"}, change: func(t *testing.T, m *vfstest.Mem) {
 			if err := vfs.WriteFile(m, "/data/journal/000001"+vfs.TempSuffix, []byte("x")); err != nil {
 				t.Fatal(err)
 			}
@@ -428,7 +429,7 @@ func TestReadJournal(t *testing.T) {
 }
 
 // overwrite damages a file in place; a single byte is flipped.
-func overwrite(t *testing.T, m *vfs.Mem, name string, pos int64, with []byte) {
+func overwrite(t *testing.T, m *vfstest.Mem, name string, pos int64, with []byte) {
 	t.Helper()
 	b, err := vfs.ReadFile(m, name, 1<<20)
 	if err != nil {

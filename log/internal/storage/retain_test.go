@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
 // segmented is a log with two records of a time in each segment.
-func segmented(t *testing.T, c Config, times ...int64) (*vfs.Mem, *node, *Log) {
+func segmented(t *testing.T, c Config, times ...int64) (*vfstest.Mem, *node, *Log) {
 	t.Helper()
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	c.SegmentBytes = 1
 	l := openTestLog(t, n, c)
@@ -122,7 +122,7 @@ func TestDeleteRecords(t *testing.T) {
 // later, but nothing removed the one before, since the log's start had been raised
 // already when it was still the last.
 func TestDeletedRecordsFreeTheirSpace(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("a", "b"))
@@ -153,7 +153,7 @@ func TestDeletedRecordsFreeTheirSpace(t *testing.T) {
 
 // TestOldSegmentIsClosed: a segment does not stay the last one longer than its age.
 func TestOldSegmentIsClosed(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	l := openTestLog(t, openDisk(t, m), Config{SegmentAge: time.Hour})
 	mustAppend(t, l, plainBatch("x"))
 	if err := l.Retain(time.Now().Add(2*time.Hour), 0); err != nil {
@@ -175,7 +175,7 @@ func TestOldSegmentIsClosed(t *testing.T) {
 // its records were deleted, also after a crash, or a repeated batch would be taken
 // for a new one.
 func TestProducersOutliveTheirRecords(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	l := openTestLog(t, openDisk(t, m), Config{SegmentBytes: 1})
 	mustAppend(t, l, producerBatch(9, 0, 0, false, "x"))
 	mustAppend(t, l, plainBatch("y"))

@@ -14,12 +14,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // fewFiles is a simulated disk in a process that can have only so many files open.
 type fewFiles struct {
-	*vfs.Mem
+	*vfstest.Mem
 	limit int64
 	open  atomic.Int64
 	most  atomic.Int64
@@ -79,7 +80,7 @@ func TestManyPartitionsInFewFiles(t *testing.T) {
 	const partitions, rounds = 120, 3
 	for _, policy := range []SyncPolicy{Always, Interval} {
 		t.Run(policy.String(), func(t *testing.T) {
-			disk := &fewFiles{Mem: vfs.NewMem(), limit: 40}
+			disk := &fewFiles{Mem: vfstest.NewMem(), limit: 40}
 			n := openDisk(t, disk, func(o *Options) { o.Policy, o.JournalFileBytes = policy, 1<<20 })
 			logs := make([]*Log, partitions)
 			for p := range logs {
@@ -147,7 +148,7 @@ func (l *Log) syncForTest(t *testing.T) error {
 // TestWritersAreBounded: more partitions than may be open for appending are written to in
 // turn, with a bounded number of files.
 func TestWritersAreBounded(t *testing.T) {
-	n := openDisk(t, vfs.NewMem(), func(o *Options) { o.MaxOpenWriters = 8 })
+	n := openDisk(t, vfstest.NewMem(), func(o *Options) { o.MaxOpenWriters = 8 })
 	for range 3 {
 		for p := range int32(50) {
 			n.mu.Lock()
@@ -173,28 +174,28 @@ func TestWritersAreBounded(t *testing.T) {
 func TestShortagesPass(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		op    vfs.Op
+		op    vfstest.Op
 		cause error
 	}{
-		{"open", vfs.OpOpenAppend, syscall.EMFILE},
-		{"open, in the whole system", vfs.OpOpenAppend, syscall.ENFILE},
-		{"begin a segment", vfs.OpCreate, syscall.EMFILE},
-		{"write without memory", vfs.OpWrite, syscall.ENOMEM},
-		{"write a part", vfs.OpWrite, &vfs.PartialWrite{N: 20, Err: syscall.EFBIG}},
+		{"open", vfstest.OpOpenAppend, syscall.EMFILE},
+		{"open, in the whole system", vfstest.OpOpenAppend, syscall.ENFILE},
+		{"begin a segment", vfstest.OpCreate, syscall.EMFILE},
+		{"write without memory", vfstest.OpWrite, syscall.ENOMEM},
+		{"write a part", vfstest.OpWrite, &vfstest.PartialWrite{N: 20, Err: syscall.EFBIG}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := vfstest.NewMem()
 			n := openDisk(t, m)
 			l := openTestLog(t, n, Config{SegmentBytes: 200})
 			short := func(on bool) {
-				m.Inject(func(op vfs.Op, name string) error {
+				m.Inject(func(op vfstest.Op, name string) error {
 					if on && op == c.op && strings.HasSuffix(name, segment.LogSuffix) {
 						return c.cause
 					}
 					return nil
 				})
 			}
-			if c.op != vfs.OpOpenAppend { // which is the first append's
+			if c.op != vfstest.OpOpenAppend { // which is the first append's
 				durable(t, l, mustAppend(t, l, plainBatch("first", strings.Repeat("x", 150))).LastOffset+1)
 			}
 			end := l.LogEnd()
@@ -225,11 +226,11 @@ func TestShortagesPass(t *testing.T) {
 // TestAShortageExcusesNoSync: after a sync that failed nobody knows what the disk holds,
 // whatever the reason.
 func TestAShortageExcusesNoSync(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
 			return syscall.ENOMEM
 		}
 		return nil
@@ -245,14 +246,14 @@ func TestAShortageExcusesNoSync(t *testing.T) {
 // alone until the next start, and grew.
 func TestCompactionIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		n := openDisk(t, m)
 		l := openTestLog(t, n, Config{Compact: true})
 		writeKeys(t, l, 10, "old")
 		writeKeys(t, l, 10, "new")
 		l.LastStable(l.LogEnd())
-		m.Inject(func(op vfs.Op, name string) error {
-			if op == vfs.OpReadAt && strings.HasSuffix(name, segment.LogSuffix) {
+		m.Inject(func(op vfstest.Op, name string) error {
+			if op == vfstest.OpReadAt && strings.HasSuffix(name, segment.LogSuffix) {
 				return syscall.EIO
 			}
 			return nil
@@ -274,7 +275,7 @@ func TestCompactionIsTriedAgain(t *testing.T) {
 // TestASmallVolumeIsToldAtTheStart: a volume on which no client can ever write says so
 // before the first one comes, and does not advise to delete things.
 func TestASmallVolumeIsToldAtTheStart(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	m.Limit(50_000)
 	n := openDisk(t, m, func(o *Options) { o.MinFreeBytes = 100_000 })
 	if out := n.logs.String(); strings.Count(out, "level=ERROR") != 1 || !strings.Contains(out, "clients cannot write") && !strings.Contains(out, "disk is full") {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
@@ -45,7 +45,7 @@ func TestTruncate(t *testing.T) {
 			}
 		}
 	}
-	n := openDisk(t, vfs.NewMem())
+	n := openDisk(t, vfstest.NewMem())
 	whole := openTestLog(t, n, config)
 	write(whole, 1000)
 	for to := whole.LogEnd(); to >= 0; to-- {
@@ -77,15 +77,15 @@ func TestTruncate(t *testing.T) {
 
 // TestTruncateWakesWaiters: a caller that waits for what is cut learns it.
 func TestTruncateWakesWaiters(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	entered, hold := make(chan struct{}), make(chan struct{})
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{})
 	mustAppend(t, l, plainBatch("x"))
 	durable(t, l, 1)
 	syncs := 0
-	m.Inject(func(op vfs.Op, name string) error {
-		if op == vfs.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpSyncData && strings.HasSuffix(name, segment.LogSuffix) {
 			if syncs++; syncs == 1 {
 				close(entered)
 				<-hold
@@ -139,8 +139,8 @@ func TestResetIsAllOrNothing(t *testing.T) {
 	rng := randomSource(t)
 	for _, at := range []int64{3, 500} {
 		m, _, l := segmented(t, Config{}, 1, 2, 3, 4)
-		var clones []*vfs.Mem
-		m.Inject(func(op vfs.Op, _ string) error {
+		var clones []*vfstest.Mem
+		m.Inject(func(op vfstest.Op, _ string) error {
 			if op.Changes() {
 				clones = append(clones, m.CrashClone(rng))
 			}

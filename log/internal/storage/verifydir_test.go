@@ -9,15 +9,16 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
 // everything is a disk with all kinds of files: finished and compacted segments,
 // producers, an aborted transaction, epochs.
-func everything(t *testing.T) *vfs.Mem {
+func everything(t *testing.T) *vfstest.Mem {
 	t.Helper()
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	n := openDisk(t, m)
 	l := openTestLog(t, n, Config{SegmentBytes: 700, IndexInterval: 100})
 	for i := range 60 {
@@ -43,7 +44,7 @@ func everything(t *testing.T) *vfs.Mem {
 	return m
 }
 
-func mustVerify(t *testing.T, m *vfs.Mem) VerifyReport {
+func mustVerify(t *testing.T, m *vfstest.Mem) VerifyReport {
 	t.Helper()
 	r, err := VerifyDir(t.Context(), m, "/data")
 	if err != nil {
@@ -110,7 +111,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 			}
 			flipAt(t, clone, file, at)
 			writes := 0
-			clone.Inject(func(op vfs.Op, name string) error {
+			clone.Inject(func(op vfstest.Op, name string) error {
 				if op.Changes() {
 					writes++
 				}
@@ -138,7 +139,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 
 // outsideChecksum reports whether a byte of a segment is one that a batch's checksum
 // does not cover: base offset, where a change may leave the offsets rising, and epoch.
-func outsideChecksum(t *testing.T, m *vfs.Mem, file string, at int) bool {
+func outsideChecksum(t *testing.T, m *vfstest.Mem, file string, at int) bool {
 	t.Helper()
 	b, err := vfs.ReadFile(m, file, 1<<20)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/statestore"
@@ -52,7 +52,7 @@ func sumOf(t *testing.T, rng *rand.Rand, task *statestore.Task, values []float64
 // arithmetic.
 func TestFloatSumIsExact(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	store, err := statestore.Open(statestore.Options{FS: vfs.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 1}})
+	store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}

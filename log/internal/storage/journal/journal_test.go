@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 // newTestJournal returns a journal of at most two small files.
-func newTestJournal(t *testing.T, m *vfs.Mem, eager bool) *Journal {
+func newTestJournal(t *testing.T, m *vfstest.Mem, eager bool) *Journal {
 	t.Helper()
 	if err := vfs.MkdirAll(m, "/data/"+Dir); err != nil {
 		t.Fatal(err)
@@ -25,11 +26,11 @@ func newTestJournal(t *testing.T, m *vfs.Mem, eager bool) *Journal {
 // being created in the background.
 func TestEagerJournalWaitsForItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		j := newTestJournal(t, m, true)
 		j.created = 1 // so that Put cannot create a second file instead
-		m.Inject(func(op vfs.Op, _ string) error {
-			if op == vfs.OpCreate {
+		m.Inject(func(op vfstest.Op, _ string) error {
+			if op == vfstest.OpCreate {
 				time.Sleep(time.Second)
 			}
 			return nil
@@ -52,7 +53,7 @@ func TestEagerJournalWaitsForItsFile(t *testing.T) {
 // did not start, since a round was missing. The crash tests let the flusher run all
 // the time, so this one does without.
 func TestJournalOfOneFileIsNeverShort(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	j := newTestJournal(t, m, false)
 	f, err := j.createFile(0)
 	if err != nil {

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"bytes"
@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // clones draws many outcomes of a crash and counts them by what look says.
@@ -20,7 +22,7 @@ func clones(m *Mem, look func(*Mem) string) map[string]int {
 
 func contents(name string) func(*Mem) string {
 	return func(m *Mem) string {
-		b, err := ReadFile(m, name, 1<<20)
+		b, err := vfs.ReadFile(m, name, 1<<20)
 		if errors.Is(err, fs.ErrNotExist) {
 			return "missing"
 		}
@@ -30,7 +32,7 @@ func contents(name string) func(*Mem) string {
 
 func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	m := NewMem()
-	must(t, WriteFile(m, "f", []byte("kept")))
+	must(t, vfs.WriteFile(m, "f", []byte("kept")))
 	if seen := clones(m, contents("f")); seen["kept"] != 200 {
 		t.Fatal(seen)
 	}
@@ -47,7 +49,7 @@ func TestCrashMayLoseNamesWithoutSyncDir(t *testing.T) {
 
 func TestCrashMayLoseBytesWithoutSync(t *testing.T) {
 	m := NewMem()
-	must(t, WriteFile(m, "f", []byte("ab")))
+	must(t, vfs.WriteFile(m, "f", []byte("ab")))
 	f, err := m.OpenAppend("f")
 	must(t, err)
 	_, err = f.Write([]byte("cd"))
@@ -69,7 +71,7 @@ func TestCrashMayLoseBytesWithoutSync(t *testing.T) {
 // what it would have done before.
 func TestKillKeepsWhatWasWritten(t *testing.T) {
 	m := NewMem()
-	must(t, WriteFile(m, "synced", []byte("ab")))
+	must(t, vfs.WriteFile(m, "synced", []byte("ab")))
 	put(t, m, "f", "x", false)
 	must(t, m.Rename("synced", "moved"))
 	killed := m.KillClone()
@@ -91,8 +93,8 @@ func TestKillKeepsWhatWasWritten(t *testing.T) {
 
 func TestRenameIsAtomic(t *testing.T) {
 	m := NewMem()
-	must(t, WriteFile(m, "old", []byte("1")))
-	must(t, WriteFile(m, "new", []byte("2")))
+	must(t, vfs.WriteFile(m, "old", []byte("1")))
+	must(t, vfs.WriteFile(m, "new", []byte("2")))
 	must(t, m.Rename("old", "new"))
 	seen := clones(m, func(m *Mem) string { return contents("old")(m) + "," + contents("new")(m) })
 	if len(seen) != 2 || seen["1,2"] == 0 || seen["missing,1"] == 0 {
@@ -118,8 +120,8 @@ func TestDirectoriesNeedTheirParentSynced(t *testing.T) {
 		t.Fatal(seen)
 	}
 	m = NewMem()
-	must(t, MkdirAll(m, "a/b"))
-	must(t, WriteFile(m, "a/b/f", []byte("x")))
+	must(t, vfs.MkdirAll(m, "a/b"))
+	must(t, vfs.WriteFile(m, "a/b/f", []byte("x")))
 	if seen := clones(m, contents("a/b/f")); seen["x"] != 200 {
 		t.Fatal(seen)
 	}
@@ -155,7 +157,7 @@ func TestCrashCloneIsAFunctionOfItsSeed(t *testing.T) {
 func TestWriteFileIsAtomicAtEveryCut(t *testing.T) {
 	for cut := 1; ; cut++ {
 		m := NewMem()
-		must(t, WriteFile(m, "f", bytes.Repeat([]byte("o"), 9000)))
+		must(t, vfs.WriteFile(m, "f", bytes.Repeat([]byte("o"), 9000)))
 		rng := rand.New(rand.NewPCG(uint64(cut), 7))
 		var clone *Mem
 		calls := 0
@@ -165,7 +167,7 @@ func TestWriteFileIsAtomicAtEveryCut(t *testing.T) {
 			}
 			return nil
 		})
-		must(t, WriteFile(m, "f", bytes.Repeat([]byte("n"), 5000)))
+		must(t, vfs.WriteFile(m, "f", bytes.Repeat([]byte("n"), 5000)))
 		if clone == nil {
 			break // past the last call
 		}

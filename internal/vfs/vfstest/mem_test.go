@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"bytes"
@@ -8,15 +8,17 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // both runs a test on the operating system's file system and on Mem: they must
 // not differ in what callers see.
-func both(t *testing.T, test func(t *testing.T, fsys FS, dir string)) {
-	t.Run("os", func(t *testing.T) { test(t, OS(), t.TempDir()) })
+func both(t *testing.T, test func(t *testing.T, fsys vfs.FS, dir string)) {
+	t.Run("os", func(t *testing.T) { test(t, vfs.OS(), t.TempDir()) })
 	t.Run("mem", func(t *testing.T) {
 		m := NewMem()
-		must(t, MkdirAll(m, "/data"))
+		must(t, vfs.MkdirAll(m, "/data"))
 		test(t, m, "/data")
 	})
 }
@@ -28,7 +30,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func put(t *testing.T, fsys FS, name, text string, sync bool) {
+func put(t *testing.T, fsys vfs.FS, name, text string, sync bool) {
 	t.Helper()
 	f, err := fsys.Create(name)
 	must(t, err)
@@ -40,17 +42,17 @@ func put(t *testing.T, fsys FS, name, text string, sync bool) {
 	must(t, f.Close())
 }
 
-func get(t *testing.T, fsys FS, name string) string {
+func get(t *testing.T, fsys vfs.FS, name string) string {
 	t.Helper()
-	b, err := ReadFile(fsys, name, 1<<20)
+	b, err := vfs.ReadFile(fsys, name, 1<<20)
 	must(t, err)
 	return string(b)
 }
 
 func TestFilesAndNames(t *testing.T) {
-	both(t, func(t *testing.T, fsys FS, dir string) {
+	both(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		name := dir + "/a/b/file"
-		must(t, MkdirAll(fsys, dir+"/a/b"))
+		must(t, vfs.MkdirAll(fsys, dir+"/a/b"))
 		put(t, fsys, name, "hello", true)
 		f, err := fsys.OpenAppend(name)
 		must(t, err)
@@ -101,9 +103,9 @@ func TestFilesAndNames(t *testing.T) {
 // TestOverwrite changes a file in place: the rest of it and its size stay, and
 // nothing but a file from OpenWrite can be changed so.
 func TestOverwrite(t *testing.T) {
-	both(t, func(t *testing.T, fsys FS, dir string) {
+	both(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		name := dir + "/f"
-		must(t, WriteFile(fsys, name, bytes.Repeat([]byte("a"), 3*pageSize)))
+		must(t, vfs.WriteFile(fsys, name, bytes.Repeat([]byte("a"), 3*pageSize)))
 		f, err := fsys.OpenWrite(name)
 		must(t, err)
 		if n, err := f.WriteAt(bytes.Repeat([]byte("b"), pageSize), pageSize/2); n != pageSize || err != nil {
@@ -113,7 +115,7 @@ func TestOverwrite(t *testing.T) {
 		must(t, f.Close())
 		want := bytes.Repeat([]byte("a"), 3*pageSize)
 		copy(want[pageSize/2:], bytes.Repeat([]byte("b"), pageSize))
-		got, err := ReadFile(fsys, name, 1<<20)
+		got, err := vfs.ReadFile(fsys, name, 1<<20)
 		must(t, err)
 		if !bytes.Equal(got, want) {
 			t.Fatal("other bytes than those that were written have changed")
@@ -131,7 +133,7 @@ func TestOverwrite(t *testing.T) {
 // more.
 func TestOverwriteNeedsNoSpace(t *testing.T) {
 	m := NewMem()
-	must(t, WriteFile(m, "/f", make([]byte, 100)))
+	must(t, vfs.WriteFile(m, "/f", make([]byte, 100)))
 	m.Limit(m.Used())
 	f, err := m.OpenWrite("/f")
 	must(t, err)
@@ -147,14 +149,14 @@ func TestOverwriteNeedsNoSpace(t *testing.T) {
 // both; after it, the new ones.
 func TestOverwriteIsTorn(t *testing.T) {
 	m := NewMem()
-	must(t, WriteFile(m, "/f", bytes.Repeat([]byte("a"), 8*pageSize)))
+	must(t, vfs.WriteFile(m, "/f", bytes.Repeat([]byte("a"), 8*pageSize)))
 	must(t, m.SyncDir("/"))
 	f, err := m.OpenWrite("/f")
 	must(t, err)
 	_, err = f.WriteAt(bytes.Repeat([]byte("b"), 8*pageSize), 0)
 	must(t, err)
 	left := func(seed uint64) (old, now int) {
-		b, err := ReadFile(m.CrashClone(rand.New(rand.NewPCG(seed, 0))), "/f", 1<<20)
+		b, err := vfs.ReadFile(m.CrashClone(rand.New(rand.NewPCG(seed, 0))), "/f", 1<<20)
 		must(t, err)
 		return bytes.Count(b, []byte("a")), bytes.Count(b, []byte("b"))
 	}
@@ -176,10 +178,10 @@ func TestOverwriteIsTorn(t *testing.T) {
 }
 
 func TestLockIsExclusive(t *testing.T) {
-	both(t, func(t *testing.T, fsys FS, dir string) {
+	both(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		held, err := fsys.Lock(dir + "/LOCK")
 		must(t, err)
-		if _, err := fsys.Lock(dir + "/LOCK"); !errors.Is(err, ErrLocked) {
+		if _, err := fsys.Lock(dir + "/LOCK"); !errors.Is(err, vfs.ErrLocked) {
 			t.Fatalf("second lock: %v", err)
 		}
 		must(t, held.Close())
@@ -190,9 +192,9 @@ func TestLockIsExclusive(t *testing.T) {
 }
 
 func TestReadFileRefusesMoreThanItsLimit(t *testing.T) {
-	both(t, func(t *testing.T, fsys FS, dir string) {
-		must(t, WriteFile(fsys, dir+"/f", []byte("12345")))
-		if _, err := ReadFile(fsys, dir+"/f", 4); err == nil {
+	both(t, func(t *testing.T, fsys vfs.FS, dir string) {
+		must(t, vfs.WriteFile(fsys, dir+"/f", []byte("12345")))
+		if _, err := vfs.ReadFile(fsys, dir+"/f", 4); err == nil {
 			t.Fatal("read five bytes with a limit of four")
 		}
 		names, _ := fsys.List(dir)

@@ -1,4 +1,6 @@
-package vfs
+// Package vfstest is a simulated disk for tests: it injects errors, fills up, and loses unsynced
+// writes in a crash.
+package vfstest
 
 import (
 	"errors"
@@ -12,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // Mem is a simulated disk that forgets what was not synced.
@@ -96,13 +100,10 @@ func (m *Mem) before(op Op, name string) error {
 	return nil
 }
 
-// clean turns any name into a rooted one without "." and "..".
-func clean(name string) string { return path.Clean("/" + strings.ReplaceAll(name, `\`, "/")) }
-
 // lookup finds an inode. Needs mu.
 func (m *Mem) lookup(op, name string) (*inode, error) {
 	n := m.root
-	for part := range strings.SplitSeq(strings.Trim(clean(name), "/"), "/") {
+	for part := range strings.SplitSeq(strings.Trim(vfs.Clean(name), "/"), "/") {
 		if part == "" {
 			continue
 		}
@@ -120,7 +121,7 @@ func (m *Mem) lookup(op, name string) (*inode, error) {
 
 // parent finds the directory of a name and the name within it. Needs mu.
 func (m *Mem) parent(op, name string) (*inode, string, error) {
-	dir, base := path.Split(clean(name))
+	dir, base := path.Split(vfs.Clean(name))
 	d, err := m.lookup(op, dir)
 	if err == nil && !d.isDir {
 		err = &fs.PathError{Op: op, Path: name, Err: syscall.ENOTDIR}
@@ -132,7 +133,7 @@ func (m *Mem) parent(op, name string) (*inode, string, error) {
 }
 
 // Create implements FS.
-func (m *Mem) Create(name string) (File, error) {
+func (m *Mem) Create(name string) (vfs.File, error) {
 	if err := m.before(OpCreate, name); err != nil {
 		return nil, err
 	}
@@ -156,15 +157,15 @@ func (m *Mem) Create(name string) (File, error) {
 }
 
 // Open implements FS.
-func (m *Mem) Open(name string) (File, error) { return m.open(OpOpen, name, false) }
+func (m *Mem) Open(name string) (vfs.File, error) { return m.open(OpOpen, name, false) }
 
 // OpenAppend implements FS.
-func (m *Mem) OpenAppend(name string) (File, error) { return m.open(OpOpenAppend, name, true) }
+func (m *Mem) OpenAppend(name string) (vfs.File, error) { return m.open(OpOpenAppend, name, true) }
 
 // OpenWrite implements FS.
-func (m *Mem) OpenWrite(name string) (File, error) { return m.open(OpOpenWrite, name, false) }
+func (m *Mem) OpenWrite(name string) (vfs.File, error) { return m.open(OpOpenWrite, name, false) }
 
-func (m *Mem) open(op Op, name string, writable bool) (File, error) {
+func (m *Mem) open(op Op, name string, writable bool) (vfs.File, error) {
 	if err := m.before(op, name); err != nil {
 		return nil, err
 	}
@@ -289,7 +290,7 @@ func (m *Mem) MkdirAll(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.root
-	for part := range strings.SplitSeq(strings.Trim(clean(dir), "/"), "/") {
+	for part := range strings.SplitSeq(strings.Trim(vfs.Clean(dir), "/"), "/") {
 		if part == "" {
 			continue
 		}
@@ -334,7 +335,7 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return memInfo{name: path.Base(clean(name)), isDir: n.isDir, size: n.content.size, mod: n.mod}, nil
+	return vfs.Info(name, n.isDir, n.content.size, n.mod), nil
 }
 
 // SyncDir implements FS.
@@ -366,9 +367,9 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	key := clean(name)
+	key := vfs.Clean(name)
 	if _, held := m.locked[key]; held {
-		return nil, &fs.PathError{Op: "lock", Path: name, Err: ErrLocked}
+		return nil, &fs.PathError{Op: "lock", Path: name, Err: vfs.ErrLocked}
 	}
 	if d.names[base] == nil {
 		m.change(nameEdit{d, base, &inode{mod: time.Now()}})
@@ -405,25 +406,6 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-type memInfo struct {
-	name  string
-	isDir bool
-	size  int64
-	mod   time.Time
-}
-
-func (i memInfo) Name() string       { return i.name }
-func (i memInfo) Size() int64        { return i.size }
-func (i memInfo) ModTime() time.Time { return i.mod }
-func (i memInfo) IsDir() bool        { return i.isDir }
-func (i memInfo) Sys() any           { return nil }
-func (i memInfo) Mode() fs.FileMode {
-	if i.isDir {
-		return fs.ModeDir | dirMode
-	}
-	return fileMode
-}
-
 func sortedNames(names map[string]*inode) []string {
 	list := make([]string, 0, len(names))
 	for name := range names {
@@ -433,4 +415,4 @@ func sortedNames(names map[string]*inode) []string {
 	return list
 }
 
-var _ FS = (*Mem)(nil)
+var _ vfs.FS = (*Mem)(nil)

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // memFile is an open handle of a Mem.
@@ -142,4 +144,4 @@ func (m *Mem) resize(n *inode, size int64) {
 	n.mod = time.Now()
 }
 
-var _ File = (*memFile)(nil)
+var _ vfs.File = (*memFile)(nil)

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"encoding/binary"
@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 type quiet struct{}
@@ -15,15 +17,15 @@ func (quiet) Infof(string, ...any)              {}
 func (quiet) Errorf(string, ...any)             {}
 func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
-func openPebble(t *testing.T, fsys FS, dir string) *pebble.DB {
+func openPebble(t *testing.T, fsys vfs.FS, dir string) *pebble.DB {
 	t.Helper()
-	db, err := pebble.Open(dir, &pebble.Options{FS: Pebble(fsys), Logger: quiet{}, MemTableSize: 64 << 10})
+	db, err := pebble.Open(dir, &pebble.Options{FS: vfs.Pebble(fsys), Logger: quiet{}, MemTableSize: 64 << 10})
 	must(t, err)
 	return db
 }
 
 func TestPebbleKeepsItsData(t *testing.T) {
-	both(t, func(t *testing.T, fsys FS, dir string) {
+	both(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		db := openPebble(t, fsys, dir+"/db")
 		for i := range 2000 {
 			must(t, db.Set(fmt.Appendf(nil, "key-%05d", i), make([]byte, 100), pebble.NoSync))
@@ -52,7 +54,7 @@ func TestPebbleCrashLosesNothingSynced(t *testing.T) {
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		m := NewMem()
-		must(t, MkdirAll(m, "/data"))
+		must(t, vfs.MkdirAll(m, "/data"))
 		db := openPebble(t, m, "/data/db")
 		next := uint64(0)
 		for range 4 {

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // TestScratch: after any calls a scratch holds what the disk would, and the disk under it
@@ -22,7 +24,7 @@ func TestScratch(t *testing.T) {
 			change(t, disk, rng, 6) // no links
 		}
 		before := tree(t, disk, "data")
-		model, looked := disk.KillClone(), Scratch(disk, "data")
+		model, looked := disk.KillClone(), vfs.Scratch(disk, "data")
 		for range 60 {
 			step := rng.Uint64()
 			a := change(t, model, rand.New(rand.NewPCG(step, 0)), 7)
@@ -38,13 +40,13 @@ func TestScratch(t *testing.T) {
 			t.Fatalf("the disk under it has changed:\n%q, was\n%q", after, before)
 		}
 	}
-	if _, err := Scratch(NewMem(), "data").Stat("other"); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := vfs.Scratch(NewMem(), "data").Stat("other"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a name outside of it: %v", err)
 	}
 }
 
 // change makes one of the first calls at random and says how it ended.
-func change(t *testing.T, fsys FS, rng *rand.Rand, calls int) string {
+func change(t *testing.T, fsys vfs.FS, rng *rand.Rand, calls int) string {
 	t.Helper()
 	if err := fsys.MkdirAll("data/a/b"); err != nil {
 		t.Fatal(err)
@@ -54,7 +56,7 @@ func change(t *testing.T, fsys FS, rng *rand.Rand, calls int) string {
 	}
 	text := bytes.Repeat([]byte{byte('0' + rng.IntN(10))}, rng.IntN(3*pageSize))
 	one, other := name(), name()
-	var f File
+	var f vfs.File
 	var err error
 	call := rng.IntN(calls)
 	switch call {
@@ -89,7 +91,7 @@ func change(t *testing.T, fsys FS, rng *rand.Rand, calls int) string {
 }
 
 // tree is everything below a directory.
-func tree(t *testing.T, fsys FS, dir string) []string {
+func tree(t *testing.T, fsys vfs.FS, dir string) []string {
 	t.Helper()
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -106,7 +108,7 @@ func tree(t *testing.T, fsys FS, dir string) []string {
 			all = append(append(all, name), tree(t, fsys, name)...)
 			continue
 		}
-		text, err := ReadFile(fsys, name, 1<<20)
+		text, err := vfs.ReadFile(fsys, name, 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"maps"
@@ -193,4 +193,31 @@ func (c *cloner) copy(n *inode) *inode {
 		out.names[name], out.kept[name] = child, child
 	}
 	return out
+}
+
+// SyncAll implements AllSyncer. The hook of Inject sees an OpSyncDir.
+func (m *Mem) SyncAll(dir string) error {
+	if err := m.before(OpSyncDir, dir); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, change := range m.pending {
+		for _, e := range change {
+			set(e.dir.kept, e)
+		}
+	}
+	m.pending = nil
+	m.root.syncTree()
+	return nil
+}
+
+// syncTree makes the contents of all files below a directory durable.
+func (n *inode) syncTree() {
+	if !n.isDir {
+		n.content.sync()
+	}
+	for _, child := range n.names {
+		child.syncTree()
+	}
 }
