@@ -1,7 +1,5 @@
-// Package arch holds the rules of the house and a check of them that runs as a
-// test: which room may import which, where heavy modules may stand, how long a
-// file may be. The rules are the tables in rooms.go; a new package fails the
-// test until it has a floor there.
+// Package arch checks the repository's structure in a test: the direction of imports, where heavy
+// modules are used, and the length of files. The rules are the tables in layers.go.
 package arch
 
 import (
@@ -20,16 +18,15 @@ import (
 // Check reads every Go file of a repository and returns what breaks the rules,
 // sorted. It needs no build: files are only parsed.
 //
-//  1. A package imports only packages of this module on lower floors. A circle of
-//     rooms needs an arrow upwards, so there is none.
-//  2. Every package with Go files is in a room.
+//  1. A package imports only packages of this module on lower layers, so there is no cycle.
+//  2. Every package with Go files has a layer.
 //  3. Nobody imports the standard library's log.
-//  4. Kept modules stay with their keepers.
+//  4. Only their Importers use restricted modules.
 //  5. A file is not longer than its limit.
 //  6. A package has a comment that begins "Package x", or "Command x" for a main.
 //  7. No file puts work off with a TODO or a FIXME.
 //
-// Test files may import anything but the standard log: they wire rooms together
+// Test files may import anything but the standard log: they wire packages together
 // to see them work.
 func Check(repository fs.FS) ([]string, error) {
 	c := checker{packages: map[string]*pkg{}}
@@ -113,15 +110,15 @@ func (c *checker) file(name string, text []byte) error {
 	if p == nil {
 		p = &pkg{name: f.Name.Name}
 		c.packages[dir] = p
-		if _, known := roomOf(dir); !known {
-			c.faultf("%s: no room for this package; give it a floor in internal/arch/rooms.go", dir)
+		if _, known := placementOf(dir); !known {
+			c.faultf("%s: no layer for this package; add it to internal/arch/layers.go", dir)
 		}
 	}
 	p.commented = p.commented || describes(f)
 	return nil
 }
 
-// describes says whether a file has the package's comment.
+// describes reports whether a file has the package's comment.
 func describes(f *ast.File) bool {
 	first := "Package " + f.Name.Name + " "
 	if f.Name.Name == "main" {
@@ -157,51 +154,51 @@ func (c *checker) imports(name, dir, imported string, test bool) {
 	if test {
 		return
 	}
-	c.kept(name, dir, imported)
+	c.restricted(name, dir, imported)
 	target, ours := strings.CutPrefix(imported, module+"/")
 	if !ours || target == dir {
 		return
 	}
-	from, _ := roomOf(dir)
-	to, known := roomOf(target)
-	if known && to.Floor >= from.Floor {
+	from, _ := placementOf(dir)
+	to, known := placementOf(target)
+	if known && to.Layer >= from.Layer {
 		c.faultf("%s: %s imports %s, which does not stand below it", name, dir, target)
 	}
 }
 
-// kept checks an import of a module that has keepers.
-func (c *checker) kept(name, dir, imported string) {
-	for kept, keepers := range Keepers {
-		if imported != kept && (!strings.HasPrefix(imported, kept+"/") || strings.HasPrefix(kept, module)) {
+// restricted checks an import of a restricted module.
+func (c *checker) restricted(name, dir, imported string) {
+	for restricted, importers := range Importers {
+		if imported != restricted && (!strings.HasPrefix(imported, restricted+"/") || strings.HasPrefix(restricted, module)) {
 			continue
 		}
-		if !slices.ContainsFunc(slices.Concat(keepers, free), func(p string) bool { return Room{Path: p}.holds(dir) }) {
-			c.faultf("%s: %s imports %s, which belongs to %s", name, dir, kept, belongs(keepers))
+		if !slices.ContainsFunc(slices.Concat(importers, free), func(p string) bool { return Placement{Path: p}.holds(dir) }) {
+			c.faultf("%s: %s imports %s, which belongs to %s", name, dir, restricted, belongs(importers))
 		}
 	}
 }
 
-func belongs(keepers []string) string {
-	if len(keepers) == 0 {
+func belongs(importers []string) string {
+	if len(importers) == 0 {
 		return "tests"
 	}
-	return strings.Join(keepers, ", ")
+	return strings.Join(importers, ", ")
 }
 
-// roomOf is the room of a directory; one that names it exactly comes first.
-func roomOf(dir string) (Room, bool) {
+// placementOf returns the placement of a directory, preferring an exact match.
+func placementOf(dir string) (Placement, bool) {
 	for _, exact := range []bool{true, false} {
-		for _, r := range House {
+		for _, r := range Layers {
 			if exact && r.Path == dir || !exact && r.holds(dir) {
 				return r, true
 			}
 		}
 	}
-	return Room{}, false
+	return Placement{}, false
 }
 
-// holds says whether a directory is in the room.
-func (r Room) holds(dir string) bool {
+// holds reports whether a directory matches the path.
+func (r Placement) holds(dir string) bool {
 	if all, ok := strings.CutSuffix(r.Path, "/..."); ok {
 		return dir == all || strings.HasPrefix(dir, all+"/")
 	}

@@ -7,7 +7,7 @@ import (
 	"testing/fstest"
 )
 
-func TestTheHouse(t *testing.T) {
+func TestRepository(t *testing.T) {
 	faults, err := Check(os.DirFS("../.."))
 	if err != nil {
 		t.Fatal(err)
@@ -22,11 +22,11 @@ func TestCheckSees(t *testing.T) {
 	const ours = module + "/"
 	for name, c := range map[string]struct{ path, text, want string }{
 		"an arrow upwards":          {"dsl/a.go", "// Package dsl x\npackage dsl\nimport _ \"" + ours + "engine\"", "does not stand below"},
-		"strangers":                 {"statestore/a.go", "// Package statestore x\npackage statestore\nimport _ \"" + ours + "log/client\"", "does not stand below"},
+		"the same layer":            {"statestore/a.go", "// Package statestore x\npackage statestore\nimport _ \"" + ours + "log/client\"", "does not stand below"},
 		"two verbs":                 {"connectors/topic/a.go", "// Package topic x\npackage topic\nimport _ \"" + ours + "connectors/file\"", "does not stand below"},
 		"upwards within the log":    {"log/internal/storage/a.go", "// Package storage x\npackage storage\nimport _ \"" + ours + "log/internal/replica\"", "does not stand below"},
-		"an unknown room":           {"util/a.go", "// Package util x\npackage util", "no room for this package"},
-		"too deep for a room":       {"connectors/http/client/a.go", "// Package client x\npackage client", "no room for this package"},
+		"an unknown package":        {"util/a.go", "// Package util x\npackage util", "no layer for this package"},
+		"too deep for a pattern":    {"connectors/http/client/a.go", "// Package client x\npackage client", "no layer for this package"},
 		"the standard log":          {"engine/a.go", "// Package engine x\npackage engine\nimport \"log\"", "log/slog"},
 		"the standard log in tests": {"engine/a_test.go", "package engine\nimport \"log\"", "log/slog"},
 		"Pebble elsewhere":          {"engine/a.go", "// Package engine x\npackage engine\nimport _ \"github.com/cockroachdb/pebble/v2/vfs\"", "belongs to statestore"},
@@ -75,10 +75,10 @@ func TestCheckNeedsGo(t *testing.T) {
 	}
 }
 
-// The table has every path once; otherwise the first floor would win silently.
-func TestRoomsAreNamedOnce(t *testing.T) {
+// The table has every path once; otherwise the first layer would win silently.
+func TestPathsAreNamedOnce(t *testing.T) {
 	seen := map[string]bool{}
-	for _, r := range House {
+	for _, r := range Layers {
 		if seen[r.Path] {
 			t.Errorf("%s stands in the table twice", r.Path)
 		}

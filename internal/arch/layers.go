@@ -1,17 +1,15 @@
 package arch
 
-// A Room is a directory of the repository and the floor that it stands on. A
-// package imports only what stands on lower floors.
-type Room struct {
-	// Path is a directory. "x/*" is every directory right below x that has no room
-	// of its own, "x/..." every directory at any depth below x and x itself.
+// A Placement assigns packages to a layer.
+type Placement struct {
+	// Path is a directory. "x/*" matches the children of x that are not listed themselves,
+	// "x/..." matches x and everything below it.
 	Path  string
-	Floor int
+	Layer int
 }
 
-// House is the repository's rooms, from the roof to the ground. Rooms on one floor
-// are strangers: neither imports the other.
-var House = []Room{
+// Layers lists the packages from the top. A package may import only lower layers.
+var Layers = []Placement{
 	{"cmd/*", 100},
 
 	// These wire everything.
@@ -47,7 +45,7 @@ var House = []Room{
 	// What expressions, formats and windows know of time.
 	{"internal/calendar", 20},
 
-	// Three strangers. What is inside of the log is nobody else's to import.
+	// The log, its client and the state store are independent of each other.
 	{"log", 29},
 	{"log/internal/broker", 28},
 	{"log/internal/group", 26},
@@ -68,7 +66,6 @@ var House = []Room{
 	{"log/internal/quota", 20},
 	{"log/internal/metrics", 20},
 	{"log/client", 20},
-	{"statestore/storetest", 21},
 	{"statestore", 20},
 
 	// Leaves.
@@ -79,10 +76,8 @@ var House = []Room{
 	{"internal/*", 10},
 }
 
-// Keepers are modules, or packages of them, that only some rooms may import,
-// outside of tests and of the rooms that wire everything. What is heavy or likely
-// to be replaced has one place.
-var Keepers = map[string][]string{
+// Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.
+var Importers = map[string][]string{
 	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta", "internal/vfs"},
 	"gopkg.in/yaml.v3":                         {"dsl"},
 	"github.com/twmb/franz-go/pkg/kgo":         {"log/client"},
@@ -94,13 +89,13 @@ var Keepers = map[string][]string{
 	"github.com/prometheus/client_golang":      {"log", "log/internal/metrics", "cli"},
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
 	"github.com/santhosh-tekuri/jsonschema/v6": {},
-	// The log itself: whoever needs records speaks to a client.Cluster.
+	// The log itself: other packages use a client.Cluster.
 	module + "/log":                  {"cli"},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }
 
-// free rooms may import any module.
-var free = []string{"bench/...", "examples/*", "internal/zdeps"}
+// free packages may import any module.
+var free = []string{"bench/...", "examples/*"}
 
 const module = "github.com/millrace/millrace"
 
