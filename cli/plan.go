@@ -49,7 +49,7 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 			}
 			var states []engine.OperatorState
 			look := func(ctx context.Context, cluster client.Cluster) (err error) {
-				states, err = engine.PlanState(ctx, engine.Options{Graph: g, Cluster: cluster, RebuildState: f.state.rebuild, DropState: f.state.drop, Logger: a.logger()})
+				states, err = engine.PlanState(ctx, engine.Options{Graph: g, Cluster: cluster, State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: a.logger()})
 				return err
 			}
 			if f.remote.brokers != "" {

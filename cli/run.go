@@ -87,7 +87,7 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	p, err := engine.Open(engine.Options{
 		Graph: g, Cluster: cluster, StateDir: filepath.Join(f.data, "state", g.Name), Stdout: a.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
-		RebuildState: f.state.rebuild, DropState: f.state.drop, Logger: a.logger(),
+		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: a.logger(),
 	})
 	if err != nil {
 		return errors.Join(err, closeLog(), f.discard(temporary))

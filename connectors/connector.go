@@ -118,12 +118,19 @@ type Env struct {
 	Stdout interface{ Write([]byte) (int, error) }
 	// Logger receives non-fatal messages for the user. It may be nil.
 	Logger *slog.Logger
-	// Record names the record parts that a source must supply; see Read.Record.
-	Record []string
 	// Endless is set if any source is unbounded. Only then should a Whole source poll.
 	Endless bool
 
-	services []any
+	services *[]any // a pointer keeps Env comparable
+}
+
+// RecordParts is the service through which the engine sets Env.Record.
+type RecordParts []string
+
+// Record returns the names of the record parts that a source must supply; see Read.Record.
+func (e Env) Record() []string {
+	parts, _ := Service[RecordParts](e)
+	return parts
 }
 
 // WithService returns a copy of e that offers a service, such as a client shared by the
@@ -132,19 +139,27 @@ func (e Env) WithService(service any) Env {
 	if c, ok := service.(client.Cluster); ok {
 		e.Cluster = c // older connectors read and replace the field
 	} else {
-		e.services = append([]any{service}, e.services...)
+		e.services = new(e.prepend(service))
 	}
 	return e
 }
 
 // Service returns the most recently added service of type T, if there is one.
 func Service[T any](e Env) (service T, ok bool) {
-	for _, s := range append([]any{e.Cluster}, e.services...) {
+	for _, s := range e.prepend(e.Cluster) {
 		if service, ok = s.(T); ok {
 			break
 		}
 	}
 	return service, ok
+}
+
+// prepend returns a new slice of service followed by the services of e.
+func (e Env) prepend(service any) []any {
+	if e.services == nil {
+		return []any{service}
+	}
+	return append([]any{service}, *e.services...)
 }
 
 // Source finds splits and opens them.

@@ -12,9 +12,14 @@ import (
 // Test is one entry of the pipeline's `tests`. Lint and Explain do not run it; the package
 // pipetest does.
 type Test struct {
-	Name   string
-	Pos    spec.Pos
-	Steps  int // number of steps
+	Name      string
+	Pos       spec.Pos
+	Steps     int // number of steps
+	*TestBody     // a pointer keeps Test comparable
+}
+
+// TestBody holds the parsed steps of a Test.
+type TestBody struct {
 	Script []Step
 	// Faults lists errors, such as mistyped values, that block the test but not the pipeline.
 	Faults spec.Errors
@@ -86,7 +91,7 @@ func (r *reader) tests(t *tree) {
 			r.errorf(list.pos, "type", "%s.steps takes a list of steps", what)
 			continue
 		}
-		test := Test{Name: name, Pos: item.pos, Steps: len(list.items)}
+		test := Test{Name: name, Pos: item.pos, Steps: len(list.items), TestBody: &TestBody{}}
 		read := testReader{reader: r, test: &test, times: map[*Node]int64{}}
 		for _, step := range list.items {
 			test.Script = append(test.Script, read.step(step))

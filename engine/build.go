@@ -196,7 +196,7 @@ func (b *builder) keyedTask(t *task, f *fragment) error {
 	}
 	b.closers = append(b.closers, t.op.Close)
 	err = guard(t.node, func() error {
-		return t.op.Open(&operators.Context{Name: t.node.Name, State: t.view, Wanted: t.node.Needs})
+		return t.op.Open(&operators.Context{Name: t.node.Name, State: t.view, Wanted: &t.node.Needs})
 	})
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // results would stay wrong, and the run refuses to start.
 
 // incompleteStates returns the operators whose state lacks rows that earlier runs have read, if
-// they need those rows or Options.RebuildState names them.
+// they need those rows or StatePolicy.Rebuild names them.
 func (p *statePlanner) incompleteStates() []OperatorState {
 	if p.log.epoch.Names == nil {
 		return nil // the first release recorded no operators, and had no tables
@@ -33,7 +33,7 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 			continue
 		case p.hadInput(n.TableInputs()...):
 			s.Reason = "it is new, and lacks the table rows that earlier runs have read"
-		case slices.Contains(p.options.RebuildState, n.Name) && p.hadInput(n):
+		case slices.Contains(p.options.State.Rebuild, n.Name) && p.hadInput(n):
 			s.Reason = "it is new"
 		default:
 			continue

@@ -127,7 +127,7 @@ func TestStateIsNotLost(t *testing.T) {
 		g := newTestGraph("leftovers", src)
 		g.graph.Nodes[0].Name, g.graph.Nodes[1].Name, g.graph.Nodes[1].Op.StateLayout = attempt.source, attempt.operator, attempt.layout
 		var said bytes.Buffer
-		o := Options{Graph: g.graph, Cluster: cluster, StateDir: dir, DropState: attempt.drop, Logger: slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+		o := Options{Graph: g.graph, Cluster: cluster, StateDir: dir, State: &StatePolicy{Drop: attempt.drop}, Logger: slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 		states, err := PlanState(t.Context(), o)
 		if err != nil {
 			t.Fatal(err)

@@ -37,12 +37,8 @@ type Options struct {
 	Worker string
 	// Principal is this process's "User:name", if known. It only appears in ACL error messages.
 	Principal string
-	// DropState names operators whose state may be lost, or AllOperators. Without it Run ends
-	// with a *StateRefusal instead.
-	DropState []string
-	// RebuildState names operators whose state, if it cannot be read, is rebuilt from the
-	// input, or AllOperators.
-	RebuildState []string
+	// State permits a changed pipeline to drop or rebuild state; nil permits neither.
+	State *StatePolicy
 	// Parallelism is the number of tasks per keyed operator; default GOMAXPROCS.
 	Parallelism int
 	// AtLeastOnce disables transactions: a crash repeats output and state changes since the last
@@ -160,6 +156,7 @@ func (o *Options) setDefaults() {
 	if o.Stdout == nil {
 		o.Stdout = os.Stdout
 	}
+	o.State = cmp.Or(o.State, &StatePolicy{})
 	o.Worker = cmp.Or(o.Worker, "0")
 	o.Parallelism = cmp.Or(o.Parallelism, runtime.GOMAXPROCS(0))
 	o.Logger = cmp.Or(o.Logger, slog.Default())
@@ -172,7 +169,7 @@ func (j *job) env(n *dsl.Node) connectors.Env {
 		Logger: j.logger.With("node", n.Name), Endless: !j.plan.graph.Bounded(),
 	}
 	if n.Record != nil {
-		env.Record = n.Record.Want
+		env = env.WithService(connectors.RecordParts(n.Record.Want))
 	}
 	return env.WithService(j.options.Cluster)
 }

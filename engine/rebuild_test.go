@@ -172,7 +172,7 @@ func (r *rebuiltRun) compare(was, is, rebuild string, window time.Duration) {
 	r.write(partitions)
 	r.run("changed", is, []string{rebuild}, r.written)
 	r.run("new", is, nil, r.written)
-	states, err := PlanState(r.t.Context(), Options{Graph: r.graph("changed", is), Cluster: r.cluster, RebuildState: []string{AllOperators}})
+	states, err := PlanState(r.t.Context(), Options{Graph: r.graph("changed", is), Cluster: r.cluster, State: &StatePolicy{Rebuild: []string{AllOperators}}})
 	for _, s := range states {
 		if s.Fate != StateKept || s.Why() != "" {
 			r.t.Errorf("after the rebuild %s is %s: %s", s.Operator, s.Fate, s.Why())
@@ -278,7 +278,7 @@ func (r *rebuiltRun) run(name, operators string, rebuild []string, rows int64) t
 
 func (r *rebuiltRun) startUntil(ctx context.Context, g *dsl.Graph, rebuild []string, done func() bool) Stats {
 	r.t.Helper()
-	p, err := Open(Options{Graph: g, Cluster: r.cluster, StateDir: r.dir + "/" + g.Name, Parallelism: 1 + r.rng.IntN(2), RebuildState: rebuild, Logger: slog.New(slog.DiscardHandler)})
+	p, err := Open(Options{Graph: g, Cluster: r.cluster, StateDir: r.dir + "/" + g.Name, Parallelism: 1 + r.rng.IntN(2), State: &StatePolicy{Rebuild: rebuild}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -59,10 +59,10 @@ func rows(n int64) string {
 
 // rebuildRequested reports whether the options ask to rebuild an operator's unreadable state.
 func (p *statePlanner) rebuildRequested(n *dsl.Node) bool {
-	if n == nil || slices.Contains(p.options.DropState, n.Name) {
+	if n == nil || slices.Contains(p.options.State.Drop, n.Name) {
 		return false
 	}
-	wanted := p.options.RebuildState
+	wanted := p.options.State.Rebuild
 	return slices.Contains(wanted, n.Name) || slices.Contains(wanted, AllOperators)
 }
 

@@ -41,7 +41,7 @@ type OperatorState struct {
 	Refused bool `json:"refused"`
 
 	as      string // stable name
-	dropped bool   // lost, and Options.DropState allows it
+	dropped bool   // lost, and StatePolicy.Drop allows it
 	warn    bool   // the run starts with a warning
 	// unreadable is the operator, if it cannot use its state.
 	unreadable *dsl.Node
@@ -180,7 +180,7 @@ func (p *statePlanner) planExisting(s *OperatorState, n *dsl.Node, layout *state
 	}
 }
 
-// markLost marks state as lost. The run refuses to start unless Options.DropState allows it.
+// markLost marks state as lost. The run refuses to start unless StatePolicy.Drop allows it.
 func (p *statePlanner) markLost(s *OperatorState) {
 	s.Fate, s.dropped = StateLost, p.mayDrop(s)
 	if s.dropped {
@@ -192,7 +192,7 @@ func (p *statePlanner) markLost(s *OperatorState) {
 }
 
 func (p *statePlanner) mayDrop(s *OperatorState) bool {
-	allowed := p.options.DropState
+	allowed := p.options.State.Drop
 	return slices.Contains(allowed, s.Operator) || slices.Contains(allowed, AllOperators)
 }
 

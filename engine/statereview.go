@@ -14,7 +14,14 @@ import (
 // The engine cannot tell a removed operator from one renamed without `was`, which would lose its
 // open windows. So a run that would lose state does not start until the user has decided.
 
-// AllOperators in Options.DropState and Options.RebuildState stands for every operator.
+// StatePolicy names the operators whose state a run may replace. If the state of any other
+// operator is unusable, Run returns a *StateRefusal.
+type StatePolicy struct {
+	Drop    []string // continue without it
+	Rebuild []string // replay the input
+}
+
+// AllOperators in a StatePolicy stands for every operator.
 const AllOperators = "all"
 
 // StateRefusal ends a run that would lose state, before it has read a row.
@@ -44,7 +51,7 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	if p.unreadable == nil {
 		planner.reportSources()
 		same := sameKeys(last.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) && maps.Equal(log.epoch.Views, p.last.tableViews())
-		if last != nil && len(p.options.RebuildState) == 0 && same {
+		if last != nil && len(p.options.State.Rebuild) == 0 && same {
 			p.reviewed = true
 			return nil
 		}

@@ -196,13 +196,13 @@ type Context struct {
 	State *statestore.View // state of this operator in this task; nil for stateless ones
 	// Wanted lists, per input of a keyed operator, the columns needed by it or downstream; nil
 	// means all. Other columns may be nil in batches and need not be stored.
-	Wanted [][]string
+	Wanted *[][]string // a pointer keeps Context comparable
 }
 
 // WantedOf returns Wanted for one input.
 func (c *Context) WantedOf(input int) []string {
-	if input < len(c.Wanted) {
-		return c.Wanted[input]
+	if c.Wanted != nil && input < len(*c.Wanted) {
+		return (*c.Wanted)[input]
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 	}
 	_, err = os.Stat(target)
 	return &source{
-		sourceOptions: o, target: target, logger: logger, record: env.Record, pattern: err != nil && strings.ContainsAny(target, "*?["),
+		sourceOptions: o, target: target, logger: logger, record: env.Record(), pattern: err != nil && strings.ContainsAny(target, "*?["),
 		committed: map[string]position{}, claims: map[string]claim{}, pipes: map[string]*pipe{},
 	}, nil
 }

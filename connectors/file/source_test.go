@@ -306,7 +306,7 @@ func TestRecordParts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := plan.New(connectors.Env{Dir: dir, Record: []string{"line", "path"}}, nil)
+	s, err := plan.New(connectors.Env{Dir: dir}.WithService(connectors.RecordParts{"line", "path"}), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

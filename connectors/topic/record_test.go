@@ -72,7 +72,7 @@ func TestRecordParts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := plan.New(connectors.Env{Record: strings.Fields(c.parts)}.WithService(client.FromKgo(cl)), nil)
+		s, err := plan.New(connectors.Env{}.WithService(connectors.RecordParts(strings.Fields(c.parts))).WithService(client.FromKgo(cl)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

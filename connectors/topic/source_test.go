@@ -152,7 +152,7 @@ func TestSourceDeletesRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := plan.New(connectors.Env{Record: []string{"key"}}.WithService(c), nil)
+	s, err := plan.New(connectors.Env{}.WithService(connectors.RecordParts{"key"}).WithService(c), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,7 +100,7 @@ func (r *heldRun) open(t *testing.T, task *statestore.Task, wanted []string) {
 	if r.op, err = r.plan.New(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.op.Open(&operators.Context{State: task.View("op"), Wanted: [][]string{wanted, wanted}}); err != nil {
+	if err := r.op.Open(&operators.Context{State: task.View("op"), Wanted: &[][]string{wanted, wanted}}); err != nil {
 		t.Fatal(err)
 	}
 }
