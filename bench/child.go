@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/ballast"
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 )
 
 // childEnv, if set to a data directory, makes this program run as a node. A separate process can be
@@ -46,7 +46,7 @@ type childReply struct {
 func child(dir string) error {
 	defer ballast.Load(ballast.Size)()
 	ctx := context.Background()
-	node, err := millog.Open(ctx, millog.Options{DataDir: dir})
+	node, err := log.Open(ctx, log.Options{DataDir: dir})
 	if err != nil {
 		return err
 	}

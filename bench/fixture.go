@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -23,7 +23,7 @@ type fixture struct {
 	scenario string
 	report   *report
 	data     string
-	node     *millog.Node
+	node     *log.Node
 	session  client.Cluster // in-process connection to the node
 	client   *client.Client
 	addr     string
@@ -38,7 +38,7 @@ func newFixture(ctx context.Context, c config, scenario string, rep *report) (*f
 		return nil, err
 	}
 	b := &fixture{config: c, scenario: scenario, report: rep, data: data, inputs: map[int]string{}, serving: make(chan error, 1)}
-	if b.node, err = millog.Open(ctx, millog.Options{DataDir: data + "/log", Sync: millog.Sync(c.sync)}); err != nil {
+	if b.node, err = log.Open(ctx, log.Options{DataDir: data + "/log", Sync: log.Sync(c.sync)}); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(data))
 	}
 	l, err := b.node.Listen("127.0.0.1:0")
@@ -48,7 +48,7 @@ func newFixture(ctx context.Context, c config, scenario string, rep *report) (*f
 	}
 	go func() { b.serving <- l.Serve(ctx) }()
 	b.addr = l.Addr()
-	b.session = b.node.Session(millog.SessionOptions{ClientID: "bench"})
+	b.session = b.node.Session(log.SessionOptions{ClientID: "bench"})
 	b.client = client.New(b.session, client.Options{})
 	return b, nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -31,7 +31,7 @@ type round struct {
 const roundBytes = 200
 
 // The sides are the journal modes and a lower bound: overwriting and syncing a single file.
-var roundModes = []millog.Journal{millog.JournalOff, millog.JournalOn, millog.JournalAuto}
+var roundModes = []log.Journal{log.JournalOff, log.JournalOn, log.JournalAuto}
 
 const floorSide = "floor"
 
@@ -117,18 +117,18 @@ func (b *fixture) measureRounds(ctx context.Context, nodes []*roundNode, partiti
 
 // roundNode is a node with one journal mode.
 type roundNode struct {
-	mode    millog.Journal
-	node    *millog.Node
-	session *millog.Session
+	mode    log.Journal
+	node    *log.Node
+	session *log.Session
 	client  *client.Client
 }
 
-func (b *fixture) openRoundNode(ctx context.Context, mode millog.Journal) (*roundNode, error) {
-	node, err := millog.Open(ctx, millog.Options{DataDir: b.data + "/" + string(mode), Sync: millog.Sync(b.sync), Journal: mode})
+func (b *fixture) openRoundNode(ctx context.Context, mode log.Journal) (*roundNode, error) {
+	node, err := log.Open(ctx, log.Options{DataDir: b.data + "/" + string(mode), Sync: log.Sync(b.sync), Journal: mode})
 	if err != nil {
 		return nil, err
 	}
-	s := node.Session(millog.SessionOptions{ClientID: "bench"})
+	s := node.Session(log.SessionOptions{ClientID: "bench"})
 	return &roundNode{mode, node, s, client.New(s, client.Options{})}, nil
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 )
 
 // defaultAdminListen is the default address of a server's metrics and health endpoints.
@@ -46,7 +46,7 @@ func (f *adminFlags) flags(c *cobra.Command, listen string) {
 type admin struct {
 	listener net.Listener
 	server   *http.Server
-	node     atomic.Pointer[millog.Node]
+	node     atomic.Pointer[log.Node]
 	done     chan struct{}
 }
 
@@ -106,7 +106,7 @@ func isLocal(host string) bool {
 func (a *admin) addr() string { return a.listener.Addr().String() }
 
 // setNode sets the node to report on.
-func (a *admin) setNode(n *millog.Node) {
+func (a *admin) setNode(n *log.Node) {
 	if a != nil {
 		a.node.Store(n)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 )
 
 // firstUser is the bootstrap user, created at startup if missing, who can then create others.
@@ -22,7 +22,7 @@ func (u *firstUser) flags(c *cobra.Command) {
 }
 
 // add creates the user. It runs before the node accepts connections.
-func (u *firstUser) add(ctx context.Context, n *millog.Node, logger *slog.Logger) error {
+func (u *firstUser) add(ctx context.Context, n *log.Node, logger *slog.Logger) error {
 	if u.name == "" || n.HasUser(u.name) {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -331,11 +331,11 @@ func readOutput(t *testing.T, dir string, topics ...string) map[string][]string 
 
 func withNode(t *testing.T, dir string, do func(context.Context, *client.Client)) {
 	t.Helper()
-	node, err := millog.Open(t.Context(), millog.Options{DataDir: filepath.Join(dir, "log")})
+	node, err := log.Open(t.Context(), log.Options{DataDir: filepath.Join(dir, "log")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	do(t.Context(), client.New(node.Session(millog.SessionOptions{}), client.Options{}))
+	do(t.Context(), client.New(node.Session(log.SessionOptions{}), client.Options{}))
 	if err := node.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}

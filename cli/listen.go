@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 )
 
 // listenFlags configures a node's listeners.
@@ -43,11 +43,11 @@ func (l *listenFlags) flags(c *cobra.Command) {
 }
 
 // options returns the listeners, or nil for --listen none. It reports all errors at once.
-func (l *listenFlags) options() ([]millog.ListenerOptions, error) {
+func (l *listenFlags) options() ([]log.ListenerOptions, error) {
 	if slices.Equal(l.listen, []string{"none"}) {
 		return nil, nil
 	}
-	var all []millog.ListenerOptions
+	var all []log.ListenerOptions
 	var errs []error
 	for _, text := range l.listen {
 		o, err := l.parse(text)
@@ -78,8 +78,8 @@ func (l *listenFlags) options() ([]millog.ListenerOptions, error) {
 
 // checkTLSFiles reads the TLS files up front, so that a missing file fails the start instead of
 // being retried every two seconds.
-func (l *listenFlags) checkTLSFiles(all []millog.ListenerOptions) error {
-	if !slices.ContainsFunc(all, func(o millog.ListenerOptions) bool { return o.TLS != nil }) {
+func (l *listenFlags) checkTLSFiles(all []log.ListenerOptions) error {
+	if !slices.ContainsFunc(all, func(o log.ListenerOptions) bool { return o.TLS != nil }) {
 		return nil
 	}
 	_, err := l.pair.load()
@@ -100,40 +100,40 @@ func (l *listenFlags) checkTLSFiles(all []millog.ListenerOptions) error {
 }
 
 // unused returns an error for each flag that affects no listener, rather than ignoring it.
-func (l *listenFlags) unused(all []millog.ListenerOptions, incomplete bool) []error {
+func (l *listenFlags) unused(all []log.ListenerOptions, incomplete bool) []error {
 	if incomplete {
 		return nil
 	}
 	var errs []error
-	has := func(f func(o millog.ListenerOptions) bool) bool { return slices.ContainsFunc(all, f) }
-	if l.pair != (keyPair{}) && !has(func(o millog.ListenerOptions) bool { return o.TLS != nil }) {
+	has := func(f func(o log.ListenerOptions) bool) bool { return slices.ContainsFunc(all, f) }
+	if l.pair != (keyPair{}) && !has(func(o log.ListenerOptions) bool { return o.TLS != nil }) {
 		errs = append(errs, errors.New("--tls-cert and --tls-key are given, but no --listen has TLS: write ssl:// or sasl_ssl://"))
 	}
-	if l.clientCA != "" && !has(func(o millog.ListenerOptions) bool { return o.TLS != nil && o.TLS.ClientCAFile != "" }) {
+	if l.clientCA != "" && !has(func(o log.ListenerOptions) bool { return o.TLS != nil && o.TLS.ClientCAFile != "" }) {
 		errs = append(errs, errors.New("--tls-client-ca is given, but no --listen asks clients for certificates: write ssl://, or ?client-cert=require"))
 	}
-	if l.session != 0 && !has(func(o millog.ListenerOptions) bool { return o.SASL != nil }) {
+	if l.session != 0 && !has(func(o log.ListenerOptions) bool { return o.SASL != nil }) {
 		errs = append(errs, errors.New("--sasl-session is given, but no --listen has SASL: write sasl_ssl://"))
 	}
 	return errs
 }
 
 // parse reads one --listen.
-func (l *listenFlags) parse(text string) (millog.ListenerOptions, error) {
+func (l *listenFlags) parse(text string) (log.ListenerOptions, error) {
 	protocol, rest, ok := strings.Cut(text, "://")
 	if !ok {
 		protocol, rest = "plaintext", text
 	}
 	address, query, _ := strings.Cut(rest, "?")
-	o := millog.ListenerOptions{Address: address}
+	o := log.ListenerOptions{Address: address}
 	switch strings.ToLower(protocol) {
 	case "plaintext":
 	case "ssl":
-		o.TLS = &millog.TLSOptions{}
+		o.TLS = &log.TLSOptions{}
 	case "sasl_plaintext":
-		o.SASL = &millog.SASLOptions{}
+		o.SASL = &log.SASLOptions{}
 	case "sasl_ssl":
-		o.TLS, o.SASL = &millog.TLSOptions{}, &millog.SASLOptions{}
+		o.TLS, o.SASL = &log.TLSOptions{}, &log.SASLOptions{}
 	default:
 		return o, fmt.Errorf("unknown protocol %q: use plaintext, ssl, sasl_plaintext or sasl_ssl", protocol)
 	}
@@ -143,20 +143,20 @@ func (l *listenFlags) parse(text string) (millog.ListenerOptions, error) {
 	if o.TLS != nil {
 		o.TLS.CertFile, o.TLS.KeyFile, o.TLS.PrincipalRules = l.pair.cert, l.pair.key, l.principalRules
 		if l.clientCA != "" && o.SASL == nil {
-			o.TLS.ClientCertificates = millog.CertificatesRequire
+			o.TLS.ClientCertificates = log.CertificatesRequire
 		}
 	}
 	if err := setListener(&o, query); err != nil {
 		return o, err
 	}
-	if t := o.TLS; t != nil && t.ClientCertificates != "" && t.ClientCertificates != millog.CertificatesNone {
+	if t := o.TLS; t != nil && t.ClientCertificates != "" && t.ClientCertificates != log.CertificatesNone {
 		t.ClientCAFile = l.clientCA
 	}
 	return o, nil
 }
 
 // setListener applies the query string of a --listen value.
-func setListener(o *millog.ListenerOptions, query string) error {
+func setListener(o *log.ListenerOptions, query string) error {
 	values, err := url.ParseQuery(query)
 	if err != nil {
 		return fmt.Errorf("invalid settings: %w", err)
@@ -172,7 +172,7 @@ func setListener(o *millog.ListenerOptions, query string) error {
 		case key == "advertise":
 			o.Advertised = value
 		case key == "client-cert" && o.TLS != nil:
-			o.TLS.ClientCertificates = millog.ClientCertificates(value)
+			o.TLS.ClientCertificates = log.ClientCertificates(value)
 		case key == "client-cert":
 			errs = append(errs, errors.New("client-cert needs TLS: write ssl:// or sasl_ssl://"))
 		case key == "mechanisms" && o.SASL != nil:

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 )
 
 func TestListenersAreParsed(t *testing.T) {
@@ -18,16 +18,16 @@ func TestListenersAreParsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificates := func(policy millog.ClientCertificates, ca string) *millog.TLSOptions {
-		return &millog.TLSOptions{CertFile: "c.pem", KeyFile: "c.key", PrincipalRules: "DEFAULT", ClientCertificates: policy, ClientCAFile: ca}
+	certificates := func(policy log.ClientCertificates, ca string) *log.TLSOptions {
+		return &log.TLSOptions{CertFile: "c.pem", KeyFile: "c.key", PrincipalRules: "DEFAULT", ClientCertificates: policy, ClientCAFile: ca}
 	}
-	want := []millog.ListenerOptions{
+	want := []log.ListenerOptions{
 		{Address: "127.0.0.1:9092"},
 		{Address: ":9093", TLS: certificates("require", "ca.pem")},
 		{Address: "0.0.0.0:9094", Advertised: "log.example.com:19094", Name: "outside", TLS: certificates("", ""),
-			SASL: &millog.SASLOptions{Mechanisms: []string{"SCRAM-SHA-256", "PLAIN"}, Session: time.Hour}},
-		{Address: "h:1", TLS: certificates("request", "ca.pem"), SASL: &millog.SASLOptions{Session: time.Hour}},
-		{Address: "[::1]:2", SASL: &millog.SASLOptions{Session: time.Hour}},
+			SASL: &log.SASLOptions{Mechanisms: []string{"SCRAM-SHA-256", "PLAIN"}, Session: time.Hour}},
+		{Address: "h:1", TLS: certificates("request", "ca.pem"), SASL: &log.SASLOptions{Session: time.Hour}},
+		{Address: "[::1]:2", SASL: &log.SASLOptions{Session: time.Hour}},
 		{Address: "h:3", TLS: certificates("none", "")},
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -62,8 +62,8 @@ func TestListenersUseEveryFlag(t *testing.T) {
 		"no --listen has TLS":            {listen: []string{"h:1"}, pair: keyPair{"a", "b"}},
 		"asks clients for certificates":  {listen: []string{"sasl_ssl://h:1"}, pair: keyPair{"a", "b"}, clientCA: "c"},
 		"no --listen has SASL":           {listen: []string{"h:1"}, session: time.Minute},
-		"a SASL session cannot last":  {listen: []string{"sasl_plaintext://h:1"}, session: time.Millisecond},
-		"set the client CA file":           {listen: []string{"ssl://h:1?client-cert=require"}, pair: keyPair{"a", "b"}},
+		"a SASL session cannot last":     {listen: []string{"sasl_plaintext://h:1"}, session: time.Millisecond},
+		"set the client CA file":         {listen: []string{"ssl://h:1?client-cert=require"}, pair: keyPair{"a", "b"}},
 		`"perhaps"`:                      {listen: []string{"ssl://h:1?client-cert=perhaps"}, pair: keyPair{"a", "b"}},
 		"principal mapping rule":         {listen: []string{"ssl://h:1"}, pair: keyPair{"a", "b"}, principalRules: "RULE:("},
 		"--advertise: listener h:1: adv": {listen: []string{"h:1"}, advertise: "x"},

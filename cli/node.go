@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 )
 
 // nodeFlags configures an in-process log node.
@@ -57,7 +57,7 @@ func (n *nodeFlags) flags(c *cobra.Command) {
 
 // node is a running log node with its listeners and admin server.
 type node struct {
-	*millog.Node
+	*log.Node
 	addr  string // comma-separated listener addresses; "" if none
 	admin *admin // nil if disabled
 	// failed is canceled by close, or with a cause when the node can no longer serve.
@@ -87,7 +87,7 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	opts.Fatal = func(err error) {
 		fail(fmt.Errorf("the disk failed, so the node has stopped acknowledging: %w", err))
 	}
-	opened, err := millog.Open(ctx, opts)
+	opened, err := log.Open(ctx, opts)
 	if err != nil {
 		adminServer.close()
 		return nil, err
@@ -104,16 +104,16 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 }
 
 // options returns the node's options, except for the Fatal callback.
-func (n *nodeFlags) options(dir string, logger *slog.Logger) (millog.Options, error) {
+func (n *nodeFlags) options(dir string, logger *slog.Logger) (log.Options, error) {
 	superUsers := n.superUsers
 	if n.authorize && n.first.name != "" {
 		superUsers = append(slices.Clone(superUsers), "User:"+n.first.name)
 	}
 	if n.offsets == 0 && n.settings.changed("offsets-retention") {
-		return millog.Options{}, usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
+		return log.Options{}, usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
 	}
-	o := millog.Options{
-		DataDir: filepath.Join(dir, "log"), Logger: logger, Sync: millog.Sync(n.sync), Insecure: n.insecure,
+	o := log.Options{
+		DataDir: filepath.Join(dir, "log"), Logger: logger, Sync: log.Sync(n.sync), Insecure: n.insecure,
 		Authorize: n.authorize, SuperUsers: superUsers, AllowIfNoACL: n.allowIfNoACL,
 		CompactionBytesPerSecond: n.compaction, OffsetsRetention: n.offsets, NoAutoCreate: n.noAutoCreate, DefaultPartitions: n.partitions,
 		MaxPartitions:  n.maxPartitions,
@@ -131,8 +131,8 @@ func (a addressInUse) Error() string {
 }
 
 // listen binds all listeners, and then serves them.
-func (n *node) listen(listeners []millog.ListenerOptions) error {
-	var bound []*millog.Listener
+func (n *node) listen(listeners []log.ListenerOptions) error {
+	var bound []*log.Listener
 	var addrs []string
 	for _, o := range listeners {
 		l, err := n.ListenOn(o)
@@ -168,7 +168,7 @@ func (n *node) close(ctx context.Context) error {
 	switch {
 	case cause == nil || cause == context.Canceled:
 		return err
-	case errors.Is(err, millog.ErrFailed): // err only repeats cause
+	case errors.Is(err, log.ErrFailed): // err only repeats cause
 		return cause
 	}
 	return errors.Join(cause, err)

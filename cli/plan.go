@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/vfs"
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -87,13 +87,13 @@ func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.
 	if _, err := os.Stat(dir); err != nil {
 		return usageError{err}
 	}
-	n, err := millog.Open(ctx, millog.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
+	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
 	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("%s is in use by another process: stop it, or connect to it with --brokers", data)
 	} else if err != nil {
 		return err
 	}
-	err = do(ctx, n.Session(millog.SessionOptions{ClientID: "millrace-plan", Principal: millog.EnginePrincipal}))
+	err = do(ctx, n.Session(log.SessionOptions{ClientID: "millrace-plan", Principal: log.EnginePrincipal}))
 	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 }
 

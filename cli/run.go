@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -137,7 +137,7 @@ func (a *app) inspectLog(ctx context.Context, g *dsl.Graph, f *runFlags, s engin
 func (f *runFlags) principal() string {
 	switch s := &f.remote.security; {
 	case f.remote.brokers == "":
-		return millog.EnginePrincipal
+		return log.EnginePrincipal
 	case s.user != "":
 		return "User:" + s.user
 	case s.pair != (keyPair{}):
@@ -173,7 +173,7 @@ func (a *app) openLog(ctx context.Context, cancel context.CancelFunc, f *runFlag
 		where = "Kafka clients can connect to " + n.addr
 	}
 	stop := context.AfterFunc(n.failed, cancel) // a failed disk ends the pipeline
-	session := n.Session(millog.SessionOptions{ClientID: "millrace-engine", Principal: millog.EnginePrincipal})
+	session := n.Session(log.SessionOptions{ClientID: "millrace-engine", Principal: log.EnginePrincipal})
 	return session, where, func() error {
 		stop()
 		return n.close(ctx)

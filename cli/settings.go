@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	millog "github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -25,7 +25,7 @@ func (s *settingFlags) add(c *cobra.Command) {
 		"Kafka broker config as KEY=VALUE, such as group.max.size=100 (see docs/operations.md); repeatable")
 	_ = c.RegisterFlagCompletionFunc("config", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		var keys []string
-		for _, s := range millog.Settings() {
+		for _, s := range log.Settings() {
 			keys = append(keys, s.Key+"=")
 		}
 		return keys, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
@@ -75,7 +75,7 @@ var inMilliseconds = map[string]string{
 }
 
 // apply sets the settings on o. It reports every invalid one with what to write instead.
-func (s *settingFlags) apply(o *millog.Options) error {
+func (s *settingFlags) apply(o *log.Options) error {
 	var errs []error
 	seen := map[string]bool{}
 	for _, kv := range s.given {
@@ -104,11 +104,11 @@ func (s *settingFlags) apply(o *millog.Options) error {
 	return nil
 }
 
-func setting(o *millog.Options, key, value string) error {
+func setting(o *log.Options, key, value string) error {
 	err := o.Set(key, value)
-	if errors.Is(err, millog.ErrUnknownSetting) {
+	if errors.Is(err, log.ErrUnknownSetting) {
 		var keys []string
-		for _, s := range millog.Settings() {
+		for _, s := range log.Settings() {
 			keys = append(keys, s.Key)
 		}
 		if near := spec.Nearest(key, slices.Concat(keys, sortedKeys(flagOnlySettings))); near != "" {
