@@ -32,11 +32,11 @@ type Grid struct {
 
 	// known holds intervals that were asked for, by the time in units of about: the last
 	// two of each, since rows that are out of order go back and forth over a beginning.
-	known [64]atomic.Pointer[[2]Stretch]
+	known [64]atomic.Pointer[[2]Interval]
 }
 
-// Stretch is one of a Grid: from Start up to, not including, End.
-type Stretch struct{ Start, End, Label int64 }
+// Interval is one cell of a Grid: from Start up to, not including, End.
+type Interval struct{ Start, End, Label int64 }
 
 // NewGrid makes a grid; zone nil is UTC.
 func NewGrid(period, offset Period, zone *time.Location) (*Grid, error) {
@@ -44,7 +44,7 @@ func NewGrid(period, offset Period, zone *time.Location) (*Grid, error) {
 	g := &Grid{zone: zone, about: length.shortest()}
 	switch {
 	case period.Count <= 0:
-		return nil, errors.New("must be longer than nothing")
+		return nil, errors.New("must be longer than zero")
 	case offset.Unit == length.Unit && offset.Count >= length.Count,
 		offset.Unit == Months && length.Unit != Months,
 		offset.Unit == Elapsed && offset.Count >= length.shortest():
@@ -108,7 +108,7 @@ func (g *Grid) Whole(unit int64) bool {
 
 // At returns the interval that holds t, clamped to the range of int64. Its end is monotonic in
 // t.
-func (g *Grid) At(t int64) Stretch {
+func (g *Grid) At(t int64) Interval {
 	if g.step > 0 {
 		return g.fixed(t)
 	}
@@ -121,7 +121,7 @@ func (g *Grid) At(t int64) Stretch {
 			}
 		}
 	}
-	last := [2]Stretch{g.find(t)}
+	last := [2]Interval{g.find(t)}
 	if known != nil {
 		last[1] = known[0]
 	}
@@ -129,10 +129,10 @@ func (g *Grid) At(t int64) Stretch {
 	return last[0]
 }
 
-func (g *Grid) fixed(t int64) Stretch {
+func (g *Grid) fixed(t int64) Interval {
 	since := g.since(t)
 	end := after(t, g.step-since)
-	return Stretch{Start: min(t, t-since), End: end, Label: end}
+	return Interval{Start: min(t, t-since), End: end, Label: end}
 }
 
 // EndAt returns At(t).End, faster.
@@ -163,15 +163,15 @@ func after(t, d int64) int64 {
 	return t + d
 }
 
-func (g *Grid) find(t int64) Stretch {
+func (g *Grid) find(t int64) Interval {
 	if edge := farthest - 2*g.Longest(); t >= edge {
-		return Stretch{edge, math.MaxInt64, math.MaxInt64}
+		return Interval{edge, math.MaxInt64, math.MaxInt64}
 	} else if t < -edge {
-		return Stretch{math.MinInt64, -edge, -edge}
+		return Interval{math.MinInt64, -edge, -edge}
 	}
 	clock := NewClock(g.zone)
 	at := g.index(clock.Read(t)) + 1
-	s := Stretch{Label: g.label(at)}
+	s := Interval{Label: g.label(at)}
 	// A transition can set the clock back across a boundary.
 	for s.End = clock.Reach(s.Label); s.End <= t; s.End = clock.Reach(s.Label) {
 		at++

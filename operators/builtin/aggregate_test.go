@@ -58,7 +58,7 @@ func TestAggregateFaults(t *testing.T) {
 		`window.hopping.slide:1:1: size (1m0s) must be a multiple of slide (40s)`:                       config("window", hopping("1m", "40s")),
 		`window.hopping.slide:1:1: size (1m0s) must be a multiple of slide (2m0s)`:                      config("window", hopping("1m", "2m")),
 		`window.hopping.slide:1:1: every row would count in 60000000 windows; at most 8640`:             config("window", hopping("1m", "1us")),
-		`window.tumbling:1:1: must be longer than nothing`:                                              config("window", operatortest.Config{"tumbling": "0s"}),
+		`window.tumbling:1:1: must be longer than zero`:                                                 config("window", operatortest.Config{"tumbling": "0s"}),
 		`window.lateness:1:1: -1s is not`:                                                               config("window", operatortest.Config{"tumbling": "1s", "lateness": "-1s"}),
 		`compute.n:1:1: unknown aggregate function cuont; did you mean count? [unknown-function]`:       config("compute", operatortest.Map{{"n", "cuont()"}}),
 		`compute.n:1:7: unknown column "prise"; did you mean price?`:                                    config("compute", operatortest.Map{{"n", "sum(  prise)"}}),

@@ -173,7 +173,7 @@ func (w *windows) firstEnd(t int64) int64 {
 }
 
 // at returns the pane that holds t, or the step of a cumulative window.
-func (w *windows) at(t int64) calendar.Stretch {
+func (w *windows) at(t int64) calendar.Interval {
 	s := w.grid.At(t)
 	if w.steps != nil {
 		return w.steps.at(s, t)

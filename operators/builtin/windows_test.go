@@ -55,7 +55,7 @@ func TestWindowLayout(t *testing.T) {
 		{window: operatortest.Config{"tumbling": "30m", "longest": "45m"}, want: "window.longest:1:1: longest applies only to sessions [window]"},
 		{window: operatortest.Config{"cumulative": operatortest.Config{"size": "1h", "step": "7m"}}, want: "window.cumulative.step:1:1: size (1h0m0s) must be a multiple of step (7m0s) [window]"},
 		{window: operatortest.Config{"cumulative": operatortest.Config{"size": "1h", "step": "2h"}}, want: "size (1h0m0s) must be a multiple of step (2h0m0s) [window]"},
-		{window: operatortest.Config{"tumbling": "0s"}, want: "window.tumbling:1:1: must be longer than nothing [range]"},
+		{window: operatortest.Config{"tumbling": "0s"}, want: "window.tumbling:1:1: must be longer than zero [range]"},
 	} {
 		plan, err := planned(t, c.window)
 		if err != nil {

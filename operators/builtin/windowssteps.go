@@ -44,7 +44,7 @@ func planSteps(v spec.Value, whole *calendar.Grid, size, offset calendar.Period,
 }
 
 // at returns the step that holds t, which is in the given window.
-func (s *steps) at(in calendar.Stretch, t int64) calendar.Stretch {
+func (s *steps) at(in calendar.Interval, t int64) calendar.Interval {
 	if in.Start == math.MinInt64 || in.End == math.MaxInt64 {
 		return in // clamped at the int64 range
 	}
@@ -57,7 +57,7 @@ func (s *steps) at(in calendar.Stretch, t int64) calendar.Stretch {
 		start -= (t - in.Start) % s.length
 		end = min(end, start+s.length)
 	}
-	return calendar.Stretch{Start: start, End: end, Label: end}
+	return calendar.Interval{Start: start, End: end, Label: end}
 }
 
 func (s *steps) String() string {
