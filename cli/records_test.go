@@ -96,7 +96,7 @@ func TestTopicDeleteSaysWhatIsGone(t *testing.T) {
 
 func TestNoBrokerIsSaidOnce(t *testing.T) {
 	addr := freeAddress(t)
-	got := millrace(t, "", "topic", "list", "-b", addr, "--timeout", "50ms")
+	got := millrace(t, "", "topic", "list", "-b", addr, "--timeout", "1s")
 	got.want(t, 1, "no broker at "+addr+" answers: connect: connection refused (")
 }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -57,7 +59,7 @@ func (c *Connection) bootstrap(ctx context.Context) error {
 			return nil
 		}
 		explained, permanent := c.progress.explain(err, &c.security)
-		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		if last != nil && interrupted(ctx, err) {
 			return last // more informative than the context's error
 		}
 		last = explained
@@ -69,6 +71,15 @@ func (c *Connection) bootstrap(ctx context.Context) error {
 			return explained
 		}
 	}
+}
+
+// interrupted reports whether err is due to the end of ctx. A dial can notice the deadline
+// before ctx does.
+func interrupted(ctx context.Context, err error) bool {
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	}
+	return errors.Is(err, ctx.Err())
 }
 
 // ping checks that a broker answers. kgo ignores ctx for up to ten seconds during a
