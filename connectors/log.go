@@ -19,14 +19,14 @@ type LogOrigin interface {
 
 // LogTopic returns the topic of a source with a LogOrigin, and "" for any other source.
 func LogTopic(p *SourcePlan) string {
-	if o, ok := p.Origin.(LogOrigin); ok {
+	if o, ok := p.Origin.(LogOrigin); ok && p.Topic == "" { // an older wrapper may have changed Topic
 		return o.Topic()
 	}
 	return p.Topic
 }
 
 // LogTopicID returns the topic ID in a split of a source with a LogOrigin.
-func LogTopicID(s Split) [16]byte { return cmp.Or(s.Incarnation, s.TopicID) }
+func LogTopicID(s Split) [16]byte { return cmp.Or(s.TopicID, s.Incarnation) }
 
 // LogSink turns rows into records of the epoch's transaction.
 type LogSink interface {
