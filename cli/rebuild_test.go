@@ -50,7 +50,7 @@ func TestKilledWhileItRebuilds(t *testing.T) {
 	t.Setenv("EPOCH", "20ms")
 	t.Setenv("READ", "512")
 	millrace(t, "", "run", is, "--data", rough, "--listen", "none").want(t, exitFailed, "operator per_user", "--rebuild-state per_user")
-	// That run has also settled the last transaction, whose results may not have been visible.
+	// That run has also resolved the last transaction, whose results may not have been visible.
 	before := readOutput(t, rough, "totals")["totals"]
 	for range 4 {
 		l := newLife(is, rough, "--rebuild-state", "per_user")

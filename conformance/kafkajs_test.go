@@ -57,7 +57,7 @@ func TestKafkajsTutorial(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() {
-		_ = consumer.Process.Kill() // it consumes for ever
+		_ = consumer.Process.Kill() // it consumes forever
 		_ = consumer.Wait()
 	}()
 	if b, err := node(ctx, dir, "producer.js", broker).CombinedOutput(); err != nil {

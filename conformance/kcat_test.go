@@ -75,7 +75,7 @@ func TestKcatConsumesInAGroup(t *testing.T) {
 		t.Fatalf("read %q", got)
 	}
 	kcat(t, broker, "four\n", "-P", "-t", "kcat-group")
-	// The offsets were committed: a second reader of the group goes on from there.
+	// The offsets were committed: a second reader of the group continues from there.
 	if got := kcat(t, broker, "", "-G", "readers", "-c", "1", "-X", "auto.offset.reset=earliest", "kcat-group"); got != "four\n" {
 		t.Fatalf("then read %q", got)
 	}

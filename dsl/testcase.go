@@ -15,7 +15,7 @@ type Test struct {
 	Name      string
 	Pos       spec.Pos
 	Steps     int // number of steps
-	*TestBody     // a pointer keeps Test comparable
+	*TestBody     // set by Parse; a pointer keeps Test comparable
 }
 
 // TestBody holds the parsed steps of a Test.

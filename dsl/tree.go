@@ -142,7 +142,7 @@ func (b *builder) build(n *yaml.Node, depth int) *tree {
 	t := &tree{pos: b.f.pos(n.Line, n.Column)}
 	b.left--
 	if b.left < 0 || depth > maxDepth {
-		b.refuse(t.pos, depth)
+		b.reject(t.pos, depth)
 		return t
 	}
 	switch n.Kind {
@@ -172,8 +172,8 @@ func (b *builder) build(n *yaml.Node, depth int) *tree {
 	return t
 }
 
-// refuse reports once that the file is beyond the limits.
-func (b *builder) refuse(p spec.Pos, depth int) {
+// reject reports once that the file is beyond the limits.
+func (b *builder) reject(p spec.Pos, depth int) {
 	if b.refused {
 		return
 	}

@@ -233,9 +233,9 @@ func (c *coordinator) afterFailure(err error) error {
 	p.aborts.add(1)
 	c.failures++
 	written := p.uncommitted.Load() - p.writer.Unacknowledged()
-	if settled, serr := p.resolveEpoch(c.ctx, err); serr != nil {
+	if resolved, serr := p.resolveEpoch(c.ctx, err); serr != nil {
 		return errors.Join(err, serr)
-	} else if !settled {
+	} else if !resolved {
 		c.owned = false
 	}
 	if c.stopped() {

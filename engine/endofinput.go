@@ -41,7 +41,7 @@ func (b *stateBackend) underMemoryPressure() bool {
 // releaseEndedSplits lets finished splits release their windows. One split per group always keeps
 // its hold, because only the closing epoch may reach MaxTime.
 func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
-	crowded := p.backend.underMemoryPressure()
+	pressure := p.backend.underMemoryPressure()
 	holders := map[*dsl.Node]*splitReport{} // by group, the split that keeps its hold
 	better := func(s, than *splitReport) bool {
 		switch {
@@ -66,7 +66,7 @@ func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
 	}
 	for i := range acks.splits {
 		s := &acks.splits[i]
-		if s.ended && holders[g.groups[s.task.node]] != s && (crowded || !s.grown) {
+		if s.ended && holders[g.groups[s.task.node]] != s && (pressure || !s.grown) {
 			s.task.releasable.Store(true)
 		}
 	}

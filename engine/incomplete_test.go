@@ -30,8 +30,8 @@ func TestOperatorsSeeTheirWholeTable(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var refusal *StateRefusal
-			if err := errors.Join(p.Run(t.Context()), p.Close()); !errors.As(err, &refusal) || refusal.Lost[0].Fate != StateRebuilt {
+			var loss *StateLossError
+			if err := errors.Join(p.Run(t.Context()), p.Close()); !errors.As(err, &loss) || loss.Lost[0].Fate != StateRebuilt {
 				t.Fatalf("the run ended with %v, want a refusal that offers a rebuild", err)
 			}
 

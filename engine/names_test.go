@@ -159,7 +159,7 @@ func TestStateIsNotLost(t *testing.T) {
 		cancel()
 		p.Close()
 		text := said.String()
-		if refusal := (*StateRefusal)(nil); errors.As(err, &refusal) != attempt.rejected || err != nil && !attempt.rejected {
+		if loss := (*StateLossError)(nil); errors.As(err, &loss) != attempt.rejected || err != nil && !attempt.rejected {
 			t.Fatalf("run %d: %v", i, err)
 		} else if attempt.rejected {
 			text = err.Error()

@@ -190,11 +190,11 @@ func (t *task) advance(w int64) error {
 
 // flushOperator calls the operator's end-of-epoch hook, if it has one.
 func (t *task) flushOperator() error {
-	s, ok := t.op.(operators.Settler)
+	s, ok := t.op.(operators.EpochFlusher)
 	if !ok {
 		return nil
 	}
-	return t.call(func() error { return s.Settle(t.out) })
+	return t.call(func() error { return s.FlushEpoch(t.out) })
 }
 
 // endEpoch reports to the epoch's barrier and waits for the outcome.

@@ -15,7 +15,7 @@ import (
 // open windows. So a run that would lose state does not start until the user has decided.
 
 // StatePolicy names the operators whose state a run may replace. If the state of any other
-// operator is unusable, Run returns a *StateRefusal.
+// operator is unusable, Run returns a *StateLossError.
 type StatePolicy struct {
 	Drop    []string // continue without it
 	Rebuild []string // replay the input
@@ -24,13 +24,13 @@ type StatePolicy struct {
 // AllOperators in a StatePolicy stands for every operator.
 const AllOperators = "all"
 
-// StateRefusal ends a run that would lose state, before it has read a row.
-type StateRefusal struct {
+// StateLossError ends a run that would lose state, before it has read a row.
+type StateLossError struct {
 	Pipeline string
 	Lost     []OperatorState
 }
 
-func (e *StateRefusal) Error() string {
+func (e *StateLossError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "pipeline %s would lose state, so it has not started:", e.Pipeline)
 	for _, s := range e.Lost {
@@ -60,14 +60,14 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	if err != nil {
 		return fmt.Errorf("look for state that would be lost: %w", err)
 	}
-	refusal := &StateRefusal{Pipeline: p.plan.graph.Name}
+	loss := &StateLossError{Pipeline: p.plan.graph.Name}
 	for _, s := range found {
 		if s.Refused {
-			refusal.Lost = append(refusal.Lost, s)
+			loss.Lost = append(loss.Lost, s)
 		}
 	}
-	if len(refusal.Lost) > 0 {
-		return refusal
+	if len(loss.Lost) > 0 {
+		return loss
 	}
 	p.reviewed = true
 	for _, s := range found {

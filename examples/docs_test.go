@@ -203,7 +203,7 @@ func checkCommand(t *testing.T, from string, words []string) {
 	}
 }
 
-// isName says whether a word could be meant as a command: no placeholder, no dots.
+// isName reports whether a word could be meant as a command: no placeholder, no dots.
 func isName(w string) bool { return regexp.MustCompile(`^[a-z-]+$`).MatchString(w) }
 
 // helpOf is the help of a command, or nothing if there is no such command.

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// told is what clients were told: values that are in a partition for ever, an offset
-// that a group has for ever, and the furthest high watermark that a reader saw.
+// told is what clients were told: values that are in a partition forever, an offset
+// that a group has forever, and the furthest high watermark that a reader saw.
 type told struct {
 	values    map[int32][]string
 	committed int64

@@ -31,7 +31,7 @@ func TestAnEmptyFetch(t *testing.T) {
 }
 
 // A consumer that stops in the middle of a batch asks for an offset within it, and
-// hangs for ever if it gets the next batch, or nothing because of a small limit.
+// hangs forever if it gets the next batch, or nothing because of a small limit.
 func TestFetchGivesWholeBatches(t *testing.T) {
 	_, addr := newNode(t)
 	createTopic(t, addr, "t", 1, nil)

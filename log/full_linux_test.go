@@ -33,7 +33,7 @@ func mountSmall(t *testing.T, sizeBytes int) string {
 
 // A real disk fills up under a node, first to the reserve and then to the last byte.
 // Producers get KAFKA_STORAGE_ERROR, the log has one line, everything acknowledged
-// can be read, and with room the node goes on, without a restart and after one.
+// can be read, and with room the node continues, without a restart and after one.
 func TestARealDiskFillsUp(t *testing.T) {
 	dir := mountSmall(t, 112<<20)
 	out := newLogged()

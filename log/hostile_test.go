@@ -109,7 +109,7 @@ func grow(rng *rand.Rand, v reflect.Value, depth int) {
 }
 
 // Anyone who reaches the port may send anything. The node answers or closes the
-// connection, stays under its limit of memory, and goes on serving.
+// connection, stays under its limit of memory, and continues serving.
 func TestHostileFrames(t *testing.T) {
 	rng := seeded(t)
 	_, addr := newNode(t, func(o *Options) { o.Logger = discard() })

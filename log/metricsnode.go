@@ -34,7 +34,7 @@ var (
 	certificateEnds = families.New(metrics.Gauge, "millrace_certificate_expiry_timestamp_seconds",
 		"When the certificate that a TLS listener shows expires, in Unix seconds.", "listener")
 	diskFailed = families.New(metrics.Gauge, "millrace_disk_failed",
-		"1 after the first failed sync: nothing is acknowledged any more, the process must be started again.")
+		"1 after the first failed sync: the node acknowledges nothing until it is restarted.")
 )
 
 func collectNode(e metrics.Emitter, n *Node, im *meta.Image) {

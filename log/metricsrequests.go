@@ -31,7 +31,7 @@ var (
 	connectionsFailed = families.New(metrics.Counter, "millrace_connections_failed_total",
 		"Connections closed by an error: a malformed or incomplete request, or a limit.", "listener")
 	connectionsRefused = families.New(metrics.Counter, "millrace_connections_refused_total",
-		"Connections that were closed unserved: too many in all (total), too many of one address (address), too many that had not authenticated (unauthenticated), or more often than the quota of the address allows (rate).",
+		"Connections rejected, by the limit that they exceeded: total, address, unauthenticated or rate.",
 		"listener", "reason")
 	connectionsUnauthenticated = families.New(metrics.Gauge, "millrace_connections_unauthenticated",
 		"Connections that have not completed their TLS handshake or SASL login.", "listener")

@@ -222,7 +222,7 @@ func TestRawTokens(t *testing.T) {
 	login("").closed()
 }
 
-// TestReauthentication: a client that renews its session goes on producing on its
+// TestReauthentication: a client that renews its session continues producing on its
 // connections, and one that does not is cut off.
 func TestReauthentication(t *testing.T) {
 	n, seen := saslNode(t)

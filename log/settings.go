@@ -79,7 +79,7 @@ var settings = []Setting{
 	}},
 	{"max.connections", "4096", "connections of all listeners together", intSetting(1, func(o *Options) *int { return &o.MaxConnections })},
 	{"max.connections.per.ip", "", "connections from one address; by default a quarter of all, and no limit for loopback", intSetting(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
-	{"max.connections.per.ip.overrides", "", "bounds of single addresses, ADDRESS:N,...; 0 is no bound of its own", setOverrides},
+	{"max.connections.per.ip.overrides", "", "limits for specific addresses, ADDRESS:N,...; 0 means no per-address limit", setOverrides},
 	{"num.partitions", "1", "default partition count of new topics", func(o *Options, v string) error {
 		n := 0
 		err := intSetting(1, func(*Options) *int { return &n })(o, v)

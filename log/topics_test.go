@@ -144,7 +144,7 @@ func TestTopicsAreDeletedByNameOrID(t *testing.T) {
 	}
 }
 
-// A consumer that waits at the end of a topic goes on with its others when the topic is
+// A consumer that waits at the end of a topic continues with its others when the topic is
 // deleted, if it is told so in words that it knows: kafkajs and librdkafka 2.0 ended for
 // good over UNKNOWN_TOPIC_ID, which Fetch has since version 13.
 func TestATopicIsDeletedUnderItsReaders(t *testing.T) {

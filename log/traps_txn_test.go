@@ -29,7 +29,7 @@ func produceInTxn(w *wire, version int16, id, topic string, p *kmsg.InitProducer
 }
 
 // A client that does not know TRANSACTION_ABORTABLE (KIP-890) takes it for an unknown
-// server error and tries for ever.
+// server error and tries forever.
 func TestTransactionAbortableIsForThoseWhoKnowIt(t *testing.T) {
 	_, addr := newNode(t)
 	createTopic(t, addr, "t", 1, nil)
@@ -198,7 +198,7 @@ func TestAStuckTransactionIsFoundAndEnded(t *testing.T) {
 	if d := describeTxn(w, "nobody"); d.ErrorCode != kerr.TransactionalIDNotFound.Code {
 		t.Errorf("an id that is not there: %+v", d)
 	}
-	// 3. The abort. The reader goes on, without the record that was never committed.
+	// 3. The abort. The reader continues, without the record that was never committed.
 	if r := initProducer(w, 4, "gone", -1, -1); r.ErrorCode != 0 || r.ProducerEpoch <= p.ProducerEpoch {
 		t.Fatalf("force abort: error %d, epoch %d", r.ErrorCode, r.ProducerEpoch)
 	}

@@ -162,11 +162,11 @@ type Operator interface {
 	Close() error
 }
 
-// Settler is an Operator that needs to flush at the end of every epoch.
-type Settler interface {
-	// Settle is called after the epoch's last row and before its state changes are written.
+// EpochFlusher is an Operator that needs to flush at the end of every epoch.
+type EpochFlusher interface {
+	// FlushEpoch is called after the epoch's last row and before its state changes are written.
 	// Rows emitted here belong to the epoch.
-	Settle(out Output) error
+	FlushEpoch(out Output) error
 }
 
 // Completer is an Operator that builds a table from full snapshots (see columnar.Positions.Reading).

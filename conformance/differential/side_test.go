@@ -43,7 +43,7 @@ type producer struct {
 type member struct {
 	id         string
 	generation int32
-	protocol   string // that its last join settled on
+	protocol   string // that its last join agreed on
 }
 
 func newSide(ctx context.Context, t *testing.T, name, addr string, names names) *side {

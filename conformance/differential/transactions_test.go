@@ -106,15 +106,15 @@ func endTransaction(d drawer) op {
 		if got != "ok" {
 			return got
 		}
-		s.settle(ctx, txn)
+		s.resolve(ctx, txn)
 		delete(s.open, txn)
 		return "ok " + s.pid(p.id)
 	}}
 }
 
-// settle waits until the end of a transaction has reached all of its partitions, which
-// goes on after the answer.
-func (s *side) settle(ctx context.Context, txn string) {
+// resolve waits until the end of a transaction has reached all of its partitions, which
+// continues after the answer.
+func (s *side) resolve(ctx context.Context, txn string) {
 	for ctx.Err() == nil {
 		state := s.transaction(ctx, txn)
 		if state != "PrepareCommit" && state != "PrepareAbort" {

@@ -194,7 +194,7 @@ public final class Scenario {
         }
     }
 
-    /** Reads what is there, commits, and goes on from there with a record of its own. */
+    /** Reads what is there, commits, and continues from there with a record of its own. */
     private void group(String protocol, int there) throws Exception {
         Object[] settings = {"group.id", protocol + "-readers", "group.protocol", protocol, "auto.offset.reset", "earliest", "enable.auto.commit", "false"};
         try (KafkaConsumer<String, String> c = consumer(settings)) {

@@ -13,7 +13,7 @@ final class Steps {
         void run() throws Exception;
     }
 
-    /** Runs a step and prints "ok NAME" or "not ok NAME -- reason"; the program goes on. */
+    /** Runs a step and prints "ok NAME" or "not ok NAME -- reason"; the program continues. */
     static void step(String name, Step step) {
         try {
             step.run();
@@ -26,7 +26,7 @@ final class Steps {
         }
     }
 
-    /** Ends the program; its status says whether every step held. */
+    /** Ends the program; its status reports whether every step held. */
     static void end() {
         System.out.flush();
         System.exit(failed ? 1 : 0);

@@ -117,7 +117,7 @@ def assigned():
 
 
 def group(protocol, there):
-    """Reads what is there, commits, and goes on from there with a record of its own."""
+    """Reads what is there, commits, and continues from there with a record of its own."""
     s = settings(group_id=protocol + "-readers", group_protocol=protocol, auto_offset_reset="earliest", enable_auto_commit=False)
     c = Consumer(s)
     c.subscribe([TOPIC])

@@ -56,7 +56,7 @@ func programOf(t *testing.T, dir string) string {
 // one space between columns: how wide a table is depends on which rows came together.
 func runExample(t *testing.T, program, file, brokers string) []string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "run", filepath.Base(file), "--brokers", brokers, "--data", t.TempDir())
 	cmd.Dir = filepath.Dir(file)

@@ -13,7 +13,7 @@ func TestOnApacheKafka(t *testing.T) {
 		"offsets.retention.minutes":           "1",
 		"offsets.retention.check.interval.ms": "1000",
 	}})
-	// The silence goes on beside all other tests; it is looked at last.
+	// The silence continues beside all other tests; it is looked at last.
 	silence := beginSilence(t, k)
 	for _, test := range []struct {
 		name string

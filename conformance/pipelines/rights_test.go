@@ -48,7 +48,7 @@ sinks:
   out: {from: counted, topic: rights-out}
 `, append(login, "--brokers", strings.Join(k.Secure, ","))...)
 	given := map[string]bool{}
-	for read, deadline := 0, time.Now().Add(patience); ; {
+	for read, deadline := 0, time.Now().Add(waitTimeout); ; {
 		if ended := p.endedOr(func() bool { return len(ts.rows("rights-out")) > 0 }); !ended {
 			break
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/conformance/install"
 )
 
-// patience bounds every wait for something that comes by itself. A busy machine may need most of it.
-const patience = 5 * time.Minute
+// waitTimeout bounds every wait for something that comes by itself. A busy machine may need most of it.
+const waitTimeout = 5 * time.Minute
 
 func TestMain(m *testing.M) {
 	status := m.Run()
@@ -39,7 +39,7 @@ func program(t *testing.T) string {
 // millrace runs a command to its end and returns what it printed.
 func millrace(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program(t), args...)
 	var out, said bytes.Buffer
@@ -112,11 +112,11 @@ func (p *pipeline) wait() error {
 	case err := <-p.done:
 		p.cmd = nil
 		return err
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		_ = p.cmd.Process.Kill()
 		<-p.done
 		p.cmd = nil
-		p.t.Fatalf("the pipeline did not end within %v", patience)
+		p.t.Fatalf("the pipeline did not end within %v", waitTimeout)
 		return nil
 	}
 }
@@ -146,11 +146,11 @@ func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
-	for end := time.After(patience); !ok(); {
+	for end := time.After(waitTimeout); !ok(); {
 		select {
 		case <-again.C:
 		case <-end:
-			t.Fatalf("no %s within %v", what, patience)
+			t.Fatalf("no %s within %v", what, waitTimeout)
 		case <-t.Context().Done():
 			t.FailNow()
 		}

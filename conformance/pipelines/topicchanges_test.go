@@ -110,7 +110,7 @@ func beginSilence(t *testing.T, k *kafka.Cluster) *silence {
 	return s
 }
 
-// end looks whether the pipeline goes on after the silence, and after it was stopped for as long.
+// end looks whether the pipeline continues after the silence, and after it was stopped for as long.
 func (s *silence) end(t *testing.T) {
 	const forgotten = 70 * time.Second // a minute, and the time to look
 	time.Sleep(time.Until(s.since.Add(forgotten)))

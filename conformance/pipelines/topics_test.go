@@ -93,7 +93,7 @@ func (ts *topics) rows(name string) []string {
 // records returns a topic's committed records as it ends now.
 func (ts *topics) records(name string) []*kgo.Record {
 	ts.t.Helper()
-	ctx, cancel := context.WithTimeout(ts.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(ts.t.Context(), waitTimeout)
 	defer cancel()
 	var ends kadm.ListedOffsets
 	until(ts.t, "end of "+name, func() bool {

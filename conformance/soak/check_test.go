@@ -23,7 +23,7 @@ const faultsOfAKind = 5
 //	invented     a record was read that nobody sent, or not there, or not so
 //	renamed      an offset named two records, or one record changed
 //	doubled      a record of an idempotent producer is there twice
-//	order        a producer's records are not in the order in which he sent them
+//	order        a producer's records are not in the order in which it sent them
 //	aborted      read_committed showed a record of a transaction that was aborted
 //	half         of a transaction read_committed showed only a part
 //	unsteady     a reader did not see what another had seen

@@ -7,7 +7,7 @@ import (
 )
 
 // keys: whoever reads a compacted log from somewhere to its end finds of each key the
-// last value that there is from there on; and if that is a deletion he is told it, or
+// last value that there is from there on; and if that is a deletion it is told it, or
 // never saw what was deleted.
 func (c *checker) keys(l *logFacts) {
 	versions, doubtful := c.versions(l)

@@ -24,7 +24,7 @@ func (l *logFacts) readings(each func(reading)) {
 	}
 }
 
-// names: every offset names one record, for ever, and it is one that was sent there.
+// names: every offset names one record, forever, and it is one that was sent there.
 func (c *checker) names(l *logFacts) {
 	where := map[string]int64{}
 	l.readings(func(r reading) {
@@ -158,7 +158,7 @@ func (c *checker) nameAt(l *logFacts, at int64) string {
 }
 
 // tailed: a consumer that reads on its own never goes back and leaves nothing out,
-// but what was deleted before he came to it.
+// but what was deleted before it came to it.
 func (c *checker) tailed(l *logFacts, e *event, duties []int64, last map[string]int64) {
 	next, began := last[e.Who]
 	for _, s := range e.Poll.Seen {
@@ -175,8 +175,8 @@ func (c *checker) tailed(l *logFacts, e *event, duties []int64, last map[string]
 	last[e.Who] = next
 }
 
-// order: what a producer sent to a partition is there in the order in which he sent
-// it. Of one that is not idempotent that holds for what was acknowledged: what he
+// order: what a producer sent to a partition is there in the order in which it sent
+// it. Of one that is not idempotent that holds for what was acknowledged: what it
 // repeated may be there twice.
 func (c *checker) order(l *logFacts) {
 	offsets := map[string]int64{}

@@ -88,7 +88,7 @@ func (c *checker) unexplained(l *logFacts, starts []mark) {
 	}
 }
 
-// below: a reader sees nothing below a start that was known before he began.
+// below: a reader sees nothing below a start that was known before it began.
 func (c *checker) below(l *logFacts, starts []mark) {
 	for _, e := range l.scans {
 		known := int64(0)

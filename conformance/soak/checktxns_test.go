@@ -1,6 +1,6 @@
 package soak
 
-// shown says whether a read_committed reader must see a record, and whether he may not.
+// shown reports whether a read_committed reader must see a record, and whether it may not.
 func (c *checker) shown(r *appended) (must, mustNot bool) {
 	if r.Txn == "" {
 		return true, false

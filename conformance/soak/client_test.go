@@ -38,7 +38,7 @@ func (r *run) start(name string, client func(a *actor)) {
 	r.clients.Go(func() { client(a) })
 }
 
-// over says whether the clients should end.
+// over reports whether the clients should end.
 func (r *run) over() bool { return r.ctx.Err() != nil }
 
 // actor is one client of the run.
@@ -158,7 +158,7 @@ func (a *actor) promised(begin time.Duration, sent *appended, r *kgo.Record, err
 	}
 }
 
-// lostByItsWord says whether an error means that the node has forgotten something.
+// lostByItsWord reports whether an error means that the node has forgotten something.
 func lostByItsWord(err error) bool {
 	var data *kgo.ErrDataLoss
 	return errors.As(err, &data) || errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.UnknownProducerID) ||

@@ -67,7 +67,7 @@ type appended struct {
 	Sum       uint32 // of key, value and headers
 	Key       string `json:",omitempty"`
 	Tombstone bool   `json:",omitempty"`
-	// Producer is who sent it, and Seq its number among his to that partition.
+	// Producer is who sent it, and Seq its number among its records to that partition.
 	Producer string
 	Seq      int
 	// Exact says that the producer is idempotent.

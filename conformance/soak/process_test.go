@@ -93,7 +93,7 @@ func (n *node) begin() error {
 	return nil
 }
 
-// stop ends the process by a signal and waits for it. It says whether the process had
+// stop ends the process by a signal and waits for it. It reports whether the process had
 // ended by itself.
 func (n *node) stop(how syscall.Signal) (already bool) {
 	if n.cmd == nil {

@@ -15,7 +15,7 @@ func within(ctx context.Context, d time.Duration) context.Context {
 	return ctx
 }
 
-// gave keeps what a poll gave, and says whether the client began anew somewhere.
+// gave keeps what a poll gave, and reports whether the client began anew somewhere.
 func (a *actor) gave(fetches kgo.Fetches, readCommitted bool, group string) (anew bool) {
 	begin := a.h.now()
 	fetches.EachError(func(topic string, p int32, err error) {

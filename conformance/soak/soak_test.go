@@ -29,8 +29,8 @@ var (
 	checkFlag   = flag.String("soak.check", "", "instead of a run check the history in this file")
 )
 
-// patience is how long clients may take to end, once the node is not killed any more.
-const patience = 2 * time.Minute
+// waitTimeout is how long clients may take to end, once the node is not killed any more.
+const waitTimeout = 2 * time.Minute
 
 // TestSoak is a run, and what the checker says of it.
 func TestSoak(t *testing.T) {
@@ -107,7 +107,7 @@ func soak(t *testing.T, n *node, h *history) {
 	alive := r.killFor(t, n, boss.rng, *forFlag)
 	over()
 	if alive {
-		defer time.AfterFunc(patience, cut).Stop()
+		defer time.AfterFunc(waitTimeout, cut).Stop()
 	} else {
 		cut()
 	}
@@ -288,7 +288,7 @@ func (r *run) kill(t *testing.T, n *node) bool {
 // drained are the groups that have read all of their input.
 type drained struct{ of [2]atomic.Bool }
 
-// done says whether a group's member can end: the run is over, and there is no input.
+// done reports whether a group's member can end: the run is over, and there is no input.
 func (a *actor) done(group string) bool {
 	return a.hurry.Err() != nil || a.over() && a.drained.of[a.drained.index(group)].Load()
 }
@@ -314,7 +314,7 @@ func (a *actor) drain(t *testing.T, cl *kgo.Client, group string) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	t.Errorf("group %s did not come to the end of its input within %v after the last kill", group, patience)
+	t.Errorf("group %s did not come to the end of its input within %v after the last kill", group, waitTimeout)
 }
 
 // lastLook reads everything when nobody writes any more.

@@ -24,20 +24,20 @@ func txnWriter(topics map[string]int32, compacted string, opts ...kgo.Opt) func(
 			a.pause(2 * a.slow)
 		}
 		cl.Close()
-		a.settle(opts)
+		a.resolve(opts)
 	}
 }
 
-// settle has whatever was left open aborted, so that in the end everything is decided.
-func (a *actor) settle(opts []kgo.Opt) {
+// resolve has whatever was left open aborted, so that in the end everything is decided.
+func (a *actor) resolve(opts []kgo.Opt) {
 	cl := a.client(opts...)
 	defer cl.Close()
 	if _, _, err := cl.ProducerID(a.hurry); err != nil {
-		a.failed("%s: its last transaction was not settled: %v", a.name, err)
+		a.failed("%s: its last transaction was not resolved: %v", a.name, err)
 	}
 }
 
-// transaction writes one, and says whether the client can write more.
+// transaction writes one, and reports whether the client can write more.
 func (a *actor) transaction(cl *kgo.Client, topics map[string]int32, compacted string) bool {
 	a.txns++
 	id := fmt.Sprintf("%s#%d", a.name, a.txns)

@@ -47,7 +47,7 @@ func Zone(name string) (*time.Location, error) {
 		}
 		return zone, err
 	}
-	e := spec.Errorf(spec.Pos{}, "unknown-zone", "there is no time zone %q", name)
+	e := spec.Errorf(spec.Pos{}, "unknown-zone", "unknown time zone %q", name)
 	e.Hint = nearestZone(name)
 	return nil, e
 }

@@ -94,8 +94,8 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 	return a.strategy.open(ctx.State)
 }
 
-// Settle implements operators.Settler.
-func (a *aggregate) Settle(out operators.Output) error {
+// FlushEpoch implements operators.EpochFlusher.
+func (a *aggregate) FlushEpoch(out operators.Output) error {
 	if a.early == nil {
 		return nil
 	}

@@ -133,8 +133,8 @@ func benchAggregate(b *testing.B, window operatortest.Config, compute operatorte
 			if err := op.Watermark(batch.EventTime[0], out); err != nil {
 				b.Fatal(err)
 			}
-			if s, ok := op.(operators.Settler); ok {
-				if err := s.Settle(out); err != nil {
+			if s, ok := op.(operators.EpochFlusher); ok {
+				if err := s.FlushEpoch(out); err != nil {
 					b.Fatal(err)
 				}
 			}

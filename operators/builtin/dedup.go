@@ -182,8 +182,8 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 	return nil
 }
 
-// Settle implements operators.Settler.
-func (d *dedup) Settle(operators.Output) error { return d.rows.Flush() }
+// FlushEpoch implements operators.EpochFlusher.
+func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }
 
 func kindsOf(columns []columnar.Column) (kinds []columnar.Kind) {
 	for _, c := range columns {

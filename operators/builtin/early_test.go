@@ -63,7 +63,7 @@ func TestEarlyResultsAreTakenAway(t *testing.T) {
 	r := newSlidingRun(t, plan(onChange))
 	for _, emit := range []string{"on_close", onChange} {
 		r.process(m.batch([]event{{ad: "a", at: 1}}))
-		m.fail(r.op.(operators.Settler).Settle(r))
+		m.fail(r.op.(operators.EpochFlusher).FlushEpoch(r))
 		r.task.Commit()
 		r.start(plan(emit))
 		r.task.Commit()

@@ -51,8 +51,8 @@ func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	return nil
 }
 
-// Settle implements operators.Settler.
-func (g *gather) Settle(out operators.Output) error {
+// FlushEpoch implements operators.EpochFlusher.
+func (g *gather) FlushEpoch(out operators.Output) error {
 	err := g.changes.each(func(old, now int32) error {
 		if err := g.out.reserve(2, out); err != nil {
 			return err

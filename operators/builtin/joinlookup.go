@@ -166,8 +166,8 @@ func (j *tableJoin) TableWatermark(t int64, out operators.Output) error {
 
 func (j *tableJoin) Watermark(t int64, _ operators.Output) error { return j.table.advance(t) }
 
-// Settle implements operators.Settler.
-func (j *tableJoin) Settle(operators.Output) error {
+// FlushEpoch implements operators.EpochFlusher.
+func (j *tableJoin) FlushEpoch(operators.Output) error {
 	if j.rows == nil {
 		return nil
 	}

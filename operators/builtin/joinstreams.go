@@ -135,8 +135,8 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 	return nil
 }
 
-// Settle implements operators.Settler.
-func (j *join) Settle(operators.Output) error {
+// FlushEpoch implements operators.EpochFlusher.
+func (j *join) FlushEpoch(operators.Output) error {
 	return errors.Join(j.sides[0].rows.Flush(), j.sides[1].rows.Flush())
 }
 

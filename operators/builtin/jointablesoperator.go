@@ -122,8 +122,8 @@ func (j *tablesJoin) apply(input int) (*statestore.Table, error) {
 // partner is a single-side row before and after the epoch.
 type partner struct{ was, is []byte }
 
-// Settle implements operators.Settler.
-func (j *tablesJoin) Settle(out operators.Output) error {
+// FlushEpoch implements operators.EpochFlusher.
+func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	single, err := j.apply(1 - j.many)
 	if err != nil {
 		return err

@@ -58,5 +58,5 @@ func (j *untimedJoin) TableWatermark(t int64, out operators.Output) error {
 	return j.waiting.Release(columnar.MaxTime, func(b *columnar.Batch) error { return j.join(b, out) })
 }
 
-// Settle implements operators.Settler.
-func (j *untimedJoin) Settle(operators.Output) error { return j.waiting.Flush() }
+// FlushEpoch implements operators.EpochFlusher.
+func (j *untimedJoin) FlushEpoch(operators.Output) error { return j.waiting.Flush() }

@@ -74,7 +74,7 @@ func (r *heldRun) run(t *testing.T, before, after []string) string {
 	if err := r.op.Process(0, r.row(before), r); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.op.(operators.Settler).Settle(r); err != nil {
+	if err := r.op.(operators.EpochFlusher).FlushEpoch(r); err != nil {
 		t.Fatal(err)
 	}
 	task.Commit()

@@ -184,8 +184,8 @@ func (l *latest) offer(s statestore.Slot, next *latestRow) error {
 	return l.rows.SetBlob(s, latestRank, next.rank)
 }
 
-// Settle retracts the old row and emits the new row of each key that changed in the epoch.
-func (l *latest) Settle(out operators.Output) error {
+// FlushEpoch retracts the old row and emits the new row of each key that changed in the epoch.
+func (l *latest) FlushEpoch(out operators.Output) error {
 	l.rows = l.state.At(0)
 	was, changed := l.rows.Changed(l.changed[:0])
 	l.changed = changed

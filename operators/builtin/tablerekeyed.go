@@ -26,7 +26,7 @@ type rekeyed struct {
 	kinds    []columnar.Kind // of the key
 	ranked   []columnar.Kind // of the order expression, if any
 
-	keys  statekey.Builder // element keys in Process, changed table keys in Settle
+	keys  statekey.Builder // element keys in Process, changed table keys in FlushEpoch
 	moved []statestore.Changed
 	value []byte
 }
@@ -105,8 +105,8 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 	return nil
 }
 
-// Settle picks the winning row of each changed key and emits the difference.
-func (r *rekeyed) Settle(out operators.Output) error {
+// FlushEpoch picks the winning row of each changed key and emits the difference.
+func (r *rekeyed) FlushEpoch(out operators.Output) error {
 	elements := r.elements.At(0)
 	_, r.moved = elements.Changed(r.moved[:0])
 	if len(r.moved) == 0 {
@@ -136,7 +136,7 @@ func (r *rekeyed) Settle(out operators.Output) error {
 			return err
 		}
 	}
-	if err := r.latest.Settle(out); err != nil {
+	if err := r.latest.FlushEpoch(out); err != nil {
 		return err
 	}
 	for _, s := range slots {

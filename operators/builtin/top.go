@@ -277,5 +277,5 @@ func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out o
 	}, out)
 }
 
-// Settle implements operators.Settler.
-func (t *top) Settle(operators.Output) error { return t.rows.Flush() }
+// FlushEpoch implements operators.EpochFlusher.
+func (t *top) FlushEpoch(operators.Output) error { return t.rows.Flush() }

@@ -120,8 +120,8 @@ func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, r
 	return l.all.Apply(p)
 }
 
-// Settle ranks the rows of groups that have changed, and emits what is different.
-func (l *topTable) Settle(out operators.Output) error {
+// FlushEpoch ranks the rows of groups that have changed, and emits what is different.
+func (l *topTable) FlushEpoch(out operators.Output) error {
 	g := &l.part.Groups
 	l.state.at(0, g)
 	if err := l.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {

@@ -177,8 +177,8 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retrac
 	return t.compute.addTo(t.accs, p, args)
 }
 
-// Settle emits the results that have changed and removes keys without rows.
-func (t *totals) Settle(out operators.Output) error {
+// FlushEpoch emits the results that have changed and removes keys without rows.
+func (t *totals) FlushEpoch(out operators.Output) error {
 	t.state.at(0, &t.part.Groups)
 	table := t.part.Table
 	for _, k := range t.finalizers {

@@ -190,7 +190,7 @@ func (r *trailingRun) add(key int64, watermark int64, times ...int64) {
 	new(columnar.KeyEncoder).Encode(b, []int{0}, 1, b.Keys)
 	r.check(r.op.Process(0, b, r))
 	r.check(r.op.Watermark(watermark, r))
-	r.check(r.op.(operators.Settler).Settle(r))
+	r.check(r.op.(operators.EpochFlusher).FlushEpoch(r))
 	r.check(r.task.Changes(func(int32, []byte, []byte) error { return nil }))
 	r.task.Commit()
 }

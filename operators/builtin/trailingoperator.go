@@ -121,8 +121,8 @@ type wholeRows struct {
 
 func (w wholeRows) Emit(b *columnar.Batch) error { return emitWhole(b, w.lacking, w.Output) }
 
-// Settle implements operators.Settler.
-func (t *trailing) Settle(operators.Output) error {
+// FlushEpoch implements operators.EpochFlusher.
+func (t *trailing) FlushEpoch(operators.Output) error {
 	return errors.Join(t.rows.Flush(), t.past.flush())
 }
 

@@ -88,9 +88,9 @@ func (tr *trial) start(inst *instance) {
 func (tr *trial) commit() {
 	tr.epoch++
 	for _, inst := range tr.instances {
-		if s, ok := inst.op.(operators.Settler); ok {
-			if err := s.Settle(tr.out); err != nil {
-				tr.t.Fatalf("Settle: %v", err)
+		if s, ok := inst.op.(operators.EpochFlusher); ok {
+			if err := s.FlushEpoch(tr.out); err != nil {
+				tr.t.Fatalf("FlushEpoch: %v", err)
 			}
 		}
 		if inst.task == nil {

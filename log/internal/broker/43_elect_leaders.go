@@ -81,7 +81,7 @@ func electAll(im *meta.Image, kind int8) []kmsg.ElectLeadersResponseTopic {
 func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
 	t := im.TopicByName(topic)
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
-		return meta.Errorf(kerr.UnknownTopicOrPartition, "there is no partition %s-%d", topic, index)
+		return meta.Errorf(kerr.UnknownTopicOrPartition, "unknown partition %s-%d", topic, index)
 	}
 	switch p := t.Partitions[index]; {
 	case kind == electPreferred && p.Leader == p.Replicas[0].NodeID, kind == electUnclean && p.Leader >= 0:

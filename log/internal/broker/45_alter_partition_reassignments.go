@@ -51,7 +51,7 @@ func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPart
 func reassign(im *meta.Image, topic string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayChangeFactor bool) error {
 	t := im.TopicByName(topic)
 	if t == nil || rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
-		return meta.Errorf(kerr.UnknownTopicOrPartition, "there is no partition %s-%d", topic, rp.Partition)
+		return meta.Errorf(kerr.UnknownTopicOrPartition, "unknown partition %s-%d", topic, rp.Partition)
 	}
 	have := t.Partitions[rp.Partition].Replicas
 	switch {

@@ -53,7 +53,7 @@ func describeUser(im *meta.Image, user string, named int) kmsg.DescribeUserSCRAM
 	case named > 1:
 		r.ErrorCode, r.ErrorMessage = kerr.DuplicateResource.Code, new("the user is listed twice")
 	case !im.HasUser(user):
-		r.ErrorCode, r.ErrorMessage = kerr.ResourceNotFound.Code, new("there is no such user")
+		r.ErrorCode, r.ErrorMessage = kerr.ResourceNotFound.Code, new("unknown user")
 	default:
 		for _, m := range []sasl.Mechanism{sasl.ScramSHA256, sasl.ScramSHA512} {
 			if credential := im.ScramCredential(user, m); credential != nil {

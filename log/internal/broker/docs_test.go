@@ -99,9 +99,7 @@ func docsLimits() string {
 		{"one Fetch answer", size(maxFetchBytes) + ", or one batch if that is larger"},
 		{"unknown tagged fields of a request", fmt.Sprintf("%d, with %s", wire.MaxUnknownTags, size(wire.MaxUnknownTagBytes))},
 		{"requests of a connection read ahead or waiting for their answer", fmt.Sprint(l.Pipelined)},
-		{"connections", fmt.Sprint(l.Connections)},
 		{"memory of an idle connection", size(idleConnectionBytes)},
-		{"connections that have not authenticated", fmt.Sprint(l.Unauthenticated)},
 		{"silence before a connection is closed", l.Idle.String()},
 		{"arrival of each " + size(server.ChunkBytes) + " of a request", l.ChunkTimeout.String()},
 		{"departure of each " + size(server.ChunkBytes) + " of a response", l.FrameTimeout.String()},
@@ -129,8 +127,8 @@ func size(n int) string {
 const docsLimitsIntro = `
 ## Limits
 
-What connections may make a node hold. Beyond them a request waits, or the connection
-is closed; the node's log says why and from whom.
+Over one of these limits a request waits, or the node closes the connection and logs why.
+[Connection limits](operations.md#connection-limits) are configurable.
 
 | What | Limit |
 |---|---|

@@ -44,7 +44,7 @@ func (s *fetchSessions) open(c *call, partitions int) int32 {
 	return resp.SessionID
 }
 
-// next goes on with a session.
+// next continues with a session.
 func (s *fetchSessions) next(c *call, id, epoch int32) (*fetchSession, *kerr.Error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.SessionID, req.SessionEpoch = 12, id, epoch
@@ -88,7 +88,7 @@ func TestFetchSessionsAreBounded(t *testing.T) {
 	})
 }
 
-// TestFetchSessionsOwner: nobody goes on with, or ends, another's session.
+// TestFetchSessionsOwner: nobody continues with, or ends, another's session.
 func TestFetchSessionsOwner(t *testing.T) {
 	b := &Broker{server: server.New(server.Options{Limits: server.Limits{DecodeBytes: 1 << 20}})}
 	alice, bob := sessionCall(b, "User:alice"), sessionCall(b, "User:bob")

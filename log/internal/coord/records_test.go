@@ -37,7 +37,7 @@ func TestDecode(t *testing.T) {
 	if err != nil || end != 15 || !reflect.DeepEqual(got, want) {
 		t.Fatalf("Decode: %+v, end %d, %v", got, end, err)
 	}
-	// A read that was cut goes on at the batch that it cut.
+	// A read that was cut continues at the batch that it cut.
 	got = nil
 	if end, err := Decode(log[:len(log)-1], 10, keep); err != nil || end != 14 || len(got) != 4 {
 		t.Fatalf("Decode of a cut read: %d records, end %d, %v", len(got), end, err)

@@ -45,7 +45,7 @@ func (w *worker) start(n *sim.Node) {
 	w.later()
 }
 
-// later goes on after a short while, after something went wrong.
+// later continues after a short while, after something went wrong.
 func (w *worker) later() {
 	w.node.After(w.p.s.Between(20*time.Millisecond, 200*time.Millisecond), w.next)
 }

@@ -93,7 +93,7 @@ func (s *storm) act(m *stormMember) {
 	s.bench.Input(coord.Request{ID: s.n, Body: req, Meta: coord.Meta{ClientID: m.name}})
 }
 
-// reply takes an answer and says when the member goes on.
+// reply takes an answer and says when the member continues.
 func (s *storm) reply(id uint64, resp any, _ error) {
 	m := s.waiting[id]
 	m.busy = false

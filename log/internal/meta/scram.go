@@ -217,7 +217,7 @@ func (c *Controller) checkScramDeletion(key credentialKey) *Error {
 	case key.user == "":
 		return Errorf(kerr.UnacceptableCredential, "the user name is empty")
 	case !key.mechanism.Scram():
-		return Errorf(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(key.mechanism))
+		return Errorf(kerr.UnsupportedSaslMechanism, "unknown SCRAM mechanism %d", int8(key.mechanism))
 	case !exists:
 		return Errorf(kerr.ResourceNotFound, "user %q has no %v credential to delete", key.user, key.mechanism)
 	}
@@ -229,7 +229,7 @@ func checkScramUpsertion(up ScramUpsertion) (sasl.Credential, *Error) {
 		return sasl.Credential{}, Errorf(kerr.UnacceptableCredential, "%v", err)
 	}
 	if !up.Mechanism.Scram() {
-		return sasl.Credential{}, Errorf(kerr.UnsupportedSaslMechanism, "there is no SCRAM mechanism %d", int8(up.Mechanism))
+		return sasl.Credential{}, Errorf(kerr.UnsupportedSaslMechanism, "unknown SCRAM mechanism %d", int8(up.Mechanism))
 	}
 	// The caller owns the request's bytes.
 	c, err := sasl.FromSalted(up.Mechanism, up.SaltedPassword, bytes.Clone(up.Salt), up.Iterations)

@@ -107,7 +107,7 @@ func TestOffsetsByTime(t *testing.T) {
 		t.Errorf("latest is %d at %d, %v", offset, ts, err)
 	}
 	// A reader of committed data was told the offset of a record that may still be
-	// aborted: only the timestamps before had been bounded by what he sees.
+	// aborted: only the timestamps before had been bounded by what it sees.
 	if offset, ts, err := p.MaxTimestamp(ReadCommitted); offset != -1 || ts != -1 || err != nil {
 		t.Errorf("the latest that is committed is %d at %d, %v", offset, ts, err)
 	}

@@ -36,7 +36,7 @@ func (l *starvedListener) Accept() (net.Conn, error) {
 func (l *starvedListener) Close() error { return nil }
 
 // TestAcceptingWaitsForFiles: at the limit of open files a listener waits, says so now and
-// then, and goes on by itself.
+// then, and continues by itself.
 func TestAcceptingWaitsForFiles(t *testing.T) {
 	original := testServer(t, Limits{})
 	synctest.Test(t, func(t *testing.T) {

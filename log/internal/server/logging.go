@@ -102,8 +102,8 @@ func (s *Server) logFlood(listener *Listener, rejected bool) {
 		n.logged = now
 		from, count := s.slots.busiestSubnet()
 		s.opts.Logger.Warn("too many unauthenticated connections: evicting or rejecting some",
-			"listener", listener.Name, "bound", s.opts.Limits.Unauthenticated, "gave_way", n.evicted, "turned_away", n.rejected,
-			"most_from", from, "of_those", count)
+			"listener", listener.Name, "limit", s.opts.Limits.Unauthenticated, "evicted", n.evicted, "rejected", n.rejected,
+			"most_from", from, "count", count)
 		n.evicted, n.rejected = 0, 0
 	}
 }

@@ -153,7 +153,7 @@ func TestAFloodIsLoggedOnce(t *testing.T) {
 		}
 	}
 	said := written.with("too many unauthenticated connections")
-	if len(said) != 1 || !strings.Contains(said[0], "listener=SASL bound=2") || !strings.Contains(said[0], "most_from=127.0.0.1 of_those=2") {
+	if len(said) != 1 || !strings.Contains(said[0], "listener=SASL limit=2") || !strings.Contains(said[0], "most_from=127.0.0.1 count=2") {
 		t.Errorf("%d lines: %q", len(said), said)
 	}
 }

@@ -443,7 +443,7 @@ func TestFailedAppendForgetsWhatWasInstalled(t *testing.T) {
 		}
 		b.logs[b.Partition("x")].Fail(nil)
 		synctest.Wait()
-		// The core that was replayed knows the transaction, and goes on with it.
+		// The core that was replayed knows the transaction, and continues with it.
 		if _, err := b.Admit(t.Context(), w); err != nil {
 			t.Fatal(err)
 		}

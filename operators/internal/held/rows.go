@@ -3,7 +3,7 @@
 //
 //	Process    rows.Add(b)
 //	Watermark  rows.Release(t, func(b *columnar.Batch) error { ... })
-//	Settle     rows.Flush()
+//	FlushEpoch     rows.Flush()
 //
 // One state key per row would cost six times as much, mostly for rows that are released in the epoch
 // in which they arrived. Instead, rows are kept in memory in panes of one second of event time. Those
