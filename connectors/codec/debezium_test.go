@@ -305,3 +305,20 @@ func BenchmarkDebeziumDecode(b *testing.B) {
 		})
 	}
 }
+
+// TestDebeziumWarnsOfFlattenedRows: a misspelt column of flattened rows was null without a warning.
+func TestDebeziumWarnsOfFlattenedRows(t *testing.T) {
+	for row, warns := range map[string]bool{
+		`{"id":7,"Name":"x"}`:                 true,
+		`{"id":7,"name":"x"}`:                 false,
+		`{"id":7,"name":"x","deleted":false}`: false,
+	} {
+		d := feedOf(t, "id: int64, name: string|null", "base64", "id")
+		if err := d.Decode([]byte(row)); err != nil {
+			t.Fatal(err)
+		}
+		if w := Warning(d); (w != "") != warns {
+			t.Errorf("%s: warning %q", row, w)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -369,12 +370,7 @@ func (d *debeziumDecoder) Flush() *columnar.Batch {
 
 // Warning implements Warner.
 func (d *debeziumDecoder) Warning() string {
-	for _, part := range []*jsonDecoder{d.row, d.flat} {
-		if d.warning == "" {
-			return part.Warning()
-		}
-	}
-	return d.warning
+	return cmp.Or(d.warning, d.row.Warning(), d.flat.Warning())
 }
 
 // nullLines skips "null" lines, which Kafka's console consumer prints for tombstones.
