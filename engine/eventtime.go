@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -113,14 +113,15 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 			return times, timed, err
 		}
 	}
-	for _, v := range col.(*array.Timestamp).TimestampValues() {
-		times = append(times, int64(v))
+	times = append(times, arrow.GetValues[int64](col.Data(), 1)...)
+	if faults.Len() == 0 && col.NullN() == 0 {
+		for row := range b.Selected() {
+			timed = append(timed, row)
+		}
+		return times, timed, nil
 	}
-	sound := faults.Len() == 0 && col.NullN() == 0
 	for row := range b.Selected() {
 		switch {
-		case sound:
-			timed = append(timed, row)
 		case b.Back != nil && b.Back[row] && (faults.Get(row) != nil || col.IsNull(int(row))):
 			at := columnar.MinTime
 			if recorded != nil {

@@ -54,6 +54,7 @@ const (
 	opString              // for a column of String
 	opSkipString          // a string that is not wanted
 	opSkipDigits          // digits that are not wanted
+	opSkipBool            // true or false, not wanted
 )
 
 // matcher compares a short text as two words, its first and its last eight bytes,
@@ -91,10 +92,12 @@ func (m *matcher) at(v []byte, p int) bool {
 	if p+m.need > len(v) {
 		return bytes.HasPrefix(v[p:], m.text)
 	}
-	if (word(v, p)^m.head)&m.headMask|(word(v, p+m.lastAt)^m.last)&m.lastMask != 0 {
-		return false
-	}
-	return !m.long || string(v[p+8:p+m.lastAt]) == string(m.text[8:m.lastAt])
+	return m.wordsAt(v, p) && (!m.long || string(v[p+8:p+m.lastAt]) == string(m.text[8:m.lastAt]))
+}
+
+// wordsAt compares the two words. Unlike at, it is small enough to be inlined.
+func (m *matcher) wordsAt(v []byte, p int) bool {
+	return (word(v, p)^m.head)&m.headMask|(word(v, p+m.lastAt)^m.last)&m.lastMask == 0
 }
 
 func (l *layout) forget() {
@@ -137,6 +140,8 @@ func (d *jsonDecoder) opOf(field int, c byte) layoutOp {
 			return opSkipString
 		case c-'0' <= 9:
 			return opSkipDigits
+		case c == 't' || c == 'f':
+			return opSkipBool
 		}
 		return opValue
 	}
@@ -158,7 +163,11 @@ func (d *jsonDecoder) opOf(field int, c byte) layoutOp {
 func (d *jsonDecoder) fastPath(v []byte, p int) int {
 	for i := range d.layout.parts {
 		part := &d.layout.parts[i]
-		if !part.at(v, p) {
+		if part.long || p+part.need > len(v) {
+			if !part.at(v, p) {
+				return -1
+			}
+		} else if !part.wordsAt(v, p) {
 			return -1
 		}
 		if p += part.size; p >= len(v) {
@@ -209,6 +218,15 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 				return -1
 			}
 			continue
+		case opSkipBool:
+			if len(v) >= p+4 && string(v[p:p+4]) == "true" {
+				p += 4
+				continue
+			}
+			if len(v) >= p+5 && string(v[p:p+5]) == "false" {
+				p += 5
+				continue
+			}
 		case opSkipDigits:
 			if end := skipDigits(v, p); end > p {
 				p = end

@@ -35,6 +35,22 @@ func TestJSONLayoutsMix(t *testing.T) {
 	}
 }
 
+func TestSkippedBooleansMatchTheGenericPath(t *testing.T) {
+	schema := schemaOf(t, "n: int64")
+	for _, rest := range []string{`true,"n":2}`, `false,"n":2}`, `null,"n":2}`, `truer,"n":2}`, `true"x","n":2}`, `tru`, `false`} {
+		row := []byte(`{"flag":` + rest)
+		learned, fresh := newJSONDecoder(schema, nil, timeReader{}), newJSONDecoder(schema, nil, timeReader{})
+		if err := learned.Decode([]byte(`{"flag":true,"n":1}`)); err != nil {
+			t.Fatal(err)
+		}
+		learned.Flush()
+		got, want := learned.Decode(row), fresh.Decode(row)
+		if (got == nil) != (want == nil) || !slices.Equal(rowsOf(learned.Flush()), rowsOf(fresh.Flush())) {
+			t.Errorf("%s: %v with a layout, %v without, or other rows", row, got, want)
+		}
+	}
+}
+
 // event is about 200 bytes with 8 fields, as in the benchmarks of docs/performance.md.
 func event(rng *rand.Rand) []byte {
 	return fmt.Appendf(nil, `{"auction":%d,"bidder":%d,"price":%d,"channel":"%s","url":"https://www.nexmark.com/item.htm?query=%d","dateTime":%d,"extra":"%s","flag":true}`,

@@ -89,7 +89,7 @@ func (r *reader) fill(ctx context.Context) error {
 }
 
 // taken returns the number of records in the batch so far.
-func (r *reader) taken() int { return r.decoder.Rows() + len(r.out.Errors) }
+func (r *reader) taken() int { return len(r.pos.Offset) + len(r.out.Errors) }
 
 // nextFetch returns the next fetched data, or nil if none is available.
 func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
@@ -136,17 +136,18 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 		}
 		r.next = it.Offset + 1
 		size += len(it.Value)
-		had := r.decoder.Rows()
 		if err := r.decode(&it.Record); err != nil {
 			r.out.Errors = append(r.out.Errors, connectors.DecodeError{
 				Offset: it.Offset, Raw: bytes.Clone(it.Value), Key: bytes.Clone(it.Key), Err: err,
 			})
 			continue
 		}
-		if r.decoder.Rows() == had {
+		if r.changes != nil && r.decoder.Rows() == len(r.pos.Offset) {
 			continue // the record changes no row
 		}
-		r.parts.add(&it.Record)
+		if r.parts != nil {
+			r.parts.add(&it.Record)
+		}
 		if r.table {
 			r.back = append(r.back, it.Value == nil)
 		}
@@ -175,8 +176,10 @@ func (r *reader) decode(rec *record.Record) error {
 	if rec.Value == nil && !r.table {
 		return errTombstone
 	}
-	if err := r.parts.check(rec); err != nil {
-		return err
+	if r.parts != nil {
+		if err := r.parts.check(rec); err != nil {
+			return err
+		}
 	}
 	if r.changes != nil {
 		return r.changes.DecodeRecord(rec.Key, rec.Value)

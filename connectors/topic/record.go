@@ -105,8 +105,6 @@ var (
 // check validates a record's metadata and looks up its headers for add.
 func (p *parts) check(r *record.Record) error {
 	switch {
-	case p == nil:
-		return nil
 	case p.text && !utf8.Valid(r.Key):
 		return errKeyText
 	case p.time && r.Timestamp < 0:
@@ -138,9 +136,6 @@ func (p *parts) check(r *record.Record) error {
 
 // add appends the parts of the record that was checked last.
 func (p *parts) add(r *record.Record) {
-	if p == nil {
-		return
-	}
 	appendOrNull(p.key, r.Key)
 	appendOrNull(p.keyBytes, r.Key)
 	for _, h := range p.headers {
