@@ -58,7 +58,9 @@ var Layers = []Placement{
 	{"log/internal/sim", 21},
 	{"log/internal/storage/journal", 20},
 	{"log/internal/storage/segment", 19},
-	{"log/internal/server", 21}, // below meta, so that connections between nodes can use it
+	{"log/internal/server", 21},
+	{"log/internal/peer/peertest", 22},
+	{"log/internal/peer", 21},
 	{"log/internal/wire", 20},
 	{"log/internal/core", 20},
 	{"log/internal/acl", 20},

@@ -1,0 +1,144 @@
+package peer
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	// joinTimeout bounds a join request, which includes a call back and a metadata commit.
+	joinTimeout = 20 * time.Second
+	// callBackTimeout bounds CallBack.
+	callBackTimeout = 5 * time.Second
+)
+
+// HandleJoin serves CallJoin. The handler's caller is not a member and may be anybody.
+func (n *Network) HandleJoin(handler func(ctx context.Context, request []byte) []byte) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.join = handler
+}
+
+func (n *Network) serveJoin(ctx context.Context, t *tls.Conn) error {
+	n.mu.Lock()
+	handler := n.join
+	n.mu.Unlock()
+	if handler == nil {
+		return errNoHandler
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	c := newConn(t)
+	return exchange(ctx, c.socket, func() error {
+		request, err := c.readFrame(nil, maxHandshakeBytes)
+		if err != nil {
+			return err
+		}
+		// Leave time to report that the handler ran out of it.
+		ctx, cancel := context.WithTimeout(ctx, joinTimeout/2)
+		defer cancel()
+		return c.WriteFrame(handler(ctx, request))
+	})
+}
+
+// CallJoin sends the request of a node that is not yet a member. It first verifies the member
+// at address: with external if that is not nil, otherwise by the fingerprint of its Authority.
+func CallJoin(ctx context.Context, address string, authority Fingerprint, external *Credentials, request []byte) (response []byte, err error) {
+	config := clientConfig(joinProtocol, func(chain []*x509.Certificate) error {
+		roots := poolOf()
+		if root := chain[len(chain)-1]; sha256.Sum256(root.Raw) == authority {
+			roots.AddCert(root)
+		}
+		return untrusted(verify(chain, roots, x509.ExtKeyUsageServerAuth))
+	})
+	if external != nil {
+		config = external.clientConfig(joinProtocol)
+	}
+	err = visit(ctx, address, config, joinTimeout, func(t *tls.Conn) (err error) {
+		if external != nil {
+			if err := verifyHost(t.ConnectionState().PeerCertificates[0], address); err != nil {
+				return untrusted(err)
+			}
+		}
+		c := newConn(t)
+		if err = c.WriteFrame(request); err == nil {
+			response, err = c.readFrame(nil, maxHandshakeBytes)
+		}
+		return err
+	})
+	return response, err
+}
+
+// CallBack checks that the holder of a key can be reached at address; see AnswerCallBacks.
+func CallBack(ctx context.Context, address string, key ed25519.PublicKey) error {
+	config := clientConfig(joinProtocol, func(chain []*x509.Certificate) error {
+		if !key.Equal(chain[0].PublicKey) {
+			return errors.New("another node answers there")
+		}
+		return nil
+	})
+	return visit(ctx, address, config, callBackTimeout, func(*tls.Conn) error { return nil })
+}
+
+// AnswerCallBacks proves to everyone who connects to l that this node holds key. After stop,
+// l is still open and ready for a Network.
+func AnswerCallBacks(l *net.TCPListener, key Key) (stop func(), err error) {
+	self, err := NewAuthority(key)
+	if err != nil {
+		return nil, fmt.Errorf("create a self-signed certificate: %w", err)
+	}
+	config := &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{joinProtocol}, SessionTicketsDisabled: true,
+		Certificates: []tls.Certificate{{Certificate: [][]byte{self.Certificate}, PrivateKey: key.signer()}},
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var goroutines sync.WaitGroup
+	var pending pendingConns
+	goroutines.Go(func() {
+		for ctx.Err() == nil {
+			raw, err := l.Accept()
+			if err != nil {
+				pause(ctx, acceptPause)
+				continue
+			}
+			pending.add(raw)
+			goroutines.Go(func() {
+				defer pending.remove(raw)
+				defer raw.Close()
+				_ = tls.Server(raw, config).HandshakeContext(ctx) // the other side judges it
+			})
+		}
+	})
+	return func() {
+		cancel()
+		_ = l.SetDeadline(time.Unix(1, 0)) // interrupts Accept
+		goroutines.Wait()
+		_ = l.SetDeadline(time.Time{})
+	}, nil
+}
+
+// visit runs f on a new TLS connection and closes it.
+func visit(ctx context.Context, address string, config *tls.Config, timeout time.Duration, f func(*tls.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	raw, err := dialTCP(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer raw.Close()
+	return exchange(ctx, raw, func() error {
+		t, err := secure(raw, config)
+		if err != nil {
+			return err
+		}
+		return f(t)
+	})
+}
