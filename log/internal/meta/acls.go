@@ -125,13 +125,13 @@ type ACLDeletion struct {
 
 // CreateACLs adds access control entries. The errors are in the order of the request.
 func (m *Meta) CreateACLs(ctx context.Context, req CreateACLs) ([]error, error) {
-	return call[[]error](ctx, m, req)
+	return Ask[[]error](ctx, m, req)
 }
 
 // DeleteACLs removes access control entries. The results are in the order of the
 // request.
 func (m *Meta) DeleteACLs(ctx context.Context, req DeleteACLs) ([]ACLDeletion, error) {
-	return call[[]ACLDeletion](ctx, m, req)
+	return Ask[[]ACLDeletion](ctx, m, req)
 }
 
 // defaultMaxACLs bounds the number of ACLs. An index of this size takes 20 MB and about

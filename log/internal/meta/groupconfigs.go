@@ -126,7 +126,7 @@ type GroupConfigChanges struct {
 // AlterGroupConfigs changes configs of groups. The errors are in the order of the
 // request.
 func (m *Meta) AlterGroupConfigs(ctx context.Context, req AlterGroupConfigs) ([]error, error) {
-	return call[[]error](ctx, m, req)
+	return Ask[[]error](ctx, m, req)
 }
 
 func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {

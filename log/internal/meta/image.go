@@ -25,6 +25,7 @@ type Image struct {
 	blocks     *ProducerIDBlock
 	quotas     *quota.Table
 	acls       *aclSet
+	roster     roster
 
 	credentials tree[credentialKey, *ScramCredential]
 	users       tree[string, uint64] // derived from credentials: the entry that created each user
@@ -95,6 +96,7 @@ func NewImage() *Image {
 		configs:     newTree[configKey, *Config](compareConfigKeys),
 		groups:      newTree[groupConfigKey, *GroupConfig](compareGroupConfigKeys),
 		acls:        newACLSet(),
+		roster:      newRoster(),
 		credentials: newTree[credentialKey, *ScramCredential](compareCredentialKeys),
 		users:       newTree[string, uint64](cmp.Compare),
 		removals:    newTree[ID, uint64](compareIDs),
@@ -221,6 +223,7 @@ func (im *Image) Records() []Record {
 	for _, f := range im.features.all() {
 		rs = append(rs, f)
 	}
+	rs = im.roster.appendRecords(rs)
 	for _, b := range im.brokers.all() {
 		rs = append(rs, b)
 	}

@@ -106,27 +106,27 @@ func (m *Meta) install(im *Image) {
 
 // CreateTopics creates topics. The results are in the order of the request.
 func (m *Meta) CreateTopics(ctx context.Context, req CreateTopics) ([]TopicResult, error) {
-	return call[[]TopicResult](ctx, m, req)
+	return Ask[[]TopicResult](ctx, m, req)
 }
 
 // DeleteTopics deletes topics. The results are in the order of the request.
 func (m *Meta) DeleteTopics(ctx context.Context, req DeleteTopics) ([]TopicResult, error) {
-	return call[[]TopicResult](ctx, m, req)
+	return Ask[[]TopicResult](ctx, m, req)
 }
 
 // CreatePartitions adds partitions to topics. The results are in the order of the request.
 func (m *Meta) CreatePartitions(ctx context.Context, req CreatePartitions) ([]TopicResult, error) {
-	return call[[]TopicResult](ctx, m, req)
+	return Ask[[]TopicResult](ctx, m, req)
 }
 
 // AlterConfigs changes configs. The results are in the order of the request.
 func (m *Meta) AlterConfigs(ctx context.Context, req AlterConfigs) ([]TopicResult, error) {
-	return call[[]TopicResult](ctx, m, req)
+	return Ask[[]TopicResult](ctx, m, req)
 }
 
 // AlterDefaults changes broker configs, including the defaults of topic configs.
 func (m *Meta) AlterDefaults(ctx context.Context, req AlterDefaults) error {
-	_, err := call[any](ctx, m, req)
+	_, err := Ask[any](ctx, m, req)
 	return err
 }
 
@@ -138,7 +138,7 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 	if old := m.Image().Broker(b.NodeID); old != nil {
 		req.KnownEpoch = old.Epoch
 	}
-	if _, err := call[any](ctx, m, req); err != nil {
+	if _, err := Ask[any](ctx, m, req); err != nil {
 		return nil, err
 	}
 	registered := m.Image().Broker(b.NodeID)
@@ -150,23 +150,23 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 
 // AlterPartition changes a partition's ISR and returns its new state.
 func (m *Meta) AlterPartition(ctx context.Context, req AlterPartition) (*Partition, error) {
-	return call[*Partition](ctx, m, req)
+	return Ask[*Partition](ctx, m, req)
 }
 
 // MarkOpened records that partitions were opened.
 func (m *Meta) MarkOpened(ctx context.Context, req MarkOpened) error {
-	_, err := call[any](ctx, m, req)
+	_, err := Ask[any](ctx, m, req)
 	return err
 }
 
 // AllocateProducerIDs returns a block of producer ids that is unique in the cluster.
 func (m *Meta) AllocateProducerIDs(ctx context.Context, req AllocateProducerIDs) (ProducerIDs, error) {
-	return call[ProducerIDs](ctx, m, req)
+	return Ask[ProducerIDs](ctx, m, req)
 }
 
 // FinalizeFeature raises the level of a feature.
 func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
-	_, err := call[any](ctx, m, req)
+	_, err := Ask[any](ctx, m, req)
 	return err
 }
 
@@ -174,12 +174,12 @@ func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
 // through it and the requests above. An *Error means that nothing changed; after any
 // other error the outcome is unknown.
 func (m *Meta) Propose(ctx context.Context, records ...Record) error {
-	_, err := call[any](ctx, m, ProposeRecords{Records: records})
+	_, err := Ask[any](ctx, m, ProposeRecords{Records: records})
 	return err
 }
 
-// call sends a request to the controller and returns its response.
-func call[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
+// Ask sends a request to the controller and returns its response.
+func Ask[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
 	var none T
 	response, err := m.handle.Call(ctx, func(id uint64) core.Input { return Request{ID: id, Body: body} })
 	if errors.Is(err, core.ErrClosed) {

@@ -117,7 +117,7 @@ type QuotaChange struct {
 
 // AlterClientQuotas changes quotas. The errors are in the order of the request.
 func (m *Meta) AlterClientQuotas(ctx context.Context, req AlterClientQuotas) ([]error, error) {
-	return call[[]error](ctx, m, req)
+	return Ask[[]error](ctx, m, req)
 }
 
 func (req AlterClientQuotas) decide(c *Controller) (any, []Record, error) {

@@ -154,7 +154,7 @@ type UserResult struct {
 
 // AlterUserScramCredentials changes credentials.
 func (m *Meta) AlterUserScramCredentials(ctx context.Context, req AlterUserScramCredentials) ([]UserResult, error) {
-	return call[[]UserResult](ctx, m, req)
+	return Ask[[]UserResult](ctx, m, req)
 }
 
 // userChanges gathers the changes of one request by user.

@@ -1,0 +1,188 @@
+package meta
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+)
+
+// Node is a member of the cluster. The quorum's leader makes raft's configuration follow these
+// records; see steering. A node that has never invited another has none.
+type Node struct {
+	NodeID int32
+	// Directory never changes: a machine with a new disk joins as a new node.
+	Directory ID
+	// Address is the host:port at which other nodes reach it.
+	Address string
+	Tags    []Tag
+}
+
+// NodeRemoval retires a node for good and drops its broker registration. The node must keep
+// running, if it can, until the quorum has moved its vote and refuses its connections.
+type NodeRemoval struct {
+	NodeID int32
+	Tags   []Tag
+}
+
+// Recovery records that the quorum was rebuilt from one node's log; see Recover.
+type Recovery struct {
+	// Count is the number of recoveries so far.
+	Count int32
+	// NodeID is the node whose log was used.
+	NodeID int32
+	// Lost lists the nodes that this or an earlier recovery barred from the quorum. They
+	// keep their replica assignments until they are retired.
+	Lost []int32
+	Tags []Tag
+}
+
+// The types of the membership records in the log.
+const (
+	TypeNode        RecordType = 20
+	TypeNodeRemoval RecordType = 21
+	TypeRecovery    RecordType = 22
+)
+
+func init() {
+	registerRecord(func() Record { return new(Node) })
+	registerRecord(func() Record { return new(NodeRemoval) })
+	registerRecord(func() Record { return new(Recovery) })
+}
+
+// Type implements Record.
+func (*Node) Type() RecordType { return TypeNode }
+
+func (r *Node) encode(e *encoder) {
+	e.varint(int64(r.NodeID))
+	e.id(r.Directory)
+	e.string(r.Address)
+	e.tags(r.Tags)
+}
+
+func (r *Node) decode(d *decoder) {
+	r.NodeID, r.Directory, r.Address, r.Tags = d.int32(), d.id(), d.string(), d.tags()
+}
+
+func (r *Node) apply(b *batch) error {
+	switch {
+	case r.NodeID < 1 || r.Directory.RaftID() == 0:
+		return fmt.Errorf("%w: node %d with directory %s", ErrInvalidRecord, r.NodeID, r.Directory)
+	case b.Retired(r.NodeID):
+		return fmt.Errorf("%w: node %d was retired, and ids are not reused", ErrInvalidRecord, r.NodeID)
+	case b.Node(r.NodeID) != nil && b.Node(r.NodeID).Directory != r.Directory:
+		return fmt.Errorf("%w: node %d belongs to another directory than %s", ErrInvalidRecord, r.NodeID, r.Directory)
+	}
+	if other := b.roster.member(r.Directory.RaftID()); other != nil && other.NodeID != r.NodeID {
+		return fmt.Errorf("%w: directory %s belongs to node %d", ErrInvalidRecord, r.Directory, other.NodeID)
+	}
+	b.roster.nodes = b.roster.nodes.set(r.NodeID, r)
+	b.roster.raftIDs = b.roster.raftIDs.set(r.Directory.RaftID(), r)
+	return nil
+}
+
+// Type implements Record.
+func (*NodeRemoval) Type() RecordType { return TypeNodeRemoval }
+
+func (r *NodeRemoval) encode(e *encoder) { e.varint(int64(r.NodeID)); e.tags(r.Tags) }
+func (r *NodeRemoval) decode(d *decoder) { r.NodeID, r.Tags = d.int32(), d.tags() }
+
+func (r *NodeRemoval) apply(b *batch) error {
+	b.roster.removals = b.roster.removals.set(r.NodeID, r)
+	b.brokers = b.brokers.remove(r.NodeID)
+	return nil
+}
+
+// Type implements Record.
+func (*Recovery) Type() RecordType { return TypeRecovery }
+
+func (r *Recovery) encode(e *encoder) {
+	e.varint(int64(r.Count))
+	e.varint(int64(r.NodeID))
+	e.int32s(r.Lost)
+	e.tags(r.Tags)
+}
+
+func (r *Recovery) decode(d *decoder) {
+	r.Count, r.NodeID, r.Lost, r.Tags = d.int32(), d.int32(), d.int32s(), d.tags()
+}
+
+func (r *Recovery) apply(b *batch) error {
+	b.roster.recovery = r
+	return nil
+}
+
+// roster is the part of an Image that lists every node that ever joined. Retired nodes stay,
+// because raft must reach them until their vote has moved, and because ids are not reused.
+type roster struct {
+	nodes    tree[int32, *Node]
+	raftIDs  tree[uint64, *Node] // derived from nodes
+	removals tree[int32, *NodeRemoval]
+	recovery *Recovery // the latest, or one with Count 0
+}
+
+func newRoster() roster {
+	return roster{nodes: newTree[int32, *Node](cmp.Compare), raftIDs: newTree[uint64, *Node](cmp.Compare),
+		removals: newTree[int32, *NodeRemoval](cmp.Compare), recovery: new(Recovery)}
+}
+
+// member returns the node with a raft id, even if it is retired, or nil.
+func (r *roster) member(raftID uint64) *Node {
+	n, _ := r.raftIDs.get(raftID)
+	return n
+}
+
+// lost reports whether a recovery has barred the node.
+func (r *roster) lost(node int32) bool { return slices.Contains(r.recovery.Lost, node) }
+
+// appendRecords appends the roster's part of a snapshot.
+func (r *roster) appendRecords(rs []Record) []Record {
+	for _, n := range r.nodes.all() {
+		rs = append(rs, n)
+	}
+	for _, removal := range r.removals.all() {
+		rs = append(rs, removal)
+	}
+	if r.recovery.Count > 0 {
+		rs = append(rs, r.recovery)
+	}
+	return rs
+}
+
+// Node returns a member of the cluster, or nil if it is unknown or retired.
+func (im *Image) Node(id int32) *Node {
+	if im.Retired(id) {
+		return nil
+	}
+	n, _ := im.roster.nodes.get(id)
+	return n
+}
+
+// Nodes returns the members of the cluster in id order.
+func (im *Image) Nodes() iter.Seq[*Node] {
+	return func(yield func(*Node) bool) {
+		for id, n := range im.roster.nodes.all() {
+			if !im.Retired(id) && !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// Retired reports whether the node was removed from the cluster.
+func (im *Image) Retired(id int32) bool {
+	_, ok := im.roster.removals.get(id)
+	return ok
+}
+
+// NextNodeID returns an id above all that were ever used.
+func (im *Image) NextNodeID() int32 {
+	return max(highestKey(im.roster.nodes), highestKey(im.roster.removals), highestKey(im.brokers)) + 1
+}
+
+func highestKey[V any](t tree[int32, V]) (highest int32) {
+	for key := range t.all() {
+		highest = key
+	}
+	return highest
+}
