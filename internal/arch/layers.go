@@ -64,6 +64,7 @@ var Layers = []Placement{
 	{"log/internal/wire", 20},
 	{"log/internal/core", 20},
 	{"log/internal/plain", 20},
+	{"log/internal/replication", 20},
 	{"log/internal/acl", 20},
 	{"log/internal/sasl", 20},
 	{"log/internal/quota", 20},

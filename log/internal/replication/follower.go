@@ -1,0 +1,121 @@
+package replication
+
+// Follower is the state machine of a replica that copies a leader's log.
+//
+//  1. It fetches only while its whole log is durable, so a Fetch also acknowledges.
+//  2. Only an answer to the newest Fetch counts, and only while the log ends where that
+//     Fetch said. Compaction leaves gaps in offsets, so nothing else would notice a lost batch.
+//  3. It truncates by leader epoch, never to the high watermark (KIP-101, KIP-279).
+//  4. It adopts the leader's high watermark only up to an offset that the leader has checked.
+//
+// The caller carries out each Action before the next input.
+type Follower struct {
+	log     Log
+	fetch   Fetch // the newest, and the epochs for the next one
+	waiting bool  // fetch is not answered yet
+	high    int64
+}
+
+// Action is what a follower does about an Answer, in the order of the fields. An offset of
+// -1 asks for nothing.
+type Action struct {
+	// ResetTo empties the log and starts it at this offset.
+	ResetTo int64
+	// TruncateTo removes the batches that end above this offset.
+	TruncateTo int64
+	// TombstoneHorizon raises the log's own, durably: the copy lacks what the leader removed.
+	TombstoneHorizon int64
+	// Append appends the answer's batches.
+	Append bool
+	// LogStart deletes the records below this offset. It alone may be done later.
+	LogStart int64
+	// Pause asks for a delay before the next Fetch.
+	Pause bool
+}
+
+// NewFollower returns the machine of a node that is registered with brokerEpoch. It waits
+// for Follow. highWatermark is the last one that the replica knew.
+func NewFollower(log Log, brokerEpoch, highWatermark int64) *Follower {
+	return &Follower{log: log, fetch: Fetch{BrokerEpoch: brokerEpoch}, high: highWatermark}
+}
+
+// Follow takes over the partition's epochs from the metadata.
+func (f *Follower) Follow(leaderEpoch, partitionEpoch int32) {
+	if leaderEpoch != f.fetch.LeaderEpoch || partitionEpoch != f.fetch.PartitionEpoch {
+		f.fetch.LeaderEpoch, f.fetch.PartitionEpoch, f.waiting = leaderEpoch, partitionEpoch, false
+	}
+}
+
+// Fetch returns the Fetch to send now, if there is one. Call it after every input, and when
+// the log's durable end or start has moved. id must rise with every call on this node.
+func (f *Follower) Fetch(id uint64) (fetch Fetch, ok bool) {
+	start, end := f.log.LogStart(), f.log.LogEnd()
+	if f.waiting && start == f.fetch.LogStart || f.log.Durable() < end {
+		return Fetch{}, false
+	}
+	f.high = min(f.high, end) // truncation rounds down to a batch
+	f.fetch.ID, f.fetch.Offset, f.fetch.LogStart, f.fetch.HighWatermark = id, end, start, f.high
+	f.fetch.LastEpoch = -1
+	if start < end {
+		f.fetch.LastEpoch = f.log.LastEpoch()
+	}
+	f.waiting = true
+	return f.fetch, true
+}
+
+// Retry gives up the waiting Fetch, because it or its answer may be lost.
+func (f *Follower) Retry() { f.waiting = false }
+
+// Leave gives up the waiting Fetch and returns the message that withdraws the follower.
+func (f *Follower) Leave(id uint64) Fetch {
+	f.waiting = false
+	return Fetch{BrokerEpoch: f.fetch.BrokerEpoch, ID: id, LeaderEpoch: f.fetch.LeaderEpoch, Leave: true}
+}
+
+// Receive returns what to do about an answer. With the verdict Records, baseOffset is that
+// of its first batch. ok is false for a stale answer.
+func (f *Follower) Receive(a Answer, baseOffset int64) (do Action, ok bool) {
+	do = Action{ResetTo: -1, TruncateTo: -1, TombstoneHorizon: -1, LogStart: -1}
+	offset := f.fetch.Offset
+	if !f.waiting || a.BrokerEpoch != f.fetch.BrokerEpoch || a.ID != f.fetch.ID || f.log.LogEnd() != offset {
+		return do, false
+	}
+	f.waiting = a.Verdict == Notice
+	switch a.Verdict {
+	case Refused:
+		do.Pause = true
+		return do, true
+	case Restart:
+		do.ResetTo, f.high = a.LogStart, a.LogStart
+		return do, true
+	case Diverged:
+		_, end := f.log.EpochEnd(a.DivergingEpoch)
+		f.cut(&do, max(min(end, a.DivergingEnd), 0))
+		return do, true
+	}
+	f.high = max(f.high, min(a.HighWatermark, offset))
+	if do.Append = a.Verdict == Records; do.Append && baseOffset < offset {
+		f.cut(&do, baseOffset) // the log starts inside this batch
+	}
+	if offset < a.TombstoneHorizon && (do.ResetTo >= 0 || f.log.TombstoneHorizon() < a.TombstoneHorizon) {
+		do.TombstoneHorizon = a.TombstoneHorizon
+	}
+	if f.log.LogStart() < a.LogStart {
+		do.LogStart = a.LogStart
+	}
+	return do, true
+}
+
+// HighWatermark returns the offset below which the log is known to be committed. It falls
+// only when the log restarts, or after an unclean election.
+func (f *Follower) HighWatermark() int64 { return f.high }
+
+// cut makes the log end at offset.
+func (f *Follower) cut(do *Action, offset int64) {
+	if offset < f.log.LogStart() {
+		do.ResetTo = offset
+	} else {
+		do.TruncateTo = offset
+	}
+	f.high = min(f.high, offset)
+}
