@@ -17,9 +17,6 @@ type follower struct {
 	joining bool
 	// unfit means that the follower cannot write, or has lost committed records.
 	unfit bool
-	// fromEmpty means that the follower began with an empty log, and that Hold has covered
-	// its position ever since. It can therefore fetch below the tombstone horizon.
-	fromEmpty bool
 
 	connected bool
 	fetch     Fetch // the newest
@@ -83,7 +80,6 @@ func (l *Leader) locate(now time.Duration, r *follower) {
 	f := &r.fetch
 	r.connected, r.waiting = true, true
 	r.toldStart, r.toldHigh = f.LogStart, f.HighWatermark
-	r.fromEmpty = f.LastEpoch < 0 || r.fromEmpty && r.offset >= 0 && f.Offset >= r.offset
 	r.unfit = r.inSync && f.Offset < l.high
 	if l.check(r).Verdict != Records {
 		r.offset, r.joining = -1, false
@@ -106,7 +102,7 @@ func (l *Leader) locate(now time.Duration, r *follower) {
 func (l *Leader) check(r *follower) Answer {
 	f := &r.fetch
 	a := Answer{BrokerEpoch: f.BrokerEpoch, ID: f.ID, LogStart: l.log.LogStart(), HighWatermark: l.high, LogEnd: l.end,
-		TombstoneHorizon: l.log.TombstoneHorizon()}
+		Horizon: l.log.Horizon()}
 	epoch, end := f.LastEpoch, l.end
 	if f.LastEpoch >= 0 {
 		epoch, end = l.log.EpochEnd(f.LastEpoch)
@@ -114,9 +110,8 @@ func (l *Leader) check(r *follower) Answer {
 	switch {
 	case f.Offset < a.LogStart:
 		a.Verdict = Restart
-	case f.Offset < a.TombstoneHorizon && !r.fromEmpty && (!r.inSync || r.unfit):
-		// The follower would keep a key whose tombstone it can no longer get. An intact ISR
-		// member is below the horizon only after an unclean election of an unfinished copy.
+	case f.Offset < a.Horizon.Offset && f.HorizonStamp != a.Horizon.Stamp && (!r.inSync || r.unfit):
+		// An intact ISR member is below the horizon only after an unclean election of an unfinished copy.
 		a.Verdict = Restart
 	case epoch == f.LastEpoch && f.Offset <= end:
 		a.Verdict = Records
@@ -133,7 +128,6 @@ func (l *Leader) check(r *follower) Answer {
 func (l *Leader) Disconnected(node int32) {
 	if r := l.follower(node); r != nil {
 		r.connected, r.waiting, r.joining = false, false, false
-		r.fromEmpty = r.fromEmpty && r.live()
 		l.advance()
 	}
 }
@@ -195,7 +189,7 @@ func (l *Leader) Answer(now time.Duration, node int32, read Read, found bool) (a
 }
 
 // Hold returns the offset from which compaction must keep tombstones and markers for
-// followers that are catching up, or math.MaxInt64. It must be in force before the next read.
+// followers that are catching up, or math.MaxInt64. Otherwise they might restart endlessly.
 func (l *Leader) Hold() int64 {
 	hold := int64(math.MaxInt64)
 	for i := range l.followers {
@@ -242,7 +236,6 @@ func (l *Leader) assign(now time.Duration) {
 		}
 		r.inSync = slices.Contains(l.state.ISR, r.Node)
 		r.joining = r.joining && r.Eligible && !r.inSync
-		r.fromEmpty = r.fromEmpty && r.live()
 	}
 }
 

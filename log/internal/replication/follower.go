@@ -19,13 +19,12 @@ type Follower struct {
 // Action is what a follower does about an Answer, in the order of the fields. An offset of
 // -1 asks for nothing.
 type Action struct {
-	// ResetTo empties the log and starts it at this offset.
-	ResetTo int64
+	// RestartAt empties the log, starts it at this offset and gives it the leader's Horizon.
+	RestartAt int64
+	Horizon   Horizon
 	// TruncateTo removes the batches that end above this offset.
 	TruncateTo int64
-	// TombstoneHorizon raises the log's own, durably: the copy lacks what the leader removed.
-	TombstoneHorizon int64
-	// Append appends the answer's batches.
+	// Append appends the answer's batches. The first may begin below the start of an empty log.
 	Append bool
 	// LogStart deletes the records below this offset. It alone may be done later.
 	LogStart int64
@@ -55,9 +54,9 @@ func (f *Follower) Fetch(id uint64) (fetch Fetch, ok bool) {
 	}
 	f.high = min(f.high, end) // truncation rounds down to a batch
 	f.fetch.ID, f.fetch.Offset, f.fetch.LogStart, f.fetch.HighWatermark = id, end, start, f.high
-	f.fetch.LastEpoch = -1
+	f.fetch.LastEpoch, f.fetch.HorizonStamp = -1, f.log.Horizon().Stamp
 	if start < end {
-		f.fetch.LastEpoch = f.log.LastEpoch()
+		f.fetch.LastEpoch = f.log.EpochBefore(end)
 	}
 	f.waiting = true
 	return f.fetch, true
@@ -72,10 +71,9 @@ func (f *Follower) Leave(id uint64) Fetch {
 	return Fetch{BrokerEpoch: f.fetch.BrokerEpoch, ID: id, LeaderEpoch: f.fetch.LeaderEpoch, Leave: true}
 }
 
-// Receive returns what to do about an answer. With the verdict Records, baseOffset is that
-// of its first batch. ok is false for a stale answer.
-func (f *Follower) Receive(a Answer, baseOffset int64) (do Action, ok bool) {
-	do = Action{ResetTo: -1, TruncateTo: -1, TombstoneHorizon: -1, LogStart: -1}
+// Receive returns what to do about an answer. ok is false for a stale answer.
+func (f *Follower) Receive(a Answer) (do Action, ok bool) {
+	do = Action{RestartAt: -1, TruncateTo: -1, LogStart: -1}
 	offset := f.fetch.Offset
 	if !f.waiting || a.BrokerEpoch != f.fetch.BrokerEpoch || a.ID != f.fetch.ID || f.log.LogEnd() != offset {
 		return do, false
@@ -84,24 +82,20 @@ func (f *Follower) Receive(a Answer, baseOffset int64) (do Action, ok bool) {
 	switch a.Verdict {
 	case Refused:
 		do.Pause = true
-		return do, true
-	case Restart:
-		do.ResetTo, f.high = a.LogStart, a.LogStart
-		return do, true
 	case Diverged:
 		_, end := f.log.EpochEnd(a.DivergingEpoch)
-		f.cut(&do, max(min(end, a.DivergingEnd), 0))
-		return do, true
-	}
-	f.high = max(f.high, min(a.HighWatermark, offset))
-	if do.Append = a.Verdict == Records; do.Append && baseOffset < offset {
-		f.cut(&do, baseOffset) // the log starts inside this batch
-	}
-	if offset < a.TombstoneHorizon && (do.ResetTo >= 0 || f.log.TombstoneHorizon() < a.TombstoneHorizon) {
-		do.TombstoneHorizon = a.TombstoneHorizon
-	}
-	if f.log.LogStart() < a.LogStart {
-		do.LogStart = a.LogStart
+		if end = min(end, a.DivergingEnd); end >= f.log.LogStart() {
+			do.TruncateTo, f.high = end, min(f.high, end)
+			break
+		}
+		fallthrough
+	case Restart:
+		do.RestartAt, do.Horizon, f.high = a.LogStart, a.Horizon, a.LogStart
+	case Records, Notice:
+		do.Append, f.high = a.Verdict == Records, max(f.high, min(a.HighWatermark, offset))
+		if f.log.LogStart() < a.LogStart {
+			do.LogStart = a.LogStart
+		}
 	}
 	return do, true
 }
@@ -109,13 +103,3 @@ func (f *Follower) Receive(a Answer, baseOffset int64) (do Action, ok bool) {
 // HighWatermark returns the offset below which the log is known to be committed. It falls
 // only when the log restarts, or after an unclean election.
 func (f *Follower) HighWatermark() int64 { return f.high }
-
-// cut makes the log end at offset.
-func (f *Follower) cut(do *Action, offset int64) {
-	if offset < f.log.LogStart() {
-		do.ResetTo = offset
-	} else {
-		do.TruncateTo = offset
-	}
-	f.high = min(f.high, offset)
-}

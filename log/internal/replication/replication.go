@@ -16,15 +16,23 @@ type Log interface {
 	LogEnd() int64
 	// Durable returns the offset below which the sync policy counts the log as durable.
 	Durable() int64
-	// LastEpoch returns the leader epoch of the last record.
-	LastEpoch() int32
+	// EpochBefore returns the leader epoch of the last record below offset.
+	EpochBefore(offset int64) int32
 	// EpochEnd returns the largest leader epoch at or below epoch and the offset at which it
 	// ends, or -1 and -1. An epoch before the first one ends where the first one starts. A
 	// leader's log includes the current epoch, even without records.
 	EpochEnd(epoch int32) (found int32, end int64)
-	// TombstoneHorizon returns the offset below which compaction may have removed tombstones
-	// or transaction markers.
-	TombstoneHorizon() int64
+	Horizon() Horizon
+}
+
+// Horizon describes the tombstones and transaction markers that compaction has removed. A
+// follower that missed one would keep a deleted key, or an open transaction, forever.
+type Horizon struct {
+	// Offset is above all of them.
+	Offset int64
+	// Stamp changes with each removal. A follower that restarts inherits the leader's Horizon,
+	// so an equal stamp proves that nothing was removed since its copy began.
+	Stamp int64
 }
 
 // Fetch is a follower's position, acknowledgement and request for more in one message. It
@@ -41,6 +49,8 @@ type Fetch struct {
 	LastEpoch int32
 	// LogStart and HighWatermark are the follower's own.
 	LogStart, HighWatermark int64
+	// HorizonStamp is the stamp of the follower's Horizon.
+	HorizonStamp int64
 	// Leave withdraws the follower, which has another leader or cannot write. Such a Fetch
 	// has no position and gets no answer.
 	Leave bool
@@ -71,8 +81,9 @@ type Answer struct {
 	BrokerEpoch int64
 	ID          uint64
 	Verdict     Verdict
-	// These offsets are the leader's.
-	LogStart, HighWatermark, LogEnd, TombstoneHorizon int64
+	// These are the leader's.
+	LogStart, HighWatermark, LogEnd int64
+	Horizon                         Horizon
 
 	DivergingEpoch int32
 	DivergingEnd   int64
