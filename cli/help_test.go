@@ -82,8 +82,8 @@ func TestTablesAlignWideCharacters(t *testing.T) {
 // "The given update version was invalid", and one that it could with "1 is can be".
 func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
-	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 1", "(INVALID_UPDATE_VERSION)")
-	millrace(t, "", "cluster", "finalize", "1", "--dry-run", "-b", addr).want(t, 0, "millrace.version 1 can be finalized\n")
+	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 2", "(INVALID_UPDATE_VERSION)")
+	millrace(t, "", "cluster", "finalize", "2", "--dry-run", "-b", addr).want(t, 0, "millrace.version 2 can be finalized\n")
 	millrace(t, "", "--version").want(t, 0, "millrace ")
 	millrace(t, "", "topic", "list", "x").want(t, 2, `takes no argument, not "x"`)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"syscall"
 
@@ -154,12 +153,8 @@ func (l *Listener) registration(o *ListenerOptions) meta.Listener {
 // registerListener adds or replaces a listener in this node's registration. The broker
 // epoch and incarnation stay, since the process has not restarted.
 func (n *Node) registerListener(l meta.Listener) error {
-	n.registering <- struct{}{}
-	defer func() { <-n.registering }()
-	self := *n.meta.Image().Broker(n.opts.NodeID)
-	self.Listeners = slices.DeleteFunc(slices.Clone(self.Listeners), func(old meta.Listener) bool { return old.Name == l.Name })
-	self.Listeners = append(self.Listeners, l)
-	return n.meta.Propose(context.Background(), &self)
+	_, err := meta.Ask[any](context.Background(), n.meta, meta.SetListener{NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Listener: l})
+	return err
 }
 
 // listenError adds the address and advice to a bind error.

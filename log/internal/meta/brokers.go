@@ -1,10 +1,20 @@
 package meta
 
 import (
+	"math"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/topicname"
 )
+
+// SameBoot is the Broker.PreviousEpoch of a node whose process died while the machine kept
+// running. The kernel still had everything that it wrote, so nothing is lost.
+const SameBoot = -2
+
+// pendingEpoch stands in the controller's image for the epoch of an uncommitted registration.
+const pendingEpoch = math.MaxInt64
 
 // Broker is the registration of a node that serves partitions.
 type Broker struct {
@@ -15,14 +25,25 @@ type Broker struct {
 	// Epoch is the log index of this registration. It is 0 in a proposal; apply fills it in.
 	Epoch int64
 	// PreviousEpoch is the previous incarnation's epoch if it shut down cleanly, with
-	// everything it acknowledged on disk; otherwise -1.
+	// everything it acknowledged on disk; otherwise SameBoot or -1.
 	PreviousEpoch int64
 	Rack          string
 	Listeners     []Listener
 	Features      []FeatureRange
 	// SyncPolicy is the node's default: always, interval or os.
 	SyncPolicy string
-	Tags       []Tag
+
+	// Fenced means that the node is down or still starting: it leads nothing and is in no
+	// ISR. A node of a cluster registers fenced, and its heartbeats unfence it.
+	Fenced bool
+	// Draining means that the node is shutting down. Its next registration ends that.
+	Draining bool
+	// Impaired means that the node's disk is full or stuck, or that its metadata is stale.
+	Impaired bool
+	// Retiring means that the node's replicas are moving away. It outlasts restarts.
+	Retiring bool
+
+	Tags []Tag
 }
 
 // Listener is an address at which a broker is reached.
@@ -47,6 +68,8 @@ func init() { registerRecord(func() Record { return new(Broker) }) }
 // Type implements Record.
 func (*Broker) Type() RecordType { return TypeBroker }
 
+func (r *Broker) extended() bool { return r.Fenced || r.Draining || r.Impaired || r.Retiring }
+
 func (r *Broker) encode(e *encoder) {
 	e.varint(int64(r.NodeID))
 	e.id(r.Directory)
@@ -66,6 +89,12 @@ func (r *Broker) encode(e *encoder) {
 		e.varint(int64(f.Max))
 	})
 	e.string(r.SyncPolicy)
+	if r.extended() {
+		e.bool(r.Fenced)
+		e.bool(r.Draining)
+		e.bool(r.Impaired)
+		e.bool(r.Retiring)
+	}
 	e.tags(r.Tags)
 }
 
@@ -83,6 +112,9 @@ func (r *Broker) decode(d *decoder) {
 		return FeatureRange{Name: d.string(), Min: d.int16(), Max: d.int16()}
 	})
 	r.SyncPolicy = d.string()
+	if d.extended {
+		r.Fenced, r.Draining, r.Impaired, r.Retiring = d.bool(), d.bool(), d.bool(), d.bool()
+	}
 	r.Tags = d.tags()
 }
 
@@ -96,25 +128,69 @@ func (r *Broker) apply(b *batch) error {
 	return nil
 }
 
-// decide registers a broker. The same batch creates missing internal topics and bumps
-// the leader epoch of every partition that the broker will lead.
+// decide registers a broker. The same batch creates missing internal topics and ends the
+// leader epochs of the previous incarnation.
 func (req RegisterBroker) decide(c *Controller) (any, []Record, error) {
 	b := req.Broker
 	old := c.image.Broker(b.NodeID)
+	if old != nil && old.Incarnation == b.Incarnation && old.Directory == b.Directory {
+		return nil, nil, nil // a retry
+	}
 	if err := c.checkRegistration(&b, old, req.KnownEpoch); err != nil {
 		return nil, nil, err
 	}
-	b.Epoch = 0
-	records := []Record{&b}
-	for t := range values(c.image.topics) {
-		for _, p := range t.Partitions {
-			if next := rejoin(p, old, &b); next != nil {
-				records = append(records, next)
-			}
-		}
+	b.Epoch, b.Fenced = 0, b.Fenced && c.clustered()
+	b.Draining, b.Impaired, b.Retiring = false, false, old != nil && old.Retiring
+	intact := old == nil || b.PreviousEpoch == old.Epoch || b.PreviousEpoch == SameBoot || old.SyncPolicy == "always"
+	if b.Fenced && intact {
+		c.report.info("node is starting", "node", b.NodeID)
+	} else if b.Fenced {
+		c.report.warn("node is starting after a crash of its machine and may have lost unsynced records", "node", b.NodeID, "sync", old.SyncPolicy)
 	}
-	records, err := c.internalTopics(c.withDecoySecret(records), &b)
+	c.sessions.renew(b.NodeID)
+	records, err := reviseReplicasOf(c.image, b.NodeID, []Record{&b}, func(r *revision) { r.rejoin(&b, intact) })
+	if err == nil {
+		records, err = c.internalTopics(c.withDecoySecret(records))
+	}
 	return nil, records, err
+}
+
+// rejoin accounts for the restart of a replica. If it may have lost acknowledged records, it
+// leaves the ISR and the ELR even as their last member, because another replica may have more
+// (KIP-966). A partition's only replica has no such rival.
+func (r *revision) rejoin(b *Broker, intact bool) {
+	sole := r.lastComplete(b.NodeID) && slices.Equal(r.original(), []int32{b.NodeID})
+	switch {
+	case intact:
+	case !sole:
+		r.distrust(b.NodeID)
+	case len(r.Adding) > 0: // they may have copied what is now lost
+		r.UncleanEpoch, r.restart = r.LeaderEpoch+1, true
+	}
+	if r.Leader == b.NodeID {
+		r.restart = true // its log may be shorter now
+		r.Fresh = r.Fresh && b.Fenced
+	}
+}
+
+// SetListener adds a listener to a broker's registration, or replaces the one with its name.
+// The response is nil or an *Error.
+type SetListener struct {
+	NodeID      int32
+	BrokerEpoch int64
+	Listener    Listener
+}
+
+func init() { registerRequest[SetListener, any](idempotent) }
+
+func (req SetListener) decide(c *Controller) (any, []Record, error) {
+	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
+		return nil, nil, err
+	}
+	b := *c.image.Broker(req.NodeID)
+	b.Listeners = slices.DeleteFunc(slices.Clone(b.Listeners), func(l Listener) bool { return l.Name == req.Listener.Name })
+	b.Listeners = append(b.Listeners, req.Listener)
+	return nil, []Record{&b}, nil
 }
 
 func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
@@ -123,6 +199,8 @@ func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 		return Errorf(kerr.InvalidRequest, "node ids start at 1, not %d", b.NodeID)
 	case b.Directory.IsZero() || b.Incarnation.IsZero():
 		return Errorf(kerr.InvalidRequest, "node %d registers without directory id or incarnation", b.NodeID)
+	case c.image.Retired(b.NodeID):
+		return Errorf(kerr.BrokerIDNotRegistered, "node %d was retired: join with an empty data directory and a new invitation", b.NodeID)
 	case old != nil && old.Directory != b.Directory:
 		return Errorf(kerr.DuplicateBrokerRegistration, "node id %d belongs to data directory %s, this one is %s: give this node another id",
 			b.NodeID, old.Directory, b.Directory)
@@ -143,7 +221,7 @@ func (c *Controller) checkRegistration(b, old *Broker, known int64) error {
 var internalConfigs = []ConfigValue{{Key: "cleanup.policy", Value: "compact"}, {Key: "segment.bytes", Value: "16777216"}}
 
 // internalTopics appends records that create the internal topics on the first node.
-func (c *Controller) internalTopics(records []Record, b *Broker) ([]Record, error) {
+func (c *Controller) internalTopics(records []Record) ([]Record, error) {
 	registered, err := c.image.Apply(c.image.Index()+1, records)
 	if err != nil {
 		return nil, err
@@ -169,6 +247,8 @@ func (c *Controller) checkBrokerEpoch(node int32, epoch int64) error {
 	switch b := c.image.Broker(node); {
 	case b == nil:
 		return Errorf(kerr.BrokerIDNotRegistered, "node %d is not registered", node)
+	case b.Epoch == pendingEpoch:
+		return Errorf(kerr.StaleBrokerEpoch, "node %d is registering again", node)
 	case b.Epoch != epoch:
 		return Errorf(kerr.StaleBrokerEpoch, "node %d has registered since, with epoch %d, not %d", node, b.Epoch, epoch)
 	}

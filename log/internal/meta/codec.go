@@ -48,6 +48,8 @@ func encodeList[T any](e *encoder, list []T, one func(T)) {
 type decoder struct {
 	b   []byte
 	err error
+	// extended is set for the body of a record in version 2.
+	extended bool
 }
 
 func (d *decoder) fail(why string) {

@@ -165,7 +165,7 @@ var topicConfigs = []TopicConfig{
 		Effect: "the fraction of compactable bytes that must be new to trigger compaction"},
 	{Key: "min.compaction.lag.ms", Type: ConfigLong, Default: "0", Max: maxLong,
 		Effect: "segments with a record younger than that are not compacted"},
-	{Key: "min.insync.replicas", Type: ConfigInt, Default: "1", Min: 1, Max: maxInt,
+	{Key: "min.insync.replicas", Type: ConfigInt, Default: "2", Min: 1, Max: maxInt,
 		Effect: "with fewer replicas in sync nothing becomes visible, and acks=all is refused; a partition that has fewer replicas needs all of them"},
 	{Key: "preallocate", Type: ConfigBoolean, Default: "false", OneOf: booleans},
 	{Key: "remote.copy.lag.bytes", Type: ConfigLong, Default: "0", Min: -1, Max: maxLong},
@@ -184,7 +184,8 @@ var topicConfigs = []TopicConfig{
 	{Key: "segment.jitter.ms", Type: ConfigLong, Default: "0", Max: maxLong},
 	{Key: "segment.ms", Type: ConfigLong, Default: "604800000", Min: 1, Max: maxLong,
 		Effect: "the age at which a segment is rolled"},
-	{Key: "unclean.leader.election.enable", Type: ConfigBoolean, Default: "false", OneOf: booleans},
+	{Key: "unclean.leader.election.enable", Type: ConfigBoolean, Default: "false", OneOf: booleans,
+		Effect: "whether a replica that may lack acknowledged records is elected when no other is up"},
 }
 
 // TopicConfigs returns a copy of all topic config definitions, sorted by key.
@@ -310,9 +311,15 @@ func (t *Topic) Ratio(key string) float64 {
 
 // MinInSync returns how many replicas must have a record before it is committed. As in
 // Kafka, min.insync.replicas is capped at the partition's replica count; otherwise
-// nothing could ever commit.
-func (t *Topic) MinInSync(p *Partition) int {
-	return min(int(t.Number("min.insync.replicas")), len(p.Replicas))
+// nothing could ever commit. Replicas that a move is adding do not raise the cap, so
+// writes continue while they are copied.
+func (t *Topic) MinInSync(p *Partition) int { return t.minInSyncOf(len(p.Replicas) - len(p.Adding)) }
+
+func (t *Topic) minInSyncOf(replicas int) int {
+	if t.Internal && replicas < defaultReplicas {
+		return 1 // a second node must not make groups and transactions less available
+	}
+	return min(int(t.Number("min.insync.replicas")), replicas)
 }
 
 // Cleans reports whether cleanup.policy includes policy: delete or compact.
@@ -333,6 +340,9 @@ func (req AlterConfigs) decide(c *Controller) (any, []Record, error) {
 		records, err := changedConfigs(t, change)
 		if err == nil {
 			err = unknown
+		}
+		if err == nil {
+			records, err = reviseConfigured(c.image, records)
 		}
 		return t.ID, records, err
 	})

@@ -3,6 +3,8 @@ package meta
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -14,7 +16,7 @@ import (
 type ControllerOptions struct {
 	// ClusterID is assigned when a new cluster is bootstrapped.
 	ClusterID ID
-	// Source generates topic ids and replica placements. It must not be shared.
+	// Source generates ids and secrets. It must not be shared.
 	Source *rand.Rand
 	// DefaultPartitions is the default partition count of a topic; 0 means 1.
 	DefaultPartitions int32
@@ -22,6 +24,10 @@ type ControllerOptions struct {
 	MaxPartitions int
 	// MaxACLs bounds the access control entries; 0 is 50 000.
 	MaxACLs int
+	// Clustered means that nodes send heartbeats. Only then, and only from ClusterLevel on,
+	// does the controller act by itself: it fences nodes and moves replicas and leaders.
+	Clustered bool
+	Timing    Timing
 }
 
 // Controller validates metadata requests and turns them into records. It is a pure
@@ -37,7 +43,11 @@ type ControllerOptions struct {
 //     rejection is answered immediately.
 //  3. A failed commit ends the generation: the Controller answers NOT_CONTROLLER until
 //     the next Lead delivers a committed image.
-//  4. Each request produces one batch, which is applied atomically.
+//  4. Each request produces one batch, which is applied atomically. So does each
+//     failure of a node, however many partitions it affects.
+//  5. Heartbeats and ticks visit partitions only if something has changed.
+//
+// The rules for partitions stand above revision, those for failure detection above sessions.
 type Controller struct {
 	opts       ControllerOptions
 	leading    bool
@@ -47,6 +57,14 @@ type Controller struct {
 	// registering holds the nodes with a pending registration. Their broker epoch is the
 	// entry's index, which is known only on commit.
 	registering map[core.Token]int32
+	committed   uint64 // index of the latest entry known to be committed
+
+	sessions sessions
+	placer   placer
+	report   report // of the decision under way
+	tickAt   time.Duration
+	reviewAt time.Duration // when review is due, on the clock of sessions
+	moving   bool          // the last review found a reassignment
 }
 
 // NewController returns a Controller that waits for a Lead.
@@ -60,13 +78,19 @@ func NewController(o ControllerOptions) *Controller {
 	if o.MaxACLs <= 0 {
 		o.MaxACLs = defaultMaxACLs
 	}
-	return &Controller{opts: o, image: NewImage(), registering: map[core.Token]int32{}}
+	o.Timing = o.Timing.WithDefaults()
+	return &Controller{opts: o, sessions: sessions{timing: o.Timing}, image: NewImage(), registering: map[core.Token]int32{}}
 }
 
-// Step handles Lead, Resign, Request, core.Tick and core.Done.
+// Step handles Lead, Resign, Request, Refused, core.Tick and core.Done. Besides proposals and
+// replies, its duties are Notice, ElectionCounts and the core.Send of a Probe.
 func (c *Controller) Step(now time.Duration, in core.Input, out *core.Duties) {
+	c.sessions.advance(now)
+	c.report = report{}
 	switch in := in.(type) {
 	case core.Tick:
+	case Refused:
+		c.refused(out, in.Probe)
 	case core.Done:
 		c.done(in)
 	case Resign:
@@ -74,6 +98,8 @@ func (c *Controller) Step(now time.Duration, in core.Input, out *core.Duties) {
 	case Lead:
 		c.leading, c.generation, c.sequence, c.image = true, in.Generation, 0, in.Image
 		clear(c.registering)
+		c.committed, c.tickAt, c.reviewAt, c.moving = in.Image.Index(), now, 0, false
+		c.sessions.reset(in.Image)
 		if c.image.ClusterID().IsZero() {
 			c.propose(out, c.bootstrap())
 		}
@@ -81,6 +107,48 @@ func (c *Controller) Step(now time.Duration, in core.Input, out *core.Duties) {
 		c.request(in, out)
 	default:
 		panic(fmt.Sprintf("meta: the controller has no input %T", in))
+	}
+	if !c.clustered() {
+		return
+	}
+	if now >= c.tickAt {
+		c.tickAt = now + c.opts.Timing.HeartbeatInterval/5
+		c.checkSessions(out)
+		c.review(out)
+	}
+	out.WakeAt = c.tickAt
+}
+
+// clustered reports whether the controller acts by itself.
+func (c *Controller) clustered() bool {
+	return c.leading && c.opts.Clustered && c.image.Feature(FeatureVersion) >= ClusterLevel
+}
+
+// review does the work that follows from earlier changes. It derives that work from the image
+// alone, so a new controller continues where the last one stopped.
+func (c *Controller) review(out *core.Duties) {
+	if c.sessions.clock < c.reviewAt {
+		return
+	}
+	c.reviewAt = math.MaxInt64
+	c.initiate(out, planMoves)
+	c.initiate(out, startMoves)
+	c.initiate(out, finishRetirements)
+	c.initiate(out, returnLeaders)
+}
+
+// initiate proposes a change that nobody has requested.
+func (c *Controller) initiate(out *core.Duties, decide func(*Controller) ([]Record, error)) {
+	c.report = report{}
+	records, err := decide(c)
+	if err == nil && len(records) > 0 {
+		_, err = c.propose(out, records)
+	}
+	if err != nil { // a panic would take down each successor in turn
+		out.Add(Notice{slog.LevelError, "the controller dropped an invalid change of its own: please report this bug", []any{"error", err}})
+	}
+	for _, n := range c.report.immediate {
+		out.Add(n)
 	}
 }
 
@@ -93,9 +161,12 @@ func (c *Controller) done(d core.Done) {
 		c.leading = false
 		return
 	}
+	c.committed = uint64(d.BaseOffset)
 	if node, ok := c.registering[d.Token]; ok {
 		delete(c.registering, d.Token)
-		c.image = c.image.withBrokerEpoch(node, d.BaseOffset)
+		if c.image.Broker(node) != nil { // else it was removed meanwhile
+			c.image = c.image.withBrokerEpoch(node, d.BaseOffset)
+		}
 	}
 }
 
@@ -120,18 +191,38 @@ func (c *Controller) request(r Request, out *core.Duties) {
 		response, records = asError(err), nil
 	}
 	if len(records) == 0 {
-		out.Add(core.Reply{ID: r.ID, Response: response})
+		var after core.Token
+		if err == nil && readsOutcome(r.Body) {
+			after = c.lastToken()
+		}
+		out.AddAfter(after, core.Reply{ID: r.ID, Response: response})
 		return
 	}
 	token, err := c.propose(out, records)
 	if err != nil {
-		out.Add(core.Reply{ID: r.ID, Response: Errorf(kerr.InvalidRequest, "%v", err)})
+		out.Add(core.Reply{ID: r.ID, Response: asError(err)})
 		return
 	}
 	if reg, ok := r.Body.(RegisterBroker); ok {
 		c.registering[token] = reg.Broker.NodeID
+		c.image = c.image.withBrokerEpoch(reg.Broker.NodeID, pendingEpoch)
 	}
 	out.AddAfter(token, core.Reply{ID: r.ID, Response: response})
+}
+
+// readsOutcome reports whether the sender of a request goes on to read the outcome from its
+// image. If such a request changes nothing, the reason may be a change that is still uncommitted.
+func readsOutcome(body RequestBody) bool {
+	switch body.(type) {
+	case RegisterBroker, ReportLostReplicas, RetireNode, Reassign, FinalizeFeature:
+		return true
+	}
+	return false
+}
+
+// lastToken returns the token of the generation's latest proposal.
+func (c *Controller) lastToken() core.Token {
+	return core.Token(uint64(c.generation)<<32 | uint64(c.sequence))
 }
 
 func (req ProposeRecords) decide(*Controller) (any, []Record, error) { return nil, req.Records, nil }
@@ -139,6 +230,9 @@ func (req ProposeRecords) decide(*Controller) (any, []Record, error) { return ni
 // propose applies records to the image and proposes them. It fails if they are invalid.
 func (c *Controller) propose(out *core.Duties, records []Record) (core.Token, error) {
 	next, err := c.image.Apply(c.image.Index()+1, records)
+	if err == nil {
+		err = checkWritable(next, records)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -150,10 +244,11 @@ func (c *Controller) propose(out *core.Duties, records []Record) (core.Token, er
 			return 0, err
 		}
 	}
-	c.image = next
 	c.sequence++
-	token := core.Token(uint64(c.generation)<<32 | uint64(c.sequence))
+	token := c.lastToken()
 	out.Add(core.Propose{Token: token, Records: encoded})
+	c.report.publish(out, token, c.image, records)
+	c.image, c.reviewAt = next, 0
 	return token, nil
 }
 

@@ -127,8 +127,11 @@ func (b *bench) command(t *testing.T, words []string) {
 		name, index, _ := strings.Cut(words[1], "/")
 		i, _ := strconv.Atoi(index)
 		node := int32(number("node", 0))
-		b.ask(AlterPartition{NodeID: node, BrokerEpoch: number("broker", b.epochOf(node)), Topic: b.committed.TopicByName(name).ID, Index: int32(i),
-			LeaderEpoch: int32(number("epoch", 0)), PartitionEpoch: int32(number("partition", 0)), ISR: numbers(args["isr"])})
+		ch := ISRChange{Topic: b.committed.TopicByName(name).ID, Index: int32(i), LeaderEpoch: int32(number("epoch", 0)), PartitionEpoch: int32(number("partition", 0))}
+		for _, n := range numbers(args["isr"]) {
+			ch.ISR = append(ch.ISR, ISRMember{n, b.epochOf(n)})
+		}
+		b.ask(AlterPartitions{NodeID: node, BrokerEpoch: number("broker", b.epochOf(node)), Changes: []ISRChange{ch}})
 	case "block":
 		node, _ := strconv.Atoi(words[1])
 		b.ask(AllocateProducerIDs{NodeID: int32(node), BrokerEpoch: number("broker", b.epochOf(int32(node)))})
@@ -159,7 +162,7 @@ func (b *bench) register(words []string, args map[string]string, number func(str
 	node, _ := strconv.Atoi(words[1])
 	b.incarnated++
 	r := Broker{NodeID: int32(node), Directory: testID(byte(number("directory", int64(node)))), Incarnation: testID(100 + b.incarnated),
-		PreviousEpoch: -1, Features: []FeatureRange{{FeatureVersion, 1, int16(number("level", 1))}}, SyncPolicy: "always"}
+		PreviousEpoch: -1, Features: []FeatureRange{{FeatureVersion, 1, int16(number("level", ClusterLevel))}}, SyncPolicy: "always"}
 	if flagged("clean") {
 		r.PreviousEpoch = b.epochOf(r.NodeID)
 	}
@@ -385,8 +388,6 @@ func (b *bench) Reply(r core.Reply, err error) {
 			break
 		}
 		fmt.Fprintf(&b.out, "  reply %d", r.ID)
-	case *Partition:
-		fmt.Fprintf(&b.out, "  reply %d isr %v partition epoch %d", r.ID, a.ISR, a.Epoch)
 	default:
 		fmt.Fprintf(&b.out, "  reply %d %+v", r.ID, a)
 	}
@@ -396,11 +397,11 @@ func (b *bench) Reply(r core.Reply, err error) {
 	fmt.Fprintln(&b.out)
 }
 
-// Append, Send and Do are never asked for.
+// Append is never asked for.
 func (b *bench) Append(core.Append) { panic("append") }
 
 // Send is never asked for.
 func (b *bench) Send(core.Send) { panic("send") }
 
-// Do is never asked for.
-func (b *bench) Do(any) { panic("do") }
+// Do ignores log lines and counters.
+func (b *bench) Do(any) {}

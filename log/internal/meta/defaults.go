@@ -142,7 +142,8 @@ func (req AlterDefaults) decide(c *Controller) (any, []Record, error) {
 	if req.ValidateOnly {
 		return nil, nil, nil
 	}
-	return nil, records, nil
+	records, err := reviseConfigured(c.image, records)
+	return nil, records, err
 }
 
 // changedDefault returns the record for a change, or nil if it removes an unset key. It

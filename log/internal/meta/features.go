@@ -59,10 +59,13 @@ func (r *Feature) apply(b *batch) error {
 // internal formats, API ranges and inter-node protocol.
 const FeatureVersion = "millrace.version"
 
+// ClusterLevel is the first level at which a cluster can have more than one node.
+const ClusterLevel = 2
+
 // Level describes one level of millrace.version. It is the same on every node.
 type Level struct {
 	Number int16
-	// Records are the versions in which record types are written.
+	// Records are the record types that may be written, with the highest version of each.
 	Records map[RecordType]uint16
 	// Public lists the features that ApiVersions advertises, sorted by name. Min to Max
 	// is the supported range, and Max is the finalized level.
@@ -76,6 +79,15 @@ var levels = []Level{
 		Records: map[RecordType]uint16{TypeCluster: 1, TypeFeature: 1, TypeBroker: 1, TypeTopic: 1,
 			TypeTopicRemoval: 1, TypePartition: 1, TypeConfig: 1, TypeProducerIDBlock: 1, TypeClientQuota: 1,
 			TypeScramCredential: 1, TypeACL: 1, TypeGroupConfig: 1},
+		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
+	},
+	{
+		Number: ClusterLevel,
+		Records: map[RecordType]uint16{TypeCluster: 1, TypeFeature: 1, TypeBroker: 2, TypeTopic: 1,
+			TypeTopicRemoval: 1, TypePartition: 2, TypeConfig: 1, TypeProducerIDBlock: 1, TypeClientQuota: 1,
+			TypeScramCredential: 1, TypeACL: 1, TypeGroupConfig: 1,
+			TypeBrokerChange: 1, TypeNode: 1, TypeNodeRemoval: 1, TypeRecovery: 1,
+		},
 		Public: []FeatureRange{{Name: "group.version", Min: 0, Max: 1}, {Name: "transaction.version", Min: 0, Max: 2}},
 	},
 }
@@ -97,6 +109,18 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{{Name: FeatureVersion, Min: 1, Max: LatestLevel()}}
 }
 
+// checkWritable rejects records that a program at the image's level could not read.
+func checkWritable(im *Image, records []Record) error {
+	level, _ := LevelOf(im.Feature(FeatureVersion))
+	for _, r := range records {
+		if versionOf(r) > level.Records[r.Type()] {
+			return Errorf(kerr.UnsupportedVersion, `this change needs a higher %s than %d: run "millrace cluster finalize %d" first`,
+				FeatureVersion, level.Number, LatestLevel())
+		}
+	}
+	return nil
+}
+
 func (req FinalizeFeature) decide(c *Controller) (any, []Record, error) {
 	current := c.image.Feature(req.Name)
 	switch {
@@ -113,8 +137,14 @@ func (req FinalizeFeature) decide(c *Controller) (any, []Record, error) {
 			return nil, nil, Errorf(kerr.InvalidUpdateVersion, "node %d cannot run at %s %d: upgrade it first", b.NodeID, req.Name, req.Level)
 		}
 	}
+	for n := range c.image.Nodes() {
+		if c.image.Broker(n.NodeID) == nil && req.Level > current {
+			return nil, nil, Errorf(kerr.InvalidUpdateVersion, "node %d has joined but never started, so its version is unknown: start or retire it first", n.NodeID)
+		}
+	}
 	if req.Level == current || req.ValidateOnly {
 		return nil, nil, nil
 	}
+	c.report.info("feature level finalized", "feature", req.Name, "finalized", req.Level)
 	return nil, []Record{&Feature{Name: req.Name, Level: req.Level}}, nil
 }

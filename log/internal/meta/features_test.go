@@ -34,8 +34,8 @@ func TestLevelsGolden(t *testing.T) {
 func TestLatestLevelIsWhatIsWritten(t *testing.T) {
 	l, _ := LevelOf(LatestLevel())
 	for _, r := range examples() {
-		if l.Records[r.Type()] != recordVersion {
-			t.Errorf("%T is written in version %d, level %d says %d", r, recordVersion, l.Number, l.Records[r.Type()])
+		if l.Records[r.Type()] < versionOf(r) {
+			t.Errorf("%T is written in version %d, level %d says %d", r, versionOf(r), l.Number, l.Records[r.Type()])
 		}
 	}
 	for kind := RecordType(1); kind < 100; kind++ {

@@ -169,5 +169,5 @@ func (h controllerHost) Propose(p core.Propose, done func(core.Done)) {
 func (h controllerHost) Send(core.Send, func(core.Input)) {
 	panic("meta: the controller sends nothing")
 }
-func (h controllerHost) Do(duty any) { panic(fmt.Sprintf("meta: the controller has no duty %T", duty)) }
+func (h controllerHost) Do(any)      {}
 func (h controllerHost) Reset(error) { panic("meta: the controller appends nothing") }

@@ -148,11 +148,6 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 	return registered, nil
 }
 
-// AlterPartition changes a partition's ISR and returns its new state.
-func (m *Meta) AlterPartition(ctx context.Context, req AlterPartition) (*Partition, error) {
-	return Ask[*Partition](ctx, m, req)
-}
-
 // MarkOpened records that partitions were opened.
 func (m *Meta) MarkOpened(ctx context.Context, req MarkOpened) error {
 	_, err := Ask[any](ctx, m, req)

@@ -18,7 +18,7 @@ type Partition struct {
 	// ELR lists the eligible leader replicas (KIP-966) in ascending order. They left the ISR
 	// while it was at its minimum, so they have every committed record unless they crash.
 	ELR []int32
-	// LastKnownLeader is the last leader before the ISR and ELR became empty, or -1.
+	// LastKnownLeader is the previous leader while there is none, else -1.
 	LastKnownLeader int32
 	// Leader is a node of the ISR, or -1.
 	Leader int32
@@ -27,13 +27,45 @@ type Partition struct {
 	LeaderEpoch int32
 	// Epoch is the partition epoch. Every change increases it, which allows compare-and-set.
 	Epoch int32
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0.
+	// Records committed in earlier epochs may be missing from the leader's log.
+	UncleanEpoch int32
+	// Target lists the replicas after a queued or running move; it is nil without one.
+	Target []int32
+	// Adding lists the members of Replicas that the move has added so far.
+	Adding []int32
+	// Fresh marks a partition that has changed before it was opened.
+	Fresh bool
 	Tags  []Tag
 }
 
-// Opened reports whether a node has created the partition's files, after which missing
-// files mean data loss. A new partition stays at epoch 0 until then. A starting node
-// creates all partitions of epoch 0 before its registration bumps their epochs.
-func (r *Partition) Opened() bool { return r.Epoch > 0 }
+// Opened reports whether a leader has created the partition's files, after which missing
+// files mean data loss. Until then a partition is at epoch 0 or Fresh. A node that registers
+// unfenced must first create the partitions that it leads: the registration marks them.
+func (r *Partition) Opened() bool { return r.Epoch > 0 && !r.Fresh }
+
+// Nodes returns the node ids of Replicas.
+func (r *Partition) Nodes() []int32 {
+	nodes := make([]int32, len(r.Replicas))
+	for i, replica := range r.Replicas {
+		nodes[i] = replica.NodeID
+	}
+	return nodes
+}
+
+// HasReplica reports whether a node is among Replicas.
+func (r *Partition) HasReplica(node int32) bool {
+	return slices.ContainsFunc(r.Replicas, func(x Replica) bool { return x.NodeID == node })
+}
+
+// Complete reports whether a node is in the ISR or the ELR, and so may be elected.
+func (r *Partition) Complete(node int32) bool {
+	return slices.Contains(r.ISR, node) || slices.Contains(r.ELR, node)
+}
+
+func (r *Partition) lastComplete(node int32) bool {
+	return r.Complete(node) && len(r.ISR)+len(r.ELR) == 1
+}
 
 // Replica is a copy of a partition in one data directory.
 type Replica struct {
@@ -49,6 +81,10 @@ func init() { registerRecord(func() Record { return new(Partition) }) }
 // Type implements Record.
 func (*Partition) Type() RecordType { return TypePartition }
 
+func (r *Partition) extended() bool {
+	return r.UncleanEpoch != 0 || len(r.Target) > 0 || len(r.Adding) > 0 || r.Fresh
+}
+
 func (r *Partition) encode(e *encoder) {
 	e.id(r.Topic)
 	e.varint(int64(r.Index))
@@ -59,6 +95,12 @@ func (r *Partition) encode(e *encoder) {
 	e.varint(int64(r.Leader))
 	e.varint(int64(r.LeaderEpoch))
 	e.varint(int64(r.Epoch))
+	if r.extended() {
+		e.varint(int64(r.UncleanEpoch))
+		e.int32s(r.Target)
+		e.int32s(r.Adding)
+		e.bool(r.Fresh)
+	}
 	e.tags(r.Tags)
 }
 
@@ -72,6 +114,9 @@ func (r *Partition) decode(d *decoder) {
 	r.Leader = d.int32()
 	r.LeaderEpoch = d.int32()
 	r.Epoch = d.int32()
+	if d.extended {
+		r.UncleanEpoch, r.Target, r.Adding, r.Fresh = d.int32(), d.int32s(), d.int32s(), d.bool()
+	}
 	r.Tags = d.tags()
 }
 
@@ -97,120 +142,10 @@ func (r *Partition) apply(b *batch) error {
 	return nil
 }
 
-// rejoin returns a partition's state after broker b has restarted, or nil if it is unchanged.
-//
-// After an unclean shutdown, a broker that acknowledges before syncing may have lost
-// acknowledged records. It leaves the ISR unless it is the only member (KIP-966).
-func rejoin(p *Partition, old, b *Broker) *Partition {
-	if !slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.NodeID == b.NodeID && r.Directory == b.Directory }) {
-		return nil
+// find returns the partition, or an *Error.
+func (ref PartitionRef) find(im *Image) (*Partition, error) {
+	if p := im.Partition(ref.Topic, ref.Index); p != nil {
+		return p, nil
 	}
-	next := *p
-	clean := old != nil && (b.PreviousEpoch == old.Epoch || old.SyncPolicy == "always")
-	if !clean && len(p.ISR) > 1 {
-		next.ISR = without(p.ISR, b.NodeID)
-	}
-	if !clean {
-		next.ELR = without(p.ELR, b.NodeID)
-	}
-	electLeader(&next, b.NodeID)
-	if next.LeaderEpoch == p.LeaderEpoch && len(next.ISR) == len(p.ISR) && len(next.ELR) == len(p.ELR) {
-		return nil
-	}
-	next.Epoch++
-	return &next
-}
-
-// electLeader picks a leader from the ISR if node was the leader or the partition has none. It
-// bumps the leader epoch even if the same node wins, since its log may now be shorter.
-func electLeader(p *Partition, node int32) {
-	if p.Leader != node && p.Leader != -1 {
-		return
-	}
-	leader := int32(-1)
-	for _, r := range p.Replicas {
-		if slices.Contains(p.ISR, r.NodeID) {
-			leader = r.NodeID
-			break
-		}
-	}
-	if slices.Contains(p.ISR, node) {
-		leader = node
-	}
-	p.Leader = leader
-	p.LeaderEpoch++
-}
-
-func without(nodes []int32, node int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n int32) bool { return n == node })
-}
-
-func (req AlterPartition) decide(c *Controller) (any, []Record, error) {
-	p := c.image.Partition(req.Topic, req.Index)
-	if err := c.checkAlteration(req, p); err != nil {
-		return nil, nil, err
-	}
-	next := *p
-	next.ISR = slices.Sorted(slices.Values(req.ISR))
-	next.ELR = eligible(p, next.ISR, c.image.Topic(req.Topic).MinInSync(p))
-	next.Epoch++
-	return &next, []Record{&next}, nil
-}
-
-func (c *Controller) checkAlteration(req AlterPartition, p *Partition) error {
-	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return err
-	}
-	switch {
-	case p == nil:
-		return Errorf(kerr.UnknownTopicID, "no partition %d of topic %s", req.Index, req.Topic)
-	case p.Leader != req.NodeID || p.LeaderEpoch != req.LeaderEpoch:
-		return Errorf(kerr.FencedLeaderEpoch, "node %d leads it in epoch %d, not node %d in %d", p.Leader, p.LeaderEpoch, req.NodeID, req.LeaderEpoch)
-	case p.Epoch != req.PartitionEpoch:
-		return Errorf(kerr.InvalidUpdateVersion, "the partition is at epoch %d, not %d", p.Epoch, req.PartitionEpoch)
-	case !slices.Contains(req.ISR, req.NodeID):
-		return Errorf(kerr.InvalidRequest, "an ISR without its leader %d", req.NodeID)
-	}
-	for i, n := range req.ISR {
-		known := slices.ContainsFunc(p.Replicas, func(r Replica) bool {
-			b := c.image.Broker(n)
-			return r.NodeID == n && b != nil && b.Directory == r.Directory
-		})
-		if !known || slices.Contains(req.ISR[:i], n) {
-			return Errorf(kerr.IneligibleReplica, "node %d is not a replica or is listed twice", n)
-		}
-	}
-	return nil
-}
-
-// eligible returns the ELR after an ISR change. A replica that leaves stays eligible
-// while the ISR is below its minimum, because nothing more can be committed.
-func eligible(p *Partition, isr []int32, minInSync int) []int32 {
-	if len(isr) >= minInSync {
-		return nil
-	}
-	var elr []int32
-	for _, n := range slices.Concat(p.ELR, p.ISR) {
-		if !slices.Contains(isr, n) && !slices.Contains(elr, n) {
-			elr = append(elr, n)
-		}
-	}
-	slices.Sort(elr)
-	return elr
-}
-
-// decide bumps the partitions that are still at epoch 0.
-func (req MarkOpened) decide(c *Controller) (any, []Record, error) {
-	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
-		return nil, nil, err
-	}
-	var records []Record
-	for _, ref := range req.Partitions {
-		if p := c.image.Partition(ref.Topic, ref.Index); p != nil && !p.Opened() {
-			next := *p
-			next.Epoch++
-			records = append(records, &next)
-		}
-	}
-	return nil, records, nil
+	return nil, Errorf(kerr.UnknownTopicOrPartition, "no partition %d of topic %s", ref.Index, ref.Topic)
 }

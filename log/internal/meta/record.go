@@ -45,8 +45,17 @@ type Record interface {
 	apply(*batch) error
 }
 
-// recordVersion is the version of every kind at feature level 1.
-const recordVersion = 1
+// extensible is a record whose version 2 has more fields. It is written in version 1 while
+// they are all zero, which they are below ClusterLevel.
+type extensible interface{ extended() bool }
+
+// versionOf returns the version in which r is written.
+func versionOf(r Record) uint16 {
+	if x, ok := r.(extensible); ok && x.extended() {
+		return 2
+	}
+	return 1
+}
 
 // recordTypes holds the constructor of every record type. It is read-only after init.
 var recordTypes = map[RecordType]func() Record{}
@@ -67,7 +76,7 @@ func AppendRecord(dst []byte, r Record) []byte {
 	var body encoder
 	r.encode(&body)
 	dst = binary.AppendUvarint(dst, uint64(r.Type()))
-	dst = binary.AppendUvarint(dst, recordVersion)
+	dst = binary.AppendUvarint(dst, uint64(versionOf(r)))
 	dst = binary.AppendUvarint(dst, uint64(len(body.b)))
 	return append(dst, body.b...)
 }
@@ -84,11 +93,11 @@ func DecodeRecord(b []byte) (Record, []byte, error) {
 		return nil, nil, fmt.Errorf("%w: type %d says %d bytes, %d are left", ErrMalformed, kind, length, len(d.b))
 	}
 	newRecord := recordTypes[RecordType(kind)]
-	if kind > math.MaxUint16 || newRecord == nil || version != recordVersion {
+	if kind > math.MaxUint16 || newRecord == nil || version < 1 || version > uint64(levels[len(levels)-1].Records[RecordType(kind)]) {
 		return nil, nil, fmt.Errorf("%w: type %d version %d: start a newer millrace, this one is too old for the cluster's feature level",
 			ErrUnknownRecord, kind, version)
 	}
-	r, body := newRecord(), decoder{b: d.b[:length]}
+	r, body := newRecord(), decoder{b: d.b[:length], extended: version == 2}
 	r.decode(&body)
 	if body.err == nil && len(body.b) > 0 {
 		body.fail("bytes after the last field")

@@ -46,6 +46,10 @@ func examples() []Record {
 		&GroupConfig{Group: "shop", Key: GroupSessionKey, Value: "50000"},
 		&GroupConfig{Group: "shop", Key: GroupHeartbeatKey, Remove: true},
 		&Cluster{ID: testID(1), Tags: tags},
+		&Broker{NodeID: 2, Directory: testID(5), Incarnation: testID(3), PreviousEpoch: SameBoot, Fenced: true, Retiring: true},
+		&Partition{Topic: testID(4), Replicas: []Replica{{1, testID(2)}, {2, testID(5)}}, ISR: []int32{1}, LastKnownLeader: -1,
+			Leader: 1, LeaderEpoch: 8, Epoch: 9, UncleanEpoch: 7, Target: []int32{2, 3}, Adding: []int32{2}, Fresh: true},
+		&BrokerChange{NodeID: 2, Draining: true, Impaired: true},
 	}
 }
 

@@ -111,18 +111,6 @@ type RegisterBroker struct {
 	KnownEpoch int64
 }
 
-// AlterPartition is a leader's request to change the ISR, as a compare-and-set on the
-// partition epoch. The response is the new *Partition or an *Error.
-type AlterPartition struct {
-	NodeID         int32
-	BrokerEpoch    int64
-	Topic          ID
-	Index          int32
-	LeaderEpoch    int32
-	PartitionEpoch int32
-	ISR            []int32
-}
-
 // MarkOpened records that a node has opened partitions for the first time; see
 // Partition.Opened. Deleted and already marked partitions are skipped. The response is
 // nil or an *Error.

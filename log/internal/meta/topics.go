@@ -146,8 +146,12 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	for _, v := range configs {
 		records = append(records, &Config{Resource: ResourceTopic, Topic: id, NodeID: -1, Key: v.Key, Value: v.Value})
 	}
+	im, err := c.image.Apply(c.image.Index()+1, records)
+	if err != nil {
+		return ID{}, nil, err
+	}
 	for i, nodes := range assignments {
-		records = append(records, c.newPartition(id, int32(i), nodes))
+		records = append(records, newPartition(im, im.Topic(id), int32(i), nodes))
 	}
 	return id, records, nil
 }
@@ -195,21 +199,22 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	if partitions == -1 {
 		partitions = c.opts.DefaultPartitions
 	}
+	nodes := len(hosts(c.image))
 	if factor == -1 {
-		factor = 1
+		factor = min(defaultReplicas, max(nodes, 1))
 	}
 	switch {
 	case factor < 1:
 		return nil, Errorf(kerr.InvalidReplicationFactor, "topic %q: a topic has at least 1 replica, not %d", t.Name, factor)
 	case partitions < 1:
 		return nil, Errorf(kerr.InvalidPartitions, "topic %q: a topic has at least 1 partition, not %d", t.Name, partitions)
-	case factor > c.image.brokers.len():
-		return nil, Errorf(kerr.InvalidReplicationFactor, "topic %q: replication factor %d, and there are %d nodes", t.Name, factor, c.image.brokers.len())
+	case factor > nodes:
+		return nil, Errorf(kerr.InvalidReplicationFactor, "topic %q: replication factor %d, and there are %d nodes", t.Name, factor, nodes)
 	}
 	if err := c.checkPartitionCount(t.Name, int(partitions)); err != nil {
 		return nil, err
 	}
-	return c.assignReplicas(int(partitions), factor), nil
+	return c.placer.place(c.image, int(partitions), factor), nil
 }
 
 // checkPartitionCount enforces the cluster's partition limit.
@@ -234,36 +239,15 @@ func (c *Controller) checkAssignments(name string, assignments [][]int32) error 
 			if c.image.Broker(n) == nil || slices.Contains(nodes[:j], n) {
 				return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: node %d is unknown or given twice", name, i, n)
 			}
+			if c.image.Broker(n).Retiring {
+				return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: node %d is being retired", name, i, n)
+			}
+		}
+		if !slices.ContainsFunc(nodes, func(n int32) bool { return c.image.Broker(n).up() }) {
+			return Errorf(kerr.InvalidReplicaAssignment, "topic %q partition %d: the nodes %v are all down", name, i, nodes)
 		}
 	}
 	return nil
-}
-
-// assignReplicas assigns replicas round-robin from a random node, which balances the
-// leaders. It ignores racks.
-func (c *Controller) assignReplicas(partitions, factor int) [][]int32 {
-	var nodes []int32
-	for b := range c.image.Brokers() {
-		nodes = append(nodes, b.NodeID)
-	}
-	start := c.opts.Source.IntN(len(nodes))
-	assignments := make([][]int32, partitions)
-	for p := range assignments {
-		for r := range factor {
-			assignments[p] = append(assignments[p], nodes[(start+p+r)%len(nodes)])
-		}
-	}
-	return assignments
-}
-
-// newPartition returns a partition with all replicas in sync and the first as leader.
-func (c *Controller) newPartition(topic ID, index int32, nodes []int32) *Partition {
-	p := &Partition{Topic: topic, Index: index, ISR: slices.Sorted(slices.Values(nodes)),
-		Leader: nodes[0], LastKnownLeader: -1}
-	for _, n := range nodes {
-		p.Replicas = append(p.Replicas, Replica{NodeID: n, Directory: c.image.Broker(n).Directory})
-	}
-	return p
 }
 
 // find resolves a topic reference.
@@ -305,7 +289,7 @@ func (req CreatePartitions) decide(c *Controller) (any, []Record, error) {
 		}
 		var records []Record
 		for i, nodes := range assignments {
-			records = append(records, c.newPartition(t.ID, int32(len(t.Partitions)+i), nodes))
+			records = append(records, newPartition(c.image, t, int32(len(t.Partitions)+i), nodes))
 		}
 		return t.ID, records, nil
 	})
@@ -327,6 +311,6 @@ func (c *Controller) moreAssignments(t *Topic, more MorePartitions) ([][]int32, 
 	if err := c.checkPartitionCount(t.Name, add); err != nil {
 		return nil, err
 	}
-	factor := min(len(t.Partitions[0].Replicas), c.image.brokers.len())
-	return c.assignReplicas(add, factor), nil
+	factor := min(len(t.Partitions[0].wanted()), len(hosts(c.image)))
+	return c.placer.place(c.image, add, factor), nil
 }

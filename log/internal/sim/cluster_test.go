@@ -221,8 +221,8 @@ func (m *machine) Propose(p core.Propose, done func(core.Done)) {
 // Send, Do and Reset are part of core.Host; the controller needs none of them.
 func (m *machine) Send(core.Send, func(core.Input)) { panic("the controller sends nothing") }
 
-// Do is not used.
-func (m *machine) Do(any) { panic("the controller has no duties of its own") }
+// Do ignores log lines and counters.
+func (m *machine) Do(any) {}
 
 // Reset is not used.
 func (m *machine) Reset(error) { panic("the controller appends nothing") }

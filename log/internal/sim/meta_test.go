@@ -188,14 +188,17 @@ func (w *world) shrinkISR(m *machine) {
 		return
 	}
 	p := candidates[w.s.Rand.IntN(len(candidates))]
-	isr := []int32{p.Leader}
+	isr := []meta.ISRMember{{NodeID: p.Leader, BrokerEpoch: b.Epoch}}
 	for _, r := range p.Replicas {
 		if r.NodeID != p.Leader && w.s.Chance(0.6) {
-			isr = append(isr, r.NodeID)
+			isr = append(isr, meta.ISRMember{NodeID: r.NodeID, BrokerEpoch: m.image.Broker(r.NodeID).Epoch})
 		}
 	}
-	w.ask(m, meta.AlterPartition{NodeID: m.node.ID, BrokerEpoch: b.Epoch, Topic: p.Topic, Index: p.Index,
-		LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch, ISR: isr}, func(r any) {
+	change := meta.ISRChange{Topic: p.Topic, Index: p.Index, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch, ISR: isr}
+	w.ask(m, meta.AlterPartitions{NodeID: m.node.ID, BrokerEpoch: b.Epoch, Changes: []meta.ISRChange{change}}, func(r any) {
+		if r.([]error)[0] != nil {
+			return
+		}
 		key := leadership{partition{p.Topic, p.Index}, p.Epoch}
 		if w.cas[key]++; w.cas[key] > 1 {
 			w.s.Fail("two changes of %v were made against partition epoch %d", key.partition, p.Epoch)
