@@ -60,6 +60,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	disk := storage.Options{
 		FS: n.opts.FS, Dir: n.opts.DataDir, NodeID: nodeID, Entries: []string{metadataDir},
 		Policy: policy, SyncInterval: n.opts.SyncInterval, Journal: journal, JournalFileBytes: n.opts.journalFileBytes,
+		CleanerInterval:       n.opts.CompactionInterval,
 		CleanerBytesPerSecond: n.opts.CompactionBytesPerSecond, CleanerMemory: n.opts.CompactionMemory, Fatal: fatal, Logger: n.opts.Logger,
 	}
 	budgetOpenFiles(vfs.MaxOpenFiles(), &n.opts, &disk)
@@ -83,7 +84,8 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 		return fmt.Errorf("open metadata: %w", err)
 	}
 	n.replicas, err = replica.Open(ctx, replica.Options{
-		Disk: n.disk, Meta: n.meta, NodeID: n.opts.NodeID, SyncPolicy: string(n.opts.Sync), Logger: n.opts.Logger,
+		RetentionInterval: n.opts.RetentionInterval,
+		Disk:              n.disk, Meta: n.meta, NodeID: n.opts.NodeID, SyncPolicy: string(n.opts.Sync), Logger: n.opts.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("open partitions: %w", err)
@@ -142,6 +144,7 @@ func (n *Node) openBroker() error {
 	o := broker.Options{
 		NodeID: n.opts.NodeID, Meta: n.meta, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns,
 		Logger: n.opts.Logger, Authorizer: authorizer, AutoCreate: !n.opts.NoAutoCreate, DefaultPartitions: n.opts.DefaultPartitions,
+		CompactionInterval: n.opts.CompactionInterval, RetentionInterval: n.opts.RetentionInterval,
 		CompactionMemory: n.opts.CompactionMemory, Limits: n.limits(), Strict: n.opts.strict,
 	}
 	n.broker = broker.New(o)

@@ -68,6 +68,12 @@ type Options struct {
 	// log.cleaner.dedupe.buffer.size); 0 means 128 MiB, for 4.8 million keys. More dirty
 	// keys take several passes. The memory is used only while a compaction needs it.
 	CompactionMemory int64
+	// CompactionInterval is how often the node looks for partitions to compact
+	// (log.cleaner.backoff.ms); 0 means 15 s.
+	CompactionInterval time.Duration
+	// RetentionInterval is how often the node looks for segments to delete
+	// (log.retention.check.interval.ms); 0 means one minute.
+	RetentionInterval time.Duration
 	// NodeID is this node's id, starting at 1. It must match the directory's; 0 means the
 	// directory's id, or 1 for a new directory.
 	NodeID int32
@@ -138,6 +144,12 @@ func (o *Options) setDefaults() {
 	if o.Journal == "" {
 		o.Journal = JournalAuto
 	}
+	if o.CompactionInterval == 0 {
+		o.CompactionInterval = 15 * time.Second
+	}
+	if o.RetentionInterval == 0 {
+		o.RetentionInterval = time.Minute
+	}
 	if o.CompactionMemory == 0 {
 		o.CompactionMemory = 128 << 20
 	}
@@ -189,6 +201,9 @@ func (o *Options) validate() error {
 		if _, err := netip.ParseAddr(ip); err != nil || o.MaxConnectionsOfAddress[ip] < 0 {
 			fault("MaxConnectionsOfAddress has %q: %d: write an IP address, and a number from 0", ip, o.MaxConnectionsOfAddress[ip])
 		}
+	}
+	if o.CompactionInterval < 0 || o.RetentionInterval < 0 {
+		fault("CompactionInterval is %v and RetentionInterval %v: neither can be negative", o.CompactionInterval, o.RetentionInterval)
 	}
 	if o.CompactionMemory < 0 {
 		fault("CompactionMemory is %d: it cannot be negative", o.CompactionMemory)

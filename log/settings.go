@@ -72,11 +72,13 @@ var settings = []Setting{
 	{"group.max.session.timeout.ms", "1800000", "longest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MaxSession })},
 	{"group.max.size", "10000", "members of a group, of either kind", intSetting(1, func(o *Options) *int { return &o.Groups.MaxSize })},
 	{"group.min.session.timeout.ms", "6000", "shortest session of a member of a classic group", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.MinSession })},
+	{"log.cleaner.backoff.ms", "15000", "how often to look for partitions to compact", durationSetting(1, func(o *Options) *time.Duration { return &o.CompactionInterval })},
 	{"log.cleaner.dedupe.buffer.size", "134217728", "bytes for compaction's key map, 24 a key", func(o *Options, v string) error {
 		n, err := parseInt(v, 1<<20, 1<<40)
 		o.CompactionMemory = n
 		return err
 	}},
+	{"log.retention.check.interval.ms", "60000", "how often to look for segments to delete", durationSetting(1, func(o *Options) *time.Duration { return &o.RetentionInterval })},
 	{"max.connections", "4096", "connections of all listeners together", intSetting(1, func(o *Options) *int { return &o.MaxConnections })},
 	{"max.connections.per.ip", "", "connections from one address; by default a quarter of all, and no limit for loopback", intSetting(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
 	{"max.connections.per.ip.overrides", "", "limits for specific addresses, ADDRESS:N,...; 0 means no per-address limit", setOverrides},

@@ -19,6 +19,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -53,6 +54,9 @@ type Options struct {
 	DefaultPartitions int32
 	// CompactionMemory is reported to clients as log.cleaner.dedupe.buffer.size.
 	CompactionMemory int64
+	// CompactionInterval and RetentionInterval are reported as log.cleaner.backoff.ms and
+	// log.retention.check.interval.ms.
+	CompactionInterval, RetentionInterval time.Duration
 	// Limits bounds the resources of connections.
 	Limits server.Limits
 	// Strict, for tests, panics on nulls that clients cannot read and overwrites released
