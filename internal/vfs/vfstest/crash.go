@@ -1,6 +1,7 @@
 package vfstest
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 )
@@ -123,7 +124,7 @@ func (m *Mem) KillClone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	done := map[*inode]*inode{}
-	clone := &Mem{root: m.root.fork(done), locked: map[string]struct{}{}, limit: m.limit, used: m.used}
+	clone := &Mem{boot: m.boot, root: m.root.fork(done), locked: map[string]struct{}{}, limit: m.limit, used: m.used}
 	for _, change := range m.pending {
 		edits := make(nameChange, len(change))
 		for i, e := range change {
@@ -133,6 +134,9 @@ func (m *Mem) KillClone() *Mem {
 	}
 	return clone
 }
+
+// CacheID implements vfs.Cached. CrashClone changes it, and KillClone does not.
+func (m *Mem) CacheID(string) string { return fmt.Sprintf("%016x", m.boot) }
 
 // fork copies an inode and everything below it, once.
 func (n *inode) fork(done map[*inode]*inode) *inode {

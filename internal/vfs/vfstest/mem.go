@@ -38,6 +38,7 @@ import (
 // root. Mem may be used concurrently; its mutex is never held while a hook runs.
 type Mem struct {
 	hook atomic.Pointer[func(Op, string) error]
+	boot int64 // KillClone keeps it
 
 	mu      sync.Mutex
 	root    *inode              // guarded by mu, as everything below it
@@ -57,9 +58,12 @@ type inode struct {
 	mod     time.Time
 }
 
+// boots numbers the simulated starts of a machine.
+var boots atomic.Int64
+
 // NewMem returns an empty disk without a limit.
 func NewMem() *Mem {
-	return &Mem{root: newDir(), locked: map[string]struct{}{}}
+	return &Mem{boot: boots.Add(1), root: newDir(), locked: map[string]struct{}{}}
 }
 
 func newDir() *inode {

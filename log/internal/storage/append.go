@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/log/record"
@@ -20,6 +21,7 @@ const (
 	// checked, sequences are not.
 	Coordinator
 	// Replication appends batches that a leader has checked, keeping their offsets and epochs.
+	// They may have gaps and be empty. In an empty log, the first may begin below the log start.
 	Replication
 )
 
@@ -70,16 +72,61 @@ type plannedBatch struct {
 // epoch and log append time go into a copy of the header. A client may pass one batch, or
 // several without a producer id.
 //
-// Append waits for a sync in only two cases: it rolls a segment whose predecessor is not
-// synced yet, or it must close another log's file to stay within MaxOpenWriters.
+// Append rarely waits for a sync: when it rolls a segment whose predecessor or leader epoch
+// is not synced yet, or must close another log's file to stay within MaxOpenWriters.
 func (l *Log) Append(batches []byte, o AppendOptions) (Ticket, error) {
+	if o.Origin == Replication {
+		return l.appender.replicate(batches)
+	}
 	var one [1]record.Header // keeps the usual case off the heap
 	headers, err := l.appender.validate(one[:0], batches, o)
 	if err != nil {
 		return Ticket{}, l.wrapError("append to", err)
 	}
+	return l.appender.submit(batches, headers, o)
+}
+
+// headerLists recycles the headers of replicated appends, which have many batches.
+var headerLists = sync.Pool{New: func() any { return new([]record.Header) }}
+
+// replicate is Append for the origin Replication. It acquires the locks.
+func (a *appender) replicate(batches []byte) (Ticket, error) {
+	l, o := a.log, AppendOptions{Origin: Replication}
+	list := headerLists.Get().(*[]record.Header)
+	defer headerLists.Put(list)
+	headers, err := a.validate((*list)[:0], batches, o)
+	if err != nil {
+		return Ticket{}, l.wrapError("append to", err)
+	}
+	*list = headers
+	first := &headers[0]
+	l.mu.Lock()
+	start, horizon := l.start, l.replica.horizon
+	straddles := start == l.end && first.BaseOffset < start && start <= first.LastOffset() && first.LeaderEpoch >= l.epochs.history.latest()
+	l.mu.Unlock()
+	if !straddles {
+		return a.submit(batches, headers, o)
+	}
+	// DeleteRecords has left the leader's log start inside a batch, and a segment must begin
+	// at or below its first batch.
+	if err := l.replica.Restart(first.BaseOffset, horizon); err != nil {
+		return Ticket{}, err
+	}
+	t, err := a.submit(batches, headers, o)
+	if err != nil {
+		return t, err
+	}
+	if t.LogStart, err = l.DeleteRecords(start); isTransient(err) {
+		err = nil // the batches are in, and the follower adopts the start later
+	}
+	return t, err
+}
+
+// submit appends validated batches and requests a commit round. It acquires writing.
+func (a *appender) submit(batches []byte, headers []record.Header, o AppendOptions) (Ticket, error) {
+	l := a.log
 	l.writing.lock()
-	t, err := l.appender.append(batches, headers, o)
+	t, err := a.append(batches, headers, o)
 	l.writing.unlock()
 	if err != nil {
 		return Ticket{}, l.wrapError("append to", err)
@@ -101,9 +148,9 @@ func (a *appender) validate(dst []record.Header, batches []byte, o AppendOptions
 	limits := record.Limits{Sparse: o.Origin == Replication}
 	if o.Origin == Client {
 		limits.MaxBytes = a.log.cfg.Load().MaxBatchBytes
-		if err := a.log.disk.space.admitClient(len(batches)); err != nil {
-			return nil, err
-		}
+	}
+	if err := a.log.disk.space.admit(o.Origin, len(batches)); err != nil {
+		return nil, err
 	}
 	for rest := batches; len(rest) > 0; o.Header = nil {
 		h, err := checkBatch(rest, limits, o)
@@ -257,14 +304,19 @@ func checkPosition(h *record.Header, next int64, epoch int32) error {
 	return nil
 }
 
-// beginEpochs persists any new leader epochs before the planned batches are written.
+// beginEpochs persists any new leader epochs before the planned batches are written, as
+// feature level 1 requires.
 func (a *appender) beginEpochs() error {
 	a.log.mu.Lock()
-	was, unsaved := a.log.epochs.history, a.log.epochs.unsaved
+	was, unsaved, end := a.log.epochs.history, a.log.epochs.unsaved, a.log.end
 	a.log.mu.Unlock()
+	if !unsaved && a.log.disk.replicas.enabled.Load() {
+		return nil
+	}
 	c := was
 	for i := range a.planned {
-		c = c.begin(a.planned[i].header.LeaderEpoch, a.planned[i].header.BaseOffset)
+		h := &a.planned[i].header
+		c, end = c.begin(h.LeaderEpoch, end), h.LastOffset()+1
 	}
 	if c.latest() == was.latest() && !unsaved {
 		return nil
@@ -292,6 +344,7 @@ func (a *appender) publish(nowMs int64) (base int64) {
 	s := a.log.lastSegment()
 	for i := range a.planned {
 		p := &a.planned[i]
+		a.log.epochs.history = a.log.epochs.history.begin(p.header.LeaderEpoch, a.log.end)
 		a.log.apply(s, &p.header, p.marker, cfg.IndexInterval, nowMs)
 	}
 	a.log.producers.bound(cfg.MaxProducers)

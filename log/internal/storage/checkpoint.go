@@ -150,12 +150,18 @@ func (ck *checkpointer) capture() *segment.Checkpoint {
 
 // store writes a checkpoint whose data is synced. Requires maintaining.
 func (ck *checkpointer) store(c *segment.Checkpoint) error {
+	if err := ck.log.epochs.flush(); err != nil {
+		return err
+	}
 	if err := ck.log.dir.write(checkpointFile, segment.KindCheckpoint, c.Encode()); err != nil {
 		return onDisk("write checkpoint", err)
 	}
 	ck.log.mu.Lock()
 	defer ck.log.mu.Unlock()
 	ck.lastEnd, ck.lastTime = c.End, time.Now()
+	if s := ck.log.lastSegment(); ck.log.replica.tracked && s.Base == c.Last().Base {
+		s.trustedFrom = c.Last().Size
+	}
 	return nil
 }
 
@@ -172,8 +178,8 @@ func decodeCheckpoint(payload []byte) (*segment.Checkpoint, error) {
 }
 
 // housekeeper does a disk's background maintenance: it writes index files and
-// checkpoints, closes idle files and refreshes the free space. It writes only caches, so
-// after a failure (a full disk) it retries on its next run.
+// checkpoints, saves high watermarks, closes idle files and refreshes the free space.
+// After a failure (a full disk) it retries on its next run.
 //
 // It visits only logs opened or written since it last finished with them, so ten thousand
 // idle logs cost nothing.
@@ -240,7 +246,9 @@ func (k *housekeeper) runOnce(now time.Time) {
 	if err := k.d.space.refresh(); err != nil {
 		k.d.o.Logger.Warn("cannot look up the free space", "dir", k.d.o.Dir, "error", err)
 	}
+	k.d.space.measure()
 	k.d.space.checkRecovered()
+	k.d.replicas.saveIfDue(now)
 	logs := k.take()
 	if err := k.d.saveEpochs(logs, k.quit); err != nil {
 		k.d.o.Logger.Warn("cannot write the leader epochs of idle partitions; each partition's first append will write them", "error", err)

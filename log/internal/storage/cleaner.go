@@ -78,7 +78,7 @@ func (c *cleaner) loop(ctx context.Context) {
 // runOnce compacts each log that needs it, dirtiest first.
 func (c *cleaner) runOnce(ctx context.Context, now time.Time) {
 	for _, l := range c.dirtyLogs(now) {
-		if ctx.Err() != nil || c.d.Err() != nil {
+		if ctx.Err() != nil || c.d.Err() != nil || !c.d.replicas.clockTrusted(now) {
 			return
 		}
 		c.clean(ctx, l.log, now, l.highWatermark)
@@ -103,7 +103,7 @@ func (c *cleaner) dirtyLogs(now time.Time) []dirtyLog {
 			continue
 		}
 		l.mu.Lock()
-		high := l.compactor.highWatermark
+		high := l.replica.highWatermark
 		l.mu.Unlock()
 		r, err := l.compactor.cleanable(now, high)
 		if err != nil || !r.due(cfg) {

@@ -44,7 +44,7 @@ func TestCleanerGoesByTheConfiguration(t *testing.T) {
 		young := open(1, Config{MinCompactionLag: 10 * time.Minute, AppendTime: true})
 		early := open(2, Config{})
 		early.mu.Lock()
-		early.compactor.highWatermark = 5
+		early.replica.highWatermark = 5
 		early.mu.Unlock()
 		never := open(3, Config{})
 		never.SetConfig(Config{})

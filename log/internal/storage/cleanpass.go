@@ -43,19 +43,21 @@ type CleanStats struct {
 //     the segment's end offset).
 //  5. A marker is removed when its transaction has no batches left and its delete horizon
 //     has passed. The first pass that sees none of those batches sets the horizon.
+//  6. No tombstone or marker expires while a follower needs it (see Horizon).
 type cleanPass struct {
 	ctx   context.Context
 	l     *Log
 	cfg   *Config
 	nowMs int64
 	cleanRange
-	upTo  int64 // end of the range that keys covers
-	keys  *offsetMap
-	txns  *cleanTxns
-	limit *throttle
-	stats *CleanStats
-	sieve record.Sieve
-	batch []byte
+	upTo    int64 // end of the range that keys covers
+	expired int64 // above the tombstones and markers that expired in the current group, or 0
+	keys    *offsetMap
+	txns    *cleanTxns
+	limit   *throttle
+	stats   *CleanStats
+	sieve   record.Sieve
+	batch   []byte
 }
 
 func (p *cleanPass) run() error {
@@ -137,6 +139,7 @@ func (p *cleanPass) groups() (groups [][]*logSegment) {
 
 // cleanGroup writes a group's compacted segment and swaps it in.
 func (p *cleanPass) cleanGroup(group []*logSegment) error {
+	p.expired = 0
 	w, err := newCleanWriter(p, group)
 	if err != nil {
 		return err
@@ -173,7 +176,7 @@ func (p *cleanPass) filterBatch(h *record.Header, marker record.Control, final b
 		return p.batch, nil
 	}
 	horizon, stamped := h.DeleteHorizon()
-	past := stamped && horizon <= p.nowMs
+	past := stamped && horizon <= p.nowMs && h.LastOffset() < p.expirable
 	stamp := int64(0)
 	if h.LastOffset() < p.upTo {
 		stamp = p.nowMs + p.cfg.DeleteRetention.Milliseconds()
@@ -187,8 +190,13 @@ func (p *cleanPass) filterBatch(h *record.Header, marker record.Control, final b
 		case r.Key == nil:
 			p.stats.Keyless++
 			return false
+		case r.Offset < p.keys.latest(r.Key):
+			return false
+		case past && r.Value == nil:
+			p.expired = h.LastOffset() + 1
+			return false
 		}
-		return r.Offset >= p.keys.latest(r.Key) && !(past && r.Value == nil)
+		return true
 	})
 	if err != nil {
 		return nil, err
@@ -215,10 +223,11 @@ func (p *cleanPass) filterMarker(h *record.Header, marker record.Control, final 
 	case !stamped && h.Count > 0:
 		left, err := p.sieve.Sift(p.batch, p.nowMs+p.cfg.DeleteRetention.Milliseconds(), func(*record.Record) bool { return true })
 		return left.Batch, err
-	case stamped && horizon > p.nowMs || final || p.txns.isLast(h):
+	case stamped && horizon > p.nowMs || final || p.txns.isLast(h) || h.LastOffset() >= p.expirable:
 		return p.batch, nil
 	}
 	p.stats.Markers++
+	p.expired = h.LastOffset() + 1
 	return nil, nil
 }
 

@@ -179,7 +179,7 @@ func (w *cleanWriter) finish() error {
 	}
 	w.file = nil
 	if err == nil {
-		err = w.p.l.compactor.swap(w.group, w.seg)
+		err = w.p.l.compactor.swap(w.group, w.seg, w.p.expired)
 	}
 	if err != nil {
 		return errors.Join(err, w.discard())

@@ -14,19 +14,18 @@ import (
 
 // compactor compacts one log when the disk's cleaner asks. Log.mu guards its fields.
 type compactor struct {
-	log           *Log
-	highWatermark int64              // highest value that a caller has reported
-	recoveredEnd  int64              // log end after the last recovery or truncation
-	dirty         int64              // first offset that no pass has seen
-	dirtyKnown    bool               // dirty has been read from its file
-	truncations   int                // counts the times the log end moved back
-	cancel        context.CancelFunc // stops the running compaction; nil if there is none
+	log          *Log
+	recoveredEnd int64              // log end after the last recovery or truncation
+	dirty        int64              // first offset that no pass has seen
+	dirtyKnown   bool               // dirty has been read from its file
+	truncations  int                // counts the times the log end moved back
+	cancel       context.CancelFunc // stops the running compaction; nil if there is none
 }
 
 // truncate notes that the log end moved back. Requires mu.
 func (lc *compactor) truncate(end int64) {
 	lc.truncations++
-	lc.highWatermark, lc.dirty = min(lc.highWatermark, end), min(lc.dirty, end)
+	lc.dirty = min(lc.dirty, end)
 }
 
 // cleanRange is a snapshot of the part of a log that can be compacted.
@@ -36,6 +35,8 @@ type cleanRange struct {
 	truncations int // compactor.truncations at the snapshot
 	// dirty is the first offset that no pass has seen yet.
 	dirty int64
+	// expirable is the offset below which tombstones and markers may be removed.
+	expirable int64
 	// dirtyBytes is the size of the segments that end above dirty, bytes the total.
 	dirtyBytes, bytes int64
 	// overdue is set if a record has waited longer than Config.MaxCompactionLag.
@@ -62,7 +63,7 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	if err := lc.log.usable(); err != nil {
 		return cleanRange{}, err
 	}
-	r := cleanRange{truncations: lc.truncations, dirty: max(dirty, lc.log.start)}
+	r := cleanRange{truncations: lc.truncations, dirty: max(dirty, lc.log.start), expirable: lc.log.replica.expirable()}
 	if highWatermark < lc.recoveredEnd {
 		return r, nil // markers above it can still be lost, and recovery does not track them
 	}
@@ -121,6 +122,8 @@ func (lc *compactor) firstDirty() (int64, error) {
 
 // storeDirty saves where a pass ended, unless the log was truncated meanwhile.
 func (lc *compactor) storeDirty(at int64, truncations int) error {
+	lc.log.maintaining.lock() // or the file could outlive a reset
+	defer lc.log.maintaining.unlock()
 	lc.log.mu.Lock()
 	if lc.truncations != truncations {
 		lc.log.mu.Unlock()
@@ -150,7 +153,7 @@ func (lc *compactor) clean(ctx context.Context, now time.Time, highWatermark int
 		p := &cleanPass{ctx: ctx, l: lc.log, cfg: lc.log.cfg.Load(), nowMs: now.UnixMilli(), cleanRange: r, keys: keys, limit: limit, stats: stats}
 		switch err = p.run(); {
 		case errors.Is(err, errReplaced), errors.Is(err, ErrOffsetOutOfRange):
-			continue // raced with truncation or deletion: retry
+			continue // raced with truncation, deletion or a hold: retry
 		case errors.Is(err, context.Canceled):
 			return cmp.Or(lc.log.checkUsable(), err)
 		case err != nil:
@@ -194,11 +197,12 @@ const (
 var errReplaced = errors.New("segment was replaced meanwhile")
 
 // swap replaces a group with its synced, compacted segment. It returns errReplaced and
-// changes nothing if a member of the group has left the log.
+// changes nothing if a member of the group has left the log. expired is above the
+// tombstones and markers that the new segment lacks, or 0.
 //
 // Reads continue meanwhile. The old files and indexes stay pinned until the new segment
 // is published, so a reader that has already chosen an old segment can still open it.
-func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
+func (lc *compactor) swap(group []*logSegment, fresh *logSegment, expired int64) error {
 	lc.log.maintaining.lock()
 	defer lc.log.maintaining.unlock()
 	at, err := lc.locate(group)
@@ -211,6 +215,10 @@ func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 			lc.log.disk.handles.release(h)
 		}
 	}()
+	if err != nil {
+		return err
+	}
+	horizon, err := lc.log.replica.prepareHorizon(expired)
 	if err != nil {
 		return err
 	}
@@ -231,7 +239,7 @@ func (lc *compactor) swap(group []*logSegment, fresh *logSegment) error {
 	if err := lc.log.dir.beginSwap(fresh.path); err != nil {
 		return fatalError(err)
 	}
-	lc.publish(at, group, fresh)
+	lc.publish(at, group, fresh, horizon)
 	if err := lc.log.dir.endSwap(&m); err != nil {
 		return fatalError(err)
 	}
@@ -268,11 +276,12 @@ func (lc *compactor) pin(group []*logSegment) (pinned []*handle, err error) {
 }
 
 // publish makes the new segment visible to readers. Requires maintaining.
-func (lc *compactor) publish(at int, group []*logSegment, fresh *logSegment) {
+func (lc *compactor) publish(at int, group []*logSegment, fresh *logSegment, horizon Horizon) {
 	lc.log.mu.Lock()
 	fresh.snapshot = group[0].snapshot
 	lc.log.segments = slices.Replace(slices.Clone(lc.log.segments), at, at+len(group), fresh)
 	lc.log.reader.swaps++
+	lc.log.replica.horizon = horizon
 	lc.log.mu.Unlock()
 	for _, s := range group {
 		lc.log.disk.handles.drop(s)

@@ -3,7 +3,7 @@
 // received. Package segment has the file formats, package journal the write-ahead log.
 //
 // It tracks offsets, leader epochs, producers and transactions. It knows nothing of
-// replicas or topic names, and callers supply the high watermark.
+// other nodes or topic names, and callers supply the high watermark (see Replica).
 //
 //	disk, err := storage.Open(storage.Options{FS: vfs.OS(), Dir: dir, Fatal: fail})
 //	l, err := disk.OpenLog(topicID, 0, storage.Config{})
@@ -59,6 +59,7 @@ func (tp TopicPartition) String() string { return journal.Key(tp).String() }
 type Disk struct {
 	o                 Options // o.FS is files
 	files             *reclaimingFS
+	watched           *vfs.Watched // below files
 	identity          Identity
 	clean             bool // the previous shutdown was clean
 	volumeSynced      bool // Open synced the whole volume
@@ -77,6 +78,7 @@ type Disk struct {
 
 	space      spaceMonitor
 	quarantine quarantine
+	replicas   Replicas
 
 	fatal  sync.Once
 	failed atomic.Pointer[error]
@@ -109,9 +111,11 @@ func Open(o Options) (*Disk, error) {
 		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
 	d := &Disk{o: o, lock: lock, closing: newIOLock(), logs: map[TopicPartition]*Log{}, replayed: map[TopicPartition]*Log{}}
-	d.files = &reclaimingFS{FS: o.FS, failed: d.Err}
+	d.watched = vfs.Watch(o.FS)
+	d.files = &reclaimingFS{FS: d.watched, failed: d.Err}
 	d.o.FS = d.files
 	d.space.d, d.quarantine.d = d, d
+	d.replicas.d, d.replicas.writing = d, newIOLock()
 	if err := d.open(); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
@@ -145,6 +149,9 @@ func (d *Disk) open() (err error) {
 	if err := d.finishDeletions(); err != nil {
 		return err
 	}
+	if err := d.replicas.load(); err != nil {
+		return err
+	}
 	if d.epoch, d.clean, err = takeCleanMarker(d.o.FS, d.o.Dir); err != nil {
 		return err
 	}
@@ -157,6 +164,7 @@ func (d *Disk) open() (err error) {
 	d.writers = newWriters(d)
 	d.files.writers.Store(d.writers)
 	if err := d.syncAfterCrash(); err != nil {
+		d.replicas.forgetBoot()
 		return err
 	}
 	if err := d.replayJournal(contents); err != nil {
@@ -220,6 +228,7 @@ func (d *Disk) fail(cause error) error {
 		for _, l := range d.openLogs() {
 			l.commit.failWaiters(err)
 		}
+		d.replicas.forgetBoot()
 		if d.o.Fatal != nil {
 			d.o.Fatal(err)
 		}
@@ -297,6 +306,7 @@ func (d *Disk) close(mark func() error) error {
 			errs = append(errs, err)
 		}
 	}
+	d.replicas.save()
 	d.commit.stop()
 	if d.journal != nil {
 		d.flusher.stop()

@@ -48,9 +48,6 @@ func TestPartitionsDeleteQuarantine(t *testing.T) {
 	}
 	want = want[1:]
 	check()
-	if _, err := m.Stat(n.topicDir(other)); err == nil {
-		t.Fatal("the directory of a topic without partitions is left")
-	}
 	if err := n.QuarantineLog(topic, 10, "a test"); err != nil {
 		t.Fatal(err)
 	}

@@ -43,6 +43,9 @@ func (c epochCache) begin(epoch int32, start int64) epochCache {
 	return append(slices.Clip(c[:n]), epochEntry{epoch, start})
 }
 
+// endsBy reports whether no epoch starts above offset.
+func (c epochCache) endsBy(offset int64) bool { return len(c) == 0 || c[len(c)-1].start <= offset }
+
 // cutEnd removes the epochs that start at or above end.
 func (c epochCache) cutEnd(end int64) epochCache {
 	n := sort.Search(len(c), func(i int) bool { return c[i].start >= end })
@@ -101,15 +104,26 @@ func decodeEpochs(payload []byte) (epochCache, error) {
 }
 
 // leaderEpochs keeps a log's epoch history and its file in step. Log.mu guards its fields.
+//
+// At feature level 1 an epoch is in the file before its first record. That costs two syncs
+// per partition, too many for a fail-over. From level 2 on the file may lag, and recovery
+// takes the later epochs from the batches that it scans:
+//
+//  1. The file has the epochs of all batches that recovery may skip. It is flushed before a
+//     checkpoint, a roll (and thus before compaction) and a new log start.
+//  2. An epoch that a truncation drops leaves the file before the next append.
+//  3. An epoch starts where the previous batch ends. Across a gap left by compaction that
+//     can be too early, which at worst makes a follower fetch again. Too late would hide a
+//     divergence.
 type leaderEpochs struct {
 	log     *Log
 	history epochCache
-	unsaved bool // the file lacks the latest epoch, which has no records yet
+	inFile  int32 // the latest epoch in the file, or -1
+	unsaved bool  // the file must be written before the next append
 }
 
 // SetLeaderEpoch starts a leader epoch at the log end, unless it is not above the latest.
-// The epoch is durable before its first record; on a disk with few partitions, already on
-// return (see saveEpochs).
+// The epoch is durable with its first record. From feature level 2 on, this does no I/O.
 func (l *Log) SetLeaderEpoch(epoch int32) error {
 	l.writing.lock()
 	err := l.epochs.begin(epoch)
@@ -122,6 +136,11 @@ func (le *leaderEpochs) begin(epoch int32) error {
 	le.log.mu.Lock()
 	err := le.log.usable()
 	was, next := le.history, le.history.begin(epoch, le.log.end)
+	if err == nil && le.log.disk.replicas.enabled.Load() {
+		le.history = next
+		le.log.mu.Unlock()
+		return nil
+	}
 	later := len(was) > 0 && le.log.disk.partitionsAtStart >= le.log.disk.o.syncAllFrom
 	if err == nil && later && epoch > was.latest() {
 		le.history, le.unsaved = next, true
@@ -140,12 +159,34 @@ func (le *leaderEpochs) begin(epoch int32) error {
 // store persists the history, then publishes it. Requires writing, or maintaining if the
 // log end cannot change.
 func (le *leaderEpochs) store(c epochCache) error {
+	le.log.epochFile.lock()
+	defer le.log.epochFile.unlock()
 	if err := le.log.dir.write(epochsFile, segment.KindEpochs, c.encode()); err != nil {
 		return onDisk("write leader epochs", err)
 	}
 	le.log.mu.Lock()
 	defer le.log.mu.Unlock()
-	le.history, le.unsaved = c, false
+	le.history, le.inFile, le.unsaved = c, c.latest(), false
+	return nil
+}
+
+// flush saves the epochs that have records, if the file lacks one. Requires writing or
+// maintaining.
+func (le *leaderEpochs) flush() error {
+	le.log.epochFile.lock()
+	defer le.log.epochFile.unlock()
+	le.log.mu.Lock()
+	c, inFile := le.history.cutEnd(le.log.end), le.inFile
+	le.log.mu.Unlock()
+	if c.latest() <= inFile {
+		return nil
+	}
+	if err := le.log.dir.write(epochsFile, segment.KindEpochs, c.encode()); err != nil {
+		return onDisk("write leader epochs", err)
+	}
+	le.log.mu.Lock()
+	defer le.log.mu.Unlock()
+	le.inFile = c.latest()
 	return nil
 }
 
@@ -165,19 +206,23 @@ func (l *Log) EpochEnd(epoch int32) (found int32, end int64) {
 }
 
 // truncate drops an epoch that starts at the log end. It has no records, and the leader
-// may now send records of an older epoch.
+// may now send records of an older epoch. Requires writing.
 func (le *leaderEpochs) truncate() error {
 	le.log.mu.Lock()
 	was := le.history
 	cut := was.cutEnd(le.log.end)
+	inMemory := len(cut) == len(was) || le.inFile <= cut.latest() && !le.unsaved
+	if inMemory {
+		le.history = cut
+	}
 	le.log.mu.Unlock()
-	if len(cut) == len(was) {
+	if inMemory {
 		return nil
 	}
 	return le.store(cut)
 }
 
-// A starting node begins a leader epoch in every partition. At two syncs each, thousands
+// A starting node begins a leader epoch in every partition. At level 1, thousands
 // of partitions would delay startup, so such a node saves all epochs in the background
 // with two syncs of the volume. An earlier append saves its own partition's epoch first.
 
@@ -284,7 +329,7 @@ func (e *unsavedEpochs) saved() {
 	defer e.log.writing.unlock()
 	if e.current() {
 		e.log.mu.Lock()
-		e.log.epochs.unsaved = false
+		e.log.epochs.inFile, e.log.epochs.unsaved = e.epochs.latest(), false
 		e.log.mu.Unlock()
 	}
 }

@@ -100,8 +100,9 @@ func (d *Disk) ioError(err error) error {
 // A full disk can reject a thousand appends a second; the operator gets one message with
 // advice, and one when the condition ends.
 type spaceMonitor struct {
-	d    *Disk
-	free atomic.Uint64 // bytes at the last refresh, minus appends since
+	d           *Disk
+	free        atomic.Uint64 // bytes at the last refresh, minus appends since
+	used, total atomic.Int64  // bytes of the volume when it was last measured; 0 if unknown
 
 	mu       sync.Mutex
 	full     bool      // mu guards this and the following fields
@@ -121,6 +122,14 @@ func (m *spaceMonitor) refresh() error {
 	return nil
 }
 
+// measure updates what Health reports of the volume, after a refresh.
+func (m *spaceMonitor) measure() {
+	if total, err := vfs.Total(m.d.o.FS, m.d.o.Dir); err == nil {
+		m.total.Store(int64(total))
+		m.used.Store(int64(total - min(total, m.free.Load())))
+	}
+}
+
 // consume lowers the estimate of free space until the next refresh.
 func (m *spaceMonitor) consume(bytes int) {
 	for {
@@ -131,10 +140,17 @@ func (m *spaceMonitor) consume(bytes int) {
 	}
 }
 
-// admitClient rejects client appends that would use the reserve. The reserve is for
-// writes that freeing space depends on: offsets, transactions and replication.
-func (m *spaceMonitor) admitClient(bytes int) error {
+// admit rejects appends that would use the reserve, which is for the writes that freeing
+// space depends on: metadata, offsets and transactions. Replication carries both kinds of
+// writes and may use half of it.
+func (m *spaceMonitor) admit(origin Origin, bytes int) error {
 	need := m.d.o.MinFreeBytes + uint64(bytes)
+	switch origin {
+	case Coordinator:
+		return nil
+	case Replication:
+		need -= m.d.o.MinFreeBytes / 2
+	}
 	if m.free.Load() >= need {
 		return nil
 	}
@@ -185,6 +201,7 @@ func (m *spaceMonitor) resumeThreshold() uint64 { return m.d.o.MinFreeBytes + m.
 
 // checkAtStart warns at startup if clients will be unable to write.
 func (m *spaceMonitor) checkAtStart() {
+	m.measure()
 	if have := m.free.Load(); have < m.d.o.MinFreeBytes {
 		m.reportFull(fmt.Errorf("%w: %d bytes are free", ErrFull, have))
 	}
@@ -218,6 +235,28 @@ func (m *spaceMonitor) checkRecovered() {
 	m.mu.Unlock()
 	if report {
 		m.d.o.Logger.Info("there is room on the disk again: writes are accepted", "dir", m.d.o.Dir, "free_bytes", free)
+	}
+}
+
+// Health is what a node tells the controller about its disk.
+type Health struct {
+	// LongestSync is the age of the oldest write or sync that is still running.
+	LongestSync time.Duration
+	// Full is set while clients cannot write, and after a rejected write until there is
+	// ample room again.
+	Full bool
+	// UsedBytes and TotalBytes describe the volume about a second ago; 0 means unknown.
+	UsedBytes, TotalBytes int64
+}
+
+// Health never waits for the disk.
+func (d *Disk) Health() Health {
+	m := &d.space
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return Health{
+		LongestSync: d.watched.Longest(), Full: m.full || m.free.Load() < d.o.MinFreeBytes,
+		UsedBytes: m.used.Load(), TotalBytes: m.total.Load(),
 	}
 }
 

@@ -10,11 +10,12 @@ import "sync"
 //	             start, the set of rolled segments             segment swap
 //	writing      change the log end or the leader epochs       appender, leaderEpochs
 //	syncing      sync or close the files open for appending    commit loop, flusher
+//	epochFile    write the file leader-epochs                  leaderEpochs
 //	mu           read or change state in memory                everything
 //
 // A function that expects a lock says "Requires". The rules:
 //
-//  1. The first four may be held across I/O. mu never is, nor across a callback.
+//  1. The first five may be held across I/O. mu never is, nor across a callback.
 //  2. Truncation, reset and close hold maintaining, writing and syncing (lockAll).
 //  3. Lock holders wait for the commit loop and the flusher, so those two only try
 //     syncing, and skip the log if it is taken. The holder requeues the log afterwards.
@@ -22,19 +23,19 @@ import "sync"
 //     another log's file (holding writers.evicting), and a reader that saves a rebuilt
 //     index (holding handle.loading).
 //  5. The disk-wide mutexes (of Disk, committer, housekeeper, writers, handleCache,
-//     spaceMonitor and the journal) are leaves. Two exceptions: flusher.mu comes before a
-//     log's mu, and Disk.mu before housekeeper.mu.
+//     spaceMonitor, Replicas and the journal) are leaves. Two exceptions: flusher.mu comes
+//     before a log's mu, and Disk.mu before housekeeper.mu.
 //  6. Disk.fail takes the mu of every log. Callers of it, and so of Disk.ioError and
 //     Log.wrapError, must not hold one.
 //  7. Disk.closing comes before all other locks.
 type logLocks struct {
-	cleaning, maintaining, writing, syncing ioLock
+	cleaning, maintaining, writing, syncing, epochFile ioLock
 
 	mu sync.Mutex
 }
 
 func newLogLocks() logLocks {
-	return logLocks{cleaning: newIOLock(), maintaining: newIOLock(), writing: newIOLock(), syncing: newIOLock()}
+	return logLocks{cleaning: newIOLock(), maintaining: newIOLock(), writing: newIOLock(), syncing: newIOLock(), epochFile: newIOLock()}
 }
 
 // lockAll excludes everything that changes the log's files.

@@ -27,12 +27,13 @@ import (
 //
 // Log holds the state that its parts share. lock.go explains all locking.
 type Log struct {
-	disk     *Disk
-	id       TopicPartition
-	dir      logDir
-	existed  bool // the log was opened before, so its segments must exist
-	recovery Recovery
-	cfg      atomic.Pointer[Config]
+	disk      *Disk
+	id        TopicPartition
+	dir       logDir
+	existed   bool // the log was opened before, so its segments must exist
+	reloading bool // the log is a truncation's scratch copy, and its files are synced
+	recovery  Recovery
+	cfg       atomic.Pointer[Config]
 
 	logLocks
 
@@ -49,13 +50,16 @@ type Log struct {
 	indexes      indexLoader
 	checkpointer checkpointer
 	compactor    compactor
+	replica      Replica
 }
 
 func newLog(d *Disk, id TopicPartition, c Config) *Log {
 	l := &Log{disk: d, id: id, dir: d.dirOf(id), logLocks: newLogLocks()}
 	l.commit = commitState{log: l, stagedEnd: -1}
 	l.checkpointer = checkpointer{log: l, lastEnd: -1}
-	l.appender.log, l.epochs.log, l.reader.log, l.indexes.log, l.compactor.log = l, l, l, l, l
+	l.epochs = leaderEpochs{log: l, inFile: -1}
+	l.replica = Replica{log: l, hold: NoHold}
+	l.appender.log, l.reader.log, l.indexes.log, l.compactor.log = l, l, l, l
 	l.cfg.Store(&c)
 	return l
 }
@@ -146,7 +150,7 @@ func (l *Log) wrapError(op string, err error) error {
 func (l *Log) LastStable(highWatermark int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.compactor.highWatermark = max(l.compactor.highWatermark, highWatermark)
+	l.replica.raise(highWatermark)
 	return l.txns.lastStable(highWatermark)
 }
 
@@ -168,7 +172,8 @@ type logSegment struct {
 	path string // without suffix
 	// trustedFrom is the position of the first byte that this process appended. Those bytes
 	// were checked on arrival and are probably still in the page cache, so reads skip their
-	// checksums while the segment is active.
+	// checksums while the segment is active. In a cluster each checkpoint advances it: a
+	// follower rejects a damaged batch, so the leader must come to notice it too.
 	trustedFrom int64
 
 	// index is nil once a rolled segment's index files are written; its handle then loads
@@ -228,6 +233,7 @@ func (l *Log) close(save bool) (err error) {
 		}
 	}
 	l.mu.Lock()
+	l.replica.putWatermark()
 	l.broken = ErrClosed
 	if l.compactor.cancel != nil {
 		l.compactor.cancel()

@@ -18,6 +18,7 @@ const (
 	epochsFile     = "leader-epochs" // authoritative
 	startFile      = "log-start"     // authoritative; missing means the first segment's base
 	durableFile    = "durable-end"   // authoritative; a damaged log's durable end, from the journal
+	horizonFile    = "horizon"       // authoritative; missing means that nothing has expired
 	checkpointFile = "checkpoint"    // cache
 )
 
@@ -212,9 +213,14 @@ func (ld *logDir) writeStart(start int64) error {
 }
 
 // removeCheckpoint durably removes the checkpoint, and with it the recorded durable end.
-func (ld *logDir) removeCheckpoint() error {
-	if err := ld.disk.o.FS.Remove(ld.file(checkpointFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return onDisk("remove checkpoint", err)
+func (ld *logDir) removeCheckpoint() error { return ld.remove(checkpointFile) }
+
+// remove durably removes small files, ignoring missing ones.
+func (ld *logDir) remove(names ...string) error {
+	for _, name := range names {
+		if err := ld.disk.o.FS.Remove(ld.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return onDisk("remove "+name, err)
+		}
 	}
 	return onDisk("sync directory", ld.disk.o.FS.SyncDir(ld.path))
 }

@@ -21,10 +21,18 @@ const (
 	lockFile      = "LOCK"
 	topicsDir     = "topics"
 	quarantineDir = "quarantine"
+
+	// From feature level 2 on; see Replicas.
+	levelFile      = "level"
+	bootFile       = "boot"
+	watermarksFile = "high-watermarks"
 )
 
+// framedEntries are the small files of a data directory, which are replaced as a whole.
+var framedEntries = []string{nodeFile, cleanFile, levelFile, bootFile, watermarksFile}
+
 // knownEntries are allowed in a data directory; lost+found belongs to the file system.
-var knownEntries = []string{nodeFile, cleanFile, lockFile, topicsDir, journal.Dir, journal.ClearedDir, quarantineDir, "lost+found"}
+var knownEntries = append([]string{lockFile, topicsDir, journal.Dir, journal.ClearedDir, quarantineDir, "lost+found"}, framedEntries...)
 
 // dirError returns ErrRefused with a reason.
 func dirError(dir, format string, args ...any) error {
@@ -69,7 +77,7 @@ func checkEntries(o *Options, names []string) (isNew bool, err error) {
 		switch {
 		case name == nodeFile:
 			isNew = false
-		case isTemp && (base == nodeFile || base == cleanFile):
+		case isTemp && slices.Contains(framedEntries, base):
 			if err := o.FS.Remove(o.Dir + "/" + name); err != nil {
 				return false, err
 			}

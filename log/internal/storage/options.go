@@ -114,8 +114,8 @@ type Options struct {
 	// further passes. The map grows on demand and exists only during a compaction. 0 means
 	// 128 MiB, enough for 4.8 million keys.
 	CleanerMemory int64
-	// MinFreeBytes is reserved for coordinators and replication: below it, client appends
-	// fail with ErrFull. 0 means 64 MiB.
+	// MinFreeBytes is reserved for the node's own writes: client appends fail with ErrFull
+	// below it, and replicated ones below half of it. 0 means 64 MiB.
 	MinFreeBytes uint64
 
 	// Fatal is called once, from any goroutine, when a failed sync or write leaves the disk's

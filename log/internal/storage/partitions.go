@@ -34,6 +34,9 @@ func (d *Disk) openLog(topicID [16]byte, partition int32, c Config, existed bool
 		return nil, fmt.Errorf("open log %v: %w", id, err)
 	}
 	l, err := openLog(d, id, c.withDefaults(), existed)
+	if err == nil {
+		l.replica.restore()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err != nil {
@@ -115,7 +118,7 @@ func parsePartitionName(name string) (int32, bool) {
 }
 
 // QuarantineLog closes a partition's log, if it is open, and moves its directory
-// to quarantine/, where nothing is ever deleted.
+// to quarantine/, where nothing is ever deleted. A missing directory is no error.
 func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) error {
 	id := TopicPartition{topicID, partition}
 	d.mu.Lock()
@@ -131,13 +134,15 @@ func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) e
 	}
 	defer d.unregister(id)
 	kept, err := d.quarantine.move(d.dirOf(id).path, id.fileName(""))
-	if err != nil {
+	if err != nil && (!errors.Is(err, fs.ErrNotExist) || d.isDir(d.dirOf(id).path)) {
 		return fmt.Errorf("quarantine log %v: %w", id, d.ioError(err))
 	}
 	if err := d.commit.void(id); err != nil {
 		return fmt.Errorf("quarantine log %v: %w", id, d.ioError(err))
 	}
-	d.o.Logger.Warn("partition moved to quarantine", "log", id.String(), "kept", kept, "reason", reason)
+	if kept != "" {
+		d.o.Logger.Warn("partition moved to quarantine", "log", id.String(), "kept", kept, "reason", reason)
+	}
 	return nil
 }
 
@@ -149,6 +154,7 @@ func (d *Disk) abandonLog(id TopicPartition) error {
 	if l != nil {
 		l.abandon()
 	}
+	d.replicas.forget(id)
 	return d.reserve(id)
 }
 
@@ -194,6 +200,7 @@ func (d *Disk) finishDeletions() error {
 }
 
 // DeleteLog closes a partition's log if it is open, and removes its files if it has any.
+// The topic's directory stays, since a sibling may be opening; Open removes an empty one.
 func (d *Disk) DeleteLog(topicID [16]byte, partition int32) error {
 	id := TopicPartition{topicID, partition}
 	if d.journal != nil {
@@ -214,12 +221,11 @@ func (d *Disk) deleteDir(id TopicPartition) error {
 	if err := d.o.FS.RemoveAll(dir + deletedSuffix); err != nil {
 		return err
 	}
-	if err := d.o.FS.Rename(dir, dir+deletedSuffix); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
+	err := d.o.FS.Rename(dir, dir+deletedSuffix)
+	if err == nil {
+		err = d.o.FS.SyncDir(topic)
 	}
-	if err := d.o.FS.SyncDir(topic); err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if d.journal != nil {
@@ -230,13 +236,7 @@ func (d *Disk) deleteDir(id TopicPartition) error {
 	if err := d.commit.void(id); err != nil {
 		return err
 	}
-	if err := d.o.FS.RemoveAll(dir + deletedSuffix); err != nil {
-		return err
-	}
-	if names, err := d.o.FS.List(topic); err != nil || len(names) > 0 {
-		return err
-	}
-	return d.o.FS.Remove(topic)
+	return d.o.FS.RemoveAll(dir + deletedSuffix)
 }
 
 // DeletedTopic identifies a topic for DeleteTopics.

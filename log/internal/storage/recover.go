@@ -25,6 +25,8 @@ type Recovery struct {
 	Kept     []string
 	// Rebuilt describes the cache files that were damaged.
 	Rebuilt []string
+	// Accepted reports that the log lost its segments and began empty; see MissingError.
+	Accepted bool
 }
 
 // recovery reads a partition's directory back into a Log.
@@ -52,6 +54,8 @@ type recovery struct {
 
 	changed        bool            // segments were renamed or removed: sync the directory
 	accepted       bool            // the operator accepts that a log without files begins empty
+	created        bool            // the only segment was just created, durably
+	hasHorizon     bool            // the file horizon exists
 	noEpochs       bool            // the file leader-epochs is missing
 	epochs         []byte          // that file's payload
 	lastEpoch      int32           // of the batch read last
@@ -81,7 +85,7 @@ func (l *Log) recover(entries []journal.Entry) error {
 	r := &recovery{l: l, fsys: l.disk.o.FS, sizes: map[int64]int64{}, lastEpoch: -1, journal: entries}
 	l.producers = newProducerTable()
 	for _, step := range []func() error{
-		r.resumeSwap, r.list, r.loadStartAndEpochs, r.loadCheckpoint, r.ensureSegment, r.checkCheckpoint, r.applyJournalBounds, r.buildSegments, r.scan, r.replay, r.finish,
+		r.resumeSwap, r.list, r.loadStartAndEpochs, r.loadCheckpoint, r.ensureSegment, r.checkCheckpoint, r.applyJournalBounds, r.buildSegments, r.scan, r.replay, r.loadHorizon, r.finish,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -111,6 +115,8 @@ func (r *recovery) list() error {
 			}
 			r.bases = append(r.bases, base)
 			r.sizes[base] = info.Size()
+		case name == horizonFile:
+			r.hasHorizon = true
 		case name == acceptFile:
 			r.accepted = true
 		case ok, name == epochsFile, name == startFile, name == checkpointFile, name == cleanerFile, name == durableFile:
@@ -142,6 +148,7 @@ func (r *recovery) loadStartAndEpochs() error {
 		}
 	}
 	r.epochs, r.noEpochs = payload, payload == nil
+	r.l.epochs.inFile = r.l.epochs.history.latest()
 	return r.readDurable()
 }
 
@@ -209,7 +216,7 @@ func (r *recovery) create(base int64) error {
 	if err := r.fsys.SyncDir(r.l.dir.path); err != nil {
 		return onDisk("create segment", err)
 	}
-	r.bases, r.sizes[base] = []int64{base}, 0
+	r.bases, r.sizes[base], r.created = []int64{base}, 0, true
 	return nil
 }
 
@@ -354,7 +361,10 @@ func (d *Disk) MakeLog(topicID [16]byte, partition int32) error {
 // acceptLoss lets a log that had records start empty, on an operator's request or after
 // an interrupted reset. It removes the checkpoint and the saved durable end.
 func (r *recovery) acceptLoss() error {
-	r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
+	if !r.l.reloading {
+		r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
+	}
+	r.report.Accepted = true
 	r.cp, r.journalDurable, r.durable = nil, 0, 0
 	if err := r.fsys.Remove(r.l.dir.file(durableFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove "+durableFile, err)

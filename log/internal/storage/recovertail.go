@@ -152,14 +152,14 @@ func (r *recovery) scanSegment(s *logSegment) (cause, err error) {
 }
 
 // checkEpoch validates a batch's leader epoch, which the checksum does not cover. Epochs
-// never decrease, and each is saved in leader-epochs before its first batch. Only if that
-// file is missing is the history rebuilt from the batches.
+// never decrease. A batch adds its epoch to the history only where the file leader-epochs
+// may lag (see leaderEpochs), or if that file is missing.
 func (r *recovery) checkEpoch(h *record.Header) error {
 	if h.LastOffset() < r.l.start {
 		return nil // the file does not reach back to deleted records
 	}
-	if r.noEpochs {
-		r.l.epochs.history = r.l.epochs.history.begin(h.LeaderEpoch, max(h.BaseOffset, r.l.start))
+	if at := max(r.l.end, r.l.start); r.noEpochs || r.l.disk.replicas.enabled.Load() && r.l.epochs.history.endsBy(at) {
+		r.l.epochs.history = r.l.epochs.history.begin(h.LeaderEpoch, at)
 	}
 	latest := r.l.epochs.history.latest()
 	if h.LeaderEpoch < r.lastEpoch || h.LeaderEpoch > latest {
@@ -257,6 +257,7 @@ func (r *recovery) finish() error {
 	l.compactor.recoveredEnd = l.end
 	l.lastSegment().trustedFrom = l.lastSegment().Size
 	if err := r.trimEpochs(); isTransient(err) {
+		l.epochs.unsaved = true
 		return nil // no checkpoint is written, so the next start trims them
 	} else if err != nil {
 		return err
@@ -270,6 +271,11 @@ func (r *recovery) finish() error {
 	case l.disk.volumeSynced && r.unchanged() && len(l.segments) == 1 && r.report.Scanned < deferCheckpointBytes:
 		l.checkpointer.lastEnd, l.checkpointer.lastTime = -1, time.Now().Add(rand.N(time.Duration(l.disk.partitionsAtStart+1)*checkpointSpacing))
 		return nil
+	case l.disk.replicas.enabled.Load() && r.cp != nil && !r.created && r.report.Scanned < keepCheckpointBytes:
+		l.checkpointer.lastEnd, l.checkpointer.lastTime = r.cp.End, time.Now()
+		err = l.checkpointer.writeSegmentCaches()
+	case l.reloading && len(l.segments) == 1:
+		l.checkpointer.lastTime = time.Now()
 	default:
 		err = l.checkpointer.save()
 	}
@@ -289,6 +295,11 @@ const (
 	checkpointSpacing    = 100 * time.Millisecond
 )
 
+// keepCheckpointBytes is the scan below which recovery leaves the next checkpoint to the
+// housekeeper. A former leader is about to truncate its tail, and a truncation below the
+// checkpoint rereads up to two segments.
+const keepCheckpointBytes = 256 << 20
+
 // unchanged reports whether recovery has left the log as it was found.
 func (r *recovery) unchanged() bool {
 	return !r.changed && r.report.CutBytes == 0 && r.report.Replayed == 0
@@ -296,7 +307,7 @@ func (r *recovery) unchanged() bool {
 
 // sync syncs the segments that the checkpoint does not cover.
 func (r *recovery) sync() error {
-	if r.unchanged() && (r.l.disk.volumeSynced || r.l.disk.clean && r.report.Scanned == 0) {
+	if r.unchanged() && (r.created || r.l.reloading || r.l.disk.volumeSynced || r.l.disk.clean && r.report.Scanned == 0) {
 		return nil
 	}
 	for _, s := range r.l.segments {
@@ -321,8 +332,9 @@ func (r *recovery) sync() error {
 func (r *recovery) trimEpochs() error {
 	l := r.l
 	c := l.epochs.history.cutEnd(l.end + 1).cutStart(l.start)
+	lags := l.disk.replicas.enabled.Load() && c.latest() == l.epochs.history.latest() // flush catches up
 	l.epochs.history = c
-	if string(r.epochs) == string(c.encode()) || r.noEpochs && len(c) == 0 {
+	if lags || string(r.epochs) == string(c.encode()) || r.noEpochs && len(c) == 0 {
 		return nil
 	}
 	return l.epochs.store(c)

@@ -47,6 +47,9 @@ func (l *Log) raiseStart(start int64) error {
 	if err := l.commit.syncUpTo(start); err != nil {
 		return err
 	}
+	if err := l.epochs.flush(); err != nil {
+		return err
+	}
 	if err := l.dir.writeStart(start); err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (l *Log) Retain(now time.Time, upTo int64) error {
 func (l *Log) retain(now time.Time, upTo int64) error {
 	cfg := l.cfg.Load()
 	l.mu.Lock()
-	l.compactor.highWatermark = max(l.compactor.highWatermark, upTo)
+	l.replica.raise(upTo)
 	l.mu.Unlock()
 	if err := l.appender.rollExpired(now, upTo, cfg); err != nil {
 		return err

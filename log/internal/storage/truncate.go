@@ -10,34 +10,40 @@ import (
 // Truncate durably removes the records at and above to, rounding down to a batch
 // boundary. It also drops a leader epoch that starts at the new end, even if no record is
 // removed. Above the log end it does nothing; below the log start it acts as Reset. Only
-// a follower truncates, by leader epoch and never below the high watermark.
+// a follower truncates, by leader epoch.
 //
-// A crash at any step leaves a recoverable log: the checkpoint is removed first, then the
-// segments from last to first, each durably.
+// After an unclean election the cut can reach compacted records. Truncate then empties the
+// log, because the values that the removed records had superseded are gone.
+//
+// A crash at any step leaves a recoverable log: a checkpoint above the new end is removed
+// first, then the segments from last to first, each durably.
 func (l *Log) Truncate(to int64) error {
+	l.writing.lock() // most calls cut nothing, and need not wait for a sync or checkpoint
+	end, err := l.LogEnd(), l.checkUsable()
+	if err == nil && to == end {
+		err = l.epochs.truncate()
+	}
+	l.writing.unlock()
+	if err != nil || to >= end {
+		return l.wrapError("truncate", err)
+	}
 	return l.rewrite("truncate", func(t *truncation) error {
+		compacted, err := l.compactor.firstDirty()
 		l.mu.Lock()
 		start, end := l.start, l.end
 		l.mu.Unlock()
 		switch {
-		case to > end:
-			return nil
-		case to == end:
-			return l.epochs.truncate()
-		case to < start:
-			return t.resetTo(to)
+		case err != nil || to >= end:
+			return err
+		case to < start || to < compacted:
+			return t.resetTo(min(to, start))
 		}
 		return t.truncateTo(to)
 	})
 }
 
 // Reset durably empties the log and restarts it at offset at.
-func (l *Log) Reset(at int64) error {
-	if at < 0 {
-		return fmt.Errorf("reset %v: %w: %d", l.id, ErrOffsetOutOfRange, at)
-	}
-	return l.rewrite("reset", func(t *truncation) error { return t.resetTo(at) })
-}
+func (l *Log) Reset(at int64) error { return l.replica.Restart(at, Horizon{}) }
 
 // rewrite runs a truncation under lockAll.
 func (l *Log) rewrite(op string, change func(t *truncation) error) error {
@@ -72,12 +78,14 @@ func (t *truncation) truncateTo(to int64) error {
 	if err != nil {
 		return err
 	}
-	if err := t.log.dir.removeCheckpoint(); err != nil {
-		return err
-	}
 	t.log.mu.Lock()
-	segments := slices.Clone(t.log.segments)
+	segments, checkpoint := slices.Clone(t.log.segments), t.log.checkpointer.lastEnd
 	t.log.mu.Unlock()
+	if checkpoint < 0 || checkpoint > newEnd {
+		if err := t.log.dir.removeCheckpoint(); err != nil {
+			return err
+		}
+	}
 	t.lowerEnd(newEnd)
 	t.log.commit.closeActive()
 	for i := len(segments) - 1; segments[i] != s; i-- {
@@ -87,6 +95,11 @@ func (t *truncation) truncateTo(to int64) error {
 	}
 	if err := t.log.dir.truncateSegment(s, pos); err != nil {
 		return fatalError(err)
+	}
+	if s != segments[len(segments)-1] { // it had index files
+		if err := t.log.disk.o.FS.SyncDir(t.log.dir.path); err != nil {
+			return fatalError(err)
+		}
 	}
 	if err := t.reload(); err != nil {
 		return fatalError(err)
@@ -131,6 +144,7 @@ func (t *truncation) lowerEnd(end int64) {
 	t.log.reader.removals++
 	t.log.end = end
 	t.log.compactor.truncate(end)
+	t.log.replica.truncate(end)
 	t.log.start = min(t.log.start, end)
 	t.log.commit.truncate(end)
 }
@@ -138,10 +152,16 @@ func (t *truncation) lowerEnd(end int64) {
 // resetTo removes all segments. It persists the new start first, so data left by a crash
 // lies below the start or is quarantined by recovery.
 func (t *truncation) resetTo(at int64) error {
+	if at < 0 {
+		return fmt.Errorf("%w: %d", ErrOffsetOutOfRange, at)
+	}
+	if t.isNewAt(at) {
+		return t.log.epochs.truncate()
+	}
 	if err := t.leaveJournal(); err != nil {
 		return err
 	}
-	if err := t.log.dir.removeCheckpoint(); err != nil {
+	if err := t.log.dir.remove(checkpointFile, cleanerFile); err != nil {
 		return err
 	}
 	if err := t.log.dir.writeStart(at); err != nil {
@@ -166,9 +186,18 @@ func (t *truncation) resetTo(at int64) error {
 	return t.log.epochs.truncate()
 }
 
+// isNewAt reports whether the log is already what a reset to this offset would leave.
+func (t *truncation) isNewAt(at int64) bool {
+	l := t.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.segments[0].Base == at && l.end == at && len(l.producers.byID) == 0 && l.replica.horizon == Horizon{}
+}
+
 // reload reruns recovery on the directory and adopts the result.
 func (t *truncation) reload() error {
 	fresh := newLog(t.log.disk, t.log.id, *t.log.cfg.Load())
+	fresh.reloading = true
 	if err := fresh.recover(nil); err != nil {
 		return err
 	}
@@ -176,7 +205,9 @@ func (t *truncation) reload() error {
 	defer t.log.mu.Unlock()
 	t.log.reader.removals++
 	t.log.segments, t.log.start, t.log.logState = fresh.segments, fresh.start, fresh.logState
-	t.log.epochs.history, t.log.epochs.unsaved = fresh.epochs.history, false
+	t.log.epochs.history, t.log.epochs.inFile, t.log.epochs.unsaved = fresh.epochs.history, fresh.epochs.inFile, fresh.epochs.unsaved
+	t.log.replica.horizon = fresh.replica.horizon
+	t.log.replica.truncate(fresh.end) // below the cut if that was in a gap
 	t.log.commit.reset(fresh.end)
 	t.log.compactor.recoveredEnd = fresh.compactor.recoveredEnd
 	t.log.checkpointer.lastEnd, t.log.checkpointer.lastTime = fresh.checkpointer.lastEnd, fresh.checkpointer.lastTime

@@ -123,6 +123,7 @@ type dirVerifier struct {
 
 func (v *dirVerifier) run() error {
 	v.disk = &Disk{o: Options{FS: v.fsys, Dir: v.dir, Logger: slog.New(slog.DiscardHandler)}}
+	v.disk.replicas.d = v.disk
 	if err := v.rootFiles(); err != nil {
 		return err
 	}
@@ -144,7 +145,7 @@ func (v *dirVerifier) run() error {
 	return nil
 }
 
-// rootFiles checks the node file, the clean-shutdown marker and the journal.
+// rootFiles checks the small files and the journal.
 func (v *dirVerifier) rootFiles() error {
 	payload, err := segment.ReadFrame(v.fsys, v.dir+"/"+nodeFile, segment.KindNode)
 	if err == nil {
@@ -156,6 +157,13 @@ func (v *dirVerifier) rootFiles() error {
 	payload, err = segment.ReadFrame(v.fsys, v.dir+"/"+cleanFile, segment.KindClean)
 	v.report.Clean = err == nil && payload != nil
 	if err := v.file("", cleanFile, Unfinished, err, "nothing: it counts as missing"); err != nil {
+		return err
+	}
+	if err := v.file("", levelFile, Damaged, v.disk.replicas.loadLevel(), "use a newer version of millrace"); err != nil {
+		return err
+	}
+	_, err = v.disk.replicas.readWatermarks()
+	if err := v.file("", watermarksFile, CacheDamaged, err, adviceRebuild); err != nil {
 		return err
 	}
 	j, err := readJournal(v.fsys, v.dir)

@@ -82,7 +82,7 @@ func (p *logVerifier) list() error {
 			if err := p.file(p.id.String(), p.rel(name), CacheDamaged, err, adviceRebuild); err != nil {
 				return err
 			}
-		case ok, slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile, swapFile, durableFile, acceptFile}, name):
+		case ok, slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile, swapFile, durableFile, horizonFile, acceptFile}, name):
 		case strings.HasSuffix(name, vfs.TempSuffix), strings.HasSuffix(name, cleanedSuffix):
 		default:
 			p.add(Finding{Kind: Unknown, Partition: p.id.String(), File: p.rel(name), What: "unrecognized file", Do: "move it away"})
@@ -123,6 +123,10 @@ func (p *logVerifier) startAndEpochs() error {
 	start, err := p.logDir.readOffset(startFile, segment.KindStart)
 	p.start = start
 	if err := p.file(p.id.String(), p.rel(startFile), Damaged, err, adviceRestore); err != nil {
+		return err
+	}
+	_, err = p.logDir.readHorizon()
+	if err := p.file(p.id.String(), p.rel(horizonFile), Damaged, err, adviceRestore); err != nil {
 		return err
 	}
 	payload, err := p.logDir.read(epochsFile, segment.KindEpochs)
@@ -219,6 +223,9 @@ func (p *logVerifier) segment(i int) error {
 func (p *logVerifier) checkEpoch(h *record.Header) error {
 	if h.LastOffset() < p.start || !p.haveEpochs {
 		return nil
+	}
+	if p.disk.replicas.enabled.Load() && h.LastOffset() >= p.durable && p.epochs.endsBy(max(h.BaseOffset, p.start)) {
+		p.epochs = p.epochs.begin(h.LeaderEpoch, h.BaseOffset)
 	}
 	if h.LeaderEpoch < p.epoch || h.LeaderEpoch > p.epochs.latest() {
 		return fmt.Errorf("%w: leader epoch %d at offset %d, expected %d to %d", segment.ErrBadBatch, h.LeaderEpoch, h.BaseOffset, p.epoch, p.epochs.latest())

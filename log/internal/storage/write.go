@@ -110,6 +110,9 @@ func (a *appender) roll() error {
 	if err := a.log.commit.wait(context.Background(), old.Base, true); err != nil {
 		return err
 	}
+	if err := a.log.epochs.flush(); err != nil {
+		return err
+	}
 	s := a.log.dir.newSegment(end)
 	f, err := a.log.disk.writers.file(a.log, func() (vfs.File, error) { return a.log.disk.o.FS.Create(s.path + segment.LogSuffix) })
 	if err != nil {

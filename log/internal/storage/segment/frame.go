@@ -44,6 +44,10 @@ const (
 	KindDurable    = "DURE" // authoritative: the durable end of a damaged log
 	KindSwap       = "SWAP" // authoritative: a segment swap in progress
 	KindCleaner    = "CLNR" // cache
+	KindLevel      = "LEVL" // authoritative: the directory has the formats of feature level 2
+	KindHorizon    = "HRZN" // authoritative: what compaction has expired
+	KindBoot       = "BOOT" // cache
+	KindWatermarks = "HIGH" // cache
 )
 
 // formatVersion is the version of every payload so far.

@@ -1,0 +1,43 @@
+package vfs
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path"
+
+	"golang.org/x/sys/unix"
+)
+
+// cacheID joins the kernel's boot id, the mount and the directory's inode. The boot id
+// alone would miss a network volume that was detached and mounted again.
+func cacheID(dir string) string {
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	var st unix.Statx_t
+	if err != nil || unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_MNT_ID_UNIQUE, &st) != nil {
+		return ""
+	}
+	mount := mountID(&st)
+	if mount == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s %s %d", bytes.TrimSpace(boot), mount, st.Ino)
+}
+
+// mountID names one mount of a volume, or returns "". It prefers the inode of the sysfs
+// directory that ext4 and XFS create when they mount a device, because the kernel's mount
+// id also changes with each start of a container.
+func mountID(st *unix.Statx_t) string {
+	if device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", st.Dev_major, st.Dev_minor)); err == nil {
+		for _, kind := range []string{"ext4", "xfs"} {
+			var entry unix.Stat_t
+			if unix.Stat(path.Join("/sys/fs", kind, path.Base(device)), &entry) == nil {
+				return fmt.Sprintf("%s-%d", kind, entry.Ino)
+			}
+		}
+	}
+	if st.Mask&unix.STATX_MNT_ID_UNIQUE != 0 { // Linux 6.8; the older mount ids are reused
+		return fmt.Sprintf("mount-%d", st.Mnt_id)
+	}
+	return ""
+}
