@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -55,6 +56,9 @@ type Node struct {
 	groups   *group.Coordinator
 	txns     *txn.Coordinator
 	broker   *broker.Broker
+
+	membership membership
+	peers      *peer.Network // nil on a lone node
 
 	failure           chan error            // gets the first failure of the disk, once
 	failed            atomic.Pointer[error] // that failure
@@ -95,7 +99,7 @@ func (n *Node) Close(ctx context.Context) error {
 //  3. The transaction coordinator closes, then the group coordinator.
 //  4. The driver of their cores stops.
 //  5. The partitions sync and close.
-//  6. The metadata log closes.
+//  6. The metadata log closes, then the connections to other nodes.
 //  7. The disk records the shutdown, as clean only if its partitions were opened, and
 //     unlocks the directory.
 func (n *Node) close(ctx context.Context) error {
@@ -120,6 +124,7 @@ func (n *Node) close(ctx context.Context) error {
 	if n.meta != nil {
 		errs = append(errs, n.meta.Close())
 	}
+	n.membership.close()
 	switch {
 	case n.disk == nil:
 	case n.replicas == nil: // the partitions were never opened

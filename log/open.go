@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/group"
+	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/server"
@@ -26,6 +27,8 @@ const metadataDir = "metadata"
 
 // Open creates or recovers the data directory, locks it, and returns a node ready for
 // Sessions. Call Listen or Serve to accept connections. ctx bounds only Open itself.
+// A member of a cluster waits until it reaches a majority of the voters; see
+// ClusterOptions.Waiting.
 //
 // It fails if the directory is locked, has a newer format, belongs to another cluster or
 // node, or contains unknown files, and with ErrMetadataDamaged if the metadata is corrupt.
@@ -36,7 +39,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	given := opts.NodeID
 	opts.setDefaults()
 	n := &Node{opts: opts, failure: make(chan error, 1), registering: make(chan struct{}, 1)}
-	if err := n.open(ctx, given); err != nil {
+	if err := n.membership.guard(ctx, func(ctx context.Context) error { return n.open(ctx, given) }); err != nil {
 		closeErr := n.Close(ctx)
 		if errors.Is(closeErr, ErrFailed) { // err already has the cause
 			closeErr = nil
@@ -58,12 +61,15 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 		return err
 	}
 	disk := storage.Options{
-		FS: n.opts.FS, Dir: n.opts.DataDir, NodeID: nodeID, Entries: []string{metadataDir},
+		FS: n.opts.FS, Dir: n.opts.DataDir, NodeID: nodeID, Entries: []string{metadataDir, join.Dir},
 		Policy: policy, SyncInterval: n.opts.SyncInterval, Journal: journal, JournalFileBytes: n.opts.journalFileBytes,
 		CleanerInterval:       n.opts.CompactionInterval,
 		CleanerBytesPerSecond: n.opts.CompactionBytesPerSecond, CleanerMemory: n.opts.CompactionMemory, Fatal: fatal, Logger: n.opts.Logger,
 	}
 	budgetOpenFiles(vfs.MaxOpenFiles(), &n.opts, &disk)
+	if err := n.membership.open(ctx, n, &disk); err != nil {
+		return err
+	}
 	n.disk, err = storage.Open(disk)
 	if err != nil {
 		return fmt.Errorf("open data directory %s: %w", n.opts.DataDir, err)
@@ -74,6 +80,9 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	}
 	identity := n.disk.Identity()
 	n.opts.NodeID = identity.NodeID
+	if n.peers, err = n.membership.connect(identity, &n.opts.Cluster, fatal); err != nil {
+		return err
+	}
 	n.meta, err = meta.Open(ctx, meta.Options{
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,
@@ -83,9 +92,12 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if err != nil {
 		return fmt.Errorf("open metadata: %w", err)
 	}
+	if err := n.membership.announce(ctx, n.meta, n.opts.Cluster.Waiting); err != nil {
+		return err
+	}
 	n.replicas, err = replica.Open(ctx, replica.Options{
+		Disk: n.disk, Meta: n.meta, NodeID: n.opts.NodeID, Rack: n.opts.Cluster.Rack, SyncPolicy: string(n.opts.Sync), Logger: n.opts.Logger,
 		RetentionInterval: n.opts.RetentionInterval,
-		Disk:              n.disk, Meta: n.meta, NodeID: n.opts.NodeID, SyncPolicy: string(n.opts.Sync), Logger: n.opts.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("open partitions: %w", err)

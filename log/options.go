@@ -75,8 +75,10 @@ type Options struct {
 	// (log.retention.check.interval.ms); 0 means one minute.
 	RetentionInterval time.Duration
 	// NodeID is this node's id, starting at 1. It must match the directory's; 0 means the
-	// directory's id, or 1 for a new directory.
+	// directory's id, or for a new directory the cluster's next free one.
 	NodeID int32
+	// Cluster connects the node to others.
+	Cluster ClusterOptions
 	// NoAutoCreate is Kafka's auto.create.topics.enable=false.
 	NoAutoCreate bool
 	// DefaultPartitions is the default partition count of new topics; 0 means 1.
@@ -129,6 +131,7 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
+	o.Cluster.setDefaults()
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
@@ -211,7 +214,7 @@ func (o *Options) validate() error {
 	if o.MaxIdle < 0 {
 		fault("MaxIdle is %v: it cannot be negative", o.MaxIdle)
 	}
-	if err := errors.Join(o.Groups.check(), o.Transactions.check()); err != nil {
+	if err := errors.Join(o.Cluster.check(), o.Groups.check(), o.Transactions.check()); err != nil {
 		fault("%w", err)
 	}
 	if policy := o.policy(); policy.Check() != nil {

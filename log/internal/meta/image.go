@@ -30,6 +30,9 @@ type Image struct {
 	credentials tree[credentialKey, *ScramCredential]
 	users       tree[string, uint64] // derived from credentials: the entry that created each user
 
+	authority   *Authority
+	invitations tree[string, *Invitation] // by hash
+
 	// The latest maxRemovals removals, by topic and by sequence; removed is the next sequence.
 	removals   tree[ID, uint64]
 	removalAge tree[uint64, *TopicRemoval]
@@ -99,6 +102,7 @@ func NewImage() *Image {
 		roster:      newRoster(),
 		credentials: newTree[credentialKey, *ScramCredential](compareCredentialKeys),
 		users:       newTree[string, uint64](cmp.Compare),
+		invitations: newTree[string, *Invitation](cmp.Compare),
 		removals:    newTree[ID, uint64](compareIDs),
 		removalAge:  newTree[uint64, *TopicRemoval](cmp.Compare),
 	}
@@ -241,6 +245,12 @@ func (im *Image) Records() []Record {
 		rs = append(rs, r)
 	}
 	for _, r := range im.acls.entries.all() {
+		rs = append(rs, r)
+	}
+	if im.authority != nil {
+		rs = append(rs, im.authority)
+	}
+	for _, r := range im.invitations.all() {
 		rs = append(rs, r)
 	}
 	for _, r := range im.removalAge.all() {

@@ -101,14 +101,9 @@ func Open(o Options) (*Disk, error) {
 		return nil, fmt.Errorf("storage options: %w", err)
 	}
 	o.setDefaults()
-	if err := vfs.MkdirAll(o.FS, o.Dir); err != nil {
-		return nil, fmt.Errorf("create data directory: %w", err)
-	}
-	lock, err := o.FS.Lock(o.Dir + "/" + lockFile)
-	if errors.Is(err, vfs.ErrLocked) {
-		return nil, inUse{dirError(o.Dir, "is in use by another process: stop that one or use another directory")}
-	} else if err != nil {
-		return nil, fmt.Errorf("lock data directory: %w", err)
+	lock, err := lockDir(o.FS, o.Dir)
+	if err != nil {
+		return nil, err
 	}
 	d := &Disk{o: o, lock: lock, closing: newIOLock(), logs: map[TopicPartition]*Log{}, replayed: map[TopicPartition]*Log{}}
 	d.watched = vfs.Watch(o.FS)

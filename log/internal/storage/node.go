@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -103,7 +104,7 @@ func dirFileError(dir string, err error) error {
 }
 
 func createNode(o *Options) (Identity, error) {
-	id := Identity{ClusterID: o.ClusterID, DirectoryID: newID(), NodeID: max(o.NodeID, 1), New: true}
+	id := Identity{ClusterID: o.ClusterID, DirectoryID: cmp.Or(o.DirectoryID, newID()), NodeID: max(o.NodeID, 1), New: true}
 	if id.ClusterID == [16]byte{} {
 		id.ClusterID = newID()
 	}

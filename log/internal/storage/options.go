@@ -76,7 +76,9 @@ type Options struct {
 	// ClusterID must match an existing directory. Zero accepts any id, and generates one for
 	// a new directory.
 	ClusterID [16]byte
-	// NodeID must match too. Zero accepts any id, and means 1 for a new directory.
+	// DirectoryID is the id for a new directory. Zero generates one.
+	DirectoryID [16]byte
+	// NodeID must match an existing directory. Zero accepts any id, and means 1 for a new one.
 	NodeID int32
 	// Entries lists the caller's own names in Dir, such as the metadata log. Open rejects any
 	// other unknown entry.

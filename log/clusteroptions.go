@@ -1,0 +1,66 @@
+package log
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+)
+
+// ClusterOptions makes a node part of a cluster; see docs/cluster.md. With the zero value, a
+// member restarts at its last address, and any other node runs alone and opens no further port.
+type ClusterOptions struct {
+	// Listen is the host:port of the listener for other nodes, which always uses mutual TLS.
+	// From its first Node.Invite or its join on, a node remembers Listen and Advertised.
+	Listen string
+	// Advertised is the host:port at which other nodes reach that listener. "" means Listen,
+	// with the machine's name in place of a wildcard host.
+	Advertised string
+	// Join is an invitation from Node.Invite. It needs Listen and an empty data directory, and
+	// is ignored once the directory is a member of that cluster.
+	Join string
+	// Rack is Kafka's broker.rack: a partition's replicas are spread over racks.
+	Rack string
+	// CertFile, KeyFile and CAFile are PEM files that replace the cluster's own certificates,
+	// on all nodes or on none. They are reloaded when they change. The certificate must name
+	// the advertised host, and the CA must issue certificates to nobody but the nodes.
+	CertFile, KeyFile, CAFile string
+	// Waiting, if not nil, is told what Open is waiting for, such as a majority of the voters.
+	// It may be called many times, from any goroutine, and must not block.
+	Waiting func(reason string)
+
+	// dial and timeout are as in peer.Options, now and retryFor as in join.Options. Tests set them.
+	dial     func(ctx context.Context, node int32, address string) (net.Conn, error)
+	timeout  time.Duration
+	now      func() time.Time
+	retryFor time.Duration
+}
+
+func (o *ClusterOptions) setDefaults() {
+	if o.Waiting == nil {
+		o.Waiting = func(string) {}
+	}
+	if o.now == nil {
+		o.now = time.Now
+	}
+}
+
+// check reports all invalid options at once.
+func (o *ClusterOptions) check() error {
+	var faults []error
+	if _, _, err := net.SplitHostPort(o.Listen); o.Listen != "" && err != nil {
+		faults = append(faults, fmt.Errorf("the node listener's address %q is not host:port: write one such as a.example:9190", o.Listen))
+	}
+	if o.Advertised != "" {
+		if host, _, err := splitAdvertised(o.Advertised); err != nil {
+			faults = append(faults, fmt.Errorf("the node listener's %w", err))
+		} else if net.ParseIP(host).IsUnspecified() {
+			faults = append(faults, fmt.Errorf("other nodes cannot connect to %s: advertise this machine's name or IP address", o.Advertised))
+		}
+	}
+	if (o.CertFile == "") != (o.KeyFile == "") || (o.CertFile == "") != (o.CAFile == "") {
+		faults = append(faults, errors.New("your own node certificates need all of --node-tls-cert, --node-tls-key and --node-tls-ca"))
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,152 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/peer"
+	"github.com/millrace/millrace/log/internal/storage"
+)
+
+const (
+	// defaultRetryFor outlasts an election or a restart of the inviting node.
+	defaultRetryFor = 15 * time.Second
+	retryPause      = 250 * time.Millisecond
+)
+
+var errNeedsExternal = errors.New("the cluster uses your own node certificates: add --node-tls-cert, --node-tls-key and --node-tls-ca")
+
+// request is what a new node sends to the node that invited it.
+type request struct {
+	Secret   secret              `json:"secret"`
+	Key      ed25519.PublicKey   `json:"key"`
+	Address  string              `json:"address"`
+	NodeID   int32               `json:"node,omitempty"`
+	Features []meta.FeatureRange `json:"features"`
+	Time     time.Time           `json:"time"`
+	DryRun   bool                `json:"dry_run,omitempty"`
+}
+
+// response answers a request. That of a successful dry run is empty.
+type response struct {
+	Error     string           `json:"error,omitempty"`
+	Retriable bool             `json:"retriable,omitempty"`
+	NodeID    int32            `json:"node,omitempty"`
+	Chain     []byte           `json:"chain,omitempty"`
+	Members   map[int32]string `json:"members,omitempty"`
+}
+
+// join redeems the invitation, in the steps listed at Member.
+func (m *Member) join(ctx context.Context) error {
+	i, err := m.checkInvitation()
+	if err != nil {
+		return err
+	}
+	if err := m.bind(); err != nil {
+		return err
+	}
+	key := m.state.Load().Key
+	stop, err := peer.AnswerCallBacks(m.listener, key)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	req := request{Secret: i.secret, Key: key.Public(), Address: m.address, NodeID: m.opts.NodeID, Features: meta.SupportedFeatures(), DryRun: true}
+	if _, err := m.ask(ctx, i, req); err != nil {
+		return err
+	}
+
+	lock, err := storage.LockEmpty(m.opts.FS, m.opts.DataDir, Dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if s, err := readState(m.opts.FS, m.opts.DataDir); err != nil || s.Joined && s.Key != key {
+		return cmp.Or(err, fmt.Errorf("another process is joining with %s: give each node its own data directory", m.opts.DataDir))
+	}
+	if err := m.update(func(s *state) { s.Joined = true }); err != nil {
+		return err
+	}
+	req.DryRun = false
+	resp, err := m.ask(ctx, i, req)
+	if err != nil {
+		return err
+	}
+	if err := m.update(func(s *state) {
+		s.Cluster, s.NodeID, s.Chain, s.Seeds = i.cluster, resp.NodeID, resp.Chain, resp.Members
+	}); err != nil {
+		return err
+	}
+	m.opts.Logger.Info("joined the cluster", "cluster", i.cluster.String(), "node", resp.NodeID, "nodes", len(resp.Members))
+	if len(resp.Members) == 2 {
+		m.opts.Logger.Warn("two nodes keep a second copy but are not highly available, since writes can stop when either fails: add a third node")
+	}
+	return nil
+}
+
+// checkInvitation parses the invitation and checks that the options suit it.
+func (m *Member) checkInvitation() (invitation, error) {
+	i, err := parseInvitation(m.opts.Invitation)
+	switch external := i.authority == (peer.Fingerprint{}); {
+	case err != nil:
+	case m.opts.Listen == "":
+		err = errors.New("a joining node needs an address at which the other nodes reach it: add --node-listen HOST:PORT")
+	case external && m.opts.External == nil:
+		err = errNeedsExternal
+	case !external && m.opts.External != nil:
+		err = errors.New("the cluster issues its node certificates itself: leave out the --node-tls flags")
+	}
+	return i, err
+}
+
+// ask sends a request until the cluster decides it or Options.RetryFor has passed.
+func (m *Member) ask(ctx context.Context, i invitation, req request) (response, error) {
+	deadline := time.Now().Add(cmp.Or(m.opts.RetryFor, defaultRetryFor))
+	for {
+		resp := m.send(ctx, i, req)
+		if resp.Error == "" {
+			return resp, nil
+		}
+		if ctx.Err() == nil {
+			err := fmt.Errorf("join the cluster at %s: %s", i.address, resp.Error)
+			if !resp.Retriable || time.Now().After(deadline) {
+				return resp, err
+			}
+			m.opts.Waiting(err.Error())
+		}
+		select {
+		case <-ctx.Done():
+			return resp, fmt.Errorf("join the cluster at %s: %w", i.address, ctx.Err())
+		case <-time.After(retryPause):
+		}
+	}
+}
+
+// send sends a request once. It reports every failure in the response.
+func (m *Member) send(ctx context.Context, i invitation, req request) (resp response) {
+	var external *peer.Credentials
+	if m.opts.External != nil {
+		external = m.opts.External()
+	}
+	req.Time = m.opts.Now()
+	body, err := json.Marshal(req)
+	if err != nil {
+		return response{Error: err.Error()}
+	}
+	switch body, err = peer.CallJoin(ctx, i.address, i.authority, external, body); {
+	case errors.Is(err, peer.ErrNotNode), errors.Is(err, peer.ErrUntrusted):
+		return response{Error: err.Error()}
+	case err != nil:
+		return response{Retriable: true, Error: fmt.Sprintf("the inviting node does not answer (%v): check that it runs and that this machine can reach that address", err)}
+	}
+	if err := json.Unmarshal(body, &resp); err != nil {
+		return response{Error: "malformed response: " + err.Error()}
+	}
+	return resp
+}

@@ -1,0 +1,197 @@
+package meta
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	// InvitationLifetime is how long an invitation can be used.
+	InvitationLifetime = time.Hour
+	// maxInvitations bounds the stored invitations. Used and expired ones stay until they must
+	// make room, so that a node is told why its invitation no longer works.
+	maxInvitations = 1000
+	// maxChosenNodeID bounds the id that a joining node may ask for, so that NextNodeID
+	// cannot overflow.
+	maxChosenNodeID = 1 << 30
+
+	inviteAgain = `get a new one with "millrace cluster invite"`
+)
+
+// Authority is the cluster's certificate authority. Every node has it, so every node can
+// invite. The first such record stands and later ones are ignored.
+type Authority struct {
+	// Certificate is in DER form, and Key is the seed of its Ed25519 key.
+	Certificate []byte
+	Key         [32]byte
+	Tags        []Tag
+}
+
+// Invitation lets one node join the cluster.
+type Invitation struct {
+	// Hash is the SHA-256 hash of the secret, which is not stored.
+	Hash      string
+	ExpiresMs int64
+	// UsedBy is the node that has joined with it, or 0.
+	UsedBy int32
+	Remove bool
+	Tags   []Tag
+}
+
+// The types of the admission records in the log.
+const (
+	TypeAuthority  RecordType = 24
+	TypeInvitation RecordType = 25
+)
+
+func init() {
+	registerRecord(func() Record { return new(Authority) })
+	registerRecord(func() Record { return new(Invitation) })
+	registerRequest[CreateInvitation, any](idempotent)
+	registerRequest[AdmitNode, int32](idempotent)
+}
+
+// Type implements Record.
+func (*Authority) Type() RecordType { return TypeAuthority }
+
+func (r *Authority) encode(e *encoder) {
+	e.string(string(r.Certificate))
+	e.string(string(r.Key[:]))
+	e.tags(r.Tags)
+}
+
+func (r *Authority) decode(d *decoder) {
+	r.Certificate = []byte(d.string())
+	key := d.string()
+	if len(key) != len(r.Key) {
+		d.fail("wrong key length")
+	}
+	copy(r.Key[:], key)
+	r.Tags = d.tags()
+}
+
+func (r *Authority) apply(b *batch) error {
+	b.authority = cmp.Or(b.authority, r)
+	return nil
+}
+
+// Authority returns the cluster's certificate authority, or nil.
+func (im *Image) Authority() *Authority { return im.authority }
+
+// Type implements Record.
+func (*Invitation) Type() RecordType { return TypeInvitation }
+
+func (r *Invitation) encode(e *encoder) {
+	e.string(r.Hash)
+	e.varint(r.ExpiresMs)
+	e.varint(int64(r.UsedBy))
+	e.bool(r.Remove)
+	e.tags(r.Tags)
+}
+
+func (r *Invitation) decode(d *decoder) {
+	r.Hash, r.ExpiresMs, r.UsedBy, r.Remove, r.Tags = d.string(), d.varint(), d.int32(), d.bool(), d.tags()
+}
+
+func (r *Invitation) apply(b *batch) error {
+	if r.Remove {
+		b.invitations = b.invitations.remove(r.Hash)
+	} else {
+		b.invitations = b.invitations.set(r.Hash, r)
+	}
+	return nil
+}
+
+// CreateInvitation stores a new invitation. The response is nil.
+type CreateInvitation struct {
+	Hash string
+	// TimeMs is the time of day on the inviting node. That node also receives the join, so one
+	// clock measures the lifetime.
+	TimeMs int64
+}
+
+func (req CreateInvitation) decide(c *Controller) (any, []Record, error) {
+	all := c.image.invitations
+	if known, ok := all.get(req.Hash); ok {
+		return nil, []Record{known}, nil // a late duplicate must not make it unused again
+	}
+	records := []Record{&Invitation{Hash: req.Hash, ExpiresMs: req.TimeMs + InvitationLifetime.Milliseconds()}}
+	if all.len() < maxInvitations {
+		return nil, records, nil
+	}
+	oldest := slices.MinFunc(slices.Collect(values(all)), func(a, b *Invitation) int { return cmp.Compare(a.ExpiresMs, b.ExpiresMs) })
+	if oldest.ExpiresMs > req.TimeMs {
+		return nil, nil, Errorf(kerr.PolicyViolation, "%d invitations were made within the last hour: use one of them, or wait until one expires", maxInvitations)
+	}
+	return nil, append(records, &Invitation{Hash: oldest.Hash, Remove: true}), nil
+}
+
+// AdmitNode uses up an invitation and makes a data directory a member. The response is its node
+// id. The same directory may repeat the request at any time, and gets the same id.
+type AdmitNode struct {
+	// Hash and TimeMs are as in CreateInvitation.
+	Hash      string
+	TimeMs    int64
+	Directory ID
+	Address   string
+	// NodeID is the id that the node asks for; 0 means the next one.
+	NodeID int32
+	// Features are the levels that the node's program supports.
+	Features []FeatureRange
+}
+
+// decide writes its records for a repeated request too: the first ones may not be committed yet.
+func (req AdmitNode) decide(c *Controller) (any, []Record, error) {
+	id, err := req.Check(c.image)
+	if err != nil {
+		return nil, nil, err
+	}
+	invitation, _ := c.image.invitations.get(req.Hash)
+	used := *invitation
+	used.UsedBy = id
+	return id, []Record{&used, &Node{NodeID: id, Directory: req.Directory, Address: req.Address}}, nil
+}
+
+// Check returns the id that the node would get in im, or an *Error.
+func (req AdmitNode) Check(im *Image) (int32, error) {
+	var member int32
+	if n := im.roster.member(req.Directory.RaftID()); n != nil && n.Directory == req.Directory {
+		member = n.NodeID
+	}
+	if err := req.checkInvitation(im, member); err != nil {
+		return 0, err
+	}
+	level := im.Feature(FeatureVersion)
+	if !slices.ContainsFunc(req.Features, func(f FeatureRange) bool { return f.Name == FeatureVersion && f.Min <= level && level <= f.Max }) {
+		return 0, Errorf(kerr.UnsupportedVersion, "this program cannot run at %s %d, the cluster's level: install the version that the other nodes run", FeatureVersion, level)
+	}
+	switch id := req.NodeID; {
+	case im.Retired(member):
+		return 0, Errorf(kerr.InvalidRequest, "this data directory joined as node %d, which was retired: join with an empty directory", member)
+	case member != 0:
+		return member, nil
+	case id == 0:
+		return im.NextNodeID(), nil
+	case id < 0 || id > maxChosenNodeID:
+		return 0, Errorf(kerr.InvalidRequest, "node id %d is out of range: choose one from 1 to %d", id, maxChosenNodeID)
+	case im.Node(id) != nil || im.Retired(id):
+		return 0, Errorf(kerr.DuplicateBrokerRegistration, "node id %d is taken, and ids are never reused: leave it out to get the next free one", id)
+	}
+	return req.NodeID, nil
+}
+
+// checkInvitation checks the invitation for a directory that is node member, or new if that is 0.
+func (req AdmitNode) checkInvitation(im *Image, member int32) error {
+	switch i, ok := im.invitations.get(req.Hash); {
+	case !ok:
+		return Errorf(kerr.ClusterAuthorizationFailed, "the cluster does not know this invitation: %s", inviteAgain)
+	case i.UsedBy != 0 && i.UsedBy != member:
+		return Errorf(kerr.ClusterAuthorizationFailed, `the invitation was already used by node %d: %s, and if node %[1]d has lost its data, run "millrace cluster retire %[1]d --dead"`, i.UsedBy, inviteAgain)
+	case i.UsedBy == 0 && req.TimeMs >= i.ExpiresMs:
+		return Errorf(kerr.ClusterAuthorizationFailed, "the invitation expired at %s: %s", time.UnixMilli(i.ExpiresMs).UTC().Format(time.RFC3339), inviteAgain)
+	}
+	return nil
+}
