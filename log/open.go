@@ -87,6 +87,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,
 		DefaultPartitions: n.opts.DefaultPartitions, MaxPartitions: n.opts.MaxPartitions,
+		Peers: n.peers, Joined: n.membership.joined(), Waiting: n.opts.Cluster.Waiting,
 		Logger: n.opts.Logger, Fatal: fatal,
 	})
 	if err != nil {

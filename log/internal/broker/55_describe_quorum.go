@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DescribeQuorum (key 55) returns the metadata voters and their progress (KIP-595). The
-// raft log is presented as partition 0 of Kafka's metadata topic, which tools expect.
+// DescribeQuorum (key 55) returns the metadata voters, the learners as observers, and their
+// progress (KIP-595). The raft log is presented as partition 0 of Kafka's metadata topic,
+// which tools expect.
 func init() {
 	register(spec{
 		key:    55,
@@ -27,7 +28,7 @@ func init() {
 	}, describeQuorum)
 }
 
-func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest) (kmsg.Response, error) {
+func describeQuorum(ctx context.Context, c *call, req *kmsg.DescribeQuorumRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{}
 	resp.Nodes = []kmsg.DescribeQuorumResponseNode{}
@@ -37,22 +38,24 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 	}
 	metadata := len(req.Topics) == 1 && req.Topics[0].Topic == topicname.ClusterMetadata &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
+	var q meta.Quorum
+	if metadata {
+		q = meta.DescribeQuorum(ctx, c.opts.Meta)
+		resp.Nodes = quorumNodes(c, q)
+	}
 	for _, rt := range req.Topics {
 		qt := kmsg.NewDescribeQuorumResponseTopic()
 		qt.Topic, qt.Partitions = rt.Topic, []kmsg.DescribeQuorumResponseTopicPartition{}
 		for _, rp := range rt.Partitions {
 			qp := newQuorumPartition(rp.Partition)
 			if metadata {
-				fillQuorum(c, &qp)
+				fillQuorum(q, &qp)
 			} else {
 				qp.ErrorCode, qp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, new("only partition 0 of "+topicname.ClusterMetadata+" has a quorum")
 			}
 			qt.Partitions = append(qt.Partitions, qp)
 		}
 		resp.Topics = append(resp.Topics, qt)
-	}
-	if metadata {
-		resp.Nodes = quorumNodes(c)
 	}
 	return resp, nil
 }
@@ -66,32 +69,39 @@ func newQuorumPartition(index int32) kmsg.DescribeQuorumResponseTopicPartition {
 }
 
 // fillQuorum maps raft indexes to Kafka's exclusive log end offset and high watermark.
-func fillQuorum(c *call, p *kmsg.DescribeQuorumResponseTopicPartition) {
-	q, im := c.opts.Meta.Quorum(), c.image()
-	p.LeaderEpoch, p.HighWatermark = int32(min(q.Term, 1<<31-1)), int64(q.Committed)+1
-	now := time.Now().UnixMilli()
-	for _, id := range q.Voters {
+func fillQuorum(q meta.Quorum, p *kmsg.DescribeQuorumResponseTopicPartition) {
+	p.LeaderID, p.LeaderEpoch, p.HighWatermark = q.LeaderNode, int32(min(q.Term, 1<<31-1)), int64(q.Committed)+1
+	if err := q.Err(); err != nil {
+		p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, new(err.Error())
+	}
+	now := time.Now()
+	for _, m := range q.Members {
 		v := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-		v.ReplicaID, v.LogEndOffset, v.LastFetchTimestamp, v.LastCaughtUpTimestamp = -1, -1, -1, -1
-		b, known := im.NodeOf(id)
-		if known {
-			v.ReplicaID, v.ReplicaDirectoryID = b.NodeID, b.Directory
+		v.ReplicaID, v.ReplicaDirectoryID = m.NodeID, m.Directory
+		v.LogEndOffset, v.LastFetchTimestamp, v.LastCaughtUpTimestamp = -1, -1, -1
+		if m.Match > 0 {
+			v.LogEndOffset = int64(m.Match) + 1
 		}
-		if id == q.Leader {
-			p.LeaderID = v.ReplicaID
-			// Only the leader tracks progress, and only this node can be the leader.
-			v.LogEndOffset, v.LastFetchTimestamp, v.LastCaughtUpTimestamp = int64(q.Last)+1, now, now
+		if m.Silence >= 0 {
+			v.LastFetchTimestamp = now.Add(-m.Silence).UnixMilli()
 		}
-		p.CurrentVoters = append(p.CurrentVoters, v)
+		if m.Match >= q.Committed {
+			v.LastCaughtUpTimestamp = v.LastFetchTimestamp
+		}
+		if m.Voter {
+			p.CurrentVoters = append(p.CurrentVoters, v)
+		} else {
+			p.Observers = append(p.Observers, v)
+		}
 	}
 }
 
 // quorumNodes returns the voters with their endpoints on the caller's listener.
-func quorumNodes(c *call) []kmsg.DescribeQuorumResponseNode {
+func quorumNodes(c *call, q meta.Quorum) []kmsg.DescribeQuorumResponseNode {
 	nodes := []kmsg.DescribeQuorumResponseNode{}
-	for _, id := range c.opts.Meta.Quorum().Voters {
-		b, known := c.image().NodeOf(id)
-		if !known {
+	for _, m := range q.Members {
+		b := c.image().Broker(m.NodeID)
+		if !m.Voter || b == nil {
 			continue
 		}
 		n := kmsg.NewDescribeQuorumResponseNode()

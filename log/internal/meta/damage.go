@@ -72,6 +72,15 @@ var advice = map[Kind]string{
 	Unknown: "nothing",
 }
 
+// InCluster returns f with advice for a member of a cluster, whose backups are old copies.
+func (f Fault) InCluster() Fault {
+	if f.Kind == Damaged {
+		f.Do = "the other nodes have the metadata, so move the whole data directory away, join with a new invitation and remove the old node id with " +
+			"\"millrace cluster retire --dead\"; restore a backup only if no other node is left"
+	}
+	return f
+}
+
 // faultOf classifies an error from reading the log. I/O and permission errors are not faults.
 func faultOf(err error) (f Fault, isFault bool) {
 	f = Fault{What: oneLine(err), cause: err}

@@ -41,8 +41,9 @@ type inspection struct {
 	dir    string
 	report Report
 
-	write Write  // hard state, snapshot and later entries; zero if nothing was ever saved
-	saves uint64 // number of synced saves
+	write   Write  // hard state, snapshot and later entries; zero if nothing was ever saved
+	saves   uint64 // number of synced saves
+	history History
 
 	format  bool
 	entries []*raftpb.Entry // including those that the snapshot covers
@@ -73,7 +74,7 @@ func (in *inspection) damaged() bool {
 	return slices.ContainsFunc(in.report.Faults, func(f Fault) bool { return f.Kind == Damaged || f.Kind == Newer })
 }
 
-// empty reports whether nothing was ever saved.
+// empty reports whether the log has no snapshot yet.
 func (in *inspection) empty() bool { return in.write.Snapshot == nil }
 
 // err returns the error for the first fault that prevents startup.
@@ -219,6 +220,8 @@ func (in *inspection) key(key, value []byte) (err error) {
 		in.write.HardState, err = decodeHardState(payload)
 	case string(key) == string(keySaves):
 		in.saves, err = decodeSaves(payload)
+	case string(key) == string(keyHistory):
+		in.history, err = decodeHistory(payload)
 	case string(key) == string(keySnapshot):
 		in.write.Snapshot, err = decodeSnapshot(append([]byte(nil), payload...))
 	case len(key) == 9 && key[0] == keyEntry:
@@ -241,6 +244,9 @@ func (in *inspection) checkConsistency() error {
 	w := &in.write
 	if !in.format && w.HardState == nil && w.Snapshot == nil && len(in.entries) == 0 {
 		return nil // Pebble created its files, but nothing was saved
+	}
+	if in.format && len(in.history.Starts) > 0 && in.history.Since == 0 && w.HardState.GetCommit() == 0 && w.Snapshot == nil && len(in.entries) == 0 {
+		return nil // a node that has joined and not yet received the metadata
 	}
 	if !in.format || w.HardState == nil || w.Snapshot == nil {
 		return in.incomplete(fmt.Errorf("%w: its format, hard state or snapshot is missing", ErrCorrupt))
@@ -268,7 +274,7 @@ func (in *inspection) checkConsistency() error {
 	return in.apply()
 }
 
-// apply builds the image that a single voter reaches by committing all its entries.
+// apply builds the image of all entries. In a cluster the last ones may never commit.
 func (in *inspection) apply() error {
 	w := &in.write
 	image, err := decodeImage(w.Snapshot.GetMetadata().GetIndex(), w.Snapshot.GetData())

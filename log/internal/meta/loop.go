@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -18,24 +19,37 @@ const tickInterval = 100 * time.Millisecond
 // because the loop never waits for a shard.
 const maxQueued = 1024
 
-// loop is the goroutine that owns a Member: it feeds it ticks and proposals and carries
-// out its effects.
+// loop is the goroutine that owns a Member: it feeds it ticks, messages and proposals and
+// carries out its effects.
 type loop struct {
-	member       *Member
-	log          *PebbleLog
-	meta         *Meta
-	logger       *slog.Logger
-	proposals    chan proposal
-	stop         chan struct{}
-	once         sync.Once
-	ended        chan struct{} // closed when run has returned
-	failed       chan struct{} // closed when failure is set
-	failure      error         // once set, every proposal is rejected
-	becameLeader chan struct{} // closed when this member first becomes leader
-	quorum       atomic.Pointer[Quorum]
+	member    *Member
+	log       *PebbleLog
+	meta      *Meta
+	logger    *slog.Logger
+	history   History
+	transport *transport // nil on a lone node
 
-	// Owned by run: callbacks of proposals in the log, by token.
-	waiting map[core.Token]func(core.Done)
+	proposals chan proposal
+	inbox     chan inbound
+	woken     chan struct{}
+	tickets   atomic.Uint64 // the latest Barrier's
+	resigned  atomic.Bool   // the watchdog has sent the controller a Resign
+	opened    atomic.Bool   // Open has returned
+	closing   atomic.Bool
+
+	view    atomic.Pointer[view]
+	changed signal
+	stalled atomic.Bool // see watchdog
+
+	stop       chan struct{}
+	goroutines sync.WaitGroup
+	failed     chan struct{} // closed when failure is set
+	failure    error         // once set, every proposal is rejected
+
+	// Owned by run.
+	waiting        map[core.Token]func(core.Done) // callbacks of proposals in the log
+	loggedTerm     uint64
+	loggedMinority bool
 }
 
 // proposal is a queued controller proposal and its callback.
@@ -44,9 +58,20 @@ type proposal struct {
 	done func(core.Done)
 }
 
+func newLoop(m *Meta, member *Member, log *PebbleLog, history History) *loop {
+	l := &loop{member: member, log: log, meta: m, logger: m.opts.Logger, history: history,
+		proposals: make(chan proposal, maxQueued), woken: make(chan struct{}, 1),
+		stop: make(chan struct{}), failed: make(chan struct{}), waiting: map[core.Token]func(core.Done){}}
+	if m.opts.Peers != nil {
+		l.inbox = make(chan inbound, maxQueued)
+		l.transport = &transport{loop: l, peers: m.opts.Peers, links: map[uint64]*link{}}
+	}
+	l.publish()
+	return l
+}
+
 func (l *loop) run() {
-	defer close(l.ended)
-	ticker := time.NewTicker(tickInterval)
+	ticker := time.NewTicker(l.meta.opts.tick)
 	defer ticker.Stop()
 	for {
 		if err := l.advance(); err != nil {
@@ -57,15 +82,54 @@ func (l *loop) run() {
 		select {
 		case p := <-l.proposals:
 			l.propose(p)
-			// Batch all queued proposals into the same write.
-			for range len(l.proposals) {
-				l.propose(<-l.proposals)
-			}
+		case in := <-l.inbox:
+			l.receive(in)
 		case <-ticker.C:
-			l.member.Tick()
+			l.tick()
+		case <-l.woken:
 		case <-l.stop:
 			return
 		}
+		l.collect()
+	}
+}
+
+// wake makes the loop look at tickets and closing.
+func (l *loop) wake() { offer(l.woken, struct{}{}) }
+
+// collect gives the member all input that is waiting, so that it shares one write.
+func (l *loop) collect() {
+	for range len(l.inbox) {
+		l.receive(<-l.inbox)
+	}
+	for range len(l.proposals) {
+		l.propose(<-l.proposals)
+	}
+	if l.resigned.Swap(false) {
+		l.member.Renew()
+	}
+	if l.closing.Load() {
+		l.member.HandOver()
+	}
+	l.member.Confirm(l.tickets.Load())
+}
+
+func (l *loop) tick() {
+	if l.transport != nil && l.member.contacts.now%beaconTicks == 0 {
+		l.transport.beacon(l.view.Load())
+		l.transport.dropRemoved(l.view.Load())
+	}
+	l.member.Tick()
+}
+
+func (l *loop) receive(in inbound) {
+	switch {
+	case in.refused:
+		l.member.Refused(in.from)
+	case in.message == nil:
+		l.member.Heard(in.from)
+	default:
+		l.member.Deliver(in.message)
 	}
 }
 
@@ -85,15 +149,16 @@ func (l *loop) advance() error {
 	if err != nil {
 		return err
 	}
-	if n := len(effects.Messages); n > 0 {
-		return fmt.Errorf("raft has %d messages for a quorum of one", n)
-	}
-	l.publishQuorum()
 	if effects.Image != nil {
-		if err := checkLevel(effects.Image); err != nil {
+		if err := l.checkImage(effects.Image); err != nil {
 			return err
 		}
 		l.meta.install(effects.Image)
+	}
+	if l.transport != nil {
+		for _, msg := range effects.Messages {
+			l.transport.send(msg.GetTo(), msg)
+		}
 	}
 	for _, d := range effects.Done {
 		l.waiting[d.Token](d)
@@ -105,11 +170,19 @@ func (l *loop) advance() error {
 	if effects.Lead != nil {
 		l.logger.Debug("leads the metadata quorum", "generation", effects.Lead.Generation, "index", effects.Lead.Image.Index())
 		l.meta.handle.Deliver(*effects.Lead)
-		if effects.Lead.Generation == 1 {
-			close(l.becameLeader)
+	}
+	l.publish()
+	return nil
+}
+
+// checkImage rejects an image that this program or this directory must not act on.
+func (l *loop) checkImage(im *Image) error {
+	if self := im.roster.member(l.meta.opts.Directory.RaftID()); self != nil && l.transport != nil {
+		if err := l.history.Check(im.Broker(self.NodeID)); err != nil {
+			return err
 		}
 	}
-	return nil
+	return checkLevel(im)
 }
 
 // checkLevel rejects a feature level that this program does not support.
@@ -126,11 +199,15 @@ func checkLevel(im *Image) error {
 func (l *loop) fail(err error) {
 	l.failure = err
 	close(l.failed)
-	l.logger.Error("metadata failed; the node must stop", "error", err)
 	for token, done := range l.waiting {
 		// Their order does not matter: each ends the controller's generation.
 		done(core.Done{Token: token, Err: err})
 	}
+	// Open and Close return these, and neither means that the disk has failed.
+	if errors.Is(err, ErrOldCopy) && !l.opened.Load() || diskFull(err) && l.closing.Load() {
+		return
+	}
+	l.logger.Error("metadata failed; the node must stop", "error", err)
 	if l.meta.opts.Fatal != nil {
 		l.meta.opts.Fatal(err)
 	}
@@ -151,8 +228,12 @@ func (l *loop) rejectAll() {
 // close stops the loop and waits for it. The driver is already closed, so no caller
 // waits for the remaining proposals.
 func (l *loop) close() {
-	l.once.Do(func() { close(l.stop) })
-	<-l.ended
+	close(l.stop)
+	l.log.files.closing.Store(true)
+	l.goroutines.Wait()
+	if l.transport != nil {
+		l.transport.close()
+	}
 }
 
 // controllerHost carries out the duties of the Controller on the driver's shard.

@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"log/slog"
-	"syscall"
 
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -109,7 +108,7 @@ func openMark(fsys vfs.FS, dir string, saves uint64, logger *slog.Logger) (*mark
 	if err == nil {
 		m.file, err = fsys.OpenWrite(dir + "/" + markFile)
 	}
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if diskFull(err) {
 		m.warn(err)
 	} else if err != nil {
 		return nil, fmt.Errorf("mark metadata log: %w", err)

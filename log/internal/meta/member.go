@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"time"
 
 	"github.com/millrace/millrace/log/internal/core"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
 )
 
 // Raft timing, in ticks. A member starts an election after one to two times
@@ -22,6 +25,9 @@ const (
 // Unless Propose itself returned it, the proposal may still commit.
 var ErrNotLeading = errors.New("lost leadership of the metadata quorum before the change was committed")
 
+// errNotProposed is the ErrNotLeading of a proposal that never entered the log.
+var errNotProposed = fmt.Errorf("%w; nothing was changed", ErrNotLeading)
+
 // LogStore keeps a member's raft log. Reads see what was saved, synced or not.
 type LogStore interface {
 	raft.Storage
@@ -34,17 +40,24 @@ type Write struct {
 	HardState *raftpb.HardState
 	// Entries replace those from the first one's index on.
 	Entries []*raftpb.Entry
-	// Snapshot replaces the older one. If it is ahead of the log it replaces the log.
+	// Snapshot replaces the older one. It also replaces a log that lacks its last entry.
 	Snapshot *raftpb.Snapshot
 	// Compact drops the entries up to this index; 0 drops none.
 	Compact uint64
+	// History replaces the older one.
+	History *History
 	Sync    bool
 }
 
 // MemberOptions configures a Member.
 type MemberOptions struct {
 	RaftID uint64
-	Store  LogStore
+	// Incarnation identifies this process.
+	Incarnation ID
+	Store       LogStore
+	// ReplaceAfterTicks is the silence after which a learner takes a voter's place; 0 is 10
+	// minutes, which outlasts a reboot.
+	ReplaceAfterTicks int
 	// A snapshot is taken after SnapshotEvery entries or SnapshotBytes of entries; the
 	// defaults are 4096 and 16 MiB. This bounds a member's memory use and startup time.
 	SnapshotEvery uint64
@@ -67,6 +80,10 @@ type MemberOptions struct {
 //  3. A generation ends when leadership is lost or raft drops a proposal. Pending
 //     proposals fail and later ones with its tokens are rejected. The next generation
 //     begins once no entry of the old one can be applied after its Lead.
+//  4. A synced snapshot follows every change of the configuration. So a restart never returns to
+//     older voters, and a new learner finds itself in the snapshot that it is sent.
+//
+// steering changes the configuration, and History keeps old copies of a log out.
 type Member struct {
 	opts  MemberOptions
 	raw   *raft.RawNode
@@ -77,20 +94,26 @@ type Member struct {
 	leading    bool     // the current generation is active
 	term       uint64   // raft term of the generation
 	pending    []uint64 // sequence halves of the tokens proposed, oldest first
-	dropped    bool     // raft dropped a proposal of the generation
+	dropped    bool     // the generation takes no more proposals
 
 	snapshotIndex uint64
-	snapshotBytes int // bytes of entries applied since the snapshot
+	snapshotBytes int  // bytes of entries applied since the snapshot
+	reconfigured  bool // the snapshot has an older configuration
 
 	sending map[uint64]int // by member: age in ticks of an unacknowledged snapshot
+
+	contacts contacts
+	steering steering
+	reads    reads
+	forgot   bool // another member knows of entries that this log has lost
 }
 
 // Effects lists the work that the caller of Advance must do, in this order.
 type Effects struct {
-	// Messages go to other members; they may be lost.
-	Messages []*raftpb.Message
 	// Image is the new image, or nil if it is unchanged.
 	Image *Image
+	// Messages go to other members; they may be lost.
+	Messages []*raftpb.Message
 	// Done lists finished proposals, to be reported after Image is published. BaseOffset
 	// is the index of the entry.
 	Done []core.Done
@@ -107,12 +130,15 @@ func NewMember(o MemberOptions) (*Member, error) {
 	if o.SnapshotBytes == 0 {
 		o.SnapshotBytes = 16 << 20
 	}
+	if o.ReplaceAfterTicks == 0 {
+		o.ReplaceAfterTicks = int(10 * time.Minute / tickInterval)
+	}
 	snapshot, err := o.Store.Snapshot()
 	if err != nil {
 		return nil, fmt.Errorf("read metadata snapshot: %w", err)
 	}
 	m := &Member{opts: o, snapshotIndex: snapshot.GetMetadata().GetIndex(), conf: snapshot.GetMetadata().GetConfState(),
-		sending: map[uint64]int{}}
+		sending: map[uint64]int{}, contacts: contacts{heard: map[uint64]int{}, answered: map[uint64]int{}}}
 	if m.image, err = decodeImage(m.snapshotIndex, snapshot.GetData()); err != nil {
 		return nil, err
 	}
@@ -146,9 +172,22 @@ func (m *Member) Image() *Image { return m.image }
 // Voters returns the raft ids of the voting members.
 func (m *Member) Voters() []uint64 { return m.conf.GetVoters() }
 
+// soleVoter reports whether the member is a majority by itself.
+func (m *Member) soleVoter() bool {
+	return slices.Equal(m.Voters(), []uint64{m.opts.RaftID}) && len(m.conf.GetVotersOutgoing()) == 0
+}
+
+func (m *Member) lastIndex() uint64 {
+	last, _ := m.opts.Store.LastIndex() // every other operation already reports an unreadable log
+	return last
+}
+
 // Tick advances the member's clock by one tick.
 func (m *Member) Tick() {
+	m.contacts.now++
 	m.raw.Tick()
+	m.watchLeader()
+	m.reads.ask(m)
 	m.expireSnapshots()
 }
 
@@ -179,22 +218,45 @@ func (m *Member) Campaign() error { return m.raw.Campaign() }
 
 // Deliver passes a message from another member to raft, which may drop it.
 func (m *Member) Deliver(msg *raftpb.Message) {
-	// An error means that the message is stale or from an unknown member.
-	_ = m.raw.Step(msg)
+	m.contacts.received(msg)
+	switch kind := msg.GetType(); {
+	case kind == raftpb.MsgProp, kind == raftpb.MsgTimeoutNow && m.steering.stopping:
+	case m.provesLoss(msg):
+		m.forgot = true
+	default:
+		// An error means that the message is stale or from an unknown member.
+		_ = m.raw.Step(msg)
+	}
 }
+
+// provesLoss reports whether a message names an entry that this member had synced and no longer
+// has. Raft would panic. A running machine that was reset to a snapshot passes the hello.
+func (m *Member) provesLoss(msg *raftpb.Message) bool {
+	switch s := m.raw.BasicStatus(); msg.GetType() {
+	case raftpb.MsgHeartbeat:
+		return msg.GetTerm() >= s.HardState.GetTerm() && msg.GetCommit() > m.lastIndex()
+	case raftpb.MsgAppResp:
+		return s.RaftState == raft.StateLeader && msg.GetTerm() == s.HardState.GetTerm() && !msg.GetReject() && msg.GetIndex() > m.lastIndex()
+	}
+	return false
+}
+
+// Renew ends the generation, for an owner that has sent the Controller a Resign of its own. If
+// the member still leads, a new Lead follows.
+func (m *Member) Renew() { m.dropped = true }
 
 // Propose appends the Controller's records to the log. If it returns nil, a later
 // Advance reports the outcome.
 func (m *Member) Propose(p core.Propose) error {
 	if !m.leading || m.dropped || generationOf(p.Token) != m.generation {
-		return ErrNotLeading
+		return errNotProposed
 	}
 	if s := m.raw.BasicStatus(); s.RaftState != raft.StateLeader || s.HardState.GetTerm() != m.term {
-		return ErrNotLeading
+		return errNotProposed
 	}
 	if err := m.raw.Propose(encodeEntry(p.Records)); err != nil {
 		m.dropped = true
-		return fmt.Errorf("%w: %w", ErrNotLeading, err)
+		return fmt.Errorf("%w: %w", errNotProposed, err)
 	}
 	m.pending = append(m.pending, uint64(p.Token))
 	return nil
@@ -203,26 +265,42 @@ func (m *Member) Propose(p core.Propose) error {
 // Advance saves and applies what raft has ready. After an error the member is unusable.
 func (m *Member) Advance() (Effects, error) {
 	var out Effects
-	for m.raw.HasReady() {
-		rd := m.raw.Ready()
-		if err := m.save(rd); err != nil {
-			return out, err
-		}
-		out.Messages = append(out.Messages, rd.Messages...)
-		m.checkLead(&out)
-		if err := m.applySnapshot(rd.Snapshot, &out); err != nil {
-			return out, err
-		}
-		for _, e := range rd.CommittedEntries {
-			if err := m.applyEntry(e, &out); err != nil {
+	if m.forgot {
+		return out, oldCopy("its metadata log lacks entries that it had acknowledged")
+	}
+	for {
+		for m.raw.HasReady() {
+			if err := m.process(m.raw.Ready(), &out); err != nil {
 				return out, err
 			}
 		}
-		m.raw.Advance(rd)
+		m.checkLead(&out)
+		m.lead(&out)
+		if m.steering.step(m); !m.raw.HasReady() {
+			return out, m.snapshot()
+		}
 	}
-	m.checkLead(&out)
-	m.lead(&out)
-	return out, m.snapshot()
+}
+
+func (m *Member) process(rd raft.Ready, out *Effects) error {
+	if err := m.save(rd); err != nil {
+		return err
+	}
+	out.Messages = append(out.Messages, rd.Messages...)
+	if err := m.applySnapshot(rd.Snapshot, out); err != nil {
+		return err
+	}
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		m.checkLead(out) // entries after a snapshot do not line up with the pending proposals
+	}
+	for _, e := range rd.CommittedEntries {
+		if err := m.applyEntry(e, out); err != nil {
+			return err
+		}
+	}
+	m.reads.advance(m, rd.ReadStates)
+	m.raw.Advance(rd)
+	return nil
 }
 
 func (m *Member) save(rd raft.Ready) error {
@@ -267,6 +345,9 @@ func (m *Member) applyEntry(e *raftpb.Entry, out *Effects) error {
 	}
 	m.image, out.Image = image, image
 	m.snapshotBytes += len(e.GetData())
+	if e.GetType() == raftpb.EntryConfChangeV2 {
+		return m.reconfigure(e)
+	}
 	if m.leading && e.GetTerm() == m.term && len(e.GetData()) > 0 {
 		out.Done = append(out.Done, core.Done{Token: core.Token(m.pending[0]), BaseOffset: int64(e.GetIndex())})
 		m.pending = m.pending[1:]
@@ -274,11 +355,22 @@ func (m *Member) applyEntry(e *raftpb.Entry, out *Effects) error {
 	return nil
 }
 
+func (m *Member) reconfigure(e *raftpb.Entry) error {
+	change := new(raftpb.ConfChangeV2)
+	if err := proto.Unmarshal(e.GetData(), change); err != nil {
+		return fmt.Errorf("%w: entry %d: %w", ErrCorrupt, e.GetIndex(), err)
+	}
+	m.conf, m.reconfigured, m.steering.changing = m.raw.ApplyConfChange(change), true, false
+	return nil
+}
+
 // entryRecords decodes the records of an entry.
 func entryRecords(e *raftpb.Entry) ([]Record, error) {
 	switch {
+	case e.GetType() == raftpb.EntryConfChangeV2:
+		return nil, nil
 	case e.GetType() != raftpb.EntryNormal:
-		return nil, fmt.Errorf("%w: entry %d changes the quorum: start a newer millrace", ErrUnknownRecord, e.GetIndex())
+		return nil, fmt.Errorf("%w: entry %d has type %d: start a newer millrace", ErrUnknownRecord, e.GetIndex(), e.GetType())
 	case len(e.GetData()) == 0:
 		return nil, nil // raft's no-op entry
 	}
@@ -296,7 +388,7 @@ func (m *Member) checkLead(out *Effects) {
 		return
 	}
 	m.leading = false
-	out.Resign = true
+	out.Resign, out.Lead = true, nil
 	for _, token := range m.pending {
 		out.Done = append(out.Done, core.Done{Token: core.Token(token), Err: ErrNotLeading})
 	}
@@ -309,7 +401,7 @@ func (m *Member) lead(out *Effects) {
 		return
 	}
 	s := m.raw.BasicStatus()
-	if s.RaftState != raft.StateLeader {
+	if s.RaftState != raft.StateLeader || s.LeadTransferee != raft.None {
 		return
 	}
 	last, err := m.opts.Store.LastIndex()
@@ -318,6 +410,9 @@ func (m *Member) lead(out *Effects) {
 	}
 	if term, err := m.opts.Store.Term(last); err != nil || term != s.HardState.GetTerm() {
 		return
+	}
+	if !m.leading {
+		m.steering.since, m.steering.changing = m.contacts.now, false
 	}
 	m.generation++
 	m.leading, m.dropped, m.term = true, false, s.HardState.GetTerm()
@@ -328,7 +423,8 @@ func (m *Member) lead(out *Effects) {
 // follower is not likely to need.
 func (m *Member) snapshot() error {
 	applied := m.image.Index()
-	if applied-m.snapshotIndex < m.opts.SnapshotEvery && m.snapshotBytes < m.opts.SnapshotBytes || applied == m.snapshotIndex {
+	due := m.reconfigured || applied-m.snapshotIndex >= m.opts.SnapshotEvery || m.snapshotBytes >= m.opts.SnapshotBytes
+	if !due || applied == m.snapshotIndex {
 		return nil
 	}
 	term, err := m.opts.Store.Term(applied)
@@ -343,6 +439,6 @@ func (m *Member) snapshot() error {
 	if err := m.opts.Store.Save(w); err != nil {
 		return fmt.Errorf("snapshot metadata: %w", err)
 	}
-	m.snapshotIndex, m.snapshotBytes = applied, 0
+	m.snapshotIndex, m.snapshotBytes, m.reconfigured = applied, 0, false
 	return nil
 }

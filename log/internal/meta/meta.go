@@ -1,6 +1,6 @@
 // Package meta stores and replicates the cluster's metadata: topics, partitions and
-// their leaders, brokers and configs. Some of the cluster's nodes form a raft quorum
-// for it; a single node is a quorum of one voter from its first start.
+// their leaders, brokers and configs. Every node has a copy, and up to five vote in its raft
+// quorum; a single node is a quorum of one voter from its first start.
 //
 // Readers use an Image, an immutable view at one log index. Changes go through the
 // Controller, a pure state machine that runs on the raft leader:
@@ -20,9 +20,13 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/core"
+	"github.com/millrace/millrace/log/internal/peer"
 )
 
 // ErrClosed means that the metadata was closed or has failed. Options.Fatal receives
@@ -42,6 +46,13 @@ type Options struct {
 	ClusterID ID
 	// Directory is the id of the data directory; its RaftID is this member.
 	Directory ID
+	// Peers reaches the other nodes, and Open starts it. It is nil on a lone node.
+	Peers *peer.Network
+	// Joined means that the directory has joined an existing cluster. An empty log then waits
+	// for the leader's snapshot instead of bootstrapping.
+	Joined bool
+	// Waiting, if set, is told why Open or RegisterBroker is still waiting for other nodes.
+	Waiting func(reason string)
 	// DefaultPartitions and MaxPartitions are as in ControllerOptions.
 	DefaultPartitions int32
 	MaxPartitions     int
@@ -53,7 +64,8 @@ type Options struct {
 	// No further change is accepted, and the node must stop.
 	Fatal func(error)
 
-	snapshotEvery uint64 // as in MemberOptions, for tests
+	snapshotEvery uint64        // as in MemberOptions, for tests
+	tick          time.Duration // tickInterval, except in tests
 }
 
 // Meta is a member of the metadata quorum and the image that it has applied. It may
@@ -65,6 +77,8 @@ type Meta struct {
 	handle *core.Handle
 	loop   *loop
 	fresh  bool
+
+	forwarder forwarder
 
 	mu       sync.Mutex
 	watchers map[chan struct{}]struct{}
@@ -133,12 +147,24 @@ func (m *Meta) AlterDefaults(ctx context.Context, req AlterDefaults) error {
 // RegisterBroker registers this incarnation of a node and returns the registration with
 // its broker epoch. The node leads no partition before that; afterwards every partition
 // it leads has a new leader epoch.
+//
+// A node leaves b.Incarnation zero, which stands for the one in its History. In a cluster the
+// call waits for a majority until ctx ends.
 func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
-	req := RegisterBroker{Broker: b}
-	if old := m.Image().Broker(b.NodeID); old != nil {
-		req.KnownEpoch = old.Epoch
+	if b.Incarnation.IsZero() {
+		b.Incarnation = m.loop.history.Incarnation()
 	}
-	if _, err := Ask[any](ctx, m, req); err != nil {
+	if err := m.forwarder.persist(ctx, func() error {
+		req := RegisterBroker{Broker: b}
+		if old := m.Image().Broker(b.NodeID); old != nil {
+			req.KnownEpoch = old.Epoch
+		}
+		_, err := Ask[any](ctx, m, req)
+		if errors.Is(err, kerr.StaleBrokerEpoch) && m.opts.Peers != nil {
+			return inDoubtError{err} // a request of the previous incarnation came first
+		}
+		return err
+	}); err != nil {
 		return nil, err
 	}
 	registered := m.Image().Broker(b.NodeID)
@@ -171,23 +197,4 @@ func (m *Meta) FinalizeFeature(ctx context.Context, req FinalizeFeature) error {
 func (m *Meta) Propose(ctx context.Context, records ...Record) error {
 	_, err := Ask[any](ctx, m, ProposeRecords{Records: records})
 	return err
-}
-
-// Ask sends a request to the controller and returns its response.
-func Ask[T any](ctx context.Context, m *Meta, body RequestBody) (T, error) {
-	var none T
-	response, err := m.handle.Call(ctx, func(id uint64) core.Input { return Request{ID: id, Body: body} })
-	if errors.Is(err, core.ErrClosed) {
-		return none, ErrClosed
-	}
-	if err != nil {
-		return none, err
-	}
-	if rejection, ok := response.(*Error); ok {
-		return none, rejection
-	}
-	if response == nil {
-		return none, nil
-	}
-	return response.(T), nil
 }

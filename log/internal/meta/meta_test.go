@@ -67,7 +67,7 @@ func createTopic(t *testing.T, m *Meta, name string, partitions int32) *Topic {
 func TestFirstStart(t *testing.T) {
 	fs := vfstest.NewMem()
 	m := openTest(t, fs)
-	if !m.Fresh() || m.Image().ClusterID() != testID(1) || m.Image().Feature(FeatureVersion) != 1 {
+	if !m.Fresh() || m.Image().ClusterID() != testID(1) || m.Image().Feature(FeatureVersion) != LatestLevel() {
 		t.Fatalf("fresh %v, cluster %s, level %d", m.Fresh(), m.Image().ClusterID(), m.Image().Feature(FeatureVersion))
 	}
 	b := register(t, m, 1)

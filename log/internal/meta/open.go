@@ -9,28 +9,35 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// Open loads the metadata in o.Dir or bootstraps a new cluster. It returns once this member is
-// the leader and the cluster has an id and a feature level. It rejects metadata from another
-// cluster, directory or newer program, and a quorum with other voters, which it cannot reach.
-// Damaged metadata is left untouched and reported as a *DamageError.
+// Open loads the metadata in o.Dir or bootstraps a new cluster. It returns once the quorum has a
+// leader and this member has caught up with it, and waits for that until ctx ends. It rejects
+// metadata from another cluster, directory or newer program. Damaged metadata is left untouched
+// and reported as a *DamageError.
 func Open(ctx context.Context, o Options) (*Meta, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
 	log, err := openPebbleLog(o.FS, o.Dir, o.Used, o.Logger)
+	if damage, ok := errors.AsType[*DamageError](err); ok && o.Peers != nil {
+		damage.Fault = damage.Fault.InCluster()
+	}
 	if err != nil {
 		return nil, err
 	}
-	m := &Meta{opts: o, watchers: map[chan struct{}]struct{}{}, fresh: log.Fresh()}
+	m := &Meta{opts: o, watchers: map[chan struct{}]struct{}{}, fresh: log.Fresh() && !o.Joined}
+	m.forwarder = forwarder{m}
 	if err := m.start(log); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
 	if err := m.awaitCluster(ctx); err != nil {
 		return nil, errors.Join(err, m.shutdown())
 	}
+	m.loop.opened.Store(true)
 	return m, nil
 }
 
@@ -40,6 +47,12 @@ func (o *Options) setDefaults() error {
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
+	}
+	if o.Waiting == nil {
+		o.Waiting = func(string) {}
+	}
+	if o.tick == 0 {
+		o.tick = tickInterval
 	}
 	if o.Source == nil {
 		var seed [32]byte
@@ -51,54 +64,93 @@ func (o *Options) setDefaults() error {
 
 // start initializes a fresh log and starts the goroutines.
 func (m *Meta) start(log *PebbleLog) error {
-	raftID := m.opts.Directory.RaftID()
 	if m.fresh {
-		if err := log.Save(FirstWrite(raftID)); err != nil {
+		if err := log.Save(FirstWrite(m.opts.Directory.RaftID())); err != nil {
 			return fmt.Errorf("begin metadata log: %w", err)
 		}
 	}
-	member, err := NewMember(MemberOptions{RaftID: raftID, Store: log, SnapshotEvery: m.opts.snapshotEvery, Logger: m.opts.Logger})
+	member, err := restoreMember(&m.opts, log)
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(member.Voters(), []uint64{raftID}) {
-		return fmt.Errorf("the metadata in %s has the voters %x, this directory is %x: it was copied from another node, or needs a program that runs several", m.opts.Dir, member.Voters(), raftID)
-	}
-	// A single voter need not wait for the election timeout.
-	if err := member.Campaign(); err != nil {
-		return fmt.Errorf("lead metadata quorum: %w", err)
+	history, err := recordStart(member, log)
+	if err != nil {
+		return fmt.Errorf("write metadata log: %w", err)
 	}
 	m.image.Store(member.Image())
 	m.driver = core.NewDriver(core.DriverOptions{Shards: 1, MaxInFlight: maxQueued / 2, Mailbox: maxQueued / 2})
-	m.loop = &loop{member: member, log: log, meta: m, logger: m.opts.Logger, proposals: make(chan proposal, maxQueued),
-		stop: make(chan struct{}), ended: make(chan struct{}), failed: make(chan struct{}), becameLeader: make(chan struct{}), waiting: map[core.Token]func(core.Done){}}
-	m.loop.publishQuorum()
+	m.loop = newLoop(m, member, log, history)
+	if err := m.loop.checkImage(member.Image()); err != nil {
+		m.driver.Close()
+		return err
+	}
 	m.handle = m.driver.Add(0, NewController(ControllerOptions{ClusterID: m.opts.ClusterID, Source: m.opts.Source,
 		DefaultPartitions: m.opts.DefaultPartitions, MaxPartitions: m.opts.MaxPartitions}), controllerHost{m.loop})
-	go m.loop.run()
+	m.loop.goroutines.Go(m.loop.run)
+	if peers := m.opts.Peers; peers != nil {
+		m.loop.goroutines.Go(m.loop.watchdog)
+		peers.HandleStream(streamRaft, m.loop.transport.receive)
+		peers.Handle(methodRequest, m.forwarder.serve)
+		peers.Handle(methodUrgent, m.forwarder.serve)
+		peers.Handle(methodQuorum, func(context.Context, int32, []byte) ([]byte, error) { return wireCodec.Encode(m.Quorum()), nil })
+		peers.Start(m.loop.transport)
+	}
 	return nil
 }
 
-// awaitCluster waits for leadership and a bootstrapped image, then checks the cluster id.
-func (m *Meta) awaitCluster(ctx context.Context) error {
-	changed, stop := m.Watch()
-	defer stop()
-	becameLeader := m.loop.becameLeader
-	for {
-		id := m.Image().ClusterID()
-		if becameLeader == nil && !id.IsZero() {
-			return m.checkCluster(id)
-		}
-		select {
-		case <-becameLeader:
-			becameLeader = nil
-		case <-changed:
-		case <-m.loop.failed:
-			return m.loop.failure
-		case <-ctx.Done():
-			return fmt.Errorf("wait for leadership of the metadata quorum: %w", ctx.Err())
-		}
+// restoreMember returns the directory's member, with all that it knows to be committed applied.
+func restoreMember(o *Options, log *PebbleLog) (*Member, error) {
+	var incarnation ID
+	crand.Read(incarnation[:]) // never fails
+	raftID := o.Directory.RaftID()
+	member, err := NewMember(MemberOptions{RaftID: raftID, Incarnation: incarnation, Store: log, SnapshotEvery: o.snapshotEvery, Logger: o.Logger})
+	if err != nil {
+		return nil, err
 	}
+	if _, err := member.Advance(); err != nil {
+		return nil, err
+	}
+	switch members := len(member.Quorum().Members); {
+	case members > 0 && !member.soleVoter() && member.Image().roster.member(raftID) == nil:
+		return nil, fmt.Errorf("the metadata in %s has the voters %x and does not know this directory, %x: it was copied from another node", o.Dir, member.Voters(), raftID)
+	case members != 1 && o.Peers == nil:
+		return nil, fmt.Errorf("the metadata in %s belongs to a cluster of several nodes: start this node with --node-listen", o.Dir)
+	case member.soleVoter(): // it need not wait for the election timeout
+		return member, member.Campaign()
+	}
+	return member, nil
+}
+
+// recordStart adds the member's incarnation to the log's History. At level 1 there are no other
+// nodes, and the log keeps its released format.
+func recordStart(member *Member, log *PebbleLog) (History, error) {
+	im := member.Image()
+	node, _ := identify(im, member.opts.RaftID)
+	h := log.history.Begin(Stamp{member.opts.Incarnation, log.saves + 1}, im.Broker(node), member.lastIndex())
+	if im.Feature(FeatureVersion) == 1 && len(h.Starts) == 1 {
+		return h, nil
+	}
+	return h, log.Save(Write{History: &h, Sync: true})
+}
+
+// awaitCluster waits for a current, bootstrapped image, then checks the cluster id.
+func (m *Meta) awaitCluster(ctx context.Context) error {
+	if err := m.loop.await(ctx, func() bool {
+		v := m.loop.view.Load()
+		return !v.soleVoter || v.leading && !v.image.ClusterID().IsZero()
+	}); err != nil {
+		return fmt.Errorf("wait for leadership of the metadata quorum: %w", err)
+	}
+	if err := m.forwarder.persist(ctx, func() error {
+		err := Barrier(ctx, m)
+		if node, _ := identify(m.Image(), m.opts.Directory.RaftID()); err == nil && m.Image().Retired(node) {
+			return Errorf(kerr.RequestTimedOut, "node %d is retired and stops once the quorum no longer needs it", node)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	return m.checkCluster(m.Image().ClusterID())
 }
 
 func (m *Meta) checkCluster(id ID) error {
@@ -108,8 +160,8 @@ func (m *Meta) checkCluster(id ID) error {
 	return nil
 }
 
-// Close rejects further changes, waits for running ones and closes the log. It also
-// returns an earlier failure. It may be called twice.
+// Close hands over the quorum's leadership, rejects further changes and closes the log. It
+// also returns an earlier failure. It may be called twice.
 func (m *Meta) Close() error {
 	m.mu.Lock()
 	closed := m.closed
@@ -127,6 +179,7 @@ func (m *Meta) Close() error {
 
 // shutdown stops everything. After a failure it drops the close error, which adds nothing.
 func (m *Meta) shutdown() error {
+	m.loop.handOver()
 	m.driver.Close() // requests that wait get ErrClosed
 	m.loop.close()
 	err := m.loop.log.Close()
@@ -134,4 +187,22 @@ func (m *Meta) shutdown() error {
 		return nil
 	}
 	return err
+}
+
+// handOver spares the others an election timeout. A leader waits until its successor leads,
+// which may need its vote, or until that is hopeless.
+func (l *loop) handOver() {
+	l.closing.Store(true)
+	l.wake()
+	self := l.meta.opts.Directory
+	if l.meta.Quorum().Leader != self.RaftID() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), ElectionTicks*l.meta.opts.tick)
+	defer cancel()
+	_ = l.await(ctx, func() bool {
+		q := l.meta.Quorum()
+		return q.Leader != 0 && q.Leader != self.RaftID() || l.view.Load().soleVoter ||
+			!slices.ContainsFunc(q.Members, func(m QuorumMember) bool { return m.Voter && m.Reachable && m.Directory != self })
+	})
 }

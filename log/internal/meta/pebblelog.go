@@ -17,13 +17,15 @@ import (
 //
 //	f                    "millrace metadata log 1"
 //	h                    hard state: term, vote, commit as uvarints
-//	s                    snapshot: index, term, number of voters, voters as uvarints; framed image
+//	s                    snapshot: index, term, members as uvarints; framed image
+//	i                    incarnations, from level 2; see History
 //	n                    number of synced saves as uvarint; see mark
 //	e | index 8 bytes    entry: term, type as uvarints; framed batch of records
 var (
 	keyFormat    = []byte("f")
 	keyHardState = []byte("h")
 	keySnapshot  = []byte("s")
+	keyHistory   = []byte("i")
 	keySaves     = []byte("n")
 )
 
@@ -36,10 +38,13 @@ const logFormat = "millrace metadata log 1"
 // since the snapshot and some before it; Member bounds their number.
 type PebbleLog struct {
 	*raft.MemoryStorage
-	db     *pebble.DB
-	failed *pebbleLogger
-	saves  uint64 // total number of synced saves
-	mark   *mark
+	db      *pebble.DB
+	failed  *pebbleLogger
+	saves   uint64 // total number of synced saves
+	mark    *mark
+	files   *retryFS
+	history History // as found on disk
+	broken  bool    // Pebble has panicked and may hold its locks
 }
 
 // openPebbleLog opens the log in dir, creating it unless mustExist is set. A damaged
@@ -70,7 +75,7 @@ func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log in %s: %w", dir, err)
 	}
-	l := &PebbleLog{MemoryStorage: raft.NewMemoryStorage(), db: db, failed: failed, saves: found.saves}
+	l := &PebbleLog{MemoryStorage: raft.NewMemoryStorage(), db: db, failed: failed, saves: found.saves, files: files, history: found.history}
 	if l.mark, err = openMark(fsys, dir, l.saves, logger); err == nil {
 		err = found.write.ApplyTo(l.MemoryStorage)
 	}
@@ -89,7 +94,7 @@ func pebbleOptions(fsys pebblefs.FS, logger *pebbleLogger) (o *pebble.Options, r
 	}, cache.Unref
 }
 
-// Fresh reports whether nothing was ever saved.
+// Fresh reports whether the log has no snapshot yet.
 func (l *PebbleLog) Fresh() bool {
 	s, err := l.Snapshot()
 	return err == nil && raft.IsEmptySnap(s)
@@ -105,9 +110,12 @@ func (l *PebbleLog) Save(w Write) error {
 	if w.HardState != nil {
 		batch.Set(keyHardState, frame(encodeHardState(w.HardState)), nil)
 	}
+	if w.History != nil {
+		batch.Set(keyHistory, frame(encodeHistory(*w.History)), nil)
+	}
 	if w.Snapshot != nil {
 		batch.Set(keySnapshot, frame(encodeSnapshot(w.Snapshot)), nil)
-		if last, _ := l.LastIndex(); w.Snapshot.GetMetadata().GetIndex() > last {
+		if replacesLog(l.MemoryStorage, w.Snapshot) {
 			batch.DeleteRange(entryKey(0), entryKey(1<<64-1), nil)
 		}
 	}
@@ -129,13 +137,25 @@ func (l *PebbleLog) Save(w Write) error {
 		l.saves++
 		batch.Set(keySaves, frame(binary.AppendUvarint(nil, l.saves)), nil)
 	}
-	if err := errors.Join(batch.Commit(options), l.failed.err()); err != nil {
+	if err := l.commit(batch, options); err != nil {
 		return err
 	}
 	if w.Sync {
 		l.mark.set(l.saves)
 	}
 	return w.ApplyTo(l.MemoryStorage)
+}
+
+// commit turns Pebble's panic when it cannot start its next write-ahead log into an error.
+func (l *PebbleLog) commit(batch *pebble.Batch, o *pebble.WriteOptions) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			l.broken = true
+			l.failed.Fatalf("%v", p)
+		}
+		err = errors.Join(err, l.failed.err())
+	}()
+	return batch.Commit(o)
 }
 
 // ApplyTo applies w to the MemoryStorage from which a store serves raft's reads.
@@ -159,13 +179,19 @@ func (w Write) ApplyTo(to *raft.MemoryStorage) error {
 	return nil
 }
 
-// rememberSnapshot stores s. A local snapshot keeps the log; one ahead of the log replaces it.
+// replacesLog reports whether a log lacks the last entry of s. A deposed leader's log can reach
+// beyond the snapshot that it receives, with entries that were never committed.
+func replacesLog(log *raft.MemoryStorage, s *raftpb.Snapshot) bool {
+	term, err := log.Term(s.GetMetadata().GetIndex())
+	return err != nil || term != s.GetMetadata().GetTerm()
+}
+
+// rememberSnapshot stores s.
 func rememberSnapshot(to *raft.MemoryStorage, s *raftpb.Snapshot) error {
-	index := s.GetMetadata().GetIndex()
-	if last, _ := to.LastIndex(); index > last {
+	if replacesLog(to, s) {
 		return to.ApplySnapshot(s)
 	}
-	_, err := to.CreateSnapshot(index, s.GetMetadata().GetConfState(), s.GetData())
+	_, err := to.CreateSnapshot(s.GetMetadata().GetIndex(), s.GetMetadata().GetConfState(), s.GetData())
 	return err
 }
 
@@ -174,7 +200,10 @@ func (l *PebbleLog) Err() error { return l.failed.err() }
 
 // Close closes the database.
 func (l *PebbleLog) Close() error {
-	err := l.db.Close()
+	var err error
+	if !l.broken {
+		err = l.db.Close()
+	}
 	if l.mark != nil {
 		err = errors.Join(err, l.mark.close())
 	}

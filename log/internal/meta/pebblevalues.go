@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -33,21 +34,51 @@ func decodeSaves(b []byte) (uint64, error) {
 	return saves, d.err
 }
 
+// severalMembers precedes a snapshot's members unless there is only one. A level 1 program
+// reads it as no voters and an image of version 2, and asks for a newer program.
+const severalMembers = "\x00\x02"
+
 func encodeSnapshot(s *raftpb.Snapshot) []byte {
 	var e encoder
 	meta := s.GetMetadata()
 	e.uvarint(meta.GetIndex())
 	e.uvarint(meta.GetTerm())
-	encodeList(&e, meta.GetConfState().GetVoters(), e.uvarint)
+	conf := meta.GetConfState()
+	lists := [][]uint64{conf.GetVoters()}
+	if len(conf.GetVoters())+len(conf.GetLearners())+len(conf.GetVotersOutgoing()) > 1 {
+		e.b = append(e.b, severalMembers...)
+		lists = append(lists, conf.GetLearners(), conf.GetVotersOutgoing(), conf.GetLearnersNext())
+	}
+	for _, list := range lists {
+		encodeList(&e, list, e.uvarint)
+	}
 	return append(e.b, s.GetData()...)
 }
 
 func decodeSnapshot(b []byte) (*raftpb.Snapshot, error) {
 	d := decoder{b: b}
 	index, term := d.uvarint(), d.uvarint()
-	voters := decodeList(&d, 1, d.uvarint)
-	return &raftpb.Snapshot{Data: d.b, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term,
-		ConfState: &raftpb.ConfState{Voters: voters}}}, d.err
+	list := func() []uint64 { return decodeList(&d, 1, d.uvarint) }
+	var several bool
+	d.b, several = bytes.CutPrefix(d.b, []byte(severalMembers))
+	conf := &raftpb.ConfState{Voters: list()}
+	if several {
+		conf.Learners, conf.VotersOutgoing, conf.LearnersNext = list(), list(), list()
+	}
+	return &raftpb.Snapshot{Data: d.b, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, d.err
+}
+
+func encodeHistory(h History) []byte {
+	var e encoder
+	e.uvarint(h.Since)
+	encodeList(&e, h.Starts, func(s Stamp) { e.id(s.Incarnation); e.uvarint(s.Saves) })
+	return e.b
+}
+
+func decodeHistory(b []byte) (History, error) {
+	d := decoder{b: b}
+	h := History{Since: d.uvarint(), Starts: decodeList(&d, 17, func() Stamp { return Stamp{d.id(), d.uvarint()} })}
+	return h, d.err
 }
 
 func encodeLogEntry(e *raftpb.Entry) []byte {

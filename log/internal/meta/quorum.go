@@ -1,47 +1,158 @@
 package meta
 
-import "slices"
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
 
-// Quorum is the state of the metadata quorum as this member sees it.
+	"go.etcd.io/raft/v3"
+)
+
+// Quorum is the state of the metadata quorum as one member sees it.
 type Quorum struct {
-	// Leader is the leader's raft id, or 0 if unknown.
-	Leader uint64
+	// Leader is the leader's raft id, or 0 if unknown; LeaderNode is its node id, or -1.
+	Leader     uint64
+	LeaderNode int32
 	// Term increases with every election.
 	Term uint64
 	// Committed is the commit index and Last the index of this member's last entry.
 	Committed, Last uint64
-	// Voters are the raft ids of the members that have a vote.
-	Voters []uint64
+	// Voters are the raft ids of the members that have a vote. During a change they are the
+	// new voters, and Outgoing are the old ones; a commit then needs a majority of each.
+	Voters, Outgoing []uint64
+	// Members are the voters and learners in node id order.
+	Members []QuorumMember
+	// Stalled means that a write to this member's log does not return, and DiskFull that it
+	// is waiting for space. The other fields are then out of date.
+	Stalled, DiskFull bool
 }
 
-// Quorum returns the state of the metadata quorum as of the latest image.
-func (m *Meta) Quorum() Quorum { return *m.loop.quorum.Load() }
+// QuorumMember is a voter or a learner.
+type QuorumMember struct {
+	// NodeID is -1 for a first node that has never registered.
+	NodeID    int32
+	Directory ID
+	Voter     bool
+	// Reachable means that it was heard lately. Learners do not hear each other.
+	Reachable bool
+	// Silence is the time since it was heard, or negative if unknown.
+	Silence time.Duration
+	// Match is the index of its last entry, or 0 if unknown. Only the leader knows the others'.
+	Match uint64
+}
 
-// publishQuorum publishes the member's view if it changed. It runs on the loop's goroutine.
-func (l *loop) publishQuorum() {
-	q := l.member.Quorum()
-	if old := l.quorum.Load(); old != nil && old.Leader == q.Leader && old.Term == q.Term &&
-		old.Committed == q.Committed && old.Last == q.Last && slices.Equal(old.Voters, q.Voters) {
-		return
+// Err returns nil if the member knows a leader, and otherwise the reason for an operator.
+func (q Quorum) Err() error {
+	switch {
+	case q.DiskFull:
+		return errors.New("this node cannot write its metadata log because the disk is full: free some space")
+	case q.Stalled:
+		return errors.New("a write to this node's metadata log does not return: check the disk")
+	case q.Leader != raft.None:
+		return nil
+	case len(q.Voters) == 0:
+		return errors.New("this node has not received the cluster's metadata yet: check that the other nodes run and can reach its node address")
 	}
-	l.quorum.Store(&q)
+	if err := q.checkMajority(); err != nil {
+		return err
+	}
+	return errors.New("no leader of the metadata is known yet")
+}
+
+// checkMajority returns an error unless enough voters are reachable to elect a leader.
+func (q Quorum) checkMajority() error {
+	for _, voters := range [][]uint64{q.Voters, q.Outgoing} {
+		var missing []int32
+		for _, m := range q.Members {
+			if !m.Reachable && slices.Contains(voters, m.Directory.RaftID()) {
+				missing = append(missing, m.NodeID)
+			}
+		}
+		if reachable := len(voters) - len(missing); len(missing) > 0 && reachable <= len(voters)/2 {
+			return fmt.Errorf("the metadata quorum has no majority, with %d of %d voters reachable: start or reconnect the nodes %v, or see \"millrace cluster recover\" if they are lost for good",
+				reachable, len(voters), missing)
+		}
+	}
+	return nil
+}
+
+func (q Quorum) member(node int32) (QuorumMember, bool) {
+	if i := slices.IndexFunc(q.Members, func(m QuorumMember) bool { return m.NodeID == node }); i >= 0 {
+		return q.Members[i], true
+	}
+	return QuorumMember{}, false
+}
+
+// nodes returns the node ids of the voters, or of the learners.
+func (q Quorum) nodes(voters bool) (ids []int32) {
+	for _, m := range q.Members {
+		if m.Voter == voters {
+			ids = append(ids, m.NodeID)
+		}
+	}
+	return ids
+}
+
+// Quorum returns this member's view of the quorum. It never blocks.
+func (m *Meta) Quorum() Quorum {
+	q := m.loop.view.Load().Quorum
+	if m.loop.stalled.Load() {
+		q.Leader, q.LeaderNode, q.Stalled, q.DiskFull = raft.None, -1, true, m.loop.log.files.full.Load() > 0
+	}
+	return q
+}
+
+// DescribeQuorum returns the leader's view of the quorum, which has every member's progress,
+// or m's own if no leader answers.
+func DescribeQuorum(ctx context.Context, m *Meta) Quorum {
+	own := m.Quorum()
+	if own.LeaderNode < 0 || own.Leader == m.opts.Directory.RaftID() {
+		return own
+	}
+	ctx, cancel := context.WithTimeout(ctx, silenceTicks*tickInterval)
+	defer cancel()
+	var q Quorum
+	if b, err := m.opts.Peers.Call(ctx, own.LeaderNode, methodQuorum, nil); err != nil || wireCodec.Decode(b, &q) != nil {
+		return own
+	}
+	return q
 }
 
 // Quorum returns the member's view of its quorum.
 func (m *Member) Quorum() Quorum {
 	s := m.raw.BasicStatus()
-	q := Quorum{Leader: s.Lead, Term: s.HardState.GetTerm(), Committed: s.HardState.GetCommit(), Voters: m.Voters()}
-	// Every other operation already reports an unreadable log.
-	q.Last, _ = m.opts.Store.LastIndex()
+	q := Quorum{Leader: s.Lead, LeaderNode: -1, Term: s.HardState.GetTerm(), Committed: s.HardState.GetCommit(),
+		Last: m.lastIndex(), Voters: m.Voters(), Outgoing: m.conf.GetVotersOutgoing()}
+	for id, match := range m.matches() {
+		qm := QuorumMember{Voter: slices.Contains(q.Voters, id), Reachable: m.contacts.reachable(id), Silence: -1, Match: match}
+		qm.NodeID, qm.Directory = identify(m.image, id)
+		if at, ok := m.contacts.heard[id]; ok {
+			qm.Silence = time.Duration(m.contacts.now-at) * tickInterval
+		}
+		if id == m.opts.RaftID {
+			qm.Reachable, qm.Silence, qm.Match = true, 0, q.Last
+		}
+		if id == q.Leader {
+			q.LeaderNode = qm.NodeID
+		}
+		q.Members = append(q.Members, qm)
+	}
+	slices.SortFunc(q.Members, func(a, b QuorumMember) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return q
 }
 
-// NodeOf returns the broker whose data directory has the raft id, if one is registered.
-func (im *Image) NodeOf(raftID uint64) (*Broker, bool) {
-	for b := range im.Brokers() {
+// identify returns the node and directory that have a raft id; the node is -1 if unknown.
+func identify(im *Image, raftID uint64) (node int32, directory ID) {
+	if n := im.roster.member(raftID); n != nil {
+		return n.NodeID, n.Directory
+	}
+	for b := range im.Brokers() { // a lone node has no Node record
 		if b.Directory.RaftID() == raftID {
-			return b, true
+			return b.NodeID, b.Directory
 		}
 	}
-	return nil, false
+	return -1, ID{}
 }

@@ -49,7 +49,7 @@ func init() {
 	registerRequest[CreateACLs, []error](0)
 	registerRequest[DeleteACLs, []ACLDeletion](0)
 	registerRequest[ProposeRecords, any](0)
-	registerRequest[RegisterBroker, any](0)
+	registerRequest[RegisterBroker, any](idempotent)
 	registerRequest[MarkOpened, any](idempotent)
 	registerRequest[FinalizeFeature, any](idempotent)
 	registerRequest[AllocateProducerIDs, ProducerIDs](idempotent) // a lost block is never used

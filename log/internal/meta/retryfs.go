@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
@@ -14,15 +15,23 @@ import (
 // retryFS retries opens while the process is out of file descriptors, which blocks metadata
 // changes. Pebble would panic if it could not create its next write-ahead log, although the
 // disk is healthy. While the database is opening, errors fail the start instead.
+//
+// In a cluster it also waits for disk space. Pebble cannot continue after a failed write, but a
+// blocked one only takes the node out of the quorum until it returns. A sync is never retried.
 type retryFS struct {
 	pebblefs.FS
 	logger *slog.Logger
 	opened atomic.Bool
+
+	waitForSpace, closing atomic.Bool
+	full                  atomic.Int32 // the number of calls that are waiting for space
 }
 
 const (
 	// retryInterval is the pause between attempts to open a file.
 	retryInterval = 10 * time.Millisecond
+	// spaceInterval is the pause between attempts to write to a full disk.
+	spaceInterval = 100 * time.Millisecond
 	// retryLogInterval is how often a continuing shortage is logged.
 	retryLogInterval = 10 * time.Second
 )
@@ -43,7 +52,46 @@ func (p *retryFS) retry(open func() (pebblefs.File, error)) (pebblefs.File, erro
 }
 
 func (p *retryFS) Create(name string, c pebblefs.DiskWriteCategory) (pebblefs.File, error) {
-	return p.retry(func() (pebblefs.File, error) { return p.FS.Create(name, c) })
+	var f pebblefs.File
+	if err := p.withSpace(func() (err error) {
+		f, err = p.retry(func() (pebblefs.File, error) { return p.FS.Create(name, c) })
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return retryFile{f, p}, nil
+}
+
+// withSpace repeats write while the disk is full.
+func (p *retryFS) withSpace(write func() error) error {
+	err := write()
+	if diskFull(err) {
+		p.full.Add(1)
+		defer p.full.Add(-1)
+	}
+	for ; diskFull(err) && p.waitForSpace.Load() && !p.closing.Load(); err = write() {
+		time.Sleep(spaceInterval)
+	}
+	return err
+}
+
+func diskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// retryFile is a file whose writes wait for space.
+type retryFile struct {
+	pebblefs.File
+	fs *retryFS
+}
+
+func (f retryFile) Write(b []byte) (written int, err error) {
+	err = f.fs.withSpace(func() error {
+		n, err := f.File.Write(b[written:])
+		written += n
+		return err
+	})
+	return written, err
 }
 
 func (p *retryFS) Open(name string, opts ...pebblefs.OpenOption) (pebblefs.File, error) {
@@ -58,14 +106,10 @@ func (p *retryFS) OpenDir(name string) (pebblefs.File, error) {
 	return p.retry(func() (pebblefs.File, error) { return p.FS.OpenDir(name) })
 }
 
-// ReuseForWrite creates a new file if the old one cannot be opened. The call cannot
-// simply be retried, because the rename may already have happened.
+// ReuseForWrite creates a new file, which Pebble's contract allows and which can be retried.
 func (p *retryFS) ReuseForWrite(oldname, newname string, c pebblefs.DiskWriteCategory) (pebblefs.File, error) {
-	f, err := p.FS.ReuseForWrite(oldname, newname, c)
-	if !vfs.OutOfFiles(err) || !p.opened.Load() {
-		return f, err
-	}
-	if err := p.FS.Remove(oldname); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	// Removing syncs the directory, which takes a file descriptor.
+	if _, err := p.retry(func() (pebblefs.File, error) { return nil, p.FS.Remove(oldname) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	return p.Create(newname, c)

@@ -2,11 +2,9 @@ package replica
 
 import (
 	"context"
-	crand "crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -135,10 +133,8 @@ func (m *Manager) register(ctx context.Context) error {
 	if !clean {
 		previous = -1
 	}
-	var seed [32]byte
-	crand.Read(seed[:]) // never fails
 	m.broker, err = m.o.Meta.RegisterBroker(ctx, meta.Broker{
-		NodeID: m.o.NodeID, Directory: identity.DirectoryID, Incarnation: meta.NewID(rand.New(rand.NewChaCha8(seed))),
+		NodeID: m.o.NodeID, Directory: identity.DirectoryID,
 		PreviousEpoch: previous, Rack: m.o.Rack, Listeners: m.o.Listeners, Features: meta.SupportedFeatures(), SyncPolicy: m.o.SyncPolicy,
 	})
 	if err != nil {

@@ -1,0 +1,157 @@
+package meta
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/log/internal/peer"
+)
+
+// ErrOldCopy means that the cluster has seen a later state of a data directory.
+var ErrOldCopy = errors.New("the data directory is an old copy")
+
+// oldCopy explains ErrOldCopy to the operator.
+func oldCopy(evidence string) error {
+	return fmt.Errorf("%w (%s): start the node on its current directory, or move this one away, join with a new invitation and remove the old node id with \"millrace cluster retire --dead\"",
+		ErrOldCopy, evidence)
+}
+
+// maxStarts bounds a History, which is part of every hello.
+const maxStarts = 256
+
+// A Stamp names a state of a metadata log: the number of its synced saves, and the incarnation
+// that made the last one.
+type Stamp struct {
+	Incarnation ID
+	Saves       uint64
+}
+
+// History lists the starts of a data directory. It tells the directory from an old copy.
+//
+// A restored backup has the right ids, but has forgotten votes, entries and records that it
+// acknowledged. Raft panics on such a member or silently loses commits. Comparing counters is
+// not enough, because a copy's counters catch up as it is restarted. So:
+//
+//  1. Each start syncs a Stamp with a random incarnation before the node talks to another.
+//  2. Every raft message carries the sender's Stamp, and the registration its incarnation.
+//  3. A node refuses another whose History lacks a Stamp or registration that it has seen.
+//
+// Registrations are durable and expose a copy taken before the last start. Stamps are kept in
+// memory and also expose one taken since. A copy passes with a node that has seen neither.
+type History struct {
+	// Since is the log index up to which registrations may predate Starts.
+	Since uint64
+	// Starts holds the first Stamp of each incarnation, oldest first.
+	Starts []Stamp
+}
+
+// Begin returns h with another start. registered is the directory's committed registration or
+// nil, and last is the index of its last log entry.
+func (h History) Begin(start Stamp, registered *Broker, last uint64) History {
+	h.Starts = append(slices.Clone(h.Starts), start)
+	switch i := h.find(registered); {
+	case len(h.Starts) == 1:
+		h.Since = last
+	case len(h.Starts) <= maxStarts:
+	case i > 0:
+		h.Since, h.Starts = uint64(registered.Epoch), h.Starts[i:]
+	default:
+		// None of these starts has registered. Others have most likely seen the first or last ones.
+		h.Starts = slices.Delete(h.Starts, maxStarts/2, maxStarts/2+1)
+	}
+	return h
+}
+
+// Incarnation returns the incarnation of the latest start.
+func (h History) Incarnation() ID { return h.Starts[len(h.Starts)-1].Incarnation }
+
+// Check returns ErrOldCopy if the node's registration, which may be nil, is not h's own.
+func (h History) Check(b *Broker) error {
+	if b != nil && uint64(b.Epoch) > h.Since && h.find(b) < 0 {
+		return oldCopy(fmt.Sprintf("node %d has been started since it was taken", b.NodeID))
+	}
+	return nil
+}
+
+// find returns the position of the start that made a registration, or -1.
+func (h History) find(b *Broker) int {
+	return slices.IndexFunc(h.Starts, func(s Stamp) bool { return b != nil && s.Incarnation == b.Incarnation })
+}
+
+// includes reports whether the directory may have been in that state.
+func (h History) includes(seen Stamp) bool {
+	for _, start := range slices.Backward(h.Starts) {
+		if start.Saves <= seen.Saves {
+			return start.Incarnation == seen.Incarnation
+		}
+	}
+	return true
+}
+
+// Greeting is what a member tells another before any raft message.
+type Greeting struct {
+	History History
+	// Recoveries and RecoveredFrom are Count and NodeID of the latest Recovery.
+	Recoveries, RecoveredFrom int32
+}
+
+// NewGreeting returns the Greeting of a member with that history and image.
+func NewGreeting(h History, im *Image) Greeting {
+	return Greeting{History: h, Recoveries: im.roster.recovery.Count, RecoveredFrom: im.roster.recovery.NodeID}
+}
+
+// Witness decides which nodes a member talks to. The zero value is ready, and it is safe for
+// concurrent use.
+type Witness struct {
+	mu   sync.Mutex
+	seen map[int32]Stamp
+}
+
+// Saw records the Stamp of a node's message.
+func (w *Witness) Saw(node int32, s Stamp) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.seen == nil {
+		w.seen = map[int32]Stamp{}
+	}
+	if s.Saves > w.seen[node].Saves {
+		w.seen[node] = s
+	}
+}
+
+// Admit returns nil if a member with this image and quorum may talk to the other node. It
+// admits an unknown node, which may have joined while this member was away.
+func (w *Witness) Admit(im *Image, q Quorum, other Node, g Greeting) *peer.Rejection {
+	id, recovery := other.NodeID, im.roster.recovery
+	_, inQuorum := q.member(id)
+	switch known, _ := im.roster.nodes.get(id); {
+	case g.Recoveries > recovery.Count:
+		return nil // the operator has chosen its metadata over this member's
+	case g.Recoveries == recovery.Count && g.RecoveredFrom != recovery.NodeID:
+		return &peer.Rejection{Reason: fmt.Sprintf("the cluster was recovered twice, from node %d and from node %d: stop one of them, and join its machine with an empty data directory",
+			recovery.NodeID, g.RecoveredFrom)}
+	case im.roster.lost(id):
+		return final("the cluster was recovered without node %d: move its data directory away and join with a new invitation", id)
+	case known != nil && known.Directory != other.Directory:
+		return final("node %d has the data directory %s, not %s: join with an empty directory and a new invitation", id, known.Directory, other.Directory)
+	case im.Retired(id) && !inQuorum:
+		r := final("node %d was retired: to use its machine again, join with an empty data directory and a new invitation", id)
+		r.Retired = true
+		return r
+	}
+	if err := g.History.Check(im.Broker(id)); err != nil {
+		return final("%v", err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !g.History.includes(w.seen[id]) {
+		return final("%v", oldCopy(fmt.Sprintf("node %d has written metadata since it was taken", id)))
+	}
+	return nil
+}
+
+func final(format string, args ...any) *peer.Rejection {
+	return &peer.Rejection{Reason: fmt.Sprintf(format, args...), Final: true}
+}

@@ -1,0 +1,129 @@
+package meta
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// stallTicks is how long the loop may be blocked before the node withdraws. The other voters
+// have elected a new leader by then.
+const stallTicks = 3 * ElectionTicks
+
+// view is the state of a Member that its loop publishes to other goroutines. It is immutable.
+type view struct {
+	Quorum
+	image     *Image
+	leading   bool // the controller has been sent its Lead
+	soleVoter bool
+	confirmed uint64 // see Member.Confirmed
+}
+
+// signal wakes all goroutines that wait for the next event. The zero value is ready.
+type signal struct {
+	mu sync.Mutex
+	ch chan struct{}
+}
+
+func (s *signal) next() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ch == nil {
+		s.ch = make(chan struct{})
+	}
+	return s.ch
+}
+
+func (s *signal) fire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ch != nil {
+		close(s.ch)
+		s.ch = nil
+	}
+}
+
+// publish replaces the view. It runs on the loop's goroutine.
+func (l *loop) publish() {
+	m := l.member
+	v := &view{Quorum: m.Quorum(), image: m.Image(), leading: m.leading, soleVoter: m.soleVoter(), confirmed: m.Confirmed()}
+	l.log.files.waitForSpace.Store(len(v.Members) > 1)
+	old := l.view.Swap(v)
+	if old == nil {
+		return
+	}
+	if v.image != old.image || v.Leader != old.Leader || v.leading != old.leading || v.confirmed != old.confirmed {
+		l.changed.fire()
+	}
+	if len(v.Members) > 1 || len(old.Members) > 1 {
+		l.logChanges(old, v)
+	}
+}
+
+func (l *loop) logChanges(old, v *view) {
+	if !slices.Equal(old.Voters, v.Voters) || len(old.Members) != len(v.Members) {
+		l.logger.Info("the members of the metadata quorum changed", "voters", v.nodes(true), "learners", v.nodes(false))
+	}
+	switch {
+	case v.LeaderNode >= 0 && (v.Term != l.loggedTerm || l.loggedMinority):
+		l.loggedTerm, l.loggedMinority = v.Term, false
+		l.logger.Info("the metadata quorum has a leader", "leader", v.LeaderNode, "term", v.Term)
+	case v.LeaderNode < 0 && l.loggedTerm > 0 && !l.loggedMinority && !l.closing.Load():
+		if err := v.checkMajority(); err != nil {
+			l.loggedMinority = true
+			l.logger.Error("metadata changes and partition elections are suspended", "error", err)
+		}
+	}
+}
+
+// await returns nil once done returns true. It calls done after every change of the image or
+// the leader, and once a tick.
+func (l *loop) await(ctx context.Context, done func() bool) error {
+	for {
+		changed := l.changed.next()
+		if done() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-time.After(l.meta.opts.tick):
+		case <-l.failed:
+			return l.failure
+		case <-l.stop:
+			return ErrClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// watchdog withdraws the node while the loop is blocked in a write. The goroutine that syncs
+// also ticks raft, so a leader with a stuck disk would never notice that it was replaced. It
+// counts its own ticks, so a pause of the whole process is not a stall.
+func (l *loop) watchdog() {
+	ticker := time.NewTicker(l.meta.opts.tick)
+	defer ticker.Stop()
+	var last *view
+	for blocked := 0; ; {
+		select {
+		case <-ticker.C:
+		case <-l.failed:
+			return
+		case <-l.stop:
+			return
+		}
+		// Every turn of the loop publishes a new view.
+		if v := l.view.Load(); v != last || len(v.Members) < 2 {
+			last, blocked = v, 0
+			if l.stalled.Swap(false) {
+				l.logger.Info("the metadata log is writable again; this node returns to the quorum")
+			}
+		} else if blocked++; blocked == stallTicks {
+			l.stalled.Store(true)
+			l.meta.handle.Deliver(Resign{})
+			l.resigned.Store(true) // after the Resign, so that the next Lead follows it
+			l.logger.Error("this node stops its heartbeats until it can write metadata again", "error", l.meta.Quorum().Err())
+		}
+	}
+}
