@@ -66,6 +66,7 @@ func newCluster(t testing.TB, size int, change ...func(*Options)) *testCluster {
 // shortTimings lets a cluster notice failures quickly, yet ride out the stalls of a busy machine.
 func shortTimings(o *Options) {
 	o.Cluster.timeout = 2 * time.Second
+	o.Cluster.timing = meta.Timing{HeartbeatInterval: 100 * time.Millisecond, SessionTimeout: 2 * time.Second, StuckSync: time.Second}
 }
 
 // add starts a new node, which founds or joins the cluster, and returns its id.
@@ -284,7 +285,7 @@ func (c *testCluster) awaitFormed() {
 	voters := min(5, size-1+size%2)
 	c.awaitOnAll(fmt.Sprint(voters, " voters"), func(n *Node) bool { return len(n.meta.Quorum().Voters) == voters })
 	c.awaitPartitions("replicas of the internal topics", func(t *meta.Topic, p *meta.Partition) bool {
-		return !t.Internal || len(p.Replicas) >= min(3, size)
+		return !t.Internal || len(p.Replicas) >= min(3, size) && p.Target == nil
 	})
 	c.awaitInSync()
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/meta"
 )
 
 // ClusterOptions makes a node part of a cluster; see docs/cluster.md. With the zero value, a
@@ -35,6 +37,7 @@ type ClusterOptions struct {
 	timeout  time.Duration
 	now      func() time.Time
 	retryFor time.Duration
+	timing   meta.Timing
 }
 
 func (o *ClusterOptions) setDefaults() {

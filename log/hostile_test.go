@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/broker"
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -35,7 +36,7 @@ var peak atomic.Uint64
 // mutate is a frame that begins as a request and is then damaged as a fuzzer would:
 // lengths and counts made large, bytes flipped, parts cut or repeated.
 func mutate(rng *rand.Rand) []byte {
-	ranges := broker.Ranges(1)
+	ranges := broker.Ranges(meta.LatestLevel())
 	r := ranges[rng.IntN(len(ranges))]
 	version := r.Min + int16(rng.IntN(int(r.Max-r.Min)+2)) // one above the range too
 	req := kmsg.RequestForKey(r.Key)

@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/group"
+	"github.com/millrace/millrace/log/internal/heartbeat"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -58,7 +59,9 @@ type Node struct {
 	broker   *broker.Broker
 
 	membership membership
-	peers      *peer.Network // nil on a lone node
+	peers      *peer.Network     // nil on a lone node
+	heartbeats *heartbeat.Sender // likewise
+	clock      heartbeat.Clock
 
 	failure           chan error            // gets the first failure of the disk, once
 	failed            atomic.Pointer[error] // that failure
@@ -84,6 +87,7 @@ func (n *Node) ClusterID() string { return n.meta.Image().ClusterID().String() }
 
 // Close shuts the node down and marks the shutdown as clean, so that the next start skips
 // recovery. Requests in flight may finish until ctx ends; later calls fail with ErrClosed.
+// A member of a cluster first hands its partitions to other nodes, for 30 s at most.
 // Close is idempotent and safe after a partial Open. A failed node is closed as far as
 // possible, and Close returns ErrFailed.
 func (n *Node) Close(ctx context.Context) error {
@@ -94,7 +98,8 @@ func (n *Node) Close(ctx context.Context) error {
 
 // close stops the components in the reverse order of open. Each needs the later ones:
 //
-//  1. The broker drains, and aborts the remaining connections when ctx ends.
+//  1. Other nodes take over the partitions. Then the broker drains, and aborts the
+//     remaining connections when ctx ends.
 //  2. Leader changes stop reaching the coordinators.
 //  3. The transaction coordinator closes, then the group coordinator.
 //  4. The driver of their cores stops.
@@ -104,6 +109,7 @@ func (n *Node) Close(ctx context.Context) error {
 //     unlocks the directory.
 func (n *Node) close(ctx context.Context) error {
 	var errs []error
+	n.handOver(ctx)
 	if n.broker != nil {
 		n.broker.Drain(ctx)
 	}

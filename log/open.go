@@ -87,7 +87,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,
 		DefaultPartitions: n.opts.DefaultPartitions, MaxPartitions: n.opts.MaxPartitions,
-		Peers: n.peers, Joined: n.membership.joined(), Waiting: n.opts.Cluster.Waiting,
+		Peers: n.peers, Joined: n.membership.joined(), Waiting: n.opts.Cluster.Waiting, Timing: n.opts.Cluster.timing,
 		Logger: n.opts.Logger, Fatal: fatal,
 	})
 	if err != nil {
@@ -102,6 +102,9 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	})
 	if err != nil {
 		return fmt.Errorf("open partitions: %w", err)
+	}
+	if err := n.startHeartbeats(ctx); err != nil {
+		return err
 	}
 	n.openCoordinators()
 	if err := n.openBroker(); err != nil {

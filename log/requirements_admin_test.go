@@ -97,6 +97,7 @@ var adminRequirements = []requirement{
 		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: "orders", Partitions: []int32{0}})
 		return req
 	}},
+	{key: 64, needs: []need{{onCluster(acl.Alter)}}, request: func(*rights) kmsg.Request { return kmsg.NewPtrUnregisterBrokerRequest() }},
 	{key: 65, needs: []need{{onTxn(acl.Describe)}}, request: func(*rights) kmsg.Request {
 		req := kmsg.NewPtrDescribeTransactionsRequest()
 		req.TransactionalIDs = []string{"tx"}

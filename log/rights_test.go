@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/broker"
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 )
 
@@ -205,7 +206,7 @@ func TestEveryKeyHasRights(t *testing.T) {
 	for _, q := range requirements {
 		known[q.key] = true
 	}
-	for _, served := range broker.Ranges(1) {
+	for _, served := range broker.Ranges(meta.LatestLevel()) {
 		if _, free := withoutRights[served.Key]; known[served.Key] == free {
 			t.Errorf("%s (%d): in the table of rights: %v, free for everybody: %v", kmsg.NameForKey(served.Key), served.Key, known[served.Key], free)
 		}

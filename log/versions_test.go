@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/broker"
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -14,7 +15,7 @@ import (
 func TestEveryKeyIsAnsweredInEveryVersion(t *testing.T) {
 	_, addr := newNode(t)
 	createTopic(t, addr, "t", 1, nil)
-	for _, r := range broker.Ranges(1) {
+	for _, r := range broker.Ranges(meta.LatestLevel()) {
 		t.Run(kmsg.NameForKey(r.Key), func(t *testing.T) {
 			w := dial(t, addr)
 			for v := max(r.Min, map[int16]int16{0: 3}[r.Key]); v <= r.Max; v++ {

@@ -53,6 +53,7 @@ var Layers = []Placement{
 	{"log/internal/coord/coordtest", 25},
 	{"log/internal/coord", 24},
 	{"log/internal/join", 23},
+	{"log/internal/heartbeat", 23},
 	{"log/internal/replica", 23},
 	{"log/internal/meta", 22}, // a replica opens what the metadata image names
 	{"log/internal/storage", 21},

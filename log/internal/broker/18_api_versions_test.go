@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 )
 
@@ -73,7 +74,7 @@ func TestApiVersionsInEveryVersion(t *testing.T) {
 // files of the keys.
 func TestApiVersionsMinimums(t *testing.T) {
 	want := map[int16]int16{0: 0, 11: 0, 1: 4, 2: 1, 3: 0, 10: 0, 18: 0, 23: 2}
-	for _, r := range Ranges(1) {
+	for _, r := range Ranges(meta.LatestLevel()) {
 		if lowest, ok := want[r.Key]; ok && r.Min != lowest {
 			t.Errorf("%s is advertised from %d, not %d", kmsg.NameForKey(r.Key), r.Min, lowest)
 		}

@@ -20,7 +20,7 @@ func init() {
 			{1, "the type of the election; an error code for the whole response"},
 			{2, "flexible"},
 		},
-		deviations: []string{"A partition has one replica, which leads: every election is answered ELECTION_NOT_NEEDED."},
+		deviations: []string{"Preferred leaders return by themselves a few seconds after their node is in sync. An unclean election prefers the last leader."},
 	}, electLeaders)
 }
 
@@ -30,73 +30,64 @@ const (
 	electUnclean   = 1
 )
 
-func electLeaders(_ context.Context, c *call, req *kmsg.ElectLeadersRequest) (kmsg.Response, error) {
+func electLeaders(ctx context.Context, c *call, req *kmsg.ElectLeadersRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-	resp.Topics = []kmsg.ElectLeadersResponseTopic{}
 	if req.Version == 0 {
 		req.ElectionType = electPreferred
 	}
+	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
+	defer cancel()
+	var err error
 	switch {
 	case !c.allowedOnCluster(acl.Alter):
-		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		err = kerr.ClusterAuthorizationFailed
 	case req.ElectionType != electPreferred && req.ElectionType != electUnclean:
-		resp.ErrorCode = kerr.InvalidRequest.Code
-	case req.Topics == nil:
-		resp.Topics = electAll(c.image(), req.ElectionType)
+		err = kerr.InvalidRequest
 	default:
-		for _, rt := range req.Topics {
-			et := kmsg.NewElectLeadersResponseTopic()
-			et.Topic, et.Partitions = rt.Topic, []kmsg.ElectLeadersResponseTopicPartition{}
-			for _, index := range rt.Partitions {
-				et.Partitions = append(et.Partitions, election(index, elect(c.image(), rt.Topic, index, req.ElectionType)))
-			}
-			resp.Topics = append(resp.Topics, et)
-		}
+		resp.Topics, err = elect(ctx, c, req)
 	}
-	if resp.ErrorCode != 0 && req.Version == 0 { // version 0 has no top-level error code
+	resp.ErrorCode, _ = errorCode(err)
+	if err != nil && req.Version == 0 { // version 0 has no top-level error code
 		resp.Topics = failElections(req, resp.ErrorCode)
 	}
 	return resp, nil
 }
 
-// electAll elects leaders for all partitions. Those that need none are left out.
-func electAll(im *meta.Image, kind int8) []kmsg.ElectLeadersResponseTopic {
-	topics := []kmsg.ElectLeadersResponseTopic{}
-	for t := range im.Topics() {
-		et := kmsg.NewElectLeadersResponseTopic()
-		et.Topic = t.Name
-		for _, p := range t.Partitions {
-			if err := elect(im, t.Name, p.Index, kind); err.Code != kerr.ElectionNotNeeded {
-				et.Partitions = append(et.Partitions, election(p.Index, err))
+// elect holds the elections. A request for all partitions leaves out those that need none.
+func elect(ctx context.Context, c *call, req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersResponseTopic, error) {
+	if err := meta.Barrier(ctx, c.opts.Meta); err != nil {
+		return nil, err
+	}
+	im, asked := c.image(), req.Topics
+	if asked == nil {
+		for t := range im.Topics() {
+			asked = append(asked, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: indexesOf(t)})
+		}
+	}
+	var batch partitionBatch
+	for _, rt := range asked {
+		for _, index := range rt.Partitions {
+			batch.add(im, rt.Topic, index)
+		}
+	}
+	if err := batch.send(ctx, c, meta.ElectLeaders{Unclean: req.ElectionType == electUnclean, Partitions: batch.refs}); err != nil {
+		return nil, err
+	}
+	var topics []kmsg.ElectLeadersResponseTopic
+	for _, rt := range asked {
+		et := kmsg.ElectLeadersResponseTopic{Topic: rt.Topic}
+		for _, index := range rt.Partitions {
+			ep := kmsg.ElectLeadersResponseTopicPartition{Partition: index}
+			ep.ErrorCode, ep.ErrorMessage = errorCode(batch.next())
+			if req.Topics != nil || ep.ErrorCode != kerr.ElectionNotNeeded.Code {
+				et.Partitions = append(et.Partitions, ep)
 			}
 		}
-		if len(et.Partitions) > 0 {
+		if req.Topics != nil || len(et.Partitions) > 0 {
 			topics = append(topics, et)
 		}
 	}
-	return topics
-}
-
-// elect returns why a partition keeps its leader: no other node can be in sync.
-func elect(im *meta.Image, topic string, index int32, kind int8) *meta.Error {
-	t := im.TopicByName(topic)
-	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
-		return meta.Errorf(kerr.UnknownTopicOrPartition, "unknown partition %s-%d", topic, index)
-	}
-	switch p := t.Partitions[index]; {
-	case kind == electPreferred && p.Leader == p.Replicas[0].NodeID, kind == electUnclean && p.Leader >= 0:
-		return meta.Errorf(kerr.ElectionNotNeeded, "node %d leads the partition already", p.Leader)
-	case kind == electPreferred:
-		return meta.Errorf(kerr.PreferredLeaderNotAvailable, "node %d is not in sync", p.Replicas[0].NodeID)
-	}
-	return meta.Errorf(kerr.EligibleLeadersNotAvailable, "no replica is eligible to lead")
-}
-
-func election(index int32, err *meta.Error) kmsg.ElectLeadersResponseTopicPartition {
-	ep := kmsg.NewElectLeadersResponseTopicPartition()
-	ep.Partition = index
-	ep.ErrorCode, ep.ErrorMessage = errorCode(err)
-	return ep
+	return topics, nil
 }
 
 // failElections gives every partition of a request the same error.

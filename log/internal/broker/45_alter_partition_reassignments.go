@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,26 +19,30 @@ func init() {
 			{0, "the replicas that partitions are to have, null to stop moving; flexible"},
 			{1, "the caller may forbid another number of replicas (KIP-860)"},
 		},
-		deviations: []string{"Partitions cannot move: the current assignment is accepted, any other gets INVALID_REPLICA_ASSIGNMENT."},
+		deviations: []string{"A node copies four partitions at a time. Other moves wait: they are listed as in progress, but Metadata does not show their new replicas yet. " +
+			"At the end of a move the first replica leads. The throttled rates apply to every replica that is catching up, whatever `*.replication.throttled.replicas` lists."},
 	}, alterPartitionReassignments)
 }
 
-func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error) {
+func alterPartitionReassignments(ctx context.Context, c *call, req *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
-	resp.Topics = []kmsg.AlterPartitionAssignmentsResponseTopic{}
-	mayChangeFactor := req.Version == 0 || req.AllowReplicationFactorChange
-	resp.AllowReplicationFactorChange = mayChangeFactor
+	resp.AllowReplicationFactorChange = req.Version == 0 || req.AllowReplicationFactorChange
 	if !c.allowedOnCluster(acl.Alter) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp, nil
 	}
+	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
+	defer cancel()
+	batch, err := reassign(ctx, c, req.Topics, !resp.AllowReplicationFactorChange)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
+		return resp, nil
+	}
 	for _, rt := range req.Topics {
-		at := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-		at.Topic, at.Partitions = rt.Topic, []kmsg.AlterPartitionAssignmentsResponseTopicPartition{}
+		at := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: rt.Topic}
 		for _, rp := range rt.Partitions {
-			ap := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			ap.Partition = rp.Partition
-			ap.ErrorCode, ap.ErrorMessage = errorCode(reassign(c.image(), rt.Topic, rp, mayChangeFactor))
+			ap := kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: rp.Partition}
+			ap.ErrorCode, ap.ErrorMessage = errorCode(batch.next())
 			at.Partitions = append(at.Partitions, ap)
 		}
 		resp.Topics = append(resp.Topics, at)
@@ -47,32 +50,19 @@ func alterPartitionReassignments(_ context.Context, c *call, req *kmsg.AlterPart
 	return resp, nil
 }
 
-// reassign returns an error unless the partition already has the requested replicas.
-func reassign(im *meta.Image, topic string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayChangeFactor bool) error {
-	t := im.TopicByName(topic)
-	if t == nil || rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
-		return meta.Errorf(kerr.UnknownTopicOrPartition, "unknown partition %s-%d", topic, rp.Partition)
+func reassign(ctx context.Context, c *call, topics []kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool) (*partitionBatch, error) {
+	if err := meta.Barrier(ctx, c.opts.Meta); err != nil {
+		return nil, err
 	}
-	have := t.Partitions[rp.Partition].Replicas
-	switch {
-	case rp.Replicas == nil:
-		return meta.Errorf(kerr.NoReassignmentInProgress, "the partition is not being moved")
-	case len(rp.Replicas) == 0:
-		return meta.Errorf(kerr.InvalidReplicaAssignment, "a partition needs a replica")
-	}
-	for i, node := range rp.Replicas {
-		switch {
-		case im.Broker(node) == nil:
-			return meta.Errorf(kerr.InvalidReplicaAssignment, "node %d is not registered", node)
-		case slices.Contains(rp.Replicas[:i], node):
-			return meta.Errorf(kerr.InvalidReplicaAssignment, "node %d is given twice", node)
+	im, batch, req := c.image(), new(partitionBatch), meta.Reassign{KeepFactor: keepFactor}
+	for _, rt := range topics {
+		for _, rp := range rt.Partitions {
+			if rp.Replicas != nil && len(rp.Replicas) == 0 { // only null cancels
+				batch.refuse(meta.Errorf(kerr.InvalidReplicaAssignment, "a partition needs a replica"))
+			} else if ref, ok := batch.add(im, rt.Topic, rp.Partition); ok {
+				req.Moves = append(req.Moves, meta.Move{Partition: ref, Target: rp.Replicas})
+			}
 		}
 	}
-	if !mayChangeFactor && len(rp.Replicas) != len(have) {
-		return meta.Errorf(kerr.InvalidReplicationFactor, "the partition has %d replicas, not %d", len(have), len(rp.Replicas))
-	}
-	if !slices.EqualFunc(rp.Replicas, have, func(node int32, r meta.Replica) bool { return node == r.NodeID }) {
-		return meta.Errorf(kerr.InvalidReplicaAssignment, "a partition stays on the nodes where it was created")
-	}
-	return nil
+	return batch, batch.send(ctx, c, req)
 }

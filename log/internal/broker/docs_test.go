@@ -59,7 +59,7 @@ const docsIntro = `# The wire protocol
 
 A Millrace node speaks Apache Kafka's protocol, as brokers of version 4 do. Below is
 what it serves. The ranges depend only on the cluster's finalized feature level
-(` + "`millrace.version`" + `), so every node of a cluster gives the same answer; this is level 1.
+(` + "`millrace.version`" + `), so every node of a cluster gives the same answer; this is level 2.
 
 ApiVersions also carries the finalized features ` + "`transaction.version=2`" + ` (KIP-890) and
 ` + "`group.version=1`" + ` (KIP-848) from version 3 on, which is what makes clients use them.
@@ -75,8 +75,6 @@ const docsDeviations = `
   refused, and nothing is converted for an old consumer.
 - Listeners are bound to loopback addresses unless told otherwise; on one without
   authentication everyone is ` + "`User:ANONYMOUS`" + `.
-- There is one node: its partitions have one replica each, cannot be moved and have no
-  other leader to elect.
 - The answer tells clients to connect to the address that they came to, unless an
   advertised address is set.
 - Requests that brokers send to each other are not served, except AddPartitionsToTxn of

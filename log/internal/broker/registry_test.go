@@ -7,16 +7,20 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/meta"
 )
 
 // The ranges of a released level never change: another broker of the cluster may
 // run an older binary at the same level.
-func TestRangesAtLevel1(t *testing.T) {
-	var b strings.Builder
-	for _, r := range Ranges(1) {
-		fmt.Fprintf(&b, "%-3d %-22s %d-%d\n", r.Key, kmsg.NameForKey(r.Key), r.Min, r.Max)
+func TestRangesOfEachLevel(t *testing.T) {
+	for level := int16(1); level <= meta.LatestLevel(); level++ {
+		var b strings.Builder
+		for _, r := range Ranges(level) {
+			fmt.Fprintf(&b, "%-3d %-22s %d-%d\n", r.Key, kmsg.NameForKey(r.Key), r.Min, r.Max)
+		}
+		golden(t, fmt.Sprintf("testdata/ranges-level-%d.txt", level), b.String())
 	}
-	golden(t, "testdata/ranges-level-1.txt", b.String())
 }
 
 func TestNothingIsServedBelowLevel1(t *testing.T) {

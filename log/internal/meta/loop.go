@@ -235,20 +235,3 @@ func (l *loop) close() {
 		l.transport.close()
 	}
 }
-
-// controllerHost carries out the duties of the Controller on the driver's shard.
-type controllerHost struct{ loop *loop }
-
-func (h controllerHost) Append(core.Append, func(core.Done)) {
-	panic("meta: the controller has no log partition")
-}
-
-func (h controllerHost) Propose(p core.Propose, done func(core.Done)) {
-	h.loop.proposals <- proposal{p, done}
-}
-
-func (h controllerHost) Send(core.Send, func(core.Input)) {
-	panic("meta: the controller sends nothing")
-}
-func (h controllerHost) Do(any)      {}
-func (h controllerHost) Reset(error) { panic("meta: the controller appends nothing") }

@@ -53,9 +53,10 @@ type Options struct {
 	Joined bool
 	// Waiting, if set, is told why Open or RegisterBroker is still waiting for other nodes.
 	Waiting func(reason string)
-	// DefaultPartitions and MaxPartitions are as in ControllerOptions.
+	// DefaultPartitions, MaxPartitions and Timing are as in ControllerOptions.
 	DefaultPartitions int32
 	MaxPartitions     int
+	Timing            Timing
 	// Source generates ids; if nil, one is seeded by the operating system.
 	Source *rand.Rand
 	// Logger logs leadership changes and snapshots; nil means slog.Default.
@@ -75,6 +76,7 @@ type Meta struct {
 	image  atomic.Pointer[Image]
 	driver *core.Driver
 	handle *core.Handle
+	host   controllerHost
 	loop   *loop
 	fresh  bool
 

@@ -84,8 +84,10 @@ func (m *Meta) start(log *PebbleLog) error {
 		m.driver.Close()
 		return err
 	}
+	m.host.loop = m.loop
 	m.handle = m.driver.Add(0, NewController(ControllerOptions{ClusterID: m.opts.ClusterID, Source: m.opts.Source,
-		DefaultPartitions: m.opts.DefaultPartitions, MaxPartitions: m.opts.MaxPartitions}), controllerHost{m.loop})
+		DefaultPartitions: m.opts.DefaultPartitions, MaxPartitions: m.opts.MaxPartitions,
+		Clustered: m.opts.Peers != nil, Timing: m.opts.Timing}), &m.host)
 	m.loop.goroutines.Go(m.loop.run)
 	if peers := m.opts.Peers; peers != nil {
 		m.loop.goroutines.Go(m.loop.watchdog)
@@ -182,6 +184,7 @@ func (m *Meta) shutdown() error {
 	m.loop.handOver()
 	m.driver.Close() // requests that wait get ErrClosed
 	m.loop.close()
+	m.host.probes.Wait()
 	err := m.loop.log.Close()
 	if m.loop.failure != nil {
 		return nil

@@ -1,0 +1,54 @@
+package log
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/heartbeat"
+	"github.com/millrace/millrace/log/internal/meta"
+)
+
+// startHeartbeats offers a member of a cluster for elections, and waits until it leads what it
+// was given. The partitions must be open.
+func (n *Node) startHeartbeats(ctx context.Context) error {
+	if n.peers == nil {
+		return nil
+	}
+	n.heartbeats = heartbeat.Start(heartbeat.Options{
+		NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Timing: n.opts.Cluster.timing,
+		Meta: n.meta, Health: n.health, Clock: &n.clock, Logger: n.opts.Logger,
+		Send: func(ctx context.Context, h meta.Heartbeat) (meta.HeartbeatResponse, error) {
+			return meta.Ask[meta.HeartbeatResponse](ctx, n.meta, h)
+		},
+	})
+	if err := n.heartbeats.AwaitUnfenced(ctx); err != nil {
+		return fmt.Errorf("wait for the controller to accept this node: %w", err)
+	}
+	return n.replicas.Sync(ctx, n.meta.Image().Index())
+}
+
+func (n *Node) health() (meta.Health, error) {
+	disk := n.disk.Health()
+	h := meta.Health{LongestSync: disk.LongestSync, DiskFull: disk.Full, DiskUsedBytes: disk.UsedBytes, DiskTotalBytes: disk.TotalBytes}
+	if cause := n.failed.Load(); cause != nil {
+		return h, *cause
+	}
+	return h, nil
+}
+
+// clockTrusted reports whether the node may delete by the time of day. A lone node has no other
+// clock to compare with.
+func (n *Node) clockTrusted(now time.Time) bool { return n.peers == nil || n.clock.Trusted(now) }
+
+// handOver gives the node's partitions to other nodes while it still serves clients, which so
+// learn the new leaders from its answers. Then it ends the heartbeats.
+func (n *Node) handOver(ctx context.Context) {
+	if n.heartbeats == nil {
+		return
+	}
+	defer n.heartbeats.Close()
+	if err := n.heartbeats.Drain(ctx); err != nil {
+		n.opts.Logger.Warn("shutting down without handing over partitions", "reason", err)
+	}
+}

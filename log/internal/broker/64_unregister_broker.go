@@ -1,0 +1,33 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/meta"
+)
+
+// UnregisterBroker (key 64) removes a node from the cluster (KIP-631).
+func init() {
+	register(spec{
+		key:     64,
+		levels:  []levelRange{{level: meta.ClusterLevel, min: 0, max: 0}},
+		changes: []change{{0, "the id of a broker; flexible"}},
+		deviations: []string{"The removal is final, and the node's replicas are rebuilt on other nodes. " +
+			"A node that is up, or has the last complete replica of a partition, is refused with INVALID_REQUEST."},
+	}, unregisterBroker)
+}
+
+func unregisterBroker(ctx context.Context, c *call, req *kmsg.UnregisterBrokerRequest) (kmsg.Response, error) {
+	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
+	if !c.allowedOnCluster(acl.Alter) {
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return resp, nil
+	}
+	_, err := meta.Ask[any](ctx, c.opts.Meta, meta.RetireNode{NodeID: req.BrokerID, Dead: true})
+	resp.ErrorCode, resp.ErrorMessage = errorCode(err)
+	return resp, nil
+}

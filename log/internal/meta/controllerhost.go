@@ -1,0 +1,63 @@
+package meta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/core"
+	"github.com/millrace/millrace/log/internal/peer"
+)
+
+// probeTimeout bounds a Probe. A refusal takes one round trip; a lost machine never answers.
+const probeTimeout = time.Second
+
+// controllerHost carries out the duties of the Controller on the driver's shard.
+type controllerHost struct {
+	loop           *loop
+	probes         sync.WaitGroup
+	clean, unclean atomic.Uint64
+}
+
+// Elections counts the elections that this process has held as the controller.
+func (m *Meta) Elections() ElectionCounts {
+	return ElectionCounts{Clean: m.host.clean.Load(), Unclean: m.host.unclean.Load()}
+}
+
+func (h *controllerHost) Propose(p core.Propose, done func(core.Done)) {
+	h.loop.proposals <- proposal{p, done}
+}
+
+func (h *controllerHost) Send(s core.Send, answer func(core.Input)) {
+	probe, peers := s.Message.(Probe), h.loop.meta.opts.Peers
+	if probe.NodeID == peers.NodeID() {
+		return
+	}
+	h.probes.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+		defer cancel()
+		if errors.Is(peers.Probe(ctx, probe.NodeID), peer.ErrRefused) {
+			answer(Refused{probe})
+		}
+	})
+}
+
+func (h *controllerHost) Do(duty any) {
+	switch duty := duty.(type) {
+	case Notice:
+		h.loop.logger.Log(context.Background(), duty.Level, duty.Message, duty.Args...)
+	case ElectionCounts:
+		h.clean.Add(duty.Clean)
+		h.unclean.Add(duty.Unclean)
+	default:
+		panic(fmt.Sprintf("meta: the controller has no duty %T", duty))
+	}
+}
+
+func (*controllerHost) Append(core.Append, func(core.Done)) {
+	panic("meta: the controller appends nothing")
+}
+func (*controllerHost) Reset(error) { panic("meta: the controller appends nothing") }
