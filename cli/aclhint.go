@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// requiresACL records the operation and resource type (topic or group) that a command needs on
-// its arguments. A broker's error names at most the resource type; with this record the
+// requiresACL records the operation and resource type (topic, group or cluster) that a command
+// needs on its arguments. A broker's error names at most the resource type; with this record the
 // command can print the exact acl create line.
 func requiresACL(c *cobra.Command, operation, resource string) {
 	c.Annotations = map[string]string{"operation": operation, "resource": resource}
@@ -43,7 +43,11 @@ func (r *remote) explainDenied(c *cobra.Command, err error) error {
 		principal = "User:ANONYMOUS"
 	}
 	create := "millrace acl create --allow " + shellQuote(principal) + " --operation " + operation
-	for _, name := range c.Flags().Args() {
+	names := c.Flags().Args()
+	if resource == "cluster" {
+		create, names = create+" --cluster", nil
+	}
+	for _, name := range names {
 		if c.Name() == "trim" { // TOPIC:PARTITION,...
 			name, _, _ = strings.Cut(name, ":")
 		}

@@ -47,6 +47,7 @@ type admin struct {
 	listener net.Listener
 	server   *http.Server
 	node     atomic.Pointer[log.Node]
+	waiting  atomic.Pointer[string] // what the node waits for while it starts
 	done     chan struct{}
 }
 
@@ -112,6 +113,13 @@ func (a *admin) setNode(n *log.Node) {
 	}
 }
 
+// setWaiting sets what a starting node waits for.
+func (a *admin) setWaiting(reason string) {
+	if a != nil {
+		a.waiting.Store(&reason)
+	}
+}
+
 // close shuts the server down, giving in-flight requests one second. a may be nil.
 func (a *admin) close() {
 	if a == nil {
@@ -157,6 +165,8 @@ func (a *admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	err := errors.New("the node is starting")
 	if n := a.node.Load(); n != nil {
 		err = n.Ready()
+	} else if reason := a.waiting.Load(); reason != nil {
+		err = fmt.Errorf("%w\n%s", err, *reason)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -101,8 +101,8 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 const signalDebounce = 500 * time.Millisecond
 
 // Grace periods for shutdown. A command that has not started work may be blocked on a pipe. A
-// pipeline finishes its epoch, for which the engine allows 30 seconds. A node only waits for
-// its disks, and killing it early makes the next start slower.
+// pipeline finishes its epoch, for which the engine allows 30 seconds. A node hands over its
+// partitions and waits for its disks, and killing it early makes the next start slower.
 const (
 	idleGrace = time.Second
 	stopGrace = 10 * time.Second
@@ -164,7 +164,7 @@ func (a *app) root() *cobra.Command {
 	}{
 		{"pipelines", "Pipelines", []*cobra.Command{a.runCommand(), a.lintCommand(), a.testCommand(), a.evalCommand(), a.explainCommand(), a.planCommand(), a.listCommand(), a.schemaCommand()}},
 		{"log", "The log", []*cobra.Command{a.serverCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.txnCommand(), a.logCommand()}},
-		{"cluster", "Administration", []*cobra.Command{a.clusterCommand(), a.configCommand(), a.userCommand(), a.aclCommand(), a.quotaCommand(), a.certCommand()}},
+		{"cluster", "Administration", []*cobra.Command{clusterCommands{a}.root(), a.configCommand(), a.userCommand(), a.aclCommand(), a.quotaCommand(), a.certCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title + ":"})
 		for _, c := range g.commands {

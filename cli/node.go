@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,7 @@ import (
 // nodeFlags configures an in-process log node.
 type nodeFlags struct {
 	listen        listenFlags
+	cluster       clusterFlags
 	first         firstUser
 	sync          string
 	insecure      bool
@@ -39,6 +41,7 @@ type nodeFlags struct {
 func (n *nodeFlags) flags(c *cobra.Command) {
 	f := c.Flags()
 	n.listen.flags(c)
+	n.cluster.flags(c)
 	n.first.flags(c)
 	f.StringVar(&n.sync, "sync", "always", "acknowledge after fdatasync (always), or immediately (interval, os)")
 	f.BoolVar(&n.insecure, "insecure", false, "allow non-loopback listeners without encryption or authentication")
@@ -60,7 +63,7 @@ type node struct {
 	*log.Node
 	addr  string // comma-separated listener addresses; "" if none
 	admin *admin // nil if disabled
-	// failed is canceled by close, or with a cause when the node can no longer serve.
+	// failed is canceled by close and by retirement, or with a cause when the node can no longer serve.
 	failed  context.Context
 	stop    context.CancelCauseFunc
 	serving sync.WaitGroup
@@ -85,11 +88,15 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	}
 	failed, fail := context.WithCancelCause(context.WithoutCancel(ctx))
 	opts.Fatal = func(err error) {
-		fail(fmt.Errorf("the disk failed, so the node has stopped acknowledging: %w", err))
+		fail(fmt.Errorf("the node has failed and stopped acknowledging: %w", err))
 	}
+	opts.Cluster.Waiting = adminServer.setWaiting
 	opened, err := log.Open(ctx, opts)
 	if err != nil {
 		adminServer.close()
+		if errors.Is(err, log.ErrRetired) { // no restart can help
+			err = usageError{err}
+		}
 		return nil, err
 	}
 	adminServer.setNode(opened)
@@ -100,6 +107,13 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	if err := result.listen(listeners); err != nil {
 		return nil, errors.Join(err, result.close(ctx))
 	}
+	result.serving.Go(func() {
+		select {
+		case <-opened.Retired():
+			fail(nil)
+		case <-failed.Done():
+		}
+	})
 	return result, nil
 }
 
@@ -116,7 +130,7 @@ func (n *nodeFlags) options(dir string, logger *slog.Logger) (log.Options, error
 		DataDir: filepath.Join(dir, "log"), Logger: logger, Sync: log.Sync(n.sync), Insecure: n.insecure,
 		Authorize: n.authorize, SuperUsers: superUsers, AllowIfNoACL: n.allowIfNoACL,
 		CompactionBytesPerSecond: n.compaction, OffsetsRetention: n.offsets, NoAutoCreate: n.noAutoCreate, DefaultPartitions: n.partitions,
-		MaxPartitions:  n.maxPartitions,
+		MaxPartitions: n.maxPartitions, Cluster: n.cluster.options(),
 		MaxConnections: n.limits.connections, MaxConnectionsPerAddress: n.limits.perAddress, MaxConnectionsOfAddress: n.limits.overrides,
 		MaxConnectionsUnauthenticated: n.limits.unauthenticated,
 	}
@@ -174,6 +188,22 @@ func (n *node) close(ctx context.Context) error {
 	return errors.Join(cause, err)
 }
 
+// printMembership prints the node's place in its cluster, unless it is a lone node.
+func (n *node) printMembership(w io.Writer) {
+	if address := n.NodeAddress(); address != "" {
+		fmt.Fprintf(w, "millrace: node %d of cluster %s; other nodes connect to %s\n", n.NodeID(), n.ClusterID(), address)
+	}
+}
+
+// printRetirement explains why the node has stopped, if it was retired.
+func (n *node) printRetirement(w io.Writer, data string) {
+	select {
+	case <-n.Retired():
+		fmt.Fprintf(w, "millrace: node %d is retired; the cluster no longer uses %s\n", n.NodeID(), data)
+	default:
+	}
+}
+
 func (a *app) serverCommand() *cobra.Command {
 	var flags nodeFlags
 	var data string
@@ -197,6 +227,9 @@ func (a *app) serverCommand() *cobra.Command {
 func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
 	a.warnExposed(flags.secrets()...)
 	n, err := flags.open(ctx, data, a.logger())
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // stopped while waiting for other nodes
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -206,6 +239,7 @@ func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
 	} else {
 		fmt.Fprintf(a.term.errors(), "millrace: not listening; data in %s\n", data)
 	}
+	n.printMembership(a.term.errors())
 	if n.admin != nil {
 		fmt.Fprintf(a.term.errors(), "millrace: metrics and health at http://%s\n", n.admin.addr())
 	}
@@ -213,5 +247,6 @@ func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
 	case <-ctx.Done():
 	case <-n.failed.Done():
 	}
+	defer n.printRetirement(a.term.errors(), data)
 	return n.close(ctx)
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -123,31 +123,7 @@ func printList(w io.Writer, output string, values any, rows [][]string) error {
 }
 
 // withMessage adds the broker's error message to err.
-func withMessage(err error, message string) error {
-	if err == nil || message == "" {
-		return err
-	}
-	var known *kerr.Error
-	if errors.As(err, &known) {
-		return brokerError{known, message}
-	}
-	return fmt.Errorf("%w (%s)", err, message)
-}
-
-// brokerError is a Kafka error with the broker's message in place of the generic description. The
-// code's name follows, because Kafka users search for it.
-type brokerError struct {
-	error
-	message string
-}
-
-func (s brokerError) Error() string {
-	var known *kerr.Error
-	errors.As(s.error, &known)
-	return fmt.Sprintf("%s (%s)", s.message, known.Message)
-}
-
-func (s brokerError) Unwrap() error { return s.error }
+func withMessage(err error, message string) error { return clusterctl.WithMessage(err, message) }
 
 // completionTimeout bounds broker requests during shell completion.
 const completionTimeout = 2 * time.Second

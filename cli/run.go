@@ -168,14 +168,21 @@ func (a *app) openLog(ctx context.Context, cancel context.CancelFunc, f *runFlag
 	} else if err != nil {
 		return nil, "", nil, err
 	}
+	if n.NodeAddress() != "" { // after the last epoch it still hands over its partitions
+		a.grace.Store(int64(nodeGrace))
+	}
+	if !f.quiet {
+		n.printMembership(a.term.errors())
+	}
 	where := "not listening"
 	if n.addr != "" {
 		where = "Kafka clients can connect to " + n.addr
 	}
-	stop := context.AfterFunc(n.failed, cancel) // a failed disk ends the pipeline
+	stop := context.AfterFunc(n.failed, cancel) // a failed disk or retirement ends the pipeline
 	session := n.Session(log.SessionOptions{ClientID: "millrace-engine", Principal: log.EnginePrincipal})
 	return session, where, func() error {
 		stop()
+		defer n.printRetirement(a.term.errors(), f.data)
 		return n.close(ctx)
 	}, nil
 }

@@ -11,7 +11,9 @@ import (
 func (s *securityFlags) secrets() []string { return []string{s.pair.key, s.password.path} }
 
 // secrets returns the paths of a node's key and password files.
-func (n *nodeFlags) secrets() []string { return []string{n.listen.pair.key, n.first.password.path} }
+func (n *nodeFlags) secrets() []string {
+	return []string{n.listen.pair.key, n.cluster.key, n.first.password.path}
+}
 
 // warnExposed warns about each file that other local users can read. It does not fail: keys
 // mounted into containers often have such a mode, and rejecting them would encourage copying.

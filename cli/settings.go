@@ -38,6 +38,7 @@ func (s *settingFlags) changed(flag string) bool { return s.flags != nil && s.fl
 // ownFlags maps settings to their equivalent flags.
 var ownFlags = map[string]string{
 	"auto.create.topics.enable":        "no-auto-create",
+	"broker.rack":                      "rack",
 	"max.connections":                  "max-connections",
 	"max.connections.per.ip":           "max-connections-per-address",
 	"max.connections.per.ip.overrides": "max-connections-of",
@@ -52,6 +53,10 @@ var flagOnlySettings = map[string]string{
 	"authorizer.class.name":               "--authorize",
 	"connections.max.reauth.ms":           "--sasl-session",
 	"listener.security.protocol.map":      "--listen PROTOCOL://HOST:PORT",
+	"controller.listener.names":           "--node-listen",
+	"controller.quorum.bootstrap.servers": "--join with the output of millrace cluster invite",
+	"controller.quorum.voters":            "--join with the output of millrace cluster invite",
+	"inter.broker.listener.name":          "--node-listen",
 	"listeners":                           "--listen PROTOCOL://HOST:PORT",
 	"log.dir":                             "--data",
 	"log.dirs":                            "--data",

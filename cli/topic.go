@@ -1,21 +1,25 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/log/client"
 )
 
 func (a *app) topicCommand() *cobra.Command {
-	return parentCommand("topic", "Create, list, describe, expand, trim and delete topics",
-		a.topicCreate(), a.topicList(), a.topicDescribe(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete())
+	return parentCommand("topic", "Create, list, describe, alter, expand, trim and delete topics",
+		a.topicCreate(), a.topicList(), a.topicDescribe(), clusterCommands{a}.alterTopic(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete())
 }
 
 func (a *app) topicCreate() *cobra.Command {
@@ -76,6 +80,9 @@ type partitionInfo struct {
 	ISR         []int32 `json:"isr"`
 	Start       *int64  `json:"start,omitempty"`
 	End         *int64  `json:"end,omitempty"`
+	Adding      []int32 `json:"adding,omitempty"` // by a reassignment
+	Removing    []int32 `json:"removing,omitempty"`
+	Error       string  `json:"error,omitempty"` // why the leader gave no offsets
 }
 
 func describeTopic(t *client.Topic) topicInfo {
@@ -133,8 +140,9 @@ func (a *app) topicDescribe() *cobra.Command {
 		Short: "Show a topic's partitions, offsets and settings",
 		Args:  exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
-				info, err := fullTopic(ctx, cl, args[0])
+			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+				cl := client.New(conn.Cluster(), client.Options{Logger: a.logger()})
+				info, err := fullTopic(ctx, cl, clusterctl.New(conn), args[0])
 				if err != nil {
 					return err
 				}
@@ -153,7 +161,7 @@ func (a *app) topicDescribe() *cobra.Command {
 }
 
 // fullTopic fetches a topic's partitions, configs and offsets.
-func fullTopic(ctx context.Context, cl *client.Client, name string) (topicInfo, error) {
+func fullTopic(ctx context.Context, cl *client.Client, ctl *clusterctl.Client, name string) (topicInfo, error) {
 	t, err := cl.DescribeTopic(ctx, name)
 	if err != nil {
 		return topicInfo{}, err
@@ -167,33 +175,85 @@ func fullTopic(ctx context.Context, cl *client.Client, name string) (topicInfo, 
 	} else if err != nil {
 		return info, err
 	}
-	all := make([]client.TopicPartition, len(t.Partitions))
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: name, Partition: int32(i)}
+	info.addOffsets(ctx, cl)
+	info.addReassignments(ctx, ctl)
+	return info, ctx.Err()
+}
+
+// offsetsTimeout is how long topic describe waits for a leader.
+const offsetsTimeout = 5 * time.Second
+
+// addOffsets asks each leader separately, so that one that is down hides only its own offsets.
+func (t *topicInfo) addOffsets(ctx context.Context, cl *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	defer cancel()
+	byLeader := map[int32][]client.TopicPartition{}
+	for _, p := range t.Partitions {
+		if p.Leader >= 0 {
+			byLeader[p.Leader] = append(byLeader[p.Leader], client.TopicPartition{Topic: t.Name, Partition: p.Partition})
+		}
 	}
-	starts, err := cl.ListOffsets(ctx, client.Earliest, all...)
-	if err != nil {
-		return info, err
+	var asking sync.WaitGroup
+	for _, led := range byLeader {
+		asking.Go(func() {
+			starts, startErr := cl.ListOffsets(ctx, client.Earliest, led...)
+			ends, endErr := cl.ListOffsets(ctx, client.HighWatermark, led...)
+			for _, tp := range led {
+				p := &t.Partitions[tp.Partition]
+				if err := cmp.Or(startErr, endErr); err != nil {
+					p.Error = err.Error()
+				} else {
+					p.Start, p.End = new(starts[tp]), new(ends[tp])
+				}
+			}
+		})
 	}
-	ends, err := cl.ListOffsets(ctx, client.HighWatermark, all...)
-	if err != nil {
-		return info, err
+	asking.Wait()
+}
+
+// addReassignments adds the replicas that are moving, if the user may list them.
+func (t *topicInfo) addReassignments(ctx context.Context, ctl *clusterctl.Client) {
+	if !slices.ContainsFunc(t.Partitions, func(p partitionInfo) bool { return len(p.ISR) < len(p.Replicas) }) {
+		return // nothing is being copied; a needless request could be logged as denied
 	}
-	for i, tp := range all {
-		start, end := starts[tp], ends[tp]
-		info.Partitions[i].Start, info.Partitions[i].End = &start, &end
+	all, _ := ctl.Reassignments(ctx)
+	for _, r := range all {
+		if r.Topic == t.Name && r.Partition >= 0 && int(r.Partition) < len(t.Partitions) {
+			p := &t.Partitions[r.Partition]
+			p.Adding, p.Removing = r.Adding, r.Removing
+		}
 	}
-	return info, nil
+}
+
+// note says what is unusual about a partition, or returns "".
+func (p *partitionInfo) note() string {
+	var notes []string
+	if p.Leader < 0 {
+		notes = append(notes, "no leader")
+	}
+	if behind := without(without(p.Replicas, p.ISR), p.Adding); len(behind) > 0 {
+		notes = append(notes, fmt.Sprint("out of sync ", behind))
+	}
+	if len(p.Adding) > 0 {
+		notes = append(notes, fmt.Sprint("adding ", p.Adding))
+	}
+	if len(p.Removing) > 0 {
+		notes = append(notes, fmt.Sprint("removing ", p.Removing))
+	}
+	if p.Error != "" {
+		notes = append(notes, p.Error)
+	}
+	return strings.Join(notes, ", ")
 }
 
 func printTopic(c *cobra.Command, info topicInfo) error {
 	out := c.OutOrStdout()
 	fmt.Fprintf(out, "name  %s\nid    %s\n\n", info.Name, info.ID)
-	rows := [][]string{{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}}
+	rows := [][]string{{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END", ""}}
 	for _, p := range info.Partitions {
 		rows = append(rows, []string{
 			fmt.Sprint(p.Partition), fmt.Sprint(p.Leader), fmt.Sprint(p.LeaderEpoch),
-			fmt.Sprint(p.Replicas), fmt.Sprint(p.ISR), fmt.Sprint(*p.Start), fmt.Sprint(*p.End),
+			fmt.Sprint(p.Replicas), fmt.Sprint(p.ISR), offsetText(p.Start), offsetText(p.End), p.note(),
 		})
 	}
 	if err := printTable(out, rows); err != nil {

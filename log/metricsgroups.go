@@ -28,10 +28,19 @@ var (
 		"Groups that this node coordinates, by state.", "state")
 )
 
-// collectGroups emits group metrics, with the lag on partitions that this node leads.
+// collectGroups emits group metrics. It adds the offsets of other leaders to leaders.
 func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Image, leaders map[partitionKey]partitionOffsets) {
 	// Partitions that are loading are missing; their groups come with the next scrape.
 	groups, _ := n.groups.Snapshot(ctx)
+	if n.peers != nil {
+		topics := map[string]bool{}
+		for _, g := range groups {
+			for _, o := range g.Offsets {
+				topics[o.Topic] = true
+			}
+		}
+		addRemoteOffsets(ctx, n, im, topics, leaders)
+	}
 	states := map[string]int{}
 	for i := range groups {
 		g := &groups[i]
@@ -63,8 +72,8 @@ func collectLag(e metrics.Emitter, id string, t *meta.Topic, offsets []group.Off
 	}
 	var offsetSum, lagSum int64
 	for _, p := range t.Partitions {
-		at, isLeader := leaders[partitionKey{t.Name, p.Index}]
-		if !isLeader {
+		at, known := leaders[partitionKey{t.Name, p.Index}]
+		if !known {
 			continue
 		}
 		labels := metrics.Label("consumergroup", id, "topic", t.Name, "partition", strconv.Itoa(int(p.Index)))

@@ -9,10 +9,11 @@ import (
 )
 
 // Topics and partitions: the names that begin with kafka_ are kafka_exporter's, with
-// its labels and what they mean there.
+// its labels and what they mean there. Dashboards expect each series once, so a partition's come
+// from its leader, and the others from the controller.
 var (
 	kafkaBrokers = families.New(metrics.Gauge, "kafka_brokers",
-		"Brokers in the cluster.")
+		"Brokers in the cluster that are not fenced.")
 	kafkaTopicPartitions = families.New(metrics.Gauge, "kafka_topic_partitions",
 		"Partitions of the topic.", "topic")
 	kafkaCurrentOffset = families.New(metrics.Gauge, "kafka_topic_partition_current_offset",
@@ -38,7 +39,7 @@ var (
 	partitionsLed = families.New(metrics.Gauge, "millrace_partitions_led",
 		"Partitions that this node leads.")
 	partitionsOffline = families.New(metrics.Gauge, "millrace_partitions_offline",
-		"Partitions that have no leader, or that this node should lead and cannot open.")
+		"Partitions that this node should lead and cannot open; on the controller also those without a leader.")
 )
 
 // partitionOffsets holds the log start offset, high watermark and last stable offset.
@@ -57,27 +58,34 @@ func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partition
 		open[partitionKey{p.Topic(), p.Index()}] = p
 	}
 	leaders := make(map[partitionKey]partitionOffsets, len(led))
-	offline := 0
+	offline, controller := 0, n.peers == nil || n.meta.Quorum().LeaderNode == n.opts.NodeID
 	for t := range im.Topics() {
-		e.Value(kafkaTopicPartitions, float64(len(t.Partitions)), metrics.Label("topic", t.Name))
+		if controller {
+			e.Value(kafkaTopicPartitions, float64(len(t.Partitions)), metrics.Label("topic", t.Name))
+		}
 		for _, p := range t.Partitions {
+			if p.Leader != n.opts.NodeID && (p.Leader >= 0 || !controller) {
+				continue
+			}
 			key := partitionKey{t.Name, p.Index}
 			labels := metrics.Label("topic", t.Name, "partition", strconv.Itoa(int(p.Index)))
 			collectReplicas(e, p, labels)
-			at := open[key]
-			switch {
-			case at != nil && at.TopicID() == t.ID:
+			if at := open[key]; at != nil && at.TopicID() == t.ID {
 				leaders[key] = collectOffsets(e, at, labels)
-			case p.Leader < 0 || p.Leader == n.opts.NodeID:
+			} else {
 				offline++
 			}
 		}
 	}
 	brokers := 0
-	for range im.Brokers() {
-		brokers++
+	for b := range im.Brokers() {
+		if !b.Fenced {
+			brokers++
+		}
 	}
-	e.Value(kafkaBrokers, float64(brokers), nil)
+	if controller {
+		e.Value(kafkaBrokers, float64(brokers), nil)
+	}
 	e.Value(partitionsLed, float64(len(leaders)), nil)
 	e.Value(partitionsOffline, float64(offline), nil)
 	return leaders

@@ -73,6 +73,7 @@ type Node struct {
 	failedAddr        atomic.Pointer[string]      // address of a listener that has failed
 	// certificates maps the names of TLS listeners to their *certificates.
 	certificates sync.Map
+	opened       atomic.Bool // Open has set every field
 	closing      atomic.Bool
 	registering  chan struct{} // serializes registerListener
 	closeOnce    sync.Once

@@ -46,6 +46,11 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		}
 		return nil, errors.Join(err, closeErr)
 	}
+	n.opened.Store(true)
+	if n.peers != nil {
+		serveOffsets(n)
+		warnOfTwoNodes(n)
+	}
 	return n, nil
 }
 
@@ -163,6 +168,7 @@ func (n *Node) openBroker() error {
 		CompactionInterval: n.opts.CompactionInterval, RetentionInterval: n.opts.RetentionInterval,
 		CompactionMemory: n.opts.CompactionMemory, Limits: n.limits(), Strict: n.opts.strict,
 	}
+	o.Operator = newOperator(n)
 	n.broker = broker.New(o)
 	return nil
 }

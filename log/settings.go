@@ -55,6 +55,10 @@ var settings = []Setting{
 		o.NoAutoCreate = !on
 		return err
 	}},
+	{"broker.rack", "", "rack or zone of this node", func(o *Options, v string) error {
+		o.Cluster.Rack = v
+		return nil
+	}},
 	{"connections.max.idle.ms", "600000", "idle time after which a connection is closed", durationSetting(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
 	{"group.consumer.heartbeat.interval.ms", "5000", "heartbeat interval of consumer group members", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerHeartbeat })},
 	{"group.consumer.max.heartbeat.interval.ms", "15000", "the longest interval that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxHeartbeat })},

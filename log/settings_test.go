@@ -16,6 +16,7 @@ import (
 // others are values of all settings that are not their defaults.
 var others = map[string]string{
 	"auto.create.topics.enable":                "false",
+	"broker.rack":                              "zone-a",
 	"connections.max.idle.ms":                  "60000",
 	"group.consumer.heartbeat.interval.ms":     "1000",
 	"group.consumer.max.heartbeat.interval.ms": "20000",

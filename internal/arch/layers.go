@@ -16,6 +16,7 @@ var Layers = []Placement{
 	{"bench/...", 95},
 	{"examples/*", 95},
 	{"cli", 90},
+	{"cli/internal/clusterctl", 85},
 
 	{"console", 80},
 	{"pipetest", 80},
@@ -52,6 +53,7 @@ var Layers = []Placement{
 	{"log/internal/txn", 26},
 	{"log/internal/coord/coordtest", 25},
 	{"log/internal/coord", 24},
+	{"log/internal/status", 24},
 	{"log/internal/join", 23},
 	{"log/internal/heartbeat", 23},
 	{"log/internal/replica", 23},

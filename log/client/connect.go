@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ConnectOptions configures Connect.
@@ -116,6 +117,15 @@ func newConnection(o ConnectOptions) (*Connection, error) {
 
 // Cluster returns the cluster, for New and for raw requests. It is invalid after Close.
 func (c *Connection) Cluster() Cluster { return c.cluster }
+
+// Seeds returns a requestor for each seed address, in the order given. They do not retry.
+func (c *Connection) Seeds() []kmsg.Requestor {
+	var seeds []kmsg.Requestor
+	for _, b := range c.kgo.SeedBrokers() {
+		seeds = append(seeds, b)
+	}
+	return seeds
+}
 
 // Admin returns an admin client that shares the connections and needs no closing.
 func (c *Connection) Admin() *kadm.Client { return kadm.NewClient(c.kgo) }

@@ -15,14 +15,16 @@ import (
 // change; Kafka's features are derived from it.
 func init() {
 	register(spec{
-		key:    57,
-		levels: []levelRange{{level: 1, min: 0, max: 2}},
+		key:       57,
+		levels:    []levelRange{{level: 1, min: 0, max: 2}},
+		readsTags: true,
 		changes: []change{
 			{0, "features with the level that each is to have; flexible"},
 			{1, "validate only; a type of upgrade instead of the permission to downgrade"},
 			{2, "no results for each feature any more"},
 		},
-		deviations: []string{"Only `millrace.version` can be changed, and it never goes back; `transaction.version` and the other features of Kafka follow from it."},
+		deviations: []string{"Only `millrace.version` can be changed, and it never goes back; `transaction.version` and the other features of Kafka follow from it.",
+			"Tagged field 10000 asks for an invitation (`millrace cluster invite`)."},
 	}, updateFeatures)
 }
 
@@ -49,6 +51,7 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 			resp.Results = append(resp.Results, r)
 		}
 	}
+	resp.ErrorCode, resp.ErrorMessage = errorCode(addInvitation(ctx, c, req, resp))
 	return resp, nil
 }
 

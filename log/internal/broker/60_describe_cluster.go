@@ -10,14 +10,16 @@ import (
 // DescribeCluster (key 60) lists the brokers (KIP-700).
 func init() {
 	register(spec{
-		key:    60,
-		levels: []levelRange{{level: 1, min: 0, max: 2}},
+		key:       60,
+		levels:    []levelRange{{level: 1, min: 0, max: 2}},
+		readsTags: true,
 		changes: []change{
 			{0, "brokers, controller, cluster id; flexible"},
 			{1, "brokers or controllers"},
 			{2, "fenced brokers"},
 		},
-		deviations: []string{"Controllers are not listed apart: every node is both, and the endpoint type for controllers is refused."},
+		deviations: []string{"Controllers are not listed apart: every node is both, and the endpoint type for controllers is refused.",
+			"Tagged field 10000 asks for the status that `millrace cluster info` shows, which needs DESCRIBE on the cluster."},
 	}, describeCluster)
 }
 
@@ -27,7 +29,7 @@ const (
 	endpointControllers = 2
 )
 
-func describeCluster(_ context.Context, c *call, req *kmsg.DescribeClusterRequest) (kmsg.Response, error) {
+func describeCluster(ctx context.Context, c *call, req *kmsg.DescribeClusterRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	im := c.image()
 	resp.ClusterID = im.ClusterID().String()
@@ -50,5 +52,6 @@ func describeCluster(_ context.Context, c *call, req *kmsg.DescribeClusterReques
 		db.NodeID, db.Host, db.Port, db.Rack = b.NodeID, b.Host, b.Port, b.Rack
 		resp.Brokers = append(resp.Brokers, db)
 	}
+	resp.ErrorCode, resp.ErrorMessage = errorCode(addStatus(ctx, c, req, resp))
 	return resp, nil
 }

@@ -44,7 +44,9 @@ type Options struct {
 	// Groups and Transactions are the coordinators of this node.
 	Groups       *group.Coordinator
 	Transactions *txn.Coordinator
-	Logger       *slog.Logger
+	// Operator serves the cluster commands.
+	Operator Operator
+	Logger   *slog.Logger
 
 	// Authorizer checks ACLs; nil allows everything.
 	Authorizer *acl.Authorizer

@@ -24,6 +24,8 @@ type spec struct {
 	clients int16
 	// elementBytes and innerBytes estimate the response's memory; see server.API.
 	elementBytes, innerBytes int64
+	// readsTags is set if the handler reads tagged fields that Kafka does not define.
+	readsTags bool
 	// changes lists what each version added, ascending.
 	changes []change
 	// deviations are differences from Apache Kafka that a client could notice.
@@ -74,13 +76,13 @@ func registerLater[R kmsg.Request](s spec, handle func(context.Context, *call, R
 	if registered[s.key] != nil {
 		panic(fmt.Sprintf("broker: key %d is registered twice", s.key))
 	}
-	registered[s.key] = &handler{s, hasBytes(reflect.TypeFor[R]().Elem()), func(ctx context.Context, c *call, req kmsg.Request) (result, error) {
+	registered[s.key] = &handler{s, s.readsTags || hasBytes(reflect.TypeFor[R]().Elem()), func(ctx context.Context, c *call, req kmsg.Request) (result, error) {
 		return handle(ctx, c, req.(R))
 	}}
 }
 
 // hasBytes reports whether t has a bytes field, which the decoder aliases. Unknown tags are
-// aliased too, but never read.
+// aliased too, but read only under spec.readsTags.
 func hasBytes(t reflect.Type) bool {
 	switch {
 	case t == reflect.TypeFor[kmsg.Tags]():

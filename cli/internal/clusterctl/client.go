@@ -1,0 +1,193 @@
+// Package clusterctl does the work behind the cluster commands: it sends their requests, judges
+// a cluster's health and measures the progress of reassignments. It parses no flags and prints
+// nothing.
+//
+// It uses Kafka's requests wherever they exist, and package clusterapi for the rest.
+package clusterctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// readTimeout is how long one broker may take to describe something. A node that waits
+	// in vain for the others needs about half of it.
+	readTimeout = 8 * time.Second
+	// changeTimeoutMs is how long the controller may take to confirm a change.
+	changeTimeoutMs = 15_000
+)
+
+// ErrNoStatus is returned by Status for brokers that ignore the request for it.
+var ErrNoStatus = errors.New("these brokers are not Millrace nodes that can form a cluster: upgrade them, or use Kafka's own tools for Kafka")
+
+// Client administers one cluster. It is not safe for concurrent use.
+//
+// A Kafka client spreads requests over the brokers in the metadata. Without a controller that
+// list includes the dead ones, just when an operator needs an answer. So a Client asks the
+// brokers that the operator named, and stays with the first that answers.
+type Client struct {
+	cluster client.Cluster
+	brokers []kmsg.Requestor // the seeds, then any broker: a seed may be retiring
+	current int              // index of the broker that answered last
+}
+
+// New returns a Client that uses conn.
+func New(conn *client.Connection) *Client {
+	return &Client{cluster: conn.Cluster(), brokers: append(conn.Seeds(), conn.Cluster())}
+}
+
+// Request sends a request that changes nothing to one broker after another, until one answers.
+func (c *Client) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	for range c.brokers {
+		attempt, cancel := context.WithTimeout(ctx, readTimeout)
+		resp, err = c.brokers[c.current].Request(attempt, req)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return resp, err
+		}
+		c.current = (c.current + 1) % len(c.brokers)
+	}
+	return nil, fmt.Errorf("no broker answers: %w", err)
+}
+
+// Status returns the state of the cluster. It works without a controller.
+func (c *Client) Status(ctx context.Context) (*clusterapi.Status, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	clusterapi.Put(&req.UnknownTags, clusterapi.StatusRequest{})
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
+	}
+	status, err := clusterapi.Get[clusterapi.Status](&resp.UnknownTags)
+	if err == nil && status == nil {
+		err = ErrNoStatus
+	}
+	return status, err
+}
+
+// electionAttempts is how often Prepare asks for the status while an election is possible.
+const electionAttempts = 10
+
+// Prepare returns the status of a cluster that accepts changes. Call it before Invite, Retire,
+// Reassign or Elect: they go to the node that answered here.
+func (c *Client) Prepare(ctx context.Context) (*clusterapi.Status, error) {
+	for attempt := 1; ; attempt++ {
+		s, err := c.Status(ctx)
+		if err != nil || s.Controller >= 0 {
+			return s, err
+		}
+		if reached, voters := countVoters(s); 2*reached <= voters || attempt == electionAttempts {
+			return nil, errors.New(noController(s))
+		}
+		if err := Pause(ctx, time.Second); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// Invite returns an invitation for one node.
+func (c *Client) Invite(ctx context.Context) (string, error) {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.TimeoutMillis = changeTimeoutMs
+	clusterapi.Put(&req.UnknownTags, clusterapi.InviteRequest{})
+	resp, err := req.RequestWith(ctx, c.brokers[c.current])
+	if err != nil {
+		return "", err
+	}
+	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return "", err
+	}
+	invitation, err := clusterapi.Get[clusterapi.Invitation](&resp.UnknownTags)
+	if invitation == nil {
+		return "", errors.Join(errors.New("the response has no invitation"), err)
+	}
+	return invitation.Text, nil
+}
+
+// Retire starts or cancels the removal of a node.
+func (c *Client) Retire(ctx context.Context, node int32, how clusterapi.RetireRequest) error {
+	req := kmsg.NewPtrUnregisterBrokerRequest()
+	req.BrokerID = node
+	clusterapi.Put(&req.UnknownTags, how)
+	resp, err := req.RequestWith(ctx, c.brokers[c.current])
+	if err != nil {
+		return err
+	}
+	return responseError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// Finalize raises a feature's level. Unlike kadm it keeps the broker's message, which names the
+// supported levels or the node that lacks one.
+func (c *Client) Finalize(ctx context.Context, feature string, level int16, validateOnly bool) error {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.ValidateOnly = validateOnly
+	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+	u.Feature, u.MaxVersionLevel, u.UpgradeType = feature, level, 1
+	req.FeatureUpdates = append(req.FeatureUpdates, u)
+	resp, err := req.RequestWith(ctx, c.cluster)
+	if err != nil {
+		return err
+	}
+	errs := []error{responseError(resp.ErrorCode, resp.ErrorMessage)}
+	for _, r := range resp.Results {
+		errs = append(errs, responseError(r.ErrorCode, r.ErrorMessage))
+	}
+	return errors.Join(errs...)
+}
+
+// Pause waits for d, or returns ctx's error.
+func Pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// responseError returns the error of a response, or nil for code 0.
+func responseError(code int16, message *string) error {
+	if message == nil {
+		return kerr.ErrorForCode(code)
+	}
+	return WithMessage(kerr.ErrorForCode(code), *message)
+}
+
+// WithMessage adds the broker's error message to err.
+func WithMessage(err error, message string) error {
+	if err == nil || message == "" {
+		return err
+	}
+	var known *kerr.Error
+	if errors.As(err, &known) {
+		return brokerError{known, message}
+	}
+	return fmt.Errorf("%w (%s)", err, message)
+}
+
+// brokerError is a Kafka error with the broker's message in place of the generic description. The
+// code's name follows, because Kafka users search for it.
+type brokerError struct {
+	error
+	message string
+}
+
+func (s brokerError) Error() string {
+	var known *kerr.Error
+	errors.As(s.error, &known)
+	return fmt.Sprintf("%s (%s)", s.message, known.Message)
+}
+
+func (s brokerError) Unwrap() error { return s.error }

@@ -1,0 +1,70 @@
+package clusterctl
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/clusterapi"
+)
+
+// Problems lists what is wrong with a cluster, causes before their effects. If there is
+// nothing, every node is ready and every replica in sync.
+func Problems(s *clusterapi.Status) []string {
+	var all []string
+	for _, n := range s.Nodes {
+		switch n.State {
+		case clusterapi.Up:
+		case clusterapi.Unreachable:
+			all = append(all, fmt.Sprintf("node %d does not answer node %d at %s", n.ID, s.From, n.Address))
+		case clusterapi.Joining:
+			all = append(all, fmt.Sprintf("node %d has not finished joining", n.ID))
+		default:
+			all = append(all, fmt.Sprintf("node %d is %s", n.ID, n.State))
+		}
+		for _, fault := range n.Faults {
+			all = append(all, fmt.Sprintf("node %d: %s", n.ID, fault))
+		}
+	}
+	if s.Controller < 0 {
+		all = append(all, noController(s))
+	}
+	r := s.Replication
+	if r.Offline > 0 {
+		all = append(all, partitionsHave(r.Offline)+" no leader")
+	}
+	for _, f := range r.Shortfalls {
+		all = append(all, fmt.Sprintf("%s %d of %d replicas in sync", partitionsHave(f.Partitions), f.InSync, f.Replicas))
+	}
+	if r.UnderMinISR > 0 {
+		all = append(all, partitionsHave(r.UnderMinISR)+" too few in-sync replicas for acks=all")
+	}
+	return all
+}
+
+// noController explains why a cluster accepts no changes.
+func noController(s *clusterapi.Status) string {
+	reached, voters := countVoters(s)
+	if 2*reached > voters {
+		return "no controller answers, although a majority of the voters does: if this lasts, see their logs"
+	}
+	return fmt.Sprintf("node %d reaches %d of %d voters, so there is no controller: start the others, "+
+		"or see millrace cluster recover --help if they are lost for good", s.From, reached, voters)
+}
+
+func countVoters(s *clusterapi.Status) (reached, voters int) {
+	for _, n := range s.Nodes {
+		if n.Voter {
+			voters++
+			if n.Answers() {
+				reached++
+			}
+		}
+	}
+	return reached, voters
+}
+
+func partitionsHave(n int) string {
+	if n == 1 {
+		return "1 partition has"
+	}
+	return fmt.Sprintf("%d partitions have", n)
+}

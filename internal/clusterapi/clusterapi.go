@@ -1,0 +1,75 @@
+// Package clusterapi defines what the command line asks a node beyond Kafka's protocol: the
+// cluster's status, an invitation, and how to retire a node.
+//
+// A port of its own would need its own TLS, users and ACLs, and client libraries do not send
+// keys that Kafka has not assigned. So each message is JSON in a tagged field (KIP-482) of a
+// Kafka request about the whole cluster:
+//
+//	DescribeCluster (60)    StatusRequest   Status
+//	UnregisterBroker (64)   RetireRequest
+//	UpdateFeatures (57)     InviteRequest   Invitation
+//
+// AddRaftVoter would suit an invitation better, but level 1 does not advertise it, and a client
+// keeps the versions that it learned before it finalized level 2.
+//
+// Other brokers ignore the field and act on the bare request, so a client gets a Status before
+// it sends anything else. Fields may be added, but never change their meaning.
+package clusterapi
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// tag is far above Kafka's tags, which count from 0.
+const tag = 10_000
+
+// StatusRequest asks for a Status.
+type StatusRequest struct{}
+
+// InviteRequest asks for an Invitation.
+type InviteRequest struct{}
+
+// Invitation lets one node join. Text is a secret.
+type Invitation struct {
+	Text string `json:"text"`
+}
+
+// RetireRequest says how a node leaves. The zero value first moves its replicas away.
+type RetireRequest struct {
+	// Dead removes a fenced node at once; its replicas are rebuilt from the others.
+	Dead bool `json:"dead,omitempty"`
+	// AcceptLoss allows Dead even if the node has the last complete replica of a partition.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// Cancel keeps a retiring node.
+	Cancel bool `json:"cancel,omitempty"`
+	// ValidateOnly checks the request and changes nothing.
+	ValidateOnly bool `json:"validate_only,omitempty"`
+}
+
+// Message is the content of the tagged field.
+type Message interface {
+	StatusRequest | Status | InviteRequest | Invitation | RetireRequest
+}
+
+// Put adds m to the tagged fields of a request or response.
+func Put[M Message](tags *kmsg.Tags, m M) {
+	text, _ := json.Marshal(m) // plain data cannot fail
+	tags.Set(tag, text)
+}
+
+// Get returns the message in tags, or nil if there is none. The result does not alias tags.
+func Get[M Message](tags *kmsg.Tags) (m *M, err error) {
+	tags.Each(func(key uint32, text []byte) {
+		if key == tag {
+			m = new(M)
+			err = json.Unmarshal(text, m)
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("tagged field %d: %w", tag, err)
+	}
+	return m, nil
+}

@@ -1,0 +1,92 @@
+package clusterapi
+
+import "slices"
+
+// Status is the cluster as one node sees it. It names no topic, so DESCRIBE on the cluster
+// covers all of it.
+type Status struct {
+	// From is the node that answered.
+	From int32 `json:"from"`
+	// Controller is the active controller, or -1 if From reaches none. Then everything that
+	// comes from the metadata is as From last saw it.
+	Controller int32 `json:"controller"`
+	// NeedsLevel is the feature level to finalize before a node can join; 0 once it is.
+	NeedsLevel int16 `json:"needs_level,omitempty"`
+	// Nodes is ordered by id.
+	Nodes       []Node      `json:"nodes"`
+	Replication Replication `json:"replication"`
+}
+
+// Node returns the node with an id, or nil.
+func (s *Status) Node(id int32) *Node {
+	if i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return &s.Nodes[i]
+	}
+	return nil
+}
+
+// State says whether a node serves clients.
+type State string
+
+// The states of a node.
+const (
+	Up          State = "up"
+	Joining     State = "joining"     // admitted, but never registered
+	Starting    State = "starting"    // answers, but is still fenced
+	Stopping    State = "stopping"    // hands over its partitions
+	Unreachable State = "unreachable" // does not answer Status.From, but is not fenced
+	Down        State = "down"        // does not answer, and is fenced
+)
+
+// Node is one member of the cluster.
+type Node struct {
+	ID int32 `json:"id"`
+	// Address is where other nodes connect; "" for a node without a node listener.
+	Address  string `json:"address,omitempty"`
+	Rack     string `json:"rack,omitempty"`
+	State    State  `json:"state"`
+	Retiring bool   `json:"retiring,omitempty"`
+	Voter    bool   `json:"voter"`
+	// Leads and Replicas count partitions, internal ones included.
+	Leads    int `json:"leads"`
+	Replicas int `json:"replicas"`
+	// OutOfSync counts its replicas that are not in the ISR, and BacklogBytes what they lack.
+	OutOfSync    int   `json:"out_of_sync"`
+	BacklogBytes int64 `json:"backlog_bytes"`
+	// SilenceMs is how long the present controller has had no heartbeat from it.
+	SilenceMs int64 `json:"silence_ms"`
+	// DiskUsedBytes and DiskTotalBytes describe the data directory's volume; 0 if unknown.
+	DiskUsedBytes  int64 `json:"disk_used_bytes"`
+	DiskTotalBytes int64 `json:"disk_total_bytes"`
+	// Faults are the reasons why a node that answers cannot do all its work.
+	Faults []string `json:"faults,omitempty"`
+}
+
+// Answers reports whether Status.From reaches the node.
+func (n *Node) Answers() bool { return n.State == Up || n.State == Starting || n.State == Stopping }
+
+// Replication counts partitions, internal ones included, by Kafka's definitions.
+type Replication struct {
+	Partitions int `json:"partitions"`
+	// Offline partitions have no leader. The three counts below leave them out.
+	Offline int `json:"offline"`
+	// UnderReplicated partitions have fewer in-sync replicas than their replication factor,
+	// which excludes the replicas that a reassignment is adding.
+	UnderReplicated int `json:"under_replicated"`
+	// UnderMinISR partitions refuse acks=all; AtMinISR ones will after one more failure.
+	UnderMinISR int `json:"under_min_isr"`
+	AtMinISR    int `json:"at_min_isr"`
+	// Reassigning partitions are moving, or queued for it.
+	Reassigning int `json:"reassigning"`
+	// NotPreferred partitions are led by another replica than their first.
+	NotPreferred int `json:"not_preferred"`
+	// Shortfalls breaks UnderReplicated down.
+	Shortfalls []Shortfall `json:"shortfalls,omitempty"`
+}
+
+// Shortfall is a number of partitions that have InSync of their Replicas in the ISR.
+type Shortfall struct {
+	InSync     int `json:"in_sync"`
+	Replicas   int `json:"replicas"`
+	Partitions int `json:"partitions"`
+}

@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/meta"
+)
+
+// Operator serves the requests of package clusterapi that need more of a node than its broker.
+type Operator interface {
+	// Status describes the cluster, also without a controller.
+	Status(context.Context) clusterapi.Status
+	// Invite returns an invitation for one node.
+	Invite(context.Context) (string, error)
+}
+
+// tagged returns the message in a request's tagged fields, or nil. The key's spec must set
+// readsTags.
+func tagged[M clusterapi.Message](tags *kmsg.Tags) (*M, error) {
+	m, err := clusterapi.Get[M](tags)
+	if err != nil {
+		return nil, meta.Errorf(kerr.InvalidRequest, "%v", err)
+	}
+	return m, nil
+}
+
+// addStatus adds the cluster's status to resp if req asks for it.
+func addStatus(ctx context.Context, c *call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
+	if asked, err := tagged[clusterapi.StatusRequest](&req.UnknownTags); asked == nil {
+		return err
+	}
+	if !c.allowedOnCluster(acl.Describe) {
+		return meta.Errorf(kerr.ClusterAuthorizationFailed, "the cluster's status needs DESCRIBE on the cluster")
+	}
+	var s clusterapi.Status
+	c.uncharged(func() { s = c.opts.Operator.Status(ctx) })
+	for b := range c.image().Brokers() {
+		_, listens := c.endpoint(b)
+		if n := s.Node(b.NodeID); !listens && n != nil && n.State == clusterapi.Up {
+			n.Faults = append(n.Faults, fmt.Sprintf("it has no listener named %s, so clients of that listener cannot reach its partitions", c.Caller.Listener))
+		}
+	}
+	clusterapi.Put(&resp.UnknownTags, s)
+	return nil
+}
+
+// addInvitation adds an invitation to resp if req asks for one. The caller has authorized req.
+func addInvitation(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse) error {
+	if asked, err := tagged[clusterapi.InviteRequest](&req.UnknownTags); asked == nil || req.ValidateOnly {
+		return err
+	}
+	text, err := c.opts.Operator.Invite(ctx)
+	if err != nil {
+		return err
+	}
+	c.opts.Logger.Info("created an invitation for one node", "principal", c.Caller.Principal, "client", c.Caller.Host)
+	clusterapi.Put(&resp.UnknownTags, clusterapi.Invitation{Text: text})
+	return nil
+}

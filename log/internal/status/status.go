@@ -1,0 +1,177 @@
+// Package status puts together what an operator is shown of a cluster. It only observes:
+// nothing that decides depends on it.
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/peer"
+)
+
+// methodReport asks a node for its Report.
+const methodReport = "status.report"
+
+// askTimeout is how long another node may take before it is shown as not answering.
+const askTimeout = 3 * time.Second
+
+// Report is what a node says about itself.
+type Report struct {
+	// Starting is set until the node is open.
+	Starting                      bool
+	DiskUsedBytes, DiskTotalBytes int64
+	// BacklogBytes is what its replicas still have to copy.
+	BacklogBytes int64
+	// Faults are the reasons why it cannot do all its work.
+	Faults []string
+}
+
+// Observer describes the cluster from one node. It is safe for concurrent use.
+//
+// Asking the controller is not enough: there may be none, and it notices a dead node only after
+// seconds, in which a rolling restart would stop the next one. So an Observer has three sources:
+//
+//  1. the local metadata, for members and partitions;
+//  2. every node, asked now, for whether it runs and what it lacks;
+//  3. the controller, if one answers, for how long a node has been silent and how full it was.
+type Observer struct {
+	node   int32
+	meta   *meta.Meta
+	peers  *peer.Network // nil on a lone node
+	report func() Report
+}
+
+// NewObserver returns a node's Observer, and starts answering the other nodes' with report,
+// which must not block.
+func NewObserver(node int32, m *meta.Meta, peers *peer.Network, report func() Report) *Observer {
+	if peers != nil {
+		peers.Handle(methodReport, func(context.Context, int32, []byte) ([]byte, error) { return json.Marshal(report()) })
+	}
+	return &Observer{node: node, meta: m, peers: peers, report: report}
+}
+
+// Status returns the state of the cluster within askTimeout.
+func (o *Observer) Status(ctx context.Context) clusterapi.Status {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	s := clusterapi.Status{From: o.node, Controller: -1}
+	var heartbeats []meta.NodeStatus
+	var asking sync.WaitGroup
+	asking.Go(func() { s.Controller, heartbeats = o.askController(ctx) })
+	reports := o.askNodes(ctx)
+	asking.Wait()
+
+	im := o.meta.Image()
+	if im.Feature(meta.FeatureVersion) < meta.ClusterLevel {
+		s.NeedsLevel = meta.ClusterLevel
+	}
+	s.Nodes, s.Replication = o.members(im), Count(im, func(*meta.Partition) bool { return true })
+	for _, m := range o.meta.Quorum().Members {
+		if n := s.Node(m.NodeID); n != nil {
+			n.Voter = m.Voter
+		}
+	}
+	for _, h := range heartbeats {
+		if n := s.Node(h.NodeID); n != nil {
+			n.SilenceMs, n.DiskUsedBytes, n.DiskTotalBytes = h.Silence.Milliseconds(), h.Health.DiskUsedBytes, h.Health.DiskTotalBytes
+		}
+	}
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		describe(n, im.Broker(n.ID), reports[n.ID])
+	}
+	countByNode(im, s.Nodes)
+	return s
+}
+
+// askController returns the active controller, or -1, and the last heartbeats that it got. If
+// there is one, the local metadata is then up to date.
+func (o *Observer) askController(ctx context.Context) (int32, []meta.NodeStatus) {
+	if o.peers == nil {
+		return o.node, nil
+	}
+	if o.meta.Quorum().LeaderNode < 0 || meta.Barrier(ctx, o.meta) != nil {
+		return -1, nil
+	}
+	heartbeats, err := meta.Ask[[]meta.NodeStatus](ctx, o.meta, meta.DescribeNodes{})
+	if err != nil {
+		return -1, nil
+	}
+	return o.meta.Quorum().LeaderNode, heartbeats
+}
+
+// askNodes returns the reports of the nodes that answer.
+func (o *Observer) askNodes(ctx context.Context) map[int32]*Report {
+	var others []int32
+	for n := range o.meta.Image().Nodes() {
+		if n.NodeID != o.node {
+			others = append(others, n.NodeID)
+		}
+	}
+	reports := Gather[Report](ctx, o.peers, others, methodReport, nil)
+	reports[o.node] = new(o.report())
+	return reports
+}
+
+// Gather calls a method on several nodes at once, and returns the JSON responses that arrive
+// before ctx ends.
+func Gather[T any](ctx context.Context, peers *peer.Network, nodes []int32, method string, request []byte) map[int32]*T {
+	var mu sync.Mutex
+	all := map[int32]*T{}
+	var asking sync.WaitGroup
+	for _, node := range nodes {
+		asking.Go(func() {
+			var response T
+			if text, err := peers.Call(ctx, node, method, request); err == nil && json.Unmarshal(text, &response) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				all[node] = &response
+			}
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+// members returns the ids and addresses of the nodes. The metadata has none before the first
+// invitation.
+func (o *Observer) members(im *meta.Image) []clusterapi.Node {
+	var nodes []clusterapi.Node
+	for n := range im.Nodes() {
+		nodes = append(nodes, clusterapi.Node{ID: n.NodeID, Address: n.Address})
+	}
+	if len(nodes) == 0 {
+		nodes = append(nodes, clusterapi.Node{ID: o.node, Voter: true})
+		if o.peers != nil {
+			nodes[0].Address = o.peers.Address()
+		}
+	}
+	return nodes
+}
+
+// describe adds a node's registration and its report. Either may be nil.
+func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
+	switch {
+	case b == nil:
+		n.State = clusterapi.Joining
+		return
+	case r == nil && (b.Fenced || b.Draining):
+		n.State = clusterapi.Down
+	case r == nil:
+		n.State = clusterapi.Unreachable
+	case b.Draining:
+		n.State = clusterapi.Stopping
+	case b.Fenced || r.Starting:
+		n.State = clusterapi.Starting
+	default:
+		n.State = clusterapi.Up
+	}
+	n.Rack, n.Retiring = b.Rack, b.Retiring
+	if r != nil {
+		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
+	}
+}

@@ -1,0 +1,68 @@
+package log
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/status"
+)
+
+// stuckSync is how long a sync may run before cluster info reports it.
+const stuckSync = 5 * time.Second
+
+// operator is the node as the cluster commands see it. It implements broker.Operator.
+type operator struct {
+	*status.Observer
+	node *Node
+}
+
+func newOperator(n *Node) operator {
+	o := operator{node: n}
+	o.Observer = status.NewObserver(n.opts.NodeID, n.meta, n.peers, o.report)
+	return o
+}
+
+// Invite implements broker.Operator.
+func (o operator) Invite(ctx context.Context) (string, error) { return o.node.Invite(ctx) }
+
+// report adds to the node's obstacles the faults with which it still counts as ready.
+func (o operator) report() status.Report {
+	n := o.node
+	disk := n.disk.Health()
+	r := status.Report{DiskUsedBytes: disk.UsedBytes, DiskTotalBytes: disk.TotalBytes}
+	if !n.opened.Load() {
+		r.Starting = true
+		return r
+	}
+	faults := n.localObstacles()
+	if disk.Full {
+		faults = append(faults, errors.New("its disk is full: delete topics, shorten their retention, or grow the disk"))
+	}
+	if disk.LongestSync >= stuckSync {
+		faults = append(faults, fmt.Errorf("a write has not returned for %v: check the disk", disk.LongestSync.Round(time.Second)))
+	}
+	if n.heartbeats != nil {
+		if offset := n.heartbeats.Status().ClockOffset.Abs(); offset > meta.MaxClockOffset {
+			faults = append(faults, fmt.Errorf("its clock is %v off, so it deletes nothing by age: synchronize the clocks", offset.Round(time.Second)))
+		}
+	}
+	for _, err := range faults {
+		r.Faults = append(r.Faults, err.Error())
+	}
+	return r
+}
+
+// warnOfTwoNodes tells the operator of a pair that it is less available than one node.
+func warnOfTwoNodes(n *Node) {
+	nodes := 0
+	for range n.meta.Image().Nodes() {
+		nodes++
+	}
+	if nodes == 2 {
+		n.opts.Logger.Warn("two nodes keep a copy, but are not highly available: add a third; until then, acks=all is refused " +
+			"while either is down, and nothing is elected while the controller is")
+	}
+}
