@@ -11,6 +11,7 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -37,7 +38,10 @@ type Move struct {
 }
 
 // Load counts the replicas and preferred leaders of each node. The zero value is empty.
-type Load struct{ replicas, leaders map[int32]int }
+type Load struct {
+	replicas, leaders map[int32]int
+	successors        map[[2]int32]int // by the first two replicas
+}
 
 // Add counts the replicas of a partition.
 func (l *Load) Add(replicas []int32) { l.count(replicas, 1) }
@@ -47,7 +51,10 @@ func (l *Load) Remove(replicas []int32) { l.count(replicas, -1) }
 
 func (l *Load) count(replicas []int32, delta int) {
 	if l.replicas == nil {
-		l.replicas, l.leaders = map[int32]int{}, map[int32]int{}
+		*l = Load{map[int32]int{}, map[int32]int{}, map[[2]int32]int{}}
+	}
+	if len(replicas) > 1 {
+		l.successors[[2]int32(replicas)] += delta
 	}
 	for i, n := range replicas {
 		l.replicas[n] += delta
@@ -61,12 +68,13 @@ func (l *Load) count(replicas []int32, delta int) {
 // factor must be between 1 and len(nodes).
 func Place(nodes []Node, load Load, count, factor int) [][]int32 {
 	p := newPlan(nodes, make([]Partition, count))
-	for _, n := range nodes {
-		p.total.replicas[n.ID] = load.replicas[n.ID]
-		p.total.leaders[n.ID] = load.leaders[n.ID]
-	}
+	p.total = Load{maps.Clone(load.replicas), maps.Clone(load.leaders), maps.Clone(load.successors)}
 	placed := make([][]int32, count)
 	for i, e := range p.entries {
+		leader := slices.MinFunc(p.ids, func(a, b int32) int {
+			return cmp.Or(p.compareUp(a, b), p.compareLeaders(e, a, b), p.byFitness(e, nil)(a, b))
+		})
+		p.assign(e, []int32{leader})
 		p.resize(e, factor)
 		placed[i] = e.target
 	}
@@ -102,7 +110,7 @@ type entry struct {
 }
 
 func newPlan(nodes []Node, partitions []Partition) *plan {
-	p := &plan{nodes: map[int32]Node{}, total: Load{map[int32]int{}, map[int32]int{}}}
+	p := &plan{nodes: map[int32]Node{}}
 	for _, n := range nodes {
 		p.nodes[n.ID] = n
 		p.ids = append(p.ids, n.ID)
@@ -164,19 +172,32 @@ func (p *plan) resize(e *entry, factor int) {
 // byFitness orders nodes, best first, as holders of a replica of e beside others.
 func (p *plan) byFitness(e *entry, others []int32) func(a, b int32) int {
 	return func(a, b int32) int {
-		if down := p.nodes[a].Down; down != p.nodes[b].Down {
-			if down {
-				return 1
-			}
-			return -1
-		}
 		return cmp.Or(
+			p.compareUp(a, b),
 			p.sharingRack(a, others)-p.sharingRack(b, others),
 			e.topic.replicas[a]-e.topic.replicas[b],
 			p.total.replicas[a]-p.total.replicas[b],
-			p.compareLeaders(e, a, b),
+			p.compareSuccessors(others, a, b),
 		)
 	}
+}
+
+func (p *plan) compareUp(a, b int32) int {
+	switch {
+	case p.nodes[a].Down == p.nodes[b].Down:
+		return 0
+	case p.nodes[a].Down:
+		return 1
+	}
+	return -1
+}
+
+// compareSuccessors prefers the node that stands second to the first of replicas less often.
+func (p *plan) compareSuccessors(replicas []int32, a, b int32) int {
+	if len(replicas) == 0 {
+		return 0
+	}
+	return p.total.successors[[2]int32{replicas[0], a}] - p.total.successors[[2]int32{replicas[0], b}]
 }
 
 func (p *plan) compareLeaders(e *entry, a, b int32) int {
@@ -203,10 +224,9 @@ func (p *plan) order(e *entry, replicas []int32) []int32 {
 		return replicas
 	}
 	leader := slices.MinFunc(replicas, func(a, b int32) int { return p.compareLeaders(e, a, b) })
-	followers := without(replicas, leader)
-	slices.Sort(followers)
-	turn := p.total.leaders[leader] % len(followers)
-	return slices.Concat([]int32{leader}, followers[turn:], followers[:turn])
+	ordered := append([]int32{leader}, without(replicas, leader)...)
+	slices.SortStableFunc(ordered[1:], func(a, b int32) int { return p.compareSuccessors(ordered, a, b) })
+	return ordered
 }
 
 func without(nodes []int32, drop ...int32) []int32 {

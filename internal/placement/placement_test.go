@@ -56,7 +56,7 @@ func TestPlaceIsEven(t *testing.T) {
 	for size := 3; size <= 9; size++ {
 		for _, topics := range []int{1, 6, 60} {
 			nodes := cluster(size, 0)
-			if replicas, leaders := spread(nodes, create(nodes, topics, 60/topics, 3)); replicas > 1 || leaders > 2 {
+			if replicas, leaders := spread(nodes, create(nodes, topics, 60/topics, 3)); replicas > 2 || leaders > 1 {
 				t.Errorf("%d nodes, %d topics: replicas differ by %d, leaders by %d", size, topics, replicas, leaders)
 			}
 		}
@@ -140,7 +140,7 @@ func TestResize(t *testing.T) {
 	} {
 		partitions := []Partition{{Replicas: c.have}}
 		apply(partitions, Resize(nodes, partitions, func(Partition) int { return c.factor }))
-		if got := fmt.Sprint(partitions[0].Replicas); got != c.want {
+		if got := fmt.Sprint(slices.Sorted(slices.Values(partitions[0].Replicas))); got != c.want {
 			t.Errorf("%v with factor %d: %s, want %s", c.have, c.factor, got, c.want)
 		}
 	}

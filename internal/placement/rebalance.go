@@ -34,7 +34,7 @@ func (p *plan) spreadOverRacks(e *entry, up []int32) bool {
 	if p.sharingRack(to, others) >= p.sharingRack(from, others) {
 		return false
 	}
-	p.assign(e, swapped(e.target, from, to))
+	p.replace(e, from, to)
 	return true
 }
 
@@ -52,12 +52,19 @@ func (p *plan) moveReplica(up []int32) bool {
 					(p.nodes[from].Rack == p.nodes[to].Rack || p.sharingRack(to, e.target) <= p.sharingRack(from, e.target))
 			})
 			if e != nil {
-				p.assign(e, swapped(e.target, from, to))
+				p.replace(e, from, to)
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// replace moves a replica. Since the partition is reassigned anyway, its leader is chosen afresh.
+func (p *plan) replace(e *entry, from, to int32) {
+	target := swapped(e.target, from, to)
+	p.assign(e, nil)
+	p.assign(e, p.order(e, target))
 }
 
 // moveLeader moves a leadership to a node that has at least two fewer, and reports whether it

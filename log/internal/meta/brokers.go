@@ -42,6 +42,9 @@ type Broker struct {
 	Impaired bool
 	// Retiring means that the node's replicas are moving away. It outlasts restarts.
 	Retiring bool
+	// Skewed means that most other nodes contradict the node's clock. As a leader it would stamp
+	// records and offsets with times by which its successor might delete them.
+	Skewed bool
 
 	Tags []Tag
 }
@@ -68,7 +71,9 @@ func init() { registerRecord(func() Record { return new(Broker) }) }
 // Type implements Record.
 func (*Broker) Type() RecordType { return TypeBroker }
 
-func (r *Broker) extended() bool { return r.Fenced || r.Draining || r.Impaired || r.Retiring }
+func (r *Broker) extended() bool {
+	return r.Fenced || r.Draining || r.Impaired || r.Retiring || r.Skewed
+}
 
 func (r *Broker) encode(e *encoder) {
 	e.varint(int64(r.NodeID))
@@ -94,6 +99,7 @@ func (r *Broker) encode(e *encoder) {
 		e.bool(r.Draining)
 		e.bool(r.Impaired)
 		e.bool(r.Retiring)
+		e.bool(r.Skewed)
 	}
 	e.tags(r.Tags)
 }
@@ -113,7 +119,7 @@ func (r *Broker) decode(d *decoder) {
 	})
 	r.SyncPolicy = d.string()
 	if d.extended {
-		r.Fenced, r.Draining, r.Impaired, r.Retiring = d.bool(), d.bool(), d.bool(), d.bool()
+		r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.bool(), d.bool(), d.bool(), d.bool(), d.bool()
 	}
 	r.Tags = d.tags()
 }
@@ -140,7 +146,7 @@ func (req RegisterBroker) decide(c *Controller) (any, []Record, error) {
 		return nil, nil, err
 	}
 	b.Epoch, b.Fenced = 0, b.Fenced && c.clustered()
-	b.Draining, b.Impaired, b.Retiring = false, false, old != nil && old.Retiring
+	b.Draining, b.Impaired, b.Skewed, b.Retiring = false, false, false, old != nil && old.Retiring
 	intact := old == nil || b.PreviousEpoch == old.Epoch || b.PreviousEpoch == SameBoot || old.SyncPolicy == "always"
 	if b.Fenced && intact {
 		c.report.info("node is starting", "node", b.NodeID)

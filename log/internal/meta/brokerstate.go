@@ -4,9 +4,9 @@ import "fmt"
 
 // BrokerChange sets the state of a registered broker; see Broker for the fields.
 type BrokerChange struct {
-	NodeID                               int32
-	Fenced, Draining, Impaired, Retiring bool
-	Tags                                 []Tag
+	NodeID                                       int32
+	Fenced, Draining, Impaired, Retiring, Skewed bool
+	Tags                                         []Tag
 }
 
 // TypeBrokerChange identifies BrokerChange in the log.
@@ -23,12 +23,13 @@ func (r *BrokerChange) encode(e *encoder) {
 	e.bool(r.Draining)
 	e.bool(r.Impaired)
 	e.bool(r.Retiring)
+	e.bool(r.Skewed)
 	e.tags(r.Tags)
 }
 
 func (r *BrokerChange) decode(d *decoder) {
 	r.NodeID = d.int32()
-	r.Fenced, r.Draining, r.Impaired, r.Retiring = d.bool(), d.bool(), d.bool(), d.bool()
+	r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.bool(), d.bool(), d.bool(), d.bool(), d.bool()
 	r.Tags = d.tags()
 }
 
@@ -38,18 +39,18 @@ func (r *BrokerChange) apply(b *batch) error {
 		return fmt.Errorf("%w: change of unknown broker %d", ErrInvalidRecord, r.NodeID)
 	}
 	next := *old
-	next.Fenced, next.Draining, next.Impaired, next.Retiring = r.Fenced, r.Draining, r.Impaired, r.Retiring
+	next.Fenced, next.Draining, next.Impaired, next.Retiring, next.Skewed = r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed
 	b.brokers = b.brokers.set(r.NodeID, &next)
 	return nil
 }
 
 // state returns a change that leaves the broker as it is.
 func (r *Broker) state() *BrokerChange {
-	return &BrokerChange{NodeID: r.NodeID, Fenced: r.Fenced, Draining: r.Draining, Impaired: r.Impaired, Retiring: r.Retiring}
+	return &BrokerChange{NodeID: r.NodeID, Fenced: r.Fenced, Draining: r.Draining, Impaired: r.Impaired, Retiring: r.Retiring, Skewed: r.Skewed}
 }
 
 // Eligible reports whether the broker may join an ISR. A nil broker, which was removed, may not.
-func (r *Broker) Eligible() bool { return r.fitness() >= retiring }
+func (r *Broker) Eligible() bool { return r.fitness() > impaired }
 
 func (r *Broker) up() bool { return r.fitness() != unfit }
 
@@ -60,6 +61,7 @@ const (
 	unfit fitness = iota // fenced or removed
 	draining
 	impaired
+	skewed
 	retiring
 	fit
 )
@@ -72,6 +74,8 @@ func (r *Broker) fitness() fitness {
 		return draining
 	case r.Impaired:
 		return impaired
+	case r.Skewed:
+		return skewed
 	case r.Retiring:
 		return retiring
 	}

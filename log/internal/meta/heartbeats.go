@@ -64,15 +64,18 @@ func (req Heartbeat) decide(c *Controller) (any, []Record, error) {
 	state.Draining = b.Draining || req.Stopping
 	state.Fenced = b.Fenced && (!current || state.Draining)
 	state.Impaired = impairment != "" && !state.Fenced
+	state.Skewed = !response.ClockTrusted && (b.Skewed || c.sessions.anyClockTrusted(c.image))
 	switch {
 	case state.Draining != b.Draining:
 		c.report.info("node is shutting down", "node", b.NodeID)
 	case state.Impaired && !b.Impaired:
 		c.report.warn("node is impaired and keeps only what no other can take over", "node", b.NodeID, "reason", impairment)
+	case state.Skewed && !b.Skewed:
+		c.report.warn("node has a wrong clock and leads only what no other can take over", "node", b.NodeID, "ahead_by", response.ClockOffset.Round(time.Second))
 	case state.Fenced != b.Fenced:
 		c.report.info("node is up", "node", b.NodeID)
-	case state.Impaired != b.Impaired:
-		c.report.info("node is no longer impaired", "node", b.NodeID)
+	case state.Impaired != b.Impaired, state.Skewed != b.Skewed:
+		c.report.info("node has recovered", "node", b.NodeID)
 	default:
 		return response, nil, nil
 	}

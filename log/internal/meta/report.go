@@ -49,7 +49,10 @@ func (r *report) publish(out *core.Duties, token core.Token, before *Image, reco
 	}
 	for _, n := range r.causes {
 		if s.changed > 0 {
-			n.Args = append(n.Args, "partitions", s.changed, "new_leaders", s.elected)
+			n.Args = append(n.Args, "partitions", s.changed)
+		}
+		if s.elected > 0 {
+			n.Args = append(n.Args, "new_leaders", s.elected)
 		}
 		out.AddAfter(token, n)
 	}

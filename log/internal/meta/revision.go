@@ -18,8 +18,8 @@ import (
 //     the high watermark stand still (KIP-966).
 //  3. No fenced node is in the ISR.
 //  4. The leader is in the ISR. There is none only if no member of the ISR or the ELR is up.
-//  5. A node that is draining, impaired or retiring leads only what no fitter member of
-//     the ISR can.
+//  5. A node that is draining, impaired, skewed or retiring leads only what no fitter
+//     member of the ISR can.
 //  6. Every change raises the partition epoch, and every change of leader the leader epoch.
 type revision struct {
 	// Partition is the next state. Its slices are shared with the old one: replace them.

@@ -12,7 +12,7 @@ import (
 
 var (
 	scenarioSeed  = flag.Uint64("scenario-seed", 1, "first seed of TestRandomScenarios")
-	scenarioSeeds = flag.Uint64("scenario-seeds", 10, "number of seeds of TestRandomScenarios")
+	scenarioSeeds = flag.Uint64("scenario-seeds", 20, "number of seeds of TestRandomScenarios")
 )
 
 // brokenInvariant returns the invariant of revision that p breaks, or "". old may be nil.
@@ -77,7 +77,7 @@ func TestRandomScenarios(t *testing.T) {
 }
 
 func randomCommand(r *rand.Rand) string {
-	commands := []string{"start N", "start N", "start N rebooted", "kill N", "cut N", "heal N", "stop N", "disk N full", "disk N ok",
+	commands := []string{"start N", "start N", "start N rebooted", "kill N", "cut N", "heal N", "stop N", "disk N full", "disk N ok", "clock N 1h",
 		"wait 1s", "wait 1s", "wait 7s", "sync", "sync", "failover", "isr P L", "lost P N", "move P L", "move P L", "move P cancel",
 		"elect P", "elect P unclean", "config a min.insync.replicas:N", "config a -min.insync.replicas", "config * min.insync.replicas:N",
 		"retire N", "retire N cancel", "retire N dead", "retire N dead loss"}

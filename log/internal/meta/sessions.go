@@ -144,3 +144,12 @@ func (s *sessions) judgeClock(im *Image, node int32) HeartbeatResponse {
 		ClockTrusted: 2*agreeing > len(offsets) && agreeing >= min(2, im.brokers.len()),
 	}
 }
+
+func (s *sessions) anyClockTrusted(im *Image) bool {
+	for b := range im.Brokers() {
+		if s.of(b.NodeID).last != nil && s.judgeClock(im, b.NodeID).ClockTrusted {
+			return true
+		}
+	}
+	return false
+}
