@@ -98,6 +98,17 @@ func (c *Connection) ping(ctx context.Context) error {
 	}
 }
 
+// With kgo's defaults, a dial of 10 s and pauses of up to 5 s, a client would resume long
+// after a fail-over is complete. The retries still span kgo's half a minute.
+const (
+	dialTimeout    = 4 * time.Second
+	requestRetries = 60
+)
+
+func retryPause(tries int) time.Duration {
+	return time.Duration(min(tries, 5)) * 100 * time.Millisecond
+}
+
 func newConnection(o ConnectOptions) (*Connection, error) {
 	if o.ClientID == "" {
 		o.ClientID = "millrace"
@@ -108,6 +119,7 @@ func newConnection(o ConnectOptions) (*Connection, error) {
 	}
 	contact := &progress{}
 	cl, err := kgo.NewClient(append(opts, kgo.WithHooks(contact),
+		kgo.DialTimeout(dialTimeout), kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(retryPause),
 		kgo.SeedBrokers(o.Seeds...), kgo.ClientID(o.ClientID), kgo.DisableIdempotentWrite())...)
 	if err != nil {
 		return nil, fmt.Errorf("brokers %s: %w", strings.Join(o.Seeds, ","), err)

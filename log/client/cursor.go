@@ -38,8 +38,8 @@ type Cursor struct {
 	retries backoff
 	retryAt time.Time // when the locator looks again
 
-	end    int64     // high watermark in the last response
-	seenAt time.Time // time of that response; zero while fetches fail
+	end    int64     // highest high watermark since SeekTo
+	seenAt time.Time // time of the last response; zero while fetches fail
 }
 
 // Fetched is a contiguous range of one partition. It is immutable and may be retained.
@@ -191,7 +191,7 @@ func (c *Cursor) SeekTo(offset int64) {
 	defer c.f.mu.Unlock()
 	c.drop()
 	c.seeks++
-	c.next, c.taken, c.seenAt = offset, offset, time.Time{}
+	c.next, c.taken, c.end, c.seenAt = offset, offset, 0, time.Time{}
 	if _, ok := c.err.(*OffsetOutOfRangeError); ok {
 		c.err = nil
 	}

@@ -214,7 +214,8 @@ func (c *Cursor) accept(a *kmsg.FetchResponseTopicPartition, received int, got *
 	case err != nil:
 		c.fail(fmt.Errorf("fetch %s at offset %d: %w", c.Partition, c.next, err))
 	default:
-		c.end, c.seenAt, c.retries = a.HighWatermark, time.Now(), backoff{}
+		// A new leader's high watermark may briefly be behind its predecessor's.
+		c.end, c.seenAt, c.retries = max(c.end, a.HighWatermark), time.Now(), backoff{}
 		c.resize(got, a, received)
 		if len(got.Batches) > 0 || got.Next > c.next || len(a.RecordBatches) == 0 {
 			c.push(got)

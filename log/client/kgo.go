@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -29,7 +30,8 @@ const (
 //     finalized transaction.version=2 would mix both transaction protocols;
 //   - it returns when ctx ends although it may still read the request's bytes.
 type kgoCluster struct {
-	cl *kgo.Client
+	cl       *kgo.Client
+	watchdog watchdog
 	// txnVersion is the transaction protocol in the latest ApiVersions response; 0 if unknown.
 	txnVersion atomic.Int32
 }
@@ -38,13 +40,16 @@ type kgoCluster struct {
 // last. cl needs only seeds and security options; producer and consumer options have no
 // effect. A connection serves one request at a time and JoinGroup blocks until all
 // members join, so each member of a group needs its own client.
-func FromKgo(cl *kgo.Client) Cluster { return &kgoCluster{cl: cl} }
+func FromKgo(cl *kgo.Client) Cluster { return &kgoCluster{cl: cl, watchdog: watchdog{cl: cl}} }
 
 // Request implements Cluster.
 func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	switch r := req.(type) {
+	case *kmsg.MetadataRequest:
+		resp, err := k.watchdog.metadata(ctx, r)
+		return resp, lookUpError(err)
 	case *kmsg.ApiVersionsRequest:
-		resp, err := k.cl.Request(ctx, req)
+		resp, err := k.watchdog.do(ctx, anyBroker, k.cl, req)
 		if err == nil {
 			k.learn(resp.(*kmsg.ApiVersionsResponse))
 		}
@@ -58,23 +63,26 @@ func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 			return k.atGroup(ctx, r.Group, capped{req, txnOffsetCommitV2 - 1})
 		}
 	}
-	resp, err := k.cl.Request(ctx, req)
+	resp, err := k.watchdog.do(ctx, anyBroker, k.cl, req)
 	return resp, lookUpError(err)
 }
 
 // lookUpError converts the bare error code from kgo's own coordinator or controller
-// lookup into a BrokerError.
+// lookup into a BrokerError, and marks a lost connection as retriable.
 func lookUpError(err error) error {
 	var brokerErr *kerr.Error
 	if errors.As(err, &brokerErr) {
 		return brokerError(brokerErr.Code, nil, "find the coordinator")
+	}
+	if kgo.IsRetryableBrokerErr(err) {
+		return fmt.Errorf("%w (%w)", err, ErrRetriable)
 	}
 	return err
 }
 
 // Broker implements Cluster.
 func (k *kgoCluster) Broker(id int32) kmsg.Requestor {
-	return kgoBroker{k: k, broker: k.cl.Broker(int(id))}
+	return kgoBroker{k: k, id: id, broker: k.cl.Broker(int(id))}
 }
 
 // learn records the transaction protocol in effect. It also lowers the response's
@@ -115,7 +123,7 @@ func (k *kgoCluster) atGroup(ctx context.Context, group string, req kmsg.Request
 func (k *kgoCluster) atKey(ctx context.Context, kind int8, key string, req kmsg.Request) (kmsg.Response, error) {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorType, find.CoordinatorKey, find.CoordinatorKeys = kind, key, []string{key}
-	resp, err := find.RequestWith(ctx, k.cl)
+	resp, err := find.RequestWith(ctx, k)
 	if err != nil {
 		return nil, err
 	}
@@ -126,11 +134,12 @@ func (k *kgoCluster) atKey(ctx context.Context, kind int8, key string, req kmsg.
 	if code != 0 {
 		return nil, brokerError(code, nil, "find the coordinator of %q", key)
 	}
-	return k.cl.Broker(int(node)).Request(ctx, req)
+	return k.Broker(node).Request(ctx, req)
 }
 
 type kgoBroker struct {
 	k      *kgoCluster
+	id     int32
 	broker *kgo.Broker
 }
 
@@ -144,10 +153,10 @@ func (b kgoBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return b.produce(ctx, r)
 	case *kmsg.FetchRequest:
 		if len(r.Topics) > 0 && r.Topics[0].TopicID == ([16]byte{}) {
-			return b.broker.Request(ctx, cappedFetch{r, 12}) // version 13 requires topic ids
+			return b.k.watchdog.do(ctx, b.id, b.broker, cappedFetch{r, 12}) // version 13 requires topic ids
 		}
 	}
-	return b.broker.Request(ctx, req)
+	return b.k.watchdog.do(ctx, b.id, b.broker, req)
 }
 
 func (b kgoBroker) produce(ctx context.Context, r *kmsg.ProduceRequest) (kmsg.Response, error) {
@@ -160,7 +169,7 @@ func (b kgoBroker) produce(ctx context.Context, r *kmsg.ProduceRequest) (kmsg.Re
 	}
 	borrowed := &borrowedProduce{ProduceRequest: r, max: limit}
 	defer borrowed.release()
-	return b.broker.Request(ctx, borrowed)
+	return b.k.watchdog.do(ctx, b.id, b.broker, borrowed)
 }
 
 // capped is a request that is sent with at most version max.

@@ -233,7 +233,11 @@ func newTopic(t *kmsg.MetadataResponseTopic) (*Topic, error) {
 		name = *t.Topic
 	}
 	switch err := kerr.TypedErrorForCode(t.ErrorCode); err {
-	case nil, kerr.LeaderNotAvailable:
+	case nil:
+	case kerr.LeaderNotAvailable:
+		if len(t.Partitions) == 0 { // the broker cannot tell yet
+			return nil, brokerError(t.ErrorCode, nil, "describe topic %s", name)
+		}
 	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:
 		return nil, fmt.Errorf("topic %s: %w", name, ErrUnknownTopic)
 	default:

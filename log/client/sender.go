@@ -255,7 +255,7 @@ func (a *accumulator) completeBatch(o outgoing, p *kmsg.ProduceResponseTopicPart
 			o.q.end = p.BaseOffset + int64(o.batch.count)
 		}
 		a.ack(o.q)
-	case k == kindRefresh:
+	case k == kindRefresh, p.ErrorCode == kerr.RequestTimedOut.Code: // a deposed leader commits nothing
 		o.q.stale = o.topic
 		a.backOff(o.q, brokerErr)
 	case k == kindRetriable:
