@@ -1,16 +1,15 @@
 package log
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
-	"log/slog"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/group"
@@ -25,16 +24,16 @@ type coordinator interface {
 }
 
 // leadership follows the metadata and tells the coordinators which partitions of
-// their topics this node leads.
+// their topics this node leads. It gives up those that are in doubt, so that their clients
+// hear NOT_COORDINATOR instead of waiting for commits that never come.
 //
 // Images can be skipped, so it diffs each image against what it last reported.
 type leadership struct {
-	node     int32
-	meta     *meta.Meta
-	replicas *replica.Manager
-	topics   []coordinatorTopic
-	groups   *group.Coordinator
-	logger   *slog.Logger
+	node   *Node
+	topics []coordinatorTopic
+	seen   *meta.Image
+	// orphans signals that this node may have offsets of deleted topics. Its capacity is 1.
+	orphans chan struct{}
 }
 
 // coordinatorTopic is an internal topic and its coordinator.
@@ -44,19 +43,35 @@ type coordinatorTopic struct {
 	epochs      map[int32]int32 // last reported leader epoch, by partition
 }
 
+// retryPause is the time before leadership repeats what has failed.
+const retryPause = time.Second
+
+func newLeadership(n *Node) *leadership {
+	return &leadership{node: n, orphans: make(chan struct{}, 1), topics: []coordinatorTopic{
+		{topicname.ConsumerOffsets, n.groups, map[int32]int32{}},
+		{topicname.TransactionState, n.txns, map[int32]int32{}},
+	}}
+}
+
 // run follows the metadata until ctx ends. The caller has already called update once.
 func (l *leadership) run(ctx context.Context) {
-	changed, stop := l.meta.Watch()
+	changed, stop := l.node.meta.Watch()
 	defer stop()
-	if err := l.deleteOrphanedOffsets(ctx); err != nil && ctx.Err() == nil {
-		l.logger.Error("drop offsets of topics that are gone", "error", err)
-	}
-	for {
-		if err := l.update(ctx); err != nil && ctx.Err() == nil {
-			l.logger.Error("follow the metadata", "error", err)
+	for reported := false; ; {
+		var retry <-chan time.Time
+		err := l.update(ctx)
+		if err != nil {
+			retry = time.After(retryPause)
 		}
+		failed := errors.Is(err, kerr.KafkaStorageError) // otherwise the leader has changed again
+		if failed && !reported {
+			l.node.opts.Logger.Error("cannot start a coordinator", "error", err)
+		}
+		reported = failed
 		select {
 		case <-changed:
+		case <-l.node.view.Changed():
+		case <-retry:
 		case <-ctx.Done():
 			return
 		}
@@ -65,107 +80,93 @@ func (l *leadership) run(ctx context.Context) {
 
 // update tells the coordinators what has changed since the last update.
 func (l *leadership) update(ctx context.Context) error {
-	im := l.meta.Image()
-	if err := l.replicas.Sync(ctx, im.Index()); err != nil {
-		return err
+	im := l.node.meta.Image()
+	for _, c := range l.topics {
+		l.resign(im, c)
 	}
-	var errs []error
-	for i := range l.topics {
-		errs = append(errs, l.elect(im, &l.topics[i]))
+	l.node.gate.Sweep()
+	for _, is := range im.TopicsSince(l.seen) {
+		if is == nil {
+			l.suspectOrphans()
+		}
+	}
+	l.seen = im
+	if !l.node.view.Alone() { // a stuck disk must not delay the next resignation
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, retryPause)
+		defer cancel()
+	}
+	errs := []error{l.node.replicas.Sync(ctx, im.Index())}
+	for _, c := range l.topics {
+		errs = append(errs, l.elect(im, c))
 	}
 	return errors.Join(errs...)
 }
 
-// elect reports the leader changes of c's partitions to its coordinator.
-func (l *leadership) elect(im *meta.Image, c *coordinatorTopic) error {
+func (l *leadership) leads(p *meta.Partition) bool {
+	return p.Leader == l.node.opts.NodeID && !l.node.view.InDoubt(p)
+}
+
+// resign unloads the partitions whose leader epoch has ended.
+func (l *leadership) resign(im *meta.Image, c coordinatorTopic) {
+	for index, epoch := range c.epochs {
+		if p := im.TopicByName(c.topic).Partitions[index]; !l.leads(p) || p.LeaderEpoch != epoch {
+			c.coordinator.Resigned(index)
+			delete(c.epochs, index)
+		}
+	}
+}
+
+// elect loads the partitions that this node has come to lead.
+func (l *leadership) elect(im *meta.Image, c coordinatorTopic) error {
 	t := im.TopicByName(c.topic)
 	if t == nil {
 		return nil
 	}
 	var errs []error
 	for _, p := range t.Partitions {
-		epoch, leads := c.epochs[p.Index]
-		if p.Leader != l.node {
-			if leads {
-				c.coordinator.Resigned(p.Index)
-				delete(c.epochs, p.Index)
-			}
+		if _, loaded := c.epochs[p.Index]; loaded || !l.leads(p) {
 			continue
 		}
-		if leads && epoch == p.LeaderEpoch {
+		leader, err := l.node.replicas.Partition(t.ID, p.Index)
+		if err != nil || leader.LeaderEpoch() != p.LeaderEpoch {
+			errs = append(errs, cmp.Or(err, coord.ErrNotLeader))
 			continue
 		}
-		leader, err := l.replicas.Partition(t.ID, p.Index)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if leads {
-			c.coordinator.Resigned(p.Index)
-		}
-		c.coordinator.Elected(p.Index, p.LeaderEpoch, &coordinatorLog{leader, p.LeaderEpoch})
+		c.coordinator.Elected(p.Index, p.LeaderEpoch, &coordinatorLog{l.node, leader, p.LeaderEpoch})
 		c.epochs[p.Index] = p.LeaderEpoch
+		l.suspectOrphans()
 	}
 	return errors.Join(errs...)
 }
 
-// deleteOrphanedOffsets drops the committed offsets of deleted topics, so that a recreated
-// topic starts without any. DeleteTopics does this too, but a crash can interrupt it.
-func (l *leadership) deleteOrphanedOffsets(ctx context.Context) error {
-	groups, err := l.listGroups(ctx)
-	if err != nil {
-		return err
+func (l *leadership) suspectOrphans() {
+	select {
+	case l.orphans <- struct{}{}:
+	default:
 	}
-	im := l.meta.Image()
-	deleted := map[string]bool{}
-	for _, g := range groups {
-		req := kmsg.NewPtrOffsetFetchRequest()
-		req.Version, req.Group = 7, g // of all topics
-		resp, err := l.groups.Handle(ctx, coord.Meta{}, req)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.(*kmsg.OffsetFetchResponse).Topics {
-			if im.TopicByName(t.Topic) == nil {
-				deleted[t.Topic] = true
-			}
-		}
-	}
-	if len(deleted) == 0 {
-		return nil
-	}
-	return l.groups.TopicsDeleted(ctx, slices.Sorted(maps.Keys(deleted)))
 }
 
-// listGroups returns this node's groups, waiting until the coordinator has loaded them.
-func (l *leadership) listGroups(ctx context.Context) ([]string, error) {
+// dropOrphans drops the committed offsets of deleted topics until ctx ends: after a deletion,
+// and after an election, since the previous coordinator may not have got that far.
+func (l *leadership) dropOrphans(ctx context.Context) {
+	var retry <-chan time.Time
 	for {
-		req := kmsg.NewPtrListGroupsRequest()
-		resp, err := l.groups.Handle(ctx, coord.Meta{}, req)
-		if err != nil {
-			return nil, err
-		}
-		list := resp.(*kmsg.ListGroupsResponse)
-		if list.ErrorCode == 0 {
-			var ids []string
-			for _, g := range list.Groups {
-				ids = append(ids, g.Group)
-			}
-			return ids, nil
-		}
 		select {
-		case <-time.After(loadingPause):
+		case <-l.orphans:
+		case <-retry:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return
+		}
+		if l.node.groups.DropDeletedTopics(ctx) != nil {
+			retry = time.After(retryPause)
 		}
 	}
 }
-
-// loadingPause is the retry interval while a coordinator is loading.
-const loadingPause = 20 * time.Millisecond
 
 // coordinatorLog adapts a partition, in one leader epoch, to coord.Log.
 type coordinatorLog struct {
+	node      *Node
 	partition *replica.Partition
 	epoch     int32
 }
@@ -177,6 +178,29 @@ func (l *coordinatorLog) Append(batch []byte, committed func(baseOffset int64, e
 	l.partition.Enqueue(batch,
 		replica.AppendOptions{Origin: replica.FromCoordinator, Acks: replica.AcksAll, LeaderEpoch: l.epoch},
 		func(r replica.Result, err error) { committed(r.BaseOffset, err) })
+}
+
+// Writable reports whether the leader epoch lasts and the ISR is large enough.
+func (l *coordinatorLog) Writable() bool {
+	t, p := l.state()
+	return p.LeaderEpoch == l.epoch && len(p.ISR) >= t.MinInSync(p)
+}
+
+// Confirm checks the leader epoch against the controller's metadata.
+func (l *coordinatorLog) Confirm(ctx context.Context) error {
+	if l.node.view.Refresh(ctx) != nil {
+		return cmp.Or(ctx.Err(), coord.ErrUnavailable)
+	}
+	if _, p := l.state(); p.LeaderEpoch != l.epoch {
+		return coord.ErrNotLeader
+	}
+	return nil
+}
+
+// state returns the partition's current metadata. Internal topics are never deleted.
+func (l *coordinatorLog) state() (*meta.Topic, *meta.Partition) {
+	t := l.node.meta.Image().Topic(l.partition.TopicID())
+	return t, t.Partitions[l.partition.Index()]
 }
 
 // Start returns the log start offset.
@@ -202,7 +226,11 @@ type topicsView struct{ *meta.Image }
 var (
 	_ coord.Catalog  = topicsView{}
 	_ group.Settings = topicsView{}
+	_ group.Formats  = topicsView{}
 )
+
+// TaggedExpiry is false while a program of feature level 1 may have to read the offsets.
+func (v topicsView) TaggedExpiry() bool { return v.Feature(meta.FeatureVersion) >= meta.ClusterLevel }
 
 // GroupTimes returns the session timeout and heartbeat interval configured for a group.
 func (v topicsView) GroupTimes(id string) group.Times {

@@ -91,6 +91,8 @@ func TestOffsetsOfATopicThatIsGoneAtTheStart(t *testing.T) {
 	s := n.Session(SessionOptions{})
 	commit(t, s, create(t, s, "t", 1), 7)
 	// The metadata alone: what follows from it does not happen.
+	n.stopFollow()
+	n.follow.Wait()
 	if _, err := n.meta.DeleteTopics(within(t), meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}}); err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/txn"
@@ -57,6 +58,9 @@ type Node struct {
 	groups   *group.Coordinator
 	txns     *txn.Coordinator
 	broker   *broker.Broker
+	view     *route.View
+	gate     *route.Gate
+	requests *route.Requests
 
 	membership membership
 	peers      *peer.Network     // nil on a lone node

@@ -8,7 +8,6 @@ import (
 	"path"
 	"sync"
 
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -17,6 +16,7 @@ import (
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/txn"
@@ -142,11 +142,17 @@ func (n *Node) openCoordinators() {
 	n.groups = group.NewCoordinator(group.Options{
 		Partitions: meta.InternalPartitions, Driver: n.driver, Topics: topics, Config: groups, Logger: n.opts.Logger,
 	})
+	n.view = route.NewView(route.ViewOptions{
+		NodeID: n.opts.NodeID, Meta: n.meta, Peers: n.peers, Logger: n.opts.Logger,
+		SessionTimeout: n.opts.Cluster.timing.WithDefaults().SessionTimeout,
+	})
+	n.gate = route.NewGate(n.view, n.replicas, n.groups)
 	n.txns = txn.NewCoordinator(txn.Options{
 		Partitions: meta.InternalPartitions, OffsetsPartitions: meta.InternalPartitions, Driver: n.driver,
-		ProducerIDs: n.producerIDs, Markers: &markerWriter{n.replicas, n.groups}, Topics: topics,
+		ProducerIDs: n.producerIDs, Markers: route.NewMarkers(n.gate), Topics: topics,
 		Config: n.opts.Transactions.config(), Logger: n.opts.Logger,
 	})
+	n.gate.Start(n.txns)
 }
 
 // producerIDs gets a block of producer ids for this node.
@@ -163,13 +169,14 @@ func (n *Node) openBroker() error {
 		return err
 	}
 	o := broker.Options{
-		NodeID: n.opts.NodeID, Meta: n.meta, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns,
+		NodeID: n.opts.NodeID, Meta: n.meta, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, Gate: n.gate, View: n.view,
 		Logger: n.opts.Logger, Authorizer: authorizer, AutoCreate: !n.opts.NoAutoCreate, DefaultPartitions: n.opts.DefaultPartitions,
 		CompactionInterval: n.opts.CompactionInterval, RetentionInterval: n.opts.RetentionInterval,
 		CompactionMemory: n.opts.CompactionMemory, Limits: n.limits(), Strict: n.opts.strict,
 	}
 	o.Operator = newOperator(n)
 	n.broker = broker.New(o)
+	n.requests = route.NewRequests(n.view, n.serveSession)
 	return nil
 }
 
@@ -188,19 +195,15 @@ func (n *Node) limits() server.Limits {
 // followMetadata starts reporting leader changes to the coordinators, and takes the
 // partitions offline if the disk fails.
 func (n *Node) followMetadata(ctx context.Context) error {
-	l := &leadership{
-		node: n.opts.NodeID, meta: n.meta, replicas: n.replicas, groups: n.groups, logger: n.opts.Logger,
-		topics: []coordinatorTopic{
-			{topicname.ConsumerOffsets, n.groups, map[int32]int32{}},
-			{topicname.TransactionState, n.txns, map[int32]int32{}},
-		},
-	}
-	if err := l.update(ctx); err != nil {
+	l := newLeadership(n)
+	if err := l.update(ctx); err != nil && n.view.Alone() { // in a cluster, other nodes step in
 		return fmt.Errorf("open coordinators: %w", err)
 	}
 	following, stop := context.WithCancel(context.Background())
 	n.stopFollow = stop
 	n.follow.Go(func() { l.run(following) })
+	n.follow.Go(func() { l.dropOrphans(following) })
+	n.follow.Go(func() { n.view.Run(following) })
 	n.follow.Go(func() {
 		select {
 		case err := <-n.failure:

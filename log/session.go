@@ -20,7 +20,8 @@ type SessionOptions struct {
 }
 
 // Session is an in-process client connection, without a socket, encoding or copying. It
-// implements log/client's Cluster and runs the same handlers as a network connection.
+// implements log/client's Cluster and runs the same handlers as a network connection. In a
+// cluster it reaches the other nodes, under the same principal, through their node listeners.
 //
 // A Session may be used concurrently and promises no order between concurrent
 // calls. Calls block as they would over the wire (Fetch, JoinGroup). Request
@@ -44,18 +45,22 @@ func (n *Node) Session(o SessionOptions) *Session {
 		o.Listener = "session"
 	}
 	return &Session{node: n, caller: server.Caller{
-		ClientID: o.ClientID, Principal: o.Principal, Host: inProcess, Listener: o.Listener,
+		ClientID: o.ClientID, Principal: o.Principal, Listener: o.Listener,
 	}}
 }
 
-// Request sends req to the controller, the coordinator or any broker; in a cluster of one,
-// always this node. Produce and Fetch are rejected: use Broker.
+// Request sends req once to the coordinators or partition leaders that it concerns, and
+// merges their responses. ListGroups, ListTransactions and DescribeLogDirs go to all live
+// nodes; this node serves the rest. Produce and Fetch are rejected: use Broker.
 func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	switch req.(type) {
 	case *kmsg.ProduceRequest, *kmsg.FetchRequest:
 		return nil, fmt.Errorf("%s goes to a partition's leader: use Broker", kmsg.NameForKey(req.Key()))
 	}
-	return s.do(ctx, req)
+	if err := s.prepare(req); err != nil {
+		return nil, err
+	}
+	return s.outcome(s.node.requests.Route(ctx, s.caller, req))
 }
 
 // Broker returns a requestor for one broker. Its requests fail if the id is unknown.
@@ -69,21 +74,36 @@ type sessionBroker struct {
 
 // Request sends req once, without retries.
 func (b sessionBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if b.id != b.session.node.opts.NodeID {
-		return nil, fmt.Errorf("%s: there is no broker %d in this cluster", kmsg.NameForKey(req.Key()), b.id)
+	s := b.session
+	if err := s.prepare(req); err != nil {
+		return nil, err
 	}
-	return b.session.do(ctx, req)
+	return s.outcome(s.node.requests.Send(ctx, b.id, s.caller, req))
 }
 
-func (s *Session) do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	caller := s.caller
-	caller.Advertised = s.node.endpoint()
+// prepare sets the request's version. It depends on the feature level alone, so it suits
+// every node.
+func (s *Session) prepare(req kmsg.Request) error {
 	version := s.node.broker.MaxVersion(req.Key())
 	if version < 0 {
-		return nil, fmt.Errorf("%s (key %d) is not served", kmsg.NameForKey(req.Key()), req.Key())
+		return fmt.Errorf("%s (key %d) is not served", kmsg.NameForKey(req.Key()), req.Key())
 	}
 	req.SetVersion(version)
-	resp, err := s.node.broker.Do(ctx, &caller, req)
+	return nil
+}
+
+// outcome reports a request to another node that failed with this node's network as ErrClosed.
+func (s *Session) outcome(resp kmsg.Response, err error) (kmsg.Response, error) {
+	if err != nil && s.node.peers != nil && s.node.closing.Load() {
+		return nil, ErrClosed
+	}
+	return resp, err
+}
+
+// serveSession handles the request of a Session of this node or of another.
+func (n *Node) serveSession(ctx context.Context, caller server.Caller, req kmsg.Request) (kmsg.Response, error) {
+	caller.Host, caller.Advertised = inProcess, n.endpoint()
+	resp, err := n.broker.Do(ctx, &caller, req)
 	if err == nil && resp == nil { // acks=0
 		resp = req.ResponseKind()
 	}

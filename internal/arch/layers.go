@@ -49,6 +49,7 @@ var Layers = []Placement{
 	// The log, its client and the state store are independent of each other.
 	{"log", 29},
 	{"log/internal/broker", 28},
+	{"log/internal/route", 27},
 	{"log/internal/group", 26},
 	{"log/internal/txn", 26},
 	{"log/internal/coord/coordtest", 25},

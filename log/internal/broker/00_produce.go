@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,7 +14,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
-	"github.com/millrace/millrace/log/internal/txn"
+	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/wire"
 	"github.com/millrace/millrace/log/record"
 )
@@ -42,6 +44,8 @@ func init() {
 			"A batch's header, checksum and counts are always validated. Its records are decompressed only if the topic is compacted (keys) or bounds old timestamps; consumers detect other malformed records.",
 			"A batch that is decompressed to be checked, compacted or searched may expand to 128 MiB; Kafka has no limit.",
 			"There is one batch for each partition, as every client sends it.",
+			"While the previous transaction is completing, every version gets NOT_ENOUGH_REPLICAS, which all clients retry; Kafka answers CONCURRENT_TRANSACTIONS from version 12.",
+			"A node that is cut off from the controller and from an in-sync replica answers NOT_LEADER_OR_FOLLOWER, also with acks=1; Kafka takes such records and later loses them.",
 		},
 	}, produce)
 }
@@ -70,6 +74,8 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 	defer cancel()
 
 	var all []appended
+	var unverified []batchWrite
+	var err error
 	for i := range req.Topics {
 		rt := &req.Topics[i]
 		pt := kmsg.NewProduceResponseTopic()
@@ -84,24 +90,32 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 			pp := &pt.Partitions[j]
 			*pp = newProduceResponsePartition(rt.Partitions[j].Partition)
 			a := appended{resp: pp, topic: t}
-			var err error = unknown
-			if unknown == nil {
-				a.pending, err = appendBatch(appendCtx, c, req, t, &rules, &rt.Partitions[j], pp)
-			}
-			if err != nil {
-				a.pending = nil
-				failProduce(pp, err)
+			if unknown != nil {
+				failProduce(pp, unknown)
+			} else {
+				w := batchWrite{topic: t, req: &rt.Partitions[j], position: len(all)}
+				if a.pending, err = w.begin(appendCtx, c, req, &rules, pp); err == route.ErrUnverified {
+					unverified = append(unverified, w)
+				} else if err != nil {
+					w.fail(c, pp, err)
+				}
 			}
 			all = append(all, a)
 		}
 		resp.Topics = append(resp.Topics, pt)
 	}
+	verifyAndAppend(appendCtx, c, req, unverified, all)
 	if req.Acks == 0 {
 		return result{}, firstFailure(all) // there is no other way to tell the client
 	}
 	return result{later: func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
+		if !c.opts.View.Alone() {
+			var stop context.CancelFunc
+			ctx, stop = route.Until(ctx, func() error { return anyInDoubt(c.Broker, all) })
+			defer stop()
+		}
 		for i := range all {
 			all[i].acknowledge(ctx)
 		}
@@ -152,59 +166,137 @@ func newProduceResponsePartition(index int32) kmsg.ProduceResponseTopicPartition
 	return p
 }
 
-// appendBatch validates one partition's batch and starts its append.
-func appendBatch(ctx context.Context, c *call, req *kmsg.ProduceRequest, t *meta.Topic, rules *batchRules,
-	rp *kmsg.ProduceRequestTopicPartition, pp *kmsg.ProduceResponseTopicPartition,
-) (*replica.Pending, error) {
-	if rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions) {
+// batchWrite is one partition's batch on its way to the log.
+type batchWrite struct {
+	topic    *meta.Topic
+	req      *kmsg.ProduceRequestTopicPartition
+	position int // among the request's partitions
+
+	// Set by begin.
+	leader      *replica.Partition
+	leaderEpoch int32 // noEpoch unless the batch is transactional
+	header      record.Header
+}
+
+// begin validates the batch and calls start.
+func (w *batchWrite) begin(ctx context.Context, c *call, req *kmsg.ProduceRequest, rules *batchRules,
+	pp *kmsg.ProduceResponseTopicPartition,
+) (_ *replica.Pending, err error) {
+	w.leader, err = c.leader(w.topic, w.req.Partition, noEpoch)
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return nil, kerr.UnknownTopicOrPartition
-	}
-	if req.Acks < -1 || req.Acks > 1 {
+	case req.Acks < -1 || req.Acks > 1:
 		return nil, meta.Errorf(kerr.InvalidRequiredAcks, "acks is %d: use 0, 1 or -1", req.Acks)
-	}
-	if t.Internal {
+	case w.topic.Internal:
 		return nil, meta.Errorf(kerr.InvalidTopicException, "clients cannot write to internal topics")
+	case err != nil:
+		return nil, err
+	case inDoubt(c.Broker, w.topic, w.req.Partition):
+		return nil, errInDoubt
 	}
-	p, err := c.leader(t, rp.Partition, noEpoch)
-	if err != nil {
+	pp.LogStartOffset = w.leader.LogStart()
+	if w.header, err = checkBatch(w.req.Records, rules, req.Version); err != nil {
 		return nil, err
 	}
-	pp.LogStartOffset = p.LogStart()
-	batch, err := checkBatch(rp.Records, rules, req.Version)
-	if err != nil {
-		return nil, err
+	w.leaderEpoch = noEpoch
+	if !w.header.Transactional() {
+		return w.start(ctx, c, req)
 	}
-	if batch.Transactional() {
-		if req.TransactionID == nil {
-			return nil, meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "transactional records without a transactional id")
-		}
-		write := txn.Write{
-			TransactionalID: *req.TransactionID, ProducerID: batch.ProducerID, ProducerEpoch: batch.ProducerEpoch,
-			Topic: t.Name, Partition: rp.Partition, Version: 1,
-		}
-		if req.Version >= 12 {
-			write.Version = 2
-		}
-		release, err := c.opts.Transactions.Admit(ctx, write)
-		if err != nil {
-			return nil, producerError(err, write.Version)
-		}
-		defer release()
+	if req.TransactionID == nil {
+		return nil, meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "transactional records without a transactional id")
 	}
-	pending, err := p.Start(ctx, rp.Records, replica.AppendOptions{
-		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: noEpoch,
-		FromZero: batch.Transactional() && req.Version >= 12, Header: &batch,
+	w.leaderEpoch = w.leader.LeaderEpoch()
+	return w.startInTransaction(ctx, c, req)
+}
+
+// start starts the append.
+func (w *batchWrite) start(ctx context.Context, c *call, req *kmsg.ProduceRequest) (*replica.Pending, error) {
+	header := w.header
+	pending, err := w.leader.Start(ctx, w.req.Records, replica.AppendOptions{
+		Origin: replica.FromClient, Acks: replica.Acks(req.Acks), LeaderEpoch: w.leaderEpoch, Header: &header,
+		FromZero: header.Transactional() && req.Version >= 12 || c.firstBatches.awaited(w.topic.ID, w.req.Partition, &header),
 	})
-	if err != nil {
-		return nil, inconsistent(rp.Records, batch, err)
+	switch {
+	case errors.Is(err, kerr.FencedLeaderEpoch): // our epoch, not the client's
+		return nil, kerr.NotLeaderForPartition
+	case err != nil:
+		return nil, inconsistent(w.req.Records, header, err)
 	}
-	c.countProduced(t, batch, len(rp.Records))
+	c.countProduced(w.topic, header, len(w.req.Records))
 	return pending, nil
+}
+
+// startInTransaction is start, unless it returns route.ErrUnverified.
+func (w *batchWrite) startInTransaction(ctx context.Context, c *call, req *kmsg.ProduceRequest) (pending *replica.Pending, err error) {
+	err = c.opts.Gate.Admit(ctx, w.producer(req), w.leadership(), func() (err error) {
+		pending, err = w.start(ctx, c, req)
+		return err
+	})
+	return pending, err
+}
+
+func (w *batchWrite) producer(req *kmsg.ProduceRequest) route.Producer {
+	p := route.Producer{TransactionalID: *req.TransactionID, ID: w.header.ProducerID, Epoch: w.header.ProducerEpoch, Version: 1}
+	if req.Version >= 12 {
+		p.Version = 2
+	}
+	return p
+}
+
+func (w *batchWrite) leadership() route.Leadership {
+	return route.Leadership{Topic: w.topic.ID, Partition: w.req.Partition, LeaderEpoch: w.leaderEpoch}
+}
+
+func (w *batchWrite) fail(c *call, pp *kmsg.ProduceResponseTopicPartition, err error) {
+	c.firstBatches.refuse(w.topic.ID, w.req.Partition, w.req.Records, err)
+	failProduce(pp, err)
+}
+
+// verifyAndAppend starts the batches that are their transaction's first in a partition, after
+// one question to the coordinator. As in Kafka, they must all have the same producer.
+func verifyAndAppend(ctx context.Context, c *call, req *kmsg.ProduceRequest, writes []batchWrite, all []appended) {
+	if len(writes) == 0 {
+		return
+	}
+	producer := writes[0].producer(req)
+	partitions := make([]route.Leadership, len(writes))
+	for i := range writes {
+		partitions[i] = writes[i].leadership()
+	}
+	var errs []error
+	if slices.ContainsFunc(writes, func(w batchWrite) bool { return w.producer(req) != producer }) {
+		errs = slices.Repeat([]error{meta.Errorf(kerr.InvalidProducerIDMapping, "the transactional batches of a request must have one producer id and epoch")}, len(writes))
+	} else {
+		c.uncharged(func() { errs = c.opts.Gate.Verify(ctx, producer, partitions) })
+	}
+	for i, err := range errs {
+		w, a := &writes[i], &all[writes[i].position]
+		if err == nil {
+			a.pending, err = w.startInTransaction(ctx, c, req)
+		}
+		if err != nil {
+			w.fail(c, a.resp, producerError(err))
+		}
+	}
+}
+
+// anyInDoubt ends the wait for commits that may never come.
+func anyInDoubt(b *Broker, all []appended) error {
+	for _, a := range all {
+		if a.pending != nil && inDoubt(b, a.topic, a.resp.Partition) {
+			return errInDoubt
+		}
+	}
+	return nil
 }
 
 // producerError maps an error of the transaction coordinator to a Produce error, as Kafka
 // does: an unavailable coordinator is retriable, and fencing is an invalid epoch.
-func producerError(err error, version int16) error {
+func producerError(err error) error {
+	if err == route.ErrUnverified { // the retry learns from the coordinator what has happened
+		return meta.Errorf(kerr.NotEnoughReplicas, "the transaction or the leader epoch ended while the batch was verified")
+	}
 	var code *kerr.Error
 	if !errors.As(err, &code) {
 		return err
@@ -215,9 +307,7 @@ func producerError(err error, version int16) error {
 	case kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator:
 		return meta.Errorf(kerr.NotEnoughReplicas, "the transaction coordinator is unavailable: %s", code.Message)
 	case kerr.ConcurrentTransactions:
-		if version < 2 {
-			return meta.Errorf(kerr.NotEnoughReplicas, "the previous transaction is still completing")
-		}
+		return meta.Errorf(kerr.NotEnoughReplicas, "the previous transaction is still completing")
 	}
 	return err
 }
@@ -229,6 +319,9 @@ func (a *appended) acknowledge(ctx context.Context) {
 	}
 	r, err := a.pending.Wait(ctx)
 	if err != nil {
+		if errors.Is(err, context.Canceled) {
+			err = cmp.Or(context.Cause(ctx), err)
+		}
 		failProduce(a.resp, err)
 		return
 	}
@@ -260,20 +353,13 @@ func hintLeaders(c *call, resp *kmsg.ProduceResponse, all []appended) {
 	if resp.Version < 10 {
 		return
 	}
-	listed := map[int32]bool{}
+	var hints leaderHints
 	for _, a := range all {
-		leader, epoch, ok := leaderHint(a.topic, a.resp.Partition, a.resp.ErrorCode)
-		if !ok {
-			continue
+		if p := hints.add(c, a.topic, a.resp.Partition, a.resp.ErrorCode); p != nil {
+			a.resp.CurrentLeader.LeaderID, a.resp.CurrentLeader.LeaderEpoch = p.Leader, p.LeaderEpoch
 		}
-		a.resp.CurrentLeader.LeaderID, a.resp.CurrentLeader.LeaderEpoch = leader, epoch
-		if b := c.image().Broker(leader); b != nil && !listed[leader] {
-			listed[leader] = true
-			if e, ok := c.endpoint(b); ok {
-				pb := kmsg.NewProduceResponseBroker()
-				pb.NodeID, pb.Host, pb.Port = leader, e.Host, e.Port
-				resp.Brokers = append(resp.Brokers, pb)
-			}
-		}
+	}
+	for _, b := range hints {
+		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker(b))
 	}
 }

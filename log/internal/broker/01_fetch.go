@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +39,7 @@ func init() {
 			"There are at most 1000 fetch sessions (KIP-227), with 100 000 partitions together. A session unused for two minutes can be evicted; otherwise a new client gets session id 0 and sends full requests.",
 			"One answer has at most 16 MiB of records (one batch larger than that is sent), and a long poll lasts a minute at most.",
 			"Fetches in a follower's name are refused with CLUSTER_AUTHORIZATION_FAILED.",
+			"A node that is cut off from the controller and from an in-sync replica serves its committed records. At their end, half of its responses are NOT_LEADER_OR_FOLLOWER, so that consumers look for a new leader.",
 		},
 	}, fetch)
 }
@@ -63,6 +66,7 @@ func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response,
 	if err := f.collect(ctx); err != nil {
 		return nil, err
 	}
+	f.redirectIdle()
 	f.finish()
 	c.fetchSessions.finish(session, c.Caller.Principal, req, resp)
 	session = nil
@@ -161,12 +165,26 @@ func (f *fetchState) open(part *fetchPart) {
 
 // fail sets a partition's error, which ends the long poll.
 func (f *fetchState) fail(part *fetchPart, err error) {
+	if errors.Is(err, kerr.OffsetOutOfRange) && !f.judgesRange(part) {
+		err = kerr.NotLeaderForPartition
+	}
 	r := part.resp
 	f.bytes -= len(r.RecordBatches)
 	*r = newFetchResponsePartition(r.Partition)
 	r.ErrorCode, _ = errorCode(err)
 	part.leader = nil
 	f.complete = true
+}
+
+// judgesRange reports whether this node may call an offset out of range, upon which a
+// consumer gives up its position. A deposed leader lacks the end of the log.
+func (f *fetchState) judgesRange(part *fetchPart) bool {
+	if part.next < part.leader.LogStart() {
+		return true
+	}
+	current := refreshForUnknown(f.c) || f.c.opts.View.CutOff()
+	p := f.c.image().Partition(part.topic.ID, part.req.Partition)
+	return current && p != nil && p.Leader == f.c.opts.NodeID && p.LeaderEpoch == part.leader.LeaderEpoch() && !f.c.opts.View.InDoubt(p)
 }
 
 // finish counts the fetched records and adds leader hints.
@@ -179,20 +197,27 @@ func (f *fetchState) finish() {
 	if f.req.Version < 16 {
 		return
 	}
-	listed := map[int32]bool{}
+	var hints leaderHints
 	for _, part := range f.parts {
-		leader, epoch, ok := leaderHint(part.topic, part.req.Partition, part.resp.ErrorCode)
-		if !ok {
-			continue
+		if p := hints.add(f.c, part.topic, part.req.Partition, part.resp.ErrorCode); p != nil {
+			part.resp.CurrentLeader.LeaderID, part.resp.CurrentLeader.LeaderEpoch = p.Leader, p.LeaderEpoch
 		}
-		part.resp.CurrentLeader.LeaderID, part.resp.CurrentLeader.LeaderEpoch = leader, epoch
-		if b := f.c.image().Broker(leader); b != nil && !listed[leader] {
-			listed[leader] = true
-			if e, ok := f.c.endpoint(b); ok {
-				fb := kmsg.NewFetchResponseBroker()
-				fb.NodeID, fb.Host, fb.Port = leader, e.Host, e.Port
-				f.resp.Brokers = append(f.resp.Brokers, fb)
-			}
+	}
+	for _, b := range hints {
+		f.resp.Brokers = append(f.resp.Brokers, kmsg.FetchResponseBroker(b))
+	}
+}
+
+// redirectIdle sends consumers away from partitions in doubt once they have read all that is
+// here: an empty response would keep them waiting while the log goes on elsewhere. Every other
+// response on average stays as it is, so that the readers of a last survivor see the log's end.
+func (f *fetchState) redirectIdle() {
+	if !f.c.opts.View.CutOff() || rand.IntN(2) == 0 {
+		return
+	}
+	for i := range f.parts {
+		if part := &f.parts[i]; part.leader != nil && len(part.resp.RecordBatches) == 0 && inDoubt(f.c.Broker, part.topic, part.req.Partition) {
+			f.fail(part, errInDoubt)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -35,6 +36,9 @@ func init() {
 		},
 		deviations: []string{
 			"A topic that is created by the request is answered with its leader at once; Kafka answers LEADER_NOT_AVAILABLE first.",
+			"Like the other requests that describe metadata, it shows every change acknowledged before through any node, unless the controller takes over 500 ms to confirm that. Without a controller, an unknown topic is LEADER_NOT_AVAILABLE.",
+			"The controller id is that of the node asked, unless it is fenced. A leader without the client's listener is LEADER_NOT_AVAILABLE; Kafka answers LISTENER_NOT_FOUND.",
+			"A node that is cut off from the controller answers Metadata and FindCoordinator only in a connection's first 2 s. Later it closes the connection, so that the client asks another node.",
 		},
 	}, metadata)
 }
@@ -43,7 +47,10 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 	invalid := slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
 		return req.Version < 12 && (t.Topic == nil || t.TopicID != [16]byte{})
 	})
-	mayCreate := c.opts.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation) && !invalid
+	for _, rt := range req.Topics {
+		awaitTopic(c, rt.TopicID != [16]byte{}, rt.TopicID, *cmp.Or(rt.Topic, new("")))
+	}
+	mayCreate := c.opts.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation) && !invalid && !c.opts.View.CutOff()
 	var failed map[string]int16
 	if mayCreate {
 		failed = createMissing(ctx, c, req.Topics)
@@ -52,8 +59,8 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	clusterID := im.ClusterID().String()
 	resp.ClusterID = &clusterID
-	resp.ControllerID = c.controller()
-	resp.Brokers = metadataBrokers(c, im)
+	brokers := rosterOf(c, im)
+	resp.Brokers, resp.ControllerID = brokers, brokers.controller(c.opts.NodeID)
 	resp.AuthorizedOperations = noOperations
 	if req.Version >= 8 && req.Version <= 10 && req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = c.clusterOperations()
@@ -62,7 +69,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for t := range im.Topics() {
 			if c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
-				resp.Topics = append(resp.Topics, describeTopic(t))
+				resp.Topics = append(resp.Topics, describeTopic(t, brokers))
 			}
 		}
 	}
@@ -76,7 +83,7 @@ func metadata(ctx context.Context, c *call, req *kmsg.MetadataRequest) (kmsg.Res
 			seen[ref] = true
 			mt := invalidTopic(req.Version, rt) // one invalid topic fails them all, as in Kafka
 			if !invalid {
-				mt = lookUpTopic(c, im, req.Version, rt, failed)
+				mt = lookUpTopic(c, im, brokers, req.Version, rt, failed)
 			}
 			resp.Topics = append(resp.Topics, mt)
 		}
@@ -137,6 +144,8 @@ func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTo
 		switch code, _ := errorCode(reason); code {
 		case 0, kerr.TopicAlreadyExists.Code:
 		case kerr.ThrottlingQuotaExceeded.Code: // reported as unknown, so the client retries
+		case kerr.RequestTimedOut.Code, kerr.NotController.Code:
+			failed[t.Name] = kerr.LeaderNotAvailable.Code
 		default:
 			failed[t.Name] = code
 		}
@@ -157,7 +166,7 @@ func mayCreate(c *call, topic string) bool {
 
 // lookUpTopic returns the metadata of one requested topic. Without DESCRIBE the caller does
 // not learn whether a name exists; as in Kafka, ids are not secret.
-func lookUpTopic(c *call, im *meta.Image, version int16, rt kmsg.MetadataRequestTopic, failed map[string]int16) kmsg.MetadataResponseTopic {
+func lookUpTopic(c *call, im *meta.Image, brokers roster, version int16, rt kmsg.MetadataRequestTopic, failed map[string]int16) kmsg.MetadataResponseTopic {
 	byID := rt.TopicID != [16]byte{}
 	var t *meta.Topic
 	var code int16
@@ -178,7 +187,10 @@ func lookUpTopic(c *call, im *meta.Image, version int16, rt kmsg.MetadataRequest
 		t, code = im.TopicByName(*rt.Topic), kerr.UnknownTopicOrPartition.Code
 	}
 	if t != nil {
-		return describeTopic(t)
+		return describeTopic(t, brokers)
+	}
+	if unknown := code == kerr.UnknownTopicID.Code || code == kerr.UnknownTopicOrPartition.Code; unknown && !refreshForUnknown(c) {
+		code = kerr.LeaderNotAvailable.Code // it may well exist
 	}
 	mt := invalidTopic(version, rt)
 	mt.ErrorCode = code
@@ -196,40 +208,21 @@ func invalidTopic(version int16, rt kmsg.MetadataRequestTopic) kmsg.MetadataResp
 	return mt
 }
 
-func describeTopic(t *meta.Topic) kmsg.MetadataResponseTopic {
+func describeTopic(t *meta.Topic, brokers roster) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
 	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, t.Internal
 	mt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
 		mp := kmsg.NewMetadataResponseTopicPartition()
-		mp.Partition, mp.Leader, mp.LeaderEpoch = p.Index, p.Leader, p.LeaderEpoch
-		if p.Leader < 0 {
-			mp.ErrorCode = kerr.LeaderNotAvailable.Code
-		}
+		mp.Partition, mp.LeaderEpoch = p.Index, p.LeaderEpoch
+		mp.Leader, mp.ErrorCode = brokers.leader(p)
 		mp.Replicas = make([]int32, len(p.Replicas))
 		for i, r := range p.Replicas {
 			mp.Replicas[i] = r.NodeID
 		}
 		mp.ISR = append([]int32{}, p.ISR...)
-		mp.OfflineReplicas = []int32{}
+		mp.OfflineReplicas = brokers.offline(p)
 		mt.Partitions = append(mt.Partitions, mp)
 	}
 	return mt
-}
-
-func metadataBrokers(c *call, im *meta.Image) []kmsg.MetadataResponseBroker {
-	brokers := []kmsg.MetadataResponseBroker{}
-	for b := range im.Brokers() {
-		e, ok := c.endpoint(b)
-		if !ok {
-			continue
-		}
-		mb := kmsg.NewMetadataResponseBroker()
-		mb.NodeID, mb.Host, mb.Port = b.NodeID, e.Host, e.Port
-		if b.Rack != "" {
-			mb.Rack = &b.Rack
-		}
-		brokers = append(brokers, mb)
-	}
-	return brokers
 }

@@ -32,6 +32,9 @@ func offsetCommit(ctx context.Context, c *call, req *kmsg.OffsetCommitRequest) (
 	if !c.allowed(acl.Read, acl.Group, req.Group) {
 		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
+	for _, t := range req.Topics {
+		awaitTopic(c, req.Version >= 10, t.TopicID, t.Topic)
+	}
 	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.OffsetCommitRequestTopic) (string, bool) {
 		return c.topicName(req.Version >= 10, t.TopicID, t.Topic)
 	})

@@ -27,6 +27,7 @@ func init() {
 			{9, "member id and epoch in groups of the consumer protocol (KIP-848)"},
 			{10, "topic ids instead of names"},
 		},
+		deviations: []string{"The coordinator first confirms with the controller that it has not been replaced, so it never returns an older offset, and answers COORDINATOR_NOT_AVAILABLE while there is no controller. Kafka answers from memory."},
 	}, offsetFetch)
 }
 
@@ -100,6 +101,9 @@ func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 	byID := req.Version >= 10
 	g := req.Groups[0]
 	all := g.Topics == nil
+	for _, t := range g.Topics {
+		awaitTopic(c, byID, t.TopicID, t.Topic)
+	}
 	allowed, denied := splitAuthorized(c, acl.Describe, g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) (string, bool) {
 		return c.topicName(byID, t.TopicID, t.Topic)
 	})

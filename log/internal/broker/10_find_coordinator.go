@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/route"
 )
 
 // FindCoordinator (key 10) returns the coordinator of a group or transactional id: the
@@ -78,6 +79,9 @@ func coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseC
 	t := im.TopicByName(topic)
 	if t == nil || int(partition) >= len(t.Partitions) || t.Partitions[partition].Leader < 0 {
 		return fail(kerr.CoordinatorNotAvailable, "the coordinator's partition has no leader")
+	}
+	if c.opts.View.InDoubt(t.Partitions[partition]) {
+		return fail(kerr.CoordinatorNotAvailable, route.ErrCutOff.Error())
 	}
 	b := im.Broker(t.Partitions[partition].Leader)
 	if b == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
-// DeleteTopics (key 20) deletes topics and their committed offsets before it responds. The
-// files are removed later.
+// DeleteTopics (key 20) deletes topics. Their files, and the offsets that other nodes keep
+// for them, are removed after the response.
 func init() {
 	register(spec{
 		key:          20,
@@ -86,12 +86,16 @@ func denyDeletion(c *call, ref meta.TopicRef) (rt kmsg.DeleteTopicsResponseTopic
 	}
 	rt.ErrorCode, rt.ErrorMessage = kerr.TopicAuthorizationFailed.Code, new("not authorized to delete the topic")
 	if ref.ID.IsZero() {
-		rt.Topic = &ref.Name
-		return rt, !c.allowed(acl.Describe, acl.Topic, ref.Name) ||
-			c.image().TopicByName(ref.Name) != nil && !c.allowed(acl.Delete, acl.Topic, ref.Name)
+		if rt.Topic = &ref.Name; !c.allowed(acl.Describe, acl.Topic, ref.Name) {
+			return rt, true
+		}
 	}
-	t := c.image().Topic(ref.ID)
-	if t == nil || c.allowed(acl.Delete, acl.Topic, t.Name) {
+	t, unknown := c.topic(!ref.ID.IsZero(), ref.ID, ref.Name)
+	if unknown != nil { // the controller may know it, and would delete it unchecked
+		rt.TopicID, rt.ErrorCode, rt.ErrorMessage = ref.ID, unknown.Code, new("there is no such topic")
+		return rt, true
+	}
+	if c.allowed(acl.Delete, acl.Topic, t.Name) {
 		return rt, false
 	}
 	if rt.TopicID = ref.ID; c.allowedSilently(acl.Describe, acl.Topic, t.Name) {
@@ -161,8 +165,9 @@ func topicRefs(req *kmsg.DeleteTopicsRequest) []meta.TopicRef {
 // deleteOffsetsTimeout bounds the wait for the group coordinator.
 const deleteOffsetsTimeout = 5 * time.Second
 
-// deleteOffsets drops the committed offsets of deleted topics before the response, so that
-// a recreated topic neither inherits old offsets nor loses new ones.
+// deleteOffsets drops this node's offsets of deleted topics before the response. Every node
+// does so when its metadata changes, but offsets of feature level 1 may lack a topic id, and
+// a topic that is recreated before then would inherit them.
 func deleteOffsets(ctx context.Context, c *call, results []meta.TopicResult) {
 	var names []string
 	for _, r := range results {
@@ -176,7 +181,7 @@ func deleteOffsets(ctx context.Context, c *call, results []meta.TopicResult) {
 	// The client's timeout is for the deletion, which has happened.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteOffsetsTimeout)
 	defer cancel()
-	if err := c.opts.Groups.TopicsDeleted(ctx, names); err != nil {
-		c.opts.Logger.Warn("could not drop the offsets of deleted topics; the next start drops them", "topics", names, "error", err)
+	if err := c.opts.Groups.DropDeletedTopics(ctx); err != nil {
+		c.opts.Logger.Debug("the offsets of deleted topics will be dropped later", "topics", names, "error", err)
 	}
 }

@@ -23,6 +23,7 @@ func init() {
 			{4, "batched transactions and verify-only, for brokers; needs CLUSTER_ACTION (KIP-890)"},
 			{5, "clients that know TRANSACTION_ABORTABLE"},
 		},
+		deviations: []string{"Nodes verify partitions and write markers with messages of their own, on the node listener only. WriteTxnMarkers (27) is not served."},
 	}, addPartitionsToTxn)
 }
 
@@ -38,6 +39,9 @@ func addPartitionsToTxn(ctx context.Context, c *call, req *kmsg.AddPartitionsToT
 	}
 	if !c.allowed(acl.Write, acl.TransactionalID, req.TransactionalID) {
 		return failPartitions(req, func(string, int32) *kerr.Error { return kerr.TransactionalIDAuthorizationFailed }), nil
+	}
+	for _, t := range req.Topics {
+		awaitTopic(c, false, [16]byte{}, t.Topic)
 	}
 	im, denied := c.image(), map[string]bool{}
 	_, forbidden := splitAuthorized(c, acl.Write, req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) (string, bool) { return t.Topic, true })

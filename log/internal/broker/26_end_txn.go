@@ -24,6 +24,7 @@ func init() {
 		},
 		deviations: []string{
 			"An empty transaction can be committed from version 5 on; in earlier versions a producer that has not ended any yet can commit or abort one. Nothing can be lost; Kafka answers INVALID_TXN_STATE.",
+			"A delayed marker never ends the producer's next transaction; Kafka ensures that only from version 5 on. As in Kafka, a client's own delayed EndTxn can before version 5 (KAFKA-17754).",
 		},
 	}, endTxn)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/group"
-	"github.com/millrace/millrace/log/internal/txn"
+	"github.com/millrace/millrace/log/internal/route"
 )
 
 // TxnOffsetCommit (key 28) stores offsets that take effect when the transaction commits.
@@ -35,6 +35,9 @@ func txnOffsetCommit(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequ
 		return group.ErrorResponse(req, kerr.TransactionalIDAuthorizationFailed), nil
 	case !c.allowed(acl.Read, acl.Group, req.Group):
 		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
+	}
+	for _, t := range req.Topics {
+		awaitTopic(c, req.Version >= 6, t.TopicID, t.Topic)
 	}
 	allowed, denied := splitAuthorized(c, acl.Read, req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) (string, bool) {
 		return c.topicName(req.Version >= 6, t.TopicID, t.Topic)
@@ -63,23 +66,37 @@ func commitInTxn(ctx context.Context, c *call, req *kmsg.TxnOffsetCommitRequest)
 	if !anyExists(c, req) {
 		return failUnknownPartitions(c, req), nil
 	}
-	write := txn.Write{
-		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
-		Topic: topicname.ConsumerOffsets, Partition: c.opts.Groups.Partition(req.Group), Version: 1,
-	}
+	producer := route.Producer{TransactionalID: req.TransactionalID, ID: req.ProducerID, Epoch: req.ProducerEpoch, Version: 1}
 	if req.Version >= 5 {
-		write.Version = 2
+		producer.Version = 2
 	}
-	release, err := c.opts.Transactions.Admit(ctx, write)
+	p, err := c.opts.Replicas.PartitionByName(topicname.ConsumerOffsets, c.opts.Groups.Partition(req.Group))
 	if err != nil {
-		var code *kerr.Error
-		if !errors.As(err, &code) {
-			return nil, err
+		return group.ErrorResponse(req, kerr.NotCoordinator), nil
+	}
+	offsets := route.Leadership{Topic: p.TopicID(), Partition: p.Index(), LeaderEpoch: p.LeaderEpoch()}
+	var resp kmsg.Response
+	commit := func() (err error) {
+		resp, err = c.opts.Groups.CommitInTransaction(ctx, offsets.LeaderEpoch, c.sender(), req)
+		return err
+	}
+	c.uncharged(func() {
+		if err = c.opts.Gate.Admit(ctx, producer, offsets, commit); err != route.ErrUnverified {
+			return
 		}
+		if err = c.opts.Gate.Verify(ctx, producer, []route.Leadership{offsets})[0]; err == nil {
+			err = c.opts.Gate.Admit(ctx, producer, offsets, commit)
+		}
+	})
+	switch err {
+	case route.ErrUnverified, kerr.NotCoordinator, kerr.ConcurrentTransactions:
+		// These are about the transaction's coordinator. Every client retries this one.
+		err = kerr.CoordinatorNotAvailable
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return group.ErrorResponse(req, code), nil
 	}
-	defer release()
-	return c.groups(ctx, req)
+	return resp, err
 }
 
 // anyExists reports whether the commit names a partition that exists.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/meta"
 )
 
 // DescribeCluster (key 60) lists the brokers (KIP-700).
@@ -33,7 +35,8 @@ func describeCluster(ctx context.Context, c *call, req *kmsg.DescribeClusterRequ
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	im := c.image()
 	resp.ClusterID = im.ClusterID().String()
-	resp.ControllerID = c.controller()
+	brokers := rosterOf(c, im)
+	resp.ControllerID = brokers.controller(c.opts.NodeID)
 	resp.EndpointType = endpointBrokers
 	resp.ClusterAuthorizedOperations = noOperations
 	resp.Brokers = []kmsg.DescribeClusterResponseBroker{}
@@ -47,9 +50,13 @@ func describeCluster(ctx context.Context, c *call, req *kmsg.DescribeClusterRequ
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = c.clusterOperations()
 	}
-	for _, b := range metadataBrokers(c, im) {
+	if req.Version >= 2 && req.IncludeFencedBrokers {
+		brokers = listBrokers(c, im, func(*meta.Broker) bool { return true })
+	}
+	for _, b := range brokers {
 		db := kmsg.NewDescribeClusterResponseBroker()
 		db.NodeID, db.Host, db.Port, db.Rack = b.NodeID, b.Host, b.Port, b.Rack
+		db.IsFenced = im.Broker(b.NodeID).Fenced
 		resp.Brokers = append(resp.Brokers, db)
 	}
 	resp.ErrorCode, resp.ErrorMessage = errorCode(addStatus(ctx, c, req, resp))

@@ -34,7 +34,7 @@ func describeTopicPartitions(_ context.Context, c *call, req *kmsg.DescribeTopic
 		}
 		return resp, nil
 	}
-	p := page{call: c, resp: resp, left: min(max(int(req.ResponsePartitionLimit), 1), maxDescribedPartitions)}
+	p := page{call: c, brokers: rosterOf(c, c.image()), resp: resp, left: min(max(int(req.ResponsePartitionLimit), 1), maxDescribedPartitions)}
 	for _, name := range topicsFrom(c, req) {
 		first := int32(0)
 		if req.Cursor != nil && req.Cursor.Topic == name {
@@ -80,8 +80,9 @@ func topicsFrom(c *call, req *kmsg.DescribeTopicPartitionsRequest) []string {
 // page builds one response.
 type page struct {
 	*call
-	resp *kmsg.DescribeTopicPartitionsResponse
-	left int // partitions that still fit
+	brokers roster
+	resp    *kmsg.DescribeTopicPartitionsResponse
+	left    int // partitions that still fit
 }
 
 // add describes a topic starting at partition first. It returns false if the page is full.
@@ -111,7 +112,7 @@ func (p *page) add(name string, first int32) bool {
 	from := min(int(first), len(t.Partitions))
 	to := min(from+p.left, len(t.Partitions))
 	for _, state := range t.Partitions[from:to] {
-		dt.Partitions = append(dt.Partitions, describePartition(state))
+		dt.Partitions = append(dt.Partitions, describePartition(state, p.brokers))
 	}
 	p.left -= to - from
 	p.resp.Topics = append(p.resp.Topics, dt)
@@ -137,12 +138,10 @@ func failedTopic(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsRespo
 }
 
 // describePartition avoids nulls, which the Java client cannot read here.
-func describePartition(p *meta.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+func describePartition(p *meta.Partition, brokers roster) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	dp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	dp.Partition, dp.LeaderID, dp.LeaderEpoch = p.Index, p.Leader, p.LeaderEpoch
-	if p.Leader < 0 {
-		dp.ErrorCode = kerr.LeaderNotAvailable.Code
-	}
+	dp.Partition, dp.LeaderEpoch = p.Index, p.LeaderEpoch
+	dp.LeaderID, dp.ErrorCode = brokers.leader(p)
 	dp.Replicas = make([]int32, len(p.Replicas))
 	for i, r := range p.Replicas {
 		dp.Replicas[i] = r.NodeID
@@ -153,6 +152,6 @@ func describePartition(p *meta.Partition) kmsg.DescribeTopicPartitionsResponseTo
 	if p.LastKnownLeader >= 0 {
 		dp.LastKnownELR = append(dp.LastKnownELR, p.LastKnownLeader)
 	}
-	dp.OfflineReplicas = []int32{}
+	dp.OfflineReplicas = brokers.offline(p)
 	return dp
 }

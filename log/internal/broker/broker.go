@@ -7,9 +7,10 @@
 //
 // # Locks
 //
-// Handlers run under no lock and read metadata from an immutable image. Three mutexes guard
-// one table each and are never held across I/O: fetchSessions.mu, topicTable.mu and
-// errorLog.mu. Only the last nests: it is held while calling a server.LogLimiter.
+// Handlers run under no lock and read metadata from an immutable image. Four mutexes guard
+// one table each and are never held across I/O: fetchSessions.mu, firstBatches.mu,
+// topicTable.mu and errorLog.mu. Only the last nests: it is held while calling a
+// server.LogLimiter.
 package broker
 
 import (
@@ -28,6 +29,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/quota"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/txn"
@@ -46,8 +48,12 @@ type Options struct {
 	Transactions *txn.Coordinator
 	// Operator serves the cluster commands.
 	Operator Operator
-	Logger   *slog.Logger
+	// Gate admits transactional writes.
+	Gate   *route.Gate
+	Logger *slog.Logger
 
+	// View tells how current Meta is; nil on a lone node.
+	View *route.View
 	// Authorizer checks ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
 	// AutoCreate lets a Metadata request create the topics that it names.
@@ -74,6 +80,7 @@ type Broker struct {
 	handlers      map[int16]*handler
 	quotas        quota.Limiter
 	fetchSessions fetchSessions
+	firstBatches  firstBatches
 	stats         *stats
 	errorLog      errorLog
 	denialLog     server.LogLimiter
@@ -82,6 +89,9 @@ type Broker struct {
 // New returns a Broker without listeners.
 func New(o Options) *Broker {
 	o.Limits.SetDefaults()
+	if o.View == nil {
+		o.View = route.NewView(route.ViewOptions{NodeID: o.NodeID, Meta: o.Meta})
+	}
 	b := &Broker{opts: o, handlers: maps.Clone(registered), stats: newStats(registered)}
 	b.server = server.New(server.Options{
 		Handler: b, Logger: o.Logger, Limits: o.Limits, Strict: o.Strict,

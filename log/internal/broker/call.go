@@ -21,6 +21,7 @@ type call struct {
 	*server.Request
 	key, version int16
 	result       result
+	freshness    freshness
 	buffers      *fetchBuffers // nil except for a Fetch over a connection
 
 	// Usage for quotas: record bytes moved, and time spent waiting rather than working.
@@ -38,10 +39,14 @@ func (c *call) Handle(ctx context.Context) (err error) {
 		return nil
 	}
 	c.key, c.version = c.Body.Key(), c.Body.GetVersion()
+	if err := checkStaleness(ctx, c); err != nil {
+		return err
+	}
 	if quotas := c.image().Quotas(); quotas == nil {
 		c.result, err = c.handlers[c.key].handle(ctx, c, c.Body)
 	} else {
 		began := time.Now()
+		c.waited = 0
 		c.result, err = c.handlers[c.key].handle(ctx, c, c.Body)
 		c.charge(quotas, time.Since(began)-c.waited)
 	}

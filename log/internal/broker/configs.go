@@ -47,11 +47,12 @@ func (b *Broker) brokerConfigs() []configEntry {
 	var d server.Limits
 	d.SetDefaults()
 	number := func(n int) string { return strconv.Itoa(n) }
+	factor := number(meta.DefaultReplicationFactor(b.image()))
 	id := number(int(o.NodeID))
 	entries := []configEntry{
 		staticConfig("auto.create.topics.enable", meta.ConfigBoolean, strconv.FormatBool(o.AutoCreate), "true", "whether Metadata requests create topics"),
 		staticConfig("connections.max.idle.ms", meta.ConfigLong, milliseconds(o.Limits.Idle), milliseconds(d.Idle), "when a silent connection is closed"),
-		staticConfig("default.replication.factor", meta.ConfigInt, "1", "1", "default replication factor of new topics"),
+		staticConfig("default.replication.factor", meta.ConfigInt, factor, factor, "default replication factor of new topics"),
 		staticConfig("fetch.max.bytes", meta.ConfigInt, number(maxFetchBytes), number(maxFetchBytes), "the largest Fetch response"),
 		staticConfig("log.cleaner.backoff.ms", meta.ConfigLong, strconv.FormatInt(o.CompactionInterval.Milliseconds(), 10), "15000", "how often to look for partitions to compact"),
 		staticConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes for compaction's key map"),
@@ -65,6 +66,9 @@ func (b *Broker) brokerConfigs() []configEntry {
 		staticConfig("queued.max.request.bytes", meta.ConfigLong, strconv.FormatInt(o.Limits.RequestBytes, 10), strconv.FormatInt(d.RequestBytes, 10), "frames of all connections that are being read or handled"),
 		staticConfig("socket.request.max.bytes", meta.ConfigInt, number(o.Limits.ProduceBytes), number(d.ProduceBytes), "the largest request"),
 		staticConfig("transaction.state.log.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.TransactionState),
+	}
+	if self := b.image().Broker(o.NodeID); self != nil && self.Rack != "" {
+		entries = append(entries, staticConfig("broker.rack", meta.ConfigString, self.Rack, "", "where this node stands"))
 	}
 	if o.Groups != nil {
 		entries = append(entries, groupConfigs(o.Groups.Config())...)

@@ -62,6 +62,11 @@ type Log interface {
 	// watermark passes the batch, or with an error if the outcome is unknown. It does not
 	// block, and it retains batch.
 	Append(batch []byte, committed func(baseOffset int64, err error))
+	// Writable reports whether the partition has enough in-sync replicas to take appends.
+	Writable() bool
+	// Confirm brings the node's metadata up to date and checks that the leader epoch is still
+	// current. The error is ErrNotLeader, ErrUnavailable or ctx's error.
+	Confirm(ctx context.Context) error
 	// Start and End return the log start offset and the log end offset.
 	Start() int64
 	End() int64

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +21,10 @@ var ErrLoading = errors.New("coordinator is loading")
 
 // ErrNotLeader means that this node does not lead the partition: NOT_COORDINATOR.
 var ErrNotLeader = errors.New("not the coordinator")
+
+// ErrUnavailable means that the partition has too few in-sync replicas, or that this node
+// cannot tell whether it still leads it: COORDINATOR_NOT_AVAILABLE.
+var ErrUnavailable = errors.New("coordinator is not available")
 
 // Replayable is a core that is rebuilt from its partition.
 type Replayable interface {
@@ -37,11 +42,10 @@ type HostOptions struct {
 	// New creates a partition's core for a leader epoch, before Replay. wall is the
 	// wall-clock time at the core's now = 0.
 	New func(partition, epoch int32, wall time.Time) Replayable
-	// Send and Install execute those duties; see core.Host. Reset invalidates what a
-	// partition's core installed. They may be nil if the core has no such duties.
+	// Send and Install execute those duties; see core.Host. They may be nil if the core has
+	// no such duties.
 	Send    func(partition int32, s core.Send, answer func(core.Input))
 	Install func(partition int32, i core.Install)
-	Reset   func(partition int32)
 	// Logger receives loads, failures and resets.
 	Logger *slog.Logger
 }
@@ -56,11 +60,14 @@ type HostOptions struct {
 //  2. A failed append stops the core and restarts loading. Requests in flight fail with an
 //     unknown outcome.
 //  3. A core appends nothing after Resigned returns.
+//  4. Loading starts only when the appends of the epoch's earlier cores have ended and the
+//     partition takes new ones. Otherwise every overdue timer would cause another replay.
 type Host struct {
 	opts HostOptions
 
 	mu      sync.Mutex
 	leaders map[int32]*leader
+	appends map[int32]*appends // of each partition's latest epoch; outlives Resigned
 	closed  bool
 	wg      sync.WaitGroup // load goroutines
 }
@@ -71,6 +78,7 @@ type leader struct {
 	partition int32
 	epoch     int32
 	log       Log
+	appends   *appends
 	cancel    context.CancelFunc
 	ctx       context.Context // cancelled when leadership ends
 
@@ -79,12 +87,19 @@ type leader struct {
 	running chan struct{} // closed once handle is set
 }
 
+// appends counts the appends to a partition in one leader epoch.
+type appends struct {
+	epoch          int32
+	started, ended atomic.Uint64
+	committed      atomic.Uint64 // the value of started for the latest one that committed
+}
+
 // NewHost returns a Host that leads nothing yet.
 func NewHost(o HostOptions) *Host {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Host{opts: o, leaders: map[int32]*leader{}}
+	return &Host{opts: o, leaders: map[int32]*leader{}, appends: map[int32]*appends{}}
 }
 
 // Elected ends any earlier leadership of the partition and starts loading it. Calls to
@@ -99,7 +114,10 @@ func (h *Host) Elected(partition, epoch int32, log Log) {
 		cancel()
 		return
 	}
-	h.leaders[partition] = l
+	if l.appends = h.appends[partition]; l.appends == nil || l.appends.epoch != epoch {
+		l.appends = &appends{epoch: epoch}
+	}
+	h.leaders[partition], h.appends[partition] = l, l.appends
 	h.wg.Go(l.load)
 }
 
@@ -146,52 +164,48 @@ func (h *Host) Loading() (loading, led int) {
 	return loading, len(h.leaders)
 }
 
-// Call sends a request to a partition's core and waits for the reply. request builds the
-// input from the ID that the reply must carry. Call waits up to loadWait for a loading
-// partition. The error is ErrNotLeader, ErrLoading, core.ErrBusy, core.ErrReset,
-// core.ErrClosed or ctx's error.
+// Call is Term and Term.Call.
 func (h *Host) Call(ctx context.Context, partition int32, request func(id uint64) core.Input) (any, error) {
-	handle, err := h.handle(ctx, partition)
+	t, err := h.Term(ctx, partition)
 	if err != nil {
 		return nil, err
 	}
-	return handle.Call(ctx, request)
+	return t.Call(ctx, request)
 }
 
-// Request sends a copy of a client's request to a partition's core and waits for the
-// response. topics provides Request.Topics and may be nil. See Call for the errors.
+// Request is Term and Term.Request.
 func (h *Host) Request(ctx context.Context, partition int32, meta Meta, req kmsg.Request, topics func() Topics) (kmsg.Response, error) {
-	req, err := CloneRequest(req)
+	t, err := h.Term(ctx, partition)
 	if err != nil {
 		return nil, err
 	}
-	r, err := h.Call(ctx, partition, func(id uint64) core.Input {
-		in := Request{ID: id, Meta: meta, Body: req}
-		if topics != nil {
-			in.Topics = topics()
-		}
-		return in
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r.(kmsg.Response), nil
+	return t.Request(ctx, meta, req, topics)
 }
 
 // loadWait is how long a request waits for a loading partition. Most load in milliseconds,
 // less than a client's retry backoff.
 const loadWait = time.Second
 
-func (h *Host) handle(ctx context.Context, partition int32) (*core.Handle, error) {
+// Term returns a partition's running core, waiting up to loadWait while it loads. The
+// error is ErrNotLeader, ErrLoading, ErrUnavailable or ctx's error.
+func (h *Host) Term(ctx context.Context, partition int32) (Term, error) {
 	h.mu.Lock()
 	l := h.leaders[partition]
 	h.mu.Unlock()
 	if l == nil {
-		return nil, ErrNotLeader
+		return Term{}, ErrNotLeader
 	}
+	handle, err := l.awaitRunning(ctx)
+	return Term{l, handle, l.appends.started.Load()}, err
+}
+
+func (l *leader) awaitRunning(ctx context.Context) (*core.Handle, error) {
 	handle, running := l.current()
-	if handle != nil {
+	switch {
+	case handle != nil:
 		return handle, nil
+	case !l.log.Writable():
+		return nil, ErrUnavailable
 	}
 	timer := time.NewTimer(loadWait)
 	defer timer.Stop()
@@ -225,13 +239,6 @@ func (l *leader) end() {
 	if handle != nil {
 		handle.Close()
 	}
-	l.host.reset(l.partition)
-}
-
-func (h *Host) reset(partition int32) {
-	if h.opts.Reset != nil {
-		h.opts.Reset(partition)
-	}
 }
 
 // readBytes is how much of a log is replayed at a time.
@@ -254,7 +261,9 @@ func (l *leader) load() {
 		if l.ctx.Err() != nil {
 			return
 		}
-		logger.Error("coordinator cannot load its partition; retrying", "error", err, "pause", pause)
+		if !deposed(err) {
+			logger.Error("coordinator cannot load its partition; retrying", "error", err, "pause", pause)
+		}
 		select {
 		case <-l.ctx.Done():
 			return
@@ -263,7 +272,17 @@ func (l *leader) load() {
 	}
 }
 
+// loadPoll is how often loading checks whether it can start.
+const loadPoll = 20 * time.Millisecond
+
 func (l *leader) replay() (Replayable, int, error) {
+	for l.appends.ended.Load() != l.appends.started.Load() || !l.log.Writable() {
+		select {
+		case <-l.ctx.Done():
+			return nil, 0, l.ctx.Err()
+		case <-time.After(loadPoll):
+		}
+	}
 	end := l.log.End()
 	if err := l.log.WaitCommitted(l.ctx, end); err != nil {
 		return nil, 0, fmt.Errorf("wait until offset %d is committed: %w", end, err)
@@ -311,7 +330,12 @@ type leaderHost leader
 
 // Append implements core.Host.
 func (l *leaderHost) Append(a core.Append, done func(core.Done)) {
+	n := l.appends.started.Add(1)
 	l.log.Append(a.Batch, func(base int64, err error) {
+		if err == nil {
+			l.appends.committed.Store(n)
+		}
+		l.appends.ended.Add(1)
 		done(core.Done{Token: a.Token, Err: err, BaseOffset: base})
 	})
 }
@@ -333,13 +357,14 @@ func (l *leaderHost) Do(duty any) {
 
 // Reset implements core.Host.
 func (l *leaderHost) Reset(err error) {
-	l.host.opts.Logger.Warn("coordinator is reloading its partition",
-		"topic", l.host.opts.Topic, "partition", l.partition, "error", err)
+	if !deposed(err) {
+		l.host.opts.Logger.Warn("coordinator is reloading its partition",
+			"topic", l.host.opts.Topic, "partition", l.partition, "error", err)
+	}
 	l.mu.Lock()
 	l.handle, l.running = nil, make(chan struct{})
 	ended := l.ctx.Err() != nil
 	l.mu.Unlock()
-	l.host.reset(l.partition)
 	if !ended {
 		l.host.reload((*leader)(l))
 	}

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/coord/coordtest"
 	"github.com/millrace/millrace/log/internal/core"
@@ -52,8 +54,8 @@ func (j *journal) Step(_ time.Duration, in core.Input, out *core.Duties) {
 // hosted is a Host of journals in a bubble.
 type hosted struct {
 	*coord.Host
-	t      *testing.T
-	resets int
+	t     *testing.T
+	loads int
 }
 
 func inBubble(t *testing.T, f func(h *hosted)) {
@@ -61,8 +63,10 @@ func inBubble(t *testing.T, f func(h *hosted)) {
 		d := core.NewDriver(core.DriverOptions{Shards: 1})
 		h := &hosted{t: t}
 		h.Host = coord.NewHost(coord.HostOptions{Topic: "__t", Driver: d,
-			New:    func(_, epoch int32, _ time.Time) coord.Replayable { return &journal{epoch: epoch} },
-			Reset:  func(int32) { h.resets++ },
+			New: func(_, epoch int32, _ time.Time) coord.Replayable {
+				h.loads++
+				return &journal{epoch: epoch}
+			},
 			Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 		defer d.Close()
 		defer h.Close() // a second time
@@ -143,8 +147,8 @@ func TestHostStartsAgainAfterFailedAppend(t *testing.T) {
 		log.Fail(nil)
 		synctest.Wait()
 		h.expect("b", "ab")
-		if h.resets != 1 {
-			t.Errorf("%d resets", h.resets)
+		if h.loads != 2 {
+			t.Errorf("%d loads", h.loads)
 		}
 	})
 }
@@ -197,5 +201,27 @@ func TestHostClose(t *testing.T) {
 		h.Elected(1, 2, log)
 		h.expectError(coord.ErrNotLeader)
 		log.Release()
+	})
+}
+
+// TestHostWaitsForReplicas: below min.insync.replicas a client hears what Kafka would tell
+// it, and its retries do not replay the partition each time.
+func TestHostWaitsForReplicas(t *testing.T) {
+	inBubble(t, func(h *hosted) {
+		log := coordtest.NewLog()
+		h.Elected(1, 1, log)
+		h.expect("a", "a")
+		log.Fail(kerr.NotEnoughReplicas)
+		for range 5 {
+			if _, err := h.write("no"); coord.KafkaError(err) != kerr.CoordinatorNotAvailable {
+				t.Errorf("with too few replicas: %v", err)
+			}
+			time.Sleep(time.Second)
+		}
+		log.Fail(nil)
+		h.expect("b", "ab")
+		if h.loads != 2 {
+			t.Errorf("%d loads", h.loads)
+		}
 	})
 }

@@ -1,9 +1,6 @@
 package coord
 
-import (
-	"context"
-	"errors"
-)
+import "errors"
 
 // ErrNoPartition means that a Marker's partition was deleted. It counts as written.
 var ErrNoPartition = errors.New("partition no longer exists")
@@ -25,14 +22,4 @@ type Marker struct {
 	// Version is the transaction version, 1 or 2 (KIP-890). In version 2 a marker has a
 	// higher epoch than the data before it.
 	Version int16
-}
-
-// MarkerWriter writes markers to the partitions that they name, on this node or on
-// others. It is safe for concurrent use.
-type MarkerWriter interface {
-	// WriteMarkers returns one result per marker, in order: nil once the marker is committed
-	// (even by an earlier attempt), ErrNoPartition, ErrMarkerFenced or a retriable error.
-	// Markers for __consumer_offsets go through group.Coordinator.WriteMarker, which
-	// resolves the pending offsets.
-	WriteMarkers(ctx context.Context, markers []Marker) []error
 }

@@ -252,7 +252,7 @@ func (p *pipeline) admit(from *sim.Node, add txn.Add, twice bool, done func(ok b
 		})
 	}, func(r any) {
 		result, ok := r.(txn.AddResult)
-		done(ok && result[0] == 0)
+		done(ok && result.Codes[0] == 0)
 	})
 }
 

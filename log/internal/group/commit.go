@@ -21,6 +21,9 @@ func (c *Core) commit(r coord.Request, req *kmsg.OffsetCommitRequest) {
 			commitMs: c.env.wall(), expireMs: -1, topicID: t.id}
 		if req.Version <= 4 && req.RetentionTimeMillis >= 0 {
 			o.expireMs = o.commitMs + req.RetentionTimeMillis
+			if f, ok := r.Topics.(Formats); !ok || !f.TaggedExpiry() {
+				o.topicID = [16]byte{}
+			}
 		}
 		k := offsetKey{req.Group, t.name, p.Partition}
 		c.offsets.stageOffset(k, &o)

@@ -5,7 +5,7 @@
 // Coordinator, which hosts the cores of the partitions that this node leads:
 //
 //	resp, err := c.Handle(ctx, meta, req)  // JoinGroup, OffsetCommit, ...
-//	err := c.WriteMarker(ctx, marker)      // a transaction that committed offsets ends
+//	err := c.WriteMarker(ctx, epoch, m)    // a transaction that committed offsets ends
 //	all, err := c.Snapshot(ctx)            // every group with its offsets, for metrics
 //
 // The package does not know log end offsets, so it cannot compute consumer lag.
@@ -14,10 +14,11 @@ package group
 import (
 	"context"
 	crand "crypto/rand"
-	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -94,13 +95,25 @@ func (c *Coordinator) Partition(group string) int32 {
 // Close stops every core. It is idempotent.
 func (c *Coordinator) Close() { c.host.Close() }
 
-// WriteMarker ends a transaction in a partition of __consumer_offsets: offsets that
-// it committed become visible or are dropped. It returns when that is committed. See
-// coord.MarkerWriter for the errors.
-func (c *Coordinator) WriteMarker(ctx context.Context, m coord.Marker) error {
-	r, err := c.host.Call(ctx, m.Partition, func(id uint64) core.Input {
-		return WriteMarker{ID: id, Marker: m}
-	})
+// CommitInTransaction serves a TxnOffsetCommit that was verified in a leader epoch of the
+// group's partition. In any other epoch it answers NOT_COORDINATOR. See Handle for the error.
+func (c *Coordinator) CommitInTransaction(ctx context.Context, leaderEpoch int32, meta coord.Meta, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
+	term, err := c.termOf(ctx, c.Partition(req.Group), leaderEpoch)
+	if err != nil {
+		return failed(req, err)
+	}
+	return c.serve(ctx, term, meta, req)
+}
+
+// WriteMarker ends a transaction in a leader epoch of a partition of __consumer_offsets:
+// offsets that it committed become visible or are dropped. It returns when that is
+// committed. Every error but coord.ErrMarkerFenced is retriable.
+func (c *Coordinator) WriteMarker(ctx context.Context, leaderEpoch int32, m coord.Marker) error {
+	term, err := c.termOf(ctx, m.Partition, leaderEpoch)
+	if err != nil {
+		return err
+	}
+	r, err := term.Call(ctx, func(id uint64) core.Input { return WriteMarker{ID: id, Marker: m} })
 	if err != nil {
 		return err
 	}
@@ -108,18 +121,12 @@ func (c *Coordinator) WriteMarker(ctx context.Context, m coord.Marker) error {
 	return err
 }
 
-// TopicsDeleted drops the offsets of deleted topics from all groups on this node. It joins
-// the errors of partitions that are loading or were just lost. Offsets left behind carry
-// the old topic ID, so they never apply to a recreated topic.
-func (c *Coordinator) TopicsDeleted(ctx context.Context, names []string) error {
-	var errs []error
-	for _, p := range c.host.Partitions() {
-		_, err := c.host.Call(ctx, p, func(id uint64) core.Input {
-			return TopicsDeleted{ID: id, Names: names}
-		})
-		errs = append(errs, err)
+func (c *Coordinator) termOf(ctx context.Context, partition, leaderEpoch int32) (coord.Term, error) {
+	term, err := c.host.Term(ctx, partition)
+	if err == nil && term.Epoch() != leaderEpoch {
+		err = coord.ErrNotLeader
 	}
-	return errors.Join(errs...)
+	return term, err
 }
 
 // Loading returns how many partitions are being replayed and how many this node leads.

@@ -50,22 +50,14 @@ func NewCore(cfg Config, wall time.Time, rng *rand.Rand) *Core {
 	return &Core{env: e, groups: map[string]*group{}, offsets: newOffsetStore(e), replayed: map[string]*consumerState{}}
 }
 
-// TopicsDeleted is the input that drops the committed offsets of topics. The core
-// replies nil.
-type TopicsDeleted struct {
-	ID    uint64
-	Names []string
-}
-
-// WriteMarker is the input that ends a transaction. The core replies with nil or one of
-// coord.MarkerWriter's errors.
+// WriteMarker is the input that ends a transaction. The core replies with nil or
+// coord.ErrMarkerFenced.
 type WriteMarker struct {
 	ID     uint64
 	Marker coord.Marker
 }
 
-// Step implements core.Core. Inputs are coord.Request, WriteMarker, TopicsDeleted,
-// core.Tick and core.Done.
+// Step implements core.Core. Inputs are coord.Request, WriteMarker, core.Tick and core.Done.
 func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 	c.env.now, c.env.out = now, out
 	if c.replayed != nil {
@@ -76,7 +68,9 @@ func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 		c.request(in)
 	case WriteMarker:
 		c.writeMarker(in)
-	case TopicsDeleted:
+	case listTopics:
+		c.env.out.Add(core.Reply{ID: in.id, Response: c.offsets.topicRefs()})
+	case topicsDeleted:
 		c.topicsDeleted(in)
 	case listIDs:
 		c.env.out.Add(core.Reply{ID: in.id, Response: sortedKeys(c.groups)})

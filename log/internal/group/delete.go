@@ -1,8 +1,6 @@
 package group
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -77,19 +75,4 @@ func (c *Core) deleteOffsets(r coord.Request, req *kmsg.OffsetDeleteRequest) {
 	g.flush()
 	c.removeIfUnused(g)
 	c.env.reply(g, r, resp)
-}
-
-// topicsDeleted drops the offsets of deleted topics, so a recreated topic starts fresh.
-func (c *Core) topicsDeleted(in TopicsDeleted) {
-	var changed []*group
-	for _, id := range sortedKeys(c.groups) {
-		if c.offsets.deleteFunc(id, func(k offsetKey) bool { return slices.Contains(in.Names, k.topic) }) > 0 {
-			changed = append(changed, c.groups[id])
-		}
-	}
-	c.env.flush(changed...)
-	for _, g := range changed {
-		c.removeIfUnused(g)
-	}
-	c.env.replyAfterAll(in.ID, nil)
 }

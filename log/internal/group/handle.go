@@ -52,10 +52,28 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 
 // route sends a single-group request to the group's core.
 func (c *Coordinator) route(ctx context.Context, meta coord.Meta, req kmsg.Request, group string) (kmsg.Response, error) {
-	resp, err := c.host.Request(ctx, c.Partition(group), meta, req, c.opts.Topics)
-	if err == nil {
-		return resp, nil
+	term, err := c.host.Term(ctx, c.Partition(group))
+	if _, reads := req.(*kmsg.OffsetFetchRequest); reads && err == nil {
+		// A committed offset must never go back. A deposed coordinator has old offsets, and
+		// with old metadata those of a recreated topic look like its predecessor's.
+		err = term.Refresh(ctx)
 	}
+	if err != nil {
+		return failed(req, err)
+	}
+	return c.serve(ctx, term, meta, req)
+}
+
+func (c *Coordinator) serve(ctx context.Context, term coord.Term, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := term.Request(ctx, meta, req, c.opts.Topics)
+	if err != nil {
+		return failed(req, err)
+	}
+	return resp, nil
+}
+
+// failed turns an error of the host into a response. It returns context errors.
+func failed(req kmsg.Request, err error) (kmsg.Response, error) {
 	k := coord.KafkaError(err)
 	if k == nil {
 		return nil, err
@@ -131,11 +149,7 @@ func (c *Coordinator) listGroups(ctx context.Context, meta coord.Meta, req *kmsg
 	for _, p := range c.host.Partitions() {
 		r, err := c.host.Request(ctx, p, meta, req, c.opts.Topics)
 		if err != nil {
-			k := coord.KafkaError(err)
-			if k == nil {
-				return nil, err
-			}
-			return errorResponse(req, k.Code), nil
+			return failed(req, err)
 		}
 		resp.Groups = append(resp.Groups, r.(*kmsg.ListGroupsResponse).Groups...)
 	}

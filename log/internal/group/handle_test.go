@@ -179,7 +179,8 @@ func TestManyPartitions(t *testing.T) {
 		if got := c.must(t, describe).(*kmsg.DescribeGroupsResponse); len(got.Groups) != 5 || got.Groups[4].State != "Empty" {
 			t.Errorf("described %+v", got.Groups)
 		}
-		if err := c.TopicsDeleted(t.Context(), []string{"t"}); err != nil {
+		c.opts.Topics = func() coord.Topics { return emptyCatalog{} }
+		if err := c.DropDeletedTopics(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if list := c.must(t, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse); len(list.Groups) != 0 {

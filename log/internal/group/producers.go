@@ -77,9 +77,9 @@ func (s *offsetStore) expireProducers() {
 }
 
 // writeMarker appends a transaction marker and resolves the pending offsets. A retried
-// marker (after a lost response or a failover) succeeds without a record; rejecting it
-// left transactions hanging in KAFKA-19999. A version 2 marker with the open transaction's
-// epoch is a duplicate from the previous transaction (KIP-1228).
+// marker succeeds; rejecting it left transactions hanging in KAFKA-19999. It gets a record
+// only if it comes from a new coordinator, whose epoch must fence the old one. A version 2
+// marker with the open transaction's epoch is a duplicate from the previous one (KIP-1228).
 func (c *Core) writeMarker(in WriteMarker) {
 	m := in.Marker
 	p := c.offsets.producers[m.ProducerID]
@@ -88,7 +88,7 @@ func (c *Core) writeMarker(in WriteMarker) {
 		p != nil && m.ProducerEpoch == p.epoch && p.open && m.Version >= 2:
 		c.env.out.Add(core.Reply{ID: in.ID, Response: coord.ErrMarkerFenced})
 		return
-	case p != nil && m.ProducerEpoch == p.epoch && !p.open:
+	case p != nil && m.ProducerEpoch == p.epoch && !p.open && m.CoordinatorEpoch == p.coordinatorEpoch:
 		c.env.replyAfterAll(in.ID, nil)
 		return
 	}

@@ -92,7 +92,8 @@ func (r *random) step() {
 		r.deleteOffset()
 	case k < 35:
 		r.n++
-		r.bench.Input(TopicsDeleted{ID: r.n, Names: []string{r.key().topic}})
+		name := r.key().topic
+		r.bench.Input(topicsDeleted{r.n, func(t topicRef) bool { return t.name == name }})
 	case k < 36:
 		r.bench.Advance(time.Duration(r.rng.IntN(10_000)) * time.Millisecond)
 	case k < 37:

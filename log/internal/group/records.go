@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,9 +19,19 @@ const (
 	offsetValueExpiresVersion = 1 // for per-commit retention
 	metadataValueVersion      = 3
 
+	// expireTag is a tagged field of version 4, an int64: the expiry time of a commit with
+	// its own retention. It is ours, far from Kafka's tags; version 1 has no topic ID.
+	expireTag = 10000
+
 	// offsetRecordOverhead bounds an offset record's size, excluding names and metadata.
 	offsetRecordOverhead = 80
 )
+
+// Formats is implemented by metadata that knows which records all nodes can read.
+type Formats interface {
+	// TaggedExpiry reports whether an offset may have both an expiry time and a topic ID.
+	TaggedExpiry() bool
+}
 
 func offsetRecordKey(k offsetKey) []byte {
 	key := kmsg.NewOffsetCommitKey()
@@ -31,8 +42,12 @@ func offsetRecordKey(k offsetKey) []byte {
 func offsetRecordValue(o *committed) []byte {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version = offsetValueVersion
-	if o.expireMs >= 0 {
+	switch {
+	case o.expireMs < 0:
+	case o.topicID == [16]byte{}:
 		v.Version = offsetValueExpiresVersion
+	default:
+		v.UnknownTags.Set(expireTag, binary.BigEndian.AppendUint64(nil, uint64(o.expireMs)))
 	}
 	v.Offset, v.LeaderEpoch, v.Metadata = o.offset, o.leaderEpoch, o.metadata
 	v.CommitTimestamp, v.ExpireTimestamp, v.TopicID = o.commitMs, o.expireMs, o.topicID
@@ -111,6 +126,11 @@ func decodeOffset(value []byte) (committed, error) {
 	if v.Version == offsetValueExpiresVersion {
 		o.expireMs = v.ExpireTimestamp
 	}
+	v.UnknownTags.Each(func(tag uint32, b []byte) {
+		if tag == expireTag && len(b) == 8 {
+			o.expireMs = int64(binary.BigEndian.Uint64(b))
+		}
+	})
 	if v.Version < 3 {
 		o.leaderEpoch = -1
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,7 +129,7 @@ func (m *machine) run(c coordtest.Command) string {
 			CoordinatorEpoch: int32(c.Int("coordinator", 0)), Commit: c.Has("commit"), Version: int16(c.Int("version", 2))}})
 	case "topics-deleted":
 		m.n++
-		m.bench.Input(TopicsDeleted{ID: m.n, Names: c.Words})
+		m.bench.Input(topicsDeleted{m.n, func(t topicRef) bool { return slices.Contains(c.Words, t.name) }})
 	default:
 		m.n++
 		m.bench.Input(coord.Request{ID: m.n, Body: m.request(c), Topics: m.metadata(),

@@ -34,6 +34,9 @@ func eachAssignment(t *Topic, count func([]int32)) {
 	}
 }
 
+// DefaultReplicationFactor returns the number of replicas of a topic that asks for none.
+func DefaultReplicationFactor(im *Image) int { return min(defaultReplicas, max(len(hosts(im)), 1)) }
+
 // hosts returns the nodes that may get replicas.
 func hosts(im *Image) []placement.Node {
 	var nodes []placement.Node

@@ -201,7 +201,7 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	}
 	nodes := len(hosts(c.image))
 	if factor == -1 {
-		factor = min(defaultReplicas, max(nodes, 1))
+		factor = DefaultReplicationFactor(c.image)
 	}
 	switch {
 	case factor < 1:

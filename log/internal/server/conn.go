@@ -49,6 +49,7 @@ type conn struct {
 	raw       net.Conn // as it was accepted
 	nc        net.Conn // raw, or TLS over it
 	encrypted bool     // nc is TLS
+	accepted  time.Time
 	slot      *slot
 	caller    atomic.Pointer[Caller]
 	counts    *listenerStats
@@ -94,7 +95,7 @@ func (s *Server) newConn(nc net.Conn, listener *Listener) *conn {
 	caller := Caller{Principal: anonymous, Host: host(nc.RemoteAddr()), Listener: listener.Name, Advertised: listener.advertised(nc)}
 	limits := &s.opts.Limits
 	c := &conn{
-		srv: s, listener: listener, raw: nc, nc: nc, counts: s.listeners.get(listener.Name),
+		srv: s, listener: listener, raw: nc, nc: nc, accepted: time.Now(), counts: s.listeners.get(listener.Name),
 		requests: make(chan *frame, limits.Pipelined), replies: make(chan *reply, limits.Pipelined),
 		progress: make(chan loginProgress, 1), authDeadline: time.Now().Add(limits.AuthTimeout),
 	}

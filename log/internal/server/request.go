@@ -88,6 +88,7 @@ type Request struct {
 	// until Handle returns; for an unauthenticated client Body itself is then dropped.
 	Body      kmsg.Request
 	InProcess bool      // from Do: the caller keeps the response's bytes
+	Connected time.Time // when the connection was accepted; zero in process
 	Received  time.Time // when the last byte was read
 	Size      int       // on the wire
 

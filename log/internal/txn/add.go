@@ -1,11 +1,10 @@
 package txn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/millrace/millrace/log/internal/core"
 )
 
 // Add is the input that adds partitions to a transaction or verifies them. It serves
@@ -24,24 +23,13 @@ type Add struct {
 	VerifyOnly bool
 }
 
-// AddResult is one error code per partition of an Add, in order.
-type AddResult []int16
-
-// Began is installed once an add is committed. Ended is installed when the transaction is
-// prepared, and again when that is committed, because the first Ended can overtake the
-// Began of a late add.
-type (
-	Began struct {
-		TransactionalID string
-		ProducerID      int64
-		ProducerEpoch   int16
-		Partitions      []TopicPartition
-	}
-	Ended struct {
-		TransactionalID string
-		ProducerID      int64
-	}
-)
+// AddResult answers an Add.
+type AddResult struct {
+	// Codes has one error code per partition, in order.
+	Codes []int16
+	// Stamp is for the Guards of the partitions that are in the transaction.
+	Stamp Stamp
+}
 
 func (c *Core) add(in Add) {
 	t := c.txns[in.TransactionalID]
@@ -94,26 +82,25 @@ func (c *Core) enlist(t *transaction, in Add) {
 		c.timers.Set(timerKey{abortTimer, t.id}, c.now+time.Duration(t.timeoutMs)*time.Millisecond)
 	}
 	t.version = in.Version
-	added := t.add(in.Partitions)
+	t.add(in.Partitions)
 	c.write(t)
-	c.out.AddAfter(t.token, core.Install{State: Began{t.id, t.pid, t.epoch, added}})
 	c.replyAdd(t, in, nil)
 }
 
 func (c *Core) verify(t *transaction, in Add) {
-	result := make(AddResult, len(in.Partitions))
+	result := AddResult{make([]int16, len(in.Partitions)), c.stamp(t)}
 	for i := range in.Partitions {
 		if t.state != Ongoing || !t.has(in.Partitions[i:i+1]) {
-			result[i] = kerr.TransactionAbortable.Code
+			result.Codes[i] = kerr.TransactionAbortable.Code
 		}
 	}
 	c.reply(t, in.ID, result)
 }
 
 func (c *Core) replyAdd(t *transaction, in Add, err error) {
-	result := make(AddResult, len(in.Partitions))
-	for i := range result {
-		result[i] = errorCode(err)
+	result := AddResult{Codes: slices.Repeat([]int16{errorCode(err)}, len(in.Partitions))}
+	if err == nil {
+		result.Stamp = c.stamp(t)
 	}
 	c.reply(t, in.ID, result)
 }

@@ -63,28 +63,21 @@ func (c *Coordinator) addTransaction(ctx context.Context, txn kmsg.AddPartitions
 }
 
 // addKnown adds the partitions only if all of them exist.
-func (c *Coordinator) addKnown(ctx context.Context, add Add) (AddResult, error) {
+func (c *Coordinator) addKnown(ctx context.Context, add Add) ([]int16, error) {
 	if codes := c.unknown(add.Partitions); codes != nil {
 		return codes, nil
 	}
-	codes, err := c.add(ctx, add)
-	if k, ok := err.(*kerr.Error); ok {
-		codes = make(AddResult, len(add.Partitions))
-		for i := range codes {
-			codes[i] = k.Code
-		}
-		return codes, nil
-	}
-	return codes, err
+	result, err := c.Add(ctx, add)
+	return result.Codes, err
 }
 
 // unknown returns the error codes for an add with unknown partitions, or nil.
-func (c *Coordinator) unknown(partitions []TopicPartition) AddResult {
+func (c *Coordinator) unknown(partitions []TopicPartition) []int16 {
 	if c.opts.Topics == nil {
 		return nil
 	}
 	topics, found := c.opts.Topics(), false
-	codes := make(AddResult, len(partitions))
+	codes := make([]int16, len(partitions))
 	for i, p := range partitions {
 		codes[i] = kerr.OperationNotAttempted.Code
 		if _, n, ok := topics.Topic(p.Topic); !ok || p.Partition < 0 || p.Partition >= n {
@@ -104,7 +97,7 @@ func appendPartitions(all []TopicPartition, topic string, partitions []int32) []
 	return all
 }
 
-func partitionResults(partitions []int32, codes AddResult) []kmsg.AddPartitionsToTxnResponseTopicPartition {
+func partitionResults(partitions []int32, codes []int16) []kmsg.AddPartitionsToTxnResponseTopicPartition {
 	out := make([]kmsg.AddPartitionsToTxnResponseTopicPartition, len(partitions))
 	for i, p := range partitions {
 		out[i].Default()
@@ -113,7 +106,7 @@ func partitionResults(partitions []int32, codes AddResult) []kmsg.AddPartitionsT
 	return out
 }
 
-func transactionResults(partitions []int32, codes AddResult) []kmsg.AddPartitionsToTxnResponseTransactionTopicPartition {
+func transactionResults(partitions []int32, codes []int16) []kmsg.AddPartitionsToTxnResponseTransactionTopicPartition {
 	out := make([]kmsg.AddPartitionsToTxnResponseTransactionTopicPartition, len(partitions))
 	for i, p := range partitions {
 		out[i].Default()

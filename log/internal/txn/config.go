@@ -18,7 +18,7 @@ type Config struct {
 	// not wait, but the next transaction usually starts while markers are being written, and
 	// a client's backoff takes longer than they do.
 	Park time.Duration
-	// RetryMin and RetryMax bound the backoff between marker retries; 0 means 20 ms and 1 s.
+	// RetryMin and RetryMax bound the backoff between marker retries; 0 means 20 ms and 250 ms.
 	RetryMin, RetryMax time.Duration
 }
 
@@ -36,5 +36,5 @@ func (c *Config) setDefaults() {
 	c.Expiry = cmp.Or(c.Expiry, 7*24*time.Hour)
 	c.Park = cmp.Or(c.Park, 2*time.Second)
 	c.RetryMin = cmp.Or(c.RetryMin, 20*time.Millisecond)
-	c.RetryMax = cmp.Or(c.RetryMax, time.Second)
+	c.RetryMax = cmp.Or(c.RetryMax, 250*time.Millisecond)
 }

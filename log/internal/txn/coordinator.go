@@ -6,16 +6,20 @@
 // Coordinator, which hosts the cores of the partitions that this node leads:
 //
 //	resp, err := c.Handle(ctx, meta, req)  // InitProducerId, EndTxn, ...
-//	release, err := c.Admit(ctx, write)    // before each transactional append
+//	result, err := c.Add(ctx, add)         // before a transaction's first append to a partition
 //
-// It does not write data, and it writes markers only through coord.MarkerWriter.
+// It does not write data, and it writes markers only through a MarkerWriter. Guard is the
+// other half of the protocol, for a partition's leader.
 package txn
 
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -33,7 +37,7 @@ type Options struct {
 	// ProducerIDs reserves n producer IDs, starting at first, for this node.
 	ProducerIDs func(ctx context.Context) (first int64, n int64, err error)
 	// Markers writes transaction markers.
-	Markers coord.MarkerWriter
+	Markers MarkerWriter
 	// Topics returns current metadata to check partitions against; nil accepts all.
 	Topics func() coord.Topics
 	// Config holds timeouts and limits; the zero value uses the defaults.
@@ -44,12 +48,10 @@ type Options struct {
 // Coordinator serves the transactional IDs whose partitions of __transaction_state
 // this node leads. It is safe for concurrent use.
 type Coordinator struct {
-	opts    Options
-	host    *coord.Host
-	ids     *allocator
-	ongoing *ongoing
-	guards  *guards
-	writer  *writer
+	opts   Options
+	host   *coord.Host
+	ids    *allocator
+	writer *writer
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
@@ -62,15 +64,15 @@ func NewCoordinator(o Options) *Coordinator {
 		o.Logger = slog.Default()
 	}
 	o.Config.setDefaults()
-	c := &Coordinator{opts: o, ids: newAllocator(o.ProducerIDs), ongoing: newOngoing(), guards: newGuards()}
+	c := &Coordinator{opts: o, ids: newAllocator(o.ProducerIDs)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.writer = newWriter(c.ctx, o.Markers, c.guards, &c.wg, o.Logger)
+	c.writer = newWriter(c.ctx, o.Markers, &c.wg, o.Logger)
 	c.host = coord.NewHost(coord.HostOptions{
 		Topic: topicname.TransactionState, Driver: o.Driver, Logger: o.Logger,
 		New: func(_, epoch int32, wall time.Time) coord.Replayable {
 			return NewCore(o.Config, epoch, wall)
 		},
-		Send: c.send, Install: c.install, Reset: c.ongoing.reset,
+		Send: c.send,
 	})
 	return c
 }
@@ -119,13 +121,49 @@ func (c *Coordinator) send(_ int32, s core.Send, answer func(core.Input)) {
 	}
 }
 
-func (c *Coordinator) install(partition int32, i core.Install) {
-	switch s := i.State.(type) {
-	case Began:
-		c.ongoing.began(partition, s)
-	case Ended:
-		c.ongoing.ended(s)
+// Add adds partitions to a transaction or verifies them, and returns once that is committed.
+// An error means that ctx has ended; everything else is an error code in the result.
+func (c *Coordinator) Add(ctx context.Context, in Add) (AddResult, error) {
+	result, err := c.add(ctx, in)
+	if err == nil {
+		return result, nil
 	}
+	var code int16
+	err = setErrorCode(err, &code)
+	return AddResult{Codes: slices.Repeat([]int16{code}, len(in.Partitions))}, err
+}
+
+func (c *Coordinator) add(ctx context.Context, in Add) (AddResult, error) {
+	term, err := c.host.Term(ctx, c.Partition(in.TransactionalID))
+	if err != nil {
+		return AddResult{}, err
+	}
+	r, err := term.Call(ctx, func(id uint64) core.Input {
+		in.ID = id
+		return in
+	})
+	if err != nil {
+		return AddResult{}, err
+	}
+	result := r.(AddResult)
+	if in.VerifyOnly && !slices.ContainsFunc(result.Codes, func(code int16) bool { return code != 0 }) {
+		return result, nil // a successor's marker outranks this answer in the Guard
+	}
+	return result, term.Confirm(ctx)
+}
+
+// request passes a client's request to a transactional ID's core. A deposed coordinator
+// would fence a healthy producer, or take its commit for a retry of the previous one.
+func (c *Coordinator) request(ctx context.Context, id string, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
+	term, err := c.host.Term(ctx, c.Partition(id))
+	if err != nil {
+		return nil, err
+	}
+	resp, err := term.Request(ctx, meta, req, nil)
+	if err != nil {
+		return nil, err
+	}
+	return resp, term.Confirm(ctx)
 }
 
 // Abort aborts the ongoing transaction of a transactional ID whose producer is gone or

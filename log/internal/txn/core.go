@@ -42,6 +42,7 @@ type Core struct {
 	token  core.Token // latest append or send
 	// appended is the latest append. Duties never wait for a send, which has no Done.
 	appended core.Token
+	end      int64 // the offset after the latest record, replayed or appended
 	ids      idPool
 	begun    bool
 
@@ -77,8 +78,8 @@ func NewCore(cfg Config, epoch int32, wall time.Time) *Core {
 
 // Step implements core.Core. Inputs are coord.Request (InitProducerId, EndTxn,
 // DescribeTransactions, ListTransactions), Add, Abort, MarkersWritten, ProducerIDs,
-// core.Tick and core.Done. Duties are core.Append, core.Reply, core.Send of Markers and
-// WantProducerIDs, and core.Install of Began and Ended.
+// core.Tick and core.Done. Duties are core.Append, core.Reply, and core.Send of Markers and
+// WantProducerIDs.
 func (c *Core) Step(now time.Duration, in core.Input, out *core.Duties) {
 	c.now, c.out = now, out
 	if !c.begun {
@@ -147,12 +148,16 @@ func (c *Core) wall() int64 { return c.wallMs + c.now.Milliseconds() }
 func (c *Core) write(t *transaction) {
 	t.updateMs = c.wall()
 	c.appendRecords(coord.KV{Key: recordKey(t.id), Value: recordValue(t)})
-	t.token = c.appended
+	t.token, t.end = c.appended, c.end
 }
+
+// stamp returns the Stamp of the transaction's current state.
+func (c *Core) stamp(t *transaction) Stamp { return Stamp{c.epoch, t.end} }
 
 func (c *Core) appendRecords(records ...coord.KV) {
 	c.token++
 	c.appended = c.token
+	c.end += int64(len(records))
 	b := coord.Batch{TimestampMs: c.wall(), ProducerID: none, ProducerEpoch: none, Records: records}
 	c.out.Add(core.Append{Token: c.token, Batch: b.Encode()})
 }

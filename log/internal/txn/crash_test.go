@@ -248,7 +248,7 @@ func (c *crashing) transaction(t *testing.T, commit bool) {
 	t.Helper()
 	c.ask(t, func(id uint64) {
 		c.bench.Input(Add{ID: id, TransactionalID: "x", ProducerID: c.producer.id, ProducerEpoch: c.producer.epoch, Partitions: crashPartitions, Version: 2})
-	}, func(r any) int16 { return r.(AddResult)[0] })
+	}, func(r any) int16 { return r.(AddResult).Codes[0] })
 	resp := c.ask(t, func(id uint64) {
 		req := kmsg.NewPtrEndTxnRequest()
 		req.Version, req.TransactionalID, req.Commit = 5, "x", commit

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/core"
 )
 
 // EndTxn, versions 0-5. 2: PRODUCER_FENCED. 5: transaction version 2 (KIP-890), where
@@ -155,9 +154,7 @@ func (c *Core) prepare(t *transaction, commit bool, version int16) bool {
 	t.version, t.attempt = version, 0
 	t.unmarked = slices.Clone(t.partitions)
 	c.timers.Clear(timerKey{abortTimer, t.id})
-	c.out.Add(core.Install{State: Ended{t.id, t.pid}})
 	c.write(t)
-	c.out.AddAfter(t.token, core.Install{State: Ended{t.id, t.pid}})
 	c.sendMarkers(t)
 	return true
 }

@@ -37,7 +37,7 @@ func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Requ
 func (c *Coordinator) initProducerID(ctx context.Context, meta coord.Meta, req *kmsg.InitProducerIDRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	if req.TransactionalID != nil {
-		r, err := c.host.Request(ctx, c.Partition(*req.TransactionalID), meta, req, nil)
+		r, err := c.request(ctx, *req.TransactionalID, meta, req)
 		if err == nil {
 			return r, nil
 		}
@@ -73,7 +73,7 @@ func setErrorCode(err error, code *int16) error {
 }
 
 func (c *Coordinator) endTxn(ctx context.Context, meta coord.Meta, req *kmsg.EndTxnRequest) (kmsg.Response, error) {
-	r, err := c.host.Request(ctx, c.Partition(req.TransactionalID), meta, req, nil)
+	r, err := c.request(ctx, req.TransactionalID, meta, req)
 	if err == nil {
 		return r, nil
 	}
@@ -86,16 +86,12 @@ func (c *Coordinator) endTxn(ctx context.Context, meta coord.Meta, req *kmsg.End
 func (c *Coordinator) addOffsets(ctx context.Context, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	p := TopicPartition{topicname.ConsumerOffsets, coord.PartitionFor(req.Group, c.opts.OffsetsPartitions)}
-	codes, err := c.add(ctx, Add{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID,
+	result, err := c.Add(ctx, Add{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID,
 		ProducerEpoch: req.ProducerEpoch, Partitions: []TopicPartition{p}, Version: 1})
-	switch err := err.(type) {
-	case nil:
-		resp.ErrorCode = codes[0]
-	case *kerr.Error:
-		resp.ErrorCode = err.Code
-	default:
+	if err != nil {
 		return nil, err
 	}
+	resp.ErrorCode = result.Codes[0]
 	return resp, nil
 }
 
@@ -106,7 +102,7 @@ func (c *Coordinator) describe(ctx context.Context, meta coord.Meta, req *kmsg.D
 	for _, id := range req.TransactionalIDs {
 		one := kmsg.NewPtrDescribeTransactionsRequest()
 		one.Version, one.TransactionalIDs = req.Version, []string{id}
-		r, err := c.host.Request(ctx, c.Partition(id), meta, one, nil)
+		r, err := c.request(ctx, id, meta, one)
 		if err == nil {
 			resp.TransactionStates = append(resp.TransactionStates, r.(*kmsg.DescribeTransactionsResponse).TransactionStates...)
 			continue

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +29,9 @@ type broker struct {
 	logs    []*coordtest.Log
 	mu      sync.Mutex
 	written []string
-	fail    func(coord.Marker) error // nil writes everything
-	gate    chan struct{}            // if not nil, markers wait until it is closed
+	stamps  []Stamp                    // of all attempts
+	fail    func(TopicPartition) error // nil writes everything
+	gate    chan struct{}              // if not nil, markers wait until it is closed
 	noIDs   error
 	nextID  int64
 	topics  testTopics
@@ -44,8 +46,8 @@ func (t testTopics) Topic(name string) ([16]byte, int32, bool) {
 	return [16]byte{}, n, ok
 }
 
-// WriteMarkers implements coord.MarkerWriter.
-func (b *broker) WriteMarkers(ctx context.Context, markers []coord.Marker) []error {
+// WriteMarkers implements MarkerWriter.
+func (b *broker) WriteMarkers(ctx context.Context, m Markers) []error {
 	if b.gate != nil {
 		select {
 		case <-b.gate:
@@ -54,13 +56,14 @@ func (b *broker) WriteMarkers(ctx context.Context, markers []coord.Marker) []err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	errs := make([]error, len(markers))
-	for i, m := range markers {
+	b.stamps = append(b.stamps, m.Stamp)
+	errs := make([]error, len(m.Partitions))
+	for i, p := range m.Partitions {
 		if b.fail != nil {
-			errs[i] = b.fail(m)
+			errs[i] = b.fail(p)
 		}
 		if errs[i] == nil {
-			b.written = append(b.written, fmt.Sprintf("%s/%d %d:%d %s v%d", m.Topic, m.Partition, m.ProducerID, m.ProducerEpoch, outcome(m.Commit), m.Version))
+			b.written = append(b.written, fmt.Sprintf("%s/%d %d:%d %s v%d", p.Topic, p.Partition, m.ProducerID, m.ProducerEpoch, outcome(m.Commit), m.Version))
 		}
 	}
 	return errs
@@ -109,6 +112,28 @@ func (b *broker) init(id string) (int64, int16) {
 		b.t.Fatalf("InitProducerId: %v", kerr.ErrorForCode(resp.ErrorCode))
 	}
 	return resp.ProducerID, resp.ProducerEpoch
+}
+
+// write is a transactional batch at a partition's leader.
+type write struct {
+	TransactionalID string
+	ProducerID      int64
+	ProducerEpoch   int16
+	Topic           string
+	Partition       int32
+	Version         int16
+}
+
+// verify asks about a batch as the partition's leader does.
+func (b *broker) verify(w write) (Stamp, error) {
+	r, err := b.Add(b.t.Context(), Add{TransactionalID: w.TransactionalID, ProducerID: w.ProducerID, ProducerEpoch: w.ProducerEpoch,
+		Partitions: []TopicPartition{{w.Topic, w.Partition}}, Version: w.Version, VerifyOnly: w.Version < 2})
+	return r.Stamp, cmp.Or(err, kerr.ErrorForCode(r.Codes[0]))
+}
+
+func (b *broker) admit(w write) error {
+	_, err := b.verify(w)
+	return err
 }
 
 func initRequest(id string) kmsg.Request {
@@ -160,13 +185,11 @@ func TestIdempotentProducers(t *testing.T) {
 func TestVersion2(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		pid, epoch := b.init("x")
-		w := Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Partition: 1, Version: 2}
+		w := write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Partition: 1, Version: 2}
 		for range 3 {
-			release, err := b.Admit(t.Context(), w)
-			if err != nil {
+			if err := b.admit(w); err != nil {
 				t.Fatal(err)
 			}
-			release()
 		}
 		p := b.Partition("x")
 		if end := b.logs[p].End(); end != 2 {
@@ -177,7 +200,7 @@ func TestVersion2(t *testing.T) {
 			t.Fatalf("EndTxn: %+v", end)
 		}
 		b.expectWritten(fmt.Sprintf("t/1 %d:1 commit v2", pid))
-		if _, err := b.Admit(t.Context(), w); !errors.Is(err, kerr.ProducerFenced) {
+		if err := b.admit(w); !errors.Is(err, kerr.ProducerFenced) {
 			t.Errorf("an append of the transaction that has ended: %v", err)
 		}
 	})
@@ -187,15 +210,15 @@ func TestVersion2(t *testing.T) {
 func TestNextTransactionWaits(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		pid, epoch := b.init("x")
-		w := Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}
-		if _, err := b.Admit(t.Context(), w); err != nil {
+		w := write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}
+		if err := b.admit(w); err != nil {
 			t.Fatal(err)
 		}
 		b.gate = make(chan struct{})
 		w.ProducerEpoch = b.end("x", 5, pid, epoch, true).ProducerEpoch
 		admitted := make(chan error, 1)
 		go func() {
-			_, err := b.Admit(t.Context(), w)
+			err := b.admit(w)
 			admitted <- err
 		}()
 		synctest.Wait()
@@ -211,13 +234,12 @@ func TestNextTransactionWaits(t *testing.T) {
 	})
 }
 
-// TestVersion1: partitions are added first, others refused, and no marker overtakes an
-// append that was admitted.
+// TestVersion1: partitions are added first, and others refused.
 func TestVersion1(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		pid, epoch := b.init("x")
-		w := Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 1}
-		if _, err := b.Admit(t.Context(), w); !errors.Is(err, kerr.TransactionAbortable) {
+		w := write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 1}
+		if err := b.admit(w); !errors.Is(err, kerr.TransactionAbortable) {
 			t.Fatalf("an append outside any transaction: %v", err)
 		}
 		add := kmsg.NewPtrAddPartitionsToTxnRequest()
@@ -235,19 +257,16 @@ func TestVersion1(t *testing.T) {
 		if resp := b.must(offsets).(*kmsg.AddOffsetsToTxnResponse); resp.ErrorCode != 0 {
 			t.Fatalf("add offsets: %d", resp.ErrorCode)
 		}
-		release, err := b.Admit(t.Context(), w)
-		if err != nil {
+		if err := b.admit(w); err != nil {
 			t.Fatal(err)
 		}
 		if end := b.end("x", 4, pid, epoch, false); end.ErrorCode != 0 {
 			t.Fatalf("EndTxn: %d", end.ErrorCode)
 		}
-		b.expectWritten()
-		release()
 		group := coord.PartitionFor("g", 16)
 		b.expectWritten(fmt.Sprintf("__consumer_offsets/%d %d:0 abort v1", group, pid),
 			fmt.Sprintf("t/0 %d:0 abort v1", pid), fmt.Sprintf("t/2 %d:0 abort v1", pid), fmt.Sprintf("u/0 %d:0 abort v1", pid))
-		if _, err := b.Admit(t.Context(), w); !errors.Is(err, kerr.TransactionAbortable) {
+		if err := b.admit(w); !errors.Is(err, kerr.TransactionAbortable) {
 			t.Fatalf("an append after the transaction: %v", err)
 		}
 	})
@@ -258,12 +277,12 @@ func TestMarkersAreTriedAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		pid, epoch := b.init("x")
 		for p := range int32(4) {
-			if _, err := b.Admit(t.Context(), Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Partition: p, Version: 2}); err != nil {
+			if err := b.admit(write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Partition: p, Version: 2}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		tries := 0
-		b.fail = func(m coord.Marker) error {
+		b.fail = func(m TopicPartition) error {
 			switch m.Partition {
 			case 1:
 				return coord.ErrNoPartition
@@ -278,7 +297,7 @@ func TestMarkersAreTriedAgain(t *testing.T) {
 		}
 		b.end("x", 5, pid, epoch, true)
 		// The next transaction's first append waits until all that is over.
-		if _, err := b.Admit(t.Context(), Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch + 1, Topic: "t", Version: 2}); err != nil {
+		if err := b.admit(write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch + 1, Topic: "t", Version: 2}); err != nil {
 			t.Fatal(err)
 		}
 		b.expectWritten(fmt.Sprintf("t/0 %d:1 commit v2", pid), fmt.Sprintf("t/3 %d:1 commit v2", pid))
@@ -405,7 +424,7 @@ func TestAbortAndList(t *testing.T) {
 			if id == "a" {
 				continue
 			}
-			if _, err := b.Admit(t.Context(), Write{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}); err != nil {
+			if err := b.admit(write{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -428,13 +447,12 @@ func TestAbortAndList(t *testing.T) {
 	})
 }
 
-// TestFailedAppendForgetsWhatWasInstalled: after a reset nothing is admitted on the
-// word of a core that is no more.
-func TestFailedAppendForgetsWhatWasInstalled(t *testing.T) {
+// TestFailedDecision: a transaction whose decision was not written stays open.
+func TestFailedDecision(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		pid, epoch := b.init("x")
-		w := Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}
-		if _, err := b.Admit(t.Context(), w); err != nil {
+		w := write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}
+		if err := b.admit(w); err != nil {
 			t.Fatal(err)
 		}
 		b.logs[b.Partition("x")].Fail(errors.New("disk"))
@@ -444,7 +462,7 @@ func TestFailedAppendForgetsWhatWasInstalled(t *testing.T) {
 		b.logs[b.Partition("x")].Fail(nil)
 		synctest.Wait()
 		// The core that was replayed knows the transaction, and continues with it.
-		if _, err := b.Admit(t.Context(), w); err != nil {
+		if err := b.admit(w); err != nil {
 			t.Fatal(err)
 		}
 		if end := b.end("x", 5, pid, epoch, true); end.ErrorCode != 0 {

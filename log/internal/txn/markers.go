@@ -13,12 +13,14 @@ type Markers struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
-	// CoordinatorEpoch is the leader epoch of the coordinator's partition.
-	CoordinatorEpoch int32
-	Commit           bool
+	// Stamp names the decision, with the leader epoch of the coordinator's partition.
+	Stamp
+	Commit bool
 	// Version is 2 if the markers' epoch is higher than that of the data, else 1.
 	Version    int16
 	Partitions []TopicPartition
+	// Attempt counts the earlier attempts.
+	Attempt int
 }
 
 // MarkersWritten is the input that lists the markers that could not be written. The rest
@@ -40,8 +42,8 @@ func (c *Core) sendMarkers(t *transaction) {
 		version = 1 // the epoch could not be bumped
 	}
 	m := Markers{TransactionalID: t.id, ProducerID: t.pid, ProducerEpoch: t.epoch,
-		CoordinatorEpoch: c.epoch, Commit: t.state == PrepareCommit, Version: version,
-		Partitions: slices.Clone(t.unmarked)}
+		Stamp: c.stamp(t), Commit: t.state == PrepareCommit, Version: version,
+		Partitions: slices.Clone(t.unmarked), Attempt: t.attempt}
 	c.token++
 	c.out.AddAfter(t.token, core.Send{Token: c.token, Message: m})
 }
@@ -87,7 +89,6 @@ func (c *Core) begin() {
 			// The clock may have jumped: never wait longer than the full timeout.
 			left := min(max(t.startMs+int64(t.timeoutMs)-c.wall(), 0), int64(t.timeoutMs))
 			c.timers.Set(timerKey{abortTimer, id}, c.now+time.Duration(left)*time.Millisecond)
-			c.out.Add(core.Install{State: Began{t.id, t.pid, t.epoch, slices.Clone(t.partitions)}})
 		}
 	}
 	c.timers.Set(timerKey{kind: expiryTimer}, c.now+expiryInterval)

@@ -56,6 +56,7 @@ func recordValue(t *transaction) []byte {
 
 // Replay applies a committed record. Records arrive in offset order, before any Step.
 func (c *Core) Replay(r coord.Record) error {
+	c.end = r.Offset + 1
 	if r.Control {
 		return nil // not expected in this topic
 	}
@@ -71,6 +72,7 @@ func (c *Core) Replay(r coord.Record) error {
 	if err != nil {
 		return fmt.Errorf("replay offset %d of transactional id %q: %w", r.Offset, k.TransactionalID, err)
 	}
+	t.end = c.end
 	c.txns[t.id] = t
 	return nil
 }

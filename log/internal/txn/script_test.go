@@ -31,14 +31,13 @@ var start = time.UnixMilli(1_000_000)
 
 // machine is a core on a Bench, with its duties as text.
 type machine struct {
-	bench   *coordtest.Bench
-	out     strings.Builder
-	n       uint64
-	sent    []Markers // not answered
-	nextID  int64
-	noIDs   bool
-	epoch   int32 // of the coordinator's partition; rises with every start
-	verbose bool
+	bench  *coordtest.Bench
+	out    strings.Builder
+	n      uint64
+	sent   []Markers // not answered
+	nextID int64
+	noIDs  bool
+	epoch  int32 // of the coordinator's partition; rises with every start
 }
 
 func (m *machine) reset(cfg Config) {
@@ -61,11 +60,6 @@ func (m *machine) reset(cfg Config) {
 			m.printf("  reply %d %s\n", id, showResponse(resp))
 		},
 		OnSend: m.send,
-		OnInstall: func(i core.Install) {
-			if m.verbose {
-				m.printf("  install %T%+v\n", i.State, i.State)
-			}
-		},
 	}
 	m.bench.Start()
 }
@@ -99,8 +93,6 @@ func (m *machine) run(c coordtest.Command) string {
 		m.bench.Advance(d)
 	case "config":
 		m.reset(Config{Park: c.Duration("park", 0), MaxTimeout: c.Duration("max", 0), Expiry: c.Duration("expiry", 0)})
-	case "show":
-		m.verbose = true
 	case "ids":
 		m.ids(c)
 	case "hold":
@@ -272,8 +264,8 @@ func showResponse(resp any) string {
 	case error:
 		return resp.(*kerr.Error).Message
 	case AddResult:
-		s := make([]string, len(resp))
-		for i, code := range resp {
+		s := make([]string, len(resp.Codes))
+		for i, code := range resp.Codes {
 			s[i] = errorName(code)
 		}
 		return strings.Join(s, " ")

@@ -77,6 +77,7 @@ type transaction struct {
 	unmarked []TopicPartition // while prepared: partitions that still need a marker
 	attempt  int              // failed attempts to write the markers
 	parked   []parkedRequest
+	end      int64      // the offset after its latest record
 	token    core.Token // latest append that changed the transaction
 }
 
@@ -90,8 +91,8 @@ func (t *transaction) has(partitions []TopicPartition) bool {
 	return true
 }
 
-// add puts partitions into the transaction and returns those that were not in it.
-func (t *transaction) add(partitions []TopicPartition) []TopicPartition {
+// add puts partitions into the transaction.
+func (t *transaction) add(partitions []TopicPartition) {
 	var added []TopicPartition
 	for _, p := range partitions {
 		if _, ok := slices.BinarySearchFunc(t.partitions, p, compare); !ok {
@@ -102,7 +103,6 @@ func (t *transaction) add(partitions []TopicPartition) []TopicPartition {
 	added = slices.Compact(added)
 	t.partitions = append(t.partitions, added...)
 	slices.SortFunc(t.partitions, compare)
-	return added
 }
 
 // nextProducer returns the producer ID and epoch to use after the prepared transaction.

@@ -5,36 +5,44 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-// maxRounds limits concurrent calls to MarkerWriter.WriteMarkers.
-const maxRounds = 4
+// MarkerWriter delivers markers to the leaders of their partitions. It is safe for
+// concurrent use.
+type MarkerWriter interface {
+	// WriteMarkers makes one attempt and returns a result for each of m.Partitions: nil once
+	// the marker is committed (even by an earlier attempt), coord.ErrNoPartition,
+	// coord.ErrMarkerFenced or a retriable error.
+	WriteMarkers(ctx context.Context, m Markers) []error
+}
 
-// writer batches marker writes.
+// warnInterval is the least time between two warnings about markers. One lost node fails
+// those of every transaction.
+const warnInterval = 10 * time.Second
+
+// writer runs the attempts to write markers.
 //
-//  1. A round takes the queued markers of all transactions, so under load they share one
-//     append per partition and one request per broker.
-//  2. Each transactional ID has at most one job in flight. A reloaded core resends its
-//     markers while a round of the old core may still be running, and a late marker from
-//     that round could end the producer's next transaction.
+//  1. Transactions do not wait for each other, so a dead leader delays only its own.
+//  2. Each transactional ID has at most one attempt in flight. A reloaded core resends its
+//     markers while an attempt of the old core may still be running, and that one must not
+//     look up its leaders after the producer's next transaction has begun.
 type writer struct {
-	markers coord.MarkerWriter
-	guards  *guards
+	markers MarkerWriter
 	logger  *slog.Logger
 	ctx     context.Context // cancelled by Close
 	wg      *sync.WaitGroup
 
 	mu     sync.Mutex
-	jobs   []writeJob
 	busy   map[string][]writeJob // transactional ID in flight -> its queued jobs
-	rounds int
+	warned time.Time
 }
 
-func newWriter(ctx context.Context, markers coord.MarkerWriter, g *guards, wg *sync.WaitGroup, logger *slog.Logger) *writer {
-	return &writer{markers: markers, guards: g, logger: logger, ctx: ctx, wg: wg, busy: map[string][]writeJob{}}
+func newWriter(ctx context.Context, markers MarkerWriter, wg *sync.WaitGroup, logger *slog.Logger) *writer {
+	return &writer{markers: markers, logger: logger, ctx: ctx, wg: wg, busy: map[string][]writeJob{}}
 }
 
 type writeJob struct {
@@ -44,103 +52,60 @@ type writeJob struct {
 
 // put queues one transaction's markers. It does not block.
 func (w *writer) put(m Markers, answer func(core.Input)) {
-	job := writeJob{m, answer}
-	if m.Version >= 2 {
-		w.enqueue(job)
-		return
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	queued, running := w.busy[m.TransactionalID]
+	w.busy[m.TransactionalID] = append(queued, writeJob{m, answer})
+	if !running {
+		w.wg.Go(func() {
+			for j, ok := w.next(m.TransactionalID); ok; j, ok = w.next(m.TransactionalID) {
+				w.write(j)
+			}
+		})
 	}
-	w.wg.Go(func() {
-		for _, p := range m.Partitions {
-			if w.guards.wait(w.ctx, guardKey{m.ProducerID, p}) != nil {
-				return
+}
+
+// next takes a transactional ID's oldest job.
+func (w *writer) next(id string) (writeJob, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	queued := w.busy[id]
+	if len(queued) == 0 {
+		delete(w.busy, id)
+		return writeJob{}, false
+	}
+	w.busy[id] = queued[1:]
+	return queued[0], true
+}
+
+func (w *writer) write(j writeJob) {
+	result := MarkersWritten{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch}
+	for i, err := range w.markers.WriteMarkers(w.ctx, j.Markers) {
+		switch p := j.Partitions[i]; {
+		case err == nil, errors.Is(err, coord.ErrNoPartition):
+		case errors.Is(err, coord.ErrMarkerFenced):
+			w.warn("transaction marker fenced by a newer epoch", j, p, err)
+		default:
+			result.Missing = append(result.Missing, p)
+			if j.Attempt >= quietAttempts {
+				w.warn("cannot write transaction marker; retrying", j, p, err)
 			}
 		}
-		w.enqueue(job)
-	})
+	}
+	j.answer(result)
 }
 
-func (w *writer) enqueue(job writeJob) {
+// quietAttempts may fail without a warning: every leader change costs a few.
+const quietAttempts = 5
+
+func (w *writer) warn(text string, j writeJob, p TopicPartition, err error) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if queued, ok := w.busy[job.TransactionalID]; ok {
-		w.busy[job.TransactionalID] = append(queued, job)
-		return
+	due := w.ctx.Err() == nil && time.Since(w.warned) >= warnInterval
+	if due {
+		w.warned = time.Now()
 	}
-	w.busy[job.TransactionalID] = nil
-	w.jobs = append(w.jobs, job)
-	if w.rounds < maxRounds {
-		w.rounds++
-		w.wg.Go(w.round)
+	w.mu.Unlock()
+	if due {
+		w.logger.Warn(text, "transactional_id", j.TransactionalID, "topic", p.Topic, "partition", p.Partition, "error", err)
 	}
-}
-
-// round writes markers until the queue is empty.
-func (w *writer) round() {
-	for {
-		w.mu.Lock()
-		jobs := w.jobs
-		w.jobs = nil
-		if len(jobs) == 0 || w.ctx.Err() != nil {
-			w.rounds--
-			w.mu.Unlock()
-			return
-		}
-		w.mu.Unlock()
-		w.write(jobs)
-		w.finished(jobs)
-	}
-}
-
-// finished queues the next job of each transactional ID in jobs.
-func (w *writer) finished(jobs []writeJob) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, j := range jobs {
-		queued := w.busy[j.TransactionalID]
-		if len(queued) == 0 {
-			delete(w.busy, j.TransactionalID)
-			continue
-		}
-		w.jobs = append(w.jobs, queued[0])
-		w.busy[j.TransactionalID] = queued[1:]
-	}
-}
-
-func (w *writer) write(jobs []writeJob) {
-	var all []coord.Marker
-	for _, j := range jobs {
-		for _, p := range j.Partitions {
-			all = append(all, coord.Marker{Topic: p.Topic, Partition: p.Partition,
-				ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch,
-				CoordinatorEpoch: j.CoordinatorEpoch, Commit: j.Commit, Version: j.Version})
-		}
-	}
-	outcomes := w.markers.WriteMarkers(w.ctx, all)
-	for _, j := range jobs {
-		n := len(j.Partitions)
-		j.answer(MarkersWritten{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID,
-			ProducerEpoch: j.ProducerEpoch, Missing: w.missing(j, outcomes[:n])})
-		outcomes = outcomes[n:]
-	}
-}
-
-// missing returns the partitions to retry.
-func (w *writer) missing(j writeJob, outcomes []error) []TopicPartition {
-	var missing []TopicPartition
-	for i, err := range outcomes {
-		p := j.Partitions[i]
-		switch {
-		case err == nil, errors.Is(err, coord.ErrNoPartition):
-		case w.ctx.Err() != nil:
-			missing = append(missing, p) // shutting down; replay resumes the transaction
-		case errors.Is(err, coord.ErrMarkerFenced):
-			w.logger.Warn("transaction marker fenced by a newer epoch",
-				"transactional_id", j.TransactionalID, "topic", p.Topic, "partition", p.Partition)
-		default:
-			missing = append(missing, p)
-			w.logger.Warn("cannot write transaction marker; retrying", "error", err,
-				"transactional_id", j.TransactionalID, "topic", p.Topic, "partition", p.Partition)
-		}
-	}
-	return missing
 }

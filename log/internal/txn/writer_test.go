@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
-
-	"github.com/millrace/millrace/log/internal/coord"
 )
 
 // TestMarkersOfResetCore: a core sends markers and is reset while they are being
@@ -16,13 +14,13 @@ import (
 func TestMarkersOfResetCore(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *broker) {
 		pid, epoch := b.init("x")
-		w := Write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}
-		if _, err := b.Admit(t.Context(), w); err != nil {
+		w := write{TransactionalID: "x", ProducerID: pid, ProducerEpoch: epoch, Topic: "t", Version: 2}
+		if err := b.admit(w); err != nil {
 			t.Fatal(err)
 		}
 		b.gate = make(chan struct{})
 		rounds := 0
-		b.fail = func(coord.Marker) error { rounds++; return nil }
+		b.fail = func(TopicPartition) error { rounds++; return nil }
 		if end := b.end("x", 5, pid, epoch, true); end.ErrorCode != 0 {
 			t.Fatal(end.ErrorCode)
 		}

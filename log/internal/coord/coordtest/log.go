@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/record"
 )
@@ -20,6 +22,7 @@ type Log struct {
 	held      []func() // callbacks of appends waiting for Release
 	hold      bool
 	failing   error
+	deposed   bool
 	changed   chan struct{} // closed and replaced when committed rises
 }
 
@@ -90,6 +93,30 @@ func (l *Log) Append(batch []byte, committed func(int64, error)) {
 	l.commit()
 	l.mu.Unlock()
 	committed(base, nil)
+}
+
+// Depose makes the log that of a leader that has been replaced without knowing it.
+func (l *Log) Depose() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.deposed, l.hold = true, true
+}
+
+// Confirm implements coord.Log.
+func (l *Log) Confirm(context.Context) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.deposed {
+		return coord.ErrNotLeader
+	}
+	return nil
+}
+
+// Writable implements coord.Log. It is false while appends fail with NOT_ENOUGH_REPLICAS.
+func (l *Log) Writable() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !errors.Is(l.failing, kerr.NotEnoughReplicas)
 }
 
 // Start implements coord.Log.
