@@ -70,6 +70,9 @@ func (b *Broker) brokerConfigs() []configEntry {
 	if self := b.image().Broker(o.NodeID); self != nil && self.Rack != "" {
 		entries = append(entries, staticConfig("broker.rack", meta.ConfigString, self.Rack, "", "where this node stands"))
 	}
+	if self := b.image().Broker(o.NodeID); self != nil {
+		entries = append(entries, staticConfig("broker.rack", meta.ConfigString, self.Rack, "", "rack or zone of this node"))
+	}
 	if o.Groups != nil {
 		entries = append(entries, groupConfigs(o.Groups.Config())...)
 	}
