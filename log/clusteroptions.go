@@ -38,6 +38,7 @@ type ClusterOptions struct {
 	now      func() time.Time
 	retryFor time.Duration
 	timing   meta.Timing
+	maxLag   time.Duration // see replica.Options
 }
 
 func (o *ClusterOptions) setDefaults() {

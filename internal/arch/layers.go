@@ -58,6 +58,7 @@ var Layers = []Placement{
 	{"log/internal/join", 23},
 	{"log/internal/heartbeat", 23},
 	{"log/internal/replica", 23},
+	{"log/internal/replica/transport", 22},
 	{"log/internal/meta", 22}, // a replica opens what the metadata image names
 	{"log/internal/storage", 21},
 	{"log/internal/sim", 21},
@@ -70,6 +71,7 @@ var Layers = []Placement{
 	{"log/internal/core", 20},
 	{"log/internal/plain", 20},
 	{"log/internal/replication", 20},
+	{"log/internal/mailbox", 20},
 	{"log/internal/acl", 20},
 	{"log/internal/sasl", 20},
 	{"log/internal/quota", 20},

@@ -2,12 +2,14 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/replica"
 )
 
 // DeleteRecords (key 21) advances the log start offset. Kafka Streams and our engine trim
@@ -24,42 +26,58 @@ func init() {
 	}, deleteRecords)
 }
 
-func deleteRecords(_ context.Context, c *call, req *kmsg.DeleteRecordsRequest) (kmsg.Response, error) {
+func deleteRecords(ctx context.Context, c *call, req *kmsg.DeleteRecordsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	resp.Topics = []kmsg.DeleteRecordsResponseTopic{}
+	var deletions []deletion
 	for _, rt := range req.Topics {
 		pt := kmsg.NewDeleteRecordsResponseTopic()
 		pt.Topic = rt.Topic
-		pt.Partitions = []kmsg.DeleteRecordsResponseTopicPartition{}
+		pt.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(rt.Partitions))
 		t, unknown := c.authorizedTopic(acl.Delete, false, [16]byte{}, rt.Topic)
-		for _, rp := range rt.Partitions {
-			pp := kmsg.NewDeleteRecordsResponseTopicPartition()
-			pp.Partition, pp.LowWatermark = rp.Partition, -1
-			var err error = unknown
+		for i, rp := range rt.Partitions {
+			d := deletion{result: &pt.Partitions[i], err: unknown}
+			d.result.Partition = rp.Partition
 			if unknown == nil {
-				pp.LowWatermark, err = deleteBefore(c, t, rp.Partition, rp.Offset)
+				d.leader, d.err = deletableLeader(c, t, rp.Partition)
 			}
-			if err != nil {
-				pp.LowWatermark = -1
-				pp.ErrorCode, _ = errorCode(err)
+			if d.err == nil {
+				d.result.LowWatermark, d.err = d.leader.DeleteRecords(rp.Offset)
 			}
-			pt.Partitions = append(pt.Partitions, pp)
+			deletions = append(deletions, d)
 		}
 		resp.Topics = append(resp.Topics, pt)
+	}
+	// Wait for the followers, or a fail-over could bring the records back.
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	defer cancel()
+	for _, d := range deletions {
+		if d.err == nil {
+			d.err = d.leader.WaitDeleted(ctx, d.result.LowWatermark)
+		}
+		if d.err != nil {
+			d.result.LowWatermark = -1
+			d.result.ErrorCode, _ = errorCode(d.err)
+		}
 	}
 	return resp, nil
 }
 
-func deleteBefore(c *call, t *meta.Topic, index int32, offset int64) (int64, error) {
+// deletion is one partition of a DeleteRecords request.
+type deletion struct {
+	leader *replica.Partition
+	result *kmsg.DeleteRecordsResponseTopicPartition
+	err    error
+}
+
+// deletableLeader returns a partition led here whose records clients may delete.
+func deletableLeader(c *call, t *meta.Topic, index int32) (*replica.Partition, error) {
 	if t.Internal {
-		return 0, kerr.InvalidTopicException
+		return nil, kerr.InvalidTopicException
 	}
 	p, err := c.leader(t, index, noEpoch)
-	switch {
-	case err != nil:
-		return 0, err
-	case !t.Cleans("delete"):
-		return 0, kerr.PolicyViolation
+	if err == nil && !t.Cleans("delete") {
+		return nil, kerr.PolicyViolation
 	}
-	return p.DeleteRecords(offset)
+	return p, err
 }

@@ -46,7 +46,7 @@ func describeLogDirs(_ context.Context, c *call, req *kmsg.DescribeLogDirsReques
 		d.ErrorCode = kerr.KafkaStorageError.Code
 	}
 	d.TotalBytes, d.UsableBytes = space.Total, space.Free
-	d.Topics = sizesOf(c.opts.Replicas.Partitions(), partitionFilter(req))
+	d.Topics = sizesOf(c.opts.Replicas.Replicas(), partitionFilter(req))
 	resp.Dirs = append(resp.Dirs, d)
 	return resp, nil
 }
@@ -70,19 +70,19 @@ func partitionFilter(req *kmsg.DescribeLogDirsRequest) func(topic string, partit
 }
 
 // sizesOf returns the sizes of the chosen partitions, which must be ordered by topic.
-func sizesOf(partitions []*replica.Partition, chosen func(string, int32) bool) []kmsg.DescribeLogDirsResponseDirTopic {
+func sizesOf(partitions []replica.ReplicaInfo, chosen func(string, int32) bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	topics := []kmsg.DescribeLogDirsResponseDirTopic{}
 	for _, p := range partitions {
-		if !chosen(p.Topic(), p.Index()) {
+		if !chosen(p.Topic, p.Index) {
 			continue
 		}
-		if n := len(topics); n == 0 || topics[n-1].Topic != p.Topic() {
+		if n := len(topics); n == 0 || topics[n-1].Topic != p.Topic {
 			t := kmsg.NewDescribeLogDirsResponseDirTopic()
-			t.Topic = p.Topic()
+			t.Topic = p.Topic
 			topics = append(topics, t)
 		}
 		dp := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		dp.Partition, dp.Size = p.Index(), p.Size()
+		dp.Partition, dp.Size, dp.OffsetLag = p.Index, p.SizeBytes, p.Lag
 		t := &topics[len(topics)-1]
 		t.Partitions = append(t.Partitions, dp)
 	}

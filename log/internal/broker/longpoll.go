@@ -104,7 +104,7 @@ func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
 	if part.leader == nil || part.full {
 		return
 	}
-	w.watch.Start(part.leader, part.next, isolation, w)
+	w.watch.Start(part.leader.View, part.next, isolation, w)
 }
 
 func (w *partitionWatch) stop() { w.watch.Stop() }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
@@ -35,8 +36,10 @@ func (a *Pending) Wait(ctx context.Context) (Result, error) {
 	case <-a.resolved:
 		return a.result, a.err
 	case <-ctx.Done():
-		a.p.step(Cancel{ID: a.id})
-		a.p.forget(a.id)
+		a.p.step(func(l *replication.Leader) {
+			l.Cancel(a.id)
+			delete(a.p.pending, a.id)
+		})
 		return Result{}, ctx.Err()
 	}
 }
@@ -51,13 +54,6 @@ func (a *Pending) resolve(err error) {
 		return
 	}
 	close(a.resolved)
-}
-
-// forget drops an append whose waiter has gone.
-func (p *Partition) forget(id uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.pending, id)
 }
 
 // Start appends whole record batches without waiting for a sync. It waits for concurrent
@@ -85,7 +81,7 @@ func (p *Partition) Append(ctx context.Context, batches []byte, o AppendOptions)
 	return a.Wait(ctx)
 }
 
-// append writes a batch and hands it to the core. Requires gate.
+// append writes a batch and hands it to the machine. Requires gate.
 func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) error {
 	if err := p.admit(o); err != nil {
 		return err
@@ -100,25 +96,19 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) error {
 	}
 	a.result = Result{BaseOffset: ticket.BaseOffset, LastOffset: ticket.LastOffset,
 		AppendTimeMs: ticket.AppendTimeMs, LogStart: ticket.LogStart, Duplicate: ticket.Duplicate}
-	in := Appended{Acks: o.Acks, End: ticket.LastOffset + 1}
+	p.produced.Add(int64(len(batches)))
+	p.step(func(l *replication.Leader) {
+		if o.Acks != AcksNone {
+			p.nextID++
+			a.id = p.nextID
+			p.pending[a.id] = a
+		}
+		l.Appended(p.m.now(), a.id, ticket.LastOffset+1, o.Acks == AcksAll)
+	})
 	if o.Acks == AcksNone {
-		p.step(in)
 		a.resolve(nil)
-		return nil
 	}
-	p.mu.Lock()
-	p.nextID++
-	a.id, in.ID = p.nextID, p.nextID
-	p.pending[a.id] = a
-	p.stepLocked(in)
-	p.drain()
 	return nil
-}
-
-func (p *Partition) closedError() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.closed
 }
 
 // Limits of Enqueue's queue. A coordinator's driver applies much lower limits first.
@@ -142,8 +132,8 @@ type queued struct {
 
 // Enqueue appends asynchronously, in call order. It never blocks, so cores may call it.
 // It calls done exactly once, from any goroutine, with the acknowledgement or an error,
-// and retains batches until then. Only a *meta.Error other than NOT_LEADER_OR_FOLLOWER
-// guarantees that nothing was appended. done must not block.
+// and retains batches until then. Only a *meta.Error other than NOT_LEADER_OR_FOLLOWER and
+// NOT_ENOUGH_REPLICAS_AFTER_APPEND guarantees that nothing was appended. done must not block.
 func (p *Partition) Enqueue(batches []byte, o AppendOptions, done func(Result, error)) {
 	p.mu.Lock()
 	err := p.closed

@@ -1,50 +1,43 @@
 package replica
 
 import (
-	"log/slog"
-	"sync"
-
+	"github.com/millrace/millrace/log/internal/mailbox"
+	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
-// deleter removes the files of deleted topics. That is slow with many files, so it runs
-// on its own goroutine and batches the topics that arrive meanwhile.
+// deleter removes the files of deleted topics, and of replicas that have moved away. That
+// is slow with many or large files, so it runs on its own goroutine.
 type deleter struct {
-	disk   *storage.Disk
-	logger *slog.Logger
-	wake   chan struct{} // capacity 1; closed at shutdown
-
-	mu     sync.Mutex
-	topics []storage.DeletedTopic // guarded by mu
+	m        *Manager
+	topics   *mailbox.Mailbox[storage.DeletedTopic]
+	replicas *mailbox.Mailbox[meta.PartitionRef]
+	stop     chan struct{} // closed when nothing more will be queued
 }
 
-func newDeleter(o Options) deleter {
-	return deleter{disk: o.Disk, logger: o.Logger, wake: make(chan struct{}, 1)}
+func newDeleter(m *Manager) *deleter {
+	return &deleter{m, mailbox.New[storage.DeletedTopic](), mailbox.New[meta.PartitionRef](), make(chan struct{})}
 }
 
-// add queues a topic whose partitions are no longer in use.
-func (b *deleter) add(t storage.DeletedTopic) {
-	b.mu.Lock()
-	b.topics = append(b.topics, t)
-	b.mu.Unlock()
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
-}
-
-// close makes run return once the queue is empty.
-func (b *deleter) close() { close(b.wake) }
-
-// run deletes the queued topics. The next start retries any that fail.
-func (b *deleter) run() {
-	for range b.wake {
-		b.mu.Lock()
-		topics := b.topics
-		b.topics = nil
-		b.mu.Unlock()
-		if err := b.disk.DeleteTopics(topics); err != nil {
-			b.logger.Error("cannot delete the files of topics; the next start tries again", "topics", len(topics), "error", err)
+// run deletes what is queued. The next start retries whatever fails.
+func (d *deleter) run() {
+	logger := d.m.o.Logger
+	for stopped := false; !stopped; {
+		select {
+		case <-d.topics.Ready():
+		case <-d.replicas.Ready():
+		case <-d.stop:
+			stopped = true
+		}
+		var failed tally
+		for _, ref := range d.replicas.Take() {
+			failed.add(d.m.o.Disk.DeleteLog(ref.Topic, ref.Index))
+			d.m.reconciler.amend(ref, func(r *local) { r.deleting, r.onDisk = false, false })
+		}
+		failed.log(logger.Error, "cannot delete the files of replicas that have moved; the next start tries again")
+		topics := d.topics.Take()
+		if err := d.m.o.Disk.DeleteTopics(topics); err != nil {
+			logger.Error("cannot delete the files of topics; the next start tries again", "topics", len(topics), "error", err)
 		}
 	}
 }

@@ -6,12 +6,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
 )
 
-// errNewEpoch fails an append whose leader epoch ended. The append may still commit.
-var errNewEpoch error = meta.Errorf(kerr.NotLeaderForPartition, "the leader epoch ended")
+// These fail an append that may still commit.
+var (
+	errNewEpoch     error = meta.Errorf(kerr.NotLeaderForPartition, "%v", replication.ErrEpochEnded)
+	errTooFewInSync error = meta.Errorf(kerr.NotEnoughReplicasAfterAppend, "%v", replication.ErrTooFewInSync)
+	errClosing      error = meta.Errorf(kerr.NotLeaderForPartition, "the node is closing")
+)
+
+var errLastCopyShort = errors.New("its log lacks committed records, and no other replica is in sync: stop the node and restore the " +
+	"partition's directory from a backup, or create the file accept-loss in it to go on without those records")
+
+// ackError returns the error of a replication.Ack with its Kafka code.
+func ackError(err error) error {
+	switch err {
+	case replication.ErrEpochEnded:
+		return errNewEpoch
+	case replication.ErrTooFewInSync:
+		return errTooFewInSync
+	}
+	return err
+}
+
+// isTransient reports a lack of disk space, descriptors or memory.
+func isTransient(err error) bool {
+	return errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrShortage)
+}
 
 // codes maps storage errors to Kafka error codes. The first match wins.
 var codes = []struct {

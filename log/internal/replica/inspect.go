@@ -34,15 +34,91 @@ func (p *Partition) Producers() []Producer {
 }
 
 // Size returns the total size of the partition's segments in bytes.
-func (p *Partition) Size() int64 { return p.log.Size() }
+func (v *View) Size() int64 { return v.log.Size() }
 
 // Partitions returns the partitions that this node leads, sorted by topic and index.
 func (m *Manager) Partitions() []*Partition {
-	ps := m.all()
-	slices.SortFunc(ps, func(a, b *Partition) int {
-		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.index, b.index))
-	})
+	var ps []*Partition
+	for _, r := range m.sorted() {
+		if r.leader != nil {
+			ps = append(ps, r.leader)
+		}
+	}
 	return ps
+}
+
+// ReplicaInfo describes an open replica.
+type ReplicaInfo struct {
+	Topic     string
+	Index     int32
+	Leader    bool
+	SizeBytes int64
+	// Lag is how many offsets a follower was behind at the leader's last answer.
+	Lag int64
+}
+
+// Replicas returns the node's open replicas, sorted by topic and index.
+func (m *Manager) Replicas() []ReplicaInfo {
+	var list []ReplicaInfo
+	for _, r := range m.sorted() {
+		if r.log == nil {
+			continue
+		}
+		info := ReplicaInfo{Topic: r.topic.Name, Index: r.ref.Index, Leader: r.leader != nil, SizeBytes: r.log.Size()}
+		if r.follower != nil {
+			info.Lag, _ = r.follower.lag()
+		}
+		list = append(list, info)
+	}
+	return list
+}
+
+// Stats sums up a node's replication. Counters start at 0 with the process.
+type Stats struct {
+	// ISRShrinks and ISRExpands count replicas that left or joined the ISR of a partition led
+	// here. FailedISRUpdates counts proposals that were refused or not answered.
+	ISRShrinks, ISRExpands, FailedISRUpdates int64
+	// BytesIn and BytesOut count batches from leaders and to followers.
+	BytesIn, BytesOut int64
+	// MaxLag is the largest ReplicaInfo.Lag.
+	MaxLag int64
+	// BacklogPartitions is the number of followers here that are outside the ISR, and
+	// BacklogBytes an estimate of what they have yet to copy.
+	BacklogPartitions int
+	BacklogBytes      int64
+	// OutOfService is the number of replicas that are damaged or cannot be opened.
+	OutOfService int
+}
+
+// Stats returns the current figures. It does no I/O.
+func (m *Manager) Stats() Stats {
+	s := Stats{ISRShrinks: m.isrShrinks.Load(), ISRExpands: m.isrExpands.Load(), FailedISRUpdates: m.failedISRUpdates.Load()}
+	if m.transport != nil {
+		s.BytesIn, s.BytesOut = m.transport.Bytes()
+	}
+	for _, r := range m.all() {
+		if r.err != nil {
+			s.OutOfService++
+		}
+		if r.follower == nil {
+			continue
+		}
+		records, bytes := r.follower.lag()
+		s.MaxLag = max(s.MaxLag, records)
+		if !r.inSync(m.o.NodeID) {
+			s.BacklogPartitions++
+			s.BacklogBytes += bytes
+		}
+	}
+	return s
+}
+
+func (m *Manager) sorted() []*local {
+	list := m.all()
+	slices.SortFunc(list, func(a, b *local) int {
+		return cmp.Or(cmp.Compare(a.topic.Name, b.topic.Name), cmp.Compare(a.ref.Index, b.ref.Index))
+	})
+	return list
 }
 
 // Dir returns the data directory.

@@ -5,18 +5,38 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/peer"
+	"github.com/millrace/millrace/log/internal/replica/transport"
+	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	// catchUpRate is the default for Kafka's throttle rates, in bytes per second. It leaves
+	// more than half of a gigabit link to clients.
+	catchUpRate = 50_000_000
+	// closeTimeout bounds the last request to the controller, which may be stopping too.
+	closeTimeout = time.Second
 )
 
 // Options configures a Manager. Disk and Meta are required.
 type Options struct {
 	Disk *storage.Disk
 	Meta *meta.Meta
+	// Peers connects the node to the others; it is nil on a lone node.
+	Peers *peer.Network
+	// MaxLag is how long a follower may be behind and stay in the ISR; 0 means 10 s.
+	MaxLag time.Duration
+	// ClockTrusted reports whether records may be deleted by their age at now; nil means always.
+	ClockTrusted func(now time.Time) bool
 	// NodeID defaults to the id stored on the disk.
 	NodeID int32
 	// Rack, Listeners and SyncPolicy (always, interval or os; "" is always) are what
@@ -43,79 +63,150 @@ func (o *Options) setDefaults() error {
 	if o.RetentionInterval == 0 {
 		o.RetentionInterval = time.Minute
 	}
+	if o.MaxLag == 0 {
+		o.MaxLag = 10 * time.Second
+	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
 	return nil
 }
 
-// Manager keeps open the partitions that the metadata assigns to this node as leader. It
-// is safe for concurrent use.
+// Manager keeps open the replicas that the metadata assigns to this node, each as leader or
+// follower. It is safe for concurrent use.
 //
 //  1. It first registers the node, which bumps the leader epoch of every partition that
 //     the node leads. It opens no partition from an image older than that registration.
-//  2. It removes a directory only if the image lists the topic as deleted. Directories of
-//     unknown topics are quarantined, so lost or stale metadata never destroys data.
-//  3. One goroutine applies images and alone opens and removes partitions. It may skip
-//     images; its work is proportional to the delta from the last one applied. Another
-//     goroutine removes the files of deleted topics, so new topics do not wait for that.
-//  4. A partition that fails to open is out of service, returns the reason to callers,
-//     and affects no other. This includes one whose files have disappeared: it is never
-//     recreated.
+//  2. It removes a directory only if such an image lists the topic as deleted or the replica
+//     as moved. Directories of unknown topics are quarantined, so lost or stale metadata
+//     never destroys data; see FateOf.
+//  3. A log stays open through changes of role, which cost no sync and no request of their own.
+//  4. A replica that is damaged or missing is out of service, returns the reason to callers,
+//     and affects no other. It is copied again only after it has left the ISR and ELR. The
+//     last copy is never recreated.
 type Manager struct {
 	o      Options
 	broker *meta.Broker
 
-	stop    chan struct{}
-	once    sync.Once
-	work    sync.WaitGroup
-	image   *meta.Image // last image applied; owned by follow
-	deleter deleter
+	reconciler *reconciler
+	deleter    *deleter
+	reporter   *reporter
+	transport  *transport.Transport // nil on a lone node
+	rewriting  chan struct{}        // semaphore for follower.rewrite
+
+	stop context.CancelFunc
+	work sync.WaitGroup
+
+	clock                                    atomic.Int64 // see now
+	isrShrinks, isrExpands, failedISRUpdates atomic.Int64
+	copyErrors                               tally
 
 	mu       sync.RWMutex
-	open     map[meta.ID]*topic
-	unmarked []meta.PartitionRef            // newly opened, not yet recorded in the metadata
-	waiting  map[meta.PartitionRef]struct{} // failed to open with a transient error
-	applied  uint64                         // index of the image that open reflects
-	advanced chan struct{}                  // closed and replaced when applied rises
+	replicas map[meta.PartitionRef]*local
+	applied  uint64        // index of the image that replicas reflects
+	advanced chan struct{} // closed and replaced when applied rises
 	closed   bool
 }
 
-// topic holds a topic's local partitions.
-type topic struct {
-	image      *meta.Topic // last version applied
-	partitions map[int32]*Partition
-	failed     map[int32]error // why a partition is not open
-}
-
-// Open registers this incarnation of the node and opens its partitions. It deletes or
+// Open registers this incarnation of the node and opens its replicas. It deletes or
 // quarantines the others on the disk.
 func Open(ctx context.Context, o Options) (*Manager, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	m := &Manager{o: o, stop: make(chan struct{}), open: map[meta.ID]*topic{}, waiting: map[meta.PartitionRef]struct{}{}, advanced: make(chan struct{}), deleter: newDeleter(o)}
+	m := &Manager{o: o, rewriting: make(chan struct{}, rewriters), replicas: map[meta.PartitionRef]*local{}, advanced: make(chan struct{})}
+	m.reconciler, m.deleter, m.reporter = newReconciler(m), newDeleter(m), newReporter(m)
+	o.Disk.Replicas().SetClockCheck(o.ClockTrusted)
 	if err := m.createUnopened(o.Meta.Image()); err != nil {
 		return nil, err
 	}
 	if err := m.register(ctx); err != nil {
 		return nil, err
 	}
-	changed, stop := o.Meta.Watch()
-	im := o.Meta.Image()
-	if err := m.removeOrphans(im); err != nil {
-		stop()
-		return nil, err
+	if o.Peers != nil {
+		m.transport = transport.New(transport.Options{Peers: o.Peers, Source: m.source, Logger: o.Logger,
+			SendRate: m.rate(meta.LeaderThrottle), ReceiveRate: m.rate(meta.FollowerThrottle)})
 	}
-	m.reconcile(im)
+	running, stop := context.WithCancel(context.Background())
+	m.stop = stop
+	if err := m.reconciler.start(ctx); err != nil {
+		return nil, errors.Join(err, m.Close(ctx))
+	}
+	m.start(running)
+	return m, nil
+}
+
+// start runs the background work until ctx ends.
+func (m *Manager) start(ctx context.Context) {
+	every := func(interval time.Duration, f func()) {
+		m.work.Go(func() {
+			for sleep(ctx, interval) {
+				f()
+			}
+		})
+	}
 	m.work.Go(func() {
-		defer m.deleter.close()
-		defer stop()
-		m.follow(changed)
+		defer close(m.deleter.stop)
+		m.reconciler.run(ctx)
 	})
 	m.work.Go(m.deleter.run)
-	m.work.Go(m.retain)
-	return m, nil
+	m.reporter.start(ctx)
+	every(m.o.RetentionInterval, m.retain)
+	if m.transport != nil {
+		m.work.Go(func() { m.reconciler.watchLeaders(ctx) })
+		every(replication.TickInterval(m.o.MaxLag), m.tick)
+		every(m.o.MaxLag, func() {
+			m.copyErrors.log(m.o.Logger.Error, "cannot store what a leader sends: check the disks of both nodes")
+		})
+	}
+}
+
+// now is the leaders' clock. It counts ticks, so reading it is cheap, and a pause of this
+// process is not blamed on the followers.
+func (m *Manager) now() time.Duration { return time.Duration(m.clock.Load()) }
+
+// tick advances the clock and looks for lagging followers and damaged logs.
+func (m *Manager) tick() {
+	m.clock.Add(int64(replication.TickInterval(m.o.MaxLag)))
+	for _, r := range m.all() {
+		if r.log == nil {
+			continue
+		}
+		if err := r.log.Replica().Damage(); err != nil {
+			m.reconciler.damaged(r.log, err)
+		} else if r.leader != nil {
+			r.leader.step(func(l *replication.Leader) { l.Tick(m.now()) })
+		}
+	}
+}
+
+// rate returns a function that reads one of the node's throttle rates.
+func (m *Manager) rate(key string) func() int64 {
+	return func() int64 {
+		if rate, ok := meta.ThrottleRate(m.o.Meta.Image(), m.o.NodeID, key); ok {
+			return rate
+		}
+		return catchUpRate
+	}
+}
+
+// createUnopened creates the files of partitions that were assigned but never opened
+// before the node last stopped. A registration that is not fenced marks them as opened.
+func (m *Manager) createUnopened(im *meta.Image) error {
+	if m.o.Peers != nil && im.Feature(meta.FeatureVersion) >= meta.ClusterLevel {
+		return nil
+	}
+	for t := range im.Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader != m.o.NodeID || p.Opened() {
+				continue
+			}
+			if err := m.o.Disk.MakeLog(t.ID, p.Index); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // register registers the node and obtains a new broker epoch.
@@ -132,15 +223,18 @@ func (m *Manager) register(ctx context.Context) error {
 	previous, clean := m.o.Disk.CleanShutdown()
 	if !clean {
 		previous = -1
+		if m.o.Disk.Replicas().SameBoot() {
+			previous = meta.SameBoot
+		}
 	}
 	m.broker, err = m.o.Meta.RegisterBroker(ctx, meta.Broker{
-		NodeID: m.o.NodeID, Directory: identity.DirectoryID,
+		NodeID: m.o.NodeID, Directory: identity.DirectoryID, Fenced: m.o.Peers != nil,
 		PreviousEpoch: previous, Rack: m.o.Rack, Listeners: m.o.Listeners, Features: meta.SupportedFeatures(), SyncPolicy: m.o.SyncPolicy,
 	})
 	if err != nil {
 		return fmt.Errorf("register node %d: %w", m.o.NodeID, err)
 	}
-	return nil
+	return m.o.Disk.Replicas().Registered()
 }
 
 // Broker returns this node's registration, with its epoch.
@@ -151,25 +245,35 @@ func (m *Manager) Broker() *meta.Broker { return m.broker }
 // KAFKA_STORAGE_ERROR if it is out of service. A partition created at a metadata index is
 // available after Sync of that index.
 func (m *Manager) Partition(id meta.ID, index int32) (*Partition, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if t := m.open[id]; t != nil {
-		if p := t.partitions[index]; p != nil {
-			return p, nil
-		}
-		if err := t.failed[index]; err != nil {
-			return nil, meta.Errorf(kerr.KafkaStorageError, "%s/%d is out of service: %v", t.image.Name, index, err)
-		}
+	switch r := m.local(meta.PartitionRef{Topic: id, Index: index}); {
+	case r == nil:
+	case r.leader != nil && r.leader.ended():
+		return nil, r.leader.closedError()
+	case r.leader != nil:
+		return r.leader, nil
+	case r.err != nil && r.state.Leader == m.o.NodeID:
+		return nil, r.outOfService(r.err)
 	}
 	return nil, m.notOpenError(id, index)
 }
 
-// notOpenError returns the reason why a partition is not open. Requires mu.
+// Follower returns a partition of which this node is an in-sync follower, for consumers that
+// read from the nearest replica (KIP-392). Its errors are those of Partition.
+func (m *Manager) Follower(id meta.ID, index int32) (*View, error) {
+	if r := m.local(meta.PartitionRef{Topic: id, Index: index}); r != nil && r.follower != nil && r.inSync(m.o.NodeID) {
+		return r.follower.View, nil
+	}
+	return nil, m.notOpenError(id, index)
+}
+
+// notOpenError returns the reason why a partition is not open.
 func (m *Manager) notOpenError(id meta.ID, index int32) error {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
 	t := m.o.Meta.Image().Topic(id)
 	switch {
 	case m.closed:
-		return meta.Errorf(kerr.NotLeaderForPartition, "the node is closing")
+		return errClosing
 	case t == nil:
 		return meta.Errorf(kerr.UnknownTopicID, "no topic has the id %s", id)
 	case index < 0 || int(index) >= len(t.Partitions):
@@ -197,7 +301,7 @@ func (m *Manager) Sync(ctx context.Context, index uint64) error {
 			return nil
 		}
 		if closed {
-			return meta.Errorf(kerr.NotLeaderForPartition, "the node is closing")
+			return errClosing
 		}
 		select {
 		case <-moved:
@@ -209,29 +313,41 @@ func (m *Manager) Sync(ctx context.Context, index uint64) error {
 
 // Close resigns from all partitions and closes their logs, in this order:
 //
-//  1. Stop applying metadata and retention, finish topic deletions, and record newly
-//     opened partitions in the metadata.
-//  2. Fail each partition's pending requests and reject new ones.
-//  3. Sync and close every log.
+//  1. Stop applying metadata and retention, and finish deletions.
+//  2. Disconnect from other replicas, and record newly opened partitions in the metadata.
+//  3. Fail each partition's pending requests and reject new ones.
+//  4. Sync and close every log.
 //
-// Close may be called twice. The context is reserved for leadership handover in a cluster.
-func (m *Manager) Close(context.Context) error {
-	m.once.Do(func() { close(m.stop) })
+// Close may be called twice. It finishes even if ctx has ended.
+func (m *Manager) Close(ctx context.Context) error {
+	m.stop()
 	m.work.Wait()
-	m.markOpened()
+	ctx = context.WithoutCancel(ctx)
+	if m.transport != nil {
+		m.transport.Close()
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, closeTimeout)
+		defer cancel()
+	}
+	if err := m.reporter.markOpened(ctx); err != nil {
+		m.o.Logger.Warn("cannot record newly opened partitions in the metadata", "error", err)
+	}
 	m.mu.Lock()
-	open := m.open
-	m.open, m.closed = map[meta.ID]*topic{}, true
+	replicas := m.replicas
+	m.replicas, m.closed = nil, true
 	close(m.advanced)
 	m.advanced = make(chan struct{})
 	m.mu.Unlock()
+	for _, r := range replicas {
+		r.resign(errClosing)
+	}
 	var errs []error
-	for _, t := range open {
-		for _, p := range t.partitions {
-			p.resign(meta.Errorf(kerr.NotLeaderForPartition, "the node is closing"))
-			if err := p.log.Close(); err != nil {
-				errs = append(errs, fmt.Errorf("%s/%d: %w", p.name, p.index, err))
-			}
+	for _, r := range replicas {
+		if r.wait(); r.log == nil {
+			continue
+		}
+		if err := r.log.Close(); err != nil {
+			errs = append(errs, fmt.Errorf("%s/%d: %w", r.topic.Name, r.ref.Index, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -241,7 +357,48 @@ func (m *Manager) Close(context.Context) error {
 // requests fail immediately with KAFKA_STORAGE_ERROR. Do not call it from a goroutine
 // that an append or a sync is waiting for.
 func (m *Manager) Fail(cause error) {
-	for _, p := range m.all() {
-		p.resign(meta.Errorf(kerr.KafkaStorageError, "%s/%d is out of service: %v", p.name, p.index, cause))
+	for _, r := range m.all() {
+		r.resign(r.outOfService(cause))
 	}
+}
+
+// source returns a partition for its followers, or nil unless this node leads it.
+func (m *Manager) source(key transport.Key) transport.Source {
+	if r := m.local(meta.PartitionRef{Topic: key.Topic, Index: key.Index}); r != nil && r.leader != nil {
+		return source{r.leader}
+	}
+	return nil
+}
+
+// local returns the node's replica of a partition, or nil.
+func (m *Manager) local(ref meta.PartitionRef) *local {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.replicas[ref]
+}
+
+func (m *Manager) all() []*local {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.AppendSeq(make([]*local, 0, len(m.replicas)), maps.Values(m.replicas))
+}
+
+// store publishes a replica's new version, or forgets the replica once it has no files.
+func (m *Manager) store(r *local) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r.onDisk {
+		m.replicas[r.ref] = r
+	} else {
+		delete(m.replicas, r.ref)
+	}
+}
+
+// advance wakes the callers of Sync.
+func (m *Manager) advance(index uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.applied = index
+	close(m.advanced)
+	m.advanced = make(chan struct{})
 }

@@ -196,7 +196,7 @@ func TestAMissingPartitionIsOutOfService(t *testing.T) {
 			t.Fatal(err)
 		}
 		if killed {
-			n.manager.markOpened() // which it does soon by itself
+			n.manager.reporter.markOpened(t.Context()) // which it does soon by itself
 			disk = disk.KillClone()
 		} else if err := n.close(); err != nil {
 			t.Fatal(err)

@@ -1,5 +1,5 @@
-// Package replica implements partition leaders: it orders appends, advances the high
-// watermark, and serves only committed records to readers.
+// Package replica runs a node's replicas: leaders order appends, followers copy them, and
+// both serve only committed records to readers.
 //
 //	manager, err := replica.Open(ctx, replica.Options{Disk: disk, Meta: m, ...})
 //	p, err := manager.Partition(topicID, 0)
@@ -7,8 +7,9 @@
 //	r, err := p.Fetch(offset, 1<<20, replica.ReadCommitted, true)
 //
 // A Manager opens and deletes partitions as the metadata image changes. It leads a
-// partition only after the leader epoch was bumped for this process. Package storage
-// handles the files, and callers handle authorization.
+// partition only after the leader epoch was bumped for this process. Package replication
+// decides about the copies, package transport connects them, package storage handles the
+// files, and callers handle authorization.
 package replica
 
 import (

@@ -3,11 +3,11 @@ package replica
 // Watch is a one-shot notification that a partition has new visible records. The zero
 // value is ready to start. A started Watch must not be copied.
 type Watch struct {
-	p      *Partition
+	v      *View
 	list   *watchList
 	offset int64
 	waker  Waker
-	// Guarded by p.mu. linked is set while the Watch is in its list.
+	// Guarded by v.mu. linked is set while the Watch is in its list.
 	prev, next *Watch
 	linked     bool
 }
@@ -20,38 +20,38 @@ type wakeFunc func()
 
 func (f wakeFunc) Wake() { f() }
 
-// Start calls waker once, when the end visible at iso exceeds offset or the leadership
+// Start calls waker once, when the end visible at iso exceeds offset or the View
 // ends, possibly before Start returns. A Watch can be restarted after it has fired or
 // been stopped.
 //
 // Ten thousand fetches may wait on one partition, and one fetch on a thousand partitions.
 // Start and Stop therefore take constant time and do not allocate, and an advance does
 // constant work per watch that it wakes.
-func (w *Watch) Start(p *Partition, offset int64, iso Isolation, waker Waker) {
-	w.p, w.list, w.offset, w.waker = p, &p.watches[iso], offset, waker
-	p.mu.Lock()
-	if p.closed != nil || p.visible(iso) > offset {
-		p.outbox = append(p.outbox, outcome{waker: waker})
+func (w *Watch) Start(v *View, offset int64, iso Isolation, waker Waker) {
+	w.v, w.list, w.offset, w.waker = v, &v.watches[iso], offset, waker
+	v.mu.Lock()
+	if v.closed != nil || v.visible(iso) > offset {
+		v.outbox = append(v.outbox, outcome{waker: waker})
 	} else {
 		w.list.add(w)
 	}
-	p.drain()
+	v.drain()
 }
 
 // Watch starts a Watch that calls f.
-func (p *Partition) Watch(offset int64, iso Isolation, f func()) *Watch {
+func (v *View) Watch(offset int64, iso Isolation, f func()) *Watch {
 	w := &Watch{}
-	w.Start(p, offset, iso, wakeFunc(f))
+	w.Start(v, offset, iso, wakeFunc(f))
 	return w
 }
 
 // Stop cancels the Watch and may be called twice. A callback already queued may still run.
 func (w *Watch) Stop() {
-	if w.p == nil {
+	if w.v == nil {
 		return // it was never started
 	}
-	w.p.mu.Lock()
-	defer w.p.mu.Unlock()
+	w.v.mu.Lock()
+	defer w.v.mu.Unlock()
 	w.list.remove(w)
 }
 

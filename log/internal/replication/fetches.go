@@ -202,7 +202,11 @@ func (l *Leader) Hold() int64 {
 
 // LowWatermark returns the smallest log start offset among the ISR and the replicas
 // proposed for it. Others join only after they have adopted the leader's.
+// It is 0 while the ISR is too small, because a replica outside it may be elected.
 func (l *Leader) LowWatermark() int64 {
+	if !l.leading || l.TooFewInSync() {
+		return 0
+	}
 	low := l.log.LogStart()
 	for i := range l.followers {
 		if r := &l.followers[i]; r.inSync || r.proposed {

@@ -24,6 +24,8 @@ type Action struct {
 	Horizon   Horizon
 	// TruncateTo removes the batches that end above this offset.
 	TruncateTo int64
+	// Committed warns that TruncateTo is below the high watermark, as after an unclean election.
+	Committed bool
 	// Append appends the answer's batches. The first may begin below the start of an empty log.
 	Append bool
 	// LogStart deletes the records below this offset. It alone may be done later.
@@ -85,7 +87,7 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 	case Diverged:
 		_, end := f.log.EpochEnd(a.DivergingEpoch)
 		if end = min(end, a.DivergingEnd); end >= f.log.LogStart() {
-			do.TruncateTo, f.high = end, min(f.high, end)
+			do.TruncateTo, do.Committed, f.high = end, end < f.high, min(f.high, end)
 			break
 		}
 		fallthrough

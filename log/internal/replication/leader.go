@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -28,7 +29,7 @@ var (
 //  3. The ISR comes from the node's metadata, never from the controller's response. A
 //     proposal ends only when the metadata shows a higher partition epoch, because a
 //     refused request may have a late twin that is granted.
-//  4. Appends with the same acks setting are acknowledged in the order of their arrival.
+//  4. Appends are acknowledged in order, except that acks=1 does not wait behind acks=all.
 //
 // Any input can change HighWatermark, Acks, Due, Proposal and Hold.
 type Leader struct {
@@ -147,10 +148,12 @@ func (l *Leader) Cancel(id uint64) {
 	l.advance()
 }
 
-// Acks removes and returns the appends whose wait has ended. The next input reuses the slice.
+// Acks removes and returns the appends whose wait has ended, by rising id. The next input
+// reuses the slice.
 func (l *Leader) Acks() []Ack {
 	acks := l.acks
 	l.acks = acks[:0]
+	slices.SortFunc(acks, func(a, b Ack) int { return cmp.Compare(a.ID, b.ID) })
 	return acks
 }
 

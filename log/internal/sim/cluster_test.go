@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/sim"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -198,11 +199,12 @@ func (m *machine) open(key partition, p *meta.Partition) {
 		log = m.w.s.NewLog()
 		m.logs[key] = log
 	}
-	r := &leader{m: m, key: key, epoch: p.LeaderEpoch, log: log, core: replica.NewCore(m.node.ID)}
+	r := &leader{m: m, key: key, epoch: p.LeaderEpoch, log: log, core: replication.NewLeader(m.node.ID, loneLog{end: log.End()}, 0, 0)}
 	m.replicas[key] = r
 	m.order = append(m.order, key)
 	m.w.led(key, p.LeaderEpoch, m)
-	r.step(replica.Lead{LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, MinInSync: 1, End: log.End(), Durable: log.End()})
+	r.core.Lead(0, replication.State{LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, MinInSync: 1})
+	r.perform()
 }
 
 // Append is part of core.Host; the controller has no log.
@@ -233,8 +235,7 @@ type leader struct {
 	key   partition
 	epoch int32
 	log   *sim.Log
-	core  *replica.Core
-	out   core.Duties
+	core  *replication.Leader
 	acks  map[uint64]func(error)
 	next  uint64
 	high  int64
@@ -250,25 +251,35 @@ func (r *leader) append(value string, acks replica.Acks, acked func(offset int64
 	}
 	r.acks[r.next] = func(err error) { acked(offset, err) }
 	r.log.Append(r.m.node, []byte(value), 1, func(base int64, err error) {
-		r.step(replica.Durable{Node: r.m.node.ID, End: base + 1})
+		r.core.Synced(base + 1)
+		r.perform()
 	})
-	r.step(replica.Appended{ID: r.next, Acks: acks, End: r.log.End()})
+	r.core.Appended(0, r.next, r.log.End(), acks == replica.AcksAll)
+	r.perform()
 }
 
-func (r *leader) step(in core.Input) {
-	r.out.Reset()
-	r.core.Step(r.m.w.s.Now(), in, &r.out)
-	for _, d := range r.out.List {
-		switch do := d.Do.(type) {
-		case core.Install:
-			r.high = int64(do.State.(replica.HighWatermark))
-			r.m.w.shown(r)
-		case core.Reply:
-			err, _ := do.Response.(error)
-			r.acks[do.ID](err)
-			delete(r.acks, do.ID)
-		}
+func (r *leader) perform() {
+	if high := r.core.HighWatermark(); high > r.high {
+		r.high = high
+		r.m.w.shown(r)
+	}
+	for _, a := range r.core.Acks() {
+		r.acks[a.ID](a.Err)
+		delete(r.acks, a.ID)
 	}
 }
 
-func (r *leader) close() { r.step(replica.Resign{Err: errDisk}) }
+func (r *leader) close() {
+	r.core.Resign(errDisk)
+	r.perform()
+}
+
+// loneLog is what a leader without followers asks of its log, at its election.
+type loneLog struct {
+	replication.Log
+	end int64
+}
+
+func (l loneLog) LogStart() int64 { return 0 }
+func (l loneLog) LogEnd() int64   { return l.end }
+func (l loneLog) Durable() int64  { return l.end }

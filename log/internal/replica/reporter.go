@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/log/internal/mailbox"
+	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/replication"
+)
+
+const (
+	// markPause is how long newly opened partitions are collected for one request.
+	markPause = 100 * time.Millisecond
+	// reportPause is the wait after a request that the controller did not answer.
+	reportPause = 250 * time.Millisecond
+	// proposalTimeout bounds a request for ISR changes. Leaders repeat their proposals.
+	proposalTimeout = 10 * time.Second
+)
+
+// reporter sends the node's requests about partitions to the controller. Each kind has one
+// request under way, and the next carries everything that came up meanwhile.
+type reporter struct {
+	m         *Manager
+	proposals *mailbox.Mailbox[proposal]
+	lost      *mailbox.Mailbox[meta.PartitionRef]
+	opened    *mailbox.Mailbox[struct{}]
+	losses    tally // the causes for lost
+}
+
+type proposal struct {
+	replication.Proposal
+	from *Partition
+}
+
+func newReporter(m *Manager) *reporter {
+	return &reporter{m: m, proposals: mailbox.New[proposal](), lost: mailbox.New[meta.PartitionRef](), opened: mailbox.New[struct{}]()}
+}
+
+func (r *reporter) start(ctx context.Context) {
+	r.m.work.Go(func() {
+		for ctx.Err() == nil {
+			r.propose(ctx, r.proposals.Wait(ctx.Done()))
+		}
+	})
+	r.m.work.Go(func() {
+		for ctx.Err() == nil {
+			r.reportLost(ctx, r.lost.Wait(ctx.Done()))
+		}
+	})
+	r.m.work.Go(func() {
+		for r.opened.Wait(ctx.Done()) != nil && sleep(ctx, markPause) {
+			for r.markOpened(ctx) != nil && sleep(ctx, reportPause) {
+			}
+		}
+	})
+}
+
+// propose sends each partition's newest proposal.
+func (r *reporter) propose(ctx context.Context, queued []proposal) {
+	if len(queued) == 0 {
+		return
+	}
+	req := meta.AlterPartitions{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch}
+	var sent []proposal
+	seen := map[meta.PartitionRef]bool{}
+	for _, p := range slices.Backward(queued) {
+		if ref := (meta.PartitionRef{Topic: p.from.topic, Index: p.from.index}); !seen[ref] {
+			seen[ref] = true
+			sent, req.Changes = append(sent, p), append(req.Changes, ISRChange(ref, p.Proposal))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
+	defer cancel()
+	refusals, err := meta.Ask[[]error](ctx, r.m.o.Meta, req)
+	if err != nil || len(refusals) != len(sent) {
+		r.m.failedISRUpdates.Add(int64(len(sent)))
+		return
+	}
+	for i, p := range sent {
+		if refusals[i] != nil {
+			r.m.failedISRUpdates.Add(1)
+			p.from.step(func(l *replication.Leader) { l.ProposalRefused(r.m.now(), p.Proposal) })
+		}
+	}
+}
+
+// report queues a replica that has lost records. It gets no role until the controller knows.
+func (r *reporter) report(l *local, cause error) {
+	l.reporting = true
+	r.losses.add(fmt.Errorf("%s/%d: %w", l.topic.Name, l.ref.Index, cause))
+	r.lost.Put(l.ref)
+}
+
+// reportLost takes replicas out of the ISR and ELR. It keeps trying until ctx ends.
+func (r *reporter) reportLost(ctx context.Context, refs []meta.PartitionRef) {
+	r.losses.log(r.m.o.Logger.Error, "replicas on this node are damaged: check the disk. Each is copied again if another node has the partition")
+	req := meta.ReportLostReplicas{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch, Partitions: slices.Clone(refs)}
+	for first := true; len(refs) > 0; first = false {
+		_, err := meta.Ask[any](ctx, r.m.o.Meta, req)
+		if err == nil {
+			break
+		}
+		if !sleep(ctx, reportPause) {
+			return
+		}
+		if first {
+			r.m.o.Logger.Warn("cannot report damaged replicas to the controller; still trying", "partitions", len(refs), "error", err)
+		}
+	}
+	for _, ref := range refs {
+		r.m.reconciler.amend(ref, func(r *local) { r.reporting = false })
+	}
+}
+
+// markOpened records in the metadata which partitions now have files on their leader. If
+// the node crashes first, it treats such a partition as new should its files be missing.
+func (r *reporter) markOpened(ctx context.Context) error {
+	req := meta.MarkOpened{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch}
+	for _, l := range r.m.all() {
+		if l.leader != nil && !l.state.Opened() {
+			req.Partitions = append(req.Partitions, l.ref)
+		}
+	}
+	if len(req.Partitions) == 0 || r.m.o.Disk.Err() != nil {
+		return nil
+	}
+	return r.m.o.Meta.MarkOpened(ctx, req)
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
