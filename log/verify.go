@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 )
@@ -31,8 +33,12 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 		}
 		r.Bytes += found.Bytes
 		r.MetadataEntries = found.Entries
-		intact := true
+		_, err = fsys.Stat(path.Join(dir, join.Dir))
+		intact, clustered := true, err == nil
 		for _, f := range found.Faults {
+			if clustered {
+				f = f.InCluster()
+			}
 			finding := metadataFinding(f)
 			intact = intact && finding.Kind != storage.Damaged
 			r.Add(finding)
@@ -41,8 +47,11 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 		case found.Image != nil:
 			compareMetadata(r, found.Image)
 		case intact && (r.Clean || len(r.Held) > 0):
-			r.Add(Finding{Kind: storage.Damaged, File: metadataDir, What: "the metadata is missing",
-				Do: "restore that directory as a whole from a backup made while the node was stopped"})
+			f := meta.Fault{Kind: meta.Damaged, What: "the metadata is missing", Do: "restore that directory as a whole from a backup made while the node was stopped"}
+			if clustered {
+				f = f.InCluster()
+			}
+			r.Add(metadataFinding(f))
 		case intact:
 			r.Add(Finding{Kind: storage.Unfinished, File: metadataDir, What: "there is no metadata yet", Do: "nothing: the next start creates it"})
 		}
@@ -84,7 +93,7 @@ func compareMetadata(r *VerifyReport, im *meta.Image) {
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
 			if tp := (storage.TopicPartition{TopicID: t.ID, Partition: p.Index}); !held[tp] && hasLocalReplica(r, p) {
-				r.Add(missingPartition(t.Name, tp, p.Opened()))
+				r.Add(missingPartition(t.Name, tp, p, r.Identity.NodeID))
 			}
 		}
 	}
@@ -102,12 +111,18 @@ func hasLocalReplica(r *VerifyReport, p *meta.Partition) bool {
 	return false
 }
 
-// missingPartition reports a missing directory, which is damage if it was ever opened.
-func missingPartition(topic string, tp storage.TopicPartition, opened bool) Finding {
+// missingPartition reports a missing directory, which is damage if it was ever opened and
+// no other replica has all its records.
+func missingPartition(topic string, tp storage.TopicPartition, p *meta.Partition, node int32) Finding {
 	f := Finding{Kind: storage.Unfinished, Partition: tp.String(), File: partitionDir(tp),
 		What: fmt.Sprintf("topic %q has no directory for its partition %d, which is new", topic, tp.Partition),
 		Do:   "nothing: the next start creates it"}
-	if opened {
+	switch {
+	case !p.Opened():
+	case slices.ContainsFunc(p.Nodes(), func(other int32) bool { return other != node && p.Complete(other) }):
+		f.What = fmt.Sprintf("topic %q has no directory for its partition %d", topic, tp.Partition)
+		f.Do = "nothing: the next start copies it from another node"
+	default:
 		f.Kind = storage.Damaged
 		f.What = fmt.Sprintf("the directory of partition %d of topic %q is missing", tp.Partition, topic)
 		f.Do = "restore it from a backup; without it the partition stays out of service, and the node's log says how to have it begin empty"

@@ -113,7 +113,7 @@ func TestVerifyComparesMetadata(t *testing.T) {
 	}
 
 	t.Run("never made", func(t *testing.T) {
-		f := missingPartition("new", storage.TopicPartition{}, false)
+		f := missingPartition("new", storage.TopicPartition{}, &meta.Partition{}, 1)
 		if f.Kind != storage.Unfinished || !strings.Contains(f.What, "has no directory") {
 			t.Errorf("%+v", f)
 		}

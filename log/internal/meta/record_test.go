@@ -53,6 +53,9 @@ func examples() []Record {
 		&Partition{Topic: testID(4), Replicas: []Replica{{1, testID(2)}, {2, testID(5)}}, ISR: []int32{1}, LastKnownLeader: -1,
 			Leader: 1, LeaderEpoch: 8, Epoch: 9, UncleanEpoch: 7, Target: []int32{2, 3}, Adding: []int32{2}, Fresh: true},
 		&BrokerChange{NodeID: 2, Draining: true, Impaired: true},
+		&Node{NodeID: 2, Directory: testID(5), Address: "b.example:9190"},
+		&NodeRemoval{NodeID: 2},
+		&Recovery{Count: 1, NodeID: 1, Lost: []int32{2, 3}},
 	}
 }
 

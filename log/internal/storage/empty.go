@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
 // Initialized reports whether dir may hold a node's data. It is false only if Open would give
@@ -48,4 +49,20 @@ func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
 	return lock, nil
+}
+
+// LockStopped locks an existing data directory for a tool, without recovering or changing it.
+func LockStopped(fsys vfs.FS, dir string) (Identity, io.Closer, error) {
+	payload, err := segment.ReadFrame(fsys, dir+"/"+nodeFile, segment.KindNode)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && payload == nil {
+		return Identity{}, nil, dirError(dir, "holds no file %q: it is not a node's data directory", nodeFile)
+	} else if err != nil {
+		return Identity{}, nil, dirFileError(dir, err)
+	}
+	id, err := decodeNode(payload)
+	if err != nil {
+		return Identity{}, nil, dirFileError(dir, fmt.Errorf("%s: %w", nodeFile, err))
+	}
+	lock, err := lockDir(fsys, dir)
+	return id, lock, err
 }

@@ -1,0 +1,118 @@
+package meta
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/vfs/vfstest"
+	"github.com/millrace/millrace/log/internal/quota"
+)
+
+var requestSeed = flag.Uint64("request-seed", 1, "seed of the values that are sent between nodes")
+
+// An unregistered request would work on one node and panic in a cluster.
+func TestEveryRequestIsRegistered(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	decide, found := regexp.MustCompile(`(?m)^func \((?:\w+ )?(\w+)\) decide\((?:\w+ )?\*Controller\)`), 0
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range decide.FindAllSubmatch(source, -1) {
+			found++
+			if _, ok := requestTypes[string(match[1])]; !ok {
+				t.Errorf("%s: %s needs a call of registerRequest", file, match[1])
+			}
+		}
+	}
+	if found != len(requestTypes) {
+		t.Errorf("found %d requests, %d are registered", found, len(requestTypes))
+	}
+}
+
+func TestEveryRequestSurvivesTheTrip(t *testing.T) {
+	m := openTest(t, vfstest.NewMem())
+	register(t, m, 1)
+	f := filler{rand.New(rand.NewPCG(*requestSeed, 0)), map[reflect.Type][]any{
+		reflect.TypeFor[error]():      {Errorf(kerr.InvalidConfig, "bad \xff")},
+		reflect.TypeFor[*Topic]():     {m.Image().TopicByName("__consumer_offsets"), createTopic(t, m, "t", 2)},
+		reflect.TypeFor[Record]():     {examples()[2], examples()[5]},
+		reflect.TypeFor[quota.Name](): {quota.Default, quota.Named(""), quota.Named("ada")},
+		reflect.TypeFor[time.Time]():  {time.Unix(7, 1)},
+	}}
+	types := []reflect.Type{reflect.TypeFor[Greeting](), reflect.TypeFor[Quorum](), reflect.TypeFor[forwardedAnswer]()}
+	for _, name := range slices.Sorted(maps.Keys(requestTypes)) {
+		types = append(types, requestTypes[name].request, requestTypes[name].response)
+	}
+	for _, typ := range types {
+		if typ == reflect.TypeFor[any]() {
+			continue
+		}
+		if err := wireCodec.Check(typ); err != nil {
+			t.Fatal(err)
+		}
+		for range 50 {
+			v := reflect.New(typ).Elem()
+			f.fill(v)
+			if got, err := decodeAs(typ, wireCodec.Encode(v.Interface())); err != nil || !reflect.DeepEqual(got, v.Interface()) {
+				t.Fatalf("seed %d: %#v\nbecame %#v, %v", *requestSeed, v, got, err)
+			}
+		}
+	}
+}
+
+// filler makes random values, among them nil and empty ones and invalid UTF-8.
+type filler struct {
+	*rand.Rand
+	samples map[reflect.Type][]any
+}
+
+func (f filler) fill(v reflect.Value) {
+	switch samples, kind := f.samples[v.Type()], v.Kind(); {
+	case f.IntN(5) == 0:
+	case samples != nil:
+		v.Set(reflect.ValueOf(samples[f.IntN(len(samples))]))
+	case v.CanInt():
+		v.SetInt(int64(f.Uint64()))
+	case v.CanUint():
+		v.SetUint(f.Uint64())
+	case v.CanFloat():
+		v.SetFloat(f.NormFloat64())
+	case kind == reflect.Bool:
+		v.SetBool(true)
+	case kind == reflect.String:
+		v.SetString(fmt.Sprint("\xff\x00", f.Int()))
+	case kind == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		f.fill(v.Elem())
+	case kind == reflect.Struct:
+		for _, field := range v.Fields() {
+			f.fill(field)
+		}
+	case kind == reflect.Map:
+		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		f.fill(key)
+		f.fill(element)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, element)
+	default:
+		if kind == reflect.Slice {
+			v.Set(reflect.MakeSlice(v.Type(), f.IntN(3), 3))
+		}
+		for i := range v.Len() {
+			f.fill(v.Index(i))
+		}
+	}
+}
