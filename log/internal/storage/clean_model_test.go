@@ -315,6 +315,9 @@ func newCleanRun(t *testing.T, rng *rand.Rand) *cleanRun {
 func (r *cleanRun) reopen() {
 	r.m.high = r.m.end // all of it is durable, and there is no other replica
 	r.n = openDisk(r.t, r.fs, r.options)
+	if r.rng.IntN(3) == 0 {
+		noError(r.t, r.n.Replicas().Enable())
+	}
 	r.l = openTestLog(r.t, r.n, r.c)
 }
 

@@ -22,7 +22,7 @@ import (
 
 // TestCrashAtEveryCall cuts the power before every call that changes the disk,
 // while a log is written, rolled, checkpointed, retained, truncated and reopened,
-// and looks at what is left:
+// and switched to feature level 2 on the way. It looks at what is left:
 //
 //  1. Everything below the durable end that was shown is there, byte for byte.
 //  2. Above it there may be more, but only what was appended, in whole batches and
@@ -100,7 +100,11 @@ func (w *crashWorkload) run(ops int) {
 		return nil
 	})
 	w.reopen()
-	for range ops {
+	enableAt := w.rng.IntN(ops)
+	for i := range ops {
+		if i == enableAt {
+			noError(w.t, w.node.Replicas().Enable())
+		}
 		w.step()
 	}
 	w.close()
@@ -379,7 +383,7 @@ func (e *crashExpect) open(fs *vfstest.Mem, options func(*Options)) (*node, *Log
 	if end < e.floor {
 		return nil, nil, fmt.Errorf("ends at %d, %d was durable; %+v", end, e.floor, l.Recovery())
 	}
-	return n, l, e.compare(l, start, end)
+	return n, l, errors.Join(e.compare(l, start, end), checkEpochs(l))
 }
 
 func (e *crashExpect) compare(l *Log, start, end int64) error {

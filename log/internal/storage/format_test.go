@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -65,6 +66,11 @@ func goldenFiles() []goldenFile {
 	swap := segment.Swap{Base: 1000, End: 1900, Size: 35000, Replaced: []int64{1210, 1400}}
 	files = append(files,
 		goldenFile{"swap", segment.KindSwap, swap.Encode(), func(p []byte) error { _, err := segment.DecodeSwap(p); return err }},
+		goldenFile{"level", segment.KindLevel, nil, d(func(*segment.Decoder) {})},
+		goldenFile{"boot", segment.KindBoot, []byte("opaque"), d(func(d *segment.Decoder) { d.Take(6) })},
+		goldenFile{"horizon", segment.KindHorizon, Horizon{1400, 77}.encode(), func(p []byte) error { _, err := decodeHorizon(p); return err }},
+		goldenFile{"high-watermarks", segment.KindWatermarks, encodeWatermarks(map[TopicPartition]watermark{{topic, 0}: {1210, 3}, {topic, 1}: {5, -1}}),
+			func(p []byte) error { _, err := decodeWatermarks(p); return err }},
 		goldenFile{"cleaner", segment.KindCleaner, encodeOffset(1900), d(func(d *segment.Decoder) { d.Int64() })})
 	for i := range files {
 		files[i].bytes = segment.AppendFrame(nil, files[i].kind, files[i].bytes)
@@ -209,6 +215,14 @@ func FuzzCaches(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if p, offset, err := decodeProducers(payload); err == nil && !bytes.Equal(p.encode(offset), payload) && sorted(payload) {
 			t.Fatal("producers")
+		}
+		if h, err := decodeHorizon(payload); err == nil && !bytes.Equal(h.encode(), payload) {
+			t.Fatal("horizon")
+		}
+		if all, err := decodeWatermarks(payload); err == nil {
+			if again, err := decodeWatermarks(encodeWatermarks(all)); err != nil || !maps.Equal(again, all) {
+				t.Fatal("high watermarks")
+			}
 		}
 		if c, err := decodeEpochs(payload); err == nil && !bytes.Equal(c.encode(), payload) {
 			t.Fatal("epochs")

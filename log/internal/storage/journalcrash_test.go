@@ -182,6 +182,9 @@ func (w *journalWorkload) step() {
 	case 4:
 		w.delete(k)
 	case 5:
+		if w.rng.IntN(2) == 0 {
+			w.must(l.disk.Replicas().Enable())
+		}
 		w.must(l.SetLeaderEpoch(l.LeaderEpoch() + 1))
 	case 6:
 		w.close()

@@ -27,7 +27,7 @@ import "sync"
 //     before a log's mu, and Disk.mu before housekeeper.mu.
 //  6. Disk.fail takes the mu of every log. Callers of it, and so of Disk.ioError and
 //     Log.wrapError, must not hold one.
-//  7. Disk.closing comes before all other locks.
+//  7. Disk.closing comes before all other locks, and Replicas.writing next.
 type logLocks struct {
 	cleaning, maintaining, writing, syncing, epochFile ioLock
 

@@ -1,10 +1,6 @@
 package storage
 
-import (
-	"errors"
-
-	"github.com/millrace/millrace/log/internal/storage/segment"
-)
+import "errors"
 
 // Replica is the part of a Log that matters once the partition has other copies. Its
 // methods do no I/O, except Restart.
@@ -79,27 +75,6 @@ func (r *Replica) EpochBefore(offset int64) int32 {
 	r.log.mu.Lock()
 	defer r.log.mu.Unlock()
 	return r.log.epochs.history.cutEnd(min(offset, r.log.end)).latest()
-}
-
-// BytesFrom estimates the size of the records at and above offset.
-func (r *Replica) BytesFrom(offset int64) (bytes int64) {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	for _, s := range r.log.segments[segmentAt(r.log.segments, offset):] {
-		bytes += bytesFrom(&s.Info, offset)
-	}
-	return bytes
-}
-
-// bytesFrom assumes that a segment's offsets are of equal size.
-func bytesFrom(s *segment.Info, offset int64) int64 {
-	switch {
-	case offset <= s.Base:
-		return s.Size
-	case offset >= s.End:
-		return 0
-	}
-	return s.Size * (s.End - offset) / (s.End - s.Base)
 }
 
 // restore applies the saved high watermark to a log that is not shared yet.

@@ -35,7 +35,7 @@ type Replicas struct {
 	clockCheck atomic.Pointer[func(time.Time) bool]
 	savedAt    time.Time // housekeeper only
 
-	writing    ioLock // held to write the files level and boot
+	writing    ioLock // held to write any of the three files
 	registered bool   // guarded by writing
 
 	mu         sync.Mutex
@@ -199,6 +199,8 @@ func (rs *Replicas) saveIfDue(now time.Time) {
 
 // save writes the high watermarks if any has changed. Disk.ioError reports a failure.
 func (rs *Replicas) save() {
+	rs.writing.lock()
+	defer rs.writing.unlock()
 	if !rs.enabled.Load() || rs.d.Err() != nil || !rs.changed.Swap(false) {
 		return
 	}

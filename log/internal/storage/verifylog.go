@@ -188,7 +188,8 @@ func (p *logVerifier) segment(i int) error {
 	s := p.logDir.newSegment(base)
 	s.Size = p.sizes[base]
 	index := &indexVerifier{}
-	if !last {
+	// An interrupted deletion or swap leaves indexes that no longer match, and that nobody reads.
+	if !last && p.bases[i+1] > p.start && !strings.HasSuffix(name, cleanedSuffix) {
 		s.End = p.bases[i+1]
 		if index, err = p.index(s); err != nil {
 			return err
