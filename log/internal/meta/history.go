@@ -147,7 +147,7 @@ func (w *Witness) Admit(im *Image, q Quorum, other Node, g Greeting) *peer.Rejec
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !g.History.includes(w.seen[id]) {
-		return final("%v", oldCopy(fmt.Sprintf("node %d has written metadata since it was taken", id)))
+		return final("%v", oldCopy(fmt.Sprintf("node %d kept running after it was taken", id)))
 	}
 	return nil
 }

@@ -105,6 +105,7 @@ type Member struct {
 	contacts contacts
 	steering steering
 	reads    reads
+	pulsed   int  // the tick of the last pulse
 	forgot   bool // another member knows of entries that this log has lost
 }
 
@@ -277,9 +278,31 @@ func (m *Member) Advance() (Effects, error) {
 		m.checkLead(&out)
 		m.lead(&out)
 		if m.steering.step(m); !m.raw.HasReady() {
-			return out, m.snapshot()
+			break
 		}
 	}
+	if err := m.snapshot(); err != nil {
+		return out, err
+	}
+	return out, m.pulse()
+}
+
+// pulse makes an empty synced save every second, unless the member is alone. So an idle leader
+// with a stuck disk is replaced before it has to fence anybody, and a Stamp also exposes a copy
+// that lacks only the partitions' latest records.
+func (m *Member) pulse() error {
+	if m.contacts.now < m.pulsed+ElectionTicks || !hasSeveralMembers(m.conf) {
+		return nil
+	}
+	m.pulsed = m.contacts.now
+	if err := m.opts.Store.Save(Write{Sync: true}); err != nil {
+		return fmt.Errorf("write metadata log: %w", err)
+	}
+	return nil
+}
+
+func hasSeveralMembers(c *raftpb.ConfState) bool {
+	return len(c.GetVoters())+len(c.GetLearners())+len(c.GetVotersOutgoing()) > 1
 }
 
 func (m *Member) process(rd raft.Ready, out *Effects) error {

@@ -45,7 +45,7 @@ func encodeSnapshot(s *raftpb.Snapshot) []byte {
 	e.uvarint(meta.GetTerm())
 	conf := meta.GetConfState()
 	lists := [][]uint64{conf.GetVoters()}
-	if len(conf.GetVoters())+len(conf.GetLearners())+len(conf.GetVotersOutgoing()) > 1 {
+	if hasSeveralMembers(conf) {
 		e.b = append(e.b, severalMembers...)
 		lists = append(lists, conf.GetLearners(), conf.GetVotersOutgoing(), conf.GetLearnersNext())
 	}

@@ -48,7 +48,7 @@ type seat struct {
 	live, caughtUp        bool
 	away                  bool // silent for MemberOptions.ReplaceAfterTicks
 	fit                   bool // its broker is in service and means to stay
-	yields                bool // its broker is stopping, retiring or has a bad disk
+	yields                bool // its broker is stopping, retiring or has a bad disk or clock
 }
 
 func (s seat) ready() bool { return s.live && s.caughtUp && s.fit }
@@ -98,7 +98,7 @@ func (st *steering) seats(m *Member) []seat {
 		s.caughtUp = s.match > 0 && s.match+maxLagEntries >= m.image.Index()
 		s.away = !s.live && m.contacts.now-max(m.contacts.answered[id], st.since) >= m.opts.ReplaceAfterTicks
 		if b := m.image.Broker(node); b != nil {
-			s.rack, s.yields = b.Rack, b.Draining || b.Retiring || b.Impaired
+			s.rack, s.yields = b.Rack, b.Draining || b.Retiring || b.Impaired || b.Skewed
 			s.fit = !b.Fenced && !s.yields
 		}
 		seats = append(seats, s)

@@ -256,7 +256,6 @@ func TestOldCopiesAreRefused(t *testing.T) {
 	c.kill(3)
 	c.start(3)
 	duringLastLife := c.backup(3)
-	c.change(3, 1, 2)
 	saves, err := readMark(c.disks[3], "data/metadata")
 	if err != nil {
 		t.Fatal(err)
@@ -266,7 +265,7 @@ func TestOldCopiesAreRefused(t *testing.T) {
 			w := &c.running[id].loop.transport.witness
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			return w.seen[3].Saves >= saves
+			return w.seen[3].Saves > saves+1 // the mark can be one behind
 		})
 	}
 	c.kill(3)
@@ -323,8 +322,7 @@ func TestCloseDoesNotWaitForSpace(t *testing.T) {
 		}
 		return nil
 	})
-	c.change(1)
-	c.await("the watchdog", func() bool { return c.running[3].Quorum().DiskFull })
+	c.await("a blocked write", func() bool { return c.running[3].loop.log.files.full.Load() > 0 })
 	if err := c.running[3].Close(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("close: %v", err)
 	}

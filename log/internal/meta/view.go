@@ -7,9 +7,13 @@ import (
 	"time"
 )
 
-// stallTicks is how long the loop may be blocked before the node withdraws. The other voters
-// have elected a new leader by then.
-const stallTicks = 3 * ElectionTicks
+// How long the loop may be blocked before the node withdraws. A leader has been replaced by
+// then. A follower's heartbeats first report the stuck disk, which moves its partitions sooner
+// than silence would.
+const (
+	leaderStallTicks   = 3 * ElectionTicks
+	followerStallTicks = 7 * ElectionTicks
+)
 
 // view is the state of a Member that its loop publishes to other goroutines. It is immutable.
 type view struct {
@@ -119,7 +123,7 @@ func (l *loop) watchdog() {
 			if l.stalled.Swap(false) {
 				l.logger.Info("the metadata log is writable again; this node returns to the quorum")
 			}
-		} else if blocked++; blocked == stallTicks {
+		} else if blocked++; v.leading && blocked == leaderStallTicks || !v.leading && blocked == followerStallTicks {
 			l.stalled.Store(true)
 			l.meta.handle.Deliver(Resign{})
 			l.resigned.Store(true) // after the Resign, so that the next Lead follows it
