@@ -54,6 +54,8 @@ func newCluster(t testing.TB, size int, change ...func(*Options)) *testCluster {
 	c := &testCluster{t: t, rng: seeded(t), change: change, machines: map[int32]*machine{}}
 	t.Cleanup(func() {
 		c.Heal()
+		// The controller goes last, or it would wait for a successor.
+		c.kill(slices.DeleteFunc(c.running(), func(id int32) bool { return c.node(id).meta.Quorum().LeaderNode == id })...)
 		c.kill(c.running()...)
 	})
 	for range size {
@@ -268,8 +270,7 @@ func (c *testCluster) controller() (controller int32) {
 	c.await("a controller", func() bool {
 		var term uint64
 		for _, id := range c.running() {
-			n := c.node(id)
-			if q := n.meta.Quorum(); q.Leader == meta.ID(n.disk.Identity().DirectoryID).RaftID() && q.Term > term {
+			if q := c.node(id).meta.Quorum(); q.LeaderNode == id && q.Term > term {
 				controller, term = id, q.Term
 			}
 		}

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"github.com/millrace/millrace/log/internal/meta"
@@ -18,6 +18,8 @@ type Listener struct {
 	node      *Node
 	config    *server.Listener
 	listeners []net.Listener
+	// unregistered is the entry that ListenOn could not commit for lack of a majority, or nil.
+	unregistered *meta.Listener
 }
 
 // Serve listens on addr and serves Kafka clients there until ctx ends or the node
@@ -53,7 +55,7 @@ func (n *Node) ListenOn(o ListenerOptions) (*Listener, error) {
 	if err := l.bind(&o); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	if err := n.registerListener(l.registration(&o)); err != nil {
+	if err := l.register(&o); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen on %s: register the listener: %w", o.Address, err), l.Close())
 	}
 	n.firstAddr.CompareAndSwap(nil, l.listeners[0].Addr().(*net.TCPAddr))
@@ -134,29 +136,6 @@ func (n *Node) mayListen(host string, o *ListenerOptions) error {
 // ErrInsecure is returned for a non-loopback listener that lacks TLS or authentication.
 var ErrInsecure = errors.New("listen on localhost, with TLS and authentication, or allow it explicitly (--insecure, Options.Insecure)")
 
-// registration returns the listener's entry in the metadata.
-func (l *Listener) registration(o *ListenerOptions) meta.Listener {
-	r := meta.Listener{Name: l.config.Name, Protocol: o.Protocol(), Host: l.config.Advertised.Host, Port: l.config.Advertised.Port}
-	if r.Host != "" {
-		return r
-	}
-	at := l.listeners[0].Addr().(*net.TCPAddr)
-	r.Host, r.Port = at.IP.String(), int32(at.Port)
-	if at.IP.IsUnspecified() {
-		if name, err := os.Hostname(); err == nil {
-			r.Host = name
-		}
-	}
-	return r
-}
-
-// registerListener adds or replaces a listener in this node's registration. The broker
-// epoch and incarnation stay, since the process has not restarted.
-func (n *Node) registerListener(l meta.Listener) error {
-	_, err := meta.Ask[any](context.Background(), n.meta, meta.SetListener{NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Listener: l})
-	return err
-}
-
 // listenError adds the address and advice to a bind error.
 func listenError(addr string, err error) error {
 	switch {
@@ -175,6 +154,13 @@ func (l *Listener) Addr() string { return l.listeners[0].Addr().String() }
 // it returns nil. Connections that are open then stay open until the node closes.
 func (l *Listener) Serve(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	if l.unregistered != nil {
+		ctx, cancel := context.WithCancel(ctx)
+		var registering sync.WaitGroup
+		defer registering.Wait()
+		defer cancel()
+		registering.Go(func() { l.registerLate(ctx) })
+	}
 	ended := make(chan error)
 	for _, nl := range l.listeners {
 		go func() { ended <- l.node.broker.Serve(nl, l.config) }()

@@ -25,7 +25,8 @@ type ListenerOptions struct {
 	// IPv4 and its IPv6 address, because clients resolve it to either.
 	Address string
 	// Advertised is the host:port given to this listener's clients. "" means the address
-	// that each connected to, which is right unless there is NAT in between.
+	// that each connected to, which is right unless there is NAT in between. In a cluster
+	// it means Address, with the host of the node address in place of a wildcard.
 	Advertised string
 	// TLS enables encryption; nil means plaintext.
 	TLS *TLSOptions

@@ -165,7 +165,7 @@ func bindNodeListener(address string) (*net.TCPListener, error) {
 func untilDecided(ctx context.Context, waiting func(string), change func() error) error {
 	for {
 		err := change()
-		if rejection, ok := errors.AsType[*meta.Error](err); err == nil || errors.Is(err, meta.ErrClosed) || ok && !rejection.Code.Retriable {
+		if decided(err) {
 			return err
 		}
 		waiting(err.Error())
@@ -175,4 +175,12 @@ func untilDecided(ctx context.Context, waiting func(string), change func() error
 		case <-time.After(quorumPause):
 		}
 	}
+}
+
+// decided reports whether the result of a metadata change is final.
+func decided(err error) bool {
+	if rejection, ok := errors.AsType[*meta.Error](err); ok {
+		return !rejection.Code.Retriable
+	}
+	return err == nil || errors.Is(err, meta.ErrClosed)
 }

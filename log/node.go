@@ -79,7 +79,6 @@ type Node struct {
 	certificates sync.Map
 	opened       atomic.Bool // Open has set every field
 	closing      atomic.Bool
-	registering  chan struct{} // serializes registerListener
 	closeOnce    sync.Once
 	closeErr     error
 }

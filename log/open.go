@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/server"
@@ -38,7 +39,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	}
 	given := opts.NodeID
 	opts.setDefaults()
-	n := &Node{opts: opts, failure: make(chan error, 1), registering: make(chan struct{}, 1)}
+	n := &Node{opts: opts, failure: make(chan error, 1)}
 	if err := n.membership.guard(ctx, func(ctx context.Context) error { return n.open(ctx, given) }); err != nil {
 		closeErr := n.Close(ctx)
 		if errors.Is(closeErr, ErrFailed) { // err already has the cause
@@ -124,7 +125,11 @@ func (n *Node) fatalOnce() func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
-			n.opts.Logger.Error("the node has failed: writes are no longer acknowledged; stop the process, check the disk, then restart", "error", err)
+			if _, ok := errors.AsType[*peer.Rejection](err); ok {
+				n.opts.Logger.Error("the cluster has rejected this node: writes are no longer acknowledged", "error", err)
+			} else {
+				n.opts.Logger.Error("the node has failed: writes are no longer acknowledged; stop the process, check the disk, then restart", "error", err)
+			}
 			n.failed.Store(&err)
 			n.failure <- err
 			if n.opts.Fatal != nil {

@@ -53,8 +53,9 @@ type Options struct {
 	// Logger receives the node's log; nil means slog.Default().
 	Logger *slog.Logger
 	// Fatal is called once, on one of the node's goroutines, after an unrecoverable disk
-	// failure (the first failed sync). The process should exit soon. If nil, the error is
-	// only logged. Either way the node acknowledges no further writes.
+	// failure (the first failed sync) or when the cluster rejects the data directory for good.
+	// The process should exit soon. If nil, the error is only logged. Either way the node
+	// acknowledges no further writes.
 	Fatal func(error)
 	// Sync is the durability of an acknowledgement; "" means SyncAlways.
 	Sync Sync

@@ -27,6 +27,9 @@ func Verify(ctx context.Context, dir string) (VerifyReport, error) {
 
 func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) {
 	return storage.VerifyDir(ctx, fsys, dir, func(r *VerifyReport) error {
+		if err := join.Verify(fsys, dir); err != nil {
+			r.Add(Finding{Kind: storage.Damaged, File: join.File, What: err.Error(), Do: "restore that file from a backup, or join again with an empty data directory"})
+		}
 		found, err := meta.Verify(fsys, path.Join(dir, metadataDir))
 		if err != nil {
 			return fmt.Errorf("verify metadata: %w", err)

@@ -17,7 +17,7 @@ const (
 
 var (
 	// ErrNotNode means that an address is served by something else, such as a Kafka listener.
-	ErrNotNode = errors.New("that is not the node listener of a cluster: check the address (--node-listen, not --listen)")
+	ErrNotNode = errors.New("no cluster node answers there: check that the address is that of --node-listen, not of --listen")
 	// ErrUntrusted means that the other side's certificate does not verify.
 	ErrUntrusted = errors.New("its certificate is not valid for this cluster")
 

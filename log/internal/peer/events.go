@@ -6,47 +6,65 @@ import (
 	"time"
 )
 
-// repeatInterval is the least time between two log lines about the same trouble.
-const repeatInterval = time.Minute
+const (
+	// outageGrace is how long a node must be unreachable to be logged. Dials fail briefly
+	// whenever a node joins or restarts.
+	outageGrace = 2 * time.Second
+	// repeatInterval is the least time between two log lines about the same trouble.
+	repeatInterval = time.Minute
+)
 
 // eventLog condenses failures, which recur many times a second, into a few log lines.
 type eventLog struct {
 	logger *slog.Logger
 
-	mu          sync.Mutex
-	unreachable map[int32]time.Time  // when the node was last logged as unreachable
-	warned      map[string]time.Time // by message
+	mu      sync.Mutex
+	outages map[int32]outage
+	warned  map[string]time.Time // by message
+}
+
+// outage is a run of failed dials to one node.
+type outage struct{ began, logged time.Time }
+
+func newEventLog(logger *slog.Logger) *eventLog {
+	return &eventLog{logger: logger, outages: map[int32]outage{}, warned: map[string]time.Time{}}
 }
 
 func (l *eventLog) warn(message string, args ...any) {
-	if due(&l.mu, l.warned, message) {
+	l.mu.Lock()
+	due := time.Since(l.warned[message]) >= repeatInterval
+	if due {
+		l.warned[message] = time.Now()
+	}
+	l.mu.Unlock()
+	if due {
 		l.logger.Warn(message, args...)
 	}
 }
 
 func (l *eventLog) failedToReach(node int32, err error) {
-	if due(&l.mu, l.unreachable, node) {
-		l.logger.Warn("cannot reach another node", "other", node, "error", err)
+	l.mu.Lock()
+	o, known := l.outages[node]
+	if !known {
+		o.began = time.Now()
+	}
+	due := time.Since(o.began) >= outageGrace && time.Since(o.logged) >= repeatInterval
+	if due {
+		o.logged = time.Now()
+	}
+	l.outages[node] = o
+	l.mu.Unlock()
+	if due {
+		l.logger.Warn("cannot reach another node", "other", node, "for", time.Since(o.began).Round(time.Second), "error", err)
 	}
 }
 
 func (l *eventLog) reached(node int32) {
 	l.mu.Lock()
-	_, was := l.unreachable[node]
-	delete(l.unreachable, node)
+	o := l.outages[node]
+	delete(l.outages, node)
 	l.mu.Unlock()
-	if was {
-		l.logger.Info("another node is reachable again", "other", node)
+	if !o.logged.IsZero() {
+		l.logger.Info("another node is reachable again", "other", node, "after", time.Since(o.began).Round(time.Second))
 	}
-}
-
-// due reports whether key may be logged now, and if so records the time in last.
-func due[K comparable](mu *sync.Mutex, last map[K]time.Time, key K) bool {
-	mu.Lock()
-	defer mu.Unlock()
-	if time.Since(last[key]) < repeatInterval {
-		return false
-	}
-	last[key] = time.Now()
-	return true
 }

@@ -7,7 +7,7 @@
 //	network.Start(membership)
 //	response, err := network.Call(ctx, 2, "heartbeat", request)
 //
-// It never retries a message. docs/protocol.md describes the wire format.
+// It never retries a message. docs/node-protocol.md describes the wire format.
 package peer
 
 import (
@@ -84,7 +84,7 @@ type Network struct {
 	membership Membership // set before started is closed
 	addresses  addressBook
 	pending    pendingConns
-	events     eventLog
+	events     *eventLog
 
 	closed     chan struct{} // closed under mu
 	goroutines sync.WaitGroup
@@ -113,7 +113,7 @@ func New(o Options) *Network {
 	return &Network{
 		opts: o, started: make(chan struct{}), closed: make(chan struct{}),
 		addresses: addressBook{working: map[int32]string{}},
-		events:    eventLog{logger: o.Logger, unreachable: map[int32]time.Time{}, warned: map[string]time.Time{}},
+		events:    newEventLog(o.Logger),
 		handlers:  map[string]func(context.Context, *Conn){greetStream: func(context.Context, *Conn) {}},
 		conns:     map[*Conn]struct{}{}, callers: map[route]*caller{},
 	}
