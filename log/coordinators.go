@@ -133,7 +133,7 @@ func (l *leadership) elect(im *meta.Image, c coordinatorTopic) error {
 			errs = append(errs, cmp.Or(err, coord.ErrNotLeader))
 			continue
 		}
-		c.coordinator.Elected(p.Index, p.LeaderEpoch, &coordinatorLog{l.node, leader, p.LeaderEpoch})
+		c.coordinator.Elected(p.Index, p.LeaderEpoch, &coordinatorLog{node: l.node, partition: leader, epoch: p.LeaderEpoch})
 		c.epochs[p.Index] = p.LeaderEpoch
 		l.suspectOrphans()
 	}
@@ -169,6 +169,7 @@ type coordinatorLog struct {
 	node      *Node
 	partition *replica.Partition
 	epoch     int32
+	chain     replica.Chain
 }
 
 var _ coord.Log = (*coordinatorLog)(nil)
@@ -176,9 +177,12 @@ var _ coord.Log = (*coordinatorLog)(nil)
 // Append fails once the leader epoch has changed.
 func (l *coordinatorLog) Append(batch []byte, committed func(baseOffset int64, err error)) {
 	l.partition.Enqueue(batch,
-		replica.AppendOptions{Origin: replica.FromCoordinator, Acks: replica.AcksAll, LeaderEpoch: l.epoch},
+		replica.AppendOptions{Origin: replica.FromCoordinator, Acks: replica.AcksAll, LeaderEpoch: l.epoch, Chain: &l.chain},
 		func(r replica.Result, err error) { committed(r.BaseOffset, err) })
 }
+
+// Resume starts the chain of a new core.
+func (l *coordinatorLog) Resume() { l.chain = replica.Chain{} }
 
 // Writable reports whether the leader epoch lasts and the ISR is large enough.
 func (l *coordinatorLog) Writable() bool {

@@ -38,6 +38,7 @@ func init() {
 		deviations: []string{
 			"There are at most 1000 fetch sessions (KIP-227), with 100 000 partitions together. A session unused for two minutes can be evicted; otherwise a new client gets session id 0 and sends full requests.",
 			"One answer has at most 16 MiB of records (one batch larger than that is sent), and a long poll lasts a minute at most.",
+			"A consumer that names its rack is always pointed to an in-sync replica there; Kafka needs `replica.selector.class`. A follower serves only such consumers, and answers NOT_LEADER_OR_FOLLOWER for an offset that it lacks.",
 			"Fetches in a follower's name are refused with CLUSTER_AUTHORIZATION_FAILED.",
 			"A node that is cut off from the controller and from an in-sync replica serves its committed records. At their end, half of its responses are NOT_LEADER_OR_FOLLOWER, so that consumers look for a new leader.",
 		},
@@ -91,9 +92,9 @@ type fetchPart struct {
 	req    *kmsg.FetchRequestTopicPartition
 	resp   *kmsg.FetchResponseTopicPartition
 	topic  *meta.Topic
-	leader *replica.Partition // nil if it has failed
-	next   int64              // the next offset to read
-	full   bool               // the next batch does not fit
+	source *replica.View // nil if there is nothing to read
+	next   int64         // the next offset to read
+	full   bool          // the next batch does not fit
 }
 
 func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
@@ -135,32 +136,48 @@ func newFetchResponsePartition(index int32) kmsg.FetchResponseTopicPartition {
 	return p
 }
 
-// open looks up the local leader and checks whether the client's log has diverged.
+// open looks up the local replica and checks whether the client's log has diverged.
 func (f *fetchState) open(part *fetchPart) {
 	epoch := int32(noEpoch)
 	if f.req.Version >= 9 {
 		epoch = part.req.CurrentLeaderEpoch
+	}
+	if f.openFollower(part, epoch) {
+		return
 	}
 	p, err := f.c.leader(part.topic, part.req.Partition, epoch)
 	if err != nil {
 		f.fail(part, err)
 		return
 	}
-	part.leader = p
-	last := part.req.LastFetchedEpoch
-	if f.req.Version < 12 || last < 0 {
-		return
+	part.source = p.View
+	if last := part.req.LastFetchedEpoch; f.req.Version >= 12 && last >= 0 {
+		found, end := p.OffsetForEpoch(last)
+		switch {
+		case found < 0 || end < 0:
+			f.fail(part, kerr.OffsetOutOfRange)
+			return
+		case found < last || end < part.req.FetchOffset:
+			if !f.judgesRange(part) {
+				f.fail(part, kerr.NotLeaderForPartition)
+				return
+			}
+			part.resp.DivergingEpoch.Epoch, part.resp.DivergingEpoch.EndOffset = found, end
+			f.skip(part)
+			return
+		}
 	}
-	found, end := p.OffsetForEpoch(last)
-	switch {
-	case found < 0 || end < 0:
-		f.fail(part, kerr.OffsetOutOfRange)
-	case found < last || end < part.req.FetchOffset:
-		part.resp.DivergingEpoch.Epoch, part.resp.DivergingEpoch.EndOffset = found, end
-		part.resp.HighWatermark, part.resp.LastStableOffset, part.resp.LogStartOffset = p.HighWatermark(), p.LastStable(), p.LogStart()
-		part.leader = nil
-		f.complete = true
+	if node := nearestReplica(f.c, p, f.req.Rack, part.next); node >= 0 {
+		part.resp.PreferredReadReplica = node
+		f.skip(part)
 	}
+}
+
+// skip answers for a partition at once, with its offsets and no records.
+func (f *fetchState) skip(part *fetchPart) {
+	v := part.source
+	part.resp.LastStableOffset, part.resp.HighWatermark, part.resp.LogStartOffset = v.LastStable(), v.HighWatermark(), v.LogStart()
+	part.source, f.complete = nil, true
 }
 
 // fail sets a partition's error, which ends the long poll.
@@ -172,19 +189,19 @@ func (f *fetchState) fail(part *fetchPart, err error) {
 	f.bytes -= len(r.RecordBatches)
 	*r = newFetchResponsePartition(r.Partition)
 	r.ErrorCode, _ = errorCode(err)
-	part.leader = nil
+	part.source = nil
 	f.complete = true
 }
 
 // judgesRange reports whether this node may call an offset out of range, upon which a
 // consumer gives up its position. A deposed leader lacks the end of the log.
 func (f *fetchState) judgesRange(part *fetchPart) bool {
-	if part.next < part.leader.LogStart() {
+	if part.next < part.source.LogStart() {
 		return true
 	}
 	current := refreshForUnknown(f.c) || f.c.opts.View.CutOff()
 	p := f.c.image().Partition(part.topic.ID, part.req.Partition)
-	return current && p != nil && p.Leader == f.c.opts.NodeID && p.LeaderEpoch == part.leader.LeaderEpoch() && !f.c.opts.View.InDoubt(p)
+	return current && p != nil && p.Leader == f.c.opts.NodeID && p.LeaderEpoch == part.source.LeaderEpoch() && !f.c.opts.View.InDoubt(p)
 }
 
 // finish counts the fetched records and adds leader hints.
@@ -216,7 +233,7 @@ func (f *fetchState) redirectIdle() {
 		return
 	}
 	for i := range f.parts {
-		if part := &f.parts[i]; part.leader != nil && len(part.resp.RecordBatches) == 0 && inDoubt(f.c.Broker, part.topic, part.req.Partition) {
+		if part := &f.parts[i]; part.source != nil && len(part.resp.RecordBatches) == 0 && inDoubt(f.c.Broker, part.topic, part.req.Partition) {
 			f.fail(part, errInDoubt)
 		}
 	}

@@ -125,6 +125,7 @@ func listOffset(c *call, req *kmsg.ListOffsetsRequest, t *meta.Topic,
 	if req.IsolationLevel == 1 {
 		isolation = replica.ReadCommitted
 	}
+	available := p.OffsetsAvailable() // before the lookup, which it vouches for
 	switch ts := rp.Timestamp; {
 	case ts >= 0:
 		pp.Offset, pp.Timestamp, err = p.OffsetForTimestamp(ts, isolation)
@@ -138,6 +139,10 @@ func listOffset(c *call, req *kmsg.ListOffsetsRequest, t *meta.Topic,
 		pp.Offset, pp.Timestamp, err = p.MaxTimestamp(isolation)
 	default: // nothing is tiered
 		return nil
+	}
+	// A new leader must not show an end below the one that its predecessor showed (KIP-207).
+	if err == nil && !available && (rp.Timestamp == timeLatest || pp.Offset < 0) {
+		err = kerr.OffsetNotAvailable
 	}
 	if err != nil {
 		pp.Offset, pp.Timestamp = offsetUnknown, timestampUndefined

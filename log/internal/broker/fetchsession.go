@@ -349,7 +349,7 @@ func (fs *fetchSession) record(resp *kmsg.FetchResponse) (changed []bool) {
 func (p *sessionPartition) record(r *kmsg.FetchResponseTopicPartition) bool {
 	p.hadRecords = len(r.RecordBatches) > 0
 	changed := p.hadRecords || r.ErrorCode != 0 || r.DivergingEpoch.Epoch != -1 || r.DivergingEpoch.EndOffset != -1 ||
-		r.HighWatermark != p.high || r.LastStableOffset != p.stable || r.LogStartOffset != p.start
+		r.PreferredReadReplica >= 0 || r.HighWatermark != p.high || r.LastStableOffset != p.stable || r.LogStartOffset != p.start
 	p.high, p.stable, p.start = r.HighWatermark, r.LastStableOffset, r.LogStartOffset
 	return changed
 }

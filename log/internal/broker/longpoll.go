@@ -101,10 +101,10 @@ type partitionWatch struct {
 func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
 	w.stop()
 	w.fired.Store(false)
-	if part.leader == nil || part.full {
+	if part.source == nil || part.full {
 		return
 	}
-	w.watch.Start(part.leader.View, part.next, isolation, w)
+	w.watch.Start(part.source, part.next, isolation, w)
 }
 
 func (w *partitionWatch) stop() { w.watch.Stop() }
@@ -120,7 +120,7 @@ func (w *partitionWatch) Wake() {
 
 // read adds a partition's records. An empty response gets at least one batch (KIP-74).
 func (f *fetchState) read(part *fetchPart, limit int) {
-	if part.leader == nil {
+	if part.source == nil {
 		return
 	}
 	have := len(part.resp.RecordBatches)
@@ -164,13 +164,13 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.FetchResult, error) {
 	out := f.c.buffers
 	if out == nil {
-		return part.leader.Fetch(part.next, maxBytes, f.isolation, first)
+		return part.source.Fetch(part.next, maxBytes, f.isolation, first)
 	}
 	out.resp, out.limit = f.resp, maxBytes
 	if first {
 		out.limit = f.available
 	}
-	return part.leader.FetchInto(out, part.next, maxBytes, f.isolation, first)
+	return part.source.FetchInto(out, part.next, maxBytes, f.isolation, first)
 }
 
 // stream adds a batch that the server will send from its file, through one chunk buffer.

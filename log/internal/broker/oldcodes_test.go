@@ -143,6 +143,8 @@ func TestOldVersionsGetCodesThatTheyKnow(t *testing.T) {
 		{1, 12, kerr.UnknownTopicID, kerr.UnknownTopicOrPartition},
 		{1, 13, kerr.UnknownTopicID, kerr.UnknownTopicID},
 		{2, 11, kerr.UnknownTopicID, kerr.UnknownTopicOrPartition},
+		{2, 4, kerr.OffsetNotAvailable, kerr.LeaderNotAvailable},
+		{2, 5, kerr.OffsetNotAvailable, kerr.OffsetNotAvailable},
 		{0, 3, kerr.KafkaStorageError, kerr.NotLeaderForPartition},
 		{0, 4, kerr.KafkaStorageError, kerr.KafkaStorageError},
 		{1, 5, kerr.KafkaStorageError, kerr.NotLeaderForPartition},

@@ -62,6 +62,9 @@ type Log interface {
 	// watermark passes the batch, or with an error if the outcome is unknown. It does not
 	// block, and it retains batch.
 	Append(batch []byte, committed func(baseOffset int64, err error))
+	// Resume ends the state in which a Log that has refused an append refuses the next ones,
+	// which may build on it. It is called while no append is in flight.
+	Resume()
 	// Writable reports whether the partition has enough in-sync replicas to take appends.
 	Writable() bool
 	// Confirm brings the node's metadata up to date and checks that the leader epoch is still

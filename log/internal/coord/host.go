@@ -283,6 +283,7 @@ func (l *leader) replay() (Replayable, int, error) {
 		case <-time.After(loadPoll):
 		}
 	}
+	l.log.Resume()
 	end := l.log.End()
 	if err := l.log.WaitCommitted(l.ctx, end); err != nil {
 		return nil, 0, fmt.Errorf("wait until offset %d is committed: %w", end, err)

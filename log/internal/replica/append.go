@@ -82,7 +82,13 @@ func (p *Partition) Append(ctx context.Context, batches []byte, o AppendOptions)
 }
 
 // append writes a batch and hands it to the machine. Requires gate.
-func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) error {
+func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err error) {
+	if chain := o.Chain; chain != nil {
+		if chain.broken != nil {
+			return chain.broken
+		}
+		defer func() { chain.broken = err }()
+	}
 	if err := p.admit(o); err != nil {
 		return err
 	}

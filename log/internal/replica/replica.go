@@ -55,6 +55,15 @@ type AppendOptions struct {
 	FromZero bool
 	// Header is optional; see storage.AppendOptions.
 	Header *record.Header
+	// Chain, if not nil, links the append to earlier ones.
+	Chain *Chain
+}
+
+// Chain links appends to one partition that build on each other, like a coordinator's. Once
+// one is refused, the rest fail with its error, even if the ISR or the disk has recovered
+// meanwhile. The zero value is ready to use.
+type Chain struct {
+	broken error // guarded by the partition's gate
 }
 
 // Result holds the offsets assigned to an append.

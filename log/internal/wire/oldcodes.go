@@ -29,6 +29,7 @@ var olderCodes = func() map[int16]*olderCode {
 		{code: kerr.CoordinatorLoadInProgress, older: kerr.CoordinatorNotAvailable, since: map[int16]int16{28: 2}}, // KAFKA-7296
 		{code: kerr.KafkaStorageError, older: kerr.NotLeaderForPartition, // KIP-112, Kafka 1.0
 			since: map[int16]int16{0: 4, 1: 6, 2: 3, 3: 5, 21: 1, 23: 2, 35: 1}},
+		{code: kerr.OffsetNotAvailable, older: kerr.LeaderNotAvailable, since: map[int16]int16{2: 5}, others: never}, // KIP-207
 		{code: kerr.ProducerFenced, older: kerr.InvalidProducerEpoch, // KIP-588, Kafka 2.7
 			since: map[int16]int16{0: never, 22: 4, 24: 2, 25: 2, 26: 2, 28: never}},
 		// KIP-516: a client knows these where its requests have topic ids.

@@ -112,6 +112,9 @@ func (l *Log) Confirm(context.Context) error {
 	return nil
 }
 
+// Resume implements coord.Log. Only Fail decides which appends are refused.
+func (l *Log) Resume() {}
+
 // Writable implements coord.Log. It is false while appends fail with NOT_ENOUGH_REPLICAS.
 func (l *Log) Writable() bool {
 	l.mu.Lock()
