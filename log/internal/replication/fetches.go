@@ -110,6 +110,9 @@ func (l *Leader) check(r *follower) Answer {
 	switch {
 	case f.Offset < a.LogStart:
 		a.Verdict = Restart
+	case f.Offset == a.LogStart && f.HighWatermark < f.Offset && !r.inSync:
+		// The records that would reveal a divergence of its uncommitted tail are deleted.
+		a.Verdict = Restart
 	case f.Offset < a.Horizon.Offset && f.HorizonStamp != a.Horizon.Stamp && (!r.inSync || r.unfit):
 		// An intact ISR member is below the horizon only after an unclean election of an unfinished copy.
 		a.Verdict = Restart
