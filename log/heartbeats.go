@@ -17,7 +17,7 @@ func (n *Node) startHeartbeats(ctx context.Context) error {
 	}
 	n.heartbeats = heartbeat.Start(heartbeat.Options{
 		NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Timing: n.opts.Cluster.timing,
-		Meta: n.meta, Health: n.health, Clock: &n.clock, Logger: n.opts.Logger,
+		Meta: n.meta, Health: n.health, Backlog: n.backlog, Clock: &n.clock, Logger: n.opts.Logger,
 		Send: func(ctx context.Context, h meta.Heartbeat) (meta.HeartbeatResponse, error) {
 			return meta.Ask[meta.HeartbeatResponse](ctx, n.meta, h)
 		},
@@ -35,6 +35,12 @@ func (n *Node) health() (meta.Health, error) {
 		return h, *cause
 	}
 	return h, nil
+}
+
+func (n *Node) backlog(ctx context.Context, index uint64) (partitions int, bytes int64) {
+	_ = n.replicas.Sync(ctx, index) // fails only when the node closes
+	s := n.replicas.Stats()
+	return s.BacklogPartitions, s.BacklogBytes
 }
 
 // clockTrusted reports whether the node may delete by the time of day. A lone node has no other

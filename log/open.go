@@ -144,6 +144,10 @@ func (n *Node) openCoordinators() {
 	topics := func() coord.Topics { return topicsView{n.meta.Image()} }
 	groups := n.opts.Groups.config(n.opts.groups)
 	groups.OffsetsRetention = n.opts.OffsetsRetention
+	txns := n.opts.Transactions.config()
+	if n.peers != nil {
+		groups.Clock, txns.Clock = &n.clock, &n.clock
+	}
 	n.groups = group.NewCoordinator(group.Options{
 		Partitions: meta.InternalPartitions, Driver: n.driver, Topics: topics, Config: groups, Logger: n.opts.Logger,
 	})
@@ -155,7 +159,7 @@ func (n *Node) openCoordinators() {
 	n.txns = txn.NewCoordinator(txn.Options{
 		Partitions: meta.InternalPartitions, OffsetsPartitions: meta.InternalPartitions, Driver: n.driver,
 		ProducerIDs: n.producerIDs, Markers: route.NewMarkers(n.gate), Topics: topics,
-		Config: n.opts.Transactions.config(), Logger: n.opts.Logger,
+		Config: txns, Logger: n.opts.Logger,
 	})
 	n.gate.Start(n.txns)
 }

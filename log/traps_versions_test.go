@@ -111,7 +111,7 @@ func TestWhatIsNotServedIsNotAdvertised(t *testing.T) {
 	w := dial(t, addr)
 	for _, k := range versions(w) {
 		switch k.ApiKey {
-		case 4, 5, 6, 7, 27, 34, 38, 39, 40, 41, 52, 53, 54, 56, 58, 59, 62, 63, 64, 67, 70, 71, 72, 73, 76, 77, 78, 79:
+		case 4, 5, 6, 7, 27, 34, 38, 39, 40, 41, 52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 71, 72, 73, 76, 77, 78, 79:
 			t.Errorf("%s is advertised", kmsg.NameForKey(k.ApiKey))
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/coord"
 )
 
 // Config configures groups. Zero fields take Kafka's defaults, except where noted.
@@ -36,6 +38,8 @@ type Config struct {
 	// OffsetsCheck is how often to look for such offsets
 	// (offsets.retention.check.interval.ms); 0 means 10 min.
 	OffsetsCheck time.Duration
+	// Clock holds expiry back while the time of day is in doubt; nil never does.
+	Clock coord.Clock
 	// MaxSize limits a group's members, including pending ones; 0 means 10 000. Kafka has no
 	// limit by default.
 	MaxSize int

@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/millrace/millrace/log/internal/coord"
+)
 
 // An expiry sweep visits sweepGroups groups per step and pauses for sweepPause between
 // steps, so that it does not delay requests.
@@ -16,7 +20,7 @@ func (c *Core) expireOffsets() {
 	}
 	n := min(sweepGroups, len(c.sweep))
 	for _, id := range c.sweep[:n] {
-		if g := c.groups[id]; g != nil {
+		if g := c.groups[id]; g != nil && coord.MayExpire(c.env.cfg.Clock, c.env.wall()) {
 			c.expireGroup(g)
 		}
 	}

@@ -105,7 +105,8 @@ func (m *machine) run(c coordtest.Command) string {
 		}
 		m.bench.Advance(d)
 	case "config":
-		m.reset(Config{InitialDelay: c.Duration("initial", -1), InitialDelayMax: c.Duration("initial-max", 0),
+		m.reset(Config{Clock: coordtest.Clock{Wrong: c.String("clock", "") == "wrong"},
+			InitialDelay: c.Duration("initial", -1), InitialDelayMax: c.Duration("initial-max", 0),
 			OffsetsRetention: c.Duration("retention", 0), ConsumerSession: c.Duration("session", 0),
 			MaxSize: int(c.Int("size", 0)), MaxMetadataBytes: int(c.Int("metadata", 0)), MaxCommitBytes: int(c.Int("commit", 0))})
 	case "topics":

@@ -43,6 +43,9 @@ type Options struct {
 	// Health must not block, least of all on the disk. An error means that the node has failed
 	// for good: it hands over its partitions and falls silent.
 	Health func() (meta.Health, error)
+	// Backlog measures the replicas that are catching up, as of an image's index or later. It
+	// may be slow: no heartbeat waits for it.
+	Backlog func(ctx context.Context, index uint64) (partitions int, bytes int64)
 	// Clock receives the controller's verdicts.
 	Clock  *Clock
 	Logger *slog.Logger
@@ -65,6 +68,8 @@ type Sender struct {
 	work     sync.WaitGroup
 	latest   atomic.Pointer[answer]
 
+	backlogPartitions, backlogBytes atomic.Int64
+
 	// Owned by run: the conditions that were logged and have not ended.
 	cutOff, clockOff bool
 }
@@ -81,6 +86,7 @@ func Start(o Options) *Sender {
 	s := &Sender{o: o, wake: make(chan struct{}, 1), stop: stop}
 	s.latest.Store(&answer{at: time.Now()})
 	s.work.Go(func() { s.run(ctx) })
+	s.work.Go(func() { s.measureBacklog(ctx) })
 	return s
 }
 
@@ -169,12 +175,32 @@ func (s *Sender) run(ctx context.Context) {
 		if im.Retired(s.o.NodeID) || failure != nil && s.drained(im) {
 			return
 		}
+		health.BacklogPartitions, health.BacklogBytes = int(s.backlogPartitions.Load()), s.backlogBytes.Load()
 		s.send(ctx, meta.Heartbeat{NodeID: s.o.NodeID, BrokerEpoch: s.o.BrokerEpoch, Applied: im.Index(),
 			Stopping: s.stopping.Load() || failure != nil, Health: health})
 		select {
 		case <-ticker.C:
 		case <-s.wake:
 		case <-ctx.Done():
+		}
+	}
+}
+
+// measureBacklog keeps the backlog up to date. Measuring visits every replica, so it rests while
+// there is no backlog: one can only begin with a change of the metadata.
+func (s *Sender) measureBacklog(ctx context.Context) {
+	var measured uint64
+	for {
+		if index := s.o.Meta.Image().Index(); index != measured || s.backlogPartitions.Load() > 0 {
+			partitions, bytes := s.o.Backlog(ctx, index)
+			s.backlogPartitions.Store(int64(partitions))
+			s.backlogBytes.Store(bytes)
+			measured = index
+		}
+		select {
+		case <-time.After(2 * s.o.Timing.HeartbeatInterval):
+		case <-ctx.Done():
+			return
 		}
 	}
 }

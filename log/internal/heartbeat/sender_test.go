@@ -30,6 +30,7 @@ func run(t *testing.T, test func(*testing.T, *cluster)) {
 		c := &cluster{image: meta.NewImage()}
 		c.commit(&meta.Broker{NodeID: 1, Fenced: true}, &meta.Broker{NodeID: 2})
 		c.Sender = Start(Options{NodeID: 1, BrokerEpoch: 1, Meta: c, Send: c.send, Clock: &c.clock, Logger: slog.New(slog.DiscardHandler),
+			Backlog: func(ctx context.Context, _ uint64) (int, int64) { <-ctx.Done(); return 0, 0 }, // holds nothing up
 			Health: func() (_ meta.Health, err error) {
 				c.locked(func() { err = c.failure })
 				return meta.Health{}, err

@@ -149,3 +149,20 @@ func BenchmarkFence(b *testing.B) {
 		}
 	}
 }
+
+func TestFinalizeWaitsForEveryNode(t *testing.T) {
+	s := &scenario{t: t}
+	s.play("cluster 1 level=1")
+	old := Broker{NodeID: 2, Directory: testID(2), Incarnation: testID(9), Features: []FeatureRange{{FeatureVersion, 1, 1}}}
+	s.ask(RegisterBroker{Broker: old})
+	if s.play("finalize 2"); s.response == nil {
+		t.Error("finalized while node 2 runs the old program")
+	}
+	s.play("start 2")
+	if s.play("finalize 2"); s.response != nil {
+		t.Fatal(s.response)
+	}
+	if s.ask(RegisterBroker{Broker: old, KnownEpoch: s.epoch(2)}); s.response == nil {
+		t.Error("the old program registered after the level was finalized")
+	}
+}

@@ -3,6 +3,8 @@ package txn
 import (
 	"cmp"
 	"time"
+
+	"github.com/millrace/millrace/log/internal/coord"
 )
 
 // Config configures transactions. Zero fields take Kafka's defaults, except where noted.
@@ -13,6 +15,8 @@ type Config struct {
 	// Expiry is how long an idle transactional ID is remembered
 	// (transactional.id.expiration.ms); 0 means 7 days.
 	Expiry time.Duration
+	// Clock holds expiry back while the time of day is in doubt; nil never does.
+	Clock coord.Clock
 	// Park is how long a request waits for the previous transaction to complete before it
 	// fails with CONCURRENT_TRANSACTIONS; 0 means 2 s, negative disables waiting. Kafka does
 	// not wait, but the next transaction usually starts while markers are being written, and

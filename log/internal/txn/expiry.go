@@ -5,6 +5,9 @@ import "github.com/millrace/millrace/log/internal/coord"
 // expireIdle deletes transactional IDs that have been idle for Config.Expiry.
 func (c *Core) expireIdle() {
 	c.timers.Set(timerKey{kind: expiryTimer}, c.now+expiryInterval)
+	if !coord.MayExpire(c.cfg.Clock, c.wall()) {
+		return
+	}
 	var tombstones []coord.KV
 	for _, id := range c.sortedIDs() {
 		t := c.txns[id]

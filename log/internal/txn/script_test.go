@@ -92,7 +92,8 @@ func (m *machine) run(c coordtest.Command) string {
 		}
 		m.bench.Advance(d)
 	case "config":
-		m.reset(Config{Park: c.Duration("park", 0), MaxTimeout: c.Duration("max", 0), Expiry: c.Duration("expiry", 0)})
+		m.reset(Config{Clock: coordtest.Clock{Wrong: c.String("clock", "") == "wrong"},
+			Park: c.Duration("park", 0), MaxTimeout: c.Duration("max", 0), Expiry: c.Duration("expiry", 0)})
 	case "ids":
 		m.ids(c)
 	case "hold":
