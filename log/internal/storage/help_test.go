@@ -237,3 +237,6 @@ func (l *Log) Producer(id int64) (ProducerState, bool) {
 	}
 	return p.state(id), true
 }
+
+// Reset restarts the log without a horizon.
+func (l *Log) Reset(at int64) error { return l.replica.Restart(at, Horizon{}) }

@@ -44,7 +44,7 @@ func (r *Replica) Hold(offset int64) {
 	r.hold = offset
 }
 
-// Restart is Log.Reset for a follower, which also inherits its leader's horizon.
+// Restart durably empties the log, restarts it at offset at, and inherits the leader's horizon.
 func (r *Replica) Restart(at int64, h Horizon) error {
 	return r.log.rewrite("reset", func(t *truncation) error {
 		if err := t.resetTo(at); err != nil || h.Offset <= at {

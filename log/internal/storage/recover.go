@@ -25,7 +25,7 @@ type Recovery struct {
 	Kept     []string
 	// Rebuilt describes the cache files that were damaged.
 	Rebuilt []string
-	// Accepted reports that the log lost its segments and began empty; see MissingError.
+	// Accepted reports that the file accept-loss was found: the log may lack committed records.
 	Accepted bool
 }
 
@@ -53,7 +53,6 @@ type recovery struct {
 	producersPartial bool                // the producer state lacks deleted records
 
 	changed        bool            // segments were renamed or removed: sync the directory
-	accepted       bool            // the operator accepts that a log without files begins empty
 	created        bool            // the only segment was just created, durably
 	hasHorizon     bool            // the file horizon exists
 	noEpochs       bool            // the file leader-epochs is missing
@@ -118,7 +117,7 @@ func (r *recovery) list() error {
 		case name == horizonFile:
 			r.hasHorizon = true
 		case name == acceptFile:
-			r.accepted = true
+			r.report.Accepted = true
 		case ok, name == epochsFile, name == startFile, name == checkpointFile, name == cleanerFile, name == durableFile:
 		default:
 			r.l.disk.o.Logger.Warn("unknown file in a partition is left alone", "log", r.l.id.String(), "name", name)
@@ -189,7 +188,7 @@ func (r *recovery) ensureSegment() error {
 	case len(r.bases) > 0:
 		r.l.start = max(r.l.start, r.bases[0])
 		return r.removeAcceptFile()
-	case r.accepted:
+	case r.report.Accepted:
 		if err := r.acceptLoss(); err != nil {
 			return err
 		}
@@ -316,7 +315,8 @@ func (r *recovery) summarize(s *logSegment) error {
 }
 
 // acceptFile, in a partition's directory, allows a partition that had records to restart
-// empty. An operator creates it; Reset does so temporarily.
+// empty, or to end below its saved high watermark. An operator creates it; a reset does so
+// temporarily.
 const acceptFile = "accept-loss"
 
 // MissingError reports that a previously opened partition has no files. It matches
@@ -364,7 +364,6 @@ func (r *recovery) acceptLoss() error {
 	if !r.l.reloading {
 		r.l.disk.o.Logger.Warn("a partition whose segments are missing begins empty, as the file "+acceptFile+" in it says", "log", r.l.id.String())
 	}
-	r.report.Accepted = true
 	r.cp, r.journalDurable, r.durable = nil, 0, 0
 	if err := r.fsys.Remove(r.l.dir.file(durableFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return onDisk("remove "+durableFile, err)
@@ -374,7 +373,7 @@ func (r *recovery) acceptLoss() error {
 
 // removeAcceptFile removes acceptFile after use, so that it cannot hide a later loss.
 func (r *recovery) removeAcceptFile() error {
-	if !r.accepted {
+	if !r.report.Accepted {
 		return nil
 	}
 	if err := r.fsys.Remove(r.l.dir.file(acceptFile)); err != nil {

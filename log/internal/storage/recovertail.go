@@ -235,7 +235,7 @@ func (r *recovery) cutTail(s *logSegment) error {
 // finish syncs the recovered data and brings the epochs and caches in line with it.
 func (r *recovery) finish() error {
 	l := r.l
-	if l.end < l.start { // an interrupted Reset, or unsynced data below the start was lost
+	if l.end < l.start { // an interrupted reset, or unsynced data below the start was lost
 		if err := l.dir.removeCheckpoint(); err != nil {
 			return err
 		}

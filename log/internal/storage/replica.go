@@ -54,8 +54,7 @@ func (r *Replica) raise(offset int64) {
 }
 
 // Incomplete reports that the log ended below its saved high watermark when it opened.
-// Recovery cannot tell damage above the last checkpoint from a torn tail; this can. It is
-// also true after a crash within seconds of a truncation below the high watermark.
+// Recovery cannot tell damage above the last checkpoint from a torn tail; this can.
 func (r *Replica) Incomplete() bool { return r.incomplete }
 
 // Damage returns the error with which a read or compaction took the log out of service,

@@ -125,9 +125,13 @@ func TestSavedHighWatermark(t *testing.T) {
 			l.Replica().SetHighWatermark(99)
 			noError(t, l.disk.Close(1))
 		}},
-		"other records took its offsets": {want: 1, then: func(t *testing.T, _ *vfstest.Mem, l *Log) {
-			noError(t, l.Truncate(1))
-			mustReplicate(t, l, leaderBatch(1, 5, "x", "y"))
+		"other records took its offsets": {want: 1, then: func(t *testing.T, m *vfstest.Mem, _ *Log) {
+			noError(t, vfs.WriteFile(m, testDir+"00000000000000000000.log", append(leaderBatch(0, 4, "a"), leaderBatch(1, 5, "x", "y")...)))
+		}},
+		"truncated below it": {want: 1, then: func(t *testing.T, _ *vfstest.Mem, l *Log) { noError(t, l.Truncate(1)) }},
+		"loss accepted": {then: func(t *testing.T, m *vfstest.Mem, _ *Log) {
+			noError(t, vfs.WriteFile(m, testDir+"00000000000000000000.log", leaderBatch(0, 4, "a")))
+			noError(t, vfs.WriteFile(m, testDir+acceptFile, nil))
 		}},
 		"log deleted": {then: func(t *testing.T, _ *vfstest.Mem, l *Log) { noError(t, l.disk.DeleteLog(topic, 0)) }},
 		"file damaged": {then: func(t *testing.T, m *vfstest.Mem, _ *Log) {

@@ -9,8 +9,8 @@ import (
 
 // Truncate durably removes the records at and above to, rounding down to a batch
 // boundary. It also drops a leader epoch that starts at the new end, even if no record is
-// removed. Above the log end it does nothing; below the log start it acts as Reset. Only
-// a follower truncates, by leader epoch.
+// removed. Above the log end it does nothing; below the log start it restarts the log there.
+// Only a follower truncates, by leader epoch.
 //
 // After an unclean election the cut can reach compacted records. Truncate then empties the
 // log, because the values that the removed records had superseded are gone.
@@ -42,9 +42,6 @@ func (l *Log) Truncate(to int64) error {
 	})
 }
 
-// Reset durably empties the log and restarts it at offset at.
-func (l *Log) Reset(at int64) error { return l.replica.Restart(at, Horizon{}) }
-
 // rewrite runs a truncation under lockAll.
 func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 	l.lockAll()
@@ -55,6 +52,10 @@ func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 	l.unlockAll()
 	l.disk.commit.add(l) // the commit loop may have skipped the log
 	l.disk.housekeeper.watch(l)
+	if rs := &l.disk.replicas; err == nil && rs.saved(l.id).offset > l.LogEnd() {
+		l.replica.SetHighWatermark(0) // replaces the entry even if none was reported in this run
+		rs.save()                     // or a crash would make the log look incomplete
+	}
 	return l.wrapError(op, err)
 }
 
