@@ -128,10 +128,17 @@ func (f *follower) Receive(a replication.Answer, batches []byte) {
 	switch {
 	case do.Append:
 		f.append(batches)
+	case do.Committed && f.uncleanEpoch <= f.log.LeaderEpoch():
+		// Nobody has agreed to lose these records, so the files go to quarantine.
+		f.busy = true
+		f.m.reconciler.damaged(f.log, fmt.Errorf("it has committed records that its leader, node %d, lacks", f.leader))
 	case do.RestartAt >= 0:
-		f.restart(do.RestartAt, storage.Horizon(do.Horizon))
+		f.busy = true
+		f.publish(0) // nothing can be read until the next answer
+		f.rewrite(func() error { return f.log.Replica().Restart(do.RestartAt, storage.Horizon(do.Horizon)) }, f.finish)
 	case do.TruncateTo >= 0:
-		f.truncate(do.TruncateTo, do.Committed)
+		f.busy = true
+		f.rewrite(func() error { return f.log.Truncate(do.TruncateTo) }, f.finish)
 	}
 }
 
@@ -147,24 +154,6 @@ func (f *follower) append(batches []byte) {
 		f.recordBytes = float64(len(batches)) / float64(t.LastOffset-t.BaseOffset+1)
 	}
 	f.finish(err)
-}
-
-// restart empties the log. Requires mu.
-func (f *follower) restart(at int64, h storage.Horizon) {
-	f.publish(0) // nothing can be read until the next answer
-	f.busy = true
-	f.rewrite(func() error { return f.log.Replica().Restart(at, h) }, f.finish)
-}
-
-// truncate removes what the leader does not have. Requires mu.
-func (f *follower) truncate(to int64, committed bool) {
-	f.busy = true
-	if committed && f.uncleanEpoch <= f.log.LeaderEpoch() {
-		// Nobody has agreed to lose these records, so the files go to quarantine.
-		f.m.reconciler.damaged(f.log, fmt.Errorf("it has committed records from offset %d on that the leader, node %d, lacks", to, f.leader))
-		return
-	}
-	f.rewrite(func() error { return f.log.Truncate(to) }, f.finish)
 }
 
 // trim raises the log start while fetching continues. Requires mu.

@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
+	"github.com/millrace/millrace/log/internal/storage"
+	"github.com/millrace/millrace/log/record"
 )
 
 // source is the side of a Partition that serves followers. It implements transport.Source.
@@ -31,17 +34,38 @@ func (p source) Answer(s *transport.Subscription, u replication.Urgency, frame *
 		return a, nil, false
 	}
 	read := p.machine.Wanted(s.Node())
+	var damage error
 	if read.From < read.To {
 		p.mu.Unlock()
 		// After an error the follower is refused and asks again. Storage logs the cause, and
 		// the next tick finds a damaged log.
 		batches, _, _ = p.log.ReadInto(frame, read.From, maxBytes, read.To)
+		if u == replication.Throttled {
+			damage = verify(batches)
+		}
 		p.mu.Lock()
 	}
 	if a, ok = p.machine.Answer(p.m.now(), s.Node(), read, len(batches) > 0); a.Verdict != replication.Records {
 		batches = nil
 	}
+	if ok && damage != nil {
+		p.m.reconciler.damaged(p.log, damage)
+		return read.Fetch.Refusal(), nil, true
+	}
 	return a, batches, ok
+}
+
+// verify checks the checksums of batches. Storage skips that for what this process has
+// written, and a follower that rejects such a batch would otherwise ask for it forever.
+func verify(batches []byte) error {
+	for len(batches) > 0 {
+		h, err := record.ParseHeader(batches)
+		if err != nil || record.Checksum(batches[:h.Size()]) != h.CRC {
+			return fmt.Errorf("%w: bad batch at offset %d", storage.ErrCorrupt, h.BaseOffset)
+		}
+		batches = batches[h.Size():]
+	}
+	return nil
 }
 
 func (p source) Unsubscribe(s *transport.Subscription) {

@@ -24,7 +24,8 @@ type Action struct {
 	Horizon   Horizon
 	// TruncateTo removes the batches that end above this offset.
 	TruncateTo int64
-	// Committed warns that TruncateTo is below the high watermark, as after an unclean election.
+	// Committed warns that the restart or truncation removes committed records which the leader
+	// lacks. Only an unclean election should cause that.
 	Committed bool
 	// Append appends the answer's batches. The first may begin below the start of an empty log.
 	Append bool
@@ -92,6 +93,7 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 		}
 		fallthrough
 	case Restart:
+		do.Committed = f.high > a.LogStart && offset >= a.Horizon.Offset
 		do.RestartAt, do.Horizon, f.high = a.LogStart, a.Horizon, a.LogStart
 	case Records, Notice:
 		do.Append, f.high = a.Verdict == Records, max(f.high, min(a.HighWatermark, offset))
