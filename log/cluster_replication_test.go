@@ -181,6 +181,29 @@ func TestFollowersCopyAndTakeOver(t *testing.T) {
 	p.checkEqual(4)
 }
 
+func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	c := newCopyingCluster(t)
+	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1")
+	p.commit("on both", 10)
+	p.fill(3)
+	p.commit("lost", 10)
+	c.stop(2)
+	c.disk(3).Inject(nil)
+	c.await("the election", func() bool {
+		_, _ = meta.Ask[[]error](within(t), c.node(1).meta, meta.ElectLeaders{Unclean: true, Partitions: []meta.PartitionRef{{Topic: p.id.TopicID}}})
+		return p.state().Leader == 3
+	})
+	p.commit("in its place", 10)
+	c.start(2)
+	p.checkEqual(2)
+	if kept, _ := c.disk(2).List("data/quarantine"); len(kept) > 0 {
+		t.Errorf("in quarantine: %q", kept)
+	}
+}
+
 func TestFollowersWithFullDisksLeaveAndReturn(t *testing.T) {
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{1, 2, 3})
@@ -200,6 +223,9 @@ func TestFollowersWithFullDisksLeaveAndReturn(t *testing.T) {
 }
 
 func TestLeaderWithStuckDiskFailsWhatWaits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3, 1})
 	p.commit("before", 10)
@@ -223,9 +249,10 @@ func TestLeaderWithStuckDiskFailsWhatWaits(t *testing.T) {
 	p.checkEqual(3)
 }
 
-// TestDamagedReplicasAreCopiedAgain damages replicas that are still in the ISR, since all
-// nodes stop at once.
 func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	c := newCopyingCluster(t)
 	gone, only := newCopies(c, "gone", []int32{2, 3, 1}), newCopies(c, "only", []int32{2})
 	cut := newCopies(c, "cut", []int32{2, 3, 1})
@@ -249,7 +276,21 @@ func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
 		t.Errorf("in quarantine: %q, %v", kept, err)
 	}
 
-	c.kill(1, 2, 3)
+	// Only a follower reads this batch, and the leader trusts what it has just written.
+	flipped := newCopies(c, "flipped", []int32{2, 1, 3})
+	flipped.fill(3)
+	flipped.commit("kept", 100)
+	if f, err = c.disk(2).OpenWrite(flipped.dir() + "/00000000000000000000.log"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteAt([]byte{1}, 100); errors.Join(err, f.Close()) != nil {
+		t.Fatal(err)
+	}
+	c.await("another leader", func() bool { return flipped.state().Leader != 2 })
+	c.disk(3).Inject(nil)
+	flipped.checkEqual(1)
+
+	c.kill(1, 2, 3) // all at once, so that node 2 stays in the ISRs
 	if err := errors.Join(c.disk(2).RemoveAll(gone.dir()), c.disk(2).RemoveAll(only.dir())); err != nil {
 		t.Fatal(err)
 	}
@@ -262,6 +303,9 @@ func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
 }
 
 func TestFollowerRestartsAfterWhatItMissedIsGone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	c := newCopyingCluster(t, func(o *Options) { o.CompactionInterval = 20 * time.Millisecond })
 	trimmed := newCopies(c, "trimmed", []int32{1, 2, 3})
 	compacted := newCopies(c, "compacted", []int32{1, 2, 3},

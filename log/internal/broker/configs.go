@@ -67,11 +67,11 @@ func (b *Broker) brokerConfigs() []configEntry {
 		staticConfig("socket.request.max.bytes", meta.ConfigInt, number(o.Limits.ProduceBytes), number(d.ProduceBytes), "the largest request"),
 		staticConfig("transaction.state.log.num.partitions", meta.ConfigInt, number(meta.InternalPartitions), number(meta.InternalPartitions), "partitions of "+topicname.TransactionState),
 	}
-	if self := b.image().Broker(o.NodeID); self != nil && self.Rack != "" {
-		entries = append(entries, staticConfig("broker.rack", meta.ConfigString, self.Rack, "", "where this node stands"))
-	}
 	if self := b.image().Broker(o.NodeID); self != nil {
 		entries = append(entries, staticConfig("broker.rack", meta.ConfigString, self.Rack, "", "rack or zone of this node"))
+	}
+	if o.Replicas != nil {
+		entries = append(entries, staticConfig("replica.lag.time.max.ms", meta.ConfigLong, milliseconds(o.Replicas.MaxLag()), "10000", "how long a follower may be behind and stay in the ISR"))
 	}
 	if o.Groups != nil {
 		entries = append(entries, groupConfigs(o.Groups.Config())...)

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/log/internal/storage"
 )
@@ -120,6 +121,9 @@ func (m *Manager) sorted() []*local {
 	})
 	return list
 }
+
+// MaxLag returns how long a follower may be behind and stay in the ISR.
+func (m *Manager) MaxLag() time.Duration { return m.o.MaxLag }
 
 // Dir returns the data directory.
 func (m *Manager) Dir() string { return m.o.Disk.Dir() }
