@@ -73,6 +73,7 @@ func (c *netCluster) open(id int32) (*netNode, error) {
 	o := testOptions(c.disks[id])
 	o.Directory, o.Joined, o.Source, o.tick, o.snapshotEvery = netDirectory(id), id > 1, nil, 20*time.Millisecond, 16
 	o.Fatal = reject
+	o.Timing = Timing{HeartbeatInterval: time.Minute, SessionTimeout: time.Hour} // these nodes send no heartbeats
 	o.Peers = c.Unstarted(id, func(p *peer.Options) {
 		p.Directory, p.Rejected = o.Directory, func(_ int32, r *peer.Rejection) { reject(r) }
 	})
