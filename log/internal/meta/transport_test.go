@@ -38,6 +38,9 @@ func netDirectory(node int32) ID { return testID(byte(1 + node)) }
 
 // newNetCluster starts an odd number of nodes and waits until all of them vote.
 func newNetCluster(t *testing.T, size int32) *netCluster {
+	if size > 3 && testing.Short() {
+		t.Skip("starts five nodes")
+	}
 	t.Parallel()
 	c := &netCluster{Fabric: peertest.New(t), t: t, disks: map[int32]*vfstest.Mem{}, running: map[int32]*netNode{}}
 	t.Cleanup(func() {
