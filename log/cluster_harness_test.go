@@ -54,9 +54,7 @@ func newCluster(t testing.TB, size int, change ...func(*Options)) *testCluster {
 	c := &testCluster{t: t, rng: seeded(t), change: change, machines: map[int32]*machine{}}
 	t.Cleanup(func() {
 		c.Heal()
-		// The controller goes last, or it would wait for a successor.
-		c.kill(slices.DeleteFunc(c.running(), func(id int32) bool { return c.node(id).meta.Quorum().LeaderNode == id })...)
-		c.kill(c.running()...)
+		c.killAll()
 	})
 	for range size {
 		c.add()
@@ -146,6 +144,19 @@ func (c *testCluster) stop(ids ...int32) {
 
 // kill ends nodes as kill -9 does: their disks keep what was not synced.
 func (c *testCluster) kill(ids ...int32) { c.halt(ids, (*vfstest.Mem).KillClone) }
+
+// killAll kills the running nodes. The controller goes once it has missed the other voters, or
+// its shutdown would wait a second for a successor.
+func (c *testCluster) killAll() {
+	c.kill(slices.DeleteFunc(c.running(), func(id int32) bool { return c.node(id).meta.Quorum().LeaderNode == id })...)
+	for _, id := range c.running() {
+		successor := func(m meta.QuorumMember) bool { return m.Voter && m.Reachable && m.NodeID != id }
+		for i := 0; i < 100 && slices.ContainsFunc(c.node(id).meta.Quorum().Members, successor); i++ {
+			time.Sleep(10 * time.Millisecond)
+		}
+		c.kill(id)
+	}
+}
 
 // crash cuts the power of nodes. Their addresses refuse connections, unless they are isolated.
 func (c *testCluster) crash(ids ...int32) {

@@ -110,6 +110,7 @@ func (m *membership) announce(ctx context.Context, metadata *meta.Meta, waiting 
 		return nil
 	}
 	m.sponsor = m.member.Sponsor(metadata)
+	defer waiting("opening the partitions") // replaces a reason that no longer holds
 	return untilDecided(ctx, waiting, func() error { return m.member.Announce(ctx, metadata) })
 }
 

@@ -119,7 +119,7 @@ func TestJoinRefusesBadInput(t *testing.T) {
 		t.Errorf("%d members after refusals only", n)
 	}
 	c.add(func(o *Options) { o.Cluster.Join = " " + good[:60] + "\n  " + good[60:] + "\r\n" })
-	c.awaitLog(2, "add a third node")
+	c.awaitLog(2, "add a third")
 	refusesToStart(t, newMachine(), "already used by node 2")
 	for id, m := range c.machines {
 		if m.log.contains(good[25:50]) {
@@ -161,7 +161,7 @@ func TestMembersRestartAndMove(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	kept := c.node(1).NodeAddress()
-	c.kill(1, 2, 3)
+	c.killAll()
 
 	c.machines[1].opts.Cluster.Listen = ""
 	alone := c.machines[1].opts
@@ -188,6 +188,9 @@ func TestMembersRestartAndMove(t *testing.T) {
 }
 
 func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
+	if testing.Short() {
+		t.Skip("five nodes")
+	}
 	t.Parallel()
 	c := newCluster(t, 3)
 	address := c.node(1).NodeAddress()
@@ -216,7 +219,7 @@ func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
 		if err := refusesToStart(t, old, "was retired"); !errors.Is(err, ErrRetired) {
 			t.Error(err)
 		}
-		c.kill(c.running()...)
+		c.killAll()
 	}
 }
 

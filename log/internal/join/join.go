@@ -84,9 +84,6 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.opts.Logger.Info("joined the cluster", "cluster", i.cluster.String(), "node", resp.NodeID, "nodes", len(resp.Members))
-	if len(resp.Members) == 2 {
-		m.opts.Logger.Warn("two nodes keep a second copy but are not highly available, since writes can stop when either fails: add a third node")
-	}
 	return nil
 }
 
@@ -108,7 +105,7 @@ func (m *Member) checkInvitation() (invitation, error) {
 // ask sends a request until the cluster decides it or Options.RetryFor has passed.
 func (m *Member) ask(ctx context.Context, i invitation, req request) (response, error) {
 	deadline := time.Now().Add(cmp.Or(m.opts.RetryFor, defaultRetryFor))
-	for {
+	for first := true; ; first = false {
 		resp := m.send(ctx, i, req)
 		if resp.Error == "" {
 			return resp, nil
@@ -117,6 +114,9 @@ func (m *Member) ask(ctx context.Context, i invitation, req request) (response, 
 			err := fmt.Errorf("join the cluster at %s: %s", i.address, resp.Error)
 			if !resp.Retriable || time.Now().After(deadline) {
 				return resp, err
+			}
+			if first {
+				m.opts.Logger.Info("cannot join the cluster yet; retrying", "address", i.address, "for", time.Until(deadline).Round(time.Second))
 			}
 			m.opts.Waiting(err.Error())
 		}

@@ -50,7 +50,6 @@ func (s *Sponsor) Invite(ctx context.Context) (string, error) {
 	if _, err := meta.Ask[any](ctx, s.meta, meta.CreateInvitation{Hash: i.secret.hash(), TimeMs: m.opts.Now().UnixMilli()}); err != nil {
 		return "", err
 	}
-	m.opts.Logger.Info("issued an invitation for one node", "valid_for", meta.InvitationLifetime)
 	return i.encode(), nil
 }
 

@@ -143,6 +143,9 @@ func (f forwarder) retry(ctx context.Context, try func() bool) error {
 
 // persist repeats a step of the node's start for as long as it times out, and reports why.
 func (f forwarder) persist(ctx context.Context, step func() error) error {
+	if reason := f.meta.Quorum().Err(); reason != nil {
+		f.meta.opts.Waiting(reason.Error()) // too early to log: most starts begin like this
+	}
 	var err error
 	var reported string
 	stopped := f.meta.loop.await(ctx, func() bool {

@@ -35,7 +35,7 @@ func (n *Network) Dial(ctx context.Context, to int32, name string) (*Conn, error
 			return c, nil
 		}
 		err = fmt.Errorf("connect to node %d at %s: %w", to, address, err)
-		if ctx.Err() != nil || errors.Is(err, errNoHandler) || isClosed(n.closed) {
+		if ctx.Err() != nil || errors.Is(err, errNoHandler) || isFinal(err) || isClosed(n.closed) {
 			return nil, notSent{err}
 		}
 	}
@@ -79,6 +79,9 @@ func (n *Network) dial(ctx context.Context, to int32, address, stream string) (c
 		}
 		return err
 	})
+	if hungUp(err) {
+		err = fmt.Errorf("the other side ended the handshake, and its log may say why: %w", err)
+	}
 	return c, err
 }
 
@@ -156,7 +159,7 @@ func secure(raw net.Conn, config *tls.Config) (*tls.Conn, error) {
 	t := tls.Client(&socket{Conn: raw}, config)
 	err := t.Handshake()
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" || notTLS || hungUp(err) {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" || notTLS {
 		return nil, fmt.Errorf("%w (%v)", ErrNotNode, err)
 	}
 	return t, err

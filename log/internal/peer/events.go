@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -54,8 +55,12 @@ func (l *eventLog) failedToReach(node int32, err error) {
 	}
 	l.outages[node] = o
 	l.mu.Unlock()
+	log := l.logger.Warn
+	if errors.Is(err, ErrRefused) {
+		log = l.logger.Info // the node is stopped; only the controller knows whether on purpose
+	}
 	if due {
-		l.logger.Warn("cannot reach another node", "other", node, "for", time.Since(o.began).Round(time.Second), "error", err)
+		log("cannot reach another node", "other", node, "for", time.Since(o.began).Round(time.Second), "error", err)
 	}
 }
 

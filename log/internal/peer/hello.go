@@ -165,6 +165,9 @@ func (n *Network) admit(t *tls.Conn, credentials *Credentials, h Hello) *Rejecti
 	}
 	if err := n.membership.Admit(h); err != nil {
 		if r, ok := errors.AsType[*Rejection](err); ok {
+			if r.Final && !r.Retired {
+				n.events.warn("told another node to stop", "other", h.Node, "address", h.Address, "reason", r.Reason)
+			}
 			return r
 		}
 		return rejectf("%v", err)
@@ -182,6 +185,12 @@ func (n *Network) rejectedBy(node int32, r *Rejection) error {
 		n.opts.Rejected(node, r)
 	}
 	return fmt.Errorf("rejected by node %d: %w", node, r)
+}
+
+// isFinal reports whether err is a final Rejection, by either side.
+func isFinal(err error) bool {
+	r, ok := errors.AsType[*Rejection](err)
+	return ok && r.Final
 }
 
 func wrongNode(found, wanted int32) *Rejection {

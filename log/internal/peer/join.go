@@ -136,6 +136,9 @@ func visit(ctx context.Context, address string, config *tls.Config, timeout time
 	defer raw.Close()
 	return exchange(ctx, raw, func() error {
 		t, err := secure(raw, config)
+		if hungUp(err) { // as a Kafka listener without TLS does
+			return ErrNotNode
+		}
 		if err != nil {
 			return err
 		}
