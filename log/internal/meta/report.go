@@ -43,8 +43,11 @@ func (r *report) now(message string) {
 func (r *report) publish(out *core.Duties, token core.Token, before *Image, records []Record) {
 	var s summary
 	for _, record := range records {
-		if p, ok := record.(*Partition); ok {
-			s.add(before, p)
+		switch record := record.(type) {
+		case *Broker:
+			s.starting = record.NodeID
+		case *Partition:
+			s.add(before, record)
 		}
 	}
 	for _, n := range r.causes {
@@ -71,6 +74,7 @@ func (r *report) publish(out *core.Duties, token core.Token, before *Image, reco
 
 // summary is what a batch does to existing partitions.
 type summary struct {
+	starting         int32 // the node that the batch registers, or 0
 	changed, elected int
 	unclean          []string
 	offline          []string // lose their leader, and wait for a member of the ELR
@@ -89,6 +93,7 @@ func (s *summary) add(before *Image, p *Partition) {
 	case p.Leader == -1 && len(p.ELR) == 0 && len(old.ISR)+len(old.ELR) > 0:
 		s.stranded = append(s.stranded, name())
 	case p.Leader == old.Leader:
+	case p.Leader == -1 && p.Complete(s.starting): // it leads again in a moment
 	case p.Leader == -1:
 		s.offline = append(s.offline, name())
 		s.awaited = append(s.awaited, without(p.ELR, s.awaited...)...)
