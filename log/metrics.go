@@ -10,8 +10,8 @@ import (
 )
 
 // Metrics returns a Prometheus collector of the metrics in docs/operations.md. Offsets and
-// lag use kafka_exporter's names, so Kafka dashboards work. It may be collected
-// concurrently, even while the node closes.
+// lag use kafka_exporter's names, and replication the JMX exporter's, so Kafka dashboards
+// work. It may be collected concurrently, even while the node closes.
 func (n *Node) Metrics() prometheus.Collector { return &collector{n} }
 
 // collector reads the node when it is scraped.
@@ -46,5 +46,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	collectNode(e, c.n, im)
 	collectStorage(e, c.n.disk.Stats())
 	leaders := collectPartitions(e, c.n, im)
+	collectFollowers(e, c.n, leaders)
+	collectReplication(e, c.n, im)
+	collectController(e, c.n, im)
 	collectGroups(ctx, e, c.n, im, leaders)
 }

@@ -50,7 +50,6 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n.opened.Store(true)
 	if n.peers != nil {
 		serveOffsets(n)
-		warnOfTwoNodes(n)
 	}
 	return n, nil
 }

@@ -29,9 +29,13 @@ func (n *Node) localObstacles() (faults []error) {
 	if err := n.disk.Err(); err != nil {
 		faults = append(faults, fmt.Errorf("the disk has failed: %w", err))
 	}
+	doing := "reading their logs"
+	if n.peers != nil {
+		doing += ", or waiting for enough in-sync replicas of them"
+	}
 	for _, c := range n.coordinators() {
 		if loading, led := c.Loading(); loading > 0 {
-			faults = append(faults, fmt.Errorf("%d of %d %s coordinators are reading their logs", loading, led, c.name))
+			faults = append(faults, fmt.Errorf("%d of %d %s coordinators are %s", loading, led, c.name, doing))
 		}
 	}
 	if addr := n.failedAddr.Load(); addr != nil {

@@ -38,6 +38,11 @@ func (o operator) report() status.Report {
 		return r
 	}
 	faults := n.localObstacles()
+	replicas := n.replicas.Stats()
+	r.BacklogBytes = replicas.BacklogBytes
+	if replicas.OutOfService > 0 {
+		faults = append(faults, fmt.Errorf("%d of its replicas are out of service: its log says which and why", replicas.OutOfService))
+	}
 	if disk.Full {
 		faults = append(faults, errors.New("its disk is full: delete topics, shorten their retention, or grow the disk"))
 	}
@@ -53,16 +58,4 @@ func (o operator) report() status.Report {
 		r.Faults = append(r.Faults, err.Error())
 	}
 	return r
-}
-
-// warnOfTwoNodes tells the operator of a pair that it is less available than one node.
-func warnOfTwoNodes(n *Node) {
-	nodes := 0
-	for range n.meta.Image().Nodes() {
-		nodes++
-	}
-	if nodes == 2 {
-		n.opts.Logger.Warn("two nodes keep a copy, but are not highly available: add a third; until then, acks=all is refused " +
-			"while either is down, and nothing is elected while the controller is")
-	}
 }

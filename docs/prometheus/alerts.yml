@@ -23,7 +23,7 @@ groups:
         expr: millrace_partitions_offline > 0
         for: 1m
         annotations:
-          summary: "{{ $value }} partitions cannot be read or written: the log of {{ $labels.instance }} says which and why"
+          summary: "{{ $value }} partitions cannot be read or written: millrace cluster info and the log of {{ $labels.instance }} say which and why"
       - alert: ConsumerGroupLagGrows
         expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[10m]) > 0
         for: 10m
@@ -44,3 +44,39 @@ groups:
         for: 10m
         annotations:
           summary: "the disk of {{ $labels.instance }} takes more than half a second to make records durable"
+  - name: millrace-cluster
+    rules:
+      - alert: MillraceNoController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 1m
+        annotations:
+          summary: "the cluster has {{ $value }} controllers instead of one, so failed leaders may not be replaced: millrace cluster info shows which voters are missing"
+      - alert: MillraceNodeFenced
+        expr: sum by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $value }} nodes are down or cut off: millrace cluster info shows which"
+      - alert: MillraceUnderMinISR
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        annotations:
+          summary: "{{ $value }} partitions refuse acks=all: start the nodes that are down"
+      - alert: MillraceUnderReplicated
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 10m
+        annotations:
+          summary: "{{ $value }} partitions have replicas out of sync: millrace cluster info shows on which node"
+      - alert: MillraceISRFlaps
+        expr: increase(kafka_server_replicamanager_isrshrinks_total[5m]) > 0
+        for: 20m
+        annotations:
+          summary: "followers of {{ $labels.instance }} keep falling behind: check their disks and the network"
+      - alert: MillraceUncleanElection
+        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
+        annotations:
+          summary: "a replica that was out of sync became leader, so acknowledged records may be lost: see the log of {{ $labels.instance }}"
+      - alert: MillraceClockOff
+        expr: abs(millrace_clock_offset_seconds) > 30
+        for: 5m
+        annotations:
+          summary: "the clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off; beyond a minute the node deletes nothing by age"

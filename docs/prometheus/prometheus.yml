@@ -1,4 +1,4 @@
-# Scrapes one node on this machine. For several, list their --admin-listen addresses.
+# Scrapes one node on this machine. For a cluster, list every node's --admin-listen address in one job.
 global:
   scrape_interval: 15s
 rule_files:
