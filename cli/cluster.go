@@ -22,7 +22,7 @@ type clusterCommands struct{ app *app }
 
 func (k clusterCommands) root() *cobra.Command {
 	return parentCommand("cluster", "Describe, grow, shrink, upgrade and repair the cluster",
-		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize())
+		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.recover())
 }
 
 // connect connects, runs do and disconnects.

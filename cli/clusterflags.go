@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,7 +36,10 @@ func (n *clusterFlags) flags(c *cobra.Command) {
 // check rejects flags that would otherwise start something else than the operator meant.
 func (n *clusterFlags) check(c *cobra.Command) error {
 	given := c.Flags().Changed
+	_, _, malformed := net.SplitHostPort(n.listen)
 	switch {
+	case n.listen != "" && malformed != nil:
+		return usagef("--node-listen %q: write HOST:PORT, such as a.example:9190", n.listen)
 	case given("join") && strings.TrimSpace(n.join) == "":
 		// --join "$(millrace cluster invite)" after a failed invite must not found a new cluster.
 		return usagef("--join is empty: pass the invitation that millrace cluster invite prints")

@@ -126,9 +126,6 @@ func (r *retirement) follow(ctx context.Context, c *cobra.Command, ctl *clusterc
 	if n := s.Replication.UnderReplicated; n > 0 && r.how.Dead {
 		fmt.Fprintf(out, "%s a replica until a node can take it: add one with millrace cluster invite\n", plural(n, "partition lacks", "partitions lack"))
 	}
-	if n := s.Replication.Offline; n > 0 && r.how.AcceptLoss {
-		fmt.Fprintf(out, "%s no leader: see millrace cluster elect --help\n", plural(n, "partition has", "partitions have"))
-	}
 	return nil
 }
 

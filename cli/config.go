@@ -143,7 +143,7 @@ func unknownBroker(ctx context.Context, adm *kadm.Client, id int32, err error) e
 	if listed != nil || slices.Contains(brokers.NodeIDs(), id) {
 		return err
 	}
-	return fmt.Errorf("unknown broker %d (see millrace cluster info)", id)
+	return fmt.Errorf("unknown broker %d, or it is down (see millrace cluster info)", id)
 }
 
 // sourceName returns the display name of a config source.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,12 +102,10 @@ func (g *groupDetail) fetchLag(ctx context.Context, adm *kadm.Client, parts map[
 	if len(topics) == 0 {
 		return nil
 	}
-	starts, err := adm.ListStartOffsets(ctx, topics...)
-	if err != nil {
-		return err
-	}
-	ends, err := adm.ListEndOffsets(ctx, topics...)
-	if err != nil {
+	starts, startErr := adm.ListStartOffsets(ctx, topics...)
+	ends, endErr := adm.ListEndOffsets(ctx, topics...)
+	err := cmp.Or(startErr, endErr)
+	if err != nil && !partialFailure(err) {
 		return err
 	}
 	for _, topic := range topics {
@@ -115,6 +114,8 @@ func (g *groupDetail) fetchLag(ctx context.Context, adm *kadm.Client, parts map[
 			start, startOK := starts.Lookup(topic, p)
 			end, endOK := ends.Lookup(topic, p)
 			switch {
+			case err != nil && (!endOK || !startOK):
+				part.Error = firstShard(err).Error()
 			case !endOK || !startOK:
 				part.Error = "the topic or partition no longer exists"
 			case errors.Join(start.Err, end.Err) != nil:

@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -37,8 +38,10 @@ func (q *consent) expect(c *cobra.Command, prompt string, accepted ...string) er
 	}()
 	select {
 	case answer, ok := <-answers:
-		if !ok {
+		if echo, _ := c.InOrStdin().(io.Writer); !ok || !isTerminal(echo) {
 			fmt.Fprintln(c.ErrOrStderr())
+		}
+		if !ok {
 			return usagef("no answer, so nothing was changed: pass --yes to confirm without a terminal")
 		}
 		if slices.ContainsFunc(accepted, func(a string) bool { return strings.EqualFold(a, answer) }) {

@@ -51,6 +51,7 @@ the separator has no key.`,
 				return usagef("--tombstones needs --key-separator: a tombstone must have a key")
 			}
 			return a.withClient(c, &f.remote, func(ctx context.Context, cl *client.Client) error {
+				announceLeaderless(ctx, a.term.errors(), cl, args[0], f.partition)
 				n, err := f.produce(ctx, cl, args[0], a.stdin)
 				if err != nil {
 					return fmt.Errorf("%w (%s read)", err, plural(n, "line was", "lines were"))
@@ -222,6 +223,7 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 				}
 			}
 			return a.withClient(c, &f.remote, func(ctx context.Context, cl *client.Client) error {
+				announceLeaderless(ctx, a.term.errors(), cl, args[0], f.partition)
 				out := bufio.NewWriterSize(a.term, 64<<10)
 				err := f.consume(ctx, cl, args[0], out)
 				if errors.Is(err, context.Canceled) && ctx.Err() != nil {

@@ -71,15 +71,6 @@ func (a *app) announceWait(r *remote) (answered func()) {
 // waitNoticeDelay is how long a command waits silently for a broker.
 const waitNoticeDelay = 1500 * time.Millisecond
 
-// firstShard reduces the error of a sharded request to the first shard's if all shards failed.
-func firstShard(err error) error {
-	var shards *kadm.ShardErrors
-	if errors.As(err, &shards) && shards.AllFailed && len(shards.Errs) > 0 {
-		return fmt.Errorf("%s: %w", shards.Name, shards.Errs[0].Err)
-	}
-	return err
-}
-
 // parentCommand returns a command that only groups subcommands.
 func parentCommand(use, short string, children ...*cobra.Command) *cobra.Command {
 	var all []string

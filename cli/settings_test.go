@@ -15,7 +15,7 @@ func TestServerIsGivenSettingsByKafkasNames(t *testing.T) {
 		t.Errorf("a default is told as changed:\n%s", list.stdout)
 	}
 	millrace(t, "", "config", "set", "broker", "num.partitions=4", "-b", addr).want(t, 1, "set at startup (--config) (INVALID_REQUEST)")
-	millrace(t, "", "config", "list", "broker/2", "-b", addr).want(t, 1, "unknown broker 2 (see millrace cluster info")
+	millrace(t, "", "config", "list", "broker/2", "-b", addr).want(t, 1, "unknown broker 2, or it is down (see millrace cluster info")
 	millrace(t, "", "topic", "create", "orders", "-b", addr).want(t, 0)
 	millrace(t, "", "topic", "list", "-b", addr).want(t, 0, "orders           3")
 }

@@ -213,9 +213,6 @@ func (t *topicInfo) addOffsets(ctx context.Context, cl *client.Client) {
 
 // addReassignments adds the replicas that are moving, if the user may list them.
 func (t *topicInfo) addReassignments(ctx context.Context, ctl *clusterctl.Client) {
-	if !slices.ContainsFunc(t.Partitions, func(p partitionInfo) bool { return len(p.ISR) < len(p.Replicas) }) {
-		return // nothing is being copied; a needless request could be logged as denied
-	}
 	all, _ := ctl.Reassignments(ctx)
 	for _, r := range all {
 		if r.Topic == t.Name && r.Partition >= 0 && int(r.Partition) < len(t.Partitions) {

@@ -42,7 +42,7 @@ func (a *app) txnList() *cobra.Command {
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
-				listed, err := adm.ListTransactions(ctx, nil, states)
+				listed, err := listTxns(ctx, adm, states)
 				if err != nil {
 					return err
 				}
@@ -64,6 +64,10 @@ func (a *app) txnList() *cobra.Command {
 	outputFlag(c, &output)
 	c.Flags().StringSliceVarP(&states, "state", "s", nil, "list only entries in these states (Ongoing, Empty, ...)")
 	return c
+}
+
+func listTxns(ctx context.Context, adm *kadm.Client, states []string) (kadm.ListedTransactions, error) {
+	return fromAllBrokers(ctx, adm, func() (kadm.ListedTransactions, error) { return adm.ListTransactions(ctx, nil, states) })
 }
 
 // describeTxns describes the given transactional ids, skipping unknown ones.
@@ -229,7 +233,7 @@ func producers(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSet, ope
 	if err != nil {
 		return nil, err
 	}
-	listed, err := adm.ListTransactions(ctx, nil, nil)
+	listed, err := listTxns(ctx, adm, nil)
 	if err != nil {
 		return nil, err
 	}

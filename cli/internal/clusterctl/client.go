@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// readTimeout is how long one broker may take to describe something. A node that waits
-	// in vain for the others needs about half of it.
+	// readTimeout is how long one broker may take to describe something. A node whose
+	// peers do not answer needs about half of it.
 	readTimeout = 8 * time.Second
 	// changeTimeoutMs is how long the controller may take to confirm a change.
 	changeTimeoutMs = 15_000

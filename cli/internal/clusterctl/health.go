@@ -37,7 +37,17 @@ func Problems(s *clusterapi.Status) []string {
 	if r.UnderMinISR > 0 {
 		all = append(all, partitionsHave(r.UnderMinISR)+" too few in-sync replicas for acks=all")
 	}
+	if len(all) == 0 && lacksVoters(s) {
+		all = append(all, "the metadata quorum has not grown to its full size yet")
+	}
 	return all
+}
+
+// lacksVoters reports whether the quorum is still smaller than the nodes allow.
+func lacksVoters(s *clusterapi.Status) bool {
+	_, voters := countVoters(s)
+	staying := len(Targets(s))
+	return staying >= 3 && voters < 3 || staying >= 5 && voters < 5
 }
 
 // noController explains why a cluster accepts no changes.

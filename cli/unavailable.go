@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/log/client"
+)
+
+// failoverTimeout is how long a cluster can take to notice a lost machine and replace its leaders.
+const failoverTimeout = 10 * time.Second
+
+// fromAllBrokers runs list, which asks every broker, and repeats it while only some fail. The
+// metadata names a dead broker until it is fenced, and its successors then have to load.
+func fromAllBrokers[T any](ctx context.Context, adm *kadm.Client, list func() (T, error)) (T, error) {
+	for deadline := time.Now().Add(failoverTimeout); ; {
+		result, err := list()
+		shards, sharded := errors.AsType[*kadm.ShardErrors](err)
+		if !sharded || shards.AllFailed || time.Now().After(deadline) || clusterctl.Pause(ctx, 250*time.Millisecond) != nil {
+			return result, err
+		}
+		_, _ = adm.BrokerMetadata(ctx) // drops fenced brokers; list reports a failure
+	}
+}
+
+// firstShard reduces the error of a sharded request to the first shard's.
+func firstShard(err error) error {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	if !ok || len(shards.Errs) == 0 {
+		return err
+	}
+	switch first := shards.Errs[0]; {
+	case errors.Is(first.Err, kerr.LeaderNotAvailable):
+		return withMessage(first.Err, "a partition has no leader: millrace cluster info shows which")
+	case shards.AllFailed || first.Broker.NodeID < 0:
+		return fmt.Errorf("%s: %w", shards.Name, first.Err)
+	default:
+		return fmt.Errorf("%s at broker %d: %w (see millrace cluster info)", shards.Name, first.Broker.NodeID, first.Err)
+	}
+}
+
+// partialFailure reports whether err is about single brokers or partitions, so that the result
+// still has the others.
+func partialFailure(err error) bool {
+	_, sharded := errors.AsType[*kadm.ShardErrors](err)
+	return sharded
+}
+
+// announceLeaderless says why a command on a topic's partition (-1 for all) is going to wait.
+func announceLeaderless(ctx context.Context, w io.Writer, cl *client.Client, topic string, partition int32) {
+	t, err := cl.DescribeTopic(ctx, topic)
+	if err != nil {
+		return // the command will report it
+	}
+	var offline []client.TopicPartition
+	for i, p := range t.Partitions {
+		if p.Leader < 0 && (partition < 0 || partition == int32(i)) {
+			offline = append(offline, client.TopicPartition{Topic: topic, Partition: int32(i)})
+		}
+	}
+	if len(offline) > 0 {
+		fmt.Fprintf(w, "millrace: waiting for a leader of %s (see millrace cluster info)\n", someOf(offline))
+	}
+}
