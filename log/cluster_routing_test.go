@@ -1,9 +1,11 @@
 package log
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -35,6 +37,12 @@ func keyLedBy(c *testCluster, topic, prefix string, node int32) (key string) {
 
 // spreadLeaders has the nodes take over the partitions that prefer them without delay.
 func spreadLeaders(o *Options) { o.Cluster.timing.LeaderReturn = 50 * time.Millisecond }
+
+func awaitPreferredLeaders(c *testCluster) {
+	c.awaitPartitions("preferred leaders", func(_ *meta.Topic, p *meta.Partition) bool {
+		return p.Target == nil && p.Leader == p.Replicas[0].NodeID
+	})
+}
 
 // createLedBy creates a topic of one partition on the given nodes, through the last of them.
 func createLedBy(c *testCluster, topic string, replicas ...int32) [16]byte {
@@ -92,11 +100,47 @@ func TestAnyNodeServesTheCluster(t *testing.T) {
 		o.Authorize, o.SuperUsers = true, []string{"User:ANONYMOUS"}
 		o.Cluster.timing.SessionTimeout = time.Minute // no node fails here
 	})
+	awaitPreferredLeaders(c)
 	checkNewTopicsWorkAtOnce(t, c)
 	checkSessionsReachAllNodes(t, c)
 	checkOffsetsFollowDeletions(t, c)
 	checkLateMarkers(t, c, 1)
 	checkLateMarkers(t, c, 2)
+	checkMarkersPassADeadNode(t, c)
+}
+
+// Node 3 is silent, and more transactions wait for it than there are requests in flight.
+func checkMarkersPassADeadNode(t *testing.T, c *testCluster) {
+	createLedBy(c, "dead", 3)
+	createLedBy(c, "alive", 2)
+	if err := c.node(1).view.Refresh(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	c.Isolate(3)
+	markers := route.NewMarkers(c.node(1).gate)
+	write := func(ctx context.Context, producer int64, topic string) error {
+		return markers.WriteMarkers(ctx, txn.Markers{ProducerID: 1<<40 + producer, Stamp: txn.Stamp{End: 1}, Partitions: []txn.TopicPartition{{Topic: topic}}})[0]
+	}
+	var alive sync.WaitGroup
+	for producer := range int64(40) {
+		inBackground(t, func(ctx context.Context) {
+			for ctx.Err() == nil {
+				if err := write(ctx, producer, "dead"); err == nil || errors.Is(err, coord.ErrNoPartition) {
+					t.Errorf("a marker for a silent node counts as written: %v", err)
+					return
+				}
+			}
+		})
+		alive.Go(func() {
+			if err := write(within(t), producer, "alive"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	alive.Wait()
+	if p, err := c.node(2).replicas.PartitionByName("alive", 0); err != nil || p.HighWatermark() != 40 {
+		t.Errorf("node 2 lacks markers: %v", err)
+	}
 }
 
 func checkNewTopicsWorkAtOnce(t *testing.T, c *testCluster) {
@@ -284,25 +328,29 @@ func (f *fetchedFrom) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, 
 
 func TestConsumersReadInTheirRack(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(o *Options) { o.Cluster.Rack = fmt.Sprint("rack", o.NodeID) })
+	c := newCluster(t, 3, func(o *Options) {
+		o.Cluster.Rack = fmt.Sprint("rack", o.NodeID)
+		o.Cluster.timing.LeaderReturn = time.Hour // an election would rescue a stranded consumer
+	})
 	createLedBy(c, "t", 2, 1, 3)
 	var from fetchedFrom
 	producer, consumer := c.client(), c.client(kgo.ConsumeTopics("t"), kgo.Rack("rack3"), kgo.WithHooks(&from))
 	sent := 0
-	readsFrom := func(nodes ...int32) {
-		c.await(fmt.Sprint("a read from one of ", nodes), func() bool {
+	readsFrom := func(node int32) {
+		c.await(fmt.Sprint("a read from node ", node), func() bool {
 			sent++
 			produce(t, producer, "t", fmt.Sprint(sent))
 			if got := values(consume(t, consumer, 1)); got[0] != fmt.Sprint(sent) {
 				t.Fatalf("consumed %q, want %d", got, sent)
 			}
-			return slices.Contains(nodes, from.Load())
+			return from.Load() == node
 		})
 	}
 	readsFrom(3)
 	c.kill(2)
 	readsFrom(3)
 
+	c.awaitInSync()
 	w := dial(t, c.addr(1))
 	m := ask[*kmsg.MetadataResponse](w, 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}})
 	if p := m.Topics[0].Partitions[0]; len(m.Brokers) != 2 || *m.Brokers[1].Rack != "rack3" || m.ControllerID != 1 || !slices.Equal(p.OfflineReplicas, []int32{2}) {
@@ -316,7 +364,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	c.start(2)
 	c.awaitInSync()
 	c.kill(3)
-	readsFrom(1, 2)
+	readsFrom(1)
 }
 
 // A producer's first batch is refused for a moment, and its second is already on the way.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,7 +39,7 @@ func init() {
 		deviations: []string{
 			"There are at most 1000 fetch sessions (KIP-227), with 100 000 partitions together. A session unused for two minutes can be evicted; otherwise a new client gets session id 0 and sends full requests.",
 			"One answer has at most 16 MiB of records (one batch larger than that is sent), and a long poll lasts a minute at most.",
-			"A consumer that names its rack is always pointed to an in-sync replica there; Kafka needs `replica.selector.class`. A follower serves only such consumers, and answers NOT_LEADER_OR_FOLLOWER for an offset that it lacks.",
+			"A consumer that names its rack is always pointed to an in-sync replica there; Kafka needs `replica.selector.class`. A follower serves only such consumers, and only while it is in sync. When it leaves the ISR the leader epoch rises, so that they return to the leader.",
 			"Fetches in a follower's name are refused with CLUSTER_AUTHORIZATION_FAILED.",
 			"A node that is cut off from the controller and from an in-sync replica serves its committed records. At their end, half of its responses are NOT_LEADER_OR_FOLLOWER, so that consumers look for a new leader.",
 		},
@@ -89,12 +90,13 @@ type fetchState struct {
 
 // fetchPart is one partition of a Fetch.
 type fetchPart struct {
-	req    *kmsg.FetchRequestTopicPartition
-	resp   *kmsg.FetchResponseTopicPartition
-	topic  *meta.Topic
-	source *replica.View // nil if there is nothing to read
-	next   int64         // the next offset to read
-	full   bool          // the next batch does not fit
+	req      *kmsg.FetchRequestTopicPartition
+	resp     *kmsg.FetchResponseTopicPartition
+	topic    *meta.Topic
+	source   *replica.View // nil if there is nothing to read
+	follower bool          // source is not the leader
+	next     int64         // the next offset to read
+	full     bool          // the next batch does not fit
 }
 
 func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
@@ -189,6 +191,9 @@ func (f *fetchState) fail(part *fetchPart, err error) {
 	f.bytes -= len(r.RecordBatches)
 	*r = newFetchResponsePartition(r.Partition)
 	r.ErrorCode, _ = errorCode(err)
+	if part.follower && r.ErrorCode == kerr.OffsetOutOfRange.Code { // the consumer's next step depends on the side
+		r.HighWatermark, r.LogStartOffset = part.source.HighWatermark(), part.source.LogStart()
+	}
 	part.source = nil
 	f.complete = true
 }
@@ -201,7 +206,7 @@ func (f *fetchState) judgesRange(part *fetchPart) bool {
 	}
 	current := refreshForUnknown(f.c) || f.c.opts.View.CutOff()
 	p := f.c.image().Partition(part.topic.ID, part.req.Partition)
-	return current && p != nil && p.Leader == f.c.opts.NodeID && p.LeaderEpoch == part.source.LeaderEpoch() && !f.c.opts.View.InDoubt(p)
+	return current && p != nil && slices.Contains(p.ISR, f.c.opts.NodeID) && p.LeaderEpoch == part.source.LeaderEpoch() && !f.c.opts.View.InDoubt(p)
 }
 
 // finish counts the fetched records and adds leader hints.

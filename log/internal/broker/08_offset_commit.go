@@ -25,6 +25,7 @@ func init() {
 			{9, "members of the consumer protocol, with their epoch (KIP-848)"},
 			{10, "topic ids instead of names"},
 		},
+		deviations: []string{"From feature level 2 on, a commit with its own retention time is stored as value version 4, with the topic id and the expiry time in tagged field 10000. Kafka writes version 1, without the id."},
 	}, offsetCommit)
 }
 

@@ -3,8 +3,8 @@ package broker
 import "github.com/millrace/millrace/log/internal/replica"
 
 // Reads from the nearest replica (KIP-392). A consumer that names its rack asks the leader,
-// which points it to an in-sync follower there. A follower that cannot serve it, for whatever
-// reason, answers NOT_LEADER_OR_FOLLOWER, and the consumer returns to the leader.
+// which points it to an in-sync follower there. A follower that has left the ISR answers
+// NOT_LEADER_OR_FOLLOWER, and the consumer returns to the leader.
 
 // nearestReplica returns the follower that should serve a consumer in rack, or -1 for the leader.
 func nearestReplica(c *call, p *replica.Partition, rack string, offset int64) int32 {
@@ -13,7 +13,7 @@ func nearestReplica(c *call, p *replica.Partition, rack string, offset int64) in
 	}
 	im := c.image()
 	state := im.Partition(p.TopicID(), p.Index())
-	if self := im.Broker(c.opts.NodeID); state == nil || self == nil || self.Rack == rack || offset < p.LogStart() {
+	if self := im.Broker(c.opts.NodeID); state == nil || self == nil || self.Rack == rack || offset < p.LogStart() || im.Topic(state.Topic).Internal {
 		return -1
 	}
 	for _, r := range state.Replicas { // their order differs by partition, which spreads the load
@@ -34,7 +34,7 @@ func (f *fetchState) openFollower(part *fetchPart, epoch int32) bool {
 		return false
 	}
 	v, err := f.c.opts.Replicas.Follower(part.topic.ID, part.req.Partition)
-	if err != nil || checkEpoch(epoch, v.LeaderEpoch()) != nil || part.next < v.LogStart() || part.next > v.LogEnd() {
+	if err != nil || checkEpoch(epoch, v.LeaderEpoch()) != nil {
 		return false
 	}
 	if last := part.req.LastFetchedEpoch; f.req.Version >= 12 && last >= 0 {
@@ -42,6 +42,6 @@ func (f *fetchState) openFollower(part *fetchPart, epoch int32) bool {
 			return false // only the leader can tell that the consumer has diverged
 		}
 	}
-	part.source = v
+	part.source, part.follower = v, true
 	return true
 }

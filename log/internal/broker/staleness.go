@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/meta"
-	"github.com/millrace/millrace/log/internal/route"
+	"github.com/millrace/millrace/log/internal/server"
 )
 
 // A node's metadata lags the controller's, usually by milliseconds and without bound once
@@ -52,7 +52,7 @@ func checkStaleness(ctx context.Context, c *call) error {
 	key := kmsg.Key(c.key)
 	locates := key == kmsg.Metadata || key == kmsg.FindCoordinator
 	if locates && c.opts.View.CutOff() && !c.InProcess && time.Since(c.Connected) > newConnection {
-		return route.ErrCutOff
+		return server.ErrClosed // not worth a log line per client
 	}
 	if describing[key] {
 		refresh(ctx, c, describeWait)

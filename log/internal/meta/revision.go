@@ -55,7 +55,7 @@ func revise(im *Image, t *Topic, p *Partition, edit func(*revision)) *Partition 
 	case p.Leader != -1:
 		r.LastKnownLeader = p.Leader
 	}
-	if r.restart || r.Leader != p.Leader {
+	if r.restart || r.Leader != p.Leader || r.strandsConsumers(p) {
 		r.LeaderEpoch++
 	} else if !r.touch && r.sameMembers(p) {
 		return nil
@@ -63,6 +63,19 @@ func revise(im *Image, t *Topic, p *Partition, edit func(*revision)) *Partition 
 	next := r.Partition
 	next.Epoch++
 	return &next
+}
+
+// strandsConsumers reports whether the partition goes on without a follower that may serve its
+// rack's consumers (KIP-392). Only a new leader epoch brings franz-go's back to the leader.
+func (r *revision) strandsConsumers(old *Partition) bool {
+	leader := r.image.Broker(r.Leader)
+	if leader == nil || r.topic.Internal {
+		return false
+	}
+	return slices.ContainsFunc(old.ISR, func(node int32) bool {
+		b := r.image.Broker(node)
+		return b != nil && b.Rack != "" && b.Rack != leader.Rack && !slices.Contains(r.ISR, node)
+	}) && len(r.ISR) >= r.topic.MinInSync(&r.Partition)
 }
 
 // reviseReplicasOf appends to records the changes of all partitions that have, or wait for, a

@@ -95,3 +95,15 @@ func TestEnqueueKeepsOrder(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestAChainEndsAtItsFirstRefusal(t *testing.T) {
+	p := startNode(t, vfstest.NewMem()).newTopic(t, "a")
+	chained := allAcks
+	chained.Chain = new(Chain)
+	for i, b := range [][]byte{batch("x"), nil, batch("y")} {
+		if _, err := p.Append(t.Context(), b, chained); (err == nil) != (i == 0) || p.LogEnd() != 1 {
+			t.Errorf("append %d: %v, the log ends at %d", i, err, p.LogEnd())
+		}
+	}
+	mustAppend(t, p, batch("z"))
+}
