@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
@@ -19,13 +20,14 @@ const (
 // endpoint is an address of a node and what a client has to know to be let in.
 type endpoint struct {
 	broker    string
+	nodes     int    // of the cluster, and so the replication factor
 	mechanism string // of SASL, over TLS; "" is plaintext for everybody
 	ca        string // the file with the authority of the node's certificate
 }
 
 // plain is a new node without encryption and authentication.
 func plain(t *testing.T) endpoint {
-	return endpoint{broker: startServer(t, []string{"plaintext"}).addr(0)}
+	return endpoint{broker: startServer(t, []string{"plaintext"}).addr(0), nodes: 1}
 }
 
 // secure is a new node with a listener for TLS, authentication and authorization. The
@@ -34,7 +36,7 @@ func secure(t *testing.T, mechanism string) endpoint {
 	certs := certificates(t)
 	s := startServer(t, []string{"sasl_ssl"}, append(firstUser(t), "--authorize",
 		"--tls-cert", filepath.Join(certs, "server.pem"), "--tls-key", filepath.Join(certs, "server.key"))...)
-	return endpoint{broker: s.addr(0), mechanism: mechanism, ca: filepath.Join(certs, "ca.pem")}
+	return endpoint{broker: s.addr(0), nodes: 1, mechanism: mechanism, ca: filepath.Join(certs, "ca.pem")}
 }
 
 // certificates is a folder with what `millrace cert init` makes.
@@ -62,7 +64,9 @@ func firstUser(t *testing.T) []string {
 }
 
 // overEach runs a scenario against a new node for each way of connecting, both at once: clients mostly wait.
+// On request it also runs against a cluster.
 func overEach(t *testing.T, scenario func(*testing.T, endpoint)) {
+	overCluster(t, scenario)
 	t.Run("plain", func(t *testing.T) {
 		t.Parallel()
 		scenario(t, plain(t))
@@ -75,10 +79,11 @@ func overEach(t *testing.T, scenario func(*testing.T, endpoint)) {
 
 // env are the variables from which the programs take the endpoint.
 func (e endpoint) env() []string {
+	env := []string{"BROKER=" + e.broker, "NODES=" + strconv.Itoa(e.nodes)}
 	if e.mechanism == "" {
-		return []string{"BROKER=" + e.broker}
+		return env
 	}
-	return []string{"BROKER=" + e.broker, "SASL_MECHANISM=" + e.mechanism, "SSL_CA=" + e.ca, "SASL_USER=" + user, "SASL_PASSWORD=" + password}
+	return append(env, "SASL_MECHANISM="+e.mechanism, "SSL_CA="+e.ca, "SASL_USER="+user, "SASL_PASSWORD="+password)
 }
 
 // roots trust the authority of the node's certificate.

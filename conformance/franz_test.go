@@ -71,10 +71,10 @@ func (s *franz) clientOf(t *testing.T, user, password string, opts ...kgo.Opt) *
 
 func (s *franz) topics(t *testing.T, ctx context.Context) {
 	retention := "3600000"
-	if _, err := s.adm.CreateTopic(ctx, 3, 1, map[string]*string{"retention.ms": &retention}, s.topic); err != nil {
+	if _, err := s.adm.CreateTopic(ctx, 3, -1, map[string]*string{"retention.ms": &retention}, s.topic); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.adm.CreateTopic(ctx, 3, 1, nil, s.topic); !errors.Is(err, kerr.TopicAlreadyExists) {
+	if _, err := s.adm.CreateTopic(ctx, 3, -1, nil, s.topic); !errors.Is(err, kerr.TopicAlreadyExists) {
 		t.Errorf("created again: %v", err)
 	}
 	if r, err := s.adm.CreatePartitions(ctx, 1, s.topic); err != nil || r.Error() != nil {

@@ -36,5 +36,7 @@ func TestJavaScenario(t *testing.T) {
 // members, repartition topics that are purged, changelogs that are read back.
 func TestKafkaStreamsCountsWordsExactlyOnce(t *testing.T) {
 	dir, java := installJava(t)
-	runSteps(t, plain(t), dir, "java", append(java, "WordCount")...)
+	count := func(t *testing.T, at endpoint) { runSteps(t, at, dir, "java", append(java, "WordCount")...) }
+	t.Run("plain", func(t *testing.T) { count(t, plain(t)) })
+	overCluster(t, count)
 }

@@ -64,7 +64,7 @@ func (s *kafkaGo) dialer(t *testing.T) *kafka.Dialer {
 
 func (s *kafkaGo) topics(t *testing.T, ctx context.Context) {
 	create := &kafka.CreateTopicsRequest{Topics: []kafka.TopicConfig{{
-		Topic: s.topic, NumPartitions: 3, ReplicationFactor: 1, ConfigEntries: []kafka.ConfigEntry{{ConfigName: "retention.ms", ConfigValue: "3600000"}},
+		Topic: s.topic, NumPartitions: 3, ReplicationFactor: s.at.nodes, ConfigEntries: []kafka.ConfigEntry{{ConfigName: "retention.ms", ConfigValue: "3600000"}},
 	}}}
 	if r, err := s.client.CreateTopics(ctx, create); err != nil || r.Errors[s.topic] != nil {
 		t.Fatal(err, r)
@@ -215,7 +215,7 @@ func (s *kafkaGo) oneConnection(t *testing.T, ctx context.Context) {
 		t.Errorf("read %q at %d, %v", m.Value, m.Offset, err)
 	}
 	controller, err := conn.Controller()
-	if err != nil || net.JoinHostPort(controller.Host, fmt.Sprint(controller.Port)) != s.at.broker {
+	if err != nil || s.at.nodes == 1 && net.JoinHostPort(controller.Host, fmt.Sprint(controller.Port)) != s.at.broker {
 		t.Errorf("the controller is %+v, %v", controller, err)
 	}
 }

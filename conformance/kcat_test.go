@@ -134,3 +134,18 @@ func TestKcatOverTLS(t *testing.T) {
 		t.Errorf("with a wrong password: %v\n%s", err, out)
 	}
 }
+
+func TestKcatThroughFailover(t *testing.T) {
+	install.Need(t, "kcat")
+	overCluster(t, func(t *testing.T, at endpoint) {
+		var want strings.Builder
+		for round := range 20 {
+			lines := strings.Repeat(fmt.Sprintln("round", round), 100)
+			want.WriteString(lines)
+			kcat(t, at.broker, lines, "-P", "-t", "kcat-failover", "-X", "enable.idempotence=true")
+		}
+		if got := kcat(t, at.broker, "", "-C", "-t", "kcat-failover", "-e", "-o", "beginning"); got != want.String() {
+			t.Errorf("read %d bytes, wrote %d", len(got), want.Len())
+		}
+	})
+}

@@ -108,7 +108,7 @@ func runKgo(t *testing.T, broker string, records int, timeout time.Duration, all
 		args = append(args, "-run", *kgoRun)
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, kgoPackage)...)
-	cmd.Env = append(append(os.Environ(), env...), "KGO_SEEDS="+broker, "KGO_TEST_RF=1", "KGO_TEST_RECORDS="+strconv.Itoa(records))
+	cmd.Env = append(append(os.Environ(), "KGO_SEEDS="+broker, "KGO_TEST_RF=1", "KGO_TEST_RECORDS="+strconv.Itoa(records)), env...)
 	start := time.Now()
 	runSuite(t, cmd, allowList)
 	t.Logf("kgo's suite took %s", time.Since(start).Round(time.Second))

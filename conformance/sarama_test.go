@@ -74,7 +74,7 @@ func (l *saramaLogin) Begin(user, password, authorization string) error {
 
 func (s *saramaScenario) topics(t *testing.T) {
 	retention := "3600000"
-	detail := &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: 1, ConfigEntries: map[string]*string{"retention.ms": &retention}}
+	detail := &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: int16(s.at.nodes), ConfigEntries: map[string]*string{"retention.ms": &retention}}
 	if err := s.adm.CreateTopic(s.topic, detail, false); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,8 @@ func (s *saramaScenario) topics(t *testing.T) {
 	if err != nil || len(entries) != 1 || entries[0].Value != retention || entries[0].Source != sarama.SourceTopic {
 		t.Errorf("configs %+v, %v", entries, err)
 	}
-	if brokers, controller, err := s.adm.DescribeCluster(); err != nil || len(brokers) != 1 || controller != brokers[0].ID() {
+	if brokers, controller, err := s.adm.DescribeCluster(); err != nil || len(brokers) != s.at.nodes ||
+		!slices.ContainsFunc(brokers, func(b *sarama.Broker) bool { return b.ID() == controller }) {
 		t.Errorf("cluster %v, controller %d, %v", brokers, controller, err)
 	}
 	if dirs, err := s.adm.DescribeLogDirs([]int32{1}); err != nil || len(dirs[1]) != 1 || len(dirs[1][0].Topics) == 0 {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 )
 
@@ -15,18 +16,23 @@ var Millrace = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	built = dir
+	return Build(dir)
+})
+
+// Build builds the millrace program into dir, with flags for `go build`, and returns its path.
+func Build(dir string, flags ...string) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(dir, "millrace")
-	build := exec.Command("go", "build", "-o", path, "./cmd/millrace")
+	build := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{"./cmd/millrace"})...)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build millrace: %w\n%s", err, out)
 	}
 	return path, nil
-})
+}
 
 // built is the folder of the program; "" before it is built.
 var built string

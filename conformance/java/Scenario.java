@@ -19,6 +19,7 @@ import org.apache.kafka.common.serialization.*;
 /** The Java client does what applications do with it. One line per step on standard output. */
 public final class Scenario {
     private static final String TOPIC = "java-scenario";
+    private static final int NODES = Integer.parseInt(System.getenv("NODES"));
     private static final List<String> CODECS = List.of("none", "gzip", "snappy", "lz4", "zstd");
     private static final int PER_CODEC = 200;
     private static final long THEN = System.currentTimeMillis() - 60_000; // the first record's timestamp
@@ -49,7 +50,7 @@ public final class Scenario {
     // --- admin
 
     private void topics() throws Exception {
-        NewTopic t = new NewTopic(TOPIC, Optional.of(3), Optional.of((short) 1)).configs(Map.of("retention.ms", "3600000"));
+        NewTopic t = new NewTopic(TOPIC, Optional.of(3), Optional.of((short) NODES)).configs(Map.of("retention.ms", "3600000"));
         CreateTopicsResult created = admin.createTopics(List.of(t));
         created.all().get();
         Steps.equal(3, created.numPartitions(TOPIC).get(), "the number of partitions");
@@ -57,7 +58,7 @@ public final class Scenario {
         Steps.fails(InvalidTopicException.class,
             () -> admin.createTopics(List.of(new NewTopic("not a name", 1, (short) 1))).all().get());
         Steps.fails(InvalidReplicationFactorException.class,
-            () -> admin.createTopics(List.of(new NewTopic("three", 1, (short) 3))).all().get());
+            () -> admin.createTopics(List.of(new NewTopic("too-many", 1, (short) (NODES + 1)))).all().get());
         Steps.check(admin.listTopics().names().get().contains(TOPIC), "the topic is not listed");
         admin.createPartitions(Map.of(TOPIC, NewPartitions.increaseTo(4))).all().get();
         TopicDescription d = admin.describeTopics(List.of(TOPIC)).allTopicNames().get().get(TOPIC);
@@ -86,18 +87,18 @@ public final class Scenario {
 
     private void cluster() throws Exception {
         DescribeClusterResult c = admin.describeCluster();
-        Steps.equal(1, c.nodes().get().size(), "the number of brokers");
-        Steps.equal(c.nodes().get().iterator().next().id(), c.controller().get().id(), "the controller");
+        Steps.equal(NODES, c.nodes().get().size(), "the number of brokers");
+        Steps.check(c.nodes().get().contains(c.controller().get()), "the controller is not a broker");
         Steps.check(!c.clusterId().get().isEmpty(), "the cluster has no id");
         FeatureMetadata f = admin.describeFeatures().featureMetadata().get();
         Steps.equal((short) 2, f.finalizedFeatures().get("transaction.version").maxVersionLevel(), "transaction.version");
         QuorumInfo q = admin.describeMetadataQuorum().quorumInfo().get();
-        Steps.equal(q.leaderId(), c.controller().get().id(), "the quorum's leader");
+        Steps.check(c.nodes().get().stream().anyMatch(n -> n.id() == q.leaderId()), "the quorum's leader is not a broker");
         Map<Integer, Map<String, LogDirDescription>> dirs = admin.describeLogDirs(List.of(q.leaderId())).allDescriptions().get();
         long replicas = dirs.values().stream().flatMap(d -> d.values().stream())
             .flatMap(d -> d.replicaInfos().keySet().stream()).filter(p -> p.topic().equals(TOPIC)).count();
         Steps.equal(4L, replicas, "the number of replicas in the log directories");
-        Steps.check(admin.listPartitionReassignments().reassignments().get().isEmpty(), "partitions move on a single broker");
+        Steps.check(admin.listPartitionReassignments().reassignments().get().isEmpty(), "partitions move unasked");
     }
 
     private void groups() throws Exception {

@@ -49,7 +49,7 @@ async function administrate(admin) {
   const { topics: [described] } = await admin.fetchTopicMetadata({ topics: [topic] });
   assert.equal(described.partitions.length, 3);
   const cluster = await admin.describeCluster();
-  assert.equal(cluster.brokers.length, 1);
+  assert.equal(cluster.brokers.length, Number(process.env.NODES));
   assert.ok(cluster.clusterId.length > 0);
   step('admin: create, list, describe');
 

@@ -51,7 +51,7 @@ def fails(code, call):
 
 
 def topics():
-    new = NewTopic(TOPIC, num_partitions=3, replication_factor=1, config={"retention.ms": "3600000"})
+    new = NewTopic(TOPIC, num_partitions=3, replication_factor=int(os.environ["NODES"]), config={"retention.ms": "3600000"})
     done(admin.create_topics([new]))
     fails(KafkaError.TOPIC_ALREADY_EXISTS, lambda: done(admin.create_topics([new])))
     fails(KafkaError.TOPIC_EXCEPTION, lambda: done(admin.create_topics([NewTopic("not a name", num_partitions=1)])))
@@ -60,7 +60,7 @@ def topics():
     assert len(described.partitions) == 4, described.partitions
     assert TOPIC in admin.list_topics(timeout=PATIENCE).topics
     cluster = admin.describe_cluster().result(PATIENCE)
-    assert len(cluster.nodes) == 1 and cluster.cluster_id, cluster
+    assert len(cluster.nodes) == int(os.environ["NODES"]) and cluster.cluster_id, cluster
 
 
 def configs():

@@ -33,15 +33,15 @@ async function collect(groupId, n, options = {}) {
 }
 
 async function administrate(admin) {
-  const [created] = await admin.createTopics({ topics: [topic], partitions: 3, replicas: 1, configs: [{ name: 'retention.ms', value: '3600000' }] });
+  const [created] = await admin.createTopics({ topics: [topic], partitions: 3, replicas: Number(process.env.NODES), configs: [{ name: 'retention.ms', value: '3600000' }] });
   assert.equal(created.partitions, 3);
   assert.equal(created.configuration['retention.ms'], '3600000');
-  await assert.rejects(admin.createTopics({ topics: [topic], partitions: 3, replicas: 1 }), 'a topic is created twice');
+  await assert.rejects(admin.createTopics({ topics: [topic], partitions: 3, replicas: Number(process.env.NODES) }), 'a topic is created twice');
   assert.ok((await admin.listTopics()).includes(topic));
   await admin.createPartitions({ topics: [{ name: topic, count: 4, assignments: null }] });
   const metadata = await admin.metadata({ topics: [topic], forceUpdate: true });
   assert.equal(metadata.topics.get(topic).partitionsCount, 4);
-  assert.equal(metadata.brokers.size, 1);
+  assert.equal(metadata.brokers.size, Number(process.env.NODES));
   step('admin: create, list, more partitions');
 }
 

@@ -34,6 +34,7 @@ const faultsOfAKind = 5
 //	skipped      a group's offset is behind a record that none of its members got
 //	outputs      of an input whose offset was committed there is not exactly each output
 //	topic        a topic that was deleted is there, or one that was made is not
+//	leaders      two nodes led a partition in one leader epoch
 //	alarm        a client says that data was lost
 func check(h *history) *verdict {
 	c := &checker{h: h, v: &verdict{more: map[string]int{}, counts: map[string]int{}},
@@ -73,6 +74,7 @@ type logFacts struct {
 	scans   []*event
 	polls   []*event
 	deletes []*event
+	leaders []*event
 
 	byOffset map[int64]seen      // of all readers
 	at       map[int64]*appended // acknowledged
@@ -148,6 +150,8 @@ func (c *checker) gather() {
 			}
 		case e.Alarm != "":
 			c.faultf("alarm", "%s at %v: %s", e.Who, e.End, e.Alarm)
+		case e.Led != nil:
+			c.led(c.log(e.Led.In), e)
 		case e.Killed:
 			c.v.counts["kills"]++
 		}

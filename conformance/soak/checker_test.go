@@ -26,6 +26,37 @@ func TestChecker(t *testing.T) {
 	}
 }
 
+// A change of leaders excuses a deposed leader's old offsets and an unacknowledged log start, and nothing else.
+func TestCheckerAcrossLeaders(t *testing.T) {
+	leads := func(node, epoch int32) event { return event{Led: &led{logP, node, epoch}} }
+	answers := func(epoch int32, start, high int64) event {
+		return event{Scan: &scanned{In: logP, Marks: []marks{{Start: start, High: high, LSO: -1, Epoch: epoch}}}}
+	}
+	for name, c := range map[string]struct {
+		fault  string
+		events []event
+	}{
+		"a deposed leader is behind":           {"", []event{leads(2, 1), answers(1, 0, 9), answers(0, 0, 5)}},
+		"a deposed leader goes back":           {"backwards", []event{leads(2, 1), answers(0, 0, 9), answers(0, 0, 5)}},
+		"a new leader is behind":               {"backwards", []event{answers(0, 0, 9), leads(2, 1), answers(1, 0, 5), leads(3, 2)}},
+		"a deposed leader is ahead":            {"backwards", []event{leads(2, 1), answers(0, 0, 9), answers(1, 0, 5)}},
+		"an unacknowledged deletion is undone": {"", []event{{Delete: &deleted{logP, 4, -1}}, answers(0, 4, 9), leads(2, 1), answers(1, 0, 9)}},
+		"an acknowledged deletion is undone":   {"backwards", []event{{Delete: &deleted{logP, 4, 4}}, leads(2, 1), answers(1, 0, 9)}},
+		"an epoch has two leaders":             {"leaders", []event{leads(2, 1), leads(3, 1)}},
+	} {
+		w := &teller{h: newHistory(1, "always")}
+		for _, e := range c.events {
+			if e := w.tell("somebody", e); e.Scan != nil {
+				e.Scan.Marks[0].Begin, e.Scan.Marks[0].End = e.Begin, e.End
+			}
+		}
+		faults := strings.Join(check(w.h).Faults, "\n")
+		if kind, _, _ := strings.Cut(faults, ":"); kind != c.fault {
+			t.Errorf("%s: found %q, want %q", name, faults, c.fault)
+		}
+	}
+}
+
 // A history that was saved is the same when it is read.
 func TestHistoryIsKept(t *testing.T) {
 	h := goodHistory()
@@ -86,7 +117,7 @@ func (w *teller) look(p partition, from int64, without ...string) (all []seen) {
 
 func (w *teller) scans(p partition, final, readCommitted bool, start, end int64, without ...string) {
 	w.tell("scanner", event{Scan: &scanned{In: p, Committed: readCommitted, Final: final, Covered: []span{{start, end}}, Seen: w.look(p, start, without...),
-		Marks: []marks{{w.at, w.at, start, end, end}}}})
+		Marks: []marks{{w.at, w.at, start, end, end, 0}}}})
 }
 
 // goodHistory has a bit of everything.

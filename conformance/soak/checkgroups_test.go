@@ -32,14 +32,14 @@ func (c *checker) groupOffsets() {
 			for _, e := range g.commits[p] {
 				tried[e.Commit.Offset] = true
 				if e.Commit.OK {
-					marks = append(marks, mark{e.Begin, e.End, e.Commit.Offset, e.Who, true})
+					marks = append(marks, mark{begin: e.Begin, end: e.End, at: e.Commit.Offset, who: e.Who, bound: true})
 				}
 			}
 			for _, e := range found {
 				if len(tried) > 0 && e.Committed.Offset >= 0 && !tried[e.Committed.Offset] {
 					c.faultf("invented", "group %s has %d of %v at %v, which nobody committed", name, e.Committed.Offset, p, e.End)
 				}
-				marks = append(marks, mark{e.Begin, e.End, e.Committed.Offset, e.Who, false})
+				marks = append(marks, mark{begin: e.Begin, end: e.End, at: e.Committed.Offset, who: e.Who})
 			}
 			rising(marks, func(low, before mark) {
 				c.faultf("backwards", "group %s was at %d of %v for %s at %v, and had been at %d for %s at %v", name, low.at, p, low.who, low.begin, before.at, before.who, before.end)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,9 @@ import (
 type run struct {
 	h    *history
 	seed uint64
-	addr string
+	// connect are the options that lead a client to the node or the cluster.
+	connect []kgo.Opt
+	leaders *leaders // nil for a single node
 	// ctx ends when the clients should, and hurry some time after, when those that
 	// have not must have their requests cut off.
 	ctx, hurry context.Context
@@ -62,12 +65,25 @@ func (a *actor) pause(d time.Duration) {
 	}
 }
 
+// retry repeats a request for as long as a node is unreachable or the error is retriable. An error that
+// matches done counts as success: an earlier attempt took effect.
+func (r *run) retry(done error, request func() error) error {
+	for {
+		err := request()
+		if err == nil || errors.Is(err, done) {
+			return nil
+		}
+		if code, ok := errors.AsType[*kerr.Error](err); ok && !code.Retriable || r.leaders == nil || r.hurry.Err() != nil {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
 // patient are the options of a client that outlives its node many times.
 func (r *run) patient(opts ...kgo.Opt) []kgo.Opt {
-	return append([]kgo.Opt{
-		kgo.SeedBrokers(r.addr),
+	return slices.Concat([]kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.Dialer(dial),
 		kgo.AlwaysRetryEOF(),
 		kgo.RequestRetries(1 << 20),
 		kgo.RetryTimeout(2 * time.Minute),
@@ -76,7 +92,7 @@ func (r *run) patient(opts ...kgo.Opt) []kgo.Opt {
 		kgo.UnknownTopicRetries(-1),
 		kgo.DisableClientMetrics(),
 		kgo.FetchMaxWait(300 * time.Millisecond),
-	}, opts...)
+	}, r.connect, opts)
 }
 
 // dial waits for a node that is down: franz-go gives many requests up when their

@@ -56,6 +56,10 @@ func churner(name string, partitions int32) func(*actor) {
 	return func(a *actor) {
 		for n := 1; !a.over(); n++ {
 			incarnation := fmt.Sprintf("%s#%d", name, n)
+			if a.leaders != nil {
+				// A request that timed out at one node can still take effect, and would delete the next topic.
+				incarnation = fmt.Sprintf("%s-%d", name, n)
+			}
 			a.h.addTopic(incarnation, topic{Partitions: partitions})
 			a.churn(incarnation, partitions)
 			a.pause(2 * a.slow)
@@ -68,7 +72,10 @@ func (a *actor) churn(incarnation string, partitions int32) {
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
 	small := "1024"
-	if _, err := adm.CreateTopic(a.hurry, partitions, 1, map[string]*string{"segment.bytes": &small}, real(incarnation)); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	if err := a.retry(kerr.TopicAlreadyExists, func() error {
+		_, err := adm.CreateTopic(a.hurry, partitions, -1, map[string]*string{"segment.bytes": &small}, real(incarnation))
+		return err
+	}); err != nil {
 		a.failed("%s: create %s: %v", a.name, incarnation, err)
 		return
 	}
@@ -86,7 +93,10 @@ func (a *actor) churn(incarnation string, partitions int32) {
 		a.scan(a.hurry, cl, scan{in: partition{incarnation, p}, committed: a.rng.IntN(2) == 0, final: true})
 	}
 	a.lookup(cl, incarnation, true)
-	if _, err := adm.DeleteTopic(a.hurry, real(incarnation)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if err := a.retry(kerr.UnknownTopicOrPartition, func() error {
+		_, err := adm.DeleteTopic(a.hurry, real(incarnation))
+		return err
+	}); err != nil {
 		a.failed("%s: delete %s: %v", a.name, incarnation, err)
 		return
 	}

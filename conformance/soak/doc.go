@@ -9,6 +9,10 @@
 //
 //	go test ./soak -soak.for=20m -soak.seed=42 -timeout 40m
 //
+// TestClusterSoak and TestFaults run the same clients and checker against a cluster:
+//
+//	go test ./soak -v -run TestFaults -soak.faults -timeout 1h
+//
 // The seed draws what the clients do and when the node dies. It is printed; what then
 // happens depends on the machine too, so the history of a run that failed is kept in
 // a folder, and -soak.check=FILE checks it again.

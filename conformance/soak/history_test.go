@@ -58,6 +58,14 @@ type event struct {
 	Lookup    *lookup    `json:",omitempty"`
 	Alarm     string     `json:",omitempty"` // a client's own verdict that data was lost
 	Killed    bool       `json:",omitempty"`
+	Fault     string     `json:",omitempty"` // what the test did to a cluster
+	Led       *led       `json:",omitempty"`
+}
+
+// led is a node's report of who leads a partition in a leader epoch. The epoch began after the event's Begin.
+type led struct {
+	In          partition
+	Node, Epoch int32
 }
 
 // appended is a record that was sent.
@@ -109,6 +117,7 @@ type span struct{ From, To int64 }
 type marks struct {
 	Begin, End       time.Duration
 	Start, High, LSO int64
+	Epoch            int32 `json:",omitempty"` // in a cluster, of the leader that answered
 }
 
 // scanned is a log read by requests of our own, so that it is known which offsets

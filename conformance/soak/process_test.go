@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/conformance/install"
 )
 
 // node is the millrace program, as a process of its own, over one data directory. It
@@ -27,15 +29,12 @@ type node struct {
 func newNode(t *testing.T, program, sync string) *node {
 	t.Helper()
 	n := &node{program: program, dir: filepath.Join(t.TempDir(), "data"), sync: sync, addr: "127.0.0.1:0"}
+	var err error
 	if program == "" {
-		n.program = filepath.Join(t.TempDir(), "millrace")
-		build := exec.Command("go", "build", "-o", n.program, "./cmd/millrace")
-		build.Dir = "../.."
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build millrace: %v\n%s", err, out)
+		if n.program, err = install.Millrace(); err != nil {
+			t.Fatal(err)
 		}
 	}
-	var err error
 	if n.said, err = os.Create(filepath.Join(t.TempDir(), "log")); err != nil {
 		t.Fatal(err)
 	}

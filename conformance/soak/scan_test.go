@@ -54,7 +54,11 @@ func (a *actor) scan(ctx context.Context, cl *kgo.Client, s scan) {
 }
 
 func (a *actor) cover(ctx context.Context, cl *kgo.Client, s scan, e *scanned) error {
-	id, err := topicID(ctx, cl, real(s.in.Topic))
+	var id [16]byte
+	err := a.retry(nil, func() (err error) {
+		id, err = topicID(a.hurry, cl, real(s.in.Topic))
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -124,7 +128,7 @@ func (a *actor) fetch(ctx context.Context, cl *kgo.Client, s scan, id [16]byte, 
 	req.Topics = append(req.Topics, rt)
 	for {
 		begin := a.h.now()
-		r, err := cl.SeedBrokers()[0].RetriableRequest(ctx, req)
+		r, epoch, err := a.askLeader(ctx, cl, req)
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil, 0, ctx.Err()
@@ -148,14 +152,26 @@ func (a *actor) fetch(ctx context.Context, cl *kgo.Client, s scan, id [16]byte, 
 			}
 			return nil, 0, err
 		}
-		e.Marks = append(e.Marks, marks{begin, a.h.now(), p.LogStartOffset, p.HighWatermark, p.LastStableOffset})
+		e.Marks = append(e.Marks, marks{begin, a.h.now(), p.LogStartOffset, p.HighWatermark, p.LastStableOffset, epoch})
 		fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: at, IsolationLevel: isolation, Topic: rt.Topic, Partition: s.in.Index}, p, kgo.DefaultDecompressor(), nil)
 		return fp.Records, max(next, at), fp.Err
 	}
 }
 
+// askLeader sends a fetch of one partition. In a cluster it also returns the epoch of the leader.
+func (a *actor) askLeader(ctx context.Context, cl *kgo.Client, req *kmsg.FetchRequest) (kmsg.Response, int32, error) {
+	if a.leaders != nil {
+		return a.leaders.fetch(ctx, cl, req)
+	}
+	resp, err := cl.SeedBrokers()[0].RetriableRequest(ctx, req)
+	return resp, 0, err
+}
+
 // logStart asks where a log begins.
 func (a *actor) logStart(ctx context.Context, cl *kgo.Client, p partition, e *scanned) (int64, error) {
+	if a.leaders != nil {
+		return a.leaders.logStart(ctx, p, e)
+	}
 	for {
 		begin := a.h.now()
 		listed, err := kadm.NewClient(cl).ListStartOffsets(ctx, real(p.Topic))
@@ -170,7 +186,7 @@ func (a *actor) logStart(ctx context.Context, cl *kgo.Client, p partition, e *sc
 			time.Sleep(20 * time.Millisecond)
 			continue
 		}
-		e.Marks = append(e.Marks, marks{begin, a.h.now(), o.Offset, -1, -1})
+		e.Marks = append(e.Marks, marks{begin, a.h.now(), o.Offset, -1, -1, 0})
 		return o.Offset, nil
 	}
 }

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millrace/millrace/conformance/install"
 )
 
 var (
@@ -32,6 +35,11 @@ var (
 // waitTimeout is how long clients may take to end, once the node is not killed any more.
 const waitTimeout = 2 * time.Minute
 
+func TestMain(m *testing.M) {
+	defer install.Remove()
+	m.Run()
+}
+
 // TestSoak is a run, and what the checker says of it.
 func TestSoak(t *testing.T) {
 	if *checkFlag != "" {
@@ -45,10 +53,7 @@ func TestSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("half a minute")
 	}
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64() >> 1
-	}
+	seed := drawSeed()
 	t.Logf("-soak.seed=%d -soak.for=%v -soak.sync=%s", seed, *forFlag, *syncFlag)
 	n := newNode(t, *programFlag, *syncFlag)
 	h := newHistory(seed, *syncFlag)
@@ -58,6 +63,8 @@ func TestSoak(t *testing.T) {
 		keep(t, n, h)
 	}
 }
+
+func drawSeed() uint64 { return cmp.Or(*seedFlag, rand.Uint64()>>1) }
 
 // judge tells what the checker finds.
 func judge(t *testing.T, h *history) {
@@ -93,7 +100,7 @@ func soak(t *testing.T, n *node, h *history) {
 	if err := n.start(); err != nil {
 		t.Fatal(err)
 	}
-	r := &run{h: h, seed: h.Seed, addr: n.addr, failed: t.Errorf, slow: pace(*forFlag)}
+	r := &run{h: h, seed: h.Seed, connect: []kgo.Opt{kgo.SeedBrokers(n.addr), kgo.Dialer(dial)}, failed: t.Errorf, slow: pace(*forFlag)}
 	hurry, cut := context.WithCancel(context.Background())
 	defer cut()
 	ctx, over := context.WithCancel(hurry)
@@ -165,7 +172,7 @@ func (a *actor) makeTopics(t *testing.T, adm *kadm.Client) {
 			k, v, _ := strings.Cut(kv, "=")
 			configs[k] = &v
 		}
-		if _, err := adm.CreateTopic(a.ctx, is.Partitions, 1, configs, name); err != nil {
+		if _, err := adm.CreateTopic(a.ctx, is.Partitions, -1, configs, name); err != nil {
 			t.Fatalf("create %s: %v", name, err)
 		}
 		a.h.addTopic(name, is.topic)
