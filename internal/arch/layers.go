@@ -61,7 +61,7 @@ var Layers = []Placement{
 	{"log/internal/replica/transport", 22},
 	{"log/internal/meta", 22}, // a replica opens what the metadata image names
 	{"log/internal/storage", 21},
-	{"log/internal/sim", 21},
+	{"log/internal/sim/...", 21},
 	{"log/internal/storage/journal", 20},
 	{"log/internal/storage/segment", 19},
 	{"log/internal/server", 21},

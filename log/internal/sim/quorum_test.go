@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -11,8 +10,6 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/sim"
 )
-
-var quorumSeeds = flag.Int("quorum-seeds", 10, "number of histories in TestQuorum")
 
 var quorumOptions = sim.Options{Safety: 40 * time.Second, Liveness: 15 * time.Second}
 
@@ -195,7 +192,7 @@ func (w *quorumWorld) leads(h *quorumHost, im *meta.Image) {
 }
 
 func TestQuorum(t *testing.T) {
-	seeds, events := *quorumSeeds, map[string]int{}
+	seeds, events := 40, map[string]int{}
 	if testing.Short() {
 		seeds = 1
 	}

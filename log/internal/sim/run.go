@@ -1,19 +1,23 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"strings"
 	"testing"
 	"testing/cryptotest"
 )
 
-var oneSeed = flag.Uint64("seed", 0, "run the simulation of this seed only")
+var (
+	oneSeed  = flag.Uint64("seed", 0, "run the simulation of this seed only")
+	allSeeds = flag.Int("seeds", 0, "run this many seeds of each simulation")
+)
 
-// Run plays a scenario for each seed from 1 to seeds, or only for the -seed flag. A
+// Run plays a scenario for each seed from 1 to seeds, unless a flag says otherwise. A
 // failure prints the seed and the end of the trace.
 func Run(t *testing.T, seeds int, o Options, scenario func(*Sim)) {
 	t.Helper()
-	first, last := uint64(1), uint64(seeds)
+	first, last := uint64(1), uint64(cmp.Or(*allSeeds, seeds))
 	if *oneSeed != 0 {
 		first, last = *oneSeed, *oneSeed
 	}

@@ -1,0 +1,10 @@
+// Package isr tests replication and the controller together, in simulated histories.
+//
+// Every decision comes from the code that ships: meta.Controller, replication.Leader and
+// Follower, and replica.FateOf. Disks, connections and the quorum are models. The quorum is an
+// ordered log that nodes apply late; package sim's own tests run raft. That leaves a history
+// cheap enough to play thousands.
+//
+//	go test ./log/internal/sim/isr -seeds 100000    # more histories
+//	go test ./log/internal/sim/isr -run Mutants -v  # which check notices each broken rule
+package isr

@@ -1,0 +1,118 @@
+package isr
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// A mutation replaces a piece of a file under log/internal. In the replacement, @ stands for
+// the original and BROKEN for whether the rule is left out in this run.
+type mutation struct{ rule, file, original, replacement string }
+
+// mutations break the rules that keep records. Those of one rule apply together.
+var mutations = []mutation{
+	{"a follower fetches from its durable end", "replication/follower.go", "f.log.Durable() < end", "@ && !BROKEN"},
+	{"a follower truncates by leader epoch", "replication/follower.go", "end = min(end, a.DivergingEnd)",
+		"end = map[bool]int64{false: min(end, a.DivergingEnd), true: f.high}[BROKEN]"},
+	{"records continue the log where the fetch ended", "replication/follower.go", "a.ID != f.fetch.ID", "@ && !(BROKEN && a.Verdict == Records)"},
+	{"only the newest answer truncates", "replication/follower.go", "a.ID != f.fetch.ID", "@ && !(BROKEN && a.Verdict == Diverged)"},
+	{"a follower truncates before it takes the high watermark", "replication/follower.go", "case Diverged:",
+		"@ if BROKEN { f.high = min(a.HighWatermark, offset) };"},
+	{"the high watermark waits for proposed members", "replication/fetches.go", "f.inSync || f.proposed", "@ && !BROKEN"},
+	{"the high watermark stands still below the minimum", "replication/leader.go", "if !l.TooFewInSync()", "@ || BROKEN"},
+	{"a new leader withholds its end offset", "replication/leader.go", "return l.high >= l.epochStart", "@ || BROKEN"},
+	{"a refusal ends no proposal", "replication/isr.go", "l.joinsAfter = now", "if BROKEN { l.endProposal() }; @"},
+	{"the ISR comes from the metadata", "meta/revision.go", "r.touch = touch", "@ && !BROKEN"},
+	{"the ISR comes from the metadata", "sim/isr/replica_test.go", "func(response any, _ *meta.Image) {", `@
+		own := r.b.image.Partition(r.ref().Topic, r.index)
+		if BROKEN && r.leader == leader && response.([]error)[0] == nil && own.Epoch == p.PartitionEpoch {
+			granted := *own
+			granted.ISR = nil
+			for _, m := range p.ISR { granted.ISR = append(granted.ISR, m.Node) }
+			r.lead(&granted)
+		}`},
+	{"a member joins with its broker epoch", "meta/isr.go", "b.Epoch != m.BrokerEpoch", "@ && !BROKEN"},
+	{"a wrong clock deletes nothing", "meta/sessions.go", "offset.Abs() <= MaxClockOffset", "@ || BROKEN"},
+	{"a follower that missed a tombstone restarts", "replication/fetches.go", "f.Offset < a.Horizon.Offset", "@ && !BROKEN"},
+	{"a damaged replica leaves ISR and ELR", "meta/isr.go", "if r.lastComplete(req.NodeID)", "@ || BROKEN"},
+	{"a restart begins a leader epoch", "meta/revision.go", "r.LeaderEpoch++", "if !BROKEN || r.Leader != -1 && p.Leader != -1 { @ }"},
+	{"only ISR and ELR are elected", "meta/revision.go", "(r.unclean ||", "@ BROKEN ||"},
+	{"after a power cut even the last member leaves the ISR", "meta/brokers.go", "case intact:",
+		"case intact, BROKEN && slices.Equal(r.ISR, []int32{b.NodeID}):"},
+	{"a killed process has lost nothing", "meta/brokers.go", "b.PreviousEpoch == SameBoot", "@ && !BROKEN"},
+	{"a lower minimum empties the ELR", "meta/revision.go", "touch || p.Leader == -1", "!BROKEN && @"},
+	{"a move waits for its new replicas", "meta/reassign.go", "_, adding, removing := r.Reassignment()",
+		"@; if BROKEN && len(without(adding, r.Adding...)) == 0 { adding, removing = nil, nil }"},
+	{"draining ends with the process", "meta/brokers.go", "b.Retiring = false,", "b.Retiring = BROKEN && old != nil && old.Draining,"},
+	{"old metadata removes no directory", "replica/role.go", "b == nil || b.Epoch != self.Epoch", "(@) && !BROKEN"},
+}
+
+// A simulation that passes proves little unless it fails when a rule is missing. This builds
+// the simulation once with all mutations, and runs it with one rule broken at a time.
+func TestMutantsAreFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compiles the log")
+	}
+	program := filepath.Join(t.TempDir(), "mutants.test")
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", writeOverlay(t), "-o", program).CombinedOutput(); err != nil {
+		t.Fatalf("build the mutants: %v\n%s", err, out)
+	}
+	for i, m := range mutations {
+		if i > 0 && mutations[i-1].rule == m.rule {
+			continue
+		}
+		t.Run(m.rule, func(t *testing.T) {
+			t.Parallel()
+			run := exec.Command(program, "-test.run", "TestNothingCommittedIsLost")
+			run.Env = append(os.Environ(), "BROKEN_RULE="+m.rule)
+			out, _ := run.CombinedOutput()
+			finding := regexp.MustCompile(`seed \d+: .*`).Find(out)
+			if finding == nil {
+				t.Fatalf("no check fails without this rule:\n%s", out)
+			}
+			t.Logf("%s", finding)
+		})
+	}
+}
+
+// writeOverlay writes the mutated files, and returns the argument for go's -overlay.
+func writeOverlay(t *testing.T) string {
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	root, err := filepath.Abs("../..")
+	must(err)
+	sources := map[string]string{}
+	for _, m := range mutations {
+		path := filepath.Join(root, m.file)
+		if sources[path] == "" {
+			text, err := os.ReadFile(path)
+			must(err)
+			sources[path] = string(text)
+		}
+		if n := strings.Count(sources[path], m.original); n != 1 {
+			t.Fatalf("%s has %q %d times: adapt the mutation %q to the new code", m.file, m.original, n, m.rule)
+		}
+		mutated := strings.NewReplacer("@", m.original, "BROKEN", fmt.Sprintf("(brokenRule == %q)", m.rule)).Replace(m.replacement)
+		sources[path] = strings.Replace(sources[path], m.original, mutated, 1)
+		pkg := filepath.Dir(path)
+		sources[filepath.Join(pkg, "broken.go")] = "package " + filepath.Base(pkg) + `; import "os"; var brokenRule = os.Getenv("BROKEN_RULE")`
+	}
+	dir, replace := t.TempDir(), map[string]string{}
+	for path, text := range sources {
+		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
+		must(os.WriteFile(replace[path], []byte(text), 0o600))
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	must(err)
+	must(os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
+	return filepath.Join(dir, "overlay.json")
+}
