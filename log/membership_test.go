@@ -303,3 +303,19 @@ func TestKeysArePrivateAndVerified(t *testing.T) {
 		t.Errorf("Open: %v", err)
 	}
 }
+
+func TestNodeListenerAtLevel1LeavesNoTrace(t *testing.T) {
+	t.Parallel()
+	disk := unpackRelease(t, "testdata/releases/ce40516/stopped.tar.gz")
+	n := openNode(t, disk, releaseOptions, func(o *Options) { o.Cluster.Listen = "127.0.0.1:0" })
+	if _, err := n.Invite(within(t)); err == nil || !strings.Contains(err.Error(), "cluster finalize 2") {
+		t.Errorf("an invitation at level 1: %v", err)
+	}
+	if _, err := disk.Stat(releaseDir + "/" + join.Dir); err == nil {
+		t.Error("the directory has an entry that the released program refuses")
+	}
+	finalizeLevel2(t, n)
+	if _, err := n.Invite(within(t)); err != nil {
+		t.Error(err)
+	}
+}
