@@ -207,7 +207,7 @@ func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
 		t.Errorf("node 4 is at %s in cluster %s: %+v", n.NodeAddress(), n.ClusterID(), c.image().Broker(4))
 	}
 	c.await("node 1 to be retired", func() bool {
-		_, _ = meta.Ask[any](within(t), c.node(2).meta, meta.RetireNode{NodeID: 1, Dead: true})
+		_, _ = meta.Ask[any](within(t), c.node(c.controller()).meta, meta.RetireNode{NodeID: 1, Dead: true})
 		return c.image().Retired(1)
 	})
 	c.awaitFormed()

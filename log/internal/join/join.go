@@ -84,6 +84,9 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.opts.Logger.Info("joined the cluster", "cluster", i.cluster.String(), "node", resp.NodeID, "nodes", len(resp.Members))
+	if len(resp.Members) == 2 {
+		m.opts.Logger.Warn("two nodes keep a second copy but are not highly available, since writes can stop when either fails: add a third node")
+	}
 	return nil
 }
 
