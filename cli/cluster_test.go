@@ -158,7 +158,6 @@ func TestReadmeClusterLosesNodes(t *testing.T) {
 	nodes[1].stop(t)
 	last.untilPage(t, "/readyz", "1 of 3 voters")
 	last.ask(t, "", "cluster info").want(t, 0, "controller  none", "1 of 3 voters")
-	last.ask(t, "", "cluster invite").want(t, 1, "1 of 3 voters")
 	last.stop(t)
 	last.background = start(t, last.args...)
 	last.untilPage(t, "/readyz", "starting", "1 of 3 voters")

@@ -48,7 +48,13 @@ with status 1.`,
 						return fmt.Sprintf("%d of %d nodes have joined", len(s.Nodes), nodes), nil
 					}
 					moving, err := w.moving(ctx, s, nil)
-					return joinClauses(append([]string{moving}, clusterctl.Problems(s)...)...), err
+					pending := append([]string{moving}, clusterctl.Problems(s)...)
+					for _, n := range s.Nodes {
+						if n.Retiring {
+							pending = append(pending, fmt.Sprintf("node %d is retiring", n.ID))
+						}
+					}
+					return joinClauses(pending...), err
 				})
 				if err != nil {
 					return err

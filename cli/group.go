@@ -35,7 +35,7 @@ func (a *app) groupList() *cobra.Command {
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
-				infos, err := fromAllBrokers(ctx, adm, func() ([]groupInfo, error) { return listGroups(ctx, adm, states) })
+				infos, err := fromAllBrokers(ctx, adm, func(ctx context.Context) ([]groupInfo, error) { return listGroups(ctx, adm, states) })
 				if err != nil {
 					return err
 				}

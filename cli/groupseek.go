@@ -190,7 +190,7 @@ func (f *seekFlags) commit(ctx context.Context, adm *kadm.Client, group string, 
 
 // mustBeEmpty rejects a group with members, which would overwrite the new offsets or be evicted.
 func mustBeEmpty(ctx context.Context, adm *kadm.Client, group string) error {
-	listed, err := fromAllBrokers(ctx, adm, func() (kadm.ListedGroups, error) { return adm.ListGroups(ctx) })
+	listed, err := fromAllBrokers(ctx, adm, func(ctx context.Context) (kadm.ListedGroups, error) { return adm.ListGroups(ctx) })
 	if err != nil {
 		return err
 	}

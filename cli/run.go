@@ -25,6 +25,7 @@ type runFlags struct {
 	epoch       time.Duration
 	quiet       bool
 	state       stateFlags
+	member      bool // the built-in log turned out to be a node of a cluster
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -168,7 +169,7 @@ func (a *app) openLog(ctx context.Context, cancel context.CancelFunc, f *runFlag
 	} else if err != nil {
 		return nil, "", nil, err
 	}
-	if n.NodeAddress() != "" { // after the last epoch it still hands over its partitions
+	if f.member = n.NodeAddress() != ""; f.member { // after the last epoch it still hands over its partitions
 		a.grace.Store(int64(nodeGrace))
 	}
 	if !f.quiet {

@@ -42,6 +42,7 @@ func (a *app) printDataLocation(f *runFlags, temporary, removed bool) {
 	w := a.term.errors()
 	switch remote := f.remote.brokers != ""; {
 	case removed && remote: // it was a cache
+	case f.member: // the directory is only a part of the cluster's data
 	case removed:
 		fmt.Fprintln(w, "this run saved no state; with --data DIR the next run resumes where it stopped")
 	case remote:

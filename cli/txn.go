@@ -67,7 +67,9 @@ func (a *app) txnList() *cobra.Command {
 }
 
 func listTxns(ctx context.Context, adm *kadm.Client, states []string) (kadm.ListedTransactions, error) {
-	return fromAllBrokers(ctx, adm, func() (kadm.ListedTransactions, error) { return adm.ListTransactions(ctx, nil, states) })
+	return fromAllBrokers(ctx, adm, func(ctx context.Context) (kadm.ListedTransactions, error) {
+		return adm.ListTransactions(ctx, nil, states)
+	})
 }
 
 // describeTxns describes the given transactional ids, skipping unknown ones.

@@ -14,20 +14,31 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// failoverTimeout is how long a cluster can take to notice a lost machine and replace its leaders.
-const failoverTimeout = 10 * time.Second
+const (
+	// failoverTimeout is how long a cluster can take to notice a lost machine and replace it.
+	failoverTimeout = 10 * time.Second
+	// attemptTimeout is how long to wait for a broker meanwhile.
+	attemptTimeout = 4 * time.Second
+)
 
-// fromAllBrokers runs list, which asks every broker, and repeats it while only some fail. The
-// metadata names a dead broker until it is fenced, and its successors then have to load.
-func fromAllBrokers[T any](ctx context.Context, adm *kadm.Client, list func() (T, error)) (T, error) {
-	for deadline := time.Now().Add(failoverTimeout); ; {
-		result, err := list()
+// fromAllBrokers runs list, which asks every broker, and repeats it during a fail-over: the
+// metadata names a dead broker until it is fenced, and its successors then have to load. The
+// last attempt has no time limit, for brokers that are merely slow.
+func fromAllBrokers[T any](ctx context.Context, adm *kadm.Client, list func(context.Context) (T, error)) (T, error) {
+	for deadline := time.Now().Add(failoverTimeout); time.Now().Before(deadline); {
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		result, err := list(attempt)
 		shards, sharded := errors.AsType[*kadm.ShardErrors](err)
-		if !sharded || shards.AllFailed || time.Now().After(deadline) || clusterctl.Pause(ctx, 250*time.Millisecond) != nil {
+		again := sharded && !shards.AllFailed || err != nil && attempt.Err() != nil
+		cancel()
+		if !again || clusterctl.Pause(ctx, 250*time.Millisecond) != nil {
 			return result, err
 		}
-		_, _ = adm.BrokerMetadata(ctx) // drops fenced brokers; list reports a failure
+		attempt, cancel = context.WithTimeout(ctx, attemptTimeout)
+		_, _ = adm.BrokerMetadata(attempt) // drops fenced brokers; list reports a failure
+		cancel()
 	}
+	return list(ctx)
 }
 
 // firstShard reduces the error of a sharded request to the first shard's.
