@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -342,6 +343,8 @@ func (a *appender) publish(nowMs int64) (base int64) {
 	defer a.log.mu.Unlock()
 	base = a.log.end
 	s := a.log.lastSegment()
+	copy(s.recent[1:], s.recent[:])
+	s.recent[0] = segment.OffsetEntry{Rel: uint32(base - s.Base), Pos: uint32(s.Size)}
 	for i := range a.planned {
 		p := &a.planned[i]
 		a.log.epochs.history = a.log.epochs.history.begin(p.header.LeaderEpoch, a.log.end)

@@ -259,6 +259,7 @@ func (k *housekeeper) runOnce(now time.Time) {
 			return
 		default:
 		}
+		k.d.replicas.saveIfDue(time.Now()) // thousands of checkpoints take a while
 		again, err := l.checkpointer.maintain(now)
 		if again {
 			k.watch(l)

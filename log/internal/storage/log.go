@@ -175,6 +175,9 @@ type logSegment struct {
 	// checksums while the segment is active. In a cluster each checkpoint advances it: a
 	// follower rejects a damaged batch, so the leader must come to notice it too.
 	trustedFrom int64
+	// recent locates the last appends, newest first. Followers and most consumers read from
+	// there, and need not walk the headers from the previous index entry.
+	recent [4]segment.OffsetEntry
 
 	// index is nil once a rolled segment's index files are written; its handle then loads
 	// them. Guarded by Log.mu.

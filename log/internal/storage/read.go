@@ -36,6 +36,7 @@ type view struct {
 	end         int64  // offset after them
 	verifyBelow int64  // bytes below it are checked when they are read
 	entries     []segment.OffsetEntry
+	recent      [4]segment.OffsetEntry // unused ones are zero, which locates the segment's base
 }
 
 // Read returns whole batches entirely below upTo, starting with the one that contains
@@ -109,7 +110,7 @@ func (rd *reader) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 		s = rd.log.segments[segmentAt(rd.log.segments, offset)]
 		v.size, v.end, v.verifyBelow = s.Size, s.End, s.Size
 		if s == rd.log.lastSegment() {
-			v.verifyBelow = s.trustedFrom
+			v.verifyBelow, v.recent = s.trustedFrom, s.recent
 			if atEnd && rd.log.commit.active != nil {
 				v.own = handle{seg: s, file: rd.log.commit.active}
 				v.handle, v.entries = &v.own, s.index.Offsets
@@ -256,6 +257,11 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 // seek finds the position of the first batch that ends at or after an offset, the
 // segment's size if there is none.
 func (v *view) seek(w *walker, offset int64) (int64, error) {
+	for _, e := range v.recent {
+		if int64(e.Rel) == offset-v.handle.seg.Base {
+			return int64(e.Pos), nil
+		}
+	}
 	e, i := segment.FloorOffset(v.entries, offset-v.handle.seg.Base)
 	if i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
 		return int64(e.Pos), nil

@@ -190,6 +190,26 @@ func TestReplicationDoesNotAllocatePerBatch(t *testing.T) {
 	}
 }
 
+func TestTailIsReadInOneCall(t *testing.T) {
+	m := vfstest.NewMem()
+	l := openTestLog(t, enabledDisk(t, m), Config{})
+	reads := 0
+	m.Inject(func(op vfstest.Op, _ string) error {
+		if op == vfstest.OpReadAt {
+			reads++
+		}
+		return nil
+	})
+	batch := plainBatch(strings.Repeat("x", 1000))
+	for i := range 50 {
+		at := mustAppend(t, l, batch).BaseOffset
+		mustAppend(t, l, batch)
+		if got, err := l.Read(at, 1<<20, l.LogEnd()); err != nil || len(got) != 2*len(batch) || reads != i+1 {
+			t.Fatalf("offset %d: %d bytes in %d calls: %v", at, len(got), reads-i, err)
+		}
+	}
+}
+
 func TestHoldKeepsTombstones(t *testing.T) {
 	m, now := vfstest.NewMem(), time.Now()
 	l := openTestLog(t, enabledDisk(t, m), followerConfig)
