@@ -20,19 +20,22 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	peerPartitions = []int32{1, 20}
 	os.Exit(m.Run())
 }
 
 // TestRun runs every scenario with few rows, so that the benchmark cannot rot
 // unseen. What it measures then means nothing.
 func TestRun(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	out := filepath.Join(dir, "result.json")
 	c := config{rows: 40_000, naiveRows: 40_000, pairs: 1, quick: true, dir: dir, out: out, sync: "os"}
 	rep := newReport(c)
-	defer func(p []int32) { peerPartitions = p }(peerPartitions)
-	peerPartitions = []int32{1, 20}
 	for _, s := range scenarios {
+		if strings.HasPrefix(s.name, "cluster_") {
+			continue // see TestCluster
+		}
 		if strings.HasPrefix(s.name, "window_") {
 			if s.name != "window_10k" {
 				continue // the same with another key
@@ -72,6 +75,27 @@ func TestRun(t *testing.T) {
 		if !strings.Contains(table.String(), s) {
 			t.Errorf("the table says nothing of %q:\n%s", s, table.String())
 		}
+	}
+}
+
+// TestCluster is TestRun for the scenarios that mostly wait, for nodes to join and to fail over.
+func TestCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("seven processes")
+	}
+	t.Parallel()
+	c := config{rows: 40_000, pairs: 1, quick: true, dir: t.TempDir(), sync: "os"}
+	rep := newReport(c)
+	for _, s := range scenarios {
+		if !strings.HasPrefix(s.name, "cluster_") {
+			continue
+		}
+		if err := runScenario(t.Context(), c, s, rep); err != nil {
+			t.Fatalf("%s: %v", s.name, err)
+		}
+	}
+	if len(rep.Results) != 4 || len(rep.Latencies) != 2 || len(rep.Steps) != 1 {
+		t.Errorf("%d results, %d latencies and %d fail-overs, want 4, 2 and 1", len(rep.Results), len(rep.Latencies), len(rep.Steps))
 	}
 }
 

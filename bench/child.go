@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +28,13 @@ import (
 // killed and measured in isolation.
 const childEnv = "MILLRACE_BENCH_NODE"
 
+// These set a child's sync policy, its listener for other nodes and its invitation.
+const (
+	childSyncEnv   = "MILLRACE_BENCH_SYNC"
+	childListenEnv = "MILLRACE_BENCH_NODE_LISTEN"
+	childJoinEnv   = "MILLRACE_BENCH_JOIN"
+)
+
 // childReply is one line of the child's output: first its address, then one reply per command.
 type childReply struct {
 	Addr       string        `json:"addr,omitempty"`
@@ -34,6 +43,7 @@ type childReply struct {
 	RSSBytes   int64         `json:"rss_bytes,omitempty"` // 0 if unavailable
 	CPU        time.Duration `json:"cpu_ns,omitempty"`
 	Allocs     uint64        `json:"allocs,omitempty"`
+	Invitation string        `json:"invitation,omitempty"`
 	Error      string        `json:"error,omitempty"`
 }
 
@@ -41,12 +51,17 @@ type childReply struct {
 //
 //	needs           report memory use
 //	cost            report CPU time and allocations so far
+//	invite          return an invitation to the node's cluster
 //	profile FILE    start a CPU profile
 //	profiled        stop it
 func child(dir string) error {
 	defer ballast.Load(ballast.Size)()
+	slog.SetLogLoggerLevel(slog.LevelError) // joins and fail-overs are expected
 	ctx := context.Background()
-	node, err := log.Open(ctx, log.Options{DataDir: dir})
+	node, err := log.Open(ctx, log.Options{
+		DataDir: dir, Sync: log.Sync(os.Getenv(childSyncEnv)),
+		Cluster: log.ClusterOptions{Listen: os.Getenv(childListenEnv), Join: os.Getenv(childJoinEnv)},
+	})
 	if err != nil {
 		return err
 	}
@@ -58,12 +73,12 @@ func child(dir string) error {
 	out := json.NewEncoder(os.Stdout)
 	err = out.Encode(childReply{Addr: l.Addr()})
 	for in := bufio.NewScanner(os.Stdin); err == nil && in.Scan(); {
-		err = out.Encode(childAnswer(in.Text()))
+		err = out.Encode(childAnswer(ctx, node, in.Text()))
 	}
 	return errors.Join(err, node.Close(ctx))
 }
 
-func childAnswer(line string) childReply {
+func childAnswer(ctx context.Context, node *log.Node, line string) childReply {
 	what, file, _ := strings.Cut(line, " ")
 	switch what {
 	case "needs":
@@ -72,6 +87,12 @@ func childAnswer(line string) childReply {
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return childReply{CPU: cpuTime(), Allocs: m.Mallocs}
+	case "invite":
+		invitation, err := node.Invite(ctx)
+		if err != nil {
+			return childReply{Error: err.Error()}
+		}
+		return childReply{Invitation: invitation}
 	case "profiled":
 		pprof.StopCPUProfile()
 		return childReply{}
@@ -128,18 +149,18 @@ type process struct {
 	addr string
 }
 
-func startProcess(dir string) (*process, error) {
+func startProcess(dir string, env ...string) (*process, error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	return startProcessOf(exe, dir)
+	return startProcessOf(exe, dir, env...)
 }
 
 // startProcessOf starts a child from exe, which can be any build of this program.
-func startProcessOf(exe, dir string) (_ *process, err error) {
+func startProcessOf(exe, dir string, env ...string) (_ *process, err error) {
 	p := &process{cmd: exec.Command(exe)}
-	p.cmd.Env = append(os.Environ(), childEnv+"="+dir)
+	p.cmd.Env = slices.Concat(os.Environ(), env, []string{childEnv + "=" + dir})
 	p.cmd.Stderr = os.Stderr
 	if p.in, err = p.cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -35,6 +35,8 @@ var scenarios = []scenario{
 	{"node", nodeLoads},
 	{"peer_log", peerLog},
 	{"peer_latency", peerLatency},
+	{"cluster_log", clusterLog},
+	{"cluster_failover", clusterFailOver},
 }
 
 const source = `
