@@ -2,12 +2,12 @@ package peer
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -49,21 +49,6 @@ type Conn struct {
 	err      error // set before done is closed
 }
 
-// socket is the connection below TLS. It sees progress within a frame, however slow the link.
-type socket struct {
-	net.Conn
-	waiting  atomic.Bool // a Read is blocked
-	received atomic.Bool // since the last tick
-}
-
-func (s *socket) Read(p []byte) (int, error) {
-	s.waiting.Store(true)
-	n, err := s.Conn.Read(p)
-	s.received.Store(true)
-	s.waiting.Store(false)
-	return n, err
-}
-
 // newConn frames t, which must run over a *socket.
 func newConn(t *tls.Conn) *Conn {
 	return &Conn{socket: t.NetConn().(*socket), r: bufio.NewReader(t), w: bufio.NewWriterSize(t, tlsRecordBytes), done: make(chan struct{})}
@@ -93,6 +78,9 @@ func (c *Conn) readFrame(buf []byte, limit uint32) ([]byte, error) {
 		return nil, c.fail(fmt.Errorf("received a frame of %d bytes, the limit is %d", length, limit))
 	}
 	_, _ = c.r.Discard(lengthBytes) // buffered
+	if length > tlsRecordBytes {
+		c.socket.readAhead()
+	}
 	buf = slices.Grow(buf[:0], int(length))[:length]
 	if _, err := io.ReadFull(c.r, buf); err != nil {
 		return nil, c.fail(err)
@@ -126,7 +114,14 @@ func (c *Conn) WriteFrame(parts ...[]byte) error {
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.write(uint32(length), parts)
+	if length <= tlsRecordBytes {
+		return c.write(uint32(length), parts)
+	}
+	c.socket.cork()
+	if err := cmp.Or(c.write(uint32(length), parts), c.socket.uncork()); err != nil {
+		return c.fail(err)
+	}
+	return nil
 }
 
 func (c *Conn) write(length uint32, parts [][]byte) error {
