@@ -61,7 +61,7 @@ func epochEnd(c *call, t *meta.Topic, rp kmsg.OffsetForLeaderEpochRequestTopicPa
 	if err != nil {
 		return err
 	}
-	if found, end := p.OffsetForEpoch(rp.LeaderEpoch); found >= 0 && end >= 0 {
+	if found, end := p.ConsumerEpochEnd(rp.LeaderEpoch); found >= 0 && end >= 0 {
 		pp.LeaderEpoch, pp.EndOffset = found, end
 	}
 	return nil

@@ -87,7 +87,11 @@ func (p *Partition) append(a *Pending, batches []byte, o AppendOptions) (err err
 		if chain.broken != nil {
 			return chain.broken
 		}
-		defer func() { chain.broken = err }()
+		defer func() {
+			if err != nil { // otherwise the append may have ended, and its owner reset the chain
+				chain.broken = err
+			}
+		}()
 	}
 	if err := p.admit(o); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -138,7 +139,10 @@ func (f *follower) Receive(a replication.Answer, batches []byte) {
 		f.rewrite(func() error { return f.log.Replica().Restart(do.RestartAt, storage.Horizon(do.Horizon)) }, f.finish)
 	case do.TruncateTo >= 0:
 		f.busy = true
-		f.rewrite(func() error { return f.log.Truncate(do.TruncateTo) }, f.finish)
+		f.rewrite(func() error { return f.log.Truncate(do.TruncateTo) }, func(err error) {
+			f.publish(min(f.high.Load(), f.log.LogEnd())) // a transaction that lost its marker is open again
+			f.finish(err)
+		})
 	}
 }
 
@@ -149,6 +153,10 @@ func (f *follower) append(batches []byte) {
 	defer f.work.Done()
 	f.mu.Unlock()
 	t, err := f.log.Append(batches, storage.AppendOptions{Origin: storage.Replication})
+	if errors.Is(err, storage.ErrStaleEpoch) {
+		// A truncation on a full disk leaves an epoch without records. Drop it for the next attempt.
+		err = cmp.Or(f.log.Truncate(f.log.LogEnd()), err)
+	}
 	f.mu.Lock()
 	if err == nil {
 		f.recordBytes = float64(len(batches)) / float64(t.LastOffset-t.BaseOffset+1)
@@ -184,7 +192,7 @@ func (f *follower) rewrite(change func() error, done func(error)) {
 		err := change()
 		<-f.m.rewriting
 		f.mu.Lock()
-		defer f.mu.Unlock()
+		defer f.drain()
 		done(err)
 	})
 }

@@ -108,6 +108,33 @@ func (v *View) OffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64) {
 	return v.log.EpochEnd(epoch)
 }
 
+// ConsumerEpochEnd is OffsetForEpoch for a consumer that looks for a truncation (KIP-320), and
+// may read from the disk. A copy of a compacted log ends an epoch before a gap, but a consumer
+// whose position is in the gap has lost nothing.
+func (p *Partition) ConsumerEpochEnd(epoch int32) (foundEpoch int32, endOffset int64) {
+	foundEpoch, endOffset = p.OffsetForEpoch(epoch)
+	if foundEpoch >= 0 && p.m.o.Peers != nil {
+		endOffset = p.skipGap(endOffset)
+	}
+	return foundEpoch, endOffset
+}
+
+// skipGap returns the end of the gap that compaction has left at offset. It returns offset if
+// there is none, or if the log cannot be read.
+func (v *View) skipGap(offset int64) int64 {
+	_, next, _ := v.log.ReadInto(headerOnly{}, offset, 0, v.log.LogEnd())
+	if next == nil {
+		return offset
+	}
+	defer next.Close()
+	return max(offset, next.Header.BaseOffset)
+}
+
+// headerOnly is a storage.Allocator that leaves every batch unread.
+type headerOnly struct{}
+
+func (headerOnly) Buffer(int) []byte { return nil }
+
 // OffsetForTimestamp returns the first record visible at iso with a timestamp of at least
 // ts milliseconds, or -1 and -1.
 func (v *View) OffsetForTimestamp(ts int64, iso Isolation) (offset, timestamp int64, err error) {

@@ -52,6 +52,12 @@ func (p source) Answer(s *transport.Subscription, u replication.Urgency, frame *
 		p.m.reconciler.damaged(p.log, damage)
 		return read.Fetch.Refusal(), nil, true
 	}
+	cuts := a.Verdict == replication.Diverged || a.Verdict == replication.Restart
+	if from, high := max(a.DivergingEnd, a.LogStart), read.Fetch.HighWatermark; cuts && from < high {
+		p.mu.Unlock()
+		a.Compacted = p.skipGap(from) >= high
+		p.mu.Lock()
+	}
 	return a, batches, ok
 }
 

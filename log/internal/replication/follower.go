@@ -88,12 +88,12 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 	case Diverged:
 		_, end := f.log.EpochEnd(a.DivergingEpoch)
 		if end = min(end, a.DivergingEnd); end >= f.log.LogStart() {
-			do.TruncateTo, do.Committed, f.high = end, end < f.high, min(f.high, end)
+			do.TruncateTo, do.Committed, f.high = end, end < f.high && !a.Compacted, min(f.high, end)
 			break
 		}
 		fallthrough
 	case Restart:
-		do.Committed = f.high > a.LogStart && offset >= a.Horizon.Offset
+		do.Committed = f.high > a.LogStart && offset >= a.Horizon.Offset && !a.Compacted
 		do.RestartAt, do.Horizon, f.high = a.LogStart, a.Horizon, a.LogStart
 	case Records, Notice:
 		do.Append, f.high = a.Verdict == Records, max(f.high, min(a.HighWatermark, offset))

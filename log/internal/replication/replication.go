@@ -87,6 +87,10 @@ type Answer struct {
 
 	DivergingEpoch int32
 	DivergingEnd   int64
+	// Compacted means that the committed records which Diverged or Restart removes all lie in
+	// one gap of the leader's log: they are superseded, not lost. The caller of Leader.Answer
+	// sets it, since that takes a read.
+	Compacted bool
 }
 
 // Refusal returns the answer of a node that cannot serve f.

@@ -16,11 +16,12 @@ import (
 //	         high watermark 8 | horizon stamp 8 | leave 1
 //	answer = topic 16 | partition 4 | broker epoch 8 | id 8 | verdict 1 | log start 8 |
 //	         high watermark 8 | log end 8 | horizon offset 8 | horizon stamp 8 |
-//	         diverging epoch 4 | diverging end 8 | throttled bytes 4 | length 4 | batches
+//	         diverging epoch 4 | diverging end 8 | compacted 1 | throttled bytes 4 |
+//	         length 4 | batches
 //	grant  = bytes 4
 const (
 	fetchBytes  = 81
-	answerBytes = 97
+	answerBytes = 98
 	grantBytes  = 4
 )
 
@@ -46,19 +47,15 @@ type answer struct {
 }
 
 func appendFetch(b []byte, key Key, f *replication.Fetch) []byte {
-	leave := byte(0)
-	if f.Leave {
-		leave = 1
-	}
 	return encoder(b).key(key).int64(f.BrokerEpoch).int64(int64(f.ID)).int32(f.LeaderEpoch).int32(f.PartitionEpoch).
-		int64(f.Offset).int32(f.LastEpoch).int64(f.LogStart).int64(f.HighWatermark).int64(f.HorizonStamp).byte(leave)
+		int64(f.Offset).int32(f.LastEpoch).int64(f.LogStart).int64(f.HighWatermark).int64(f.HorizonStamp).bool(f.Leave)
 }
 
 // appendAnswer appends all of a but its batches.
 func appendAnswer(b []byte, a *answer) []byte {
 	return encoder(b).key(a.key).int64(a.BrokerEpoch).int64(int64(a.ID)).byte(byte(a.Verdict)).
 		int64(a.LogStart).int64(a.HighWatermark).int64(a.LogEnd).int64(a.Horizon.Offset).int64(a.Horizon.Stamp).
-		int32(a.DivergingEpoch).int64(a.DivergingEnd).int32(a.throttled).int32(int32(len(a.batches)))
+		int32(a.DivergingEpoch).int64(a.DivergingEnd).bool(a.Compacted).int32(a.throttled).int32(int32(len(a.batches)))
 }
 
 type encoder []byte
@@ -67,6 +64,13 @@ func (e encoder) byte(v byte) encoder   { return append(e, v) }
 func (e encoder) int32(v int32) encoder { return binary.BigEndian.AppendUint32(e, uint32(v)) }
 func (e encoder) int64(v int64) encoder { return binary.BigEndian.AppendUint64(e, uint64(v)) }
 func (e encoder) key(k Key) encoder     { return append(e, k.Topic[:]...).int32(k.Index) }
+
+func (e encoder) bool(v bool) encoder {
+	if v {
+		return e.byte(1)
+	}
+	return e.byte(0)
+}
 
 // decoder is the unread part of a frame.
 type decoder []byte
@@ -93,9 +97,10 @@ func (d *decoder) answer() (a answer, err error) {
 	a.Answer = replication.Answer{BrokerEpoch: d.int64(), ID: uint64(d.int64()), Verdict: replication.Verdict(d.byte()),
 		LogStart: d.int64(), HighWatermark: d.int64(), LogEnd: d.int64(), Horizon: replication.Horizon{Offset: d.int64(), Stamp: d.int64()},
 		DivergingEpoch: d.int32(), DivergingEnd: d.int64()}
-	a.throttled = d.int32()
+	compacted := d.byte()
+	a.Compacted, a.throttled = compacted == 1, d.int32()
 	length := d.int32()
-	if a.throttled < 0 || a.throttled > length || int(length) > len(*d) ||
+	if compacted > 1 || a.throttled < 0 || a.throttled > length || int(length) > len(*d) ||
 		a.Verdict > replication.Refused || (a.Verdict == replication.Records) != (length > 0) {
 		return a, errMalformed
 	}

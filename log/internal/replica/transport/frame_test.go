@@ -15,7 +15,7 @@ var (
 	someFetch = replication.Fetch{BrokerEpoch: 4, ID: 5, LeaderEpoch: 6, PartitionEpoch: 7, Offset: 8, LastEpoch: -1,
 		LogStart: 9, HighWatermark: 10, HorizonStamp: 11, Leave: true}
 	someAnswer = answer{key: someKey, throttled: 2, batches: []byte("abc"), Answer: replication.Answer{BrokerEpoch: 4, ID: 5, LogStart: 6,
-		HighWatermark: 7, LogEnd: 8, Horizon: replication.Horizon{Offset: 9, Stamp: 10}, DivergingEpoch: 11, DivergingEnd: 12}}
+		HighWatermark: 7, LogEnd: 8, Horizon: replication.Horizon{Offset: 9, Stamp: 10}, DivergingEpoch: 11, DivergingEnd: 12, Compacted: true}}
 )
 
 func encodeAnswer(a answer) []byte {
@@ -33,7 +33,7 @@ func TestFrameLayout(t *testing.T) {
 		t.Errorf("%v %+v, %v", key, f, err)
 	}
 	d = unhex(t, head+"00 0000000000000006 0000000000000007 0000000000000008 0000000000000009 000000000000000a "+
-		"0000000b 000000000000000c 00000002 00000003 616263")
+		"0000000b 000000000000000c 01 00000002 00000003 616263")
 	if a, err := d.answer(); err != nil || !reflect.DeepEqual(a, someAnswer) || len(d) > 0 {
 		t.Errorf("%+v, %v", a, err)
 	}
