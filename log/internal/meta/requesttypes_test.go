@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,6 +41,46 @@ func TestEveryRequestIsRegistered(t *testing.T) {
 	if found != len(requestTypes) {
 		t.Errorf("found %d requests, %d are registered", found, len(requestTypes))
 	}
+}
+
+// TestProtocolGolden fixes the names and kinds that nodes of different versions rely on. A
+// decoder skips unknown fields, so a renamed ValidateOnly would turn a dry run into a change.
+// The file may gain requests and fields, but nothing in it may change.
+func TestProtocolGolden(t *testing.T) {
+	var b strings.Builder
+	fmt.Fprintln(&b, "streams", streamRaft, methodRequest, methodUrgent, methodQuorum)
+	for _, v := range []any{Greeting{}, Quorum{}, forwarded{}, forwardedAnswer{}, wireError{}, wireTopic{}, wireName{}} {
+		fmt.Fprintf(&b, "%s %s\n", reflect.TypeOf(v).Name(), wireShape(reflect.TypeOf(v)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(requestTypes)) {
+		fmt.Fprintf(&b, "%s %s\n  -> %s\n", name, wireShape(requestTypes[name].request), wireShape(requestTypes[name].response))
+	}
+	sample := Reassign{Moves: []Move{{PartitionRef{testID(1), 2}, []int32{3, -1}}}, KeepFactor: true}
+	fmt.Fprintf(&b, "sample %x\n", wireCodec.Encode(forwarded{"Reassign", wireCodec.Encode(sample)}))
+	golden(t, "testdata/protocol.golden", b.String())
+}
+
+// wireShape describes what package plain sends of a type. It only names those with a custom encoding.
+func wireShape(t reflect.Type) string {
+	switch kind := t.Kind(); {
+	case kind == reflect.Interface, t == reflect.TypeFor[*Topic](), t == reflect.TypeFor[quota.Name](), t == reflect.TypeFor[time.Time]():
+		return t.String()
+	case kind == reflect.Pointer:
+		return "*" + wireShape(t.Elem())
+	case kind == reflect.Slice:
+		return "[]" + wireShape(t.Elem())
+	case kind == reflect.Array:
+		return fmt.Sprintf("[%d]%s", t.Len(), wireShape(t.Elem()))
+	case kind == reflect.Map:
+		return fmt.Sprintf("map[%s]%s", wireShape(t.Key()), wireShape(t.Elem()))
+	case kind == reflect.Struct:
+		var fields []string
+		for f := range t.Fields() {
+			fields = append(fields, f.Name+" "+wireShape(f.Type))
+		}
+		return "{" + strings.Join(fields, ", ") + "}"
+	}
+	return t.Kind().String()
 }
 
 func TestEveryRequestSurvivesTheTrip(t *testing.T) {
