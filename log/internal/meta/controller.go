@@ -39,8 +39,9 @@ type ControllerOptions struct {
 //
 //  1. image is the committed image plus all proposals of this generation, in order.
 //     Only the leader proposes, so exactly this commits unless leadership is lost.
-//  2. A change is answered only after its records are committed and applied. A
-//     rejection is answered immediately.
+//  2. A change is answered only after its records are committed and applied. A request
+//     that changes nothing waits for the earlier proposals, which may be the reason.
+//     Only the rejection of a whole request is answered immediately.
 //  3. A failed commit ends the generation: the Controller answers NOT_CONTROLLER until
 //     the next Lead delivers a committed image.
 //  4. Each request produces one batch, which is applied atomically. So does each
@@ -192,7 +193,7 @@ func (c *Controller) request(r Request, out *core.Duties) {
 	}
 	if len(records) == 0 {
 		var after core.Token
-		if err == nil && readsOutcome(r.Body) {
+		if err == nil && !readsSessions(r.Body) {
 			after = c.lastToken()
 		}
 		out.AddAfter(after, core.Reply{ID: r.ID, Response: response})
@@ -210,11 +211,10 @@ func (c *Controller) request(r Request, out *core.Duties) {
 	out.AddAfter(token, core.Reply{ID: r.ID, Response: response})
 }
 
-// readsOutcome reports whether the sender of a request goes on to read the outcome from its
-// image. If such a request changes nothing, the reason may be a change that is still uncommitted.
-func readsOutcome(body RequestBody) bool {
+// readsSessions reports whether a response comes from the sessions, which need no commit.
+func readsSessions(body RequestBody) bool {
 	switch body.(type) {
-	case RegisterBroker, ReportLostReplicas, RetireNode, Reassign, FinalizeFeature:
+	case Heartbeat, DescribeNodes:
 		return true
 	}
 	return false
