@@ -68,7 +68,13 @@ func newPartition(im *Image, t *Topic, index int32, nodes []int32) *Partition {
 // planMoves queues the moves that need no operator: away from nodes that are retiring or were
 // removed, and those that give internal topics as many replicas as the cluster's size allows.
 func planMoves(c *Controller) ([]Record, error) {
-	im, nodes := c.image, hosts(c.image)
+	c.report.info("reassigning partitions because nodes have joined or are leaving", "nodes", len(hosts(c.image)))
+	return dueMoves(c.image)
+}
+
+// dueMoves returns the records of planMoves for an image.
+func dueMoves(im *Image) ([]Record, error) {
+	nodes := hosts(im)
 	factor := func(t *Topic, replicas int) int {
 		if t.Internal {
 			return min(max(replicas, defaultReplicas), len(nodes))
@@ -89,7 +95,6 @@ func planMoves(c *Controller) ([]Record, error) {
 		partitions = append(partitions, placement.Partition{Topic: t.Name, Index: p.Index, Replicas: p.wanted()})
 	}
 	moves := placement.Resize(nodes, partitions, func(p placement.Partition) int { return factor(im.TopicByName(p.Topic), len(p.Replicas)) })
-	c.report.info("reassigning partitions because nodes have joined or are leaving", "nodes", len(nodes))
 	// A move that cannot be redirected yet is planned again after the next change.
 	_, records, err := reviseEach(im, moves,
 		func(m placement.Move) PartitionRef { return PartitionRef{im.TopicByName(m.Topic).ID, m.Index} },

@@ -139,7 +139,27 @@ func removeDead(c *Controller, b *Broker, acceptLoss bool) ([]Record, error) {
 			b.NodeID, someOf(lost))
 	}
 	c.report.warn("dead node removed: its replicas are rebuilt as soon as other nodes can take them", "node", b.NodeID)
-	return records, err
+	if err != nil {
+		return nil, err
+	}
+	return withDueMoves(c.image, records)
+}
+
+// withDueMoves adds the moves that records call for, so that the caller of the request finds
+// them in progress. Each replaces the earlier record of its partition.
+func withDueMoves(im *Image, records []Record) ([]Record, error) {
+	im, err := im.Apply(im.Index()+1, records)
+	if err != nil {
+		return nil, err
+	}
+	moves, err := dueMoves(im)
+	moved := map[*Partition]bool{}
+	for _, r := range moves {
+		p := r.(*Partition)
+		moved[im.Partition(p.Topic, p.Index)] = true
+	}
+	records = slices.DeleteFunc(records, func(r Record) bool { p, _ := r.(*Partition); return moved[p] })
+	return append(records, moves...), err
 }
 
 // stopMovingTo takes a node out of a move that adds it. A replica that was to leave stays instead.
