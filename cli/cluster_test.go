@@ -267,3 +267,13 @@ func TestClusterCommandsRejectBadInput(t *testing.T) {
 	millrace(t, "", "run", "p.yaml", "--node-listen", "127.0.0.1:0").want(t, 2, "needs --data")
 	millrace(t, "", "server", "--data", t.TempDir(), "--join", "").want(t, 2, "--join is empty")
 }
+
+// plan --data started a stopped member on a copy in memory. The other nodes then refused the
+// real directory as an old copy, for good.
+func TestPlanDoesNotStartAMember(t *testing.T) {
+	t.Parallel()
+	m := startMember(t, t.TempDir(), "server", "--node-listen", ownAddress(t))
+	m.ask(t, "", "cluster invite").want(t, 0)
+	m.stop(t)
+	millrace(t, "", "plan", counted(t, "hourly", "count()"), "--data", m.data).want(t, exitUsage, "belongs to a cluster", "--brokers")
+}

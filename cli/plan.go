@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,6 +87,11 @@ func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.
 	dir := logDir(data)
 	if _, err := os.Stat(dir); err != nil {
 		return usageError{err}
+	}
+	// A member would vote and acknowledge records in memory, and the cluster would then refuse
+	// its real directory as an old copy.
+	if _, err := os.Stat(filepath.Join(dir, "cluster")); err == nil {
+		return usagef("%s belongs to a cluster, whose nodes hold the state together: connect to it with --brokers", data)
 	}
 	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
 	if errors.Is(err, vfs.ErrLocked) {
