@@ -68,7 +68,7 @@ type Options struct {
 //  1. The node asks for a dry run, so that bad input leaves no trace on either side.
 //  2. The node stores a new key, which determines its directory id.
 //  3. The cluster commits the membership and the use of the invitation together. It gives the
-//     same answer whenever that key asks again.
+//     same answer whenever that key asks again, until the node has started.
 //  4. The node stores the answer. Only then is the data directory initialized, so it never
 //     has another cluster's id.
 //

@@ -130,7 +130,7 @@ func (req CreateInvitation) decide(c *Controller) (any, []Record, error) {
 }
 
 // AdmitNode uses up an invitation and makes a data directory a member. The response is its node
-// id. The same directory may repeat the request at any time, and gets the same id.
+// id. The same directory may repeat the request until its first registration, and gets the same id.
 type AdmitNode struct {
 	// Hash and TimeMs are as in CreateInvitation.
 	Hash      string
@@ -188,7 +188,7 @@ func (req AdmitNode) checkInvitation(im *Image, member int32) error {
 	switch i, ok := im.invitations.get(req.Hash); {
 	case !ok:
 		return Errorf(kerr.ClusterAuthorizationFailed, "the cluster does not know this invitation: %s", inviteAgain)
-	case i.UsedBy != 0 && i.UsedBy != member:
+	case i.UsedBy != 0 && (i.UsedBy != member || im.Broker(member) != nil):
 		return Errorf(kerr.ClusterAuthorizationFailed, `the invitation was already used by node %d: %s, and if node %[1]d has lost its data, run "millrace cluster retire %[1]d --dead"`, i.UsedBy, inviteAgain)
 	case i.UsedBy == 0 && req.TimeMs >= i.ExpiresMs:
 		return Errorf(kerr.ClusterAuthorizationFailed, "the invitation expired at %s: %s", time.UnixMilli(i.ExpiresMs).UTC().Format(time.RFC3339), inviteAgain)

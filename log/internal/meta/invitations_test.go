@@ -33,6 +33,9 @@ func TestInvitations(t *testing.T) {
 	expect(CreateInvitation{Hash: "a"}, "<nil>") // a late duplicate
 	expect(admit("a", 3, 0), "already used by node 2")
 	expect(admit("a", 2, 9*hour), "2")
+	// The secret stays in unit files and the key is public: they must not move a running member.
+	propose(&Broker{NodeID: 2, Directory: ID{2}})
+	expect(admit("a", 2, 0), "already used by node 2")
 
 	propose(&NodeRemoval{NodeID: 2})
 	expect(admit("a", 2, 0), "was retired")
