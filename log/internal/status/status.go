@@ -174,4 +174,11 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	if r != nil {
 		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
 	}
+	switch {
+	case n.State != clusterapi.Up:
+	case b.Impaired:
+		n.Faults = append(n.Faults, "it leads only what no other node can, because its disk or its metadata does not keep up")
+	case b.Skewed:
+		n.Faults = append(n.Faults, "it leads only what no other node can, because its clock is wrong")
+	}
 }
