@@ -46,7 +46,7 @@ the cluster's id.`,
 			}
 			fmt.Fprintf(out, "\nnode %d is now the only voter. Start the surviving nodes, then remove the lost ones and invite new ones:\n", plan.NodeID)
 			for _, node := range plan.Lost {
-				fmt.Fprintf(out, "  millrace cluster retire %d --dead\n", node)
+				fmt.Fprintf(out, "  millrace cluster retire %d --dead --no-wait\n", node)
 			}
 			return nil
 		},
