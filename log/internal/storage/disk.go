@@ -301,7 +301,7 @@ func (d *Disk) close(mark func() error) error {
 			errs = append(errs, err)
 		}
 	}
-	d.replicas.save()
+	_ = d.replicas.save()
 	d.commit.stop()
 	if d.journal != nil {
 		d.flusher.stop()

@@ -376,6 +376,12 @@ func (r *recovery) removeAcceptFile() error {
 	if !r.report.Accepted {
 		return nil
 	}
+	if rs := &r.l.disk.replicas; !r.l.reloading { // first, or a crash would undo the acceptance
+		rs.forget(r.l.id)
+		if err := rs.save(); err != nil {
+			return err
+		}
+	}
 	if err := r.fsys.Remove(r.l.dir.file(acceptFile)); err != nil {
 		return onDisk("remove "+acceptFile, err)
 	}

@@ -57,6 +57,9 @@ func (r *Replica) raise(offset int64) {
 // Recovery cannot tell damage above the last checkpoint from a torn tail; this can.
 func (r *Replica) Incomplete() bool { return r.incomplete }
 
+// AcceptFile returns the path of the file by which an operator accepts a loss of records.
+func (r *Replica) AcceptFile() string { return r.log.dir.file(acceptFile) }
+
 // Damage returns the error with which a read or compaction took the log out of service,
 // or nil.
 func (r *Replica) Damage() error {
@@ -78,11 +81,8 @@ func (r *Replica) EpochBefore(offset int64) int32 {
 
 // restore applies the saved high watermark to a log that is not shared yet.
 func (r *Replica) restore() {
-	l, saved := r.log, &r.log.disk.replicas
-	if l.recovery.Accepted {
-		saved.forget(l.id)
-	}
-	w := saved.saved(l.id)
+	l := r.log
+	w := l.disk.replicas.saved(l.id)
 	r.incomplete = l.end < w.offset
 	if epoch, end := l.epochs.history.end(w.epoch, l.end); epoch == w.epoch {
 		r.highWatermark = max(min(w.offset, end), 0)

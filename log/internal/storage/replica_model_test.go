@@ -106,7 +106,7 @@ func (w *followerWorkload) step() {
 		_, err := l.DeleteRecords(min(l.LogStart()+w.rng.Int64N(30), l.LastStable(l.LogEnd())))
 		noError(t, err)
 	case 12, 13:
-		f.disk.replicas.save()
+		_ = f.disk.replicas.save()
 	case 14:
 		w.fs.Inject(nil)
 		clone := w.fs.CrashClone(w.rng)

@@ -379,3 +379,21 @@ func TestFollowerLeavesRoomForMetadata(t *testing.T) {
 		}
 	})
 }
+
+func TestAcceptedLossSurvivesACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := vfstest.NewMem()
+		l := openTestLog(t, enabledDisk(t, m), Config{})
+		mustReplicate(t, l, leaderBatch(0, 4, "a"), leaderBatch(1, 4, "b"))
+		l.Replica().SetHighWatermark(2)
+		time.Sleep(2 * watermarkInterval)
+		noError(t, vfs.WriteFile(m, testDir+"00000000000000000000.log", leaderBatch(0, 4, "a")))
+		noError(t, vfs.WriteFile(m, testDir+acceptFile, nil))
+		for start := range 2 {
+			m = m.CrashClone(randomSource(t))
+			if openTestLog(t, openDisk(t, m), Config{}).Replica().Incomplete() {
+				t.Errorf("the log is incomplete at start %d", start)
+			}
+		}
+	})
+}

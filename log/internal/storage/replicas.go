@@ -193,16 +193,17 @@ func (rs *Replicas) forget(id TopicPartition) {
 func (rs *Replicas) saveIfDue(now time.Time) {
 	if now.Sub(rs.savedAt) >= watermarkInterval {
 		rs.savedAt = now
-		rs.save()
+		_ = rs.save()
 	}
 }
 
-// save writes the high watermarks if any has changed. Disk.ioError reports a failure.
-func (rs *Replicas) save() {
+// save writes the high watermarks if any has changed. A failure is already logged, and the
+// next call tries again.
+func (rs *Replicas) save() error {
 	rs.writing.lock()
 	defer rs.writing.unlock()
 	if !rs.enabled.Load() || rs.d.Err() != nil || !rs.changed.Swap(false) {
-		return
+		return rs.d.Err()
 	}
 	for _, l := range rs.d.openLogs() {
 		l.mu.Lock()
@@ -212,9 +213,11 @@ func (rs *Replicas) save() {
 	rs.mu.Lock()
 	all := maps.Clone(rs.watermarks)
 	rs.mu.Unlock()
-	if rs.write(watermarksFile, segment.KindWatermarks, encodeWatermarks(all)) != nil {
+	err := rs.write(watermarksFile, segment.KindWatermarks, encodeWatermarks(all))
+	if err != nil {
 		rs.changed.Store(true)
 	}
+	return err
 }
 
 const watermarkBytes = 16 + 4 + 8 + 4

@@ -54,7 +54,7 @@ func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 	l.disk.housekeeper.watch(l)
 	if rs := &l.disk.replicas; err == nil && rs.saved(l.id).offset > l.LogEnd() {
 		l.replica.SetHighWatermark(0) // replaces the entry even if none was reported in this run
-		rs.save()                     // or a crash would make the log look incomplete
+		_ = rs.save()                 // or a crash would make the log look incomplete
 	}
 	return l.wrapError(op, err)
 }
