@@ -159,7 +159,7 @@ func (f *fetchState) open(part *fetchPart) {
 		case found < 0 || end < 0:
 			f.fail(part, kerr.OffsetOutOfRange)
 			return
-		case found < last || end < part.req.FetchOffset:
+		case p.Diverged(last, part.next):
 			if !f.judgesRange(part) {
 				f.fail(part, kerr.NotLeaderForPartition)
 				return

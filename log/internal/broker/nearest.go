@@ -37,10 +37,8 @@ func (f *fetchState) openFollower(part *fetchPart, epoch int32) bool {
 	if err != nil || checkEpoch(epoch, v.LeaderEpoch()) != nil {
 		return false
 	}
-	if last := part.req.LastFetchedEpoch; f.req.Version >= 12 && last >= 0 {
-		if found, end := v.OffsetForEpoch(last); found < last || end < part.next {
-			return false // only the leader can tell that the consumer has diverged
-		}
+	if last := part.req.LastFetchedEpoch; f.req.Version >= 12 && last >= 0 && v.Diverged(last, part.next) {
+		return false // only the leader can tell that the consumer has diverged
 	}
 	part.source, part.follower = v, true
 	return true

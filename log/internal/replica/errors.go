@@ -18,6 +18,9 @@ var (
 	errClosing      error = meta.Errorf(kerr.NotLeaderForPartition, "the node is closing")
 )
 
+// errTruncated sends a consumer back to the leader.
+var errTruncated error = meta.Errorf(kerr.NotLeaderForPartition, "this follower is truncating its log")
+
 var errLastCopyShort = errors.New("its log lacks committed records, and no other replica is in sync: stop the node and restore the " +
 	"partition's directory from a backup, or create the file accept-loss in it to go on without those records")
 

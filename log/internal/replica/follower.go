@@ -46,7 +46,7 @@ type follower struct {
 
 // newFollower starts copying from the leader in r.state.
 func newFollower(m *Manager, r *local) *follower {
-	f := &follower{View: newView(r), m: m, leader: r.state.Leader,
+	f := &follower{View: newView(m, r), m: m, leader: r.state.Leader,
 		machine: replication.NewFollower(replicatedLog{r.log}, m.broker.Epoch, r.log.Replica().HighWatermark())}
 	f.mu.Lock()
 	defer f.drain()
@@ -134,16 +134,22 @@ func (f *follower) Receive(a replication.Answer, batches []byte) {
 		f.busy = true
 		f.m.reconciler.damaged(f.log, fmt.Errorf("it has committed records that its leader, node %d, lacks", f.leader))
 	case do.RestartAt >= 0:
-		f.busy = true
 		f.publish(0) // nothing can be read until the next answer
-		f.rewrite(func() error { return f.log.Replica().Restart(do.RestartAt, storage.Horizon(do.Horizon)) }, f.finish)
+		f.cut(func() error { return f.log.Replica().Restart(do.RestartAt, storage.Horizon(do.Horizon)) })
 	case do.TruncateTo >= 0:
-		f.busy = true
-		f.rewrite(func() error { return f.log.Truncate(do.TruncateTo) }, func(err error) {
-			f.publish(min(f.high.Load(), f.log.LogEnd())) // a transaction that lost its marker is open again
-			f.finish(err)
-		})
+		f.cut(func() error { return f.log.Truncate(do.TruncateTo) })
 	}
+}
+
+// cut runs a truncation, and voids the reads that overlap it. Requires mu.
+func (f *follower) cut(truncate func() error) {
+	f.busy = true
+	f.cuts.Add(1)
+	f.rewrite(truncate, func(err error) {
+		f.publish(min(f.high.Load(), f.log.LogEnd())) // a transaction that lost its marker is open again
+		f.cuts.Add(1)
+		f.finish(err)
+	})
 }
 
 // append writes the leader's batches. It requires mu, and releases it meanwhile.

@@ -3,10 +3,13 @@ package replica
 import (
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
@@ -109,6 +112,7 @@ func TestFollowerTellsCompactionFromLoss(t *testing.T) {
 		intact bool
 	}{
 		{"a gap", [][]byte{recordAt(0, 1), recordAt(3, 2)}, true},
+		{"a gap with the whole epoch", [][]byte{recordAt(0, 0), recordAt(3, 2)}, true},
 		{"a gap at the log start", [][]byte{recordAt(7, 2)}, true},
 		{"a replaced record after a gap", [][]byte{recordAt(0, 1), recordAt(2, 2)}, false},
 		{"a replaced record before a gap", [][]byte{recordAt(0, 1), recordAt(1, 2), recordAt(7, 2)}, false},
@@ -123,6 +127,9 @@ func TestFollowerTellsCompactionFromLoss(t *testing.T) {
 		// A consumer at the same position must not be told of a truncation either.
 		if _, end := leader.leader.ConsumerEpochEnd(1); (end >= 3) != c.intact {
 			t.Errorf("%s: for consumers the epoch ends at %d", c.name, end)
+		}
+		if got := leader.leader.Diverged(1, 3); got == c.intact {
+			t.Errorf("%s: a consumer's fetch has diverged: %t", c.name, got)
 		}
 	}
 }
@@ -159,5 +166,29 @@ func TestFollowerRecoversFromTruncationOnAFullDisk(t *testing.T) {
 	})
 	if intact := s.catchUp(t, leader); !intact || !failed.Load() {
 		t.Errorf("the follower counts as intact: %t; the disk was full: %t", intact, failed.Load())
+	}
+}
+
+// interruption is a storage.Allocator that runs in the middle of a read.
+type interruption func()
+
+func (f interruption) Buffer(n int) []byte {
+	f()
+	return make([]byte, n)
+}
+
+// A read took the last stable offset from before a truncation, and the aborted transactions
+// from after it.
+func TestReadAcrossATruncationIsRefused(t *testing.T) {
+	t.Parallel()
+	fabric := peertest.New(t)
+	data := placed(0, 1, producerBatch(transactional(7, 0), 1000, "aborted"))
+	abort := placed(1, 1, record.ControlBatch(record.Control{Marker: record.Abort}, 7, 0, 1000))
+	s := stage(t, fabric, 2, 1, data, abort)
+	s.follower = newFollower(s.m, s.local)
+	truncate := sync.OnceFunc(func() { s.catchUp(t, stage(t, fabric, 1, 1, data)) })
+	r, err := s.follower.FetchInto(interruption(truncate), 0, len(data), ReadCommitted, true)
+	if !errors.Is(err, kerr.NotLeaderForPartition) {
+		t.Errorf("the follower serves %q with the aborted transactions %v, %v", recordsOf(t, r.Batches), r.Aborted, err)
 	}
 }

@@ -24,7 +24,7 @@ type node struct {
 }
 
 // openNode opens everything in data/ of a file system.
-func openNode(fs vfs.FS, policy storage.SyncPolicy) (n *node, err error) {
+func openNode(fs vfs.FS, policy storage.SyncPolicy, change ...func(*Options)) (n *node, err error) {
 	ctx := context.Background()
 	n = &node{}
 	defer func() {
@@ -42,7 +42,11 @@ func openNode(fs vfs.FS, policy storage.SyncPolicy) (n *node, err error) {
 	if err != nil {
 		return n, err
 	}
-	n.manager, err = Open(ctx, Options{Disk: n.disk, Meta: n.meta, SyncPolicy: policy.String(), Logger: quiet})
+	o := Options{Disk: n.disk, Meta: n.meta, SyncPolicy: policy.String(), Logger: quiet}
+	for _, f := range change {
+		f(&o)
+	}
+	n.manager, err = Open(ctx, o)
 	return n, err
 }
 

@@ -145,11 +145,8 @@ func (c change) open() (err error) {
 		return err
 	}
 	c.expected = true
-	if c.m.transport == nil {
-		return nil
-	}
-	if epoch := c.log.LeaderEpoch(); epoch > c.state.LeaderEpoch { // no checksum covers a batch's epoch
-		return fmt.Errorf("%w: its log has leader epoch %d, the metadata only %d", storage.ErrCorrupt, epoch, c.state.LeaderEpoch)
+	if err := c.checkEpoch(); err != nil || c.m.transport == nil {
+		return err
 	}
 	incomplete := c.log.Replica().Incomplete()
 	if c.state.Complete(c.m.o.NodeID) && (incomplete || c.log.Recovery().Accepted) {
@@ -158,6 +155,29 @@ func (c change) open() (err error) {
 		c.m.reporter.report(c.local, fmt.Errorf("its log ends at offset %d and may lack committed records", c.log.LogEnd()))
 	}
 	return nil
+}
+
+// checkEpoch rejects a log with a leader epoch that has not begun. No checksum covers a batch's
+// epoch, so recovery adopts a raised one, and ends the log after that batch. The operator may
+// give that one batch up. More of them mean that the metadata is too old.
+func (c change) checkEpoch() error {
+	epoch, end := c.log.LeaderEpoch(), c.log.LogEnd()
+	if epoch <= c.state.LeaderEpoch {
+		return nil
+	}
+	_, from := c.log.EpochEnd(c.state.LeaderEpoch)
+	damage := fmt.Errorf("%w: its log has leader epoch %d, the metadata only %d: unless another node has the partition, "+
+		"stop the node and restore its data directory from a backup", storage.ErrCorrupt, epoch, c.state.LeaderEpoch)
+	switch first, err := c.log.Read(from, 1, end); {
+	case err != nil:
+		return err
+	case from < end && endOf(first) < end:
+		return damage
+	case c.log.Recovery().Accepted:
+		c.m.o.Logger.Warn("dropping a batch with a damaged leader epoch, as the file accept-loss says", "topic", c.topic.Name, "partition", c.ref.Index, "offset", from)
+		return c.log.Truncate(from)
+	}
+	return fmt.Errorf("%w, or create the file %s to go on without the records from offset %d", damage, c.log.Replica().AcceptFile(), from)
 }
 
 func (c change) lead() error {

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -351,4 +353,68 @@ func producerBatchNow(value string) []byte {
 	h := transactional(-1, -1)
 	h.Attributes, h.ProducerEpoch = 0, -1
 	return producerBatch(h, time.Now().UnixMilli(), value)
+}
+
+func TestUntrustedClockDeletesBySizeOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var trusted atomic.Bool
+		n, err := openNode(vfstest.NewMem(), storage.Always, func(o *Options) {
+			o.ClockTrusted = func(time.Time) bool { return trusted.Load() }
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.close()
+		small := meta.ConfigValue{Key: "segment.bytes", Value: "1024"}
+		byAge := n.newTopic(t, "a", small, meta.ConfigValue{Key: "retention.ms", Value: "1000"})
+		bySize := n.newTopic(t, "b", small, meta.ConfigValue{Key: "retention.bytes", Value: "2000"})
+		for range 20 {
+			mustAppend(t, byAge, producerBatchNow(string(make([]byte, 200))))
+			mustAppend(t, bySize, producerBatchNow(string(make([]byte, 200))))
+		}
+		time.Sleep(150 * time.Second)
+		if byAge.LogStart() != 0 || bySize.LogStart() == 0 {
+			t.Errorf("the logs start at %d by age and %d by size", byAge.LogStart(), bySize.LogStart())
+		}
+		trusted.Store(true)
+		time.Sleep(time.Minute)
+		if byAge.LogStart() == 0 {
+			t.Error("nothing expires although the clock is trusted again")
+		}
+	})
+}
+
+// Recovery adopted a damaged leader epoch, and a lone node then silently refused all appends.
+func TestDamagedLeaderEpochIsReported(t *testing.T) {
+	fs := vfstest.NewMem()
+	p := startNode(t, fs).newTopic(t, "a")
+	mustAppend(t, p, batch("kept"))
+	mustAppend(t, p, batch("damaged"))
+	dir := "data/topics/" + p.log.ID().String()
+	restartWith := func(file string, content []byte) (*Partition, error) {
+		fs = fs.KillClone()
+		if err := vfs.WriteFile(fs, dir+"/"+file, content); err != nil {
+			t.Fatal(err)
+		}
+		return startNode(t, fs).manager.PartitionByName("a", 0)
+	}
+	_, err := restartWith("00000000000000000000.log", append(placed(0, 0, batch("kept")), placed(1, 1<<20, batch("damaged"))...))
+	if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), dir+"/accept-loss") {
+		t.Fatalf("after the damage: %v", err)
+	}
+	if p, err = restartWith("accept-loss", nil); err != nil {
+		t.Fatal(err)
+	}
+	mustAppend(t, p, batch("next"))
+	if got := fmt.Sprint(values(t, p, 0, ReadUncommitted)); got != "[0:kept 1:next]" {
+		t.Errorf("the log has %s", got)
+	}
+
+	// Two such batches are no flipped bit, and are not given up.
+	if _, err := p.log.Append(append(recordAt(2, 99), recordAt(3, 99)...), storage.AppendOptions{Origin: storage.Replication}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := restartWith("accept-loss", nil); !errors.Is(err, kerr.KafkaStorageError) {
+		t.Errorf("with metadata older than the log: %v", err)
+	}
 }

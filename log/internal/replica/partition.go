@@ -44,7 +44,7 @@ type Partition struct {
 }
 
 func newPartition(m *Manager, r *local) *Partition {
-	p := &Partition{View: newView(r), m: m, gate: make(chan struct{}, 1), pending: map[uint64]*Pending{}, hold: storage.NoHold,
+	p := &Partition{View: newView(m, r), m: m, gate: make(chan struct{}, 1), pending: map[uint64]*Pending{}, hold: storage.NoHold,
 		machine: replication.NewLeader(m.o.NodeID, replicatedLog{r.log}, r.log.Replica().HighWatermark(), m.o.MaxLag)}
 	p.epoch.Store(-1)
 	r.log.OnDurable(func(end int64) { p.step(func(l *replication.Leader) { l.Synced(end) }) })

@@ -20,6 +20,7 @@ func (v *View) Fetch(offset int64, maxBytes int, iso Isolation, atLeastOne bool)
 // FetchInto is Fetch into a buffer from alloc. If alloc has no buffer for the first
 // batch, the batch is returned unread as Large.
 func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
+	cuts := v.cuts.Load()
 	// Load the last stable offset first, so that it cannot exceed the high watermark.
 	r := FetchResult{LastStable: v.stable.Load()}
 	r.HighWatermark = v.high.Load()
@@ -59,6 +60,12 @@ func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, is
 	}
 	if iso == ReadCommitted && (len(batches) > 0 || large != nil) {
 		r.Aborted, err = v.aborted(offset, r.next())
+	}
+	// After a truncation, also by a later role, the offsets in r no longer vouch for the batches.
+	if v.ended() {
+		err = v.closedError()
+	} else if cuts%2 == 1 || cuts != v.cuts.Load() {
+		err = errTruncated
 	}
 	if err != nil && large != nil {
 		large.Close()
@@ -111,12 +118,23 @@ func (v *View) OffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64) {
 // ConsumerEpochEnd is OffsetForEpoch for a consumer that looks for a truncation (KIP-320), and
 // may read from the disk. A copy of a compacted log ends an epoch before a gap, but a consumer
 // whose position is in the gap has lost nothing.
-func (p *Partition) ConsumerEpochEnd(epoch int32) (foundEpoch int32, endOffset int64) {
-	foundEpoch, endOffset = p.OffsetForEpoch(epoch)
-	if foundEpoch >= 0 && p.m.o.Peers != nil {
-		endOffset = p.skipGap(endOffset)
+func (v *View) ConsumerEpochEnd(epoch int32) (foundEpoch int32, endOffset int64) {
+	foundEpoch, endOffset = v.OffsetForEpoch(epoch)
+	if foundEpoch >= 0 && !v.alone {
+		endOffset = v.skipGap(endOffset)
 	}
 	return foundEpoch, endOffset
+}
+
+// Diverged reports whether a consumer at offset, whose last record was of epoch, has read what
+// this log never had or has truncated. Only if it seems so does it read from the disk.
+func (v *View) Diverged(epoch int32, offset int64) bool {
+	found, end := v.OffsetForEpoch(epoch)
+	if offset <= end {
+		return found < epoch
+	}
+	_, end = v.ConsumerEpochEnd(epoch) // the gap may have swallowed the whole epoch
+	return end < offset
 }
 
 // skipGap returns the end of the gap that compaction has left at offset. It returns offset if

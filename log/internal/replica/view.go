@@ -21,11 +21,13 @@ type View struct {
 	name  string
 	index int32
 	log   *storage.Log
+	alone bool // the node has no peers
 
 	resigned chan struct{} // closed when the role ends
 	epoch    atomic.Int32
 	high     atomic.Int64
 	stable   atomic.Int64
+	cuts     atomic.Uint32 // rises before and after each truncation, so it is odd during one
 
 	mu       sync.Mutex
 	watches  [2]watchList // by isolation level
@@ -45,8 +47,8 @@ type outcome struct {
 // maxKeptOutbox is the largest outbox capacity that is reused.
 const maxKeptOutbox = 64
 
-func newView(r *local) *View {
-	return &View{topic: r.ref.Topic, name: r.topic.Name, index: r.ref.Index, log: r.log, resigned: make(chan struct{})}
+func newView(m *Manager, r *local) *View {
+	return &View{topic: r.ref.Topic, name: r.topic.Name, index: r.ref.Index, log: r.log, alone: m.o.Peers == nil, resigned: make(chan struct{})}
 }
 
 // TopicID returns the topic's id.

@@ -59,7 +59,8 @@ func (f *Feed) Notify() {
 	}
 }
 
-// Close ends the Feed. If the leader is connected, the Sink is asked for a last fetch.
+// Close ends the Feed. If the leader is connected, the Sink is asked for a last fetch,
+// unless another Feed has taken its place by then.
 func (f *Feed) Close() {
 	f.link.mu.Lock()
 	delete(f.link.feeds, f.key)
@@ -136,6 +137,9 @@ func (l *link) send(conn *peer.Conn) {
 		}
 		for _, f := range feeds {
 			f.queued.Store(false)
+			if open := l.feed(f.key); open != nil && open != f {
+				continue // its Leave would withdraw its successor's fetch
+			}
 			if fetch, ok := f.sink.Fetch(l.t.fetchID.Add(1)); ok {
 				frame.bytes = appendFetch(frame.bytes, f.key, &fetch)
 			}
@@ -169,14 +173,18 @@ func (l *link) deliver(d decoder) error {
 			l.t.receiving.charge(int(a.throttled))
 		}
 		l.t.bytesIn.Add(int64(len(a.batches)))
-		l.mu.Lock()
-		f := l.feeds[a.key]
-		l.mu.Unlock()
-		if f != nil {
+		if f := l.feed(a.key); f != nil {
 			f.sink.Receive(a.Answer, a.batches)
 		}
 	}
 	return nil
+}
+
+// feed returns the open Feed of a partition, or nil.
+func (l *link) feed(key Key) *Feed {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.feeds[key]
 }
 
 func (l *link) all() []*Feed {
