@@ -24,8 +24,8 @@ func (k clusterCommands) elect() *cobra.Command {
 		Long: `Make each partition's first replica its leader, if that replica is in sync. The controller
 also does this by itself. Without arguments the command covers all partitions.
 
---unclean gives partitions without a leader any replica that is up. Acknowledged records that
-this replica lacks are lost, even if a node that has them returns later.`,
+--unclean gives partitions without a leader the live replica with the newest log. Acknowledged
+records that this replica lacks are lost, even if a node that has them returns later.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			chosen, err := parsePartitions(args)
 			if err != nil {

@@ -102,7 +102,7 @@ func (s Sizes) Missing(p client.TopicPartition, nodes []int32) (bytes int64) {
 	return bytes
 }
 
-// Elect makes the preferred replica the leader of each partition or, if unclean, any live
+// Elect makes the preferred replica the leader of each partition or, if unclean, the best live
 // replica the leader of those that have none. Nil means all partitions. It returns how many
 // leaders have changed, also with an error.
 func (c *Client) Elect(ctx context.Context, unclean bool, partitions []client.TopicPartition) (elected int, err error) {

@@ -20,7 +20,7 @@ func init() {
 			{1, "the type of the election; an error code for the whole response"},
 			{2, "flexible"},
 		},
-		deviations: []string{"Preferred leaders return by themselves a few seconds after their node is in sync. An unclean election prefers the last leader."},
+		deviations: []string{"Preferred leaders return by themselves a few seconds after their node is in sync. An unclean election takes the live replica with the latest leader epoch, then the longest log (KIP-966)."},
 	}, electLeaders)
 }
 
@@ -70,7 +70,11 @@ func elect(ctx context.Context, c *call, req *kmsg.ElectLeadersRequest) ([]kmsg.
 			batch.add(im, rt.Topic, index)
 		}
 	}
-	if err := batch.send(ctx, c, meta.ElectLeaders{Unclean: req.ElectionType == electUnclean, Partitions: batch.refs}); err != nil {
+	election := meta.ElectLeaders{Unclean: req.ElectionType == electUnclean, Partitions: batch.refs}
+	if election.Unclean {
+		c.uncharged(func() { election.LogEnds = c.opts.Replicas.Survey(ctx, im, batch.refs) })
+	}
+	if err := batch.send(ctx, c, election); err != nil {
 		return nil, err
 	}
 	var topics []kmsg.ElectLeadersResponseTopic

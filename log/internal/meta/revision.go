@@ -30,6 +30,8 @@ type revision struct {
 	touch   bool // raise the partition epoch even if nothing else changes
 	restart bool // raise the leader epoch even if the leader stays
 	unclean bool // elect a replica that may lack records rather than none
+
+	behind []int32 // replicas that an unclean election passes over
 }
 
 // revise returns the state of p after edit, or nil if it is unchanged. im must already contain
@@ -152,7 +154,7 @@ func (r *revision) elect() {
 	}
 	r.Leader = r.fittest(r.ELR, -1)
 	if r.Leader == -1 && (r.unclean || r.topic.value("unclean.leader.election.enable") == "true") {
-		if r.Leader = r.fittest(r.Nodes(), r.LastKnownLeader); r.Leader != -1 {
+		if r.Leader = r.fittest(without(r.Nodes(), r.behind...), r.LastKnownLeader); r.Leader != -1 {
 			r.forgetCommitted()
 		}
 	}

@@ -133,6 +133,9 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 		return nil, errors.Join(err, m.Close(ctx))
 	}
 	m.start(running)
+	if o.Peers != nil {
+		o.Peers.Handle(methodLogEnds, m.serveLogEnds)
+	}
 	return m, nil
 }
 
