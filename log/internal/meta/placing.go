@@ -75,17 +75,20 @@ func planMoves(c *Controller) ([]Record, error) {
 // dueMoves returns the records of planMoves for an image.
 func dueMoves(im *Image) ([]Record, error) {
 	nodes := hosts(im)
-	factor := func(t *Topic, replicas int) int {
-		if t.Internal {
-			return min(max(replicas, defaultReplicas), len(nodes))
+	factor := func(t *Topic, replicas []int32) int {
+		switch {
+		case !t.Internal:
+			return len(replicas)
+		case len(nodes) == 2 && len(replicas) >= defaultReplicas && slices.ContainsFunc(replicas, im.Retired):
+			return defaultReplicas // without the dead replica, one disk would commit; see minInSyncOf
 		}
-		return replicas
+		return min(max(len(replicas), defaultReplicas), len(nodes))
 	}
 	leaving := func(n int32) bool { b := im.Broker(n); return b == nil || b.Retiring }
 	needed := false
 	for t, p := range partitionsOf(im) {
 		wanted := p.wanted()
-		needed = needed || len(wanted) != factor(t, len(wanted)) || slices.ContainsFunc(wanted, leaving)
+		needed = needed || len(wanted) != factor(t, wanted) || slices.ContainsFunc(wanted, leaving)
 	}
 	if !needed {
 		return nil, nil
@@ -94,7 +97,7 @@ func dueMoves(im *Image) ([]Record, error) {
 	for t, p := range partitionsOf(im) {
 		partitions = append(partitions, placement.Partition{Topic: t.Name, Index: p.Index, Replicas: p.wanted()})
 	}
-	moves := placement.Resize(nodes, partitions, func(p placement.Partition) int { return factor(im.TopicByName(p.Topic), len(p.Replicas)) })
+	moves := placement.Resize(nodes, partitions, func(p placement.Partition) int { return factor(im.TopicByName(p.Topic), p.Replicas) })
 	// A move that cannot be redirected yet is planned again after the next change.
 	_, records, err := reviseEach(im, moves,
 		func(m placement.Move) PartitionRef { return PartitionRef{im.TopicByName(m.Topic).ID, m.Index} },
