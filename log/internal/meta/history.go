@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/millrace/millrace/log/internal/peer"
 )
 
@@ -90,6 +92,24 @@ func (h History) includes(seen Stamp) bool {
 	return true
 }
 
+// exposes reports whether other was started from an old copy of h's directory: after their last
+// common start, h made more saves, or as many and then the node's registration.
+func (h History) exposes(other History, registered *Broker) bool {
+	if len(h.Starts) >= maxStarts {
+		return false // it may have gaps
+	}
+	for i, start := range slices.Backward(h.Starts) {
+		if j := slices.Index(other.Starts, start); j >= 0 {
+			if i+1 == len(h.Starts) || j+1 == len(other.Starts) {
+				return false
+			}
+			own, copied := h.Starts[i+1].Saves, other.Starts[j+1].Saves
+			return own > copied || own == copied && h.find(registered) > i
+		}
+	}
+	return false
+}
+
 // Greeting is what a member tells another before any raft message.
 type Greeting struct {
 	History History
@@ -106,19 +126,35 @@ func NewGreeting(h History, im *Image) Greeting {
 // concurrent use.
 type Witness struct {
 	mu   sync.Mutex
-	seen map[int32]Stamp
+	seen map[int32]sighting
 }
 
-// Saw records the Stamp of a node's message.
-func (w *Witness) Saw(node int32, s Stamp) {
+// sighting is the latest known state of a node's directory.
+type sighting struct {
+	Stamp
+	history History
+	// promised is the state at its last vote or entry, which it must never forget.
+	promised Stamp
+}
+
+// Saw records the state in which a node sent a message, or a sign of life if that is nil.
+func (w *Witness) Saw(node int32, h History, saves uint64, message *raftpb.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.seen == nil {
-		w.seen = map[int32]Stamp{}
+		w.seen = map[int32]sighting{}
 	}
-	if s.Saves > w.seen[node].Saves {
-		w.seen[node] = s
+	s, stamp := w.seen[node], Stamp{h.Incarnation(), saves}
+	if saves > s.Saves {
+		s.Stamp, s.history = stamp, h
 	}
+	switch message.GetType() {
+	case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgSnap:
+		if !message.GetReject() && saves > s.promised.Saves {
+			s.promised = stamp
+		}
+	}
+	w.seen[node] = s
 }
 
 // Admit returns nil if a member with this image and quorum may talk to the other node. It
@@ -146,7 +182,12 @@ func (w *Witness) Admit(im *Image, q Quorum, other Node, g Greeting) *peer.Rejec
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !g.History.includes(w.seen[id]) {
+	switch s := w.seen[id]; {
+	case g.History.includes(s.Stamp):
+	case g.History.exposes(s.history, im.Broker(id)) && g.History.includes(s.promised):
+		// This member has talked to a copy, but relies on nothing that it said.
+		w.seen[id] = sighting{g.History.Starts[len(g.History.Starts)-1], g.History, s.promised}
+	default:
 		return final("%v", oldCopy(fmt.Sprintf("node %d kept running after it was taken", id)))
 	}
 	return nil

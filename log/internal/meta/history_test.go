@@ -3,6 +3,8 @@ package meta
 import (
 	"errors"
 	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // A History is bounded, yet a node that was away for many restarts must not take it for a copy.
@@ -27,5 +29,29 @@ func TestHistoryOfManyStarts(t *testing.T) {
 		if !errors.Is(backup.Check(registered), ErrOldCopy) || backup.includes(seen) || len(backup.Starts) > maxStarts {
 			t.Fatalf("the backup passes at its start %d", i)
 		}
+	}
+}
+
+// A node that had admitted an old copy for lack of evidence then refused the real directory.
+func TestWitnessPrefersTheRealDirectory(t *testing.T) {
+	restarted := func(incarnation byte, saves uint64) History {
+		return History{Starts: []Stamp{{ID{1}, 1}, {ID{incarnation}, saves}}}
+	}
+	copied, twin, current := restarted(2, 50), restarted(3, 50), restarted(4, 100)
+	var w Witness
+	admits := func(h History) bool {
+		return w.Admit(NewImage(), Quorum{}, Node{NodeID: 3}, Greeting{History: h}) == nil
+	}
+	w.Saw(3, copied, 200, nil)
+	if admits(twin) || !twin.exposes(copied, &Broker{Incarnation: twin.Incarnation()}) {
+		t.Error("only a registration decides between two starts from the same state")
+	}
+	if !admits(current) || admits(copied) {
+		t.Error("the real directory has not displaced the copy")
+	}
+	w = Witness{}
+	w.Saw(3, copied, 51, &raftpb.Message{Type: raftpb.MsgVoteResp.Enum()})
+	if admits(current) {
+		t.Error("the node can vote twice")
 	}
 }

@@ -22,6 +22,9 @@ const (
 	streamRaft = "raft"
 	// beaconTicks is the interval between signs of life.
 	beaconTicks = ElectionTicks / 2
+	// redialTicks is the longest pause between dials. It is short because a first node that has
+	// lost its directory learns so only by being dialed.
+	redialTicks = 2
 	// maxLinkQueue bounds the messages waiting for one member, at four times raft's window.
 	maxLinkQueue = 256
 )
@@ -116,7 +119,7 @@ func (t *transport) receive(_ context.Context, c *peer.Conn) {
 			t.loop.logger.Warn("closed a connection after an invalid raft message", "other", c.Node(), "error", err)
 			return
 		}
-		t.witness.Saw(c.Node(), Stamp{g.History.Incarnation(), saves})
+		t.witness.Saw(c.Node(), g.History, saves, message)
 		offer(t.loop.inbox, inbound{from: from, message: message})
 	}
 }
@@ -189,7 +192,7 @@ func (t *transport) dropRemoved(v *view) {
 func (t *transport) connect(ctx context.Context, l *link) {
 	for failures := 0; ctx.Err() == nil; failures++ {
 		c, err := t.peers.Dial(ctx, l.node, streamRaft)
-		pause := tickInterval * time.Duration(min(failures, ElectionTicks))
+		pause := tickInterval * time.Duration(min(failures, redialTicks))
 		switch {
 		case err == nil:
 			l.write(ctx, c)

@@ -191,7 +191,7 @@ func (h *quorumHost) send(msg *raftpb.Message) {
 	}
 	for _, to := range h.w.hosts {
 		if to.dir != nil && to.dir.raftID() == msg.GetTo() {
-			h.transmit(to, func() {
+			h.transmit(to, msg, func() {
 				if msg.GetType() == raftpb.MsgReadIndex { // raft changes it in order to relay it
 					to.member.Deliver(&raftpb.Message{Type: msg.Type, From: msg.From, To: msg.To, Entries: msg.Entries})
 				} else {
@@ -203,12 +203,12 @@ func (h *quorumHost) send(msg *raftpb.Message) {
 }
 
 // transmit sends a stamped frame, which arrives only between processes that have said hello.
-func (h *quorumHost) transmit(to *quorumHost, input func()) {
-	from, node, stamp := h.process, h.dir.NodeID, meta.Stamp{Incarnation: h.dir.history.Incarnation(), Saves: h.dir.saves}
+func (h *quorumHost) transmit(to *quorumHost, msg *raftpb.Message, input func()) {
+	from, node, history, saves := h.process, h.dir.NodeID, h.dir.history, h.dir.saves
 	h.w.s.Send(h.node, to.node, func() {
 		if to.running() && to.admitted[from] {
-			to.witness.Saw(node, stamp)
-			to.heardSaves[node] = max(to.heardSaves[node], stamp.Saves)
+			to.witness.Saw(node, history, saves, msg)
+			to.heardSaves[node] = max(to.heardSaves[node], saves)
 			to.step(input)
 		}
 	})
@@ -228,7 +228,7 @@ func (h *quorumHost) announce() {
 					to.admitted[p], h.admitted[to.process] = true, true
 				}
 			})
-			h.transmit(to, func() { to.member.Heard(d.raftID()) })
+			h.transmit(to, nil, func() { to.member.Heard(d.raftID()) })
 		}
 	}
 	switch b := w.latest.Broker(d.NodeID); {
