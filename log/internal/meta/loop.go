@@ -50,6 +50,7 @@ type loop struct {
 	waiting        map[core.Token]func(core.Done) // callbacks of proposals in the log
 	loggedTerm     uint64
 	loggedMinority bool
+	lastLed        int // the last tick with a known leader
 }
 
 // proposal is a queued controller proposal and its callback.

@@ -72,7 +72,7 @@ func (q Quorum) checkMajority() error {
 			}
 		}
 		if reachable := len(voters) - len(missing); len(missing) > 0 && reachable <= len(voters)/2 {
-			return fmt.Errorf("the metadata quorum has no majority, with %d of %d voters reachable: start or reconnect the nodes %v, or see \"millrace cluster recover\" if they are lost for good",
+			return fmt.Errorf("this node hears %d of %d voters, which is no majority: check that the nodes %v run and can reach its node address",
 				reachable, len(voters), missing)
 		}
 	}

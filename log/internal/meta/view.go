@@ -69,11 +69,16 @@ func (l *loop) logChanges(old, v *view) {
 	if !slices.Equal(old.Voters, v.Voters) || len(old.Members) != len(v.Members) {
 		l.logger.Info("the members of the metadata quorum changed", "voters", v.nodes(true), "learners", v.nodes(false))
 	}
+	now := l.member.contacts.now
+	if v.LeaderNode >= 0 {
+		l.lastLed = now
+	}
 	switch {
 	case v.LeaderNode >= 0 && (v.Term != l.loggedTerm || l.loggedMinority):
 		l.loggedTerm, l.loggedMinority = v.Term, false
 		l.logger.Info("the metadata quorum has a leader", "leader", v.LeaderNode, "term", v.Term)
-	case v.LeaderNode < 0 && l.loggedTerm > 0 && !l.loggedMinority && !l.closing.Load():
+	case now-l.lastLed <= silenceTicks: // new voters may first hear each other in the election
+	case l.loggedTerm > 0 && !l.loggedMinority && !l.closing.Load():
 		if err := v.checkMajority(); err != nil {
 			l.loggedMinority = true
 			l.logger.Error("metadata changes and partition elections are suspended", "error", err)
