@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path"
 	"sync"
 	"time"
 
@@ -19,11 +20,20 @@ import (
 // ErrRetired is returned by Open for the data directory of a node that was retired.
 var ErrRetired = join.ErrRetired
 
+// ErrNotMember means that a cluster expects one of its members at the node's address, but the
+// data directory is in no cluster. Open returns it, or Options.Fatal gets it soon afterwards.
+var ErrNotMember = errors.New("the data directory is not a member")
+
 const (
 	// nodeListener names the listener for other nodes in metrics.
 	nodeListener = "NODE"
 	// quorumPause is the time between attempts to change the metadata during a start.
 	quorumPause = 200 * time.Millisecond
+	// claimWait is how long a cluster of one listens for forgotten members before it serves
+	// clients. They redial at least every 200 ms.
+	claimWait = 300 * time.Millisecond
+	// claimWindow is how long after its start they can still stop it; see membership.dialed.
+	claimWindow = 30 * time.Second
 )
 
 // Invite returns an invitation for ClusterOptions.Join. It admits one node within an hour, and
@@ -49,9 +59,10 @@ func (n *Node) Retired() <-chan struct{} { return n.membership.retired }
 
 // membership ties a Node to its cluster, and stops the Node if the cluster rejects it for good.
 type membership struct {
-	member  *join.Member  // nil on a lone node
-	sponsor *join.Sponsor // likewise
-	retired chan struct{}
+	member    *join.Member  // nil on a lone node
+	sponsor   *join.Sponsor // likewise
+	retired   chan struct{}
+	accepting time.Time // since when the node listener is served
 
 	rejectOnce sync.Once
 	mu         sync.Mutex
@@ -65,6 +76,7 @@ func (m *membership) open(ctx context.Context, n *Node, disk *storage.Options) (
 	o := join.Options{
 		FS: n.opts.FS, DataDir: n.opts.DataDir, Bind: bindNodeListener, Waiting: c.Waiting, Now: c.now, Logger: n.opts.Logger,
 		Listen: c.Listen, Advertised: c.Advertised, Invitation: c.Join, NodeID: disk.NodeID, RetryFor: c.retryFor,
+		MetadataDir: path.Join(n.opts.DataDir, metadataDir),
 	}
 	if c.CertFile != "" {
 		certs, err := loadCertificates(TLSOptions{CertFile: c.CertFile, KeyFile: c.KeyFile, ClientCAFile: c.CAFile, ClientCertificates: CertificatesRequire}, o.Logger)
@@ -96,9 +108,59 @@ func (m *membership) connect(id storage.Identity, o *ClusterOptions, fatal func(
 	if m.member == nil {
 		return nil, nil
 	}
-	return m.member.Connect(id, peer.Options{Dial: o.dial, Timeout: o.timeout, Rejected: func(by int32, r *peer.Rejection) {
-		m.rejectOnce.Do(func() { m.rejected(by, r, fatal) })
-	}})
+	started := o.now()
+	return m.member.Connect(id, peer.Options{
+		Dial: o.dial, Timeout: o.timeout,
+		Rejected: func(by int32, r *peer.Rejection) { m.rejectOnce.Do(func() { m.rejected(by, r, fatal) }) },
+		Dialed:   func(from net.Addr) { m.dialed(from, o.now().Sub(started), fatal) },
+	})
+}
+
+// dialed stops a first node that has lost its directory. Its command line has no invitation, so
+// it would serve the cluster's clients as a cluster of its own. It has also lost the means to
+// authenticate the caller, so only a node that has just started and never invited believes it.
+func (m *membership) dialed(from net.Addr, uptime time.Duration, fatal func(error)) {
+	if m.member.Identity().NodeID != 0 || uptime > claimWindow {
+		return
+	}
+	m.rejectOnce.Do(func() {
+		m.stop(fmt.Errorf("a cluster's node on %s expects a member at this node address, but %w: start on the member's current directory, or with --join on an empty one, or use another --node-listen for a separate cluster",
+			from.(*net.TCPAddr).IP, ErrNotMember), fatal)
+	})
+}
+
+// awaitClaims gives members that a cluster of one has forgotten the time to stop it.
+func (m *membership) awaitClaims(ctx context.Context, q meta.Quorum) error {
+	if m.member == nil || len(q.Members) > 1 {
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(claimWait - time.Since(m.accepting)):
+	}
+	return ctx.Err()
+}
+
+// openMetadata is meta.Open. That would wait forever on a member that has moved to where the
+// others cannot reach it, so they are asked meanwhile.
+func (m *membership) openMetadata(ctx context.Context, o meta.Options) (*meta.Meta, error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	asking.Go(func() {
+		for m.member != nil && m.member.Moved() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(quorumPause):
+			}
+			if err := m.member.CheckAddress(ctx); err != nil {
+				m.rejectOnce.Do(func() { m.stop(err, o.Fatal) })
+			}
+		}
+	})
+	return meta.Open(ctx, o)
 }
 
 // joined reports whether the node entered an existing cluster.
@@ -109,17 +171,25 @@ func (m *membership) announce(ctx context.Context, metadata *meta.Meta, waiting 
 	if m.member == nil {
 		return nil
 	}
+	m.accepting = time.Now()
+	if err := m.member.Settle(ctx); err != nil {
+		return err
+	}
 	m.sponsor = m.member.Sponsor(metadata)
 	defer waiting("opening the partitions") // replaces a reason that no longer holds
 	return untilDecided(ctx, waiting, func() error { return m.member.Announce(ctx, metadata) })
 }
 
-// rejected fails Open if that is still running, and otherwise tells the Node's owner.
 func (m *membership) rejected(by int32, r *peer.Rejection, fatal func(error)) {
 	err := fmt.Errorf("rejected by node %d: %w", by, r)
 	if r.Retired {
 		err = m.member.Retire()
 	}
+	m.stop(err, fatal)
+}
+
+// stop fails Open if that is still running, and otherwise tells the Node's owner.
+func (m *membership) stop(err error, fatal func(error)) {
 	m.mu.Lock()
 	abortOpen := m.abortOpen
 	m.rejection = err
@@ -127,7 +197,7 @@ func (m *membership) rejected(by int32, r *peer.Rejection, fatal func(error)) {
 	switch {
 	case abortOpen != nil:
 		abortOpen()
-	case r.Retired:
+	case errors.Is(err, ErrRetired):
 		close(m.retired)
 	default:
 		fatal(err)

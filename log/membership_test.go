@@ -187,6 +187,27 @@ func TestMembersRestartAndMove(t *testing.T) {
 	}
 }
 
+// A wrong address was committed, or its node waited forever and advised a recovery.
+func TestMemberRefusesAWrongAddress(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	m, address := c.machines[2], c.node(2).NodeAddress()
+	c.kill(2)
+	o := &m.opts.Cluster
+	for _, wrong := range [][2]string{{address, unusedAddress(t)}, {address, c.node(1).NodeAddress()}, {unusedAddress(t), address}} {
+		o.Listen, o.Advertised = wrong[0], wrong[1]
+		refusesToStart(t, m, "node 1 cannot reach this node at "+o.Advertised)
+		if got := c.image().Node(2).Address; got != address {
+			t.Errorf("%s was committed", got)
+		}
+	}
+	o.Listen, o.Advertised = "", ""
+	c.start(2)
+	if got := c.node(2).NodeAddress(); got != address {
+		t.Errorf("%s was stored", got)
+	}
+}
+
 func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
 	if testing.Short() {
 		t.Skip("five nodes")
@@ -197,10 +218,36 @@ func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
 	atAddress := func(o *Options) { o.Cluster.Listen = address }
 	c.kill(1)
 
-	// With its old command line it founds another cluster, which the first one ignores.
-	stray := newCluster(t, 1, atAddress)
-	stray.awaitLog(1, "start it with an empty data directory and --join")
-	stray.kill(1)
+	// With its old command line it once served clients as another cluster. The second start
+	// is like one on a backup from before the first invitation.
+	failed := make(chan error, 1)
+	stray := c.newMachine(atAddress, func(o *Options) {
+		o.NodeID, o.Cluster.Join, o.Fatal = 1, "", func(err error) { failed <- err }
+	})
+	for range 2 {
+		err := stray.start(within(t))
+		if err == nil { // on a busy machine the others dial late
+			c.await("the node to stop", func() bool { return len(failed) > 0 })
+			err = <-failed
+			_ = stray.close(canceled())
+		}
+		if !errors.Is(err, ErrNotMember) {
+			t.Fatal(err)
+		}
+	}
+
+	// The same callers cannot stop a node that has invited, or has run for a while.
+	var uptime atomic.Int64
+	for _, establish := range []func(*testCluster){func(s *testCluster) { s.invite() }, func(*testCluster) { uptime.Add(int64(claimWindow)) }} {
+		c.Isolate(1)
+		separate := newCluster(t, 1, atAddress, func(o *Options) {
+			o.Cluster.now = func() time.Time { return time.Now().Add(time.Duration(uptime.Load())) }
+		})
+		establish(separate)
+		c.Heal()
+		separate.awaitLog(1, "rejected a connection")
+		separate.stop(1) // reports a failure
+	}
 
 	c.add(atAddress, func(o *Options) { o.Cluster.Rack = "r" })
 	if n := c.node(4); n.NodeAddress() != address || n.ClusterID() != c.node(2).ClusterID() || c.image().Broker(4).Rack != "r" {
@@ -284,6 +331,9 @@ func TestKeysArePrivateAndVerified(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := openNode(t, vfs.OS(), func(o *Options) { o.DataDir, o.Cluster.Listen = dir, "127.0.0.1:0" })
+	if err := os.Chmod(filepath.Join(dir, metadataDir), 0o750); err != nil { // as the first release made it
+		t.Fatal(err)
+	}
 	if _, err := n.Invite(within(t)); err != nil {
 		t.Fatal(err)
 	}

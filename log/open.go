@@ -88,7 +88,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if n.peers, err = n.membership.connect(identity, &n.opts.Cluster, fatal); err != nil {
 		return err
 	}
-	n.meta, err = meta.Open(ctx, meta.Options{
+	n.meta, err = n.membership.openMetadata(ctx, meta.Options{
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,
 		DefaultPartitions: n.opts.DefaultPartitions, MaxPartitions: n.opts.MaxPartitions,
@@ -115,7 +115,10 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if err := n.openBroker(); err != nil {
 		return err
 	}
-	return n.followMetadata(ctx)
+	if err := n.followMetadata(ctx); err != nil {
+		return err
+	}
+	return n.membership.awaitClaims(ctx, n.meta.Quorum())
 }
 
 // fatalOnce returns a callback that reports the first disk failure to Options.Fatal.
@@ -124,7 +127,7 @@ func (n *Node) fatalOnce() func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
-			if _, ok := errors.AsType[*peer.Rejection](err); ok {
+			if _, ok := errors.AsType[*peer.Rejection](err); ok || errors.Is(err, ErrNotMember) {
 				n.opts.Logger.Error("the cluster has rejected this node: writes are no longer acknowledged", "error", err)
 			} else {
 				n.opts.Logger.Error("the node has failed: writes are no longer acknowledged; stop the process, check the disk, then restart", "error", err)

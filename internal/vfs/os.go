@@ -16,6 +16,17 @@ const (
 	dirMode  = 0o700
 )
 
+// MakePrivate closes a directory to all but its owner. Only OS has permissions.
+func MakePrivate(fsys FS, dir string) error {
+	if _, ok := fsys.(osFS); !ok {
+		return nil
+	}
+	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() == dirMode {
+		return err
+	}
+	return os.Chmod(dir, dirMode)
+}
+
 type osFS struct{}
 
 func (osFS) Create(name string) (File, error) {

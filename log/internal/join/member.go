@@ -6,6 +6,7 @@
 //	disk, err := storage.Open(...)           // with member.Identity()
 //	network, err := member.Connect(disk.Identity(), peer.Options{...})
 //	m, err := meta.Open(...)                 // with network
+//	err = member.Settle(ctx)
 //	err = member.Announce(ctx, m)
 //	invitation, err := member.Sponsor(m).Invite(ctx)
 package join
@@ -31,6 +32,8 @@ import (
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
+const addressAdvice = "set --node-listen or --node-advertise to an address of this machine that the other nodes can reach"
+
 // ErrRetired means that an operator has removed the node from its cluster.
 var ErrRetired = errors.New("this node was retired from its cluster")
 
@@ -38,6 +41,8 @@ var ErrRetired = errors.New("this node was retired from its cluster")
 type Options struct {
 	FS      vfs.FS
 	DataDir string
+	// MetadataDir is the path of the metadata log, which gets the authority's key.
+	MetadataDir string
 	// Bind opens the node listener.
 	Bind func(address string) (*net.TCPListener, error)
 	// Waiting is told what a join is waiting for.
@@ -158,11 +163,6 @@ func (m *Member) Connect(id storage.Identity, o peer.Options) (*peer.Network, er
 		return nil, err
 	}
 	s := m.state.Load()
-	if s.NodeID != 0 && (s.Listen != m.listen || s.Address != m.address) {
-		if err := m.update(func(*state) {}); err != nil {
-			return nil, err
-		}
-	}
 	o.Listener, o.Address, o.Seeds, o.Now, o.Logger = m.listener, m.address, s.Seeds, m.opts.Now, m.opts.Logger
 	o.Cluster, o.Directory, o.NodeID = id.ClusterID, id.DirectoryID, id.NodeID
 	if o.Credentials = m.opts.External; o.Credentials == nil {
@@ -170,6 +170,31 @@ func (m *Member) Connect(id storage.Identity, o peer.Options) (*peer.Network, er
 	}
 	m.identity, m.network = id, peer.New(o)
 	return m.network, nil
+}
+
+// Moved reports whether a member's listener or address differs from the stored one.
+func (m *Member) Moved() bool {
+	s := m.state.Load()
+	return s.NodeID != 0 && (s.Listen != m.listen || s.Address != m.address)
+}
+
+// CheckAddress returns an error if the other members report that they cannot reach this one.
+func (m *Member) CheckAddress(ctx context.Context) error {
+	if err := m.network.CheckAddress(ctx); err != nil {
+		return fmt.Errorf("%w: %s", err, addressAdvice)
+	}
+	return nil
+}
+
+// Settle checks and stores the address of a member that has moved.
+func (m *Member) Settle(ctx context.Context) error {
+	if !m.Moved() {
+		return nil
+	}
+	if err := cmp.Or(m.CheckAddress(ctx), ctx.Err()); err != nil {
+		return err
+	}
+	return m.update(func(*state) {})
 }
 
 // Announce records the node's address in the metadata, if it has changed.

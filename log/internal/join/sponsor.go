@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer"
 )
@@ -58,6 +59,9 @@ func (s *Sponsor) Invite(ctx context.Context) (string, error) {
 func (s *Sponsor) found(ctx context.Context) error {
 	m, id := s.member, s.member.identity
 	if m.opts.External == nil {
+		if err := vfs.MakePrivate(m.opts.FS, m.opts.MetadataDir); err != nil { // older versions let the group in
+			return meta.Errorf(kerr.InvalidRequest, "other users could read the cluster's key (%v): run chmod 700 on that directory", err)
+		}
 		a, err := peer.NewAuthority(peer.NewKey())
 		if err != nil {
 			return fmt.Errorf("create the cluster's authority: %w", err)
@@ -122,14 +126,13 @@ func (s *Sponsor) admit(ctx context.Context, req request) (response, error) {
 // checkAddress checks that the cluster can reach the new node. A member's address passes if the
 // new node answers there, as it does on a machine that has lost its disk.
 func (s *Sponsor) checkAddress(ctx context.Context, req request) error {
-	const advice = "set --node-listen or --node-advertise to an address of this machine that the other nodes can reach"
 	err := peer.CallBack(ctx, req.Address, req.Key)
 	if err == nil {
 		return nil
 	}
 	for n := range s.meta.Image().Nodes() {
 		if n.Address == req.Address && n.Directory != directoryOf(req.Key) {
-			return meta.Errorf(kerr.InvalidRequest, "%s is already the address of node %d: %s", req.Address, n.NodeID, advice)
+			return meta.Errorf(kerr.InvalidRequest, "%s is already the address of node %d: %s", req.Address, n.NodeID, addressAdvice)
 		}
 	}
 	if errors.Is(err, peer.ErrNotNode) {
@@ -139,7 +142,7 @@ func (s *Sponsor) checkAddress(ctx context.Context, req request) error {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		code = kerr.NetworkException // retriable: a new machine's name may take a moment to appear
 	}
-	return meta.Errorf(code, "node %d cannot reach this node at %s (%v): %s", s.member.identity.NodeID, req.Address, err, advice)
+	return meta.Errorf(code, "node %d cannot reach this node at %s (%v): %s", s.member.identity.NodeID, req.Address, err, addressAdvice)
 }
 
 // issue returns a node's certificate chain, or nil if the operator supplies the certificates.

@@ -58,10 +58,15 @@ func (n *Network) serve(ctx context.Context, raw net.Conn) {
 // node may send, and returns no Conn.
 func (n *Network) authenticate(ctx context.Context, raw net.Conn) (c *Conn, stream string, err error) {
 	credentials := n.opts.Credentials()
-	if credentials == nil {
-		return nil, "", errNoCredentials
-	}
-	t := tls.Server(&socket{Conn: raw}, credentials.serverConfig())
+	t := tls.Server(&socket{Conn: raw}, &tls.Config{GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
+		if n.opts.Dialed != nil && slices.Contains(h.SupportedProtos, nodeProtocol) {
+			n.opts.Dialed(raw.RemoteAddr())
+		}
+		if credentials == nil {
+			return nil, errNoCredentials
+		}
+		return credentials.serverConfig(), nil
+	}})
 	bounded, cancel := context.WithTimeout(ctx, n.opts.Timeout)
 	defer cancel()
 	err = exchange(bounded, raw, func() (err error) {

@@ -45,6 +45,9 @@ type Options struct {
 	Seeds map[int32]string
 	// Rejected is called whenever a member sends this node a final Rejection.
 	Rejected func(by int32, r *Rejection)
+	// Dialed is called whenever a caller takes this node for a fellow member. The caller is
+	// not authenticated yet, and may be anybody.
+	Dialed func(from net.Addr)
 	// Timeout bounds a handshake, and the silence on a connection; 0 means 5 s.
 	Timeout time.Duration
 	// Dial opens a TCP connection to a node; nil means a net.Dialer.
@@ -110,13 +113,15 @@ func New(o Options) *Network {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Network{
+	n := &Network{
 		opts: o, started: make(chan struct{}), closed: make(chan struct{}),
 		addresses: addressBook{working: map[int32]string{}},
 		events:    newEventLog(o.Logger),
 		handlers:  map[string]func(context.Context, *Conn){greetStream: func(context.Context, *Conn) {}},
 		conns:     map[*Conn]struct{}{}, callers: map[route]*caller{},
 	}
+	n.Handle(methodDialBack, n.dialBack)
+	return n
 }
 
 // Start begins to accept connections and greets every member. It must be called only once.
