@@ -72,7 +72,7 @@ func (k clusterCommands) info() *cobra.Command {
 		Use:   "info",
 		Short: "Show the nodes, their problems, features and the metadata quorum",
 		Long: `Show the nodes, their problems, features and the metadata quorum, as the first of --brokers
-that answers sees them. It also answers without a majority, from the last metadata that it has.`,
+that reaches a controller sees them. If none does, one answers from the last metadata that it has.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.connect(c, &r, func(ctx context.Context, ctl *clusterctl.Client) error {
@@ -92,15 +92,7 @@ that answers sees them. It also answers without a majority, from the last metada
 	return c
 }
 
-func describeCluster(ctx context.Context, ctl *clusterctl.Client) (clusterInfo, error) {
-	m, err := ctl.Metadata(ctx)
-	if err != nil {
-		return clusterInfo{}, err
-	}
-	info := clusterInfo{ID: deref(m.ClusterID), Controller: m.ControllerID}
-	for _, b := range m.Brokers {
-		info.Brokers = append(info.Brokers, brokerInfo{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack)})
-	}
+func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterInfo, err error) {
 	if info.Features, err = describeFeatures(ctx, ctl); err != nil {
 		return info, err
 	}
@@ -111,6 +103,17 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (clusterInfo, 
 		case !errors.Is(err, clusterctl.ErrNoStatus) && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return info, err
 		}
+	}
+	m, err := ctl.Metadata(ctx) // after Status, which may choose another broker
+	if err != nil {
+		return info, err
+	}
+	info.ID = deref(m.ClusterID)
+	if info.Nodes == nil {
+		info.Controller = m.ControllerID
+	}
+	for _, b := range m.Brokers {
+		info.Brokers = append(info.Brokers, brokerInfo{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack)})
 	}
 	for _, t := range m.Topics {
 		info.addTopic(t)

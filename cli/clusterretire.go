@@ -102,7 +102,7 @@ func (r *retirement) question(remaining int) string {
 	return warnings + "Remove it from the cluster for good?"
 }
 
-// follow waits until the node is gone and its replicas have arrived elsewhere.
+// follow waits until the node is gone and its replicas and vote have arrived elsewhere.
 func (r *retirement) follow(ctx context.Context, c *cobra.Command, ctl *clusterctl.Client) error {
 	w := watcher{ctl: ctl, term: r.term}
 	if !r.how.Dead {
@@ -112,6 +112,9 @@ func (r *retirement) follow(ctx context.Context, c *cobra.Command, ctl *clusterc
 		pending, err := w.moving(ctx, s, func(m clusterctl.Reassignment) bool { return slices.Contains(m.Removing, r.node) })
 		if n := s.Node(r.node); n != nil && n.Retiring {
 			pending = joinClauses(fmt.Sprintf("node %d %s", n.ID, holdings(n)), pending)
+		}
+		if slices.Contains(s.RetiredVoters, r.node) {
+			pending = joinClauses("1 vote to move", pending)
 		}
 		return withObstacle(pending, s), err
 	})

@@ -5,8 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/spf13/cobra"
-
-	"github.com/millrace/millrace/log"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // firstUser is the bootstrap user, created at startup if missing, who can then create others.
@@ -21,8 +20,14 @@ func (u *firstUser) flags(c *cobra.Command) {
 	u.password.flag(c, "--first-user (read only when creating the user)")
 }
 
+// userStore is the part of a log.Node that holds users.
+type userStore interface {
+	HasUser(name string) bool
+	AddUser(ctx context.Context, name, password string) (bool, error)
+}
+
 // add creates the user. It runs before the node accepts connections.
-func (u *firstUser) add(ctx context.Context, n *log.Node, logger *slog.Logger) error {
+func (u *firstUser) add(ctx context.Context, n userStore, logger *slog.Logger) error {
 	if u.name == "" || n.HasUser(u.name) {
 		return nil
 	}
@@ -30,7 +35,9 @@ func (u *firstUser) add(ctx context.Context, n *log.Node, logger *slog.Logger) e
 	if err != nil {
 		return usageError{err}
 	}
-	if _, err := n.AddUser(ctx, u.name, password); err != nil {
+	if _, err := n.AddUser(ctx, u.name, password); kerr.IsRetriable(err) {
+		return err // the quorum's trouble, so a restart can help
+	} else if err != nil {
 		return usageError{err}
 	}
 	logger.Info("created the first user", "user", u.name)

@@ -16,7 +16,7 @@ import (
 
 const (
 	// failoverTimeout is how long a cluster can take to notice a lost machine and replace it.
-	failoverTimeout = 10 * time.Second
+	failoverTimeout = 12 * time.Second
 	// attemptTimeout is how long to wait for a broker meanwhile.
 	attemptTimeout = 4 * time.Second
 )
@@ -24,8 +24,11 @@ const (
 // fromAllBrokers runs list, which asks every broker, and repeats it during a fail-over: the
 // metadata names a dead broker until it is fenced, and its successors then have to load. The
 // last attempt has no time limit, for brokers that are merely slow.
-func fromAllBrokers[T any](ctx context.Context, adm *kadm.Client, list func(context.Context) (T, error)) (T, error) {
+func fromAllBrokers[T any](ctx context.Context, adm brokerProber, list func(context.Context) (T, error)) (T, error) {
 	for deadline := time.Now().Add(failoverTimeout); time.Now().Before(deadline); {
+		if anyBrokerHangs(ctx, adm) {
+			continue
+		}
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		result, err := list(attempt)
 		shards, sharded := errors.AsType[*kadm.ShardErrors](err)
@@ -34,11 +37,28 @@ func fromAllBrokers[T any](ctx context.Context, adm *kadm.Client, list func(cont
 		if !again || clusterctl.Pause(ctx, 250*time.Millisecond) != nil {
 			return result, err
 		}
-		attempt, cancel = context.WithTimeout(ctx, attemptTimeout)
-		_, _ = adm.BrokerMetadata(attempt) // drops fenced brokers; list reports a failure
-		cancel()
 	}
 	return list(ctx)
+}
+
+// brokerProber is the part of a kadm.Client that sends every broker a trivial request.
+type brokerProber interface {
+	ApiVersions(context.Context) (kadm.BrokersApiVersions, error)
+}
+
+// anyBrokerHangs refreshes the list of brokers and reports whether one is silent. A sharded
+// request must not find that out: they all share one metadata request, which may go to a frozen
+// broker and then blocks them for 20 s.
+func anyBrokerHangs(ctx context.Context, adm brokerProber) bool {
+	probe, cancel := context.WithTimeout(ctx, attemptTimeout/2)
+	defer cancel()
+	// kgo ignores the context during a connection's first request. Closing the client ends that.
+	go func() {
+		defer cancel()
+		_, _ = adm.ApiVersions(kadm.WithAuthorizedOps(probe)) // the option bypasses kgo's cache
+	}()
+	<-probe.Done()
+	return ctx.Err() == nil && errors.Is(probe.Err(), context.DeadlineExceeded)
 }
 
 // firstShard reduces the error of a sharded request to the first shard's.

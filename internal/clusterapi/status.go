@@ -12,6 +12,8 @@ type Status struct {
 	Controller int32 `json:"controller"`
 	// NeedsLevel is the feature level to finalize before a node can join; 0 once it is.
 	NeedsLevel int16 `json:"needs_level,omitempty"`
+	// RetiredVoters have left Nodes, but the metadata quorum still counts their votes.
+	RetiredVoters []int32 `json:"retired_voters,omitempty"`
 	// Nodes is ordered by id.
 	Nodes       []Node      `json:"nodes"`
 	Replication Replication `json:"replication"`

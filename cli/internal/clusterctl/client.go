@@ -33,7 +33,7 @@ var ErrNoStatus = errors.New("these brokers are not Millrace nodes that can form
 //
 // A Kafka client spreads requests over the brokers in the metadata. Without a controller that
 // list includes the dead ones, just when an operator needs an answer. So a Client asks the
-// brokers that the operator named, and stays with the first that answers.
+// brokers that the operator named, and stays with the first that answers and reaches a controller.
 type Client struct {
 	cluster client.Cluster
 	brokers []kmsg.Requestor // the seeds, then any broker: a seed may be retiring
@@ -59,11 +59,32 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Respo
 	return nil, fmt.Errorf("no broker answers: %w", err)
 }
 
-// Status returns the state of the cluster. It works without a controller.
+// Status returns the state of the cluster. It works without a controller, but a node that has
+// none may merely be cut off, so the other seeds are asked first.
 func (c *Client) Status(ctx context.Context) (*clusterapi.Status, error) {
+	s, err := statusFrom(ctx, c)
+	if err != nil || s.Controller >= 0 {
+		return s, err
+	}
+	for i, seed := range c.brokers[:len(c.brokers)-1] {
+		if i == c.current {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, readTimeout)
+		other, err := statusFrom(attempt, seed)
+		cancel()
+		if err == nil && other.Controller >= 0 {
+			c.current = i
+			return other, nil
+		}
+	}
+	return s, nil
+}
+
+func statusFrom(ctx context.Context, broker kmsg.Requestor) (*clusterapi.Status, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	clusterapi.Put(&req.UnknownTags, clusterapi.StatusRequest{})
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}

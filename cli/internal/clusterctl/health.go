@@ -27,6 +27,9 @@ func Problems(s *clusterapi.Status) []string {
 	if s.Controller < 0 {
 		all = append(all, noController(s))
 	}
+	for _, id := range s.RetiredVoters {
+		all = append(all, fmt.Sprintf("the metadata quorum still counts on node %d", id))
+	}
 	r := s.Replication
 	if r.Offline > 0 {
 		all = append(all, partitionsHave(r.Offline)+" no leader")
@@ -56,8 +59,8 @@ func noController(s *clusterapi.Status) string {
 	if 2*reached > voters {
 		return "no controller answers, although a majority of the voters does: if this lasts, see their logs"
 	}
-	return fmt.Sprintf("node %d reaches %d of %d voters, so there is no controller: start the others, "+
-		"or see millrace cluster recover --help if they are lost for good", s.From, reached, voters)
+	return fmt.Sprintf("node %d reaches %d of %d voters, and so no controller: start the others, "+
+		"or add them to --brokers if they run", s.From, reached, voters)
 }
 
 func countVoters(s *clusterapi.Status) (reached, voters int) {

@@ -5,6 +5,7 @@ package status
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,9 +71,12 @@ func (o *Observer) Status(ctx context.Context) clusterapi.Status {
 		s.NeedsLevel = meta.ClusterLevel
 	}
 	s.Nodes, s.Replication = o.members(im), Count(im, func(*meta.Partition) bool { return true })
-	for _, m := range o.meta.Quorum().Members {
+	q := o.meta.Quorum()
+	for _, m := range q.Members {
 		if n := s.Node(m.NodeID); n != nil {
 			n.Voter = m.Voter
+		} else if im.Retired(m.NodeID) && (m.Voter || slices.Contains(q.Outgoing, m.Directory.RaftID())) {
+			s.RetiredVoters = append(s.RetiredVoters, m.NodeID)
 		}
 	}
 	for _, h := range heartbeats {
