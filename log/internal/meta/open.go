@@ -32,7 +32,8 @@ func Open(ctx context.Context, o Options) (*Meta, error) {
 	m := &Meta{opts: o, watchers: map[chan struct{}]struct{}{}, fresh: log.Fresh() && !o.Joined}
 	m.forwarder = forwarder{m}
 	if err := m.start(log); err != nil {
-		return nil, errors.Join(err, log.Close())
+		_ = log.Close() // it would repeat a failed write
+		return nil, err
 	}
 	if err := m.awaitCluster(ctx); err != nil {
 		return nil, errors.Join(err, m.shutdown())
