@@ -175,8 +175,8 @@ func TestFollowersCopyAndTakeOver(t *testing.T) {
 	c.Isolate(2)
 	p.expect(p.begin(replica.AcksLeader, "only on the old leader", 10), nil)
 	c.crash(2)
-	c.Heal()
 	p.commit("in its place", 10)
+	c.Heal() // any earlier, it would deliver the record that the cut has held up
 	c.start(2)
 	p.checkEqual(4)
 }

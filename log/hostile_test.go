@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"reflect"
+	"runtime/debug"
 	"runtime/metrics"
 	"sync"
 	"sync/atomic"
@@ -198,6 +199,7 @@ func TestManyLargeFramesStayWithinTheBudget(t *testing.T) {
 
 // FuzzNode throws frames at a running node.
 func FuzzNode(f *testing.F) {
+	debug.FreeOSMemory() // what earlier tests have left
 	rng := rand.New(rand.NewPCG(1, 1))
 	_, addr := newNode(f, func(o *Options) { o.Logger = discard() })
 	createTopic(f, addr, "t", 1, nil)
