@@ -105,7 +105,6 @@ func garbage(rng *rand.Rand, t columnar.Type) any {
 
 // Append appends a value, in the form of Row.Values, to a column.
 func Append(t testing.TB, buf *columnar.Buffer, v any) {
-	t.Helper()
 	kind := buf.Type.Kind
 	switch v := v.(type) {
 	case nil:
@@ -152,6 +151,7 @@ func Append(t testing.TB, buf *columnar.Buffer, v any) {
 			return
 		}
 	}
+	t.Helper() // only now: it walks the stack
 	t.Fatalf("a value %v (%T) for a column of type %s", v, v, buf.Type)
 }
 
@@ -184,19 +184,28 @@ func fill[T any](s []T, v T) {
 	}
 }
 
-// dump returns the batch's contents as text, to detect modifications.
+// dump returns a copy of the batch's memory, to detect modifications.
 func (l *ownedBatch) dump() string {
-	var out strings.Builder
+	out := slices.Concat(arrow.GetBytes(l.EventTime), arrow.GetBytes(l.Sel), arrow.GetBytes(l.Pos.Offset))
 	for _, col := range l.Cols {
-		for i := range l.Rows {
-			fmt.Fprint(&out, cell(col, i), " ")
+		out = appendBuffers(out, col.Data())
+	}
+	if k := l.Keys; k != nil {
+		out = slices.Concat(out, k.Data, arrow.GetBytes(k.Off), arrow.GetBytes(k.Hash), arrow.GetBytes(k.Partition))
+	}
+	return string(out)
+}
+
+func appendBuffers(out []byte, data arrow.ArrayData) []byte {
+	for _, b := range data.Buffers() {
+		if b != nil {
+			out = append(out, b.Bytes()...)
 		}
 	}
-	fmt.Fprint(&out, l.EventTime, l.Sel, l.Pos.Offset)
-	if l.Keys != nil {
-		fmt.Fprint(&out, l.Keys.Data, l.Keys.Off, l.Keys.Hash, l.Keys.Partition)
+	for _, child := range data.Children() {
+		out = appendBuffers(out, child)
 	}
-	return out.String()
+	return out
 }
 
 // cell returns one value as text.
