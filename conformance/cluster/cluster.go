@@ -149,15 +149,19 @@ func (c *Cluster) Spawn(name string, args ...string) *Process {
 // generous time, and at once if a process has ended unexpectedly.
 func (c *Cluster) Await(what string, condition func() error) {
 	c.t.Helper()
-	for deadline := time.Now().Add(timeout); ; time.Sleep(100 * time.Millisecond) {
+	var last error
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		for _, p := range c.processes {
 			p.checkAlive()
 		}
 		err := condition()
 		if err == nil {
+			if took := time.Since(began); took > 10*time.Second && last != nil {
+				c.t.Logf("waited %.0f s for %s, last because: %v", took.Seconds(), what, last)
+			}
 			return
 		}
-		if time.Now().After(deadline) {
+		if last = err; time.Since(began) > timeout {
 			c.t.Fatalf("waited %v for %s: %v", timeout, what, err)
 		}
 	}
@@ -187,7 +191,7 @@ func (c *Cluster) close() {
 	c.killAll()
 	for _, n := range c.Nodes() {
 		if c.t.Failed() && n.process != nil {
-			c.t.Logf("the log of %v ends:\n%s", n, n.process.tail(12))
+			c.t.Logf("the log of %v ends:\n%s", n, n.process.tail(5))
 		}
 		n.ns.close()
 	}

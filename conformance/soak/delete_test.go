@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // trimmer deletes records.
@@ -70,16 +71,17 @@ func churner(name string, partitions int32) func(*actor) {
 func (a *actor) churn(incarnation string, partitions int32) {
 	cl := a.client()
 	defer cl.Close()
-	adm := kadm.NewClient(cl)
-	small := "1024"
-	if err := a.retry(kerr.TopicAlreadyExists, func() error {
-		_, err := adm.CreateTopic(a.hurry, partitions, -1, map[string]*string{"segment.bytes": &small}, real(incarnation))
-		return err
-	}); err != nil {
+	name := real(incarnation)
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.TimeoutMillis = 15_000
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: -1,
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "segment.bytes", Value: new("1024")}}}}
+	node, err := a.changeTopic(cl, create, kerr.TopicAlreadyExists)
+	if err != nil {
 		a.failed("%s: create %s: %v", a.name, incarnation, err)
 		return
 	}
-	a.lookup(cl, incarnation, true)
+	a.lookup(node, incarnation, true)
 	w := a.client(kgo.StopProducerOnDataLossDetected())
 	for range a.rng.IntN(5) {
 		for range 1 + a.rng.IntN(20) {
@@ -92,21 +94,39 @@ func (a *actor) churn(incarnation string, partitions int32) {
 	for p := range partitions {
 		a.scan(a.hurry, cl, scan{in: partition{incarnation, p}, committed: a.rng.IntN(2) == 0, final: true})
 	}
-	a.lookup(cl, incarnation, true)
-	if err := a.retry(kerr.UnknownTopicOrPartition, func() error {
-		_, err := adm.DeleteTopic(a.hurry, real(incarnation))
-		return err
-	}); err != nil {
+	a.lookup(node, incarnation, true)
+	remove := &kmsg.DeleteTopicsRequest{TimeoutMillis: 15_000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
+	if node, err = a.changeTopic(cl, remove, kerr.UnknownTopicOrPartition); err != nil {
 		a.failed("%s: delete %s: %v", a.name, incarnation, err)
 		return
 	}
-	a.lookup(cl, incarnation, false)
+	a.lookup(node, incarnation, false)
+}
+
+// changeTopic creates or deletes a topic and returns the node that confirmed it. Only that node must show
+// the change at once: as in Kafka, one that is cut off describes what it last knew.
+func (a *actor) changeTopic(cl *kgo.Client, req kmsg.Request, done error) (node kmsg.Requestor, err error) {
+	node = cl
+	err = a.retry(done, func() error {
+		answer := cl.RequestSharded(a.hurry, req)[0]
+		if answer.Err != nil {
+			return answer.Err
+		}
+		if a.leaders != nil {
+			node = cl.Broker(int(answer.Meta.NodeID))
+		}
+		if created, ok := answer.Resp.(*kmsg.CreateTopicsResponse); ok {
+			return kerr.ErrorForCode(created.Topics[0].ErrorCode)
+		}
+		return kerr.ErrorForCode(answer.Resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode)
+	})
+	return node, err
 }
 
 // lookup asks whether a topic is there.
-func (a *actor) lookup(cl *kgo.Client, incarnation string, should bool) {
+func (a *actor) lookup(node kmsg.Requestor, incarnation string, should bool) {
 	begin := a.h.now()
-	_, err := topicID(a.hurry, cl, real(incarnation))
+	_, err := topicID(a.hurry, node, real(incarnation))
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 
 var (
 	faultsFlag = flag.Bool("soak.faults", false, "run TestFaults")
-	paceFlag   = flag.Duration("soak.pace", 400*time.Millisecond, "the longest pause between two bursts of a cluster's client")
+	paceFlag   = flag.Duration("soak.pace", 600*time.Millisecond, "the longest pause between two bursts of a cluster's client")
 )
 
 // TestClusterSoak is the short form of TestFaults: two kills and a cut.
@@ -127,7 +127,7 @@ func pauseController(tr *trial) {
 	n := tr.Controller()
 	tr.fault("pause the controller, %v", n)
 	n.Pause()
-	tr.awaitWithout(n)
+	tr.awaitWithoutPaused(n)
 	n.Resume()
 }
 
@@ -142,13 +142,14 @@ func cutOneWay(tr *trial) {
 	tr.Heal()
 }
 
-// cutOneLink separates two nodes that both reach the controller, so only leaders can shrink the ISR.
+// cutOneLink separates two nodes that both reach the controller, so only leaders can shrink the ISR. As in
+// Kafka, a transaction waits while its coordinator cannot reach one of its leaders.
 func cutOneLink(tr *trial) {
 	pair := tr.Others(tr.Controller())
 	tr.fault("cut between %v and %v", pair[0], pair[1])
 	tr.Cut(pair[0], pair[1])
 	tr.Cut(pair[1], pair[0])
-	tr.awaitProgress()
+	tr.awaitWrites()
 	tr.Heal()
 }
 

@@ -27,14 +27,14 @@ func powerCutSteered(tr *trial) {
 	behind, witness := tr.Others(victim)[0], tr.Others(victim)[1]
 	tr.fault("pause %v", behind)
 	behind.Pause()
-	tr.awaitWithout(behind)
+	tr.awaitWithoutPaused(behind)
 	tr.fault("cut the power of %v, pause %v, resume %v", victim, witness, behind)
 	witness.Pause()
 	tr.PowerCut(victim)
 	victim.Start()
 	behind.Resume()
 	if tr.h.Sync == "always" {
-		tr.awaitWithout(witness)
+		tr.awaitWithoutPaused(witness)
 	} else { // the partitions must wait for the witness
 		tr.Await("the paused node to be fenced", func() error {
 			return tr.View().All(func(p cluster.Partition) bool { return p.Leader != witness.ID() })
@@ -81,8 +81,8 @@ func fullDisk(tr *trial, n *cluster.Node) {
 	free()
 }
 
-// wipedDisk restarts a node with its old command line and no data (etcd 10254). A node that had joined is
-// refused. The first node has no --join, so it founds another cluster at its old address.
+// wipedDisk restarts a node with its old command line and no data (etcd 10254). It must be refused, even
+// if it is the first node, which has no --join and would found another cluster at its old address.
 func wipedDisk(tr *trial) {
 	first, joined := tr.Nodes()[0], tr.Nodes()[1]
 	tr.fault("kill and wipe %v", joined)
@@ -94,12 +94,7 @@ func wipedDisk(tr *trial) {
 	tr.fault("kill and wipe %v", first)
 	first.Kill()
 	first.Wipe()
-	addr := first.Addr
-	first.Addr = "127.0.0.1:0" // clients cannot tell two clusters apart
-	first.Start()
-	tr.awaitWithout(first)
-	first.Kill()
-	first.Addr = addr
+	tr.expectRefusal(first, "expects a member")
 	tr.replace(first)
 }
 

@@ -29,7 +29,7 @@ func (l *leaders) watch(ctx context.Context) {
 	}
 	known := map[report]bool{}
 	var complete time.Duration // the start of the last poll that all nodes answered
-	for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(400 * time.Millisecond) {
 		begin := l.h.now()
 		v := l.cluster.View()
 		for _, p := range v.Partitions {

@@ -192,7 +192,7 @@ func (a *actor) logStart(ctx context.Context, cl *kgo.Client, p partition, e *sc
 }
 
 // topicID asks which id a topic has now.
-func topicID(ctx context.Context, cl *kgo.Client, name string) (id [16]byte, err error) {
+func topicID(ctx context.Context, cl kmsg.Requestor, name string) (id [16]byte, err error) {
 	req, rt := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	rt.Topic = &name
 	req.Topics = append(req.Topics, rt)

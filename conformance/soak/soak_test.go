@@ -172,6 +172,10 @@ func (a *actor) makeTopics(t *testing.T, adm *kadm.Client) {
 			k, v, _ := strings.Cut(kv, "=")
 			configs[k] = &v
 		}
+		if a.leaders != nil && !is.Compacted {
+			// Each segment costs every replica several syncs, and all share the machine's disk.
+			configs["segment.bytes"] = new("32768")
+		}
 		if _, err := adm.CreateTopic(a.ctx, is.Partitions, -1, configs, name); err != nil {
 			t.Fatalf("create %s: %v", name, err)
 		}

@@ -89,11 +89,17 @@ func (tr *trial) events() []event {
 // awaitProgress waits until every kind of client has begun and completed something since the call.
 func (tr *trial) awaitProgress() {
 	tr.t.Helper()
+	tr.awaitWrites("txn-a", "txn-b", "txn-old", "transformer-classic", "transformer-modern", "member-classic", "member-modern")
+}
+
+// awaitWrites is awaitProgress for plain and idempotent writes, and for commits of only the named clients.
+func (tr *trial) awaitWrites(committers ...string) {
+	tr.t.Helper()
 	waiting := map[string]bool{}
 	for _, p := range all("plain", "exact", "keys", "in") {
 		waiting["write to "+p.String()] = true
 	}
-	for _, who := range []string{"txn-a", "txn-b", "txn-old", "transformer-classic", "transformer-modern", "member-classic", "member-modern"} {
+	for _, who := range committers {
 		waiting["commit by "+who] = true
 	}
 	since, next := tr.h.now(), len(tr.events())
@@ -119,6 +125,14 @@ func (tr *trial) awaitWithout(n *cluster.Node) {
 	tr.t.Helper()
 	tr.AwaitFailover(n)
 	tr.awaitProgress()
+}
+
+// awaitWithoutPaused is awaitWithout for a paused node. It waits for no commits, because franz-go looks for
+// another coordinator only when it cannot connect, and the node's kernel still accepts connections.
+func (tr *trial) awaitWithoutPaused(n *cluster.Node) {
+	tr.t.Helper()
+	tr.AwaitFailover(n)
+	tr.awaitWrites()
 }
 
 // awaitRecovery waits until all replicas are in sync and the clients work.
