@@ -2,10 +2,15 @@ package cluster
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -73,6 +78,34 @@ func TestCompare(t *testing.T) {
 		p := committed{Partition{Replicas: []int32{1, 2, 3}}, 1, 5, c.compacted}
 		if err := p.compare([][]byte{logOf(c.a), logOf(c.a), logOf(c.b)}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %s", c.name, err, c.want)
+		}
+	}
+}
+
+// The comparison reads each replica's own files, and notices a bit that no checksum covers.
+func TestCompareOnCluster(t *testing.T) {
+	if os.Getenv("CONFORMANCE_CLUSTER") != "1" {
+		t.Skip("starts a cluster: run it with CONFORMANCE_CLUSTER=1")
+	}
+	program, err := install.Build(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := Start(t, Options{Program: program})
+	cl := c.Client(kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("compared"))
+	c.must(cl.ProduceSync(t.Context(), kgo.StringRecord("value")).FirstErr())
+	partitions := c.stop()
+	p := partitions[slices.IndexFunc(partitions, func(p committed) bool { return p.Topic == "compared" })]
+	for _, n := range c.Nodes() {
+		path := filepath.Join(n.PartitionDir(p.Partition), "00000000000000000000.log")
+		segment, err := os.ReadFile(path)
+		c.must(err)
+		for _, damaged := range []bool{true, false} {
+			segment[15] ^= 1 // in the leader epoch
+			c.must(os.WriteFile(path, segment, 0o600))
+			if _, err := c.compare(p); (err != nil) != damaged {
+				t.Errorf("%v, damaged=%v: %v", n, damaged, err)
+			}
 		}
 	}
 }
