@@ -98,6 +98,9 @@ func largest(times int) map[string]kmsg.Request {
 // A request within its limit may still ask for more than it is worth: what the
 // answer takes is bounded too.
 func TestTheLargestRequestsStayWithinMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a minute under the race detector")
+	}
 	for times, accepted := range map[int]bool{1: true, 2: false} {
 		for name, req := range largest(times) {
 			if _, ok := req.(*kmsg.FetchRequest); ok {
