@@ -189,18 +189,30 @@ func finishMoves(ctx context.Context, out io.Writer, ctl *clusterctl.Client, tar
 	if err != nil {
 		return err
 	}
-	var arrived []client.TopicPartition
-	for _, p := range all {
-		if slices.Equal(p.Replicas, targets[nameOf(p)]) {
-			arrived = append(arrived, nameOf(p))
-		}
-	}
-	if len(arrived) < len(targets) {
-		return fmt.Errorf("reassigned %d of %d partitions; the others were canceled, reassigned or deleted meanwhile", len(arrived), len(targets))
+	arrived, err := arrivals(all, targets)
+	if err != nil {
+		return err
 	}
 	_, _ = ctl.Elect(ctx, false, arrived) // this only saves time: the controller restores preferred leaders, too
 	_, err = fmt.Fprintf(out, "reassigned %s\n", plural(len(arrived), "partition", "partitions"))
 	return err
+}
+
+// arrivals returns the planned partitions that still exist, or an error if one is not on its target.
+func arrivals(all []placement.Partition, targets map[client.TopicPartition][]int32) (arrived []client.TopicPartition, err error) {
+	planned := 0
+	for _, p := range all {
+		if target, ok := targets[nameOf(p)]; ok {
+			planned++
+			if slices.Equal(p.Replicas, target) {
+				arrived = append(arrived, nameOf(p))
+			}
+		}
+	}
+	if len(arrived) < planned {
+		return nil, fmt.Errorf("reassigned %d of %d partitions; the others were canceled or reassigned meanwhile", len(arrived), planned)
+	}
+	return arrived, nil
 }
 
 // print shows what the plan does to each node and, if detailed, to each partition.
