@@ -23,25 +23,33 @@ type saramaScenario struct {
 // Sarama speaks as the Kafka version that its user names, so it runs as an old one and as
 // the newest that it knows.
 func TestSaramaScenario(t *testing.T) {
-	overEach(t, func(t *testing.T, at endpoint) {
-		for name, version := range map[string]sarama.KafkaVersion{"2.1": sarama.V2_1_0_0, "newest": sarama.MaxVersion} {
-			s := &saramaScenario{at: at, version: version, topic: "sarama-" + name}
+	for name, version := range map[string]sarama.KafkaVersion{"2.1": sarama.V2_1_0_0, "newest": sarama.MaxVersion} {
+		t.Run(name, func(t *testing.T) {
+			overEach(t, func(t *testing.T, at endpoint) {
+				(&saramaScenario{at: at, version: version, topic: "sarama-" + name}).run(t)
+			})
+		})
+	}
+}
+
+func (s *saramaScenario) run(t *testing.T) {
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"topics", s.topics}, {"produce and consume", s.produceAndConsume}, {"group", s.group},
+		{"transactions", s.transactions}, {"users and quotas", s.usersAndQuotas}, {"clean up", s.cleanUp},
+	} {
+		t.Run(step.name, func(t *testing.T) {
+			// An admin client keeps asking the brokers that it once knew, so each step gets a new one.
 			var err error
-			if s.adm, err = sarama.NewClusterAdmin([]string{at.broker}, s.config(t)); err != nil {
+			if s.adm, err = sarama.NewClusterAdmin([]string{s.at.broker}, s.config(t)); err != nil {
 				t.Fatal(err)
 			}
 			defer s.adm.Close()
-			for _, step := range []struct {
-				name string
-				run  func(*testing.T)
-			}{
-				{"topics", s.topics}, {"produce and consume", s.produceAndConsume}, {"group", s.group},
-				{"transactions", s.transactions}, {"users and quotas", s.usersAndQuotas}, {"clean up", s.cleanUp},
-			} {
-				t.Run(name+"/"+step.name, step.run)
-			}
-		}
-	})
+			step.run(t)
+		})
+	}
 }
 
 func (s *saramaScenario) config(t *testing.T) *sarama.Config {

@@ -42,6 +42,7 @@ func (c *Cluster) PowerCut(nodes ...*Node) {
 		n.Pause()
 	}
 	for _, n := range nodes {
+		n.awaitFrozen()
 		c.must(dropUnsynced(n.ns.path(n.disk), n.image()))
 	}
 	for _, n := range nodes {
@@ -52,6 +53,20 @@ func (c *Cluster) PowerCut(nodes ...*Node) {
 		n.mount()
 		n.poweredOff = true
 	}
+}
+
+// awaitFrozen waits until SIGSTOP has reached every thread. One that still ran would see the disk fail and
+// tell the other nodes, which a machine without power cannot.
+func (n *Node) awaitFrozen() {
+	n.c.Await("the process to stop", func() error {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.process.cmd.Process.Pid))
+		for _, thread := range threads {
+			if stat, _ := os.ReadFile(thread); !strings.Contains(string(stat), ") T ") {
+				return fmt.Errorf("a thread is running: %.40s", stat)
+			}
+		}
+		return err
+	})
 }
 
 // boot reconnects the machine and gives it a new boot id, by which a node tells a power cut from a kill.

@@ -68,11 +68,13 @@ async function produceAndConsume() {
   const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 });
   await producer.connect();
   for (const [i, compression] of [CompressionTypes.None, CompressionTypes.GZIP].entries()) {
-    const [result] = await producer.send({
-      topic, compression,
-      messages: Array.from({ length: 50 }, (_, n) => ({ key: `k${n}`, value: `v${i}-${n}`, headers: { round: `${i}` } })),
-    });
-    assert.equal(result.errorCode, 0);
+    const all = Array.from({ length: 50 }, (_, n) => ({ key: `k${n}`, value: `v${i}-${n}`, headers: { round: `${i}` } }));
+    // When kafkajs retries a send, it skips the brokers that have answered, and so drops the messages of a
+    // partition that has moved to one of them. A send to a single partition is safe.
+    for (const messages of process.env.NODES === '1' ? [all] : all.map((m) => [m])) {
+      const [result] = await producer.send({ topic, compression, messages });
+      assert.equal(result.errorCode, 0);
+    }
   }
   await producer.disconnect();
   const seen = await collect('group-a', 100);

@@ -45,12 +45,24 @@ async function administrate(admin) {
   step('admin: create, list, more partitions');
 }
 
+// The producer retries at the leader that it first chose, even a dead one, and by default forever if it is
+// idempotent. So on a cluster the application limits the retries and sends again, one message at a time.
+async function send(producer, messages) {
+  if (process.env.NODES === '1') return producer.send({ messages });
+  for (const message of messages) {
+    await producer.send({ messages: [message] }).catch(() => {
+      producer.clearMetadata();
+      return producer.send({ messages: [message] });
+    });
+  }
+}
+
 async function produceAndConsume() {
   const values = [];
   for (const compression of ['none', 'gzip', 'snappy', 'lz4', ...(zlib.zstdCompressSync ? ['zstd'] : [])]) {
-    const producer = new Producer({ ...base, serializers: stringSerializers, idempotent: true, compression });
+    const producer = new Producer({ ...base, serializers: stringSerializers, idempotent: true, compression, retries: 3 });
     const messages = Array.from({ length: 100 }, (_, i) => ({ topic, key: `k${i}`, value: `${compression}-${i}`, headers: { codec: compression } }));
-    await producer.send({ messages });
+    await send(producer, messages);
     values.push(...messages.map((m) => m.value));
     await producer.close();
   }
@@ -64,6 +76,7 @@ async function produceAndConsume() {
 }
 
 async function groups(admin, written) {
+  admin.clearMetadata(); // listGroups asks every broker that the client remembers
   const listed = await admin.listGroups({ types: ['classic', 'consumer'] });
   assert.ok(listed.has('platformatic-classic') && listed.has('platformatic-consumer'), `listed ${[...listed.keys()]}`);
   const described = await admin.describeGroups({ groups: ['platformatic-classic'] });

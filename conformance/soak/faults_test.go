@@ -32,7 +32,7 @@ func TestClusterSoak(t *testing.T) {
 // TestFaults gives each fault a new cluster under load. Most recreate a published failure of another system.
 func TestFaults(t *testing.T) {
 	if !*faultsFlag {
-		t.Skip("a quarter of an hour: run it with -soak.faults")
+		t.Skip("twenty minutes: run it with -soak.faults")
 	}
 	for _, f := range []struct {
 		name         string

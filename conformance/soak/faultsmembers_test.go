@@ -92,7 +92,7 @@ func rollingUpgrade(tr *trial) {
 	tr.awaitProgress()
 	last.Stop()
 	last.Program = current
-	tr.expectRefusal(last, "level")
+	tr.expectRefusal(last, "finalized at millrace.version 3")
 	last.Program = next
 	last.Start()
 }

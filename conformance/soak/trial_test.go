@@ -45,9 +45,10 @@ func startTrial(t *testing.T, o cluster.Options, policy string) *trial {
 	h := newHistory(seed, policy)
 	t.Logf("-soak.seed=%d -soak.sync=%s; the history begins at %s", seed, policy, h.began.UTC().Format("15:04:05.000"))
 	r := &run{h: h, seed: seed, slow: *paceFlag, leaders: &leaders{cluster: c, h: h}}
-	// With franz-go's defaults, a client waits 20 s for a machine that has gone silent.
+	// With franz-go's defaults, a client waits 20 s for a machine that has gone silent, and retries
+	// AddPartitionsToTxn there until it refreshes its metadata, every 5 minutes.
 	r.connect = []kgo.Opt{
-		kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.Dial), kgo.MetadataMinAge(250 * time.Millisecond),
+		kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.Dial), kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(3 * time.Second),
 		kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RebalanceTimeout(10 * time.Second),
 	}
 	r.failed = func(format string, args ...any) {
@@ -127,8 +128,8 @@ func (tr *trial) awaitWithout(n *cluster.Node) {
 	tr.awaitProgress()
 }
 
-// awaitWithoutPaused is awaitWithout for a paused node. It waits for no commits, because franz-go looks for
-// another coordinator only when it cannot connect, and the node's kernel still accepts connections.
+// awaitWithoutPaused is awaitWithout for a paused node. It waits for no commits: the node's kernel still
+// accepts connections, so franz-go can stay with that coordinator for a long time.
 func (tr *trial) awaitWithoutPaused(n *cluster.Node) {
 	tr.t.Helper()
 	tr.AwaitFailover(n)
