@@ -56,9 +56,12 @@ func (c *Client) Reassign(ctx context.Context, moves []placement.Move) (accepted
 	var failed failures
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
+			switch p.ErrorCode {
+			case 0:
 				accepted++
-			} else if p.ErrorCode != kerr.NoReassignmentInProgress.Code {
+			case kerr.NoReassignmentInProgress.Code:
+			case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code: // deleted since the plan
+			default:
 				failed.add(t.Topic, p.Partition, responseError(p.ErrorCode, p.ErrorMessage))
 			}
 		}
