@@ -328,9 +328,25 @@ func (a *actor) drain(t *testing.T, cl *kgo.Client, group string) {
 	t.Errorf("group %s did not come to the end of its input within %v after the last kill", group, waitTimeout)
 }
 
+// awaitStable waits until a topic has no open transaction. A client may have abandoned one just
+// before the end, which hides all later records until it times out.
+func (a *actor) awaitStable(t *testing.T, cl *kgo.Client, topic string) {
+	adm := kadm.NewClient(cl)
+	for ; a.hurry.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		stable, err1 := adm.ListCommittedOffsets(a.hurry, topic)
+		ends, err2 := adm.ListEndOffsets(a.hurry, topic)
+		if cmp.Or(err1, err2, stable.Error(), ends.Error()) == nil &&
+			maps.EqualFunc(stable[topic], ends[topic], func(s, e kadm.ListedOffset) bool { return s.Offset == e.Offset }) {
+			return
+		}
+	}
+	t.Errorf("a transaction in %s has not ended within %v", topic, waitTimeout)
+}
+
 // lastLook reads everything when nobody writes any more.
 func (a *actor) lastLook(t *testing.T, cl *kgo.Client) {
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		a.awaitStable(t, cl, name)
 		for _, p := range all(name) {
 			a.scan(a.hurry, cl, scan{in: p, final: true})
 			a.scan(a.hurry, cl, scan{in: p, committed: true, final: true})
