@@ -157,6 +157,8 @@ func (r *localReplica) answer(to *broker) {
 	records := r.log.between(read.From, read.To)
 	records = slices.Clone(records[:min(len(records), r.c.fetchSize())])
 	if a, ok := r.leader.Answer(r.c.Now(), to.ID, read, len(records) > 0); ok {
+		from, high := max(a.DivergingEnd, a.LogStart), read.Fetch.HighWatermark
+		a.Compacted = from < high && high < r.log.end && len(r.log.between(from, high)) == 0
 		r.c.send(r.b.Node, to.Node, func() { to.replicas[r.index].receive(a, records) })
 	}
 }
@@ -208,6 +210,8 @@ func (r *localReplica) receive(a replication.Answer, records []record) {
 	switch {
 	case !ok:
 		return
+	case do.Committed:
+		r.c.Fail("node %d believes that its leader has lost committed records: %+v", r.b.ID, a)
 	case do.Pause:
 		r.pause()
 	case do.RestartAt >= 0:
@@ -215,9 +219,6 @@ func (r *localReplica) receive(a replication.Answer, records []record) {
 		r.log.restart(do.RestartAt, do.Horizon)
 	case do.TruncateTo >= 0:
 		r.c.Logf("node %d truncates partition %d from %d to %d", r.b.ID, r.index, r.log.end, do.TruncateTo)
-		if do.Committed {
-			r.c.Fail("node %d believes that its leader has lost committed records", r.b.ID)
-		}
 		r.log.truncate(do.TruncateTo)
 	case do.Append && r.c.Now() < r.b.fullUntil:
 		r.leave()
