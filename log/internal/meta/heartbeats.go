@@ -81,6 +81,10 @@ func (req Heartbeat) decide(c *Controller) (any, []Record, error) {
 	}
 	s.changed = c.sessions.clock
 	records, err := reviseReplicasOf(c.image, b.NodeID, []Record{state}, nil)
+	if err == nil && b.Fenced && !state.Fenced {
+		// Until the next review the cluster would look settled, with too few internal replicas.
+		records, err = withDueMoves(c.image, records)
+	}
 	return response, records, err
 }
 
