@@ -12,6 +12,7 @@ package coord
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -78,4 +79,13 @@ type Log interface {
 	// Read returns about maxBytes of whole batches starting at offset: at least one, except
 	// at the log end. The first may begin before offset; offsets may have gaps.
 	Read(ctx context.Context, offset int64, maxBytes int) ([]byte, error)
+}
+
+// Clock tells whether the cluster agrees with a time of day. A coordinator whose own is wrong
+// must not expire anything by it.
+type Clock interface{ Trusted(now time.Time) bool }
+
+// MayExpire reports whether state may be expired at a Unix time. A nil clock trusts any.
+func MayExpire(clock Clock, nowMs int64) bool {
+	return clock == nil || clock.Trusted(time.UnixMilli(nowMs))
 }
