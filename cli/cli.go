@@ -21,7 +21,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators/spec"
 
 	// Register the built-in connectors and operators.
@@ -48,6 +47,12 @@ func Main(args []string) int {
 // Run is Main with an explicit context and standard streams, for tests and embedding.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{stdin: stdin, term: newTerminal(stdout, stderr)}
+	if wantsJSONLogs(args) {
+		a.term.useJSON()
+		if stderr == os.Stderr { // libraries and custom operators log to the same stream
+			slog.SetDefault(a.term.logger(slog.LevelInfo))
+		}
+	}
 	a.grace.Store(int64(idleGrace))
 	ctx, stop := a.signals(ctx)
 	defer stop()
@@ -61,7 +66,11 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		err = root.ExecuteContext(ctx)
 	}
 	a.term.clear()
-	return report(stderr, err, a.hide)
+	status := exitStatus(err)
+	if err != nil {
+		a.term.printError("exit", err, "status", status)
+	}
+	return status
 }
 
 // signals cancels ctx on the first SIGINT or SIGTERM. It exits the process on a second signal
@@ -75,7 +84,7 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 	go func() {
 		select {
 		case <-got:
-			a.term.interrupt("millrace: shutting down cleanly (interrupt again to force)\n")
+			a.term.interrupt(slog.LevelInfo, "stopping", "shutting down cleanly (interrupt again to force)")
 			cancel()
 		case <-done:
 			return
@@ -85,7 +94,7 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 		case secondSignal:
 			os.Exit(exitFailed)
 		case graceExpired:
-			a.term.interrupt(fmt.Sprintf("millrace: not stopped after %v, exiting now; committed data is safe\n", grace))
+			a.term.interrupt(slog.LevelError, "exit", fmt.Sprintf("not stopped after %v, exiting now; committed data is safe", grace), "status", exitFailed)
 			os.Exit(exitFailed)
 		}
 	}()
@@ -142,7 +151,6 @@ type app struct {
 	stdin   io.Reader
 	term    *terminal
 	verbose bool
-	loaded  *dsl.Graph   // the command's pipeline, or nil
 	grace   atomic.Int64 // a time.Duration: how long the command may take to stop
 }
 
@@ -185,27 +193,11 @@ func (a *app) logger() *slog.Logger {
 	if a.verbose {
 		level = slog.LevelInfo
 	}
-	return slog.New(slog.NewTextHandler(a.term.errors(), &slog.HandlerOptions{Level: level, ReplaceAttr: a.hideAttribute}))
+	return a.term.logger(level)
 }
 
 // hide redacts the values of the pipeline's environment variables from text.
-func (a *app) hide(text string) string {
-	if a.loaded == nil {
-		return text
-	}
-	return a.loaded.Hide(text)
-}
-
-// hideAttribute applies hide to a log attribute.
-func (a *app) hideAttribute(_ []string, part slog.Attr) slog.Attr {
-	switch v := part.Value.Any().(type) {
-	case string:
-		part.Value = slog.StringValue(a.hide(v))
-	case error:
-		part.Value = slog.StringValue(a.hide(v.Error()))
-	}
-	return part
-}
+func (a *app) hide(text string) string { return a.term.redact(text) }
 
 // usageError marks invalid input, which results in exit status 2.
 type usageError struct{ error }
@@ -214,25 +206,14 @@ func (u usageError) Unwrap() error { return u.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// report prints err and returns the exit status.
-func report(stderr io.Writer, err error, hide func(string) string) int {
-	if err == nil {
-		return exitOK
-	}
-	var errs spec.Errors
-	var usage usageError
+// exitStatus returns the exit status for a command's result.
+func exitStatus(err error) int {
 	switch {
-	case errors.As(err, &errs):
-		for _, f := range errs {
-			fmt.Fprintln(stderr, f)
-		}
-		fmt.Fprintf(stderr, "%s\n", plural(len(errs), "error", "errors"))
-		return exitUsage
-	case errors.As(err, &usage):
-		fmt.Fprintln(stderr, "millrace:", printableLines(hide(err.Error())))
+	case err == nil:
+		return exitOK
+	case errors.As(err, new(spec.Errors)), errors.As(err, new(usageError)):
 		return exitUsage
 	}
-	fmt.Fprintln(stderr, "millrace:", printableLines(hide(err.Error())))
 	return exitFailed
 }
 

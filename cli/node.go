@@ -55,6 +55,7 @@ func (n *nodeFlags) flags(c *cobra.Command) {
 	durationVar(f, &n.offsets, "offsets-retention", 7*24*time.Hour, "how long to keep the offsets of an empty group; -1s for forever")
 	n.limits.flags(c)
 	n.settings.add(c)
+	logFormatFlag(c)
 	oneOf(c, "sync", &n.sync, "always", "interval", "os")
 }
 

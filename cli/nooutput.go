@@ -105,7 +105,7 @@ func (a *app) warnRepeated(g *dsl.Graph) {
 		}
 		path := n.Config.Get("path")
 		if info, err := os.Stat(path.Text); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-			fmt.Fprintf(a.term.errors(), "millrace: %s is not empty, and this run appends all its results: without --data DIR every run starts from scratch\n", path.Show())
+			a.term.warn("notice", fmt.Sprintf("%s is not empty, and this run appends all its results: without --data DIR every run starts from scratch", path.Show()))
 		}
 	}
 }

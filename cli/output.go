@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/internal/style"
 )
 
 // outputFlag adds -o text|json.
@@ -76,8 +78,8 @@ func printTable(w io.Writer, rows [][]string) error {
 		b.WriteString(strings.TrimRight(line.String(), " "))
 		b.WriteByte('\n')
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
+	head, body, _ := strings.Cut(b.String(), "\n")
+	return style.Fprint(w, style.Bold(head), "\n", body)
 }
 
 // wrapLastColumn wraps the last column so that the table fits in width. Width 0 disables wrapping.

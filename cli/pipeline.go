@@ -32,7 +32,7 @@ func (a *app) load(path string) (*dsl.Graph, error) {
 	var errs spec.Errors
 	switch {
 	case err == nil:
-		a.loaded = g
+		a.term.conceal(g)
 		return g, nil
 	case errors.As(err, &errs):
 		return g, err

@@ -27,6 +27,6 @@ func (a *app) warnExposed(files ...string) {
 		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o044 == 0 {
 			continue // a missing file is reported elsewhere; a pipe is private
 		}
-		fmt.Fprintf(a.term.errors(), "millrace: %s is a secret that other users of this machine can read (mode %04o): chmod 600 %[1]s\n", name, info.Mode().Perm())
+		a.term.warn("notice", fmt.Sprintf("%s is a secret that other users of this machine can read (mode %04o): chmod 600 %[1]s", name, info.Mode().Perm()))
 	}
 }

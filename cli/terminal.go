@@ -2,29 +2,52 @@ package cli
 
 import (
 	"io"
+	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/style"
 )
 
 // terminal interleaves rows on standard output with messages and a redrawn progress line on
 // standard error.
+//
+// Invariants, for each of the two streams:
+//  1. A file or pipe gets the text unchanged: no colour, no escaping and no progress line.
+//  2. A terminal gets no control character from the text. Colour comes only from a style.Span.
 type terminal struct {
-	mu            sync.Mutex
-	out           io.Writer
-	err           io.Writer
-	live          bool   // standard error is a terminal
-	outIsTerminal bool   // standard output is a terminal, so control characters are escaped
-	cut           []byte // incomplete UTF-8 sequence left by the last Write
-	shown         bool   // the progress line is on the screen
-	status        string // text of the progress line
+	out, err                     io.Writer
+	outIsTerminal, errIsTerminal bool
+	outColour, errColour         bool
+	live                         bool // standard error shows the progress line
+	json                         bool // every line on standard error is a JSON object
+
+	pipeline atomic.Pointer[dsl.Graph] // see conceal
+
+	mu     sync.Mutex
+	cut    []byte // incomplete UTF-8 sequence left by the last Write
+	shown  bool   // the progress line is on the screen
+	status string // text of the progress line
 }
 
 func newTerminal(out, err io.Writer) *terminal {
-	return &terminal{out: out, err: err, live: isTerminal(err) && os.Getenv("TERM") != "dumb", outIsTerminal: isTerminal(out)}
+	colour := os.Getenv("NO_COLOR") == ""
+	live := takesEscapes(err)
+	return &terminal{
+		out: out, outIsTerminal: isTerminal(out), outColour: colour && takesEscapes(out),
+		err: err, errIsTerminal: isTerminal(err), errColour: colour && live,
+		live: live,
+	}
 }
+
+// useJSON switches standard error to JSON. It must precede all output.
+func (t *terminal) useJSON() { t.json, t.live, t.errColour = true, false, false }
 
 // fit truncates s to width (0 if unknown), because a wrapped line cannot be redrawn.
 func fit(s string, width int) string {
@@ -44,20 +67,21 @@ func columns(w io.Writer) int {
 	if !ok {
 		return 0
 	}
-	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	width, _, err := term.GetSize(int(f.Fd()))
 	if err != nil {
 		return 0
 	}
-	return int(size.Col)
+	return width
 }
 
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// takesEscapes reports whether w is a terminal that interprets escape sequences.
+func takesEscapes(w io.Writer) bool {
+	return isTerminal(w) && os.Getenv("TERM") != "dumb" && enableEscapes(w.(*os.File))
 }
 
 const eraseLine = "\r\x1b[K"
@@ -79,6 +103,44 @@ func (t *terminal) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return len(b), nil
+}
+
+// WriteSpans implements style.Writer for standard output.
+func (t *terminal) WriteSpans(spans []style.Span) error {
+	return t.writeAbove(t.out, render(spans, t.outIsTerminal, t.outColour))
+}
+
+// writeErr writes to standard error.
+func (t *terminal) writeErr(spans []style.Span) error {
+	if t.json { // slog leaves DEL as it is, and a terminal would get \x7f, which is not JSON
+		spans = []style.Span{{Text: strings.ReplaceAll(style.Plain(spans), "\x7f", `\u007f`)}}
+	}
+	return t.writeAbove(t.err, render(spans, t.errIsTerminal, t.errColour))
+}
+
+// writeAbove writes text above the progress line.
+func (t *terminal) writeAbove(w io.Writer, text string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.hide()
+	defer t.draw()
+	_, err := io.WriteString(w, text)
+	return err
+}
+
+// render returns the bytes that a stream gets for spans.
+func render(spans []style.Span, escape, colour bool) string {
+	var b strings.Builder
+	for _, s := range spans {
+		if escape {
+			s.Text = string(escapeControls([]byte(s.Text)))
+		}
+		if colour {
+			s.Text = s.ANSI()
+		}
+		b.WriteString(s.Text)
+	}
+	return b.String()
 }
 
 // progress replaces the progress line. It does nothing without a terminal.
@@ -107,30 +169,12 @@ func (t *terminal) clear() {
 
 // interrupt writes a message without taking mu: Write may be blocked on a pager, and a second
 // signal must still be handled.
-func (t *terminal) interrupt(s string) {
+func (t *terminal) interrupt(level slog.Level, event, text string, attrs ...any) {
+	s := render(t.message(level, event, text, attrs...), t.errIsTerminal, t.errColour)
 	if t.live {
 		s = eraseLine + s
 	}
 	io.WriteString(t.err, s)
-}
-
-// errors returns a writer for messages on standard error, above the progress line.
-func (t *terminal) errors() io.Writer { return errorWriter{t} }
-
-type errorWriter struct{ t *terminal }
-
-func (w errorWriter) Write(b []byte) (int, error) {
-	w.t.mu.Lock()
-	defer w.t.mu.Unlock()
-	w.t.hide()
-	defer w.t.draw()
-	if !w.t.live {
-		return w.t.err.Write(b)
-	}
-	if _, err := w.t.err.Write(escapeControls(b)); err != nil { // messages quote rows and names
-		return 0, err
-	}
-	return len(b), nil
 }
 
 func (t *terminal) hide() {

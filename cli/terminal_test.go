@@ -39,3 +39,17 @@ func TestTableAlignsThousands(t *testing.T) {
 		t.Errorf("printed\n%swant\n%s", b.String(), want)
 	}
 }
+
+// TestColourComesOnlyFromStyles: the text of a coloured message still cannot control the terminal.
+func TestColourComesOnlyFromStyles(t *testing.T) {
+	var screen strings.Builder
+	term := &terminal{err: &screen, errIsTerminal: true, errColour: true}
+	term.warn("notice", "\x1b[31m see http://localhost/\x1b[2J.")
+	if want := "\x1b[1;33mmillrace:\x1b[0m \\x1b[31m see \x1b[4;36mhttp://localhost/\\x1b[2J\x1b[0m.\n"; screen.String() != want {
+		t.Errorf("the screen got %q, want %q", &screen, want)
+	}
+	term.logger(0).Error("lost", "level", "WARN")
+	if want := " level=\x1b[1;31mERROR\x1b[0m msg=lost level=WARN\n"; !strings.HasSuffix(screen.String(), want) {
+		t.Errorf("the screen got %q, want %q at its end", &screen, want)
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/pipetest"
 )
@@ -150,11 +151,11 @@ func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *test
 	}
 	if report.Passed() {
 		r.passed++
-		fmt.Fprintf(a.term, "ok    %s (%v)\n", test.Name, time.Since(began).Round(100*time.Microsecond))
+		style.Fprint(a.term, style.Success("ok"), "    ", test.Name, " (", time.Since(began).Round(100*time.Microsecond), ")\n")
 		return nil
 	}
 	r.failed++
-	fmt.Fprintf(a.term, "FAIL  %s\n", test.Name)
+	style.Fprint(a.term, style.Error("FAIL"), "  ", test.Name, "\n")
 	for line := range strings.Lines(a.hide(report.String())) {
 		fmt.Fprint(a.term, "      ", line)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -62,8 +63,8 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 type printer interface {
 	// row buffers one row.
 	row(b *columnar.Batch, row int32) error
-	// take returns the buffered lines and clears the buffer.
-	take() []string
+	// take returns the buffered lines, with the indexes of a table's headings, and clears the buffer.
+	take() (lines []string, headings []int)
 	// drop discards them.
 	drop()
 }
@@ -91,18 +92,23 @@ func (s *sink) Write(b *columnar.Batch, rowError func(int32, error)) error {
 
 // Committed implements connectors.AfterCommitSink.
 func (s *sink) Committed(context.Context) error {
-	lines := s.printer.take()
+	lines, headings := s.printer.take()
 	if len(lines) == 0 {
 		return nil
 	}
+	var spans []style.Span
 	var b strings.Builder
-	for _, line := range lines {
+	for i, line := range lines {
 		b.WriteString(s.prefix)
-		b.WriteString(line)
+		if len(headings) > 0 && headings[0] == i {
+			spans, headings = append(spans, style.Span{Text: b.String()}, style.Bold(line)), headings[1:]
+			b.Reset()
+		} else {
+			b.WriteString(line)
+		}
 		b.WriteByte('\n')
 	}
-	_, err := s.env.Stdout.Write([]byte(b.String()))
-	if err != nil {
+	if err := style.Fprint(s.env.Stdout, spans, style.Span{Text: b.String()}); err != nil {
 		return errors.Join(errors.New("standard output is closed"), err)
 	}
 	return nil
@@ -132,14 +138,14 @@ func (l *lines) row(b *columnar.Batch, row int32) error {
 	return nil
 }
 
-func (l *lines) take() []string {
+func (l *lines) take() ([]string, []int) {
 	made := l.made
 	l.made = nil
 	if h := l.encoder.Header(); h != nil && !l.headed && len(made) > 0 {
 		l.headed = true
 		made = append([]string{string(h)}, made...)
 	}
-	return made
+	return made, nil
 }
 
 func (l *lines) drop() { l.made = nil }

@@ -58,9 +58,9 @@ func (t *table) row(b *columnar.Batch, row int32) error {
 
 func (t *table) drop() { t.rows = nil }
 
-func (t *table) take() []string {
+func (t *table) take() (out []string, headings []int) {
 	if len(t.rows) == 0 {
-		return nil
+		return nil, nil
 	}
 	grew := false
 	for _, row := range t.rows {
@@ -70,9 +70,9 @@ func (t *table) take() []string {
 			}
 		}
 	}
-	var out []string
 	for _, row := range t.rows {
 		if t.headed < 0 || grew || t.headed >= headEvery {
+			headings = append(headings, len(out))
 			out = append(out, t.line(t.schema.Names()))
 			t.headed, grew = 0, false
 		}
@@ -80,7 +80,7 @@ func (t *table) take() []string {
 		t.headed++
 	}
 	t.rows = nil
-	return out
+	return out, headings
 }
 
 func (t *table) line(cells []string) string {

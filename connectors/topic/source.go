@@ -50,7 +50,7 @@ const (
 )
 
 func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoder func() (codec.Decoder, error)) *source {
-	c := client.New(Cluster(env), client.Options{})
+	c := client.New(Cluster(env), client.Options{Logger: env.Logger})
 	return &source{
 		node: node, topic: topic, start: start, decoder: decoder, parts: env.Record(), client: c, batchRows: batchRows,
 		fetcher: c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),

@@ -173,7 +173,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		Guarantee: connectors.ExactlyOnce, Topic: name,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
 			if in.Config.Values["timestamp"].Text == eventTime {
-				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{})} })
+				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{Logger: env.Logger})} })
 			}
 			e, err := f.NewEncoder(in.Schema, in.Format.Config)
 			if err != nil {
