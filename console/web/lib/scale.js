@@ -1,0 +1,56 @@
+// Chooses the ticks of a chart's axes.
+
+import { compact, time } from "./format.js";
+
+const DAY_MS = 86_400_000;
+const TIME_STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200].map(
+  (s) => s * 1000,
+);
+
+/** @typedef {{at: number, text: string}} Tick */
+
+/**
+ * Returns about count round numbers that enclose min and max.
+ * @param {number} min @param {number} max @param {number} count @param {number} minStep 1 gives whole numbers
+ */
+export function roundTicks(min, max, count, minStep = 0) {
+  const step = Math.max(roundStep((max - min || 1) / count), minStep);
+  const first = Math.floor(min / step);
+  return multiples(step, first, Math.max(Math.ceil(max / step), first + 1));
+}
+
+/**
+ * Returns ticks between two numbers, abbreviated if that loses nothing.
+ * @param {number} min @param {number} max @param {number} count @returns {Tick[]}
+ */
+export function numberTicks(min, max, count) {
+  const ticks = roundTicks(min, max, count).filter((at) => at >= min && at <= max);
+  const format = ticks.every((at) => Number(at.toPrecision(3)) === at) ? compact : String;
+  return ticks.map((at) => ({ at, text: format(at) }));
+}
+
+/**
+ * Returns ticks between two times, at round times of day. Midnight is labelled with its date.
+ * @param {number} minMs @param {number} maxMs @param {number} count @returns {Tick[]}
+ */
+export function timeTicks(minMs, maxMs, count) {
+  const least = (maxMs - minMs || 1) / count;
+  const ofDay = least <= 500 ? Math.ceil(roundStep(least)) : TIME_STEPS_MS.find((ms) => ms >= least);
+  const step = ofDay ?? Math.ceil(roundStep(least / DAY_MS)) * DAY_MS;
+  const length = step < 1000 ? 12 : step < 60_000 ? 8 : 5;
+  return multiples(step, Math.ceil(minMs / step), Math.floor(maxMs / step)).map((at) => {
+    const [date, clock = ""] = time(at, true).split(" ");
+    return { at, text: at % DAY_MS === 0 ? date : clock.slice(0, length) };
+  });
+}
+
+/** Returns the least of 1, 2, 5, 10, 20… that is not below n. @param {number} n */
+function roundStep(n) {
+  const power = 10 ** Math.floor(Math.log10(n));
+  return power * ([1, 2, 5].find((factor) => factor * power >= n) ?? 10);
+}
+
+/** @param {number} step @param {number} first @param {number} last */
+function multiples(step, first, last) {
+  return Array.from({ length: last - first + 1 }, (_, i) => Number(((first + i) * step).toPrecision(15)));
+}

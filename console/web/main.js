@@ -1,0 +1,119 @@
+// The shell: the session, the masthead and the state of the connection. routes.js lists the pages.
+
+import { decode } from "./lib/address.js";
+import { ApiError, connection, poll, send, url } from "./lib/api.js";
+import { fill, h, patch } from "./lib/dom.js";
+import { time } from "./lib/format.js";
+import { href, Router } from "./lib/router.js";
+import { loginPage } from "./pages/login.js";
+import { routes, sections } from "./routes.js";
+import { button, empty, failure, header, notice } from "./ui/parts.js";
+
+/**
+ * @typedef {object} Session
+ * @property {"none" | "password" | "token"} login
+ * @property {boolean} authenticated
+ * @property {string} [principal]
+ * @property {string} version
+ * @property {"run" | "server"} command
+ */
+
+const [main, skip, nav, account, banner] = ["main", "skip", "sections", "account", "connection"].map(
+  (id) => /** @type {HTMLElement} */ (document.getElementById(id)),
+);
+const router = new Router(main, { routes, unknown: unknownPage, failure: failedPage });
+
+/** @type {Session | undefined} */
+let session;
+
+/** Shows what the address and the session call for. */
+function navigate() {
+  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (location.hash.startsWith("#token=")) history.replaceState(null, "", href([]));
+  drawMasthead();
+  if (!session) return router.show((page) => connect(page, token));
+  const { login, authenticated } = session;
+  if (!authenticated) return router.show((page) => loginPage(page, { login, token, enter }));
+  return router.follow();
+}
+
+/** @param {Session | undefined} next undefined asks the server */
+function enter(next) {
+  session = next;
+  navigate();
+}
+
+/**
+ * Asks for the session until the server answers.
+ * @param {import("./lib/router.js").Page} page @param {string | null} token from the link that Millrace printed
+ */
+function connect({ root, signal }, token) {
+  /** @param {Session} answer */
+  function answered(answer) {
+    if (answer.authenticated || !token) enter(answer);
+    else router.show((page) => loginPage(page, { login: answer.login, token, enter }));
+  }
+  poll(url(["session"]), signal, answered, { onError: (error) => patch(root, failedPage(error)) });
+}
+
+async function logOut() {
+  try {
+    await send("DELETE", url(["session"]));
+    enter(undefined);
+  } catch (error) {
+    fill(banner, failure(error));
+  }
+}
+
+function drawMasthead() {
+  const [current = "pipelines"] = decode(location.hash).path;
+  const links = Object.entries(sections).map(([path, text]) =>
+    h("a", { href: href([path]), "aria-current": path === current ? "page" : null }, text),
+  );
+  patch(nav, session?.authenticated && links);
+  const loggedIn = session?.authenticated && session.login !== "none";
+  patch(
+    account,
+    h("span", { class: "optional" }, session?.version),
+    loggedIn && [h("b", null, session?.principal?.replace(/^User:/, "")), button("Log out", logOut)],
+  );
+}
+
+/** @param {import("./lib/router.js").Page} page */
+function unknownPage({ root }) {
+  const home = h("a", { href: href(["pipelines"]) }, "Go to the pipelines");
+  const text = `The console has no page at /${decode(location.hash).path.join("/")}`;
+  fill(root, header({ title: "Page not found" }), h("div", { class: "card" }, empty(text, home)));
+}
+
+/** @param {unknown} error */
+function failedPage(error) {
+  const title = error instanceof ApiError && error.status === 404 ? "Not found" : "Cannot show this page";
+  return h("div", { class: "stack" }, header({ title, actions: button("Try again", navigate) }), failure(error));
+}
+
+/** @param {boolean} reachable */
+function showConnection(reachable) {
+  if (reachable) fill(banner);
+  document.body.classList.toggle("disconnected", !reachable);
+  if (reachable || banner.firstChild) return;
+  const text = ` Millrace has not answered since ${time(Date.now()).slice(-8)} UTC. The page continues when it is back.`;
+  fill(banner, notice("warn", h("b", null, "Disconnected."), text));
+}
+
+/** Lets "/" focus the page's search box. @param {KeyboardEvent} event */
+function focusSearch(event) {
+  const box = main.querySelector("[type=search]");
+  if (event.key !== "/" || !(box instanceof HTMLElement) || document.activeElement?.matches("input, textarea, select"))
+    return;
+  event.preventDefault();
+  box.focus();
+}
+
+connection.addEventListener("reachable", () => showConnection(true));
+connection.addEventListener("unreachable", () => showConnection(false));
+connection.addEventListener("unauthorized", () => session?.authenticated && enter(undefined));
+skip.addEventListener("click", () => main.focus());
+addEventListener("keydown", focusSearch);
+addEventListener("hashchange", navigate);
+navigate();

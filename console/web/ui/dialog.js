@@ -1,0 +1,47 @@
+import { fill, h } from "../lib/dom.js";
+import { button, failure } from "./parts.js";
+
+/**
+ * Opens a modal form. The browser traps the focus, closes on Escape and gives the focus back.
+ * @param {object} options
+ * @param {string} options.title
+ * @param {import("../lib/dom.js").Child} options.body
+ * @param {string} options.action the text of the submit button
+ * @param {boolean} [options.danger]
+ * @param {() => unknown} options.onSubmit may be async; the dialog stays open if it returns false or throws
+ */
+export function openDialog({ title, body, action, danger, onSubmit }) {
+  const problem = h("div");
+  const submit = h("button", { class: danger ? "danger solid" : "primary" }, action);
+  const buttons = h("div", { class: "toolbar end" }, button("Cancel", close), submit);
+  const form = h("form", { class: "stack" }, h("h2", null, title), body, problem, buttons);
+  const el = h("dialog", { "aria-label": title }, form);
+
+  function close() {
+    el.close();
+  }
+  handleSubmit(form, problem, async () => (await onSubmit()) === false || close());
+  addEventListener("hashchange", close);
+  el.addEventListener("close", () => {
+    removeEventListener("hashchange", close);
+    el.remove();
+  });
+  document.body.append(el);
+  el.showModal();
+  return { el, submit, close };
+}
+
+/**
+ * Runs action for one submission at a time, and shows its error in problem.
+ * @param {HTMLFormElement} form @param {Element} problem @param {() => Promise<unknown>} action
+ */
+export function handleSubmit(form, problem, action) {
+  form.addEventListener("submit", async (event) => {
+    event.preventDefault();
+    if (form.ariaBusy) return;
+    form.ariaBusy = "true";
+    fill(problem);
+    await action().catch((error) => fill(problem, failure(error)));
+    form.ariaBusy = null;
+  });
+}
