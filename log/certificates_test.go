@@ -17,11 +17,11 @@ func TestABrokenCertificateIsNotServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := c.leaf().SerialNumber.Int64()
+	first := c.Leaf().SerialNumber.Int64()
 	now := time.Now()
 	look := func() int64 {
 		now = now.Add(time.Hour)
-		return c.current(now).Certificates[0].Leaf.SerialNumber.Int64()
+		return c.Current(now).Certificates[0].Leaf.SerialNumber.Int64()
 	}
 	key, err := os.ReadFile(a.path("server.key"))
 	if err != nil {
@@ -51,7 +51,7 @@ func TestABrokenCertificateIsNotServed(t *testing.T) {
 	if got := look(); got == first || len(newKey) == 0 {
 		t.Error("the good files are not served")
 	}
-	if got := c.current(now.Add(reloadInterval / 2)); got != c.config.Load() {
+	if got := c.Current(now.Add(time.Millisecond)); got.Certificates[0].Leaf != c.Leaf() {
 		t.Error("not the newest")
 	}
 }

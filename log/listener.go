@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/server"
@@ -141,6 +142,18 @@ func (t *TLSOptions) wantsClientCerts() bool {
 	return t.ClientCertificates == CertificatesRequest || t.ClientCertificates == CertificatesRequire
 }
 
+// loadCertificates reads a listener's TLS files.
+func loadCertificates(t TLSOptions, logger *slog.Logger) (*tlsfiles.Certificates, error) {
+	files := tlsfiles.Files{CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCAFile: t.ClientCAFile}
+	switch t.ClientCertificates {
+	case CertificatesRequest:
+		files.ClientAuth = tls.VerifyClientCertIfGiven
+	case CertificatesRequire:
+		files.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	return tlsfiles.Load(files, logger)
+}
+
 func (s *SASLOptions) mechanisms(encrypted bool) ([]sasl.Mechanism, error) {
 	var all []sasl.Mechanism
 	for _, name := range s.Mechanisms {
@@ -180,7 +193,7 @@ func (o *ListenerOptions) authenticates() bool {
 }
 
 // serverConfig converts the options for the server and loads the TLS files.
-func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *certificates, error) {
+func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *tlsfiles.Certificates, error) {
 	l := &server.Listener{Name: o.Name}
 	if l.Name == "" {
 		l.Name = o.Protocol()
@@ -200,11 +213,11 @@ func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *
 		return nil, nil, err
 	}
 	if h := l.Advertised.Host; h != "" {
-		if err := c.leaf().VerifyHostname(h); err != nil {
+		if err := c.Leaf().VerifyHostname(h); err != nil {
 			logger.Warn("clients that check names will refuse this node's certificate", "listener", l.Name, "advertised", h, "error", err)
 		}
 	}
-	l.TLS = func() *tls.Config { return c.current(time.Now()) }
+	l.TLS = func() *tls.Config { return c.Current(time.Now()) }
 	rules, _ := acl.ParsePrincipalRules(o.TLS.PrincipalRules) // validated
 	l.Principal = func(cert *x509.Certificate) (string, error) { return certificatePrincipal(rules, cert) }
 	return l, c, nil

@@ -85,7 +85,7 @@ func (m *membership) open(ctx context.Context, n *Node, disk *storage.Options) (
 		}
 		n.certificates.Store(nodeListener, certs)
 		o.External = func() *peer.Credentials {
-			config := certs.current(time.Now())
+			config := certs.Current(time.Now())
 			return &peer.Credentials{Certificate: config.Certificates[0], Authorities: config.ClientCAs, External: true}
 		}
 	}

@@ -3,6 +3,7 @@ package log
 import (
 	"time"
 
+	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/metrics"
 )
@@ -53,7 +54,7 @@ func collectNode(e metrics.Emitter, n *Node, im *meta.Image) {
 		e.Value(coordinatorLed, float64(led), labels)
 	}
 	n.certificates.Range(func(listener, c any) bool {
-		ends := c.(*certificates).current(time.Now()).Certificates[0].Leaf.NotAfter
+		ends := c.(*tlsfiles.Certificates).Current(time.Now()).Certificates[0].Leaf.NotAfter
 		e.Value(certificateEnds, float64(ends.Unix()), metrics.Label("listener", listener.(string)))
 		return true
 	})

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -17,6 +18,9 @@ type SessionOptions struct {
 	Principal string
 	// Listener names the listener in logs; "" means "session".
 	Listener string
+	// Host is the IP address of a network client that the session acts for. ACLs then apply
+	// as they do to that client, even to EnginePrincipal. "" means this process.
+	Host string
 }
 
 // Session is an in-process client connection, without a socket, encoding or copying. It
@@ -45,7 +49,7 @@ func (n *Node) Session(o SessionOptions) *Session {
 		o.Listener = "session"
 	}
 	return &Session{node: n, caller: server.Caller{
-		ClientID: o.ClientID, Principal: o.Principal, Listener: o.Listener,
+		ClientID: o.ClientID, Principal: o.Principal, Listener: o.Listener, Host: o.Host,
 	}}
 }
 
@@ -102,7 +106,7 @@ func (s *Session) outcome(resp kmsg.Response, err error) (kmsg.Response, error) 
 
 // serveSession handles the request of a Session of this node or of another.
 func (n *Node) serveSession(ctx context.Context, caller server.Caller, req kmsg.Request) (kmsg.Response, error) {
-	caller.Host, caller.Advertised = inProcess, n.endpoint()
+	caller.Host, caller.Advertised = cmp.Or(caller.Host, inProcess), n.endpoint()
 	resp, err := n.broker.Do(ctx, &caller, req)
 	if err == nil && resp == nil { // acks=0
 		resp = req.ResponseKind()

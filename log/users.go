@@ -8,6 +8,9 @@ import (
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
+// ErrInvalidCredentials is returned by Authenticate for an unknown user or a wrong password.
+var ErrInvalidCredentials = sasl.ErrInvalidCredentials
+
 // HasUser reports whether the named user has a credential.
 func (n *Node) HasUser(name string) bool { return n.meta.Image().HasUser(name) }
 
@@ -43,4 +46,11 @@ func (n *Node) AddUser(ctx context.Context, name, password string) (added bool, 
 		return false, fmt.Errorf("add user %q: %w", name, err)
 	}
 	return true, nil
+}
+
+// Authenticate checks a password that a client at the IP address host has sent by another
+// protocol than Kafka's. Failures are logged, delayed and throttled together with those of SASL.
+// exists reports false once the user is deleted, even if the name is used again.
+func (n *Node) Authenticate(ctx context.Context, user, password, host string) (exists func() bool, err error) {
+	return n.broker.Authenticate(ctx, user, password, host)
 }

@@ -116,6 +116,11 @@ func (b *Broker) Do(ctx context.Context, caller *server.Caller, req kmsg.Request
 	return b.server.Do(ctx, caller, req)
 }
 
+// Authenticate checks a password; see server.Server.Authenticate.
+func (b *Broker) Authenticate(ctx context.Context, user, password, host string) (exists func() bool, err error) {
+	return b.server.Authenticate(ctx, user, password, host)
+}
+
 // Drain shuts the broker down; see server.Server.Drain.
 func (b *Broker) Drain(ctx context.Context) { b.server.Drain(ctx) }
 

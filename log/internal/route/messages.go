@@ -18,10 +18,11 @@ import (
 //	methodMarkers  metadata index uint64, []marker              nothing, []int16 error codes
 //	methodRequest  see Requests.forward
 const (
-	methodIndex   = "metadata-index"
-	methodVerify  = "txn-verify"
-	methodMarkers = "txn-markers"
-	methodRequest = "session-request"
+	methodIndex       = "metadata-index"
+	methodVerify      = "txn-verify"
+	methodMarkers     = "txn-markers"
+	methodRequest     = "session-request"
+	methodRequestFrom = "session-request-from"
 )
 
 var errMalformed = errors.New("malformed message from another node")

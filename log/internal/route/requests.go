@@ -31,6 +31,7 @@ func NewRequests(view *View, local Handler) *Requests {
 	r := &Requests{view, local}
 	if !view.Alone() {
 		view.opts.Peers.Handle(methodRequest, r.serve)
+		view.opts.Peers.Handle(methodRequestFrom, r.serveFrom)
 	}
 	return r
 }
@@ -79,13 +80,20 @@ func (r *Requests) Route(ctx context.Context, caller server.Caller, req kmsg.Req
 //
 //	metadata index int64, API key int16, version int16,
 //	principal, client id, listener (compact strings), the request's body
+//
+// A caller's host goes first, as a compact string, under a method of its own. An older node
+// thus refuses the request instead of ignoring the ACLs for that host.
 func (r *Requests) forward(ctx context.Context, node int32, caller server.Caller, req kmsg.Request) (kmsg.Response, error) {
-	b := kbin.AppendInt64(nil, int64(r.view.image().Index()))
+	method, b := methodRequest, []byte(nil)
+	if caller.Host != "" {
+		method, b = methodRequestFrom, kbin.AppendCompactString(b, caller.Host)
+	}
+	b = kbin.AppendInt64(b, int64(r.view.image().Index()))
 	b = kbin.AppendInt16(kbin.AppendInt16(b, req.Key()), req.GetVersion())
 	for _, s := range []string{caller.Principal, caller.ClientID, caller.Listener} {
 		b = kbin.AppendCompactString(b, s)
 	}
-	body, err := r.view.call(ctx, node, methodRequest, req.AppendTo(b))
+	body, err := r.view.call(ctx, node, method, req.AppendTo(b))
 	if err != nil {
 		return nil, err
 	}
@@ -94,9 +102,17 @@ func (r *Requests) forward(ctx context.Context, node int32, caller server.Caller
 }
 
 func (r *Requests) serve(ctx context.Context, _ int32, request []byte) ([]byte, error) {
-	b := kbin.Reader{Src: request}
+	return r.answer(ctx, "", &kbin.Reader{Src: request})
+}
+
+func (r *Requests) serveFrom(ctx context.Context, _ int32, request []byte) ([]byte, error) {
+	b := &kbin.Reader{Src: request}
+	return r.answer(ctx, b.CompactString(), b)
+}
+
+func (r *Requests) answer(ctx context.Context, host string, b *kbin.Reader) ([]byte, error) {
 	index, req, version := uint64(b.Int64()), kmsg.RequestForKey(b.Int16()), b.Int16()
-	caller := server.Caller{Principal: b.CompactString(), ClientID: b.CompactString(), Listener: b.CompactString()}
+	caller := server.Caller{Principal: b.CompactString(), ClientID: b.CompactString(), Listener: b.CompactString(), Host: host}
 	if !b.Ok() || req == nil {
 		return nil, errMalformed
 	}

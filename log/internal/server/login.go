@@ -90,6 +90,24 @@ func (s *Server) EvictDeleted(users Users) {
 	}
 }
 
+// Authenticate runs a PLAIN login for a client at host that has no connection. exists reports
+// whether the user has not been deleted since.
+func (s *Server) Authenticate(ctx context.Context, user, password, host string) (exists func() bool, err error) {
+	l := &login{srv: s, listener: &Listener{}, exchange: s.opts.SASL.BeginFrom(host, sasl.Plain), subnet: subnetOf(host)}
+	caller := &Caller{Principal: anonymous, Host: host, Listener: "session"}
+	_, _, err = l.step(ctx, []byte("\x00"+user+"\x00"+password), time.Now())
+	if cause := inconclusive(ctx, err); cause != nil {
+		return nil, cause
+	}
+	if err != nil {
+		l.failed(ctx, caller, err)
+		return nil, sasl.ErrInvalidCredentials
+	}
+	caller.Principal = l.principal()
+	s.logLogin(caller, nil, "by", l.mechanism.String())
+	return func() bool { return l.created != 0 && s.opts.Users().UserSince(user) == l.created }, nil
+}
+
 // SASLHandshake handles a SaslHandshake on the request's connection. The response lists
 // the mechanisms even on success, because kafkajs looks for its own there.
 func (r *Request) SASLHandshake(req *kmsg.SASLHandshakeRequest) kmsg.Response {

@@ -1,4 +1,5 @@
-package log
+// Package tlsfiles loads a server's TLS configuration from PEM files, and reloads it when they change.
+package tlsfiles
 
 import (
 	"crypto/tls"
@@ -11,7 +12,14 @@ import (
 	"time"
 )
 
-// certificates holds the last valid TLS configuration of a listener.
+// Files names the PEM files of a listener.
+type Files struct {
+	CertFile, KeyFile string
+	ClientAuth        tls.ClientAuthType
+	ClientCAFile      string // read if ClientAuth asks for certificates
+}
+
+// Certificates holds the last valid TLS configuration of a listener.
 //
 // Operators, certbot and Kubernetes (by swapping a symlink) replace certificates while the
 // node runs, and file notifications do not catch every way of doing so. So the files are
@@ -21,8 +29,8 @@ import (
 //  2. An unusable change, such as a half-written file, is logged once and ignored; the next
 //     change is tried again.
 //  3. One handshake at a time checks the files; the others do not wait for it.
-type certificates struct {
-	files  TLSOptions
+type Certificates struct {
+	files  Files
 	logger *slog.Logger
 
 	config    atomic.Pointer[tls.Config]
@@ -44,9 +52,9 @@ type fileVersion struct {
 	size     int64
 }
 
-// loadCertificates reads the files for the first time.
-func loadCertificates(files TLSOptions, logger *slog.Logger) (*certificates, error) {
-	c := &certificates{files: files, logger: logger}
+// Load reads the files for the first time.
+func Load(files Files, logger *slog.Logger) (*Certificates, error) {
+	c := &Certificates{files: files, logger: logger}
 	c.seen = c.versions()
 	config, err := c.load()
 	if err != nil {
@@ -58,8 +66,8 @@ func loadCertificates(files TLSOptions, logger *slog.Logger) (*certificates, err
 	return c, nil
 }
 
-// current returns the configuration for a handshake, reloading it if due.
-func (c *certificates) current(now time.Time) *tls.Config {
+// Current returns the configuration for a handshake, reloading it if due.
+func (c *Certificates) Current(now time.Time) *tls.Config {
 	if now.UnixNano()-c.lastCheck.Load() >= int64(reloadInterval) && c.checking.CompareAndSwap(false, true) {
 		c.reload(now)
 		c.lastCheck.Store(now.UnixNano())
@@ -69,7 +77,7 @@ func (c *certificates) current(now time.Time) *tls.Config {
 }
 
 // reload reads the files again if one has changed.
-func (c *certificates) reload(now time.Time) {
+func (c *Certificates) reload(now time.Time) {
 	defer c.warnOfExpiry(now)
 	versions := c.versions()
 	if versions == c.seen {
@@ -83,11 +91,11 @@ func (c *certificates) reload(now time.Time) {
 	}
 	c.config.Store(config)
 	c.warned = time.Time{}
-	c.logger.Info("TLS files reloaded", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)
+	c.logger.Info("TLS files reloaded", "certificate", c.files.CertFile, "expires", c.Leaf().NotAfter)
 }
 
 // versions returns the files' versions; a missing file's is zero.
-func (c *certificates) versions() [3]fileVersion {
+func (c *Certificates) versions() [3]fileVersion {
 	var all [3]fileVersion
 	for i, name := range []string{c.files.CertFile, c.files.KeyFile, c.files.ClientCAFile} {
 		if name == "" {
@@ -102,18 +110,14 @@ func (c *certificates) versions() [3]fileVersion {
 
 // load builds a configuration from the files. TLS sessions do not resume across
 // configurations, so every client is verified against a new CA.
-func (c *certificates) load() (*tls.Config, error) {
+func (c *Certificates) load() (*tls.Config, error) {
 	pair, err := tls.LoadX509KeyPair(c.files.CertFile, c.files.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("TLS certificate %s with key %s: %w", c.files.CertFile, c.files.KeyFile, err)
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
-	if !c.files.wantsClientCerts() {
+	if config.ClientAuth = c.files.ClientAuth; config.ClientAuth == tls.NoClientCert {
 		return config, nil
-	}
-	config.ClientAuth = tls.VerifyClientCertIfGiven
-	if c.files.ClientCertificates == CertificatesRequire {
-		config.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	pem, err := os.ReadFile(c.files.ClientCAFile)
 	if err != nil {
@@ -127,12 +131,12 @@ func (c *certificates) load() (*tls.Config, error) {
 }
 
 // warnOfExpiry logs once a day that the certificate is about to expire.
-func (c *certificates) warnOfExpiry(now time.Time) {
-	if c.leaf().NotAfter.Sub(now) < expirySoon && now.Sub(c.warned) >= 24*time.Hour {
+func (c *Certificates) warnOfExpiry(now time.Time) {
+	if c.Leaf().NotAfter.Sub(now) < expirySoon && now.Sub(c.warned) >= 24*time.Hour {
 		c.warned = now
-		c.logger.Warn("the TLS certificate expires soon, or has expired", "certificate", c.files.CertFile, "expires", c.leaf().NotAfter)
+		c.logger.Warn("the TLS certificate expires soon, or has expired", "certificate", c.files.CertFile, "expires", c.Leaf().NotAfter)
 	}
 }
 
-// leaf returns the served certificate.
-func (c *certificates) leaf() *x509.Certificate { return c.config.Load().Certificates[0].Leaf }
+// Leaf returns the served certificate.
+func (c *Certificates) Leaf() *x509.Certificate { return c.config.Load().Certificates[0].Leaf }
