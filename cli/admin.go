@@ -2,12 +2,14 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -17,38 +19,55 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log"
 )
 
-// defaultAdminListen is the default address of a server's metrics and health endpoints.
-const defaultAdminListen = "127.0.0.1:9644"
+// The default addresses of the admin server. They differ so that a run never takes a server's port.
+const (
+	defaultAdminListen    = "127.0.0.1:9644"
+	defaultRunAdminListen = "127.0.0.1:9640"
+)
 
 // adminFlags configures the admin HTTP server.
 type adminFlags struct {
 	listen   string
 	insecure bool
+	pair     keyPair
+	command  string      // run or server
 	given    func() bool // reports whether --admin-listen was set
 }
 
-// flags registers the flags with listen as the default address. A node still starts if the
-// default is in use, so that two nodes can share a machine.
+// flags registers the flags with listen as the default address.
 func (f *adminFlags) flags(c *cobra.Command, listen string) {
+	f.command = c.Name()
 	f.given = func() bool { return c.Flags().Changed("admin-listen") }
-	c.Flags().StringVar(&f.listen, "admin-listen", listen, "address for /metrics, /livez and /readyz, or none")
-	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read it")
+	c.Flags().StringVar(&f.listen, "admin-listen", listen, "address for the console, /metrics, /livez and /readyz, or none")
+	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
+	c.Flags().StringVar(&f.pair.cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
+	c.Flags().StringVar(&f.pair.key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
 }
 
-// admin is a node's read-only HTTP server: /metrics for Prometheus, /livez and /readyz for
-// health probes.
+// admin is the process's HTTP server: /metrics for Prometheus, /livez and /readyz for health
+// probes, and the console, which checks its visitors itself.
 //
-// It has no encryption or authentication, yet exposes topic, group and listener names. It therefore
-// listens on loopback by default, where it also checks the Host header to defeat DNS rebinding.
+// Metrics and health have no authentication, yet expose topic, group and listener names. The server
+// therefore listens on loopback by default, where it also checks the Host header to defeat DNS rebinding.
 type admin struct {
-	listener net.Listener
-	server   *http.Server
-	node     atomic.Pointer[log.Node]
-	waiting  atomic.Pointer[string] // what the node waits for while it starts
-	done     chan struct{}
+	listener     net.Listener
+	server       *http.Server
+	certificates *tlsfiles.Certificates // nil without TLS
+	node         atomic.Pointer[log.Node]
+	waiting      atomic.Pointer[string] // what the node waits for while it starts
+	remote       atomic.Bool            // the process is connected to --brokers, and has no node
+	pipeline     atomic.Pointer[prometheus.Collector]
+	done         chan struct{}
+
+	console  *console.Console
+	token    string // "" if the console needs none
+	linkFile string // where printLink has saved the token, or ""
 }
 
 // open starts the server, or returns nil if it has no address. The server reports the node as
@@ -60,17 +79,20 @@ func (f *adminFlags) open(logger *slog.Logger) (*admin, error) {
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", f.listen)
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE) && !f.given():
-		logger.Warn("metrics and health are not served: the address is in use; choose another with --admin-listen HOST:PORT", "address", f.listen)
-		return nil, nil
-	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("%s is in use: choose another address with --admin-listen HOST:PORT, or --admin-listen none", f.listen)
-	case err != nil:
-		return nil, fmt.Errorf("--admin-listen: %w", err)
+	certificates, err := f.loadCertificates(logger)
+	if err != nil {
+		return nil, err
 	}
-	a := &admin{listener: l, done: make(chan struct{})}
+	l, err := f.bind(logger)
+	if l == nil {
+		return nil, err
+	}
+	a := &admin{listener: l, certificates: certificates, done: make(chan struct{})}
+	o := console.Options{Version: buildVersion().Version, Command: f.command, Exposed: a.exposed()}
+	if certificates != nil {
+		o.Certificate = certificates.Leaf
+	}
+	a.console = console.New(o)
 	a.server = &http.Server{
 		Handler: a.handler(), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
@@ -78,11 +100,47 @@ func (f *adminFlags) open(logger *slog.Logger) (*admin, error) {
 	}
 	go func() {
 		defer close(a.done)
-		if err := a.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := a.serve(); !errors.Is(err, http.ErrServerClosed) {
 			logger.Error("the metrics and health server stopped", "address", l.Addr().String(), "error", err)
 		}
 	}()
 	return a, nil
+}
+
+// bind opens the listener. A default address that is in use stops nothing, so that processes can
+// share a machine: a run takes a free port, and a server gets a nil listener.
+func (f *adminFlags) bind(logger *slog.Logger) (net.Listener, error) {
+	l, err := net.Listen("tcp", f.listen)
+	switch inUse := errno.Is(err, syscall.EADDRINUSE); {
+	case err == nil:
+		return l, nil
+	case !f.given() && f.command == "run":
+		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil { // a sandbox without a network
+			logger.Warn("the console, metrics and health are not served", "error", err)
+		}
+		return l, nil
+	case !f.given() && inUse:
+		logger.Warn("the console, metrics and health are not served: the address is in use; choose another with --admin-listen HOST:PORT", "address", f.listen)
+		return nil, nil
+	case inUse:
+		return nil, fmt.Errorf("%s is in use: choose another address with --admin-listen HOST:PORT, or --admin-listen none", f.listen)
+	}
+	return nil, fmt.Errorf("--admin-listen: %w", err)
+}
+
+// loadCertificates returns nil if TLS is not configured.
+func (f *adminFlags) loadCertificates(logger *slog.Logger) (*tlsfiles.Certificates, error) {
+	if f.pair == (keyPair{}) {
+		return nil, nil
+	}
+	if f.pair.cert == "" || f.pair.key == "" {
+		return nil, usagef("--admin-tls-cert and --admin-tls-key must be used together")
+	}
+	c, err := tlsfiles.Load(tlsfiles.Files{CertFile: f.pair.cert, KeyFile: f.pair.key}, logger)
+	if err != nil {
+		return nil, usagef("--admin-tls-cert: %w (millrace cert init creates certificates for development)", err)
+	}
+	return c, nil
 }
 
 // check rejects a non-loopback address unless --admin-insecure is set.
@@ -92,7 +150,7 @@ func (f *adminFlags) check() error {
 		return usagef("--admin-listen %q is not HOST:PORT or none", f.listen)
 	}
 	if !f.insecure && !isLocal(host) {
-		return usagef("--admin-listen %s: other machines can reach this address, and there is neither encryption nor authentication: "+
+		return usagef("--admin-listen %s: other machines can reach this address, and metrics and health have no authentication: "+
 			"use 127.0.0.1, or allow it with --admin-insecure", f.listen)
 	}
 	return nil
@@ -104,7 +162,42 @@ func isLocal(host string) bool {
 	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-func (a *admin) addr() string { return a.listener.Addr().String() }
+func (a *admin) serve() error {
+	if a.certificates == nil {
+		return a.server.Serve(a.listener)
+	}
+	a.server.TLSConfig = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return &a.certificates.Current(time.Now()).Certificates[0], nil
+	}}
+	return a.server.ServeTLS(a.listener, "", "")
+}
+
+func (a *admin) bound() *net.TCPAddr { return a.listener.Addr().(*net.TCPAddr) }
+func (a *admin) addr() string        { return a.bound().String() }
+
+// exposed reports whether other machines can reach the server.
+func (a *admin) exposed() bool { return !a.bound().IP.IsLoopback() }
+
+func (a *admin) scheme() string {
+	if a.certificates != nil {
+		return "https"
+	}
+	return "http"
+}
+
+// setPipelineMetrics replaces the collector of the pipeline's metrics.
+func (a *admin) setPipelineMetrics(c prometheus.Collector) {
+	if a != nil {
+		a.pipeline.Store(&c)
+	}
+}
+
+// setRemote makes a process without a node ready.
+func (a *admin) setRemote() {
+	if a != nil {
+		a.remote.Store(true)
+	}
+}
 
 // setNode sets the node to report on.
 func (a *admin) setNode(n *log.Node) {
@@ -125,6 +218,10 @@ func (a *admin) close() {
 	if a == nil {
 		return
 	}
+	a.console.Close()
+	if a.linkFile != "" {
+		_ = os.Remove(a.linkFile) // its token is worthless from now on
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if a.server.Shutdown(ctx) != nil {
@@ -138,8 +235,8 @@ func (a *admin) handler() http.Handler {
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", a.readyz)
 	mux.Handle("GET /metrics", a.metrics())
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "/livez\n/readyz\n/metrics") })
-	if ip, err := netip.ParseAddrPort(a.addr()); err == nil && ip.Addr().IsLoopback() {
+	mux.Handle("/", a.console)
+	if !a.exposed() {
 		return requireLocalHost(mux)
 	}
 	return mux
@@ -165,6 +262,8 @@ func (a *admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	err := errors.New("the node is starting")
 	if n := a.node.Load(); n != nil {
 		err = n.Ready()
+	} else if a.remote.Load() {
+		err = nil
 	} else if reason := a.waiting.Load(); reason != nil {
 		err = fmt.Errorf("%w\n%s", err, *reason)
 	}
@@ -196,7 +295,7 @@ func newBuildInfo() prometheus.Collector {
 	return g
 }
 
-// nodeMetrics collects the metrics of a node that may still be starting.
+// nodeMetrics collects the metrics of a node and a pipeline that may still be starting.
 type nodeMetrics struct{ a *admin }
 
 // Describe implements prometheus.Collector. Sending nothing makes the collector unchecked.
@@ -206,5 +305,8 @@ func (nodeMetrics) Describe(chan<- *prometheus.Desc) {}
 func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 	if n := m.a.node.Load(); n != nil {
 		n.Metrics().Collect(ch)
+	}
+	if c := m.a.pipeline.Load(); c != nil {
+		(*c).Collect(ch)
 	}
 }

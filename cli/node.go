@@ -111,6 +111,7 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	if err := result.listen(listeners); err != nil {
 		return nil, errors.Join(err, result.close(ctx))
 	}
+	adminServer.openConsole(consoleLog(opened, listeners))
 	result.serving.Go(func() {
 		select {
 		case <-opened.Retired():
@@ -178,6 +179,7 @@ func (n *node) listen(listeners []log.ListenerOptions) error {
 
 // close stops serving, then the node.
 func (n *node) close(ctx context.Context) error {
+	n.admin.closeConsole()
 	err := n.Node.Close(context.WithoutCancel(ctx))
 	n.admin.close() // last, so that probes see the node become unready
 	n.stop(nil)
@@ -245,8 +247,9 @@ func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
 	}
 	n.printMembership(a.term.errors())
 	if n.admin != nil {
-		fmt.Fprintf(a.term.errors(), "millrace: metrics and health at http://%s\n", n.admin.addr())
+		fmt.Fprintf(a.term.errors(), "millrace: metrics and health at %s://%s\n", n.admin.scheme(), n.admin.addr())
 	}
+	n.admin.printLink(a.term, data)
 	select {
 	case <-ctx.Done():
 	case <-n.failed.Done():

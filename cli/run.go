@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log"
@@ -24,6 +25,7 @@ type runFlags struct {
 	parallelism int
 	epoch       time.Duration
 	quiet       bool
+	keepOpen    bool
 	state       stateFlags
 	member      bool // the built-in log turned out to be a node of a cluster
 }
@@ -38,6 +40,9 @@ func (a *app) runCommand() *cobra.Command {
 Without --brokers the log runs in this process, and any Kafka client can connect to --listen.
 With --data the next run resumes where this one stopped. Without it every run starts from
 scratch in a temporary directory, which a successful run removes unless it holds user topics.
+
+The console shows the pipeline in a browser, at the link that the run prints. If the default
+--admin-listen is in use, the run takes a free port.
 
 A run that would lose operator state refuses to start; see millrace plan. With
 --rebuild-state it first replays the input for the operators that changed.`,
@@ -57,81 +62,145 @@ A run that would lose operator state refuses to start; see millrace plan. With
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	durationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
+	flags.BoolVar(&f.keepOpen, "keep-open", false, "keep the log and the console up after the pipeline has ended or failed, until Ctrl-C")
 	f.state.flags(flags)
 	f.remote.security.flagsWithoutKeyPair(c)
 	f.node.flags(c)
-	f.node.admin.flags(c, "none")
+	f.node.admin.flags(c, defaultRunAdminListen)
 	return c
+}
+
+// runner is one invocation of run. It holds what outlives a pipeline: the data directory, the
+// log and the admin server.
+type runner struct {
+	*app
+	flags *runFlags
+
+	// Set by open.
+	cluster  client.Cluster
+	where    string // describes the log
+	admin    *admin // nil if disabled
+	closeLog func() error
+
+	// Set by execute.
+	last       *dsl.Graph // the latest pipeline that was opened
+	failed     bool       // it failed
+	started    bool       // it read or committed something
+	summarized bool
 }
 
 // run wires a log to the engine:
 //
-//  1. open the log, in process or over the network;
-//  2. open the pipeline and run it, showing progress;
-//  3. close the pipeline, then the node, then print the summary.
+//  1. open the log, in process or over the network, and the admin server;
+//  2. run the pipeline, showing progress, and print its summary;
+//  3. close the log, and remove a temporary directory that holds nothing of value.
 func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	temporary := f.data == ""
 	if temporary {
 		a.warnRepeated(g)
 	}
-	err := f.makeData(g)
-	if err != nil {
+	if err := f.makeData(g); err != nil {
 		return err
 	}
 	a.grace.Store(int64(runGrace))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	cluster, where, closeLog, err := a.openLog(ctx, cancel, f)
-	if err != nil {
+	r := &runner{app: a, flags: f}
+	if err := r.open(ctx, cancel); err != nil {
 		return errors.Join(err, f.discard(temporary))
 	}
-	p, err := engine.Open(engine.Options{
-		Graph: g, Cluster: cluster, StateDir: filepath.Join(f.data, "state", g.Name), Stdout: a.term,
-		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
-		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: a.logger(),
-	})
-	if err != nil {
-		return errors.Join(err, closeLog(), f.discard(temporary))
-	}
-	began := time.Now()
-	if !f.quiet {
-		kept := "data"
-		if f.remote.brokers != "" {
-			kept = "state"
-		}
-		fmt.Fprintf(a.term.errors(), "millrace: running %s; %s; %s in %s\n", g.Name, where, kept, f.data)
-	}
-	stopProgress := a.showProgress(p, began, f.quiet)
-	err = p.Run(ctx)
-	stopProgress()
-	err = errors.Join(err, p.Close())
-	stats := p.Stats()
-	started := stats.Commits > 0 || rowsRead(stats) > 0
-	var why []string
-	wanted := started // keep a failed run's data for inspection
-	if err == nil {
-		why, wanted = a.inspectLog(ctx, g, f, stats, cluster)
-	}
-	err = errors.Join(err, closeLog())
-	removed := temporary && !wanted
-	if !f.quiet && (started || err == nil) {
-		a.summary(g, stats, time.Since(began), why)
+	err := r.pipelines(ctx, g)
+	removed := temporary && !r.dataWanted(ctx)
+	err = errors.Join(err, r.closeLog())
+	if r.summarized {
 		a.printDataLocation(f, temporary, removed)
 	}
 	return errors.Join(err, f.discard(removed))
 }
 
+// pipelines runs g and, with --keep-open, waits until ctx ends.
+func (r *runner) pipelines(ctx context.Context, g *dsl.Graph) error {
+	err := r.execute(ctx, g)
+	if !r.flags.keepOpen || r.last == nil || ctx.Err() != nil {
+		return err
+	}
+	outcome := "ended"
+	if err != nil {
+		outcome = "failed"
+		r.term.printError("failed", err)
+	}
+	r.term.notify("staying open", g.Name+" has "+outcome+"; staying open until Ctrl-C", "pipeline", g.Name)
+	<-ctx.Done()
+	return err
+}
+
+// execute runs one pipeline until it ends or ctx does, and prints its summary.
+func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
+	p, err := engine.Open(r.engineOptions(g))
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	r.announce(g)
+	stopProgress := r.showProgress(p, began, r.flags.quiet)
+	err = p.Run(ctx)
+	stopProgress()
+	err = errors.Join(err, p.Close())
+	stats := p.Stats()
+	r.last, r.failed, r.started = g, err != nil, stats.Commits > 0 || rowsRead(stats) > 0
+	if r.flags.quiet || r.failed && !r.started {
+		return err
+	}
+	var why []string
+	if !r.failed {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+		defer cancel()
+		why = explainNoOutput(ctx, g, stats, r.cluster)
+	}
+	r.summary(g, stats, time.Since(began), why)
+	r.summarized = true
+	return err
+}
+
+func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
+	f := r.flags
+	return engine.Options{
+		Graph: g, Cluster: r.cluster, StateDir: filepath.Join(f.data, "state", g.Name), Stdout: r.term,
+		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
+		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: r.logger(),
+	}
+}
+
+// announce prints what runs where and, the first time, the console's link. --quiet omits the
+// link too, except with --keep-open.
+func (r *runner) announce(g *dsl.Graph) {
+	f := r.flags
+	if !f.quiet {
+		kept := "data"
+		if f.remote.brokers != "" {
+			kept = "state"
+		}
+		fmt.Fprintf(r.term.errors(), "millrace: running %s; %s; %s in %s\n", g.Name, r.where, kept, f.data)
+	}
+	if r.last == nil && (!f.quiet || f.keepOpen) {
+		r.admin.printLink(r.term, f.data)
+	}
+}
+
 // lookupTimeout bounds log requests after a run, so unreachable brokers cannot stall the summary.
 const lookupTimeout = 3 * time.Second
 
-// inspectLog explains missing output and reports whether the built-in log holds user topics.
-func (a *app) inspectLog(ctx context.Context, g *dsl.Graph, f *runFlags, s engine.Stats, cluster client.Cluster) (why []string, wanted bool) {
+// dataWanted reports whether the data directory holds a failed run to inspect, or user topics.
+func (r *runner) dataWanted(ctx context.Context) bool {
+	switch {
+	case r.last == nil:
+		return false
+	case r.failed && (r.started || !r.flags.keepOpen): // else clients have had time to write
+		return r.started
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
-	if !f.quiet {
-		why = explainNoOutput(ctx, g, s, cluster)
-	}
-	return why, f.remote.brokers == "" && hasTopics(ctx, g, cluster)
+	return r.flags.remote.brokers == "" && hasTopics(ctx, r.last, r.cluster)
 }
 
 // principal returns the engine's principal, or "" if the brokers derive it from a certificate.
@@ -147,45 +216,65 @@ func (f *runFlags) principal() string {
 	return "User:ANONYMOUS"
 }
 
-// openLog returns the pipeline's cluster, a description of it, and a function that closes it.
-func (a *app) openLog(ctx context.Context, cancel context.CancelFunc, f *runFlags) (client.Cluster, string, func() error, error) {
-	if r := &f.remote; r.brokers != "" {
-		r.security.pair = f.node.listen.pair
-		r.timeout, r.stdin = 10*time.Second, a.stdin
-		a.warnExposed(r.security.secrets()...)
-		answered := a.announceWait(r)
-		conn, err := r.connection(ctx)
-		answered()
-		if err != nil {
-			return nil, "", nil, err
-		}
-		return conn.Cluster(), "log at " + r.brokers, func() error { conn.Close(); return nil }, nil
+// open opens the log and the admin server. cancel is called if the built-in log fails or retires.
+func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
+	f := r.flags
+	if f.remote.brokers != "" {
+		return r.connect(ctx)
 	}
-	a.warnExposed(f.node.secrets()...)
-	n, err := f.node.open(ctx, f.data, a.logger())
+	r.warnExposed(f.node.secrets()...)
+	n, err := f.node.open(ctx, f.data, r.logger())
 	var taken addressInUse
 	if errors.As(err, &taken) {
-		return nil, "", nil, fmt.Errorf("%w; if a node runs there, --brokers %s runs the pipeline over its log", err, string(taken))
+		return fmt.Errorf("%w; if a node runs there, --brokers %s runs the pipeline over its log", err, string(taken))
 	} else if err != nil {
-		return nil, "", nil, err
+		return err
 	}
 	if f.member = n.NodeAddress() != ""; f.member { // after the last epoch it still hands over its partitions
-		a.grace.Store(int64(nodeGrace))
+		r.grace.Store(int64(nodeGrace))
 	}
 	if !f.quiet {
-		n.printMembership(a.term.errors())
+		n.printMembership(r.term.errors())
 	}
-	where := "not listening"
+	r.admin, r.where = n.admin, "not listening"
 	if n.addr != "" {
-		where = "Kafka clients can connect to " + n.addr
+		r.where = "Kafka clients can connect to " + n.addr
 	}
-	stop := context.AfterFunc(n.failed, cancel) // a failed disk or retirement ends the pipeline
-	session := n.Session(log.SessionOptions{ClientID: "millrace-engine", Principal: log.EnginePrincipal})
-	return session, where, func() error {
+	stop := context.AfterFunc(n.failed, cancel)
+	r.cluster = n.Session(log.SessionOptions{ClientID: "millrace-engine", Principal: log.EnginePrincipal})
+	r.closeLog = func() error {
 		stop()
-		defer n.printRetirement(a.term.errors(), f.data)
+		defer n.printRetirement(r.term.errors(), f.data)
 		return n.close(ctx)
-	}, nil
+	}
+	return nil
+}
+
+// connect is open for --brokers.
+func (r *runner) connect(ctx context.Context) error {
+	remote := &r.flags.remote
+	remote.security.pair = r.flags.node.listen.pair
+	remote.timeout, remote.stdin = 10*time.Second, r.stdin
+	r.warnExposed(remote.security.secrets()...)
+	answered := r.announceWait(remote)
+	conn, err := remote.connection(ctx)
+	answered()
+	if err != nil {
+		return err
+	}
+	if r.admin, err = r.flags.node.admin.open(r.logger()); err != nil {
+		conn.Close()
+		return err
+	}
+	r.cluster, r.where = conn.Cluster(), "log at "+remote.brokers
+	r.admin.setRemote()
+	r.admin.openConsole(console.Log{Cluster: r.cluster, Anonymous: remote.security.user == "" && remote.security.pair == keyPair{}})
+	r.closeLog = func() error {
+		r.admin.close()
+		conn.Close()
+		return nil
+	}
+	return nil
 }
 
 // progressEvery is how often the progress line changes.

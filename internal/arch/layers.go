@@ -18,7 +18,10 @@ var Layers = []Placement{
 	{"cli", 90},
 	{"cli/internal/clusterctl", 85},
 
+	{"console/internal/consoletest", 81},
 	{"console", 80},
+	{"console/internal/*", 78},
+	{"console/internal/api", 76},
 	{"pipetest", 80},
 
 	{"engine", 70},
@@ -99,9 +102,9 @@ var Importers = map[string][]string{
 	"github.com/spf13/cobra":                   {"cli"},
 	"github.com/prometheus/client_golang":      {"log", "log/internal/metrics", "cli"},
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
-	"github.com/santhosh-tekuri/jsonschema/v6": {},
+	"github.com/santhosh-tekuri/jsonschema/v6": {"console/internal/consoletest"},
 	// The log itself: other packages use a client.Cluster.
-	module + "/log":                  {"cli"},
+	module + "/log":                  {"cli", "console/internal/consoletest"},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }
 

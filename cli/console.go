@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
+)
+
+// consoleClient names the console in the log's messages.
+const consoleClient = "millrace-console"
+
+// consoleLog lets into the console whom the node's listeners let in. A listener that requires a
+// client certificate contributes nothing, because the console asks for none.
+func consoleLog(n *log.Node, listeners []log.ListenerOptions) console.Log {
+	as := func(principal, host string) client.Cluster {
+		return n.Session(log.SessionOptions{ClientID: consoleClient, Principal: principal, Host: host})
+	}
+	l := console.Log{Cluster: as(log.EnginePrincipal, ""), As: as}
+	for _, o := range listeners {
+		switch {
+		case o.TLS != nil && o.TLS.ClientCertificates == log.CertificatesRequire:
+		case o.SASL == nil:
+			l.Anonymous = true
+		default:
+			l.Authenticate = passwordCheck(n, o.SASL.Session)
+		}
+	}
+	return l
+}
+
+// passwordCheck returns a console.Log.Authenticate whose logins end after lifetime, unless it is 0.
+func passwordCheck(n *log.Node, lifetime time.Duration) func(context.Context, string, string, string) (func() bool, error) {
+	return func(ctx context.Context, user, password, host string) (func() bool, error) {
+		exists, err := n.Authenticate(ctx, user, password, host)
+		if errors.Is(err, log.ErrInvalidCredentials) {
+			return nil, client.ErrAuthentication
+		} else if err != nil {
+			return nil, err
+		}
+		began := time.Now()
+		return func() bool { return exists() && (lifetime == 0 || time.Since(began) < lifetime) }, nil
+	}
+}
+
+// openConsole connects the console to its log, with a token if nobody could get in otherwise.
+func (a *admin) openConsole(l console.Log) {
+	if a == nil {
+		return
+	}
+	if l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
+		a.token = rand.Text()
+		l.Token = a.token
+	}
+	a.console.SetLog(l)
+}
+
+// closeConsole sends open pages their last event, for which the log must still be open.
+func (a *admin) closeConsole() {
+	if a != nil {
+		a.console.Close()
+	}
+}
+
+// printLink prints the console's address. A token goes only to a terminal, since other output
+// tends to be collected; otherwise it goes to a file in dir, which close removes.
+func (a *admin) printLink(term *terminal, dir string) {
+	if a == nil {
+		return
+	}
+	w, link := term.errors(), a.link()
+	withToken := link + "/#token=" + a.token
+	switch {
+	case a.exposed() && a.certificates == nil:
+		fmt.Fprintln(w, "millrace: the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
+	case a.token == "":
+		fmt.Fprintf(w, "millrace: console at %s\n", link)
+	case term.live:
+		fmt.Fprintf(w, "millrace: console at %s\n", withToken)
+	default:
+		a.linkFile = filepath.Join(dir, fmt.Sprintf("console-%d.link", a.bound().Port))
+		if err := writePrivate(a.linkFile, withToken+"\n"); err != nil {
+			fmt.Fprintf(w, "millrace: nobody can log in to the console, because its token cannot be saved: %v\n", err)
+			return
+		}
+		fmt.Fprintf(w, "millrace: console at %s (the link that logs you in is in %s)\n", link, a.linkFile)
+	}
+}
+
+// link returns the console's URL. Beyond loopback it prefers a host that the certificate covers.
+func (a *admin) link() string {
+	host := a.bound().IP.String()
+	if a.exposed() && a.certificates != nil && a.certificates.Leaf().VerifyHostname(host) != nil {
+		leaf := a.certificates.Leaf()
+		host = "localhost"
+		if len(leaf.DNSNames) > 0 && !strings.HasPrefix(leaf.DNSNames[0], "*") {
+			host = leaf.DNSNames[0]
+		} else if len(leaf.IPAddresses) > 0 {
+			host = leaf.IPAddresses[0].String()
+		}
+	}
+	return a.scheme() + "://" + net.JoinHostPort(host, strconv.Itoa(a.bound().Port))
+}
+
+// writePrivate replaces a file with one that only its owner can read.
+func writePrivate(path, text string) error {
+	_ = os.Remove(path) // writing to a leftover would keep its permissions
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}

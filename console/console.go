@@ -1,0 +1,126 @@
+// Package console serves Millrace's web pages and the JSON API beneath them, which openapi.json
+// describes. It opens no listener:
+//
+//	c := console.New(console.Options{})
+//	defer c.Close()
+//	go http.Serve(listener, c)
+//	c.SetLog(console.Log{Cluster: cluster, Token: token})
+//	ended := c.Show(graph, pipeline)
+//	ended(pipeline.Run(ctx))
+package console
+
+import (
+	"context"
+	"crypto/x509"
+	"net/http"
+	"strings"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/console/internal/access"
+	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Options configures a Console. The zero value suits a plaintext listener on loopback.
+type Options struct {
+	// Version is the program's version, and Command is "run" or "server". The pages show both.
+	Version, Command string
+	// Exposed means that other machines can reach the listener. The console then serves only
+	// over TLS, and nobody is anonymous.
+	Exposed bool
+	// Certificate returns the listener's certificate, whose names are the hosts that requests
+	// can name besides localhost. It is nil without TLS.
+	Certificate func() *x509.Certificate
+}
+
+// Log is the log behind a console, and the ways to log in to it.
+type Log struct {
+	// Cluster has the rights of this process.
+	Cluster client.Cluster
+	// As returns the log as a principal sees it from an IP address. If As is nil, everyone who
+	// gets in uses Cluster.
+	As func(principal, host string) client.Cluster
+
+	// Anonymous admits visitors from this machine as User:ANONYMOUS.
+	Anonymous bool
+	// Authenticate, if not nil, checks a password, and throttles guessing. It returns
+	// client.ErrAuthentication for a wrong one. The login holds while valid returns true.
+	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
+	// Token, if not "", is a random secret whose holder uses Cluster.
+	Token string
+}
+
+// Console is the http.Handler of the pages and the API. It is safe for concurrent use.
+//
+// A console with its own credentials and roles would be a second set of rules to keep in step
+// with the ACLs. This one is a Kafka client that acts for its visitor:
+//
+//  1. A handler reaches the log only through the client.Cluster of its caller.
+//  2. A caller sees a pipeline's rows only if the brokers would let it read the pipeline's topics.
+//  3. Without a login, only the static files, the API's description and /v1/session are served.
+//  4. No page of another origin can call the API, frame the console or run code in it.
+type Console struct {
+	options Options
+	mux     *http.ServeMux
+	streams api.Streams
+	log     atomic.Pointer[gatedLog] // nil while the log starts
+}
+
+type gatedLog struct {
+	Log
+	gate access.Gate
+}
+
+// New returns a console. Its API answers 503 until SetLog is called.
+func New(o Options) *Console {
+	c := &Console{options: o, mux: http.NewServeMux()}
+	for pattern, handler := range c.operations() {
+		c.mux.HandleFunc(pattern, handler)
+	}
+	c.mux.HandleFunc(anyOperation, c.unknownOperation)
+	c.mux.HandleFunc("/", servePage)
+	return c
+}
+
+// SetLog connects the console to its log. Call it once.
+func (c *Console) SetLog(l Log) {
+	c.log.Store(&gatedLog{l, access.Gate{Anonymous: l.Anonymous && !c.options.Exposed, Token: l.Token, Authenticate: l.Authenticate}})
+}
+
+// ServeHTTP implements http.Handler.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; object-src 'none'")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	if err := c.admit(r); err != nil {
+		api.Fail(w, err)
+		return
+	}
+	c.mux.ServeHTTP(w, r)
+}
+
+// Close sends open pages their last event. Call it before the log and the HTTP server close.
+// It can be called twice.
+func (c *Console) Close() {
+	c.streams.Close()
+}
+
+// admit checks how a request has arrived, whoever sent it.
+func (c *Console) admit(r *http.Request) error {
+	isAPI := strings.HasPrefix(r.URL.Path, anyOperation)
+	if c.options.Exposed && r.TLS == nil {
+		if !isAPI {
+			return nil // the page shows the API's refusal
+		}
+		return api.Errorf(http.StatusForbidden, "other machines can reach this address, so without TLS it serves only /metrics, /livez and /readyz; "+
+			"for the console, add --admin-tls-cert FILE and --admin-tls-key FILE")
+	}
+	if err := access.CheckHost(r, c.options.Certificate); err != nil || !isAPI {
+		return err
+	}
+	return access.CheckOrigin(r)
+}

@@ -1,0 +1,153 @@
+// Package access decides who a request to the console comes from. It does not decide what the
+// caller may do: the brokers do.
+package access
+
+import (
+	"cmp"
+	"context"
+	"crypto/subtle"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Caller is an authenticated visitor.
+type Caller struct {
+	Principal string // "" for the owner
+	// Owner means that the caller has the token, and so acts as the process itself.
+	Owner bool
+	// Valid reports whether the login still holds.
+	Valid func() bool
+}
+
+// Credentials is a user with a password, or a token.
+type Credentials struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+	Token    string `json:"token"`
+}
+
+// Gate authenticates requests. Its fields are those of console.Log; the zero value admits nobody.
+// It is safe for concurrent use.
+type Gate struct {
+	Anonymous    bool
+	Token        string
+	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
+
+	logins logins
+}
+
+// Method returns what a visitor needs to get in: "none", "password" or "token".
+func (g *Gate) Method(r *http.Request) string {
+	switch {
+	case g.Anonymous && !proxied(r):
+		return "none"
+	case g.Authenticate != nil:
+		return "password"
+	}
+	return "token"
+}
+
+// Identify returns the caller by the Authorization header, else by the cookie, else as anonymous.
+// Wrong credentials never fall back to anonymous.
+func (g *Gate) Identify(r *http.Request) (Caller, error) {
+	if user, password, ok := r.BasicAuth(); ok {
+		return g.check(r, Credentials{User: user, Password: password})
+	}
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return g.check(r, Credentials{Token: token})
+	} else if scheme != "" {
+		return Caller{}, unauthorized("the Authorization header is invalid: use Basic or Bearer")
+	}
+	if c, ok := g.logins.find(loginID(r)); ok {
+		return c, nil
+	}
+	switch method := g.Method(r); {
+	case method == "none":
+		return Caller{Principal: "User:ANONYMOUS", Valid: always}, nil
+	case method == "password":
+		return Caller{}, unauthorized("log in with a user of the log")
+	case g.Token == "":
+		return Caller{}, api.Errorf(http.StatusForbidden, "the console has no login, so it does not serve requests through a proxy; use an SSH tunnel, or add a SASL listener")
+	}
+	return Caller{}, unauthorized("open the link with the token that Millrace gave when it started")
+}
+
+// Login checks credentials and sets the cookie of a new login, which replaces the request's.
+func (g *Gate) Login(w http.ResponseWriter, r *http.Request, with Credentials) (Caller, error) {
+	c, err := g.check(r, with)
+	if err != nil {
+		return Caller{}, err
+	}
+	g.logins.remove(loginID(r))
+	setCookie(w, r, g.logins.add(c), int(loginLifetime.Seconds()))
+	return c, nil
+}
+
+// Logout ends the request's login, if it has one.
+func (g *Gate) Logout(w http.ResponseWriter, r *http.Request) {
+	g.logins.remove(loginID(r))
+	setCookie(w, r, "", -1)
+}
+
+// Challenge returns the WWW-Authenticate header. Browsers are not offered Basic, because they
+// would show their own dialog and keep the password after a logout.
+func (g *Gate) Challenge(r *http.Request) string {
+	if g.Authenticate != nil && r.Header.Get("Sec-Fetch-Site") == "" {
+		return `Basic realm="Millrace", charset="UTF-8"`
+	}
+	return `Bearer realm="Millrace"`
+}
+
+func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
+	switch {
+	case with.Token != "":
+		if subtle.ConstantTimeCompare([]byte(with.Token), []byte(g.Token)) != 1 {
+			return Caller{}, unauthorized("the token is wrong; it changes at each start, so use the newest link")
+		}
+		return Caller{Owner: true, Valid: always}, nil
+	case g.Authenticate == nil:
+		return Caller{}, unauthorized("this console takes no passwords; use the link that Millrace gave when it started")
+	}
+	valid, err := g.Authenticate(r.Context(), with.User, with.Password, RemoteHost(r))
+	if errors.Is(err, client.ErrAuthentication) {
+		return Caller{}, unauthorized("the user or the password is wrong")
+	} else if err != nil {
+		return Caller{}, api.Errorf(http.StatusServiceUnavailable, "the password could not be checked: %v; try again", err)
+	}
+	return Caller{Principal: "User:" + with.User, Valid: valid}, nil
+}
+
+// RemoteHost returns the caller's IP address.
+func RemoteHost(r *http.Request) string {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return cmp.Or(host, "unknown")
+}
+
+func always() bool { return true }
+
+func unauthorized(detail string) error { return api.Errorf(http.StatusUnauthorized, "%s", detail) }
+
+// cookieName contains the port as the browser sees it. Cookies ignore ports, so two consoles on
+// one host would otherwise log each other out.
+func cookieName(r *http.Request) string { return "millrace_" + (&url.URL{Host: r.Host}).Port() }
+
+func loginID(r *http.Request) string {
+	c, err := r.Cookie(cookieName(r))
+	if err != nil {
+		return ""
+	}
+	return c.Value
+}
+
+func setCookie(w http.ResponseWriter, r *http.Request, id string, maxAgeSeconds int) {
+	http.SetCookie(w, &http.Cookie{
+		Name: cookieName(r), Value: id, Path: "/v1", MaxAge: maxAgeSeconds,
+		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil,
+	})
+}
