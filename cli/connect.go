@@ -22,6 +22,8 @@ const defaultListen = "127.0.0.1:9092"
 // remote is a cluster that a command talks to over the network.
 type remote struct {
 	brokers        string
+	profile        string
+	origin         string // where brokers came from, if not from its flag
 	timeout        time.Duration
 	security       securityFlags
 	silent         bool      // print no notices or warnings
@@ -30,7 +32,8 @@ type remote struct {
 }
 
 func (r *remote) flags(c *cobra.Command) {
-	c.Flags().StringVarP(&r.brokers, "brokers", "b", defaultListen, "bootstrap brokers (host:port,...)")
+	c.Flags().StringVarP(&r.brokers, "brokers", "b", defaultListen, "bootstrap brokers (host:port,...); overrides MILLRACE_BROKERS and the current profile")
+	r.profileFlag(c, "take the connection flags from this profile, or none (default: MILLRACE_PROFILE, or the current one)")
 	r.hasTimeoutFlag = true
 	durationVar(c.Flags(), &r.timeout, "timeout", 10*time.Second, "how long to try connecting to the brokers")
 	r.security.flags(c)
@@ -60,7 +63,8 @@ func seeds(brokers string) ([]string, error) {
 }
 
 // connection connects and authenticates to the brokers.
-func (r *remote) connection(ctx context.Context) (*client.Connection, error) {
+func (r *remote) connection(ctx context.Context) (_ *client.Connection, err error) {
+	defer func() { err = r.withOrigin(err) }()
 	addrs, err := seeds(r.brokers)
 	if err != nil {
 		return nil, err

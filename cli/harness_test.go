@@ -12,6 +12,15 @@ import (
 	"time"
 )
 
+// TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.
+func TestMain(m *testing.M) {
+	os.Unsetenv("MILLRACE_BROKERS")
+	os.Unsetenv("MILLRACE_PROFILE")
+	os.Unsetenv("MILLRACE_PASSWORD")
+	os.Setenv("MILLRACE_CONFIG_DIR", os.DevNull)
+	m.Run()
+}
+
 // outcome is what a command left behind.
 type outcome struct {
 	status         int

@@ -71,6 +71,7 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 	f.remote.timeout = 10 * time.Second
 	f.remote.security.flags(c)
 	outputFlag(c, &f.output)
+	f.remote.explicitProfileFlag(c)
 	return c
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cli/internal/recordfmt"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -202,6 +203,8 @@ type consumeFlags struct {
 	partition   int32
 	output      string
 	keys        bool
+	format      recordfmt.Format // nil without --format
+	line        []byte           // reused for each formatted record
 }
 
 func (a *app) consumeCommand() *cobra.Command {
@@ -211,16 +214,28 @@ func (a *app) consumeCommand() *cobra.Command {
 		Short: "Print a topic's records",
 		Long: `Print a topic's records up to its current end, or keep waiting for more with --follow.
 Text output is one value per line. With -o json each line has a record's partition, offset,
-timestamp, key, value and headers; a record that is not UTF-8 is encoded and marked "base64".`,
+timestamp, key, value and headers; a record that is not UTF-8 is encoded and marked "base64".
+
+--format takes the format strings of kcat -f, and adds no newline of its own:
+` + recordfmt.Help,
 		Example: `  millrace consume orders -n 10
   millrace consume orders --from -1h --keys
+  millrace consume orders --format '%p:%o %k %s\n'
   millrace consume orders -f -o json | jq .value`,
-		Args: exactArgs("a topic name"),
+		Args: func(c *cobra.Command, args []string) error {
+			if f.follow && strings.Contains(strings.Join(args, ""), "%") { // no topic's name has one
+				return usagef("-f means --follow here: pass a format string with --format")
+			}
+			return exactArgs("a topic name")(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, flag := range []string{"partition", "count"} {
 				if n := c.Flags().Lookup(flag); n.Changed && strings.HasPrefix(n.Value.String(), "-") {
 					return usagef("--%s %s: it cannot be negative", flag, n.Value)
 				}
+			}
+			if err := f.parseFormat(c); err != nil {
+				return err
 			}
 			return a.withClient(c, &f.remote, func(ctx context.Context, cl *client.Client) error {
 				announceLeaderless(ctx, a.term.errors(), cl, args[0], f.partition)
@@ -244,8 +259,25 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 	flags.BoolVar(&f.uncommitted, "uncommitted", false, "include records of open and aborted transactions")
 	flags.Int32VarP(&f.partition, "partition", "p", -1, "only this partition")
 	flags.BoolVarP(&f.keys, "keys", "k", false, "print the key and a tab before the value")
+	flags.String("format", "", "print each record by this format string, as kcat -f does")
 	outputFlag(c, &f.output)
 	return c
+}
+
+func (f *consumeFlags) parseFormat(c *cobra.Command) (err error) {
+	flag := c.Flags().Lookup("format")
+	switch {
+	case !flag.Changed:
+		return nil
+	case f.keys || f.output == "json":
+		return usagef("--format sets the whole output: leave out --keys and -o json")
+	case flag.Value.String() == "json":
+		return usagef("--format takes a format string: for JSON, use -o json")
+	}
+	if f.format, err = recordfmt.Parse(flag.Value.String()); err != nil {
+		return usagef("--format: %w", err)
+	}
+	return nil
 }
 
 func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic string, out *bufio.Writer) error {
@@ -364,6 +396,13 @@ func (f *consumeFlags) time() (time.Time, error) {
 }
 
 func (f *consumeFlags) print(out *bufio.Writer, tp client.TopicPartition, r *client.Records) error {
+	if f.format != nil {
+		var err error
+		if f.line, err = f.format.Append(f.line[:0], tp, &r.Record); err == nil {
+			_, err = out.Write(f.line)
+		}
+		return err
+	}
 	if f.output == "json" {
 		rec, err := jsonRecord(tp, r)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -34,6 +35,12 @@ func (a *app) withClient(c *cobra.Command, r *remote, do func(context.Context, *
 
 // withConnection connects, runs do and disconnects.
 func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Context, *client.Connection) error) error {
+	if err := r.resolve(c.Flags()); err != nil {
+		return err
+	}
+	if r.origin != "" && r.profile == "" && !r.silent && a.term.errIsTerminal { // the command line does not show it
+		style.Fprint(a.term.errors(), style.Faint("millrace: using "+r.brokers+" from "+r.origin), "\n")
+	}
 	r.stdin = a.stdin
 	a.grace.Store(int64(stopGrace))
 	answered := a.announceWait(r)
@@ -48,7 +55,7 @@ func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Contex
 	defer conn.Close()
 	err = firstShard(do(c.Context(), conn))
 	if errors.Is(err, client.ErrUnknownTopic) {
-		return fmt.Errorf("%w (see millrace topic list)", err)
+		return r.withOrigin(fmt.Errorf("%w (see millrace topic list)", err))
 	}
 	return r.explainDenied(c, err)
 }

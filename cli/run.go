@@ -52,6 +52,7 @@ A run that would lose operator state refuses to start; see millrace plan. With
 			if err != nil {
 				return err
 			}
+			warnOtherCluster(a.term, &f.remote)
 			return a.run(c.Context(), g, &f)
 		},
 	}
@@ -67,6 +68,7 @@ A run that would lose operator state refuses to start; see millrace plan. With
 	f.remote.security.flagsWithoutKeyPair(c)
 	f.node.flags(c)
 	f.node.admin.flags(c, defaultRunAdminListen)
+	f.remote.explicitProfileFlag(c)
 	return c
 }
 

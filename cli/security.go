@@ -60,6 +60,19 @@ func (s *securityFlags) flagsWithoutKeyPair(c *cobra.Command) {
 
 // security reads the files that the flags name.
 func (s *securityFlags) security(stdin io.Reader) (client.Security, error) {
+	sec, err := s.withoutPassword()
+	var passwordErr error
+	if s.user != "" {
+		sec.Password, passwordErr = s.password.read(stdin)
+	}
+	if err := errors.Join(err, passwordErr); err != nil {
+		return client.Security{}, usageError{err}
+	}
+	return sec, nil
+}
+
+// withoutPassword checks the flags and reads the TLS files.
+func (s *securityFlags) withoutPassword() (client.Security, error) {
 	var errs []error
 	sec := client.Security{User: s.user, Mechanism: s.mechanism}
 	if s.tls || s.ca != "" || s.serverName != "" || s.pair != (keyPair{}) {
@@ -70,18 +83,10 @@ func (s *securityFlags) security(stdin io.Reader) (client.Security, error) {
 	if s.mechanism != "" && !slices.Contains(client.Mechanisms, strings.ToUpper(s.mechanism)) {
 		errs = append(errs, fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(client.Mechanisms, ", ")))
 	}
-	switch {
-	case s.user != "":
-		password, err := s.password.read(stdin)
-		errs = append(errs, err)
-		sec.Password = password
-	case s.mechanism != "" || s.password.path != "":
+	if s.user == "" && (s.mechanism != "" || s.password.path != "") {
 		errs = append(errs, errors.New("--sasl-mechanism and --password-file need --user"))
 	}
-	if err := errors.Join(errs...); err != nil {
-		return client.Security{}, usageError{err}
-	}
-	return sec, nil
+	return sec, errors.Join(errs...)
 }
 
 func (s *securityFlags) tlsConfig() (*tls.Config, error) {

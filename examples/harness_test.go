@@ -18,6 +18,15 @@ import (
 	"github.com/millrace/millrace/cli"
 )
 
+// TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.
+func TestMain(m *testing.M) {
+	os.Unsetenv("MILLRACE_BROKERS")
+	os.Unsetenv("MILLRACE_PROFILE")
+	os.Unsetenv("MILLRACE_PASSWORD")
+	os.Setenv("MILLRACE_CONFIG_DIR", os.DevNull)
+	m.Run()
+}
+
 // millrace runs a command to its end and fails the test if that is not a good one.
 func millrace(t *testing.T, args ...string) (stdout, stderr string) {
 	t.Helper()

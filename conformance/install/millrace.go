@@ -9,6 +9,12 @@ import (
 	"sync"
 )
 
+// The program inherits the tests' environment, which must not lead it to the developer's own cluster.
+func init() {
+	os.Unsetenv("MILLRACE_BROKERS")
+	os.Setenv("MILLRACE_PROFILE", "none")
+}
+
 // Millrace returns the path of the millrace program, built on the first call. Remove deletes it.
 var Millrace = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "millrace-conformance-")

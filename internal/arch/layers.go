@@ -17,6 +17,8 @@ var Layers = []Placement{
 	{"examples/*", 95},
 	{"cli", 90},
 	{"cli/internal/clusterctl", 85},
+	{"cli/internal/profile", 85},
+	{"cli/internal/recordfmt", 85},
 
 	{"console/internal/consoletest", 81},
 	{"console", 80},

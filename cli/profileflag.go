@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/millrace/millrace/cli/internal/profile"
+)
+
+func (r *remote) profileFlag(c *cobra.Command, usage string) {
+	c.Flags().StringVar(&r.profile, "profile", "", usage)
+	_ = c.RegisterFlagCompletionFunc("profile", completeProfiles)
+}
+
+// explicitProfileFlag adds --profile to a command whose default is the built-in log. Such a command
+// ignores the environment and the current profile: trying a pipeline must not write to whichever
+// cluster the shell last looked at. Add it last, so that other flags' checks see the profile's values.
+func (r *remote) explicitProfileFlag(c *cobra.Command) {
+	r.profileFlag(c, "use this profile's brokers instead of the built-in log; the current profile and the environment do not apply")
+	check := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if c.Flags().Changed("profile") && r.profile != profile.None {
+			if err := r.resolve(c.Flags()); err != nil {
+				return err
+			}
+		}
+		return check(c, args)
+	}
+}
+
+// resolve sets the connection flags that the command line omits, from the environment or a profile.
+func (r *remote) resolve(flags *pflag.FlagSet) error {
+	if flags.Changed("profile") && r.profile == "" { // --profile "$UNSET" must not mean the current one
+		return usagef("--profile is empty: name a profile, or %s", profile.None)
+	}
+	addressed := flags.Changed("brokers")
+	if addressed && (r.profile == "" || r.profile == profile.None) {
+		return nil
+	}
+	choice, err := profile.Choose(r.profile)
+	switch {
+	case err != nil:
+		return usageError{err}
+	case addressed:
+		if err := checkOwnBrokers(choice, r.brokers); err != nil {
+			return err
+		}
+	default:
+		r.origin = choice.Origin
+	}
+	if flags.Changed("user") && r.security.user != choice.Flags["user"] {
+		delete(choice.Flags, "password-file") // it is another user's
+	}
+	for name, value := range choice.Flags {
+		if flags.Changed(name) {
+			continue
+		}
+		if err := flags.Set(name, value); err != nil {
+			return usagef("%s: %w", choice.Origin, err)
+		}
+	}
+	return nil
+}
+
+// checkOwnBrokers keeps a profile's credentials from going to brokers that it does not name.
+func checkOwnBrokers(choice profile.Choice, brokers string) error {
+	own, ownErr := seeds(choice.Flags["brokers"])
+	given, err := seeds(brokers)
+	if err := errors.Join(ownErr, err); err != nil {
+		return err
+	}
+	for _, broker := range given {
+		if !slices.Contains(own, broker) {
+			return usagef("%s is not a broker of profile %s, whose credentials go only to %s: leave out --brokers or --profile",
+				broker, choice.Name, choice.Flags["brokers"])
+		}
+	}
+	return nil
+}
+
+// withOrigin adds the source of the brokers' address to err, unless the user typed the address.
+func (r *remote) withOrigin(err error) error {
+	if err == nil || r.origin == "" {
+		return err
+	}
+	return fmt.Errorf("%w; the address comes from %s", err, r.origin)
+}
+
+// warnOtherCluster warns, before a run on the built-in log, that produce and consume would go elsewhere.
+func warnOtherCluster(t *terminal, r *remote) {
+	if r.brokers != "" || r.profile == profile.None {
+		return
+	}
+	choice, err := profile.Choose("")
+	if err != nil || choice.Origin == "" {
+		return
+	}
+	flag := "--profile " + choice.Name
+	if choice.Name == "" {
+		flag = "--brokers " + shellQuote(choice.Flags["brokers"])
+	}
+	t.warn("notice", fmt.Sprintf("this run uses the built-in log, while commands such as produce use %s; to run there, add %s", choice.Origin, flag))
+}
