@@ -178,6 +178,13 @@ type Resumer interface {
 	Resume(committed map[string][]byte)
 }
 
+// LagReporter is a Source that can count the records that wait to be read.
+type LagReporter interface {
+	// Lag returns about how many records follow each position; a nil position is the configured
+	// start. The engine calls it every second, concurrently with Splits, Open and the readers.
+	Lag(ctx context.Context, positions map[Split][]byte) (map[Split]int64, error)
+}
+
 // Replayer is a Source that can be read again, for an operator whose state is rebuilt.
 // A Resumer is also asked for splits that it no longer lists, unless it is Whole.
 type Replayer interface {
@@ -242,6 +249,11 @@ type Read struct {
 	Complete int64
 	// AtEnd is set if the reader is known to have caught up. It drives idle detection.
 	AtEnd bool
+	// Bytes is the encoded size of the records, for statistics. If 0, the decoded size is used.
+	Bytes int
+	// Waited is how long the call waited for its first record. Statistics count the rest of the
+	// call as work, unless it has no records.
+	Waited time.Duration
 }
 
 // DecodeError describes an input record that failed to decode.

@@ -26,7 +26,7 @@ func prune(g *Graph) {
 				if into[e.From] == nil {
 					into[e.From] = map[string]bool{}
 				}
-				maps.Copy(into[e.From], reads(n, i, portSchema(e), wanted[n], late[n]))
+				maps.Copy(into[e.From], reads(n, i, e.Schema(), wanted[n], late[n]))
 			}
 		}
 		switch {
@@ -35,7 +35,7 @@ func prune(g *Graph) {
 		case n.Kind == Operator && n.Op.Key != nil:
 			n.Needs = make([][]string, len(n.Inputs))
 			for i, edges := range n.Inputs {
-				in := portSchema(edges[0])
+				in := edges[0].Schema()
 				n.Needs[i] = inOrder(in, reads(n, i, in, wanted[n], nil))
 			}
 		}
@@ -54,17 +54,6 @@ func inOrder(schema *columnar.Schema, wanted map[string]bool) []string {
 		return nil
 	}
 	return want
-}
-
-// portSchema returns the schema of the rows on an edge.
-func portSchema(e Edge) *columnar.Schema {
-	if e.From == nil {
-		return ErrorSchema
-	}
-	if e.Port == "" {
-		return e.From.Schema
-	}
-	return e.From.Ports[e.Port]
 }
 
 // reads returns the input columns a node needs, given those needed from its output and late ports.

@@ -121,6 +121,17 @@ type Edge struct {
 	Port string
 }
 
+// Schema returns the schema of the rows on the edge.
+func (e Edge) Schema() *columnar.Schema {
+	switch {
+	case e.From == nil:
+		return ErrorSchema
+	case e.Port == "":
+		return e.From.Schema
+	}
+	return e.From.Ports[e.Port]
+}
+
 // EventTime configures a source's event time and watermark.
 type EventTime struct {
 	Pos spec.Pos

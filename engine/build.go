@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -23,6 +24,8 @@ type builder struct {
 	senders   map[*dsl.Node]int // next free sender index of each stage
 	isolation map[*dsl.Node]*isolation
 	closers   []func() error
+
+	watermarks map[*dsl.Node][]*watermarkGauge // of the chains that run each node
 }
 
 // makeStages creates the stages and their inboxes for the given splits.
@@ -60,13 +63,17 @@ const exchangeBytes = 32 << 20
 
 // chain instantiates a fragment.
 func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
-	c := &chain{ports: map[portKey]*port{}, fails: &failureSink{
+	c := &chain{ports: map[portKey]*port{}, clock: &stopwatch.Task{}, reached: newWatermarkGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.p.stats, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.graph.Hide,
+		recent: b.p.monitor.rejected,
 	}}
+	b.measure(c, f.head)
+	g.clock = c.clock
 	inputs := map[input]consumer{}
 	members := append([]*dsl.Node{f.head}, f.nodes...)
 	for _, n := range f.keyed {
 		s := newExchange(n, b.stages[n], b.senders[n], b.p.stats[n], b.isolation[n])
+		s.clock, s.recent = c.clock, b.p.monitor.rejected
 		b.stages[n].registerSender(n, s.sender, f)
 		if f.head.EventTime != nil && !b.p.plan.tables[f.head] {
 			s.outOfOrder = f.head.EventTime.OutOfOrder.Microseconds()
@@ -81,7 +88,7 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 		}
 	}
 	for _, n := range f.sinks {
-		s, err := b.sink(n, g, c.fails)
+		s, err := b.sink(c, n, g)
 		if err != nil {
 			return nil, err
 		}
@@ -99,11 +106,8 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 		}
 	}
 	for _, n := range members {
-		if n.Kind != dsl.Sink {
-			b.port(c, portKey{n, mainPort})
-			for name := range n.Ports {
-				b.port(c, portKey{n, name})
-			}
+		for _, e := range outputs(n) {
+			b.port(c, edgePort(e))
 		}
 		if route, read := b.p.plan.errorRoute(n); read {
 			c.fails.routes[n] = b.port(c, route)
@@ -121,13 +125,19 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 	return c, nil
 }
 
+// measure includes a node's instance in a chain in the node's statistics.
+func (b *builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
+	b.watermarks[n] = append(b.watermarks[n], c.reached)
+	return c.clock.Timer(&b.p.stats[n].time)
+}
+
 // port returns a port of the chain, creating it on first use.
 func (b *builder) port(c *chain, key portKey) *port {
 	p := c.ports[key]
 	if p == nil {
-		p = &port{count: &counter{}}
-		if key.node != nil && !key.node.IsLate(key.name) && key.name != errorsPort { // late and error rows are counted separately
-			p.count = &b.p.stats[key.node].out
+		p = &port{stats: b.p.monitor.ports[key]}
+		if key.name == mainPort {
+			p.results = b.p.monitor.results[key.node]
 		}
 		c.ports[key] = p
 	}
@@ -143,7 +153,7 @@ func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 		return nil, err
 	}
 	b.closers = append(b.closers, op.Close)
-	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.stats[n], isolation: b.isolation[n]}, nil
+	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.stats[n], timer: b.measure(c, n), isolation: b.isolation[n]}, nil
 }
 
 func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
@@ -154,12 +164,13 @@ func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
 	return o
 }
 
-func (b *builder) sink(n *dsl.Node, g *gate, fails *failureSink) (consumer, error) {
-	s := &sinkInput{node: n, provisional: b.p.provisional[n], stats: b.p.stats[n], gate: g, fails: fails, table: newTableRows(n)}
+func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
+	s := &sinkInput{node: n, provisional: b.p.provisional[n], stats: b.p.stats[n], gate: g, fails: c.fails, table: newTableRows(n)}
+	s.timer, s.results = b.measure(c, n), b.p.monitor.results[n]
 	if n.Sink.Log == nil {
 		s.write = b.p.sinks[n].write
-		if c, ok := b.p.sinks[n].staged.(connectors.ConcurrentSink); ok {
-			w, err := c.NewWriter()
+		if concurrent, ok := b.p.sinks[n].staged.(connectors.ConcurrentSink); ok {
+			w, err := concurrent.NewWriter()
 			if err != nil {
 				return nil, fmt.Errorf("open a writer of sink %s: %w", n.Name, err)
 			}
@@ -172,7 +183,7 @@ func (b *builder) sink(n *dsl.Node, g *gate, fails *failureSink) (consumer, erro
 	if err != nil {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
-	s.log, s.out = log, b.out
+	s.log, s.out = log, b.out.fork()
 	b.closers = append(b.closers, log.Close)
 	return s, nil
 }
@@ -259,6 +270,9 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 
 // close releases what was built, in reverse order.
 func (b *builder) close() error {
+	for n := range b.watermarks {
+		b.p.stats[n].time.Stop()
+	}
 	var first error
 	for i := len(b.closers) - 1; i >= 0; i-- {
 		if err := b.closers[i](); err != nil && first == nil {

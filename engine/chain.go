@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -17,6 +18,8 @@ type chain struct {
 	nodes     []*opNode // stateless operators in topological order
 	exchanges []*exchange
 	fails     *failureSink // where row errors go
+	clock     *stopwatch.Task
+	reached   *watermarkGauge
 }
 
 // portKey identifies a node's port. A nil node denotes the pipeline-wide port `errors`.
@@ -32,15 +35,19 @@ type consumer interface {
 
 // port counts a node's rows and fans them out to its consumers.
 type port struct {
-	outs  []consumer
-	count *counter
+	outs    []consumer
+	stats   *portStats
+	results *sampler // of a keyed operator's main port; otherwise nil
 }
 
 func (p *port) push(b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
-	p.count.add(b.Len())
+	p.stats.observe(b)
+	if p.results != nil {
+		p.results.offer(b)
+	}
 	for _, c := range p.outs {
 		if err := c.push(b); err != nil {
 			return err
@@ -55,11 +62,17 @@ type opNode struct {
 	op    operators.Operator
 	out   *nodeOutput
 	stats *nodeStats
+	timer *stopwatch.Timer
 	// isolation feeds rows singly after a failure; the failing one goes to the error port.
 	isolation *isolation
 }
 
 func (n *opNode) input(i int) consumer { return opInput{n, i} }
+
+func (n *opNode) watermark(t int64) error {
+	defer n.timer.Enter().Resume()
+	return guard(n.node, func() error { return n.op.Watermark(t, n.out) })
+}
 
 // opInput is one input of a stateless operator as a consumer.
 type opInput struct {
@@ -69,6 +82,7 @@ type opInput struct {
 
 func (in opInput) push(b *columnar.Batch) error {
 	n := in.n
+	defer n.timer.Enter().Resume()
 	n.stats.in.add(b.Len())
 	if !n.isolation.rowByRow.Load() {
 		return guard(n.node, func() error { return n.op.Process(in.input, b, n.out) })
@@ -144,8 +158,9 @@ func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
 
 // watermark delivers t to the stateless operators, then sends it downstream.
 func (c *chain) watermark(t int64) error {
+	c.reached.set(t)
 	for _, n := range c.nodes {
-		if err := guard(n.node, func() error { return n.op.Watermark(t, n.out) }); err != nil {
+		if err := n.watermark(t); err != nil {
 			return err
 		}
 	}

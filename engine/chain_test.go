@@ -45,9 +45,9 @@ type testChain struct {
 }
 
 func newTestChain(op *forward) *testChain {
-	c := &testChain{chain: &chain{exchanges: []*exchange{testExchange(1, nil), testExchange(1, nil)}}}
+	c := &testChain{chain: &chain{clock: testClock(), reached: newWatermarkGauge(), exchanges: []*exchange{testExchange(1, nil), testExchange(1, nil)}}}
 	n, stats := &dsl.Node{Name: "forward", OnError: dsl.Policy{Action: dsl.Route}}, &nodeStats{}
-	errorPort := &port{count: &counter{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
+	errorPort := &port{stats: &portStats{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
 		for i := range b.Rows {
 			c.failed = append(c.failed, b.Cols[b.Schema.Index("offset")].ValueStr(i))
 		}
@@ -55,10 +55,10 @@ func newTestChain(op *forward) *testChain {
 	})}}
 	c.fails = &failureSink{
 		routes: map[*dsl.Node]*port{n: errorPort}, stats: map[*dsl.Node]*nodeStats{n: stats},
-		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone,
+		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: newRejectedRows(&dsl.Graph{}, nil),
 	}
-	main := &port{count: &stats.out, outs: []consumer{&c.exchanges[0].inputs[0], &c.exchanges[1].inputs[0]}}
-	c.op = &opNode{node: n, op: op, stats: stats, isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
+	main := &port{stats: &portStats{}, outs: []consumer{&c.exchanges[0].inputs[0], &c.exchanges[1].inputs[0]}}
+	c.op = &opNode{node: n, op: op, stats: stats, timer: c.clock.Timer(&stats.time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
 	c.nodes = []*opNode{c.op}
 	return c
 }
@@ -69,7 +69,7 @@ func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 	for _, s := range c.exchanges {
 		wantMessages(t, s, 0, "[1 2]", "[3]", "watermark 5", "barrier")
 	}
-	if in, out := c.op.stats.in.load(), c.op.stats.out.load(); in != 2 || out != 3 {
+	if in, out := c.op.stats.in.load(), c.op.out.main.stats.rows.load(); in != 2 || out != 3 {
 		t.Errorf("counted %d rows in, %d out; want 2, 3", in, out)
 	}
 }

@@ -20,6 +20,8 @@ type outcome struct {
 	handles   map[string][]byte // the latest handle of every staged sink
 	staged    map[string][]byte // the handles prepared in this epoch
 	rows      int64
+
+	epochBegan, commitBegan time.Time
 }
 
 // needsCommit reports whether the epoch changed anything, or the offsets need a refresh.
@@ -45,6 +47,7 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	began := time.Now()
 	p.refresh = began.Sub(p.last.refreshed) >= refreshEvery
 	o := &outcome{epoch: e.number, positions: maps.Clone(p.last.positions), handles: maps.Clone(p.last.handles), staged: map[string][]byte{}}
+	o.epochBegan, o.commitBegan = e.began, began
 	offsets, err := p.record(ctx, o, acks)
 	if err != nil {
 		return err
@@ -153,6 +156,7 @@ func (p *Pipeline) write(key string, v any) error {
 func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.last.advance(o)
 	p.uncommitted.Store(0)
+	p.monitor.commit()
 	p.commits.add(1)
 	p.rowsIn.add(int(o.rows))
 	var errs []error // one failing sink must not keep the others from delivering
@@ -162,6 +166,7 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	for n, s := range p.sinks {
 		errs = append(errs, s.commit(ctx, o.staged[n.Name]))
 	}
+	p.life.committed(o.epochBegan, o.commitBegan)
 	return errors.Join(errs...)
 }
 

@@ -105,6 +105,7 @@ func (c *coordinator) generation() error {
 	if err != nil {
 		return err
 	}
+	p.trackPositions(splits, p.last)
 	looked := time.Now()
 	g, err := p.buildGeneration(c.ctx, splits)
 	if err != nil {
@@ -117,6 +118,7 @@ func (c *coordinator) generation() error {
 			return errors.Join(err, g.stop())
 		}
 		if done {
+			defer p.measureState(g) // once the last epoch's changes are final
 			return g.stop()
 		}
 		if time.Since(looked) < p.plan.discoverEvery() {
@@ -163,7 +165,7 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	p := c.p
 	stopping, ended := c.stopped(), g.ended()
 	e := newEpoch(p.last.number.Load() + 1)
-	e.last = ended
+	e.began, e.last = c.began, ended
 	acks, err := g.barrier(e)
 	if err != nil {
 		return false, err
@@ -173,6 +175,7 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	if err := c.commitIfNeeded(e, acks); err != nil {
 		return false, err
 	}
+	p.epochSucceeded(g, acks)
 	p.backend.checkpointDue.Store(p.backend.wantsCheckpoint())
 	p.last.unannounced = false
 	close(e.decided)
@@ -355,6 +358,7 @@ func unreachable(err error) bool {
 func (c *coordinator) backOff(cause error) error {
 	wait := min(10*time.Millisecond<<min(c.failures, 12), 10*time.Second)
 	c.p.logger.Warn("the pipeline failed; retrying", "cause", cause, "wait", wait)
+	c.p.life.set(StatusRetrying, c.p.plan.graph.Hide(cause.Error()))
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	select {

@@ -138,6 +138,7 @@ func (c *coordinator) closingEpoch(g *generation, last *barrierAcks) error {
 		}
 		c.failures = 0
 	}
+	p.epochSucceeded(g, acks)
 	p.last.unannounced = false
 	close(e.decided)
 	p.ended.Store(true)

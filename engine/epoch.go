@@ -15,6 +15,7 @@ import (
 // next epoch touch state or the transaction.
 type epoch struct {
 	number  uint64
+	began   time.Time
 	decided chan struct{} // closed once the epoch has committed
 
 	last      bool // all input has ended; the closing epoch follows
@@ -23,7 +24,7 @@ type epoch struct {
 }
 
 func newEpoch(number uint64) *epoch {
-	return &epoch{number: number, decided: make(chan struct{})}
+	return &epoch{number: number, began: time.Now(), decided: make(chan struct{})}
 }
 
 // wait blocks until the epoch commits; an abort cancels ctx instead. If both happened, the commit
@@ -55,7 +56,8 @@ type splitReport struct {
 	key       splitKey
 	position  []byte // nil: nothing was read yet
 	watermark int64
-	rows      int64 // rows read in this epoch
+	rows      int64     // rows read in this epoch
+	readUpTo  time.Time // see lag.Progress.Time
 
 	task     *splitTask
 	ended    bool // the split was read to its end

@@ -25,9 +25,10 @@ type failureSink struct {
 	stats  map[*dsl.Node]*nodeStats
 	rows   map[*dsl.Node]*errorRows
 	hide   func(string) string // dsl.Graph.Hide
-	order  []*dsl.Node         // nodes with rows waiting, in order of their first failure
-	depth  int                 // of the error rows that flush is pushing; 0 outside of it
-	err    error               // the first failure of a node whose policy is to fail
+	recent *rejectedRows
+	order  []*dsl.Node // nodes with rows waiting, in order of their first failure
+	depth  int         // of the error rows that flush is pushing; 0 outside of it
+	err    error       // the first failure of a node whose policy is to fail
 }
 
 // RowFailure is what Run returns when a row fails at a node whose policy is
@@ -75,6 +76,7 @@ func (r *errorRows) batch() *columnar.Batch {
 
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
+	healthy := s.err == nil
 	s.take(node, cause, origin(b, row), func(r *errorRows) {
 		r.origin(b.Pos, row)
 		if b.EventTime != nil {
@@ -86,10 +88,14 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 		r.cols[7].AppendNull()
 		r.cols[8].AppendBytes(rowJSON(b, row))
 	})
+	if healthy {
+		s.recent.failed(node, b, row, cause, s.err != nil)
+	}
 }
 
 // undecoded records a source record that failed to decode.
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
+	healthy := s.err == nil
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), func(r *errorRows) {
 		r.cols[2].AppendString(node.Name)
 		r.cols[3].AppendString(split.ID)
@@ -99,6 +105,9 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 		appendOrNull(r.cols[7], e.Raw)
 		r.cols[8].AppendNull()
 	})
+	if healthy {
+		s.recent.undecoded(node, split, e, s.err != nil)
+	}
 }
 
 func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*errorRows)) {

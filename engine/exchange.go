@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -19,6 +20,8 @@ type exchange struct {
 	sender    int // this chain's index among the stage's senders
 	stats     *nodeStats
 	isolation *isolation
+	clock     *stopwatch.Task // of the sender
+	recent    *rejectedRows
 
 	inputs []exchangeInput
 	encode columnar.KeyEncoder
@@ -49,7 +52,7 @@ type exchangeInput struct {
 func newExchange(n *dsl.Node, st *stage, sender int, stats *nodeStats, iso *isolation) *exchange {
 	s := &exchange{node: n, stage: st, sender: sender, stats: stats, isolation: iso, rows: make([][]int32, len(st.tasks)), sent: columnar.MinTime}
 	for i, edges := range n.Inputs {
-		schema := edgeSchema(edges[0])
+		schema := edges[0].Schema()
 		in := exchangeInput{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
 		for _, name := range n.Op.Key[i] {
 			in.key = append(in.key, schema.Index(name))
@@ -80,16 +83,6 @@ func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all
 	}
 }
 
-func edgeSchema(e dsl.Edge) *columnar.Schema {
-	switch {
-	case e.From == nil:
-		return dsl.ErrorSchema
-	case e.Port == mainPort:
-		return e.From.Schema
-	}
-	return e.From.Ports[e.Port]
-}
-
 func (in *exchangeInput) push(b *columnar.Batch) error {
 	s := in.s
 	s.stats.in.add(b.Len())
@@ -116,7 +109,10 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 		}
 		c := in.pool.get()
 		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.isolation.rowByRow.Load())
-		if err := s.stage.tasks[t].inbox.put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message}); err != nil {
+		s.clock.Set(stopwatch.Blocked)
+		err := s.stage.tasks[t].inbox.put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message})
+		s.clock.Set(stopwatch.Busy)
+		if err != nil {
 			return err
 		}
 	}
@@ -147,6 +143,7 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 		return b, nil
 	}
 	s.stats.late.add(len(s.drop))
+	s.recent.late(s.node, b, s.drop)
 	for _, late := range in.late {
 		if err := late.push(b.Select(s.drop)); err != nil {
 			return nil, err

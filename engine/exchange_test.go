@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -43,7 +44,16 @@ func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
 	for range tasks {
 		st.tasks = append(st.tasks, &task{inbox: newInbox(1, &memoryBudget{limit: unbounded})})
 	}
-	return newExchange(n, st, 0, &nodeStats{}, &isolation{})
+	s := newExchange(n, st, 0, &nodeStats{}, &isolation{})
+	s.clock, s.recent = testClock(), newRejectedRows(&dsl.Graph{}, nil)
+	return s
+}
+
+// testClock returns the clock of a chain that has only its head.
+func testClock() *stopwatch.Task {
+	clock := &stopwatch.Task{}
+	clock.Timer(&stopwatch.Account{})
+	return clock
 }
 
 func nextMessage(s *exchange, task int) (message, bool) {
@@ -121,7 +131,7 @@ func TestExchangeCopiesOnlyWhatIsNeeded(t *testing.T) {
 
 func TestExchangeDivertsLateRows(t *testing.T) {
 	s, late := testExchange(1, func(n *dsl.Node) { n.Op.Timing.Lateness = 50 }), testExchange(1, func(n *dsl.Node) { n.DecidesLate = false })
-	s.inputs[0].late = []*port{{outs: []consumer{&late.inputs[0]}, count: &counter{}}}
+	s.inputs[0].late = []*port{{outs: []consumer{&late.inputs[0]}, stats: &portStats{}}}
 	b := testBatch(t, memRow{at: 1}, memRow{at: 2}, memRow{at: 3}, memRow{at: window})
 	b.Before = []int64{columnar.MinTime, window + 49, window + 50, window + 50}
 	noError(t, s.inputs[0].push(b))

@@ -54,12 +54,14 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	g.build = &builder{
 		p: p, ctx: g.ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
-		out: &epochWriter{ctx: g.ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
+		watermarks: map[*dsl.Node][]*watermarkGauge{},
+		out:        &epochWriter{ctx: g.ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
 	}
 	if err := g.assemble(p, splits); err != nil {
 		g.cancel(errAborted)
 		return nil, errors.Join(err, g.build.close())
 	}
+	p.generationBuilt(g)
 	return g, nil
 }
 
@@ -91,7 +93,7 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 				return err
 			}
 			t.current = g.open.Load
-			t.log = p.plan.changelogFor(g.build.out)
+			t.log = p.plan.changelogFor(g.build.out.fork())
 			t.after = p.backend.checkpoint
 			g.tasks = append(g.tasks, t)
 		}

@@ -22,7 +22,7 @@ func TestAFailedTaskFreesItsSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestGeneration(t.Context())
 		node := &dsl.Node{Name: "n", Verb: "v"}
-		task := &task{node: node, inbox: newInbox(1, &memoryBudget{limit: 1}), isolation: &isolation{}, op: &windowSum{}}
+		task := &task{node: node, chain: &chain{clock: testClock()}, inbox: newInbox(1, &memoryBudget{limit: 1}), isolation: &isolation{}, op: &windowSum{}}
 		g.start(func(context.Context) error {
 			for {
 				m := message{rows: &rowsMessage{batch: &columnar.Batch{Rows: 1}, bytes: 10}}

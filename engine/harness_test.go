@@ -350,7 +350,7 @@ func newTestGraph(name string, src *memSource) *testGraph {
 			Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return (t/window + 1) * window }},
 			New:    func() (operators.Operator, error) { op := *g.op; return &op, nil }}}
 	sink := func(name string, from dsl.Edge, c *collector) *dsl.Node {
-		return &dsl.Node{Name: name, Kind: dsl.Sink, Verb: "collect", Schema: edgeSchema(from), Inputs: [][]dsl.Edge{{from}},
+		return &dsl.Node{Name: name, Kind: dsl.Sink, Verb: "collect", Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}},
 			Sink: &connectors.SinkPlan{AfterCommit: func(connectors.Env) (connectors.AfterCommitSink, error) { return c, nil }}}
 	}
 	out := &dsl.Node{Name: "out", Kind: dsl.Sink, Verb: "text", Schema: sumSchema, Inputs: [][]dsl.Edge{{{From: sums}}},

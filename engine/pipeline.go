@@ -18,9 +18,9 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Options configures a Pipeline. Graph, Cluster and StateDir are required.
@@ -100,7 +100,7 @@ type Pipeline struct {
 	uncommitted atomic.Int64 // bytes written
 	refresh     bool         // it commits all positions, changed or not
 
-	progress
+	*progress
 	warned sync.Map // set of the sourceWarnings already logged
 }
 
@@ -138,12 +138,9 @@ func newPipeline(o Options) *Pipeline {
 		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: newNotifier(),
 		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
 		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
-		grown: map[splitKey]bool{}, provisionalMax: provisionalMax, exchangeBytes: exchangeBytes,
+		grown: map[splitKey]bool{}, provisionalMax: provisionalMax, exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
 	}
-	p.stats = map[*dsl.Node]*nodeStats{}
-	p.watermark.Store(columnar.MinTime)
 	for _, n := range o.Graph.Nodes {
-		p.stats[n] = &nodeStats{}
 		p.isolation[n] = &isolation{skip: map[string]error{}}
 	}
 	return p
@@ -181,6 +178,9 @@ func (p *Pipeline) openConnectors() error {
 			return fmt.Errorf("open source %s: %w", f.head.Name, err)
 		}
 		p.sources[f.head] = src
+		if r, ok := src.(connectors.LagReporter); ok {
+			p.meters[f.head] = lag.NewMeter(r)
+		}
 	}
 	sinks, err := openSinks(p.plan.graph, p.env)
 	p.sinks = sinks
@@ -211,14 +211,18 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	})
 	defer stop()
 	r := &coordinator{p: p, ctx: inner, stopping: ctx.Done()}
+	stopMeasuring := p.measureLag(inner)
 	err := r.loop()
+	stopMeasuring()
 	if errors.Is(err, errStopped) {
 		err = nil
 	}
 	if err == nil {
 		p.awaitVisible(inner)
 	}
-	return errors.Join(err, p.release())
+	err = errors.Join(err, p.release())
+	p.runReturned(p.plan.graph, err)
+	return err
 }
 
 // visibleTimeout is how long the end of a run waits for its last results to be visible.

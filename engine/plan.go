@@ -77,6 +77,23 @@ func edgePort(e dsl.Edge) portKey {
 	return portKey{e.From, e.Port}
 }
 
+// outputs returns an edge for each port of a node.
+func outputs(n *dsl.Node) []dsl.Edge {
+	if n.Kind == dsl.Sink {
+		return nil
+	}
+	edges := []dsl.Edge{{From: n}}
+	for name := range n.Ports {
+		edges = append(edges, dsl.Edge{From: n, Port: name})
+	}
+	return edges
+}
+
+// carriesRejected reports whether an edge carries late or error rows.
+func carriesRejected(e dsl.Edge) bool {
+	return e.From == nil || e.Port == errorsPort || e.From.IsLate(e.Port)
+}
+
 // The ports that the engine fills.
 const (
 	mainPort   = ""

@@ -39,6 +39,7 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 		names = append(names, n.Name)
 	}
 	p.logger.Info("reading the input again to rebuild state", "operators", names)
+	p.life.set(StatusRebuilding, "")
 	began := time.Now()
 	r, err := p.openReplay(ctx)
 	if err != nil {
@@ -54,6 +55,7 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 	}
 	p.logger.Info("state has been rebuilt", "operators", names, "rows", r.rowsIn.load(), "took", time.Since(began))
 	p.rebuilding = nil
+	p.life.set(StatusRestoring, "")
 	return nil
 }
 

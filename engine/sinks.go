@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -121,38 +124,68 @@ type sinkInput struct {
 	gate  *gate
 	fails *failureSink
 
+	timer   *stopwatch.Timer
+	results *sampler
+	failed  []int32 // rows of the current batch that the sink rejected
+
 	provisional *provisional
 	table       *tableRows // nil for a stream
 
 	log   connectors.LogSink // this chain's own instance
-	out   connectors.LogWriter
+	out   *epochWriter
 	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
 func (s *sinkInput) push(b *columnar.Batch) error {
+	defer s.timer.Enter().Resume()
 	if err := s.gate.pass(); err != nil {
 		return err
 	}
 	if s.table != nil {
-		b = s.table.changes(b)
+		b = s.table.upserts(b)
 	} else if b = s.provisional.filter(b); b.Len() == 0 {
 		return nil
 	}
 	s.stats.in.add(b.Len())
-	rowError := func(row int32, err error) { s.fails.row(s.node, b, row, err) }
-	var err error
-	switch {
-	case s.log == nil:
-		err = s.write(b, rowError)
-	case b.Schema == dsl.ErrorSchema:
-		err = s.writeErrors(b, rowError)
-	default:
-		err = s.log.Write(b, s.out, rowError)
-	}
-	if err != nil {
+	if err := s.deliver(s.table.withChangeColumn(b)); err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
+	s.observe(b)
 	return nil
+}
+
+// deliver writes b and sets s.failed.
+func (s *sinkInput) deliver(b *columnar.Batch) error {
+	s.failed = s.failed[:0]
+	rowError := func(row int32, err error) {
+		s.failed = append(s.failed, row)
+		s.fails.row(s.node, b, row, err)
+	}
+	switch {
+	case s.log == nil:
+		return s.write(b, rowError)
+	case b.Schema == dsl.ErrorSchema:
+		return s.writeErrors(b, rowError)
+	}
+	return s.log.Write(b, s.out, rowError)
+}
+
+// observe measures and samples the rows of b that the sink accepted.
+func (s *sinkInput) observe(b *columnar.Batch) {
+	if len(s.failed) > 0 {
+		slices.Sort(s.failed)
+		b = b.Select(slices.DeleteFunc(slices.Collect(b.Selected()), func(row int32) bool {
+			_, failed := slices.BinarySearch(s.failed, row)
+			return failed
+		}))
+	}
+	s.results.offer(b)
+	if s.log == nil {
+		s.stats.recordBytes.add(preview.Size(b))
+		return
+	}
+	s.stats.recordBytes.add(s.out.appended)
+	s.out.appended = 0
 }
 
 // writeErrors writes error rows. It truncates those that are too large for the topic.
@@ -175,8 +208,9 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 // gate holds back a chain's output until the previous epoch has committed. The chain can keep
 // reading and computing meanwhile.
 type gate struct {
-	ctx  context.Context // the generation's
-	prev *epoch          // nil: open
+	ctx   context.Context // the generation's
+	prev  *epoch          // nil: open
+	clock *stopwatch.Task
 }
 
 // open reports whether pass would return immediately.
@@ -186,6 +220,8 @@ func (g *gate) pass() error {
 	if g.prev == nil {
 		return nil
 	}
+	g.clock.Set(stopwatch.Blocked)
+	defer g.clock.Set(stopwatch.Busy)
 	if err := g.prev.wait(g.ctx); err != nil {
 		return err
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -41,6 +43,8 @@ type splitTask struct {
 	position  []byte
 	rows      int64
 	committed []byte // position to confirm to the reader, once the gate is open
+
+	readUpTo time.Time // see lag.Progress.Time
 
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
@@ -108,6 +112,7 @@ func (s *splitTask) run(ctx context.Context) error {
 // step reads once and pushes the result through the chain.
 func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if s.ended.Load() {
+		s.chain.clock.Set(stopwatch.Idle)
 		<-readCtx.Done()
 		return nil
 	}
@@ -118,10 +123,11 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		s.committed = nil
 	}
 	if s.tooFarAhead() {
+		s.chain.clock.Set(stopwatch.Idle)
 		pauseFor(readCtx, skewPause)
 		return nil
 	}
-	rd, err := s.reader.Read(readCtx)
+	rd, err := s.read(readCtx)
 	switch {
 	case errors.Is(err, io.EOF):
 		return s.end()
@@ -138,6 +144,26 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	}
 	s.wakeup.notify()
 	return nil
+}
+
+// read calls the reader and measures the result.
+func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
+	s.chain.clock.Set(stopwatch.Reading)
+	rd, err := s.reader.Read(ctx)
+	if err != nil || len(rd.Errors) == 0 && (rd.Batch == nil || rd.Batch.Rows == 0) {
+		s.chain.clock.Set(stopwatch.Busy) // the whole call was a wait
+		return rd, err
+	}
+	s.chain.clock.EndRead(rd.Waited)
+	if rd.Bytes == 0 && rd.Batch != nil {
+		s.stats.recordBytes.add(preview.Size(rd.Batch))
+	} else {
+		s.stats.recordBytes.add(rd.Bytes)
+	}
+	if n := len(rd.Timestamps); n > 0 {
+		s.readUpTo = calendarTime(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
+	}
+	return rd, nil
 }
 
 // skewPause is how long a split that is too far ahead waits before it looks again.
@@ -263,6 +289,9 @@ func (p *Pipeline) warnOnce(source, text string) {
 // idle advances an idle split's watermark, which the epoch commits with the position.
 func (s *splitTask) idle(atEnd bool) {
 	now := time.Now()
+	if atEnd {
+		s.readUpTo = now
+	}
 	s.clock.tick(now, atEnd)
 	if s.table != nil {
 		s.table.followStreams(s.clock, now)
@@ -310,7 +339,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	if err := s.chain.barrier(); err != nil {
 		return err
 	}
-	report := splitReport{key: s.key, watermark: s.table.committed(s.clock.watermark), rows: s.rows, task: s, ended: s.ended.Load(), released: s.released}
+	report := splitReport{key: s.key, watermark: s.table.committed(s.clock.watermark), rows: s.rows, readUpTo: s.readUpTo, task: s, ended: s.ended.Load(), released: s.released}
 	if s.position != nil {
 		report.position = append([]byte(nil), s.position...)
 		s.committed = report.position

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -63,7 +64,9 @@ func (t *task) run(ctx context.Context) error {
 	// not leak: every generation's ctx is canceled.
 	t.inbox.closeOn(ctx)
 	for {
+		t.chain.clock.Set(stopwatch.Idle)
 		sender, m, aligned, err := t.inbox.take()
+		t.chain.clock.Set(stopwatch.Busy)
 		if err == nil {
 			err = t.handle(sender, m)
 		}
@@ -203,9 +206,11 @@ func (t *task) endEpoch(ctx context.Context) error {
 	if err := t.report(req); err != nil {
 		return err
 	}
+	t.chain.clock.Set(stopwatch.Blocked)
 	if err := req.epoch.wait(ctx); err != nil {
 		return err
 	}
+	t.chain.clock.Set(stopwatch.Busy)
 	return t.startEpoch(ctx, req.epoch)
 }
 

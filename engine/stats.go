@@ -1,29 +1,12 @@
 package engine
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators/columnar"
 )
-
-// progress holds the counters that Stats reports.
-type progress struct {
-	stats                   map[*dsl.Node]*nodeStats
-	times                   commitTimes // coordinator only
-	watermark, commitMedian atomic.Int64
-	commits, aborts, rowsIn counter
-	ended                   atomic.Bool
-}
-
-// nodeStats counts one node's rows over all its instances.
-type nodeStats struct {
-	in, out, late, errors counter
-	lastError             atomic.Pointer[rowErrorText]
-}
-
-type rowErrorText struct{ at, cause string }
 
 // Stats holds a pipeline's counters since Open. Except in RowsIn, retried rows count again.
 type Stats struct {
@@ -41,6 +24,19 @@ type Stats struct {
 	Ended     bool // all sources are bounded and read to their end
 	// Reread is how many rows have been read again, while state is rebuilt.
 	Reread int64
+
+	Status      Status
+	StatusSince time.Time
+	Cause       string // of StatusRetrying or StatusFailed, with secrets hidden
+
+	Edges []EdgeStats // one per port that a node reads, in the graph's order
+	// Lag has the total rows and the longest time of the sources that can report their lag. It is
+	// unknown if none can, or if one does not answer.
+	Lag Lag
+	// LastCommit is zero before the first commit since Open. An idle pipeline rarely commits.
+	LastCommit time.Time
+	// EpochDurations and CommitDurations cover committed epochs. An epoch includes its commit.
+	EpochDurations, CommitDurations Histogram
 }
 
 // NodeStats holds one node's counters.
@@ -51,36 +47,106 @@ type NodeStats struct {
 	Late, Errors      int64
 	LastError         string // of a row, "" if none
 	LastErrorPosition string
+
+	// BytesIn and BytesOut are as in EdgeStats, except that a source's input and a sink's output
+	// count encoded records where the connector provides their size.
+	BytesIn, BytesOut int64
+
+	// Tasks is the number of goroutines that now run the node.
+	Tasks int
+	// Each task's time is divided into running the node's own code, waiting for input, and waiting
+	// for downstream nodes or a commit. These are sums over tasks, and include calls in progress.
+	// Sending rows to a keyed operator is the sender's work, and a sink is busy while it writes.
+	Busy, Idle, Backpressured time.Duration
+
+	// Watermark is the least watermark that the node's tasks have passed on; zero if one has none.
+	Watermark time.Time
+	Lag       Lag // of a source
+	// StateBytes and StateKeys measure a keyed operator's state in memory after the last epoch. A
+	// key counts once for each window that holds it.
+	StateBytes, StateKeys int64
+}
+
+// EdgeStats counts what a port has sent to each node that reads it.
+type EdgeStats struct {
+	Edge  dsl.Edge
+	Rows  int64
+	Bytes int64 // an estimate of the decoded values, without pruned columns
+}
+
+// Lag is the input that a pipeline has not committed yet. It is measured every second while this
+// worker runs the pipeline, for sources that implement connectors.LagReporter.
+type Lag struct {
+	Known bool
+	Rows  int64
+	Time  time.Duration // about how long the oldest of those rows has waited
 }
 
 // Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {
-	s := Stats{
-		RowsIn:       p.rowsIn.load(),
-		Epoch:        p.last.number.Load(),
-		Commits:      p.commits.load(),
-		Aborts:       p.aborts.load(),
-		CommitMedian: time.Duration(p.commitMedian.Load()),
-		Ended:        p.ended.Load(),
-	}
+	var s Stats
+	p.life.report(&s) // first, so that a final status comes with final counters
+	s.Ended, s.RowsIn, s.Epoch = p.ended.Load(), p.rowsIn.load(), p.last.number.Load()
+	s.Commits, s.Aborts, s.CommitMedian = p.commits.load(), p.aborts.load(), time.Duration(p.commitMedian.Load())
 	if r := p.replaying.Load(); r != nil {
 		s.Reread = r.rowsIn.load()
 	}
 	if w := p.watermark.Load(); w != columnar.MinTime && w != columnar.MaxTime {
 		s.Watermark, s.HasTime = time.UnixMicro(w).UTC(), true
 	}
-	for _, n := range p.plan.graph.Nodes {
-		st := p.stats[n]
-		ns := NodeStats{Name: n.Name, Kind: n.Kind, In: st.in.load(), Out: st.out.load(), Late: st.late.load(), Errors: st.errors.load()}
-		if e := st.lastError.Load(); e != nil {
-			ns.LastError, ns.LastErrorPosition = e.cause, e.at
+	s.Nodes, s.Edges = make([]NodeStats, len(p.stats)), make([]EdgeStats, len(p.edges))
+	s.Lag.Known = len(p.meters) > 0
+	for i, n := range p.plan.graph.Nodes {
+		ns := p.stats[n].snapshot(n)
+		if m := p.meters[n]; m != nil {
+			ns.Lag.Rows, ns.Lag.Time, ns.Lag.Known = m.Lag()
+			s.Lag = s.Lag.plus(ns.Lag)
 		}
 		if n.Kind == dsl.Sink {
 			s.RowsOut += ns.In
 		}
 		s.Late += ns.Late
 		s.Errors += ns.Errors
-		s.Nodes = append(s.Nodes, ns)
+		s.Nodes[i] = ns
+	}
+	for i, port := range p.edges {
+		s.Edges[i] = EdgeStats{port.edge, port.rows.load(), port.bytes.load()}
+	}
+	return s
+}
+
+func (l Lag) plus(o Lag) Lag {
+	if !l.Known || !o.Known {
+		return Lag{}
+	}
+	return Lag{true, l.Rows + o.Rows, max(l.Time, o.Time)}
+}
+
+func (st *nodeStats) snapshot(n *dsl.Node) NodeStats {
+	times, tasks := st.time.Total()
+	s := NodeStats{
+		Name: n.Name, Kind: n.Kind, In: st.in.load(), Late: st.late.load(), Errors: st.errors.load(),
+		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
+		StateBytes: st.stateBytes.Load(), StateKeys: st.stateKeys.Load(),
+	}
+	for _, port := range st.inputs {
+		s.BytesIn += port.bytes.load()
+	}
+	for _, port := range st.outputs {
+		s.Out += port.rows.load()
+		s.BytesOut += port.bytes.load()
+	}
+	switch n.Kind {
+	case dsl.Source:
+		s.BytesIn = st.recordBytes.load()
+	case dsl.Sink:
+		s.BytesOut = st.recordBytes.load()
+	}
+	if e := st.lastError.Load(); e != nil {
+		s.LastError, s.LastErrorPosition = e.cause, e.at
+	}
+	if gauges := st.watermarks.Load(); gauges != nil {
+		s.Watermark = leastWatermark(*gauges)
 	}
 	return s
 }

@@ -27,7 +27,7 @@ func newTableRows(n *dsl.Node) *tableRows {
 	if n.Table == nil {
 		return nil
 	}
-	t, in := &tableRows{}, edgeSchema(n.Inputs[0][0])
+	t, in := &tableRows{}, n.Inputs[0][0].Schema()
 	for _, name := range n.Table.Key {
 		t.key = append(t.key, in.Index(name))
 	}
@@ -37,8 +37,8 @@ func newTableRows(n *dsl.Node) *tableRows {
 	return t
 }
 
-// changes converts a batch. It drops a retraction if the next row replaces the same key.
-func (t *tableRows) changes(b *columnar.Batch) *columnar.Batch {
+// upserts drops a retraction if the next row replaces the same key.
+func (t *tableRows) upserts(b *columnar.Batch) *columnar.Batch {
 	if b.Back != nil {
 		t.encode.Encode(b, t.key, 1, &t.keys)
 		t.sel = t.sel[:0]
@@ -51,7 +51,12 @@ func (t *tableRows) changes(b *columnar.Batch) *columnar.Batch {
 		}
 		b = b.Select(t.sel)
 	}
-	if t.schema == nil {
+	return b
+}
+
+// withChangeColumn adds the column `change` if the sink needs it. t is nil for a stream.
+func (t *tableRows) withChangeColumn(b *columnar.Batch) *columnar.Batch {
+	if t == nil || t.schema == nil {
 		return b
 	}
 	t.change.Reset(t.change.Type)

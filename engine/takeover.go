@@ -38,6 +38,8 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 	if err := p.joinGroup(ctx); err != nil {
 		return err
 	}
+	p.life.attempt(StatusRestoring)
+	p.monitor.abort() // or the commit of a rebuild would show an abandoned epoch
 	if err := p.openWriter(ctx); err != nil {
 		return err
 	}
@@ -143,6 +145,7 @@ func (p *Pipeline) joinGroup(ctx context.Context) error {
 			return nil
 		}
 		p.logger.Info("another worker runs the pipeline; standing by")
+		p.standBy()
 		select {
 		case <-member.Lost():
 		case <-ctx.Done():
@@ -194,13 +197,15 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 			return err
 		}
 	}
-	if _, err := p.discover(ctx); err != nil {
+	splits, err := p.discover(ctx)
+	if err != nil {
 		return err
 	}
 	got, err := p.last.loadOffsets(offsets, &log.epoch)
 	if err != nil {
 		return err
 	}
+	p.trackPositions(splits, p.last)
 	if p.options.AtLeastOnce {
 		return nil // the offsets are not written together with the epoch record
 	}

@@ -96,7 +96,11 @@ type epochWriter struct {
 	wakeup notifier
 
 	rejected *rejections
+	appended int // bytes of the keys, values and headers that this fork has written
 }
+
+// fork returns a writer to the same transaction for one goroutine.
+func (r *epochWriter) fork() *epochWriter { return new(*r) }
 
 // Partitions implements connectors.LogWriter.
 func (r *epochWriter) Partitions(topic string) (int32, error) { return r.w.Partitions(r.ctx, topic) }
@@ -122,6 +126,7 @@ func (r *epochWriter) AppendWithHeaders(topic string, partition int32, timestamp
 	err := r.w.Append(topic, partition, timestampMs, key, value, headers...)
 	switch {
 	case err == nil:
+		r.appended += size - overhead
 		return nil
 	case errors.Is(err, client.ErrRecordRefused) && !errors.As(err, new(*client.RefusedRecords)):
 		return rejectedRecord{err}

@@ -257,6 +257,22 @@ func (t *Task) Stats() Stats {
 	return s
 }
 
+// Size returns Stats.Bytes and the number of keys that operators have stored. Unlike Stats.Keys,
+// that excludes timers and layout records. It does not allocate.
+func (t *Task) Size() (keys, bytes int64) {
+	for _, v := range t.views {
+		for space, tables := range v.spaces {
+			if space == spaceTimers || space == spaceLayout {
+				continue
+			}
+			for _, table := range tables.by {
+				keys += int64(table.live)
+			}
+		}
+	}
+	return keys, t.charged
+}
+
 // Release returns the partitions to the store. It rolls back an open epoch and drops
 // state that was not checkpointed, which the changelog still holds.
 func (t *Task) Release() {

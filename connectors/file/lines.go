@@ -19,6 +19,7 @@ func (r *reader) tryLine() bool {
 		return false
 	}
 	r.pos.Offset = append(r.pos.Offset, r.at.line+1)
+	r.rowBytes += len(row)
 	r.takeLines(n, 1)
 	return true
 }

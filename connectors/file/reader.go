@@ -33,6 +33,7 @@ type reader struct {
 
 	pos      columnar.Positions
 	errs     []connectors.DecodeError
+	rowBytes int // of the rows and errors in the current Read
 	result   connectors.Read
 	reported []byte // the last position returned
 }
@@ -153,7 +154,7 @@ func (r *reader) claim() {
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	r.pos.Offset, r.errs = r.pos.Offset[:0], r.errs[:0]
+	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
 	for r.found() < batchRows {
 		if r.singleLine && r.tryLine() {
 			continue
@@ -191,7 +192,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.claim()
 	b := r.decoder.Flush()
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: r.errs, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.decoder), Record: r.parts.result(r.pos.Offset)}
+	r.result = connectors.Read{Batch: b, Errors: r.errs, Bytes: r.rowBytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.decoder), Record: r.parts.result(r.pos.Offset)}
 	return &r.result, nil
 }
 
@@ -216,6 +217,7 @@ func (r *reader) ended() bool { return !r.source.follow && (r.in == nil || r.end
 
 // row decodes a row that starts at the given line.
 func (r *reader) row(text []byte, line int64) {
+	r.rowBytes += len(text)
 	err := error(nil)
 	if len(text) > r.source.maxLine {
 		err = fmt.Errorf("the row has more than %d bytes (max_line)", r.source.maxLine)

@@ -185,7 +185,9 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	if left <= 0 {
 		return nil, io.EOF
 	}
+	began := time.Now()
 	n, err := r.due(ctx, left)
+	waited := time.Since(began)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +208,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	for _, c := range r.cols {
 		r.batch.Cols = append(r.batch.Cols, c.Array())
 	}
-	r.read = connectors.Read{Batch: &r.batch, Next: binary.BigEndian.AppendUint64(nil, uint64(r.row))}
+	r.read = connectors.Read{Batch: &r.batch, Next: binary.BigEndian.AppendUint64(nil, uint64(r.row)), Waited: waited}
 	return &r.read, nil
 }
 

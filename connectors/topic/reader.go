@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -48,7 +49,7 @@ type reader struct {
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.out.Errors, r.out.Timestamps, r.pos.Offset = r.out.Errors[:0], r.out.Timestamps[:0], r.pos.Offset[:0]
-	r.back = r.back[:0]
+	r.back, r.out.Bytes, r.out.Waited = r.back[:0], 0, 0
 	r.parts.reset()
 	if r.failed == nil {
 		r.failed = r.fill(ctx)
@@ -63,8 +64,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 
 // fill decodes buffered records until the batch is full. It blocks only for an empty batch.
 func (r *reader) fill(ctx context.Context) error {
-	size := 0
-	for r.taken() < r.batchRows && size < targetBytes {
+	for r.taken() < r.batchRows && r.out.Bytes < targetBytes {
 		if r.fetched == nil {
 			if r.next >= r.until {
 				return io.EOF
@@ -76,8 +76,8 @@ func (r *reader) fill(ctx context.Context) error {
 			r.fetched = got
 			r.records.Reset(got)
 		}
-		n, err := r.decodeFetch(targetBytes - size)
-		size += n
+		n, err := r.decodeFetch(targetBytes - r.out.Bytes)
+		r.out.Bytes += n
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,9 @@ func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 	}
 	wait, cancel := context.WithTimeout(ctx, connectors.Linger)
 	defer cancel()
+	began := time.Now()
 	got, err := r.cursor.Next(wait)
+	r.out.Waited += time.Since(began)
 	if err != nil && wait.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -135,7 +137,7 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 			return size, nil
 		}
 		r.next = it.Offset + 1
-		size += len(it.Value)
+		size += len(it.Key) + len(it.Value)
 		if err := r.decode(&it.Record); err != nil {
 			r.out.Errors = append(r.out.Errors, connectors.DecodeError{
 				Offset: it.Offset, Raw: bytes.Clone(it.Value), Key: bytes.Clone(it.Key), Err: err,

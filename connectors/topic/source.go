@@ -107,18 +107,52 @@ func (s *source) offset(ctx context.Context, tp client.TopicPartition, pos []byt
 	if len(pos) != 0 {
 		return 0, fmt.Errorf("position %x of %s is not an offset (8 bytes)", pos, tp)
 	}
-	at := client.Earliest
-	switch {
-	case s.start.latest:
-		at = client.LastStable
-	case !s.start.at.IsZero():
-		at = client.AtTimestamp(s.start.at.UnixMilli())
-	}
-	found, err := s.client.ListOffsets(ctx, at, tp)
+	found, err := s.client.ListOffsets(ctx, s.start.spec(), tp)
 	if err != nil {
 		return 0, fmt.Errorf("find where to start in %s: %w", tp, err)
 	}
 	return found[tp], nil
+}
+
+// Lag implements connectors.LagReporter. Like a consumer group's lag it is a difference of offsets,
+// so it includes transaction markers and records that compaction has removed.
+func (s *source) Lag(ctx context.Context, positions map[connectors.Split][]byte) (map[connectors.Split]int64, error) {
+	var all, unread []client.TopicPartition
+	for split, pos := range positions {
+		tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+		all = append(all, tp)
+		if len(pos) != 8 {
+			unread = append(unread, tp)
+		}
+	}
+	starts, err := s.client.ListOffsets(ctx, s.start.spec(), unread...)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := s.client.ListOffsets(ctx, client.LastStable, all...)
+	if err != nil {
+		return nil, err
+	}
+	lag := make(map[connectors.Split]int64, len(positions))
+	for split, pos := range positions {
+		tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+		at := starts[tp]
+		if len(pos) == 8 {
+			at = int64(binary.BigEndian.Uint64(pos))
+		}
+		lag[split] = max(0, ends[tp]-at)
+	}
+	return lag, nil
+}
+
+func (s start) spec() client.OffsetSpec {
+	switch {
+	case s.latest:
+		return client.LastStable
+	case !s.at.IsZero():
+		return client.AtTimestamp(s.at.UnixMilli())
+	}
+	return client.Earliest
 }
 
 // Close implements connectors.Source. Readers are closed with it.

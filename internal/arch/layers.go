@@ -27,6 +27,7 @@ var Layers = []Placement{
 	{"pipetest", 80},
 
 	{"engine", 70},
+	{"engine/internal/*", 65},
 
 	// What the contracts are for: verbs.
 	{"connectors/*", 60},

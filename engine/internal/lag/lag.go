@@ -1,0 +1,133 @@
+// Package lag measures how far a pipeline's commits are behind the end of a source.
+package lag
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+const (
+	// interval is the time between measurements. For a topic each costs one request per broker.
+	interval = time.Second
+	// timeout is how long a source may take to answer before its lag becomes unknown.
+	timeout = 5 * time.Second
+)
+
+// Progress is how far a split has been committed.
+type Progress struct {
+	Position []byte // must not change afterwards
+	// Time is when the last record was written or the reader last caught up. It is zero if unknown.
+	Time time.Time
+}
+
+// Meter measures the lag of one source. It is safe for concurrent use.
+//
+// A reader learns a split's end with every fetch, but a stuck pipeline does not fetch, so its lag
+// would freeze just when it matters. A Meter asks the source from its own goroutine.
+//
+// The age of the oldest waiting record is estimated without reading it: the record is no older
+// than its predecessor, nor than the last time that its split had no lag.
+type Meter struct {
+	source connectors.LagReporter
+	wake   chan struct{}
+
+	mu      sync.Mutex
+	splits  map[connectors.Split]Progress // nil while this worker does not read the source
+	tracked time.Time                     // since when it does; replaces an unknown Progress.Time
+	known   bool
+	rows    int64
+	age     time.Duration
+}
+
+// NewMeter returns a meter whose lag is unknown.
+func NewMeter(source connectors.LagReporter) *Meter {
+	return &Meter{source: source, wake: make(chan struct{}, 1)}
+}
+
+// Track sets the committed progress of all splits, and keeps the map. Nil makes the lag unknown.
+func (m *Meter) Track(splits map[connectors.Split]Progress) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was := m.splits
+	m.splits, m.known = splits, m.known && splits != nil
+	for s, p := range was {
+		m.advance(s, p.Time)
+	}
+	if was == nil {
+		m.tracked = time.Now()
+		select {
+		case m.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Run measures until ctx is done. The lag is then unknown.
+func (m *Meter) Run(ctx context.Context) {
+	defer m.Track(nil)
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-m.wake:
+		}
+		m.measure(ctx)
+	}
+}
+
+// Lag returns the number of waiting records and the age of the oldest, as last measured.
+func (m *Meter) Lag() (rows int64, age time.Duration, known bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.known {
+		return 0, 0, false
+	}
+	return m.rows, m.age, true
+}
+
+func (m *Meter) measure(ctx context.Context) {
+	m.mu.Lock()
+	splits := maps.Clone(m.splits)
+	m.mu.Unlock()
+	if splits == nil {
+		return
+	}
+	positions := make(map[connectors.Split][]byte, len(splits))
+	for s, p := range splits {
+		positions[s] = p.Position
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	asked := time.Now()
+	waiting, err := m.source.Lag(ctx, positions) // the source's readers report a lasting error
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.known, m.rows, m.age = err == nil && m.splits != nil, 0, 0
+	if !m.known {
+		return
+	}
+	for s, p := range splits {
+		if waiting[s] <= 0 {
+			m.advance(s, asked)
+			continue
+		}
+		if p.Time.IsZero() {
+			p.Time = m.tracked
+		}
+		m.rows, m.age = m.rows+waiting[s], max(m.age, asked.Sub(p.Time))
+	}
+}
+
+// advance raises a split's Progress.Time.
+func (m *Meter) advance(s connectors.Split, to time.Time) {
+	if p, ok := m.splits[s]; ok && to.After(p.Time) {
+		m.splits[s] = Progress{p.Position, to}
+	}
+}

@@ -1,0 +1,125 @@
+// Package recent keeps a bounded sample of a stream for readers that poll it.
+package recent
+
+import (
+	"slices"
+	"sort"
+	"sync"
+	"time"
+)
+
+// unitBytes is the size up to which an item counts as one against the limits. A larger one counts
+// as several, so that one number bounds both items and bytes.
+const unitBytes = 512
+
+func units(bytes int) int { return max(1, (bytes+unitBytes-1)/unitBytes) }
+
+// Limit is a token bucket that starts full. It is not safe for concurrent use.
+type Limit struct {
+	Burst, PerSecond int
+
+	used float64
+	at   time.Time
+}
+
+// Available returns the number of tokens. It is negative after an overdraft.
+func (l *Limit) Available(now time.Time) int {
+	if now.After(l.at) {
+		l.used, l.at = max(0, l.used-now.Sub(l.at).Seconds()*float64(l.PerSecond)), now
+	}
+	return int(float64(l.Burst) - l.used)
+}
+
+// Take removes n tokens, available or not.
+func (l *Limit) Take(n int) { l.used += float64(n) }
+
+// Feed holds the most recent items that its Limit admitted. It is safe for concurrent use.
+//
+// A queue per reader would multiply the writer's work and need a policy for slow readers. Here
+// writers do not know the readers: each reader has a cursor, the number of items offered so far.
+//
+//  1. Only admitted items are built, so a flood costs a constant amount per Offer.
+//  2. Readers see an item after Commit, and never after Abort.
+//  3. Committed and pending items each take at most Limit.Burst units, plus one item.
+//  4. A reader gets each committed item once, or finds it counted as skipped.
+type Feed[T any] struct {
+	mu                 sync.Mutex
+	limit              Limit
+	committed, pending window[T]
+}
+
+// window is the tail of a stream, with gaps.
+type window[T any] struct {
+	entries []entry[T]
+	units   int
+	end     uint64 // the cursor after the last item offered
+}
+
+type entry[T any] struct {
+	item  T
+	index uint64
+	units int
+}
+
+// NewFeed returns an empty feed.
+func NewFeed[T any](l Limit) *Feed[T] { return &Feed[T]{limit: l} }
+
+// Offer adds n items, of which it builds and keeps the last that the limit admits. Items must
+// not change afterwards.
+func (f *Feed[T]) Offer(n int, build func(i int) (item T, bytes int)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	w := &f.pending
+	available, taken, had := f.limit.Available(time.Now()), 0, len(w.entries)
+	for i := n - 1; i >= 0 && taken < available; i-- {
+		item, bytes := build(i)
+		w.entries = append(w.entries, entry[T]{item, w.end + uint64(i), units(bytes)})
+		taken += units(bytes)
+	}
+	slices.Reverse(w.entries[had:])
+	f.limit.Take(taken)
+	w.units += taken
+	w.end += uint64(n)
+	w.trim(f.limit.Burst)
+}
+
+// Commit shows the pending items to readers.
+func (f *Feed[T]) Commit() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	w := &f.committed
+	w.entries, w.units, w.end = append(w.entries, f.pending.entries...), w.units+f.pending.units, f.pending.end
+	w.trim(f.limit.Burst)
+	f.pending = window[T]{end: w.end}
+}
+
+// Abort drops the pending items and refunds their tokens, since a retry offers them again.
+func (f *Feed[T]) Abort() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.limit.used = max(0, f.limit.used-float64(f.pending.units))
+	f.pending = window[T]{end: f.committed.end}
+}
+
+// Read returns the items after a cursor, how many others there were, and the next cursor. The
+// first cursor is 0.
+func (f *Feed[T]) Read(after uint64) (items []T, skipped int64, next uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	w := &f.committed
+	fresh := w.entries[sort.Search(len(w.entries), func(i int) bool { return w.entries[i].index >= after }):]
+	items = make([]T, len(fresh))
+	for i, e := range fresh {
+		items[i] = e.item
+	}
+	return items, int64(w.end-min(after, w.end)) - int64(len(items)), w.end
+}
+
+// trim drops the oldest entries that are not needed to fill limit.
+func (w *window[T]) trim(limit int) {
+	for len(w.entries) > 0 && w.units-w.entries[0].units >= limit {
+		w.units -= w.entries[0].units
+		w.entries[0] = entry[T]{}
+		w.entries = w.entries[1:]
+	}
+}

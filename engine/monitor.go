@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/recent"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The limits on results, in rows. Rendering one takes about a microsecond, so they cost a busy
+// pipeline well under a hundredth of a core.
+const (
+	resultRows      = 5000 // kept per node
+	resultRate      = 1000 // per node and second
+	totalResultRate = 5000 // per second, divided among the nodes
+)
+
+// Monitor shows the rows inside a pipeline: those on an edge, recent results, and those that
+// failed or were late. It is safe for concurrent use, also before Run and after Close.
+//
+// Sending rows to watchers would tie the pipeline's speed to theirs, and show nothing to one who
+// arrives after a window has closed. Instead tasks copy a rate-limited sample into bounded
+// buffers, which watchers poll. For taps and results, a row counts once per 512 bytes.
+//
+//  1. A task never waits for a watcher to read, and a second watcher adds nothing to its work.
+//  2. Nothing that a Monitor keeps refers to a batch.
+//  3. Results come only from committed epochs. Taps and rejected rows include aborted ones.
+//  4. All text has passed through dsl.Graph.Hide.
+//
+// Watchers share the contents of what they get, and must not modify them.
+type Monitor struct {
+	ports    map[portKey]*portStats
+	results  map[*dsl.Node]*sampler
+	rejected *rejectedRows
+}
+
+// Sample is part of the rows of an edge or a node.
+type Sample struct {
+	Columns []SampleColumn
+	// Table is set if the rows are changes to a table. Key is then as in operators.Table.
+	Table bool
+	Key   []string
+
+	Rows    []Row  // oldest first
+	Skipped int64  // the rows since the previous Sample that are not in Rows
+	Cursor  uint64 // for the next call of Results
+}
+
+// SampleColumn describes a column of a Sample.
+type SampleColumn struct {
+	Name string
+	Type string // as a schema writes it
+	// Unused is set if the pipeline need not decode or carry the column, so rows may lack it.
+	Unused bool
+}
+
+// Row is a copy of a row for display.
+type Row struct {
+	// Values is a JSON object with a member per column. Timestamps are in RFC 3339 and bytes in
+	// base64. NaN and infinities are strings.
+	Values    json.RawMessage
+	EventTime time.Time // zero if it has none
+	Retracted bool      // the row leaves its table
+	// Truncated is set if a value was cut to 1 KiB, or to less after the row's first 16 KiB. A
+	// truncated list or JSON value becomes a string.
+	Truncated bool
+}
+
+// Monitor returns the pipeline's Monitor.
+func (p *Pipeline) Monitor() *Monitor { return p.monitor }
+
+func newMonitor(g *dsl.Graph) *Monitor {
+	unused := preview.FindUnused(g)
+	m := &Monitor{ports: map[portKey]*portStats{}, results: map[*dsl.Node]*sampler{}, rejected: newRejectedRows(g, unused)}
+	shown := map[*dsl.Node]dsl.Edge{}
+	for _, n := range g.Nodes {
+		for _, e := range slices.Concat(outputs(n), slices.Concat(n.Inputs...)) {
+			if m.ports[edgePort(e)] == nil {
+				m.ports[edgePort(e)] = &portStats{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
+			}
+		}
+		if n.Kind == dsl.Sink {
+			shown[n] = n.Inputs[0][0]
+		} else if keyed(n) {
+			shown[n] = dsl.Edge{From: n}
+		}
+	}
+	for n, e := range shown {
+		rate := min(resultRate, max(1, totalResultRate/len(shown)))
+		m.results[n] = newSampler(m.ports[edgePort(e)], recent.Limit{Burst: resultRows, PerSecond: rate})
+	}
+	return m
+}
+
+// Results returns the committed rows of a sink or a keyed operator that follow a cursor, or false
+// for any other node. The first cursor is 0.
+//
+// A node keeps its last 5000 rows. None are skipped while it averages up to 1000 rows per second,
+// in bursts of up to 5000. More than five nodes divide 5000 rows per second equally.
+func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
+	s, ok := m.results[n]
+	if !ok {
+		return Sample{}, false
+	}
+	return s.read(after), true
+}
+
+// commit shows the open epoch's results. No task may have begun the next epoch's output.
+func (m *Monitor) commit() {
+	for _, s := range m.results {
+		s.rows.Commit()
+	}
+}
+
+func (m *Monitor) abort() {
+	for _, s := range m.results {
+		s.rows.Abort()
+	}
+}
+
+// sampler keeps a sample of rows that have the columns of one port.
+type sampler struct {
+	header Sample // without rows
+	render preview.Renderer
+	rows   *recent.Feed[Row]
+}
+
+func newSampler(p *portStats, limit recent.Limit) *sampler {
+	s := &sampler{render: p.render, rows: recent.NewFeed[Row](limit)}
+	for _, c := range p.edge.Schema().Columns {
+		s.header.Columns = append(s.header.Columns, SampleColumn{c.Name, c.Type.String(), p.render.Unused[c.Name]})
+	}
+	if isTable(p.edge) && !carriesRejected(p.edge) {
+		s.header.Table, s.header.Key = true, p.edge.From.Table.Key
+	}
+	return s
+}
+
+// offer samples the end of b, so it never keeps a retraction without the row that replaces it.
+func (s *sampler) offer(b *columnar.Batch) {
+	s.rows.Offer(b.Len(), func(i int) (Row, int) {
+		if b.Sel != nil {
+			i = int(b.Sel[i])
+		}
+		row := newRow(s.render, b, i)
+		return row, len(row.Values)
+	})
+}
+
+func (s *sampler) read(after uint64) Sample {
+	sample := s.header
+	sample.Rows, sample.Skipped, sample.Cursor = s.rows.Read(after)
+	return sample
+}
+
+func newRow(render preview.Renderer, b *columnar.Batch, i int) Row {
+	row := Row{Retracted: b.Back != nil && b.Back[i]}
+	row.Values, row.Truncated = render.Row(b, i)
+	if b.EventTime != nil {
+		row.EventTime = calendarTime(b.EventTime[i])
+	}
+	return row
+}
+
+// calendarTime converts an event time. It returns zero outside the years that RFC 3339 can write,
+// where MinTime, MaxTime and operators.SinceEver are.
+func calendarTime(micros int64) time.Time {
+	const year1, year10000 = -62135596800e6, 253402300800e6
+	if micros < year1 || micros >= year10000 {
+		return time.Time{}
+	}
+	return time.UnixMicro(micros).UTC()
+}

@@ -1,0 +1,185 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/recent"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The limits on a node's failed rows, and on its late rows. The rows of a flood are alike.
+const (
+	rejectedKept = 100
+	rejectedRate = 20 // per second
+)
+
+// RejectedRow is a row that failed or was late.
+type RejectedRow struct {
+	Seq   uint64    // ascending from 1 within a Pipeline
+	At    time.Time // when it was rejected
+	Node  *dsl.Node
+	Cause string // at most 4 KiB
+	Late  bool
+	// Watermark is the watermark of a late row's split just before that row.
+	Watermark time.Time
+
+	// Source, Split and Offset locate the original record, as in columnar.Positions. Source is ""
+	// if the row has no single origin, like the result of a window.
+	Source, Split string
+	Offset        int64
+	// Topic and Partition are set if the original record can be fetched from the pipeline's log.
+	Topic     string
+	Partition int32
+
+	// Row is the row as the node received it. If the record did not decode, Row.Values is nil, Key
+	// and Record hold the first 4 KiB of its key and value, and RecordBytes is the value's size.
+	Row         Row
+	Key, Record []byte
+	RecordBytes int
+}
+
+// Rejected returns the recent failed and late rows whose Seq is above after, oldest first.
+//
+// Each node keeps its last 100 of either kind, whatever its policy. In a flood it takes 20 per
+// second, and always the row that stops the pipeline. Stats counts them all.
+func (m *Monitor) Rejected(after uint64) []RejectedRow {
+	r := m.rejected
+	var rows []RejectedRow
+	r.mu.Lock()
+	for _, l := range r.lists {
+		for i := len(l.rows) - 1; i >= 0 && l.rows[i].Seq > after; i-- {
+			rows = append(rows, *l.rows[i])
+		}
+	}
+	r.mu.Unlock()
+	slices.SortFunc(rows, func(a, b RejectedRow) int { return cmp.Compare(a.Seq, b.Seq) })
+	return rows
+}
+
+// rejectedRows keeps a list per node and kind, so that a flood does not displace a rare failure.
+type rejectedRows struct {
+	graph  *dsl.Graph
+	unused preview.Unused
+
+	mu    sync.Mutex
+	seq   uint64
+	lists map[rejectedKind]*rejectedList
+}
+
+type rejectedKind struct {
+	node *dsl.Node
+	late bool
+}
+
+type rejectedList struct {
+	render preview.Renderer // immutable
+	limit  recent.Limit
+	rows   []*RejectedRow
+}
+
+func newRejectedRows(g *dsl.Graph, unused preview.Unused) *rejectedRows {
+	return &rejectedRows{graph: g, unused: unused, lists: map[rejectedKind]*rejectedList{}}
+}
+
+// late records late rows of b.
+func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32) {
+	l, admitted := r.admit(rejectedKind{n, true}, len(rows))
+	for _, i := range rows[len(rows)-admitted:] {
+		row := l.decoded(n, b, i)
+		row.Late, row.Watermark = true, calendarTime(b.Before[i])
+		r.add(l, row, lateCause(b.EventTime[i], b.Before[i]))
+	}
+}
+
+func lateCause(eventTime, watermark int64) string {
+	at, w := time.UnixMicro(eventTime).UTC(), time.UnixMicro(watermark).UTC()
+	return fmt.Sprintf("event time %s is %v behind the watermark %s", at.Format(time.RFC3339Nano), w.Sub(at), w.Format(time.RFC3339Nano))
+}
+
+// failed records a row that failed. fatal is set if it stops the pipeline.
+func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, cause error, fatal bool) {
+	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
+		r.add(l, l.decoded(n, b, i), cause.Error())
+	}
+}
+
+// undecoded is like failed for a record that did not decode.
+func (r *rejectedRows) undecoded(n *dsl.Node, s connectors.Split, e connectors.DecodeError, fatal bool) {
+	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
+		row := &RejectedRow{Node: n, Source: n.Name, Split: s.ID, Partition: s.Partition, Offset: e.Offset, RecordBytes: len(e.Raw)}
+		row.Key, _ = l.render.Bytes(e.Key, errorPartBytes)
+		row.Record, _ = l.render.Bytes(e.Raw, errorPartBytes)
+		r.add(l, row, e.Err.Error())
+	}
+}
+
+// admit returns a list, and how many of n rows its rate allows.
+func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
+	now := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := r.lists[k]
+	if l == nil {
+		edges := append(slices.Concat(k.node.Inputs...), dsl.Edge{From: k.node})
+		l = &rejectedList{
+			render: preview.Renderer{Hide: r.graph.Hide, Unused: r.unused.On(edges...)},
+			limit:  recent.Limit{Burst: rejectedKept, PerSecond: rejectedRate},
+		}
+		r.lists[k] = l
+	}
+	n = min(n, l.limit.Available(now))
+	l.limit.Take(n)
+	return l, n
+}
+
+func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32) *RejectedRow {
+	row := &RejectedRow{Node: n, Row: newRow(l.render, b, int(i))}
+	if p := b.Pos; p != nil {
+		row.Source, row.Split, row.Partition, row.Offset = p.Source, p.Split, p.Partition, p.Offset[i]
+	}
+	return row
+}
+
+// add completes a row and appends it to l, unless an earlier attempt at its epoch already has.
+func (r *rejectedRows) add(l *rejectedList, row *RejectedRow, cause string) {
+	cause, _ = l.render.Text(cause, errorPartBytes)
+	row.At, row.Cause, row.Split, row.Topic = time.Now(), strings.Clone(cause), r.graph.Hide(row.Split), r.topicOf(row.Source)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if row.Source != "" && slices.ContainsFunc(l.rows, row.repeats) {
+		return
+	}
+	if len(l.rows) == rejectedKept {
+		l.rows = slices.Delete(l.rows, 0, 1)
+	}
+	r.seq++
+	row.Seq = r.seq
+	l.rows = append(l.rows, row)
+}
+
+// topicOf returns the topic of a source, or "" if it has none or its name must be hidden.
+func (r *rejectedRows) topicOf(source string) string {
+	for _, n := range r.graph.Nodes {
+		if n.Kind != dsl.Source || n.Name != source {
+			continue
+		}
+		if topic := connectors.LogTopic(n.Source); r.graph.Hide(topic) == topic {
+			return topic
+		}
+	}
+	return ""
+}
+
+func (r *RejectedRow) repeats(o *RejectedRow) bool {
+	return r.Offset == o.Offset && r.Split == o.Split && r.Source == o.Source &&
+		bytes.Equal(r.Row.Values, o.Row.Values) && bytes.Equal(r.Record, o.Record)
+}

@@ -1,0 +1,64 @@
+package engine
+
+import (
+	"sync"
+	"time"
+)
+
+// Status is the stage of a pipeline's life.
+type Status string
+
+// The statuses. The last three are final.
+const (
+	StatusStarting   Status = "starting"   // creating topics and joining the group
+	StatusStandby    Status = "standby"    // another worker runs the pipeline
+	StatusRestoring  Status = "restoring"  // loading positions and state
+	StatusRebuilding Status = "rebuilding" // reading the input again for a changed operator
+	StatusRunning    Status = "running"    // processing rows, or waiting for them
+	StatusRetrying   Status = "retrying"   // no epoch has succeeded since a transient failure
+	StatusEnded      Status = "ended"      // all input was read and committed
+	StatusStopped    Status = "stopped"    // the context of Run is done
+	StatusFailed     Status = "failed"     // Run returned an error
+)
+
+// lifecycle holds a pipeline's Status and the times of its epochs. Only the coordinator writes it.
+type lifecycle struct {
+	mu                sync.Mutex
+	status            Status
+	cause             string
+	since, lastCommit time.Time
+	epochs, commits   histogram
+}
+
+func (l *lifecycle) set(s Status, cause string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s != l.status {
+		l.since = time.Now()
+	}
+	l.status, l.cause = s, cause
+}
+
+// attempt sets a status that every retry passes through. It leaves StatusRetrying in place, so
+// that a pipeline that keeps failing does not look healthy between its failures.
+func (l *lifecycle) attempt(s Status) {
+	if l.status != StatusRetrying {
+		l.set(s, "")
+	}
+}
+
+// committed records a commit that has just ended, given when it and its epoch began.
+func (l *lifecycle) committed(epoch, commit time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastCommit = time.Now()
+	l.epochs.add(l.lastCommit.Sub(epoch))
+	l.commits.add(l.lastCommit.Sub(commit))
+}
+
+func (l *lifecycle) report(s *Stats) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.Status, s.Cause, s.StatusSince, s.LastCommit = l.status, l.cause, l.since, l.lastCommit
+	s.EpochDurations, s.CommitDurations = l.epochs.snapshot(), l.commits.snapshot()
+}

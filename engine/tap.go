@@ -1,0 +1,85 @@
+package engine
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/recent"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The limits on a tap, in rows: more than a person can read.
+const (
+	tapRows = 100
+	tapRate = 50 // per second
+)
+
+// Tap is a live sample of the rows on an edge: up to 50 per second, in bursts of up to 100. One
+// goroutine at a time may use it.
+type Tap struct {
+	port    *portStats // nil once closed
+	sampler *sampler
+	cursor  uint64
+}
+
+// Tap starts sampling an edge, or returns false if the graph has no such edge. The caller must
+// Close the tap.
+func (m *Monitor) Tap(e dsl.Edge) (*Tap, bool) {
+	p, ok := m.ports[edgePort(e)]
+	if !ok {
+		return nil, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.taps++; p.taps == 1 {
+		s := newSampler(p, recent.Limit{Burst: tapRows, PerSecond: tapRate})
+		p.tapped.Store(s)
+		return &Tap{port: p, sampler: s}, true
+	}
+	s := p.tapped.Load()
+	return &Tap{port: p, sampler: s, cursor: s.read(math.MaxUint64).Cursor}, true
+}
+
+// Next returns the rows since the previous call, or since the tap was opened. It does not wait.
+func (t *Tap) Next() Sample {
+	s := t.sampler.read(t.cursor)
+	t.cursor = s.Cursor
+	return s
+}
+
+// Close ends the tap. It may be called twice.
+func (t *Tap) Close() {
+	p := t.port
+	if p == nil {
+		return
+	}
+	t.port = nil
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.taps--; p.taps == 0 {
+		p.tapped.Store(nil)
+	}
+}
+
+// portStats counts and samples the rows of one port over all its instances.
+type portStats struct {
+	edge        dsl.Edge
+	render      preview.Renderer
+	rows, bytes counter
+	tapped      atomic.Pointer[sampler] // nil while no Tap is open
+
+	mu   sync.Mutex
+	taps int // guarded by mu
+}
+
+func (p *portStats) observe(b *columnar.Batch) {
+	p.rows.add(b.Len())
+	p.bytes.add(preview.Size(b))
+	if s := p.tapped.Load(); s != nil {
+		s.offer(b)
+		s.rows.Commit()
+	}
+}
