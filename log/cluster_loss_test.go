@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/replica"
 )
@@ -181,4 +182,39 @@ func TestStaleNodeDeletesNoTopicUnchecked(t *testing.T) {
 	c.Heal()
 	c.awaitOnAll("the topic", func(n *Node) bool { return n.meta.Image().Topic(id) != nil })
 	check(kerr.TopicAuthorizationFailed, kerr.TopicAuthorizationFailed)
+}
+
+// Opening a log removes accept-loss. If the node crashed between that and its report, nothing
+// would show that the replica is short, and it could be elected over a complete one.
+func TestAcceptedLossIsReportedBeforeItIsForgotten(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	c := newCopyingCluster(t)
+	p := newCopies(c, "a", []int32{2, 3})
+	p.commit("copied back", 10)
+	c.stop(2)
+	p.leaveOnly(2, nil)
+	file := p.dir() + "/accept-loss"
+	if err := vfs.WriteFile(c.disk(2), file, nil); err != nil {
+		t.Fatal(err)
+	}
+	release := make(chan struct{})
+	c.disk(2).Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpRemove && name == file {
+			<-release
+		}
+		return nil
+	})
+	started := make(chan error, 1)
+	witness := c.node(3)
+	go func() { started <- c.machines[2].start(t.Context()) }()
+	func() {
+		defer close(release)
+		c.await("the report", func() bool { return !witness.meta.Image().Partition(p.id.TopicID, 0).Complete(2) })
+	}()
+	if err := <-started; err != nil {
+		t.Fatal(err)
+	}
+	p.checkEqual(1)
 }

@@ -28,6 +28,7 @@ type local struct {
 	lost      bool // its files are missing or damaged
 	short     bool // its log is intact but lacks committed records
 	reporting bool // the controller has yet to hear that it is lost or short
+	accepted  bool // its file accept-loss has been reported
 	deleting  bool // the deleter has its directory
 }
 
@@ -136,6 +137,13 @@ func (c change) serve() error {
 }
 
 func (c change) open() (err error) {
+	electable := c.m.transport != nil && c.state.Complete(c.m.o.NodeID)
+	if electable && !c.accepted && c.m.o.Disk.LossAccepted(c.ref.Topic, c.ref.Index) {
+		// Opening removes every trace of the loss, so the controller must hear of it first.
+		c.accepted = true
+		c.m.reporter.report(c.local, errors.New("it has the file accept-loss and may lack committed records"))
+		return nil
+	}
 	open := c.m.o.Disk.OpenLog
 	if c.expected {
 		open = c.m.o.Disk.ReopenLog
@@ -145,11 +153,11 @@ func (c change) open() (err error) {
 		return err
 	}
 	c.expected = true
-	if err := c.checkEpoch(); err != nil || c.m.transport == nil {
+	if err := c.checkEpoch(); err != nil || !electable {
 		return err
 	}
 	incomplete := c.log.Replica().Incomplete()
-	if c.state.Complete(c.m.o.NodeID) && (incomplete || c.log.Recovery().Accepted) {
+	if incomplete || c.log.Recovery().Accepted && !c.accepted {
 		// The last copy may go on if the operator or the sync policy has accepted the loss.
 		c.short = incomplete && c.m.o.SyncPolicy == storage.Always.String()
 		c.m.reporter.report(c.local, fmt.Errorf("its log ends at offset %d and may lack committed records", c.log.LogEnd()))

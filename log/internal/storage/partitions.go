@@ -117,6 +117,13 @@ func parsePartitionName(name string) (int32, bool) {
 	return int32(n), err == nil && n >= 0 && strconv.FormatInt(n, 10) == name
 }
 
+// LossAccepted reports whether the directory of a closed log has the file accept-loss.
+func (d *Disk) LossAccepted(topicID [16]byte, partition int32) bool {
+	dir := d.dirOf(TopicPartition{topicID, partition})
+	_, err := d.o.FS.Stat(dir.file(acceptFile))
+	return err == nil
+}
+
 // QuarantineLog closes a partition's log, if it is open, and moves its directory
 // to quarantine/, where nothing is ever deleted. A missing directory is no error.
 func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) error {
