@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Bounds of the retry backoff. The first is short because the most common cause, an
@@ -30,7 +32,7 @@ func (b *backoff) next() time.Duration {
 
 // wait pauses before the next attempt and fails if ctx ends first.
 func (b *backoff) wait(ctx context.Context) error {
-	return sleep(ctx, b.next())
+	return wait.For(ctx, b.next())
 }
 
 // retry calls attempt with backoff until it succeeds, fails permanently or ctx ends.
@@ -47,16 +49,5 @@ func retry(ctx context.Context, warn func(cause error), attempt func() error) er
 		if b.n == warnAfter && warn != nil {
 			warn(err)
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // scripted is a Cluster of one broker and one partition t/0 whose answers to
@@ -54,7 +56,7 @@ func (b scriptedBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Res
 			a := b.s.fetch(ctx, p)
 			a.Partition = p.Partition
 			if len(a.RecordBatches) == 0 && a.ErrorCode == 0 {
-				_ = sleep(ctx, time.Duration(f.MaxWaitMillis)*time.Millisecond)
+				_ = wait.For(ctx, time.Duration(f.MaxWaitMillis)*time.Millisecond)
 			}
 			rt.Partitions = append(rt.Partitions, a)
 		}

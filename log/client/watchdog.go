@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -55,7 +57,7 @@ func (w *watchdog) do(ctx context.Context, broker int32, to kmsg.Requestor, req 
 			if w.check(broker, began) {
 				cancel(fmt.Errorf("broker %d has left the cluster: %w", broker, ErrRetriable))
 			}
-			_ = sleep(watched, overdueAfter/4)
+			_ = wait.For(watched, overdueAfter/4)
 		}
 	})
 	defer overdue.Stop()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -27,7 +29,7 @@ func (n *Network) accept(ctx context.Context) {
 		}
 		if err != nil {
 			n.events.warn("cannot accept connections from other nodes", "error", err)
-			pause(ctx, acceptPause)
+			_ = wait.For(ctx, acceptPause)
 			continue
 		}
 		n.pending.add(raw)

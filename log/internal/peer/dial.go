@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // greetStream is a stream that ends after the handshake.
@@ -109,7 +111,7 @@ func (n *Network) greet(ctx context.Context, node int32) {
 			c.fail(ErrClosed)
 			return
 		}
-		if !pause(ctx, n.opts.Timeout/ticksPerTimeout) {
+		if wait.For(ctx, n.opts.Timeout/ticksPerTimeout) != nil {
 			return
 		}
 	}

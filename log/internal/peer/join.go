@@ -11,6 +11,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -106,7 +108,7 @@ func AnswerCallBacks(l *net.TCPListener, key Key) (stop func(), err error) {
 		for ctx.Err() == nil {
 			raw, err := l.Accept()
 			if err != nil {
-				pause(ctx, acceptPause)
+				_ = wait.For(ctx, acceptPause)
 				continue
 			}
 			pending.add(raw)

@@ -233,13 +233,3 @@ func isClosed(ch <-chan struct{}) bool {
 		return false
 	}
 }
-
-// pause waits for d and reports whether ctx is still live.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer/peertest"
@@ -95,7 +96,7 @@ func (s staged) catchUp(t *testing.T, leader staged) bool {
 		if len(s.m.reconciler.amendments.Take()) > 0 {
 			return false
 		}
-		if !sleep(ctx, time.Millisecond) {
+		if wait.For(ctx, time.Millisecond) != nil {
 			t.Fatalf("the follower is stuck at offset %d", s.log.LogEnd())
 		}
 	}

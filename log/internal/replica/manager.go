@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica/transport"
@@ -143,7 +144,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 func (m *Manager) start(ctx context.Context) {
 	every := func(interval time.Duration, f func()) {
 		m.work.Go(func() {
-			for sleep(ctx, interval) {
+			for wait.For(ctx, interval) == nil {
 				f()
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replication"
@@ -51,8 +52,8 @@ func (r *reporter) start(ctx context.Context) {
 		}
 	})
 	r.m.work.Go(func() {
-		for r.opened.Wait(ctx.Done()) != nil && sleep(ctx, markPause) {
-			for r.markOpened(ctx) != nil && sleep(ctx, reportPause) {
+		for r.opened.Wait(ctx.Done()) != nil && wait.For(ctx, markPause) == nil {
+			for r.markOpened(ctx) != nil && wait.For(ctx, reportPause) == nil {
 			}
 		}
 	})
@@ -103,7 +104,7 @@ func (r *reporter) reportLost(ctx context.Context, refs []meta.PartitionRef) {
 		if err == nil {
 			break
 		}
-		if !sleep(ctx, reportPause) {
+		if wait.For(ctx, reportPause) != nil {
 			return
 		}
 		if first {
@@ -128,14 +129,4 @@ func (r *reporter) markOpened(ctx context.Context) error {
 		return nil
 	}
 	return r.m.o.Meta.MarkOpened(ctx, req)
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
