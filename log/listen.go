@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
 )
@@ -99,7 +100,7 @@ func (l *Listener) bind(o *ListenerOptions) error {
 		}
 		nl, err := net.Listen("tcp", net.JoinHostPort(h, port))
 		if err != nil {
-			if i > 0 && errors.Is(err, syscall.EADDRNOTAVAIL) {
+			if i > 0 && errno.Is(err, syscall.EADDRNOTAVAIL) {
 				continue // a machine without IPv6
 			}
 			return listenError(o.Address, err)
@@ -139,9 +140,9 @@ var ErrInsecure = errors.New("listen on localhost, with TLS and authentication, 
 // listenError adds the address and advice to a bind error.
 func listenError(addr string, err error) error {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errno.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("listen on %s: the port is in use: stop the process that has it, or choose another port: %w", addr, syscall.EADDRINUSE)
-	case errors.Is(err, syscall.EACCES):
+	case errno.Is(err, syscall.EACCES):
 		return fmt.Errorf("listen on %s: this user may not use the port: choose one above 1023: %w", addr, syscall.EACCES)
 	}
 	return fmt.Errorf("listen on %s: %w", addr, err)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/text/encoding"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // content gives random access to a file's decompressed bytes.
@@ -42,7 +44,7 @@ var (
 
 // openInput opens a regular file, or returns errNotRegular.
 func openInput(path string) (*input, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|openNow, 0)
+	f, err := vfs.OpenShared(path, os.O_RDONLY|openNow) // its writer may rotate it
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
 // mark is a sidecar file that records an output file's state before the pipeline's first epoch.
@@ -127,11 +129,4 @@ func removeMark(path string) error {
 }
 
 // syncDir makes the names in a file's directory durable.
-func syncDir(path string) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
-}
+func syncDir(path string) error { return vfs.OS().SyncDir(filepath.Dir(path)) }

@@ -12,8 +12,8 @@ import (
 
 // Is reports whether err wraps one of the targets, or this system's equivalent of one.
 func Is(err error, targets ...syscall.Errno) bool {
-	got, ok := errors.AsType[syscall.Errno](err)
-	if posix, known := posixNames[got]; ok && known && slices.Contains(targets, posix) {
+	got, _ := errors.AsType[syscall.Errno](err)
+	if posix, ok := posixNames[got]; ok && slices.Contains(targets, posix) {
 		return true
 	}
 	return slices.ContainsFunc(targets, func(target syscall.Errno) bool { return errors.Is(err, target) })

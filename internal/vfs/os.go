@@ -45,7 +45,7 @@ func (osFS) Remove(name string) error { return os.Remove(name) }
 
 func (osFS) RemoveAll(name string) error { return os.RemoveAll(name) }
 
-func (osFS) Rename(oldname, newname string) error { return os.Rename(oldname, newname) }
+func (osFS) Rename(oldname, newname string) error { return rename(oldname, newname) }
 
 func (osFS) MkdirAll(dir string) error { return os.MkdirAll(dir, dirMode) }
 
@@ -89,7 +89,7 @@ func (osFS) Free(dir string) (uint64, error) {
 type osFile struct{ *os.File }
 
 func openOS(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag, fileMode)
+	f, err := OpenShared(name, flag)
 	if err != nil {
 		return nil, err
 	}

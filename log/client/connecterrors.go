@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/errno"
 )
 
 // Reasons why Connect cannot use a reachable broker, for errors.Is. Each has its own remedy.
@@ -153,7 +155,7 @@ func (s *Security) diagnoseAlert(alert *net.OpError) error {
 
 // hungUp reports whether the peer closed the connection.
 func hungUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errno.Is(err, syscall.ECONNRESET, syscall.EPIPE)
 }
 
 func (p *progress) diagnoseDisconnect(s *Security) error {

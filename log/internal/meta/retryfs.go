@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -76,7 +77,7 @@ func (p *retryFS) withSpace(write func() error) error {
 }
 
 func diskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return errno.Is(err, syscall.ENOSPC, syscall.EDQUOT)
 }
 
 // retryFile is a file whose writes wait for space.

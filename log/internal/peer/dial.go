@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -96,8 +97,7 @@ func (n *Network) connect(ctx context.Context, to int32, address string) (net.Co
 	ctx, cancel := context.WithTimeout(ctx, n.opts.Timeout/2)
 	defer cancel()
 	raw, err := n.opts.Dial(ctx, to, address)
-	const refusedOnWindows = syscall.Errno(10061)
-	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) {
+	if errno.Is(err, syscall.ECONNREFUSED) {
 		return nil, ErrRefused
 	}
 	return raw, err
@@ -182,5 +182,5 @@ func exchange(ctx context.Context, raw net.Conn, f func() error) error {
 
 // hungUp reports whether err means that the other side has closed the connection.
 func hungUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET, syscall.EPIPE)
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"slices"
 	"syscall"
 	"time"
 
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -45,10 +45,9 @@ func (s *Server) Serve(l net.Listener, listener *Listener) error {
 // no descriptor or memory left, or the client's network failed before it was accepted.
 func isTemporary(err error) bool {
 	var t interface{ Temporary() bool }
-	return errors.As(err, &t) && t.Temporary() || slices.ContainsFunc([]error{
+	return errors.As(err, &t) && t.Temporary() || errno.Is(err,
 		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EPROTO, syscall.EPERM,
-		syscall.ENETDOWN, syscall.ENETUNREACH, syscall.EHOSTDOWN, syscall.EHOSTUNREACH,
-	}, func(e error) bool { return errors.Is(err, e) })
+		syscall.ENETDOWN, syscall.ENETUNREACH, syscall.EHOSTDOWN, syscall.EHOSTUNREACH)
 }
 
 // acceptBackoff paces and logs a listener's retries after temporary errors.
@@ -69,7 +68,7 @@ func (w *acceptBackoff) failed(err error) {
 		return
 	}
 	w.logged = now
-	if errors.Is(err, syscall.EMFILE) {
+	if errno.Is(err, syscall.EMFILE) {
 		w.logger.Warn("new connections wait: this process is at its limit of open files; raise it (ulimit -n, or LimitNOFILE of systemd) or close connections", "error", err)
 	} else {
 		w.logger.Warn("new connections wait: none can be accepted now", "error", err)

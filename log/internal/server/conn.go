@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
@@ -179,6 +180,6 @@ var (
 // isNormalEnd reports whether err stems from a disconnect, idleness or shutdown.
 func (c *conn) isNormalEnd(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errIdle) || errors.Is(err, errLastResponse) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
+		errno.Is(err, syscall.ECONNRESET, syscall.EPIPE) ||
 		c.srv.open.Err() != nil || c.replying.Err() != nil
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -59,17 +60,14 @@ func classifyFault(err error) faultClass {
 		return shortage
 	case synced:
 		return failure
-	}
-	for _, errno := range []syscall.Errno{syscall.ENOMEM, syscall.EAGAIN, syscall.EINTR, syscall.EFBIG} {
-		if errors.Is(err, errno) {
-			return shortage
-		}
+	case errno.Is(err, syscall.ENOMEM, syscall.EAGAIN, syscall.EINTR, syscall.EFBIG):
+		return shortage
 	}
 	return failure
 }
 
 func isFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return errno.Is(err, syscall.ENOSPC, syscall.EDQUOT)
 }
 
 // isTransient reports whether a failed call can succeed later without a restart.
