@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -10,12 +11,7 @@ import (
 // TestServiceUnit starts the command of the unit that docs/ has. Over its local listener
 // every user of the machine could once set the administrator's password.
 func TestServiceUnit(t *testing.T) {
-	text, err := os.ReadFile("../docs/systemd/millrace.service")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, command, _ := strings.Cut(strings.ReplaceAll(string(text), "\\\n", ""), "\nExecStart=/usr/local/bin/millrace ")
-	command, _, _ = strings.Cut(command, "\n")
+	command := serviceCommand(t)
 	etc := t.TempDir()
 	millrace(t, "", "cert", "init", "--dir", etc).want(t, 0)
 	password := filepath.Join(etc, "admin.password")
@@ -29,4 +25,19 @@ func TestServiceUnit(t *testing.T) {
 	millrace(t, "", "user", "password", "admin", "-b", local).want(t, 1, "--user")
 	millrace(t, "", "topic", "list", "-b", local).want(t, 1, "--user")
 	millrace(t, "", "topic", "create", "orders", "-b", local, "--user", "admin", "--password-file", password).want(t, 0, "created orders")
+}
+
+// serviceCommand returns the unit's arguments, with the optional TLS flags enabled.
+func serviceCommand(t *testing.T) string {
+	find := func(file, pattern string) string {
+		text, err := os.ReadFile("../docs/systemd/" + file)
+		match := regexp.MustCompile(pattern).FindSubmatch(text)
+		if match == nil {
+			t.Fatalf("%s has no %s (%v)", file, pattern, err)
+		}
+		return strings.ReplaceAll(string(match[1]), "\\\n", "")
+	}
+	return os.Expand(find("millrace.service", `ExecStart=\S+ (.*)`), func(name string) string {
+		return find("millrace.env", name+`="([^"]*)"`)
+	})
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version is set by release builds with -ldflags "-X .../cli.version=v1.2.3"; a
-// build by go install knows its module's version by itself.
-var version string
+// Release builds set these with -ldflags "-X .../cli.version=v1.2.3". A build by
+// go install knows its module's version by itself.
+var version, revision string
 
 type versionInfo struct {
 	Version  string `json:"version"`
@@ -22,7 +22,7 @@ type versionInfo struct {
 }
 
 func buildVersion() versionInfo {
-	v := versionInfo{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versionInfo{Version: version, Revision: revision, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v

@@ -1,0 +1,14 @@
+module github.com/millrace/millrace/release
+
+go 1.26.0
+
+require (
+	github.com/google/rpmpack v0.7.1
+	github.com/klauspost/compress v1.20.3
+)
+
+require (
+	github.com/cavaliergopher/cpio v1.0.1 // indirect
+	github.com/klauspost/pgzip v1.2.6 // indirect
+	github.com/ulikunitz/xz v0.5.15 // indirect
+)

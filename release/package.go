@@ -1,0 +1,44 @@
+package main
+
+import (
+	"bytes"
+	_ "embed"
+)
+
+const (
+	// maintainer has an undeliverable address: dpkg's tools require one, and the project has none.
+	maintainer  = "Millrace maintainers <maintainers@millrace.invalid>"
+	description = `Millrace runs YAML pipelines exactly once, on its own log or on Apache Kafka.
+This package contains the millrace command and a systemd service that runs
+one node of the log.`
+
+	flagsFile = "etc/millrace/millrace.env"
+	docDir    = "usr/share/doc/millrace"
+)
+
+// The scripts accept the arguments of both dpkg and rpm.
+var (
+	//go:embed scripts/postinstall.sh
+	postinstall []byte
+	//go:embed scripts/preremove.sh
+	preremove []byte
+	//go:embed scripts/postremove.sh
+	postremove []byte
+)
+
+// packageFiles returns the files that the .deb and the .rpm have in common. The data directory
+// is not among them, so no package manager removes it.
+func packageFiles(b *bundle) []file {
+	files := append(under(docDir, b.docs...),
+		executable("usr/bin/millrace", b.binary),
+		regular(flagsFile, b.flags),
+		regular("usr/lib/systemd/system/millrace.service", bytes.ReplaceAll(b.unit, []byte("/usr/local/bin/"), []byte("/usr/bin/"))),
+		regular("usr/share/millrace/"+b.example.name, b.example.data), // minimal systems drop docDir
+		regular("usr/share/bash-completion/completions/millrace", b.bash),
+		regular("usr/share/fish/vendor_completions.d/millrace.fish", b.fish),
+	)
+	for _, page := range b.manual {
+		files = append(files, regular("usr/share/man/man1/"+page.name+".gz", gzipped(page.data)))
+	}
+	return files
+}

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"archive/zip"
+	"bytes"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+const testVersion = "v1.2.3-rc.1"
+
+// The tests share one release for this machine's platform.
+var (
+	sharedDir   string
+	buildShared = sync.OnceValue(func() error { return run(options{testVersion, host.String(), sharedDir}, io.Discard) })
+)
+
+func TestMain(m *testing.M) {
+	var err error
+	if sharedDir, err = os.MkdirTemp("", "millrace-dist-"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(sharedDir)
+	os.Setenv("MILLRACE_PROFILE", "none")
+	os.Unsetenv("MILLRACE_BROKERS")
+	m.Run()
+}
+
+func TestArchive(t *testing.T) {
+	t.Parallel()
+	need(t, "tar", "sha256sum")
+	dist, dir, stem := hostRelease(t), t.TempDir(), "millrace_1.2.3-rc.1_"+host.os+"_"+host.arch
+	contains(t, mustRun(t, dist, nil, "sha256sum", "-c", "SHA256SUMS"), stem+".tar.gz: OK")
+	mustRun(t, dir, nil, "tar", "-xf", filepath.Join(dist, stem+".tar.gz"))
+	dir = filepath.Join(dir, stem)
+	contains(t, mustRun(t, dir, nil, "./millrace", "version", "-o", "json"), testVersion, git("rev-parse", "HEAD"))
+	mustRun(t, dir, nil, "./millrace", "test", "pipeline.example.yaml")
+
+	notices := read(t, dir, "THIRD-PARTY-LICENSES")
+	contains(t, notices, "Go: LICENSE", "Apache Arrow")
+	for line := range strings.Lines(mustRun(t, dir, nil, "go", "version", "-m", "millrace")) {
+		if f := strings.Fields(line); len(f) > 2 && f[0] == "dep" {
+			contains(t, notices, f[1]+" "+f[2])
+		}
+	}
+
+	// The man pages have every command and flag of the reference.
+	for _, section := range strings.Split(read(t, repository, "docs/cli.md"), "\n## millrace ")[1:] {
+		command, _, _ := strings.Cut(section, "\n")
+		page := read(t, dir, "man/man1/millrace-"+strings.ReplaceAll(command, " ", "-")+".1")
+		for _, row := range strings.Split(section, "\n| `--")[1:] {
+			flag, _, _ := strings.Cut(row, "`")
+			contains(t, page, roff("--"+flag)+`\fI`)
+		}
+	}
+}
+
+func TestReproducible(t *testing.T) {
+	t.Parallel()
+	first, second := hostRelease(t), t.TempDir()
+	mustRun(t, repository, []string{"TZ=Asia/Tokyo", "GOMAXPROCS=3"},
+		"go", "run", "-C", "release", ".", "-version", testVersion, "-targets", host.String(), "-out", second)
+	if a, b := read(t, first, "SHA256SUMS"), read(t, second, "SHA256SUMS"); a != b {
+		t.Errorf("two builds differ:\n%s\n%s", a, b)
+	}
+}
+
+func TestZip(t *testing.T) {
+	b := &bundle{stamp: stamp{version: "v1.2.3"}, target: target{"windows", "arm64"}, binary: []byte("MZ")}
+	b.example = regular("pipeline.example.yaml", nil)
+	data, err := b.artifacts()[0].pack(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := fs.ReadFile(archive, "millrace_1.2.3_windows_arm64/millrace.exe"); string(got) != "MZ" {
+		t.Errorf("read %q, %v", got, err)
+	}
+}
+
+func TestInvalidOptions(t *testing.T) {
+	for want, o := range map[string]options{
+		`invalid version "1.2"`:        {"1.2", allTargets, t.TempDir()},
+		`invalid version "v1.2.3+a"`:   {"v1.2.3+a", allTargets, t.TempDir()},
+		`unknown platform "linux/386"`: {"v1.2.3", "linux/amd64,linux/386", t.TempDir()},
+	} {
+		if err := run(o, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+// hostRelease returns the directory of the shared release.
+func hostRelease(t *testing.T) string {
+	t.Helper()
+	if err := buildShared(); err != nil {
+		t.Fatal(err)
+	}
+	return sharedDir
+}
+
+func need(t *testing.T, programs ...string) {
+	t.Helper()
+	for _, name := range programs {
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skipf("needs %s", name)
+		}
+	}
+}
+
+func mustRun(t *testing.T, dir string, env []string, program string, args ...string) string {
+	t.Helper()
+	out, err := output(dir, env, program, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func read(t *testing.T, dir, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(dir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+func contains(t *testing.T, text string, wanted ...string) {
+	t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing from:\n%.1000s", want, text)
+		}
+	}
+}
