@@ -262,6 +262,7 @@ type DecodeError struct {
 	Raw    []byte // the record's bytes; valid until the next Read
 	Key    []byte // a log record's key; valid until the next Read
 	Err    error
+	Trace  []byte // its trace context, if any, as in columnar.Traces; valid until the next Read
 }
 
 // ---- sinks ----

@@ -20,6 +20,7 @@ type pooledBatch struct {
 	times   []int64
 	back    []bool
 	pos     columnar.Positions
+	traces  columnar.Traces
 }
 
 func newPooledBatch(schema *columnar.Schema, carry []bool) *pooledBatch {
@@ -35,7 +36,7 @@ func newPooledBatch(schema *columnar.Schema, carry []bool) *pooledBatch {
 	return c
 }
 
-// fill copies rows of b, with their keys, event times and, if wanted, positions.
+// fill copies rows of b, with their keys, event times, traces and, if wanted, positions.
 func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32, positions bool) {
 	for i, col := range c.cols {
 		if col != nil {
@@ -57,6 +58,7 @@ func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32,
 	}
 	c.keys.Gather(keys, rows)
 	c.batch.Keys = &c.keys
+	c.batch.Traces = c.traces.Gather(b.Traces, rows)
 	c.batch.Pos = nil
 	if positions && b.Pos != nil {
 		offsets := gather(c.pos.Offset, b.Pos.Offset, rows)
@@ -75,7 +77,7 @@ func (c *pooledBatch) bytes() int {
 			n += col.Memory()
 		}
 	}
-	return n
+	return n + c.traces.Memory()
 }
 
 // gather fills dst, whose memory is reused, with the given elements of src.

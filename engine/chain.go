@@ -124,7 +124,7 @@ func (o *nodeOutput) Emit(b *columnar.Batch) error {
 			*o.latest = max(*o.latest, addTime(b.EventTime[i], 1))
 		}
 	}
-	return downstream(o.main.push(b))
+	return downstream(o.main.push(o.checkTraces(b)))
 }
 
 // EmitTo implements operators.Output.
@@ -133,7 +133,18 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	if !ok {
 		return fmt.Errorf("operator %s emits to port %q, which its plan does not declare", o.node.Name, name)
 	}
-	return downstream(p.push(b))
+	return downstream(p.push(o.checkTraces(b)))
+}
+
+// checkTraces removes the trace contexts from the output of an operator that is unaware of them.
+// It may have copied them with the batch and then moved the rows.
+func (o *nodeOutput) checkTraces(b *columnar.Batch) *columnar.Batch {
+	if b.Traces == nil || o.node.Op.KeepsTraces {
+		return b
+	}
+	c := *b
+	c.Traces = nil
+	return &c
 }
 
 // RowError implements operators.Output. It skips retractions: their insert already failed.

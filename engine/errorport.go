@@ -54,8 +54,9 @@ func (f *RowFailure) Error() string {
 func (f *RowFailure) Unwrap() error { return f.Cause }
 
 type errorRows struct {
-	cols  []*columnar.Buffer
-	depth int // 1: rows that failed; 2: error rows that failed; and so on
+	cols   []*columnar.Buffer
+	traces columnar.Traces
+	depth  int // 1: rows that failed; 2: error rows that failed; and so on
 }
 
 func newErrorRows() *errorRows {
@@ -67,7 +68,7 @@ func newErrorRows() *errorRows {
 }
 
 func (r *errorRows) batch() *columnar.Batch {
-	b := &columnar.Batch{Schema: dsl.ErrorSchema, Rows: r.cols[0].Len()}
+	b := &columnar.Batch{Schema: dsl.ErrorSchema, Rows: r.cols[0].Len(), Traces: r.traces.OrNil()}
 	for _, c := range r.cols {
 		b.Cols = append(b.Cols, c.Array())
 	}
@@ -78,6 +79,7 @@ func (r *errorRows) batch() *columnar.Batch {
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	healthy := s.err == nil
 	s.take(node, cause, origin(b, row), func(r *errorRows) {
+		r.trace(b.Traces.At(row))
 		r.origin(b.Pos, row)
 		if b.EventTime != nil {
 			r.cols[5].AppendInt64(b.EventTime[row])
@@ -97,6 +99,7 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
 	healthy := s.err == nil
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), func(r *errorRows) {
+		r.trace(e.Trace)
 		r.cols[2].AppendString(node.Name)
 		r.cols[3].AppendString(split.ID)
 		r.cols[4].AppendInt64(e.Offset)
@@ -174,6 +177,7 @@ const errorPartBytes = 4 << 10
 // shortErrors returns the given rows of a dsl.ErrorSchema batch with truncated fields.
 func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 	r := newErrorRows()
+	r.traces.Gather(b.Traces, rows)
 	for _, row := range rows {
 		for i, to := range r.cols {
 			if b.Cols[i].IsNull(int(row)) {
@@ -208,6 +212,9 @@ func shortText(s string, isJSON bool) string {
 	quoted, _ := json.Marshal(s)
 	return string(quoted)
 }
+
+// trace sets the trace context of the row that is being added.
+func (r *errorRows) trace(context []byte) { r.traces.Add(r.cols[0].Len()-1, context) }
 
 func (r *errorRows) origin(p *columnar.Positions, row int32) {
 	if p == nil {

@@ -119,6 +119,10 @@ type Plan struct {
 	// KeepsEventTime declares that output rows keep the event time of an input row (filter,
 	// map) or get one from the operator (aggregate on_close: end - 1).
 	KeepsEventTime bool
+	// KeepsTraces declares that Batch.Traces matches the rows of every emitted batch. That holds
+	// for a copy of the input batch with other columns or another selection; an operator that
+	// moves rows uses Traces.Gather. Otherwise the engine emits the rows without trace contexts.
+	KeepsTraces bool
 
 	// New creates an instance. It is called once per task, and again after an abort.
 	New func() (Operator, error)

@@ -145,7 +145,7 @@ func (p *RowPlan) plan(name string, fn RowFunc) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := &Plan{Output: output, MayFail: true, KeepsEventTime: true,
+	plan := &Plan{Output: output, MayFail: true, KeepsEventTime: true, KeepsTraces: true,
 		New: func() (Operator, error) { return newPerRow(output, p, fn), nil }}
 	if p.key != nil {
 		plan.Class = Arrival

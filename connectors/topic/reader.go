@@ -44,6 +44,8 @@ type reader struct {
 	out    connectors.Read
 	pos    columnar.Positions
 	posBuf [8]byte
+	traces columnar.Traces
+	trace  []byte // of one record
 }
 
 // Read implements connectors.Reader.
@@ -51,6 +53,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.out.Errors, r.out.Timestamps, r.pos.Offset = r.out.Errors[:0], r.out.Timestamps[:0], r.pos.Offset[:0]
 	r.back, r.out.Bytes, r.out.Waited = r.back[:0], 0, 0
 	r.parts.reset()
+	r.traces.Reset()
 	if r.failed == nil {
 		r.failed = r.fill(ctx)
 	}
@@ -140,7 +143,7 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 		size += len(it.Key) + len(it.Value)
 		if err := r.decode(&it.Record); err != nil {
 			r.out.Errors = append(r.out.Errors, connectors.DecodeError{
-				Offset: it.Offset, Raw: bytes.Clone(it.Value), Key: bytes.Clone(it.Key), Err: err,
+				Offset: it.Offset, Raw: bytes.Clone(it.Value), Key: bytes.Clone(it.Key), Err: err, Trace: appendTrace(nil, &it.Record),
 			})
 			continue
 		}
@@ -152,6 +155,10 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 		}
 		if r.table {
 			r.back = append(r.back, it.Value == nil)
+		}
+		if it.HeaderCount > 0 {
+			r.trace = appendTrace(r.trace[:0], &it.Record)
+			r.traces.Add(len(r.pos.Offset), r.trace)
 		}
 		r.pos.Offset = append(r.pos.Offset, it.Offset)
 		r.out.Timestamps = append(r.out.Timestamps, r.time(&it.Record))
@@ -196,7 +203,7 @@ func (r *reader) decode(rec *record.Record) error {
 // result wraps what was decoded.
 func (r *reader) result() *connectors.Read {
 	b := r.decoder.Flush()
-	b.Pos = &r.pos
+	b.Pos, b.Traces = &r.pos, r.traces.OrNil()
 	if r.table && r.changes == nil {
 		b.Back = r.back
 	}

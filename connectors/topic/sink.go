@@ -19,12 +19,13 @@ type sink struct {
 	nextPartition int32       // partition of the next batch without keys
 	retention     *retention  // nil: records carry the time of writing, not the event time
 	headers       *headerEncoder
+	traces        traceEncoder
 
 	value []byte // reused
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram, kept *retention) *sink {
-	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), retention: kept}
+	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), retention: kept}
 }
 
 // Write implements connectors.LogSink.
@@ -40,6 +41,7 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	s.nextPartition = keyless + 1
 	now := time.Now()
 	oldest := s.retention.oldest(s.topic, now)
+	_, hasHeaders := out.(connectors.HeaderWriter)
 	write := func(row int32) error {
 		at := now.UnixMilli()
 		if s.retention != nil && b.EventTime != nil {
@@ -74,7 +76,14 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 				return nil
 			}
 		}
-		err = appendRecord(out, s.topic, partition, at, key, value, headers)
+		traced := headers
+		if b.Traces != nil && hasHeaders {
+			traced = s.traces.with(headers, b.Traces.At(row))
+		}
+		err = appendRecord(out, s.topic, partition, at, key, value, traced)
+		if len(traced) > len(headers) && errors.Is(err, client.ErrRecordTooLarge) { // lose the trace rather than the row
+			err = appendRecord(out, s.topic, partition, at, key, value, headers)
+		}
 		if errors.Is(err, connectors.ErrRecordRefused) {
 			rowError(row, err)
 			return nil

@@ -102,7 +102,7 @@ A record's timestamp is the time of writing, so that the topic keeps each row fo
 		{Name: "timestamp", Type: spec.Enum, Values: []string{writtenTime, eventTime}, Default: writtenTime,
 			Doc: "the records' timestamp. `event_time` suits consumers that rely on it, such as Kafka Streams; rows without one have the time of writing. The log deletes by it: a row that is older than the topic's `retention.ms` fails"},
 		{Name: "headers", Type: spec.ExprMap, Example: "{trace: trace}",
-			Doc: "the records' headers: name and expression. Text is written as it is, other values as JSON; a null leaves its header out"},
+			Doc: "the records' headers: name and expression. Text is written as it is, other values as JSON; a null leaves its header out. A row's `traceparent` and `tracestate` are added unless they are named here"},
 	},
 	Formats: formats,
 	Default: "json",

@@ -137,6 +137,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		Positions:      compute.positions,
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
+		KeepsTraces:    true,
 		New:            func() (operators.Operator, error) { return newAggregate(output, by, w, compute, emit), nil },
 	}
 	plan.Warnings = append(plan.Warnings, windowWarnings(in.Config.Get("window"))...)

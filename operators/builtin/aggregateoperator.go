@@ -27,6 +27,7 @@ type aggregate struct {
 	grouper grouper
 	part    aggfunc.Input
 	emitter resultEmitter
+	traces  groupTraces
 
 	state     windowTables
 	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
@@ -45,7 +46,7 @@ type windowStrategy interface {
 
 func newAggregate(output *columnar.Schema, by []columnar.Column, w windows, c *computation, emit string) *aggregate {
 	a := &aggregate{windows: w, compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), watermark: math.MinInt64}
-	a.emitter = newResultEmitter(output, by, w)
+	a.emitter = newResultEmitter(output, by, w, &a.traces)
 	switch {
 	case w.panes > 1:
 		a.strategy = &sliding{windows: w, compute: c, accs: a.accs, panes: &a.state}
@@ -54,7 +55,7 @@ func newAggregate(output *columnar.Schema, by []columnar.Column, w windows, c *c
 	case w.fill != nil:
 		a.strategy = &filling{windows: w, compute: c, accs: a.accs, blank: w.fill.accumulators(c, a.accs), panes: &a.state}
 	case w.gap > 0:
-		s := &sessions{windows: w, compute: c, accs: a.accs, panes: &a.state}
+		s := &sessions{windows: w, compute: c, accs: a.accs, panes: &a.state, traces: &a.traces}
 		a.strategy, a.spans = s, &span{}
 		if emit == onChange {
 			s.early = &earlySessions{early: *newEarly(output, len(by), a), sessions: s}
@@ -76,6 +77,9 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 		space = paneSpace
 	}
 	if err := a.state.open(ctx.State, space, a.compute); err != nil {
+		return err
+	}
+	if err := a.traces.openBeside(ctx.State, a.compute); err != nil {
 		return err
 	}
 	if a.early == nil && space == rowSpace {
@@ -144,6 +148,9 @@ func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label
 	}
 	if a.spans != nil {
 		a.spans.add(p)
+	}
+	if err := a.traces.add(label, b, b.Keys, rows); err != nil {
+		return err
 	}
 	return a.compute.addTo(a.accs, p, args)
 }

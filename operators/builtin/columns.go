@@ -119,6 +119,7 @@ func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Not
 		MayFail:        anyMayFail(programs),
 		Notes:          notes,
 		KeepsEventTime: true,
+		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			return &projector{schema: output, from: from, eval: newEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
 		},

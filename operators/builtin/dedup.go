@@ -70,6 +70,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", keyText(by), in.Config.Get("within").Duration),
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", pastText(lateness), spec.DurationText(micros(within))),
+		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			return &dedup{schema: schema, by: key, key: columns, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
 		},

@@ -48,16 +48,18 @@ type early struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
 	panes   *windowTables // filled by the aggregate operator
+	traces  *groupTraces  // likewise
 	keys    int           // number of leading key columns
 	emitted *statestore.View
 
-	now     columnar.Batch // results that are not compared yet
-	cols    []*columnar.Buffer
-	others  []int // columns that are not in the key
-	pending []earlyResult
-	groups  []byte // their keys
-	text    encoded
-	out     tableChanges
+	now      columnar.Batch // results that are not compared yet
+	cols     []*columnar.Buffer
+	contexts columnar.Traces
+	others   []int // columns that are not in the key
+	pending  []earlyResult
+	groups   []byte // their keys
+	text     encoded
+	out      tableChanges
 
 	changed   []statestore.Changed
 	slot      [1]statestore.Slot
@@ -80,7 +82,7 @@ type earlyResult struct {
 const emittedSpace = 0
 
 func newEarly(output *columnar.Schema, keys int, a *aggregate) *early {
-	e := &early{windows: a.windows, compute: a.compute, accs: a.accs, panes: &a.state, keys: keys,
+	e := &early{windows: a.windows, compute: a.compute, accs: a.accs, panes: &a.state, traces: &a.traces, keys: keys,
 		now: columnar.Batch{Schema: output}, out: newTableChanges(output)}
 	for i, c := range output.Columns {
 		e.cols = append(e.cols, columnar.NewBuffer(c.Type, 0))
@@ -109,11 +111,13 @@ func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter)
 		table := e.panes.rows.At(label)
 		start, end := e.windows.bounds(label)
 		for _, s := range c.sorter.Sort(table) {
+			e.trace(e.traces.of(label, table, s))
 			if err := e.add(table, s, earlyResult{first: start, last: start, final: true}, end, out); err != nil {
 				return err
 			}
 		}
 		e.panes.drop(label)
+		e.traces.drop(label)
 	}
 }
 
@@ -124,6 +128,7 @@ func (e *early) emitChanges(out operators.Output) error {
 		_, e.changed = table.Changed(e.changed[:0])
 		start, end := e.windows.bounds(label)
 		for _, c := range e.changed {
+			e.trace(e.traces.of(label, table, c.Is))
 			if err := e.add(table, c.Is, earlyResult{first: start, last: start}, end, out); err != nil {
 				return err
 			}
@@ -131,6 +136,9 @@ func (e *early) emitChanges(out operators.Output) error {
 	}
 	return e.flush(out)
 }
+
+// trace sets the trace context of the result that is added next.
+func (e *early) trace(context []byte) { e.contexts.Add(len(e.pending), context) }
 
 // add computes and queues the result in slot s, for a window that ends at end.
 func (e *early) add(t *statestore.Table, s statestore.Slot, r earlyResult, end int64, out operators.Output) error {
@@ -161,7 +169,7 @@ func (e *early) flush(out operators.Output) error {
 	if len(e.pending) == 0 {
 		return nil
 	}
-	e.now.Cols, e.now.Rows = e.now.Cols[:0], len(e.pending)
+	e.now.Cols, e.now.Rows, e.now.Traces = e.now.Cols[:0], len(e.pending), e.contexts.OrNil()
 	for _, c := range e.cols {
 		e.now.Cols = append(e.now.Cols, c.Array())
 	}
@@ -174,6 +182,7 @@ func (e *early) flush(out operators.Output) error {
 		from = r.key
 	}
 	e.pending, e.groups = e.pending[:0], e.groups[:0]
+	e.contexts.Reset()
 	for _, c := range e.cols {
 		c.Reset(c.Type)
 	}
@@ -200,8 +209,9 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	if err := e.out.reserve(len(e.old)+1, out); err != nil {
 		return err
 	}
+	e.out.trace = e.contexts.At(row)
 	for _, old := range e.old {
-		e.out.retract = append(e.out.retract, true)
+		e.out.begin(true)
 		if err := errors.Join(columnar.DecodeKey(group, e.oldKeys), columnar.DecodeKey(old[1], e.oldOthers)); err != nil {
 			return fmt.Errorf("aggregate: decode an emitted result: %w", err)
 		}
@@ -213,7 +223,7 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 		out.RowError(&e.now, row, r.cause)
 		return nil
 	}
-	e.out.retract = append(e.out.retract, false)
+	e.out.begin(false)
 	for i, c := range e.out.cols {
 		c.AppendFrom(e.now.Cols[i], int(row))
 	}

@@ -1,6 +1,8 @@
 package builtin
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
@@ -48,10 +50,11 @@ func (e *earlySessions) advance(watermark int64, out operators.Output, c *result
 }
 
 // end emits the final rows of finished sessions.
-func (e *earlySessions) end(t *statestore.Table, over []statestore.Slot, out operators.Output) error {
+func (e *earlySessions) end(t *statestore.Table, pane int64, over []statestore.Slot, out operators.Output) error {
 	for _, s := range over {
 		w := t.Words()[s:]
 		r := earlyResult{first: columnar.FromOrderedInt64(^w[spanStart]), last: columnar.FromOrderedInt64(w[spanLast]), final: true}
+		e.trace(e.traces.of(pane, t, s))
 		if err := e.add(t, s, r, r.last+e.windows.gap, out); err != nil {
 			return err
 		}
@@ -111,6 +114,12 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 	last := e.parts[len(e.parts)-1]
 	r := earlyResult{first: start, last: e.time(last, spanLast)}
 	end := r.last + e.windows.gap
+	for _, p := range slices.Backward(e.parts) {
+		if context := e.traces.of(p.pane, e.panes.rows.At(p.pane), p.slot); context != nil {
+			e.trace(context)
+			break
+		}
+	}
 	if len(e.parts) == 1 {
 		return e.add(e.panes.rows.At(last.pane), last.slot, r, end, out)
 	}

@@ -190,7 +190,7 @@ func (f *filling) close(label int64, out operators.Output, c *resultEmitter) err
 		f.idle = append(f.idle, s)
 	}
 	start, end := f.windows.bounds(label)
-	if err := c.emitSlots(carried, f.idle, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
+	if err := c.emitSlots(carried, label, f.idle, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
 		return err
 	}
 	return f.carry(label, carried, nil, append(f.pairs.Src[:0], f.idle...), func(s statestore.Slot) int64 { return int64(carried.Words()[s+f.last]) })

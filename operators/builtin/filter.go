@@ -40,6 +40,7 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 		MayFail:        p.MayFail(),
 		Notes:          []operators.Note{note("filter", p)},
 		KeepsEventTime: true,
+		KeepsTraces:    true,
 		New:            func() (operators.Operator, error) { return &filter{eval: p.New()}, nil },
 	}, nil
 }

@@ -1,6 +1,8 @@
 package builtin
 
 import (
+	"errors"
+
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -28,6 +30,7 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 	return &operators.Plan{
 		Output: schema, Table: table, Class: operators.Convergent, Key: [][]string{table.Key},
 		StateVersion: 1, StateLayout: "gather",
+		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			return &gather{columns: allColumns(schema), out: newTableChanges(schema)}, nil
 		},
@@ -41,6 +44,14 @@ type gather struct {
 	rows    encoded
 	changes netChanges
 	out     tableChanges
+	traces  groupTraces
+}
+
+func (g *gather) Open(ctx *operators.Context) error {
+	if ctx.State == nil {
+		return errors.New("gather: opened without state")
+	}
+	return g.traces.open(ctx.State)
 }
 
 func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
@@ -48,11 +59,12 @@ func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	for i := range b.Selected() {
 		g.changes.add(b.Keys.Partition[i], b.Keys.Hash[i], b.Keys.Key(i), 0, g.rows.keys.Key(i), b.Back != nil && b.Back[i])
 	}
-	return nil
+	return g.traces.add(thisEpoch, b, b.Keys, nil)
 }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (g *gather) FlushEpoch(out operators.Output) error {
+	defer g.traces.drop(thisEpoch)
 	err := g.changes.each(func(old, now int32) error {
 		if err := g.out.reserve(2, out); err != nil {
 			return err
@@ -61,7 +73,8 @@ func (g *gather) FlushEpoch(out operators.Output) error {
 			if row < 0 {
 				continue
 			}
-			g.out.retract = append(g.out.retract, i == 0)
+			g.out.trace = g.traces.get(thisEpoch, g.changes.keys.Partition[row], g.changes.key(row))
+			g.out.begin(i == 0)
 			if err := columnar.DecodeKey(g.changes.rows.get(int(row)), g.out.cols); err != nil {
 				return err
 			}

@@ -149,7 +149,8 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			pastText(lateness+retention(sides, 0)), pastText(lateness+retention(sides, 1))),
-		New: func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
+		KeepsTraces: true,
+		New:         func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
 	}, nil
 }
 

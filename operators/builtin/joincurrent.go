@@ -3,7 +3,6 @@ package builtin
 import (
 	"bytes"
 
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -19,7 +18,7 @@ type currentTable struct{ rows *latest }
 const currentCopies = latestOffset
 
 func (p *currentTable) open(v *statestore.View) error {
-	return p.rows.Open(&operators.Context{State: v})
+	return p.rows.openRows(v)
 }
 
 func (p *currentTable) known() int64 { return columnar.MaxTime }

@@ -198,13 +198,14 @@ func (j *tableJoin) saveProgress() error {
 
 // matches collects stream rows with their matches and owns the output batch.
 type matches struct {
-	from  []int // by column: its index in the stream, or -1 for a table column
-	cols  []*columnar.Buffer
-	table []*columnar.Buffer // the table's columns among cols, in table order
-	rows  []int32
-	timed bool // the stream has event time; other times in its batches are not passed on
-	times []int64
-	batch columnar.Batch
+	from   []int // by column: its index in the stream, or -1 for a table column
+	cols   []*columnar.Buffer
+	table  []*columnar.Buffer // the table's columns among cols, in table order
+	rows   []int32
+	timed  bool // the stream has event time; other times in its batches are not passed on
+	times  []int64
+	traces columnar.Traces
+	batch  columnar.Batch
 }
 
 func newMatches(shape *pairShape, stream int, timed bool) matches {
@@ -256,6 +257,7 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 		}
 		m.batch.EventTime = m.times
 	}
+	m.batch.Traces = m.traces.Gather(b.Traces, m.rows)
 	err := out.Emit(&m.batch)
 	m.rows = m.rows[:0]
 	for _, col := range m.table {

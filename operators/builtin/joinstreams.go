@@ -149,6 +149,7 @@ type pairs struct {
 	nulls   []*columnar.Constant // for unread columns and the missing side
 	batch   columnar.Batch
 	times   []int64
+	traces  columnar.Traces
 }
 
 func newPairs(shape *pairShape, pruners [2]*pruner) pairs {
@@ -194,12 +195,30 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 		for i, l := range p.rows[0] {
 			p.times = append(p.times, max(panes[0].Times[l], panes[1].Times[p.rows[1][i]]))
 		}
+		p.batch.Traces = p.pickTraces(panes[0], panes[1])
 		if err := p.send(panes, out); err != nil {
 			return err
 		}
 	}
 	p.rows = [2][]int32{all[0][:0], all[1][:0]}
 	return nil
+}
+
+// pickTraces gives each pair the trace context of its later traced row; the left one wins a tie.
+func (p *pairs) pickTraces(left, right *held.Pane) *columnar.Traces {
+	if left.Traces.OrNil() == nil && right.Traces.OrNil() == nil {
+		return nil
+	}
+	p.traces.Reset()
+	for i, l := range p.rows[0] {
+		r := p.rows[1][i]
+		context := left.Traces.At(l)
+		if other := right.Traces.At(r); context == nil || other != nil && right.Times[r] > left.Times[l] {
+			context = other
+		}
+		p.traces.Add(i, context)
+	}
+	return p.traces.OrNil()
 }
 
 // emitUnmatched sends rows of one side that have no match.
@@ -210,6 +229,7 @@ func (p *pairs) emitUnmatched(input int, own *held.Pane, rows []int32, out opera
 	}
 	var panes [2]*held.Pane
 	panes[input], p.rows[input] = own, append(p.rows[input], rows...)
+	p.batch.Traces = p.traces.Gather(&own.Traces, rows)
 	err := p.send(panes, out)
 	p.rows[input] = p.rows[input][:0]
 	return err

@@ -54,6 +54,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion:   1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", keyText(on[stream]), in.Inputs[table]),
 		KeepsEventTime: true,
+		KeepsTraces:    true,
 	}
 	if in.EventTime[stream] {
 		plan.Timing = pointTiming(lateness, 0)

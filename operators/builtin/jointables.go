@@ -73,6 +73,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion: 1,
 		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", keyText(on[0]), keyText(on[1]), sides[many],
 			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1], keep.Text),
-		New: func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
+		KeepsTraces: true,
+		New:         func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
 	}, nil
 }

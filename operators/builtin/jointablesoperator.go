@@ -35,6 +35,7 @@ type tablesJoin struct {
 	columns [2][]int // all columns, by input
 	keys    encoded
 	rows    encoded
+	traces  groupTraces // of this epoch, with the input as label
 
 	out    tableChanges
 	into   [2][]*columnar.Buffer // of out, by input and column
@@ -78,7 +79,7 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
-	return nil
+	return j.traces.open(ctx.State)
 }
 
 func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
@@ -95,7 +96,9 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 		}
 		j.changes[input].add(b.Keys.Partition[i], keys.Hash[i], keys.Key(i), len(b.Keys.Key(i)), j.rows.keys.Key(i), b.Back != nil && b.Back[i])
 	}
-	return nil
+	placed := *keys
+	placed.Partition = b.Keys.Partition
+	return j.traces.add(int64(input), b, &placed, nil)
 }
 
 // apply applies the epoch's net changes to an input's table.
@@ -124,6 +127,9 @@ type partner struct{ was, is []byte }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (j *tablesJoin) FlushEpoch(out operators.Output) error {
+	manyLabel, singleLabel := int64(j.many), int64(1-j.many)
+	defer j.traces.drop(manyLabel)
+	defer j.traces.drop(singleLabel)
 	single, err := j.apply(1 - j.many)
 	if err != nil {
 		return err
@@ -169,6 +175,9 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 			after, on = many.Blob(c.Is, 0), int(many.Words()[c.Is])
 		}
 		p := find(many.Partition(c.Is), key[:on])
+		if j.out.trace = j.traces.of(manyLabel, many, c.Is); j.out.trace == nil {
+			j.out.trace = j.traces.get(singleLabel, many.Partition(c.Is), key[:on])
+		}
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
@@ -182,6 +191,7 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 		if !pending {
 			continue
 		}
+		j.out.trace = j.traces.of(singleLabel, single, c.Is)
 		j.near = many.Under(single.Partition(c.Is), key, j.near[:0])
 		if len(j.near) == 0 {
 			if err := j.emit(nil, nil, p, out); err != nil {
@@ -229,7 +239,7 @@ func (j *tablesJoin) yields(many, single []byte) bool {
 
 // pair adds a row to the result. One of many and single can be nil.
 func (j *tablesJoin) pair(many, single []byte, retract bool) error {
-	j.out.retract = append(j.out.retract, retract)
+	j.out.begin(retract)
 	switch {
 	case single == nil:
 		return j.unmatched(j.many, many)

@@ -52,7 +52,7 @@ var laterLayout = statestore.Layout{Words: 2, Blobs: 1}
 const changeOrder = 24
 
 func (p *versionedTable) open(v *statestore.View) (err error) {
-	if err := p.rows.Open(&operators.Context{State: v}); err != nil {
+	if err := p.rows.openRows(v); err != nil {
 		return err
 	}
 	if p.state, err = v.Tables(laterSpace, laterLayout); err != nil {

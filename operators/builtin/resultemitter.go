@@ -27,6 +27,9 @@ type resultEmitter struct {
 	key     []byte
 	errs    []resultError
 	sel     []int32
+
+	traces   *groupTraces    // filled by the aggregate operator
+	contexts columnar.Traces // of the batch
 }
 
 // resultError is a result that could not be computed.
@@ -35,24 +38,32 @@ type resultError struct {
 	cause error
 }
 
-func newResultEmitter(output *columnar.Schema, by []columnar.Column, w windows) resultEmitter {
-	c := resultEmitter{schema: output, keys: len(by), windows: w, arrs: make([]arrow.Array, len(output.Columns))}
+func newResultEmitter(output *columnar.Schema, by []columnar.Column, w windows, traces *groupTraces) resultEmitter {
+	c := resultEmitter{schema: output, keys: len(by), windows: w, traces: traces, arrs: make([]arrow.Array, len(output.Columns))}
 	for _, col := range output.Columns {
 		c.cols = append(c.cols, columnar.NewBuffer(col.Type, 0))
 	}
 	return c
 }
 
-// emit sends the results of a window in the order of the key's bytes.
+// emit sends the results of a window in the order of the key's bytes. Call it once per window.
 func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Accumulator, out operators.Output) error {
 	start, end := c.windows.bounds(label)
-	return c.emitSlots(t, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out)
+	if err := c.emitSlots(t, label, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out); err != nil {
+		return err
+	}
+	return c.traces.closeWindow(c.windows, label)
 }
 
 // emitSlots sends the results of some keys, each with the bounds of its window.
-func (c *resultEmitter) emitSlots(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
+func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
 		n := min(len(slots), resultBatch)
+		if c.contexts.Reset(); c.traces.table(label) != nil {
+			for i, s := range slots[:n] {
+				c.contexts.Add(i, c.traces.of(label, t, s))
+			}
+		}
 		if err := c.emitBatch(t, slots[:n], bounds, accs, out); err != nil {
 			return err
 		}
@@ -86,7 +97,7 @@ func (c *resultEmitter) emitBatch(t *statestore.Table, slots []statestore.Slot, 
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
-	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(slots), EventTime: c.times}
+	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(slots), EventTime: c.times, Traces: c.contexts.OrNil()}
 	if len(c.errs) > 0 {
 		return c.emitValid(b, out)
 	}

@@ -26,6 +26,7 @@ type sessions struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
 	panes   *windowTables               // filled by the aggregate operator
+	traces  *groupTraces                // likewise
 	ending  map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
 	over    []statestore.Slot
 	key     []byte
@@ -91,6 +92,7 @@ func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitt
 			return nil // the next pane still takes rows
 		}
 		s.panes.drop(pane)
+		s.traces.drop(pane)
 		delete(s.ending, pane)
 	}
 }
@@ -120,11 +122,11 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 		}
 	}
 	if len(m.Src) > 0 {
-		if err := s.merge(next); err != nil {
+		if err := s.merge(pane, next); err != nil {
 			return err
 		}
 	}
-	if err := s.emit(m.From.Table, out, c); err != nil {
+	if err := s.emit(m.From.Table, pane, out, c); err != nil {
 		return err
 	}
 	for _, slot := range slots {
@@ -136,12 +138,12 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 }
 
 // emit sends the results of the keys in s.over.
-func (s *sessions) emit(t *statestore.Table, out operators.Output, c *resultEmitter) error {
+func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c *resultEmitter) error {
 	if s.early != nil {
-		return s.early.end(t, s.over, out)
+		return s.early.end(t, pane, s.over, out)
 	}
 	w := t.Words()
-	return c.emitSlots(t, s.over, func(slot statestore.Slot) (start, end int64) {
+	return c.emitSlots(t, pane, s.over, func(slot statestore.Slot) (start, end int64) {
 		return columnar.FromOrderedInt64(^w[slot+spanStart]), columnar.FromOrderedInt64(w[slot+spanLast]) + s.windows.gap
 	}, s.accs, out)
 }
@@ -162,7 +164,7 @@ func (s *sessions) continues(t *statestore.Table, slot statestore.Slot, later *s
 func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.windows.longest }
 
 // merge merges the fragments in s.pairs.Src into the next pane.
-func (s *sessions) merge(next int64) error {
+func (s *sessions) merge(pane, next int64) error {
 	m := &s.pairs
 	s.panes.at(next, &m.Into)
 	if err := m.Locate(); err != nil {
@@ -172,6 +174,9 @@ func (s *sessions) merge(next int64) error {
 	for i, slot := range m.Src {
 		start := &into[m.Dst[i]+spanStart]
 		*start = max(*start, from[slot+spanStart])
+	}
+	if err := s.traces.merge(pane, next, m.From.Table, m.Src); err != nil {
+		return err
 	}
 	return s.compute.merge(s.accs, m)
 }

@@ -43,6 +43,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	plan := &operators.Plan{
 		Output: schema, OnlyPorts: true, Ports: map[string]*columnar.Schema{restPort: schema},
 		PassesThrough: true, Class: operators.Exact, KeepsEventTime: true,
+		KeepsTraces: true,
 	}
 	var errs spec.Errors
 	var programs []*expr.Program

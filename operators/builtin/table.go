@@ -61,6 +61,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		Class: operators.Convergent, Key: [][]string{known},
 		Positions: true, RisingTimes: true,
 		StateVersion: tableStateVersion,
+		KeepsTraces:  true,
 	}
 	layout := fmt.Sprintf("table by {%s} of %s", strings.Join(known, ", "), schema)
 	var programs []*expr.Program

@@ -7,13 +7,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// tableChanges batches a table's retractions and inserts. To add a row, append to retract
-// and to each of cols.
+// tableChanges batches a table's retractions and inserts. To add a row, call begin
+// and append to each of cols.
 type tableChanges struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer
 	arrs    []arrow.Array
 	retract []bool
+	traces  columnar.Traces
+	trace   []byte // the trace context of the rows that are added next
 }
 
 func newTableChanges(schema *columnar.Schema) tableChanges {
@@ -32,12 +34,18 @@ func (c *tableChanges) reserve(n int, out operators.Output) error {
 	return c.flush(out)
 }
 
+// begin starts a row.
+func (c *tableChanges) begin(retract bool) {
+	c.traces.Add(len(c.retract), c.trace)
+	c.retract = append(c.retract, retract)
+}
+
 // copy adds a row of results; -1 is none.
 func (c *tableChanges) copy(r *results, row int32, retract bool) {
 	if row < 0 {
 		return
 	}
-	c.retract = append(c.retract, retract)
+	c.begin(retract)
 	for i, col := range c.cols {
 		col.AppendFrom(r.batch.Cols[i], int(row))
 	}
@@ -51,9 +59,10 @@ func (c *tableChanges) flush(out operators.Output) error {
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
-	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract}
+	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract, Traces: c.traces.OrNil()}
 	err := out.Emit(b)
 	c.retract = c.retract[:0]
+	c.traces.Reset()
 	for _, col := range c.cols {
 		col.Reset(col.Type)
 	}

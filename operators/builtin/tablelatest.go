@@ -41,6 +41,7 @@ type latest struct {
 	values   encoded // of the columns that are not in the key
 	ranks    encoded // of the order expression, if any
 	out      tableChanges
+	traces   groupTraces
 	changed  []statestore.Changed
 	snapshot snapshot // in progress, for a source that is read in full
 
@@ -96,11 +97,15 @@ func (l *latest) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("table: opened without state")
 	}
-	var err error
-	if l.state, err = ctx.State.Tables(rowSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
+	return errors.Join(l.openRows(ctx.State), l.traces.open(ctx.State))
+}
+
+// openRows opens a table that is only looked up. It emits no changes, so it keeps no traces.
+func (l *latest) openRows(v *statestore.View) (err error) {
+	if l.state, err = v.Tables(rowSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
 		return err
 	}
-	l.deletes, err = ctx.State.Tables(deletesSpace, elementLayout)
+	l.deletes, err = v.Tables(deletesSpace, elementLayout)
 	return err
 }
 
@@ -131,6 +136,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		return err
 	}
 	next := latestRow{words: [latestWords]uint64{latestOrigin: statekey.Origin(b.Pos)}, byArrival: b.EventTime == nil && b.Pos == nil}
+	traced := b.Traces != nil || l.traces.table(thisEpoch) != nil
 	for j, i := range sel {
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.keys.Key(i), nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
@@ -144,6 +150,11 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		}
 		if l.order >= 0 {
 			next.rank = l.ranks.keys.Key(i)
+		}
+		if traced && l.wins(slots[j], &next) {
+			if err := l.traces.replace(b, i); err != nil {
+				return err
+			}
 		}
 		if err := l.offer(slots[j], &next); err != nil {
 			return err
@@ -165,19 +176,25 @@ type latestRow struct {
 	byArrival    bool // it wins a tie
 }
 
+// wins reports whether a row replaces the one in slot s.
+func (l *latest) wins(s statestore.Slot, next *latestRow) bool {
+	have := l.rows.Words()[s:][:latestWords]
+	if have[latestKind] == 0 {
+		return true
+	}
+	order := cmp.Or(bytes.Compare(next.rank, l.rows.Blob(s, latestRank)), slices.Compare(next.words[latestTime:], have[latestTime:]))
+	if order == 0 && !next.byArrival {
+		order = bytes.Compare(next.values, l.rows.Blob(s, latestValues))
+	}
+	return order >= 0
+}
+
 // offer keeps a row unless its key has a later one.
 func (l *latest) offer(s statestore.Slot, next *latestRow) error {
-	have := l.rows.Words()[s:][:latestWords]
-	if have[latestKind] != 0 {
-		order := cmp.Or(bytes.Compare(next.rank, l.rows.Blob(s, latestRank)), slices.Compare(next.words[latestTime:], have[latestTime:]))
-		if order == 0 && !next.byArrival {
-			order = bytes.Compare(next.values, l.rows.Blob(s, latestValues))
-		}
-		if order < 0 {
-			return nil
-		}
+	if !l.wins(s, next) {
+		return nil
 	}
-	copy(have, next.words[:])
+	copy(l.rows.Words()[s:], next.words[:])
 	if err := l.rows.SetBlob(s, latestValues, next.values); err != nil {
 		return err
 	}
@@ -186,6 +203,7 @@ func (l *latest) offer(s statestore.Slot, next *latestRow) error {
 
 // FlushEpoch retracts the old row and emits the new row of each key that changed in the epoch.
 func (l *latest) FlushEpoch(out operators.Output) error {
+	defer l.traces.drop(thisEpoch)
 	l.rows = l.state.At(0)
 	was, changed := l.rows.Changed(l.changed[:0])
 	l.changed = changed
@@ -199,6 +217,7 @@ func (l *latest) FlushEpoch(out operators.Output) error {
 			return err
 		}
 		l.key = l.rows.Key(l.key[:0], c.Is)
+		l.out.trace = l.traces.of(thisEpoch, l.rows, c.Is)
 		if had {
 			if err := l.emit(was, c.Was, true); err != nil {
 				return err
@@ -215,7 +234,7 @@ func (l *latest) FlushEpoch(out operators.Output) error {
 
 // emit appends the row in slot s of t to the output; l.key is its key.
 func (l *latest) emit(t *statestore.Table, s statestore.Slot, retract bool) error {
-	l.out.retract = append(l.out.retract, retract)
+	l.out.begin(retract)
 	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
 		return err
 	}

@@ -102,11 +102,12 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 			w[heldRows]++
 		}
 	}
-	return nil
+	return r.traces.add(thisEpoch, b, b.Keys, sel)
 }
 
 // FlushEpoch picks the winning row of each changed key and emits the difference.
 func (r *rekeyed) FlushEpoch(out operators.Output) error {
+	defer r.traces.drop(thisEpoch)
 	elements := r.elements.At(0)
 	_, r.moved = elements.Changed(r.moved[:0])
 	if len(r.moved) == 0 {

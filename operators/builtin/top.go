@@ -101,6 +101,7 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsEventTime: true,
 		Warnings:       windowWarnings(window),
 		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
+		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			return &top{input: schema, output: output, reads: reads, key: columns, limit: limit, windows: w, eval: newEvaluator(order.programs), order: order.sorter()}, nil
 		},
@@ -196,8 +197,9 @@ type top struct {
 	pruner        *pruner
 	rows          *held.Ranked
 
-	cols  []*columnar.Buffer // of the rows held, and the rank
-	times []int64
+	cols   []*columnar.Buffer // of the rows held, and the rank
+	times  []int64
+	traces columnar.Traces
 }
 
 func (t *top) Open(ctx *operators.Context) (err error) {
@@ -255,7 +257,7 @@ func (t *top) Watermark(now int64, out operators.Output) error {
 }
 
 func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out operators.Output) error {
-	b := &columnar.Batch{Schema: t.pruner.held, Rows: len(rows)}
+	b := &columnar.Batch{Schema: t.pruner.held, Rows: len(rows), Traces: t.traces.Gather(&w.Traces, rows)}
 	for i, c := range t.cols {
 		if c.Reset(c.Type); i < len(w.Cols) {
 			c.Gather(w.Cols[i].Array(), rows)

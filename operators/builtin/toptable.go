@@ -22,6 +22,7 @@ func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder,
 		Output: output, Table: &operators.Table{Key: append(slices.Clone(key), rankColumn)},
 		Class: operators.Convergent, MayFail: anyMayFail(order.programs), Key: [][]string{key},
 		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, keyText(by), schema, strings.Join(order.texts, ", ")),
+		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			return newTopTable(output, by, limit, in.Tables[0] != nil, order), nil
 		},
@@ -54,7 +55,8 @@ type topTable struct {
 	ranked []byte
 	under  []statestore.Slot
 
-	out tableChanges
+	out    tableChanges
+	traces groupTraces
 }
 
 // topTableLayout describes a group: its row count, its top rows and, for a stream whose
@@ -74,6 +76,9 @@ func (l *topTable) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("top: opened without state")
 	}
+	if err := l.traces.open(ctx.State); err != nil {
+		return err
+	}
 	return l.state.open(ctx.State, rowSpace, &computation{layout: topTableLayout, elements: 1, multisets: true})
 }
 
@@ -89,7 +94,7 @@ func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error
 			return err
 		}
 	}
-	return nil
+	return l.traces.add(thisEpoch, b, b.Keys, sel)
 }
 
 // apply applies either the retractions or the inserts among sel.
@@ -122,6 +127,7 @@ func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, r
 
 // FlushEpoch ranks the rows of groups that have changed, and emits what is different.
 func (l *topTable) FlushEpoch(out operators.Output) error {
+	defer l.traces.drop(thisEpoch)
 	g := &l.part.Groups
 	l.state.at(0, g)
 	if err := l.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
@@ -139,6 +145,7 @@ func (l *topTable) FlushEpoch(out operators.Output) error {
 		if c.WasLive {
 			before = was.Blob(c.Was, 0)
 		}
+		l.out.trace = l.traces.of(thisEpoch, g.Table, c.Is)
 		if err := l.emit(before, g.Table.Blob(c.Is, 0), out); err != nil {
 			return err
 		}
@@ -206,7 +213,7 @@ func (l *topTable) emit(before, now []byte, out operators.Output) error {
 			if values == nil {
 				continue
 			}
-			l.out.retract = append(l.out.retract, i == 0)
+			l.out.begin(i == 0)
 			if err := columnar.DecodeKey(values, l.out.cols[:len(l.columns)]); err != nil {
 				return fmt.Errorf("top: a row in state: %w", err)
 			}

@@ -76,7 +76,8 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 		Columns: [][]string{columnsOf(schema, compute.programs, key...)},
 		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
 		StateVersion: totalsVersion, StateLayout: layout,
-		New: func() (operators.Operator, error) { return newTotals(output, len(by), compute), nil },
+		KeepsTraces: true,
+		New:         func() (operators.Operator, error) { return newTotals(output, len(by), compute), nil },
 	}
 	for _, p := range compute.programs {
 		plan.Notes = append(plan.Notes, note("argument", p))
@@ -97,10 +98,12 @@ type totals struct {
 	finalizers []aggfunc.Finalizer // of accs
 	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
-	changed []statestore.Changed
-	old     results // results at the start of the epoch
-	now     results
-	out     tableChanges
+	changed  []statestore.Changed
+	old      results // results at the start of the epoch
+	now      results
+	out      tableChanges
+	traces   groupTraces
+	contexts columnar.Traces // of the failed results in now
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
@@ -120,6 +123,9 @@ func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 func (t *totals) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("aggregate: opened without state")
+	}
+	if err := t.traces.openBeside(ctx.State, t.compute); err != nil {
+		return err
 	}
 	return t.state.open(ctx.State, rowSpace, t.compute)
 }
@@ -174,11 +180,15 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retrac
 		return err
 	}
 	p.CountRows()
+	if err := t.traces.add(thisEpoch, b, b.Keys, rows); err != nil {
+		return err
+	}
 	return t.compute.addTo(t.accs, p, args)
 }
 
 // FlushEpoch emits the results that have changed and removes keys without rows.
 func (t *totals) FlushEpoch(out operators.Output) error {
+	defer t.traces.drop(thisEpoch)
 	t.state.at(0, &t.part.Groups)
 	table := t.part.Table
 	for _, k := range t.finalizers {
@@ -219,8 +229,11 @@ func (t *totals) emit(was, table *statestore.Table, changed []statestore.Changed
 	if err := errors.Join(t.old.compute(was, table, t.accs), t.now.compute(table, table, t.accs)); err != nil {
 		return err
 	}
+	t.contexts.Reset()
 	for i, cause := range t.now.causes {
 		if cause != nil {
+			t.contexts.Add(i, t.traces.of(thisEpoch, table, t.now.of[i]))
+			t.now.batch.Traces = t.contexts.OrNil()
 			out.RowError(&t.now.batch, int32(i), cause)
 		}
 	}
@@ -230,6 +243,7 @@ func (t *totals) emit(was, table *statestore.Table, changed []statestore.Changed
 		if had >= 0 && has >= 0 && string(t.old.text.keys.Key(had)) == string(t.now.text.keys.Key(has)) {
 			continue
 		}
+		t.out.trace = t.traces.of(thisEpoch, table, c.Is)
 		t.out.copy(&t.old, had, true)
 		t.out.copy(&t.now, has, false)
 	}

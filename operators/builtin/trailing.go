@@ -113,6 +113,7 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", pastText(w.lateness), w),
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
+		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			return newTrailing(waiting, output, columns, args, newEvaluator(computed), w, compute), nil
 		},

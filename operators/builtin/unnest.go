@@ -80,6 +80,7 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 		Through:        []map[string]string{through},
 		Class:          operators.Exact,
 		KeepsEventTime: true,
+		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			with := slices.Repeat([]bool{true}, len(schema.Columns))
 			with[at] = false

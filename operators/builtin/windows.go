@@ -181,6 +181,14 @@ func (w *windows) at(t int64) calendar.Interval {
 	return s
 }
 
+// next returns the label of the window after the one with a label.
+func (w windows) next(label int64) int64 {
+	if w.steps != nil {
+		return w.at(label).Label
+	}
+	return w.grid.Next(label, 1)
+}
+
 // end returns when the window with a label ends.
 func (w windows) end(label int64) int64 {
 	if w.steps != nil {

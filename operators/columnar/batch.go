@@ -44,6 +44,10 @@ type Batch struct {
 
 	// Pos records where each row came from. Nil in chains that can neither fail nor break ties.
 	Pos *Positions
+
+	// Traces holds the trace contexts of the rows; nil if none has one. See
+	// operators.Plan.KeepsTraces.
+	Traces *Traces
 }
 
 // Keys holds each row's grouping key, as encoded by KeyEncoder, with its hash and state

@@ -12,6 +12,7 @@ type Repeater struct {
 	before    []int64
 	back      []bool
 	pos       Positions
+	traces    Traces
 	batch     Batch
 }
 
@@ -35,6 +36,7 @@ func (r *Repeater) Repeat(b *Batch, rows []int32, with []bool) *Batch {
 	r.batch.EventTime = repeat(&r.eventTime, b.EventTime, rows)
 	r.batch.Before = repeat(&r.before, b.Before, rows)
 	r.batch.Back = repeat(&r.back, b.Back, rows)
+	r.batch.Traces = r.traces.Gather(b.Traces, rows)
 	if b.Pos != nil {
 		offsets := repeat(&r.pos.Offset, b.Pos.Offset, rows)
 		r.pos = *b.Pos

@@ -15,9 +15,10 @@ import (
 
 // Block stores copies of rows by column, in insertion order.
 type Block struct {
-	Cols  []*columnar.Buffer
-	Times []int64 // event time
-	Keys  columnar.Keys
+	Cols   []*columnar.Buffer
+	Times  []int64 // event time
+	Keys   columnar.Keys
+	Traces columnar.Traces
 
 	// Where each row came from; from is an index into origins.list, 0 if that is not known.
 	from   []int32
@@ -66,13 +67,14 @@ func (b *Block) reset() {
 	for _, c := range b.Cols {
 		c.Reset(c.Type)
 	}
+	b.Traces.Reset()
 	b.Times, b.from, b.offset = b.Times[:0], b.from[:0], b.offset[:0]
 	b.Keys.Off, b.Keys.Data, b.Keys.Hash, b.Keys.Partition = b.Keys.Off[:1], b.Keys.Data[:0], b.Keys.Hash[:0], b.Keys.Partition[:0]
 }
 
 // bytes returns the size of the rows.
 func (b *Block) bytes() int {
-	n := 44*len(b.Times) + len(b.Keys.Data)
+	n := 44*len(b.Times) + len(b.Keys.Data) + b.Traces.Bytes()
 	for _, c := range b.Cols {
 		n += c.Bytes()
 	}
@@ -85,7 +87,7 @@ func (b *Block) memory() int {
 	for _, c := range b.Cols {
 		n += c.Memory()
 	}
-	return n
+	return n + b.Traces.Memory()
 }
 
 // maxText limits the bytes in one column of a block, whose offsets have 31 bits.
@@ -100,6 +102,7 @@ func (b *Block) add(src *columnar.Batch, rows []int32, o *origins) error {
 	if src.Pos != nil {
 		from = o.number(origin{src.Pos.Source, src.Pos.Partition})
 	}
+	b.addTraces(src.Traces, rows)
 	b.Times = gather(b.Times, src.EventTime, rows)
 	b.addKeys(src.Keys, rows)
 	if from > 0 {
@@ -113,6 +116,16 @@ func (b *Block) add(src *columnar.Batch, rows []int32, o *origins) error {
 		b.offset = append(b.offset, 0)
 	}
 	return b.check()
+}
+
+// addTraces copies the trace contexts of rows that are about to be added.
+func (b *Block) addTraces(src *columnar.Traces, rows []int32) {
+	if src == nil {
+		return
+	}
+	for i, row := range rows {
+		b.Traces.Add(b.Len()+i, src.At(row))
+	}
 }
 
 // addKeys copies the keys of rows.
@@ -150,8 +163,8 @@ func (b *Block) check() error {
 }
 
 // compare orders two rows with the same event time by source, partition and offset, then by
-// value (rows downstream of a keyed operator have no position). Rows that compare equal are
-// interchangeable.
+// value and trace context (rows downstream of a keyed operator have no position). Rows that
+// compare equal are interchangeable.
 func (b *Block) compare(o *origins, i, j int32) int {
 	if b.from[i] != b.from[j] {
 		x, y := o.list[b.from[i]], o.list[b.from[j]]
@@ -165,7 +178,7 @@ func (b *Block) compare(o *origins, i, j int32) int {
 			return c
 		}
 	}
-	return 0
+	return bytes.Compare(b.Traces.At(i), b.Traces.At(j))
 }
 
 func compareValues(b *columnar.Buffer, i, j int32) int {
@@ -219,6 +232,7 @@ func (b *Block) take(src *Block, rows []int32) {
 	for i, c := range b.Cols {
 		c.Gather(src.Cols[i].Array(), rows)
 	}
+	b.addTraces(src.Traces.OrNil(), rows)
 	b.Times, b.from, b.offset = gather(b.Times, src.Times, rows), gather(b.from, src.from, rows), gather(b.offset, src.offset, rows)
 	b.addKeys(&src.Keys, rows)
 }

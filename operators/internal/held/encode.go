@@ -13,23 +13,31 @@ import (
 
 // Rows of one state partition and one pane are kept in state as batches:
 //
-//	version (1 byte, 1)
+//	version (1 byte)                   2 if any row has a trace context, else 1
 //	rows, columns                      uvarint each
 //	of each column:                    name and type (length as uvarint, bytes), columnar.Buffer.Encode
 //	of each row: event time            varint, from the pane's name
+//	of each row, in version 2:         trace context (length as uvarint, bytes)
 //	splits                             uvarint: how many follow
 //	of each split:                     source (length as uvarint, bytes), partition (varint)
 //	of each row, if there are splits:  number of its split from 1 on, 0 if unknown; offset (varint)
 //
 // Columns have names, so that rows can be read after the schema gains or loses some.
-const batchVersion = 1
+const (
+	batchVersion  = 1
+	tracedVersion = 2
+)
 
 // errBatch is wrapped when bytes from state are not a batch of rows.
 var errBatch = errors.New("invalid batch of buffered rows")
 
 // appendBatch encodes rows of a block.
 func appendBatch(dst []byte, schema *columnar.Schema, b *Block, rows []int32, start int64, o *origins) []byte {
-	dst = append(dst, batchVersion)
+	version := byte(batchVersion)
+	if b.Traces.OrNil() != nil && slices.ContainsFunc(rows, func(i int32) bool { return b.Traces.At(i) != nil }) {
+		version = tracedVersion
+	}
+	dst = append(dst, version)
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	dst = binary.AppendUvarint(dst, uint64(len(b.Cols)))
 	for i, c := range b.Cols {
@@ -39,6 +47,11 @@ func appendBatch(dst []byte, schema *columnar.Schema, b *Block, rows []int32, st
 	}
 	for _, i := range rows {
 		dst = binary.AppendVarint(dst, b.Times[i]-start)
+	}
+	if version == tracedVersion {
+		for _, i := range rows {
+			dst = appendText(dst, b.Traces.At(i))
+		}
 	}
 	var known []int32
 	for _, i := range rows {
@@ -61,7 +74,7 @@ func appendBatch(dst []byte, schema *columnar.Schema, b *Block, rows []int32, st
 	return dst
 }
 
-func appendText(dst []byte, s string) []byte {
+func appendText[T string | []byte](dst []byte, s T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
@@ -69,7 +82,8 @@ func appendText(dst []byte, s string) []byte {
 // changed type are skipped; new columns are null.
 func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *origins) error {
 	d := &unpack.Reader{Src: src}
-	if d.Byte() != batchVersion {
+	version := d.Byte()
+	if version != batchVersion && version != tracedVersion {
 		return fmt.Errorf("%w: it begins with %x", errBatch, src[:min(len(src), 4)])
 	}
 	rows, columns := d.Count(), d.Count()
@@ -92,6 +106,11 @@ func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *
 	}
 	for range rows {
 		b.Times = append(b.Times, start+d.Varint())
+	}
+	if version == tracedVersion {
+		for i := range rows {
+			b.Traces.Add(had+i, d.Bytes(d.Uvarint()))
+		}
 	}
 	readOrigins(d, b, rows, o)
 	if len(d.Src) > 0 {

@@ -314,10 +314,11 @@ const batchRows = 4096
 
 // sorted owns the memory of released batches.
 type sorted struct {
-	batch columnar.Batch
-	cols  []*columnar.Buffer
-	keys  columnar.Keys
-	times []int64
+	batch  columnar.Batch
+	cols   []*columnar.Buffer
+	keys   columnar.Keys
+	times  []int64
+	traces columnar.Traces
 }
 
 func newSorted(schema *columnar.Schema) sorted {
@@ -342,5 +343,6 @@ func (s *sorted) take(b *Block, rows []int32) *columnar.Batch {
 	}
 	d := s.describe(b, rows)
 	s.batch.Rows, s.batch.EventTime, s.batch.Keys = d.Rows, d.EventTime, d.Keys
+	s.batch.Traces = s.traces.Gather(&b.Traces, rows)
 	return &s.batch
 }

@@ -1,0 +1,187 @@
+package builtin
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// traceSpace is the state space of groupTraces.
+const traceSpace = statestore.OperatorSpaces - 1
+
+// thisEpoch is the label under which an operator that emits a table keeps the contexts of the
+// epoch's changes. It drops them in FlushEpoch, so they never reach the changelog.
+const thisEpoch = 0
+
+// traceLayout is an event time, encoded by columnar.OrderedInt64, and a trace context.
+var traceLayout = statestore.Layout{Words: 2, Blobs: 1}
+
+// groupTraces picks the trace context of a result that is made from many rows: that of the traced
+// row with the latest event time. The greater context breaks a tie, so arrival order is irrelevant.
+//
+// A hidden aggregate function would do the same, but change the layout of all existing state and
+// widen every group. Instead the contexts have tables of their own, by window label and key, which
+// exist only where rows are traced. The zero value keeps nothing.
+type groupTraces struct {
+	tables *statestore.Tables
+	rows   []int32
+	slots  []statestore.Slot
+	moved  []statestore.Slot
+	key    []byte
+}
+
+func (g *groupTraces) open(v *statestore.View) (err error) {
+	g.tables, err = v.Tables(traceSpace, traceLayout)
+	return err
+}
+
+// openBeside is like open, unless the elements of c occupy every state space.
+func (g *groupTraces) openBeside(v *statestore.View, c *computation) error {
+	if c.elements >= c.maxElements {
+		return nil
+	}
+	return g.open(v)
+}
+
+// add offers the contexts of rows of b, or of all its rows if rows is nil, under the given keys.
+// In a table, whose rows have no time, an insert outranks a retraction.
+func (g *groupTraces) add(label int64, b *columnar.Batch, keys *columnar.Keys, rows []int32) error {
+	if b.Traces == nil || g.tables == nil {
+		return nil
+	}
+	if g.rows = append(g.rows[:0], rows...); rows == nil {
+		g.rows = slices.AppendSeq(g.rows, b.Selected())
+	}
+	g.rows = slices.DeleteFunc(g.rows, func(row int32) bool { return b.Traces.At(row) == nil })
+	t, err := g.upsert(label, keys)
+	if err != nil {
+		return err
+	}
+	for i, row := range slices.Backward(g.rows) { // later rows tend to win, which spares copies
+		var at int64
+		if b.EventTime != nil {
+			at = b.EventTime[row]
+		} else if b.Back != nil && b.Back[row] {
+			at = columnar.MinTime
+		}
+		if err := offerTrace(t, g.slots[i], columnar.OrderedInt64(at), b.Traces.At(row)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replace makes a row's context, or its lack of one, that of its key in this epoch.
+func (g *groupTraces) replace(b *columnar.Batch, row int32) error {
+	context := b.Traces.At(row)
+	if g.tables == nil || context == nil && g.get(thisEpoch, b.Keys.Partition[row], b.Keys.Key(row)) == nil {
+		return nil
+	}
+	g.rows = append(g.rows[:0], row)
+	t, err := g.upsert(thisEpoch, b.Keys)
+	if err != nil {
+		return err
+	}
+	return t.SetBlob(g.slots[0], 0, context)
+}
+
+// get returns the context of a key, or nil. It is valid until the next write.
+func (g *groupTraces) get(label int64, partition int32, key []byte) []byte {
+	if t := g.table(label); t != nil {
+		if s, ok := t.Find(partition, key); ok {
+			return t.Blob(s, 0)
+		}
+	}
+	return nil
+}
+
+// of is like get for the key in a slot of groups.
+func (g *groupTraces) of(label int64, groups *statestore.Table, s statestore.Slot) []byte {
+	if g.table(label) == nil {
+		return nil
+	}
+	g.key = groups.Key(g.key[:0], s)
+	return g.get(label, groups.Partition(s), g.key)
+}
+
+// closeWindow drops the contexts of a window, passing on those whose rows are in the next one too.
+func (g *groupTraces) closeWindow(w windows, label int64) error {
+	defer g.drop(label)
+	t := g.table(label)
+	if t == nil {
+		return nil
+	}
+	next := w.next(label)
+	start, _ := w.bounds(next)
+	g.moved = slices.DeleteFunc(t.Slots(g.moved[:0]), func(s statestore.Slot) bool { return columnar.FromOrderedInt64(t.Words()[s]) < start })
+	return g.offerMoved(t, next)
+}
+
+// merge passes the contexts of the keys in some slots of groups on to another label.
+func (g *groupTraces) merge(label, into int64, groups *statestore.Table, slots []statestore.Slot) error {
+	t := g.table(label)
+	if t == nil {
+		return nil
+	}
+	g.moved = g.moved[:0]
+	for _, s := range slots {
+		g.key = groups.Key(g.key[:0], s)
+		if own, ok := t.Find(groups.Partition(s), g.key); ok {
+			g.moved = append(g.moved, own)
+		}
+	}
+	return g.offerMoved(t, into)
+}
+
+func (g *groupTraces) drop(label int64) {
+	if g.tables != nil {
+		g.tables.Drop(label)
+	}
+}
+
+// table returns the contexts under a label, or nil if there are none.
+func (g *groupTraces) table(label int64) *statestore.Table {
+	if g.tables == nil {
+		return nil
+	}
+	return g.tables.Lookup(label)
+}
+
+// upsert sets g.slots to the slots of the keys of g.rows.
+func (g *groupTraces) upsert(label int64, keys *columnar.Keys) (*statestore.Table, error) {
+	if len(g.rows) == 0 {
+		return nil, nil
+	}
+	t := g.tables.At(label)
+	g.slots = slices.Grow(g.slots[:0], len(g.rows))[:len(g.rows)]
+	return t, t.Upsert((*statestore.Keys)(keys), g.rows, g.slots)
+}
+
+// offerMoved offers the slots g.moved of a table under another label.
+func (g *groupTraces) offerMoved(from *statestore.Table, label int64) error {
+	if len(g.moved) == 0 {
+		return nil
+	}
+	t := g.tables.At(label)
+	g.slots = slices.Grow(g.slots[:0], len(g.moved))[:len(g.moved)]
+	if err := t.UpsertFrom(from, g.moved, g.slots); err != nil {
+		return err
+	}
+	for i, s := range g.moved {
+		if err := offerTrace(t, g.slots[i], from.Words()[s], from.Blob(s, 0)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// offerTrace stores a context in a slot, unless the slot has a later one.
+func offerTrace(t *statestore.Table, s statestore.Slot, at uint64, context []byte) error {
+	if have := t.Words()[s]; at < have || at == have && bytes.Compare(context, t.Blob(s, 0)) <= 0 {
+		return nil
+	}
+	t.Words()[s] = at
+	return t.SetBlob(s, 0, context)
+}
