@@ -18,13 +18,14 @@ const (
 
 // file holds a pipeline's text and the errors found in it.
 type file struct {
-	name   string
-	lines  [][]rune // without line breaks
-	getenv func(string) (string, bool)
-	zone   *time.Location // the pipeline's
-	hidden redactor
-	errs   spec.Errors
-	count  int // errors found, including those beyond maxErrors
+	name    string
+	lines   [][]rune // without line breaks
+	getenv  func(string) (string, bool)
+	zone    *time.Location // the pipeline's
+	hidden  redactor
+	secrets []*tree // the values of secret fields
+	errs    spec.Errors
+	count   int // errors found, including those beyond maxErrors
 }
 
 func newFile(name string, text []byte, getenv func(string) (string, bool)) *file {

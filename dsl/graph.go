@@ -31,7 +31,8 @@ type Graph struct {
 	OnError     Policy // the pipeline's default; each node has its effective policy
 	Tests       []Test // checked for names, not run
 
-	hidden redactor // see Hide
+	hidden   redactor            // see Hide
+	excerpts map[spec.Pos]string // see YAML
 }
 
 // Kind is a node's role in the graph.

@@ -65,13 +65,14 @@ func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
 	}
-	if t := parseTree(r.file, text); t != nil {
+	t := parseTree(r.file, text)
+	if t != nil {
 		r.document(t)
 	}
 	if r.count > 0 {
 		return nil, r.sorted()
 	}
-	r.graph.hidden = r.hidden
+	r.graph.hidden, r.graph.excerpts = r.hidden, excerpts(text, t, r.secrets)
 	return r.graph, nil
 }
 

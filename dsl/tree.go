@@ -31,12 +31,13 @@ func (s shape) String() string {
 type tree struct {
 	shape   shape
 	pos     spec.Pos
-	text    string // of a scalar
-	plain   bool   // a scalar without quotes or block
-	flow    bool   // a mapping or list in braces
-	cut     bool   // a plain scalar directly followed by a comment
-	tag     string // an explicit tag, as written
-	bad     bool   // contains a reported error, so further checks skip it
+	written spec.Pos // differs from pos for an alias: where its anchor is
+	text    string   // of a scalar
+	plain   bool     // a scalar without quotes or block
+	flow    bool     // a mapping or list in braces
+	cut     bool     // a plain scalar directly followed by a comment
+	tag     string   // an explicit tag, as written
+	bad     bool     // contains a reported error, so further checks skip it
 	entries []member
 	items   []*tree
 	locate  func(int) spec.Pos // of a scalar
@@ -140,6 +141,7 @@ type builder struct {
 
 func (b *builder) build(n *yaml.Node, depth int) *tree {
 	t := &tree{pos: b.f.pos(n.Line, n.Column)}
+	t.written = t.pos
 	b.left--
 	if b.left < 0 || depth > maxDepth {
 		b.reject(t.pos, depth)

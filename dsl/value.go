@@ -19,6 +19,9 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 	if t.bad && t.shape == isScalar {
 		return f.defaultValue(field, t.pos)
 	}
+	if field.Secret {
+		f.secrets = append(f.secrets, t)
+	}
 	v := t.value(field.Type)
 	v.Secret = field.Secret
 	switch field.Type {
