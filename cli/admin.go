@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
 )
 
 // The default addresses of the admin server. They differ so that a run never takes a server's port.
@@ -60,8 +61,8 @@ type admin struct {
 	server       *http.Server
 	certificates *tlsfiles.Certificates // nil without TLS
 	node         atomic.Pointer[log.Node]
-	waiting      atomic.Pointer[string] // what the node waits for while it starts
-	remote       atomic.Bool            // the process is connected to --brokers, and has no node
+	waiting      atomic.Pointer[string]            // what the node waits for while it starts
+	brokers      atomic.Pointer[client.Connection] // in place of node, with --brokers
 	pipeline     atomic.Pointer[prometheus.Collector]
 	done         chan struct{}
 
@@ -96,7 +97,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*admin, error) {
 	a.server = &http.Server{
 		Handler: a.handler(), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
-		MaxHeaderBytes: 16 << 10,
+		MaxHeaderBytes: 64 << 10, // the record viewer's cursor has an offset per partition
 	}
 	go func() {
 		defer close(a.done)
@@ -192,13 +193,6 @@ func (a *admin) setPipelineMetrics(c prometheus.Collector) {
 	}
 }
 
-// setRemote makes a process without a node ready.
-func (a *admin) setRemote() {
-	if a != nil {
-		a.remote.Store(true)
-	}
-}
-
 // setNode sets the node to report on.
 func (a *admin) setNode(n *log.Node) {
 	if a != nil {
@@ -228,6 +222,9 @@ func (a *admin) close() {
 		_ = a.server.Close()
 	}
 	<-a.done
+	if conn := a.brokers.Load(); conn != nil {
+		conn.Close()
+	}
 }
 
 func (a *admin) handler() http.Handler {
@@ -262,7 +259,7 @@ func (a *admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	err := errors.New("the node is starting")
 	if n := a.node.Load(); n != nil {
 		err = n.Ready()
-	} else if a.remote.Load() {
+	} else if a.brokers.Load() != nil {
 		err = nil
 	} else if reason := a.waiting.Load(); reason != nil {
 		err = fmt.Errorf("%w\n%s", err, *reason)

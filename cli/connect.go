@@ -29,6 +29,8 @@ type remote struct {
 	silent         bool      // print no notices or warnings
 	hasTimeoutFlag bool      // the command has a --timeout flag
 	stdin          io.Reader // nil is os.Stdin
+
+	credentials *client.Security // kept for further connections: a pipe can be read only once
 }
 
 func (r *remote) flags(c *cobra.Command) {
@@ -73,13 +75,16 @@ func (r *remote) connection(ctx context.Context) (_ *client.Connection, err erro
 	if stdin == nil {
 		stdin = os.Stdin
 	}
-	sec, err := r.security.security(stdin)
-	if err != nil {
-		return nil, err
+	if r.credentials == nil {
+		sec, err := r.security.security(stdin)
+		if err != nil {
+			return nil, err
+		}
+		r.credentials = &sec
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: addrs, Security: sec})
+	conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: addrs, Security: *r.credentials})
 	if err != nil {
 		return nil, explainConnectError(r.brokers, err)
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
@@ -22,11 +24,11 @@ const consoleClient = "millrace-console"
 
 // consoleLog lets into the console whom the node's listeners let in. A listener that requires a
 // client certificate contributes nothing, because the console asks for none.
-func consoleLog(n *log.Node, listeners []log.ListenerOptions) console.Log {
+func consoleLog(n *log.Node, listeners []log.ListenerOptions, authorize bool) console.Log {
 	as := func(principal, host string) client.Cluster {
 		return n.Session(log.SessionOptions{ClientID: consoleClient, Principal: principal, Host: host})
 	}
-	l := console.Log{Cluster: as(log.EnginePrincipal, ""), As: as}
+	l := console.Log{Cluster: as(log.EnginePrincipal, ""), As: as, NoACLs: !authorize}
 	for _, o := range listeners {
 		switch {
 		case o.TLS != nil && o.TLS.ClientCertificates == log.CertificatesRequire:
@@ -53,6 +55,21 @@ func passwordCheck(n *log.Node, lifetime time.Duration) func(context.Context, st
 	}
 }
 
+// connect opens the console over --brokers. It gets its own connection, because canceling a slow
+// request closes the socket, which would fail the pipeline's requests too.
+func (a *admin) connect(ctx context.Context, r *remote) error {
+	if a == nil {
+		return nil
+	}
+	conn, err := r.connection(ctx)
+	if err != nil {
+		return err
+	}
+	a.brokers.Store(conn)
+	a.openConsole(console.Log{Cluster: conn.Cluster(), Anonymous: r.security.user == "" && r.security.pair == keyPair{}})
+	return nil
+}
+
 // openConsole connects the console to its log, with a token if nobody could get in otherwise.
 func (a *admin) openConsole(l console.Log) {
 	if a == nil {
@@ -63,6 +80,14 @@ func (a *admin) openConsole(l console.Log) {
 		l.Token = a.token
 	}
 	a.console.SetLog(l)
+}
+
+// show puts a pipeline in the console; see console.Console.Show.
+func (a *admin) show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
+	if a == nil {
+		return func() {}
+	}
+	return a.console.Show(g, p)
 }
 
 // closeConsole sends open pages their last event, for which the log must still be open.

@@ -111,7 +111,7 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	if err := result.listen(listeners); err != nil {
 		return nil, errors.Join(err, result.close(ctx))
 	}
-	adminServer.openConsole(consoleLog(opened, listeners))
+	adminServer.openConsole(consoleLog(opened, listeners, n.authorize))
 	result.serving.Go(func() {
 		select {
 		case <-opened.Retired():

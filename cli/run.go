@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log"
@@ -143,10 +142,12 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 		return err
 	}
 	began := time.Now()
+	ended := r.admin.show(g, p)
 	r.announce(g)
 	stopProgress := r.showProgress(p, began, r.flags.quiet)
 	err = p.Run(ctx)
 	stopProgress()
+	ended()
 	err = errors.Join(err, p.Close())
 	stats := p.Stats()
 	r.last, r.failed, r.started = g, err != nil, stats.Commits > 0 || rowsRead(stats) > 0
@@ -264,17 +265,17 @@ func (r *runner) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.admin, err = r.flags.node.admin.open(r.logger()); err != nil {
-		conn.Close()
-		return err
-	}
 	r.cluster, r.where = conn.Cluster(), "log at "+remote.brokers
-	r.admin.setRemote()
-	r.admin.openConsole(console.Log{Cluster: r.cluster, Anonymous: remote.security.user == "" && remote.security.pair == keyPair{}})
 	r.closeLog = func() error {
 		r.admin.close()
 		conn.Close()
 		return nil
+	}
+	if r.admin, err = r.flags.node.admin.open(r.logger()); err == nil {
+		err = r.admin.connect(ctx, remote)
+	}
+	if err != nil {
+		return errors.Join(err, r.closeLog())
 	}
 	return nil
 }

@@ -6,7 +6,8 @@
 //	go http.Serve(listener, c)
 //	c.SetLog(console.Log{Cluster: cluster, Token: token})
 //	ended := c.Show(graph, pipeline)
-//	ended(pipeline.Run(ctx))
+//	err := pipeline.Run(ctx)
+//	ended()
 package console
 
 import (
@@ -18,12 +19,16 @@ import (
 
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/pipelines"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log/client"
 )
 
 // Options configures a Console. The zero value suits a plaintext listener on loopback.
 type Options struct {
-	// Version is the program's version, and Command is "run" or "server". The pages show both.
+	// Version is the program's version, and Command is "run" or "server". A server's console
+	// also lists the pipelines that use its log from other processes.
 	Version, Command string
 	// Exposed means that other machines can reach the listener. The console then serves only
 	// over TLS, and nobody is anonymous.
@@ -40,6 +45,9 @@ type Log struct {
 	// As returns the log as a principal sees it from an IP address. If As is nil, everyone who
 	// gets in uses Cluster.
 	As func(principal, host string) client.Cluster
+	// NoACLs means that the log authorizes everything. The pipeline then stays visible while the
+	// log is down.
+	NoACLs bool
 
 	// Anonymous admits visitors from this machine as User:ANONYMOUS.
 	Anonymous bool
@@ -60,10 +68,11 @@ type Log struct {
 //  3. Without a login, only the static files, the API's description and /v1/session are served.
 //  4. No page of another origin can call the API, frame the console or run code in it.
 type Console struct {
-	options Options
-	mux     *http.ServeMux
-	streams api.Streams
-	log     atomic.Pointer[gatedLog] // nil while the log starts
+	options   Options
+	mux       *http.ServeMux
+	streams   api.Streams
+	pipelines pipelines.Resource
+	log       atomic.Pointer[gatedLog] // nil while the log starts
 }
 
 type gatedLog struct {
@@ -74,6 +83,7 @@ type gatedLog struct {
 // New returns a console. Its API answers 503 until SetLog is called.
 func New(o Options) *Console {
 	c := &Console{options: o, mux: http.NewServeMux()}
+	c.pipelines.Remote = o.Command == "server"
 	for pattern, handler := range c.operations() {
 		c.mux.HandleFunc(pattern, handler)
 	}
@@ -85,6 +95,12 @@ func New(o Options) *Console {
 // SetLog connects the console to its log. Call it once.
 func (c *Console) SetLog(l Log) {
 	c.log.Store(&gatedLog{l, access.Gate{Anonymous: l.Anonymous && !c.options.Exposed, Token: l.Token, Authenticate: l.Authenticate}})
+}
+
+// Show makes p, opened from g, the console's pipeline. Call ended once p has stopped running; it
+// stays visible until the next Show.
+func (c *Console) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
+	return c.pipelines.Show(g, p)
 }
 
 // ServeHTTP implements http.Handler.

@@ -22,7 +22,7 @@ const (
 // resources returns the routes that need a login.
 func (c *Console) resources() []api.Route {
 	return slices.Concat(
-		[]api.Route{},
+		c.pipelines.Routes(),
 	)
 }
 
@@ -62,8 +62,8 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		l.refuse(w, r, err)
 		return
 	}
-	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: caller.Owner || l.As == nil}
-	if !req.Unrestricted {
+	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: caller.Owner || l.As == nil || l.NoACLs}
+	if !caller.Owner && l.As != nil {
 		req.Cluster = l.As(caller.Principal, access.RemoteHost(r))
 	}
 	result, err := route.Handle(req)

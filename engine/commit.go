@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -89,7 +90,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, acks *barrierAcks) (m
 		}
 	}
 	offsets := map[client.TopicPartition]client.Committed{
-		p.plan.splitsPartition(): {LeaderEpoch: -1, Metadata: offsetMetadata(o.epoch, columnar.MinTime)},
+		p.plan.splitsPartition(): {LeaderEpoch: -1, Metadata: offsetmeta.Format(o.epoch, columnar.MinTime)},
 	}
 	for n, s := range p.sinks {
 		handle, err := s.prepare(ctx, o.epoch)
@@ -133,7 +134,7 @@ func (p *Pipeline) recordSplit(o *outcome, s splitReport, offsets map[client.Top
 		if err != nil {
 			return err
 		}
-		offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetMetadata(o.epoch, s.watermark)}
+		offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.epoch, s.watermark)}
 		return nil
 	}
 	r := splitRecord{Epoch: o.epoch, Position: s.position}
@@ -217,7 +218,7 @@ func (p *Pipeline) wasCommitted(ctx context.Context, epoch uint64) (bool, error)
 	if !ok {
 		return false, nil
 	}
-	last, _, err := parseOffsetMetadata(c.Metadata)
+	last, _, err := offsetmeta.Parse(c.Metadata)
 	return err == nil && last >= epoch, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -88,7 +89,7 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 	got := map[string]int64{}
 	for tp, o := range offsets {
 		got[tp.String()] = o.Offset
-		epoch, w, _ := parseOffsetMetadata(o.Metadata)
+		epoch, w, _ := offsetmeta.Parse(o.Metadata)
 		if err := c.checkSplitsTopic(epoch); err != nil {
 			return nil, err
 		}

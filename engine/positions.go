@@ -88,24 +88,6 @@ func unescape(s string) (string, error) {
 	return string(b), err
 }
 
-// offsetMetadata returns the metadata string of an offset commit.
-func offsetMetadata(epoch uint64, watermark int64) string {
-	if watermark == columnar.MinTime {
-		return fmt.Sprintf("v1 %d", epoch)
-	}
-	return fmt.Sprintf("v1 %d %d", epoch, watermark)
-}
-
-// parseOffsetMetadata reverses offsetMetadata. Foreign metadata yields epoch 0 and MinTime.
-func parseOffsetMetadata(s string) (epoch uint64, watermark int64, err error) {
-	watermark = columnar.MinTime
-	n, err := fmt.Sscanf(s, "v1 %d %d", &epoch, &watermark)
-	if n >= 1 {
-		return epoch, watermark, nil
-	}
-	return 0, columnar.MinTime, fmt.Errorf("offset metadata %q was not written by this engine: %w", s, err)
-}
-
 // topicPosition encodes a log offset as a position.
 func topicPosition(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset)) }
 

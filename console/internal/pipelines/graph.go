@@ -1,0 +1,174 @@
+package pipelines
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// errorsID is the node that stands for the pipeline's error port. No source or operator can have
+// this name.
+const errorsID = "errors"
+
+// Graph is the JSON of what does not change while a pipeline runs.
+type Graph struct {
+	Run   int64  `json:"run"`
+	Path  string `json:"path"`
+	Nodes []node `json:"nodes"`
+	Edges []edge `json:"edges"`
+}
+
+type node struct {
+	ID          string       `json:"id"`
+	Name        string       `json:"name"`
+	Kind        string       `json:"kind"`
+	Verb        string       `json:"verb"`
+	Description string       `json:"description,omitempty"`
+	Line        int          `json:"line"`
+	YAML        string       `json:"yaml"`
+	Schema      []column     `json:"schema"`
+	Key         []string     `json:"key"`
+	Expressions []expression `json:"expressions"`
+	Results     bool         `json:"results"`
+}
+
+type edge struct {
+	ID   string `json:"id"`
+	From string `json:"from"`
+	To   string `json:"to"`
+	Port string `json:"port"`
+
+	port dsl.Edge
+}
+
+func (e edge) fromErrors() bool { return e.port.From == nil }
+
+type column struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+}
+
+type expression struct {
+	Field string `json:"field"`
+	Text  string `json:"text"`
+	Line  int    `json:"line"`
+}
+
+// nodeID is unique within a graph, where a sink can have the name of an operator.
+func nodeID(n *dsl.Node) string {
+	switch {
+	case n == nil:
+		return errorsID
+	case n.Kind == dsl.Sink:
+		return "sink." + n.Name
+	}
+	return n.Name
+}
+
+// edgesOf returns one edge per port and reader, even if a self-join reads the port twice.
+func edgesOf(g *dsl.Graph) []edge {
+	var all []edge
+	for _, n := range g.Nodes {
+		first := len(all)
+		for _, port := range slices.Concat(n.Inputs...) {
+			e := edge{From: nodeID(port.From), To: nodeID(n), Port: port.Port, port: port}
+			e.ID = dotted(e.From, e.Port) + "~" + e.To
+			if !slices.Contains(all[first:], e) {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+func (r *run) describeGraph() Graph {
+	g := Graph{Run: r.id(), Path: r.graph.Path, Edges: r.edges}
+	if slices.ContainsFunc(r.edges, edge.fromErrors) {
+		g.Nodes = append(g.Nodes, node{
+			ID: errorsID, Name: errorsID, Kind: dsl.Source.String(), Verb: "error port", Description: "The rows that fail at any node.",
+			Schema: columnsOf(dsl.ErrorSchema), Key: []string{}, Expressions: []expression{},
+		})
+	}
+	for _, n := range r.graph.Nodes {
+		d := node{
+			ID: nodeID(n), Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Description: r.graph.Hide(n.Description),
+			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: columnsOf(n.Schema), Key: []string{},
+			Expressions: expressionsOf(n), Results: r.hasResults(n),
+		}
+		if n.Table != nil {
+			d.Key = append(d.Key, n.Table.Key...)
+		}
+		g.Nodes = append(g.Nodes, d)
+	}
+	return g
+}
+
+func (r *run) hasResults(n *dsl.Node) bool {
+	_, ok := r.pipeline.Monitor().Results(n, math.MaxUint64)
+	return ok
+}
+
+func (r *run) resultsNode(id string) (*dsl.Node, error) {
+	i := slices.IndexFunc(r.graph.Nodes, func(n *dsl.Node) bool { return nodeID(n) == id && r.hasResults(n) })
+	if i < 0 {
+		return nil, api.Errorf(http.StatusNotFound, "pipeline %s keeps no results for %.100q; choose a sink (sink.NAME) or a keyed operator", r.graph.Name, id)
+	}
+	return r.graph.Nodes[i], nil
+}
+
+func (r *run) port(edgeID string) (dsl.Edge, error) {
+	i := slices.IndexFunc(r.edges, func(e edge) bool { return e.ID == edgeID })
+	if i < 0 {
+		return dsl.Edge{}, api.Errorf(http.StatusNotFound, "pipeline %s has no edge %.200q; choose one from its graph", r.graph.Name, edgeID)
+	}
+	return r.edges[i].port, nil
+}
+
+func columnsOf(s *columnar.Schema) []column {
+	all := make([]column, len(s.Columns))
+	for i, c := range s.Columns {
+		all[i] = column{c.Name, c.Type.String()}
+	}
+	return all
+}
+
+// expressionsOf returns a node's expressions by line.
+func expressionsOf(n *dsl.Node) []expression {
+	all := appendExpressions([]expression{}, "", spec.Value{Sub: &n.Config})
+	if n.EventTime != nil {
+		all = appendExpressions(all, "event_time", n.EventTime.Expr)
+	}
+	slices.SortFunc(all, func(a, b expression) int { return cmp.Or(a.Line-b.Line, cmp.Compare(a.Field, b.Field)) })
+	return all
+}
+
+func appendExpressions(all []expression, field string, v spec.Value) []expression {
+	if v.Secret {
+		return all
+	}
+	if v.Set && v.Type == spec.Expr {
+		return append(all, expression{field, v.Show(), v.Pos.Line})
+	}
+	if v.Sub != nil {
+		for name, sub := range v.Sub.Values {
+			all = appendExpressions(all, dotted(field, name), sub)
+		}
+	}
+	for _, item := range v.List {
+		all = appendExpressions(all, field, spec.Value{Sub: &item})
+	}
+	for _, entry := range v.Map {
+		all = appendExpressions(all, entry.Key, entry.Value)
+	}
+	return all
+}
+
+// dotted joins two names, either of which can be empty.
+func dotted(a, b string) string { return strings.Trim(a+"."+b, ".") }
