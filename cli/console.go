@@ -103,22 +103,22 @@ func (a *admin) printLink(term *terminal, dir string) {
 	if a == nil {
 		return
 	}
-	w, link := term.errors(), a.link()
+	link := a.link()
 	withToken := link + "/#token=" + a.token
 	switch {
 	case a.exposed() && a.certificates == nil:
-		fmt.Fprintln(w, "millrace: the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
+		term.warn("notice", "the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
 	case a.token == "":
-		fmt.Fprintf(w, "millrace: console at %s\n", link)
+		term.notify("console", "console at "+link, "url", link)
 	case term.live:
-		fmt.Fprintf(w, "millrace: console at %s\n", withToken)
+		term.notify("console", "console at "+withToken, "url", link)
 	default:
 		a.linkFile = filepath.Join(dir, fmt.Sprintf("console-%d.link", a.bound().Port))
 		if err := writePrivate(a.linkFile, withToken+"\n"); err != nil {
-			fmt.Fprintf(w, "millrace: nobody can log in to the console, because its token cannot be saved: %v\n", err)
+			term.warn("notice", "nobody can log in to the console, because its token cannot be saved: "+err.Error())
 			return
 		}
-		fmt.Fprintf(w, "millrace: console at %s (the link that logs you in is in %s)\n", link, a.linkFile)
+		term.notify("console", "console at "+link+" (the link that logs you in is in "+a.linkFile+")", "url", link)
 	}
 }
 

@@ -25,7 +25,7 @@ func TestDocs(t *testing.T) {
 		"prints a script that completes commands, flags, topics, groups and settings.\n")
 	root := (&app{}).root()
 	root.SetContext(context.Background())
-	b.WriteString("\n## Connecting\n\nEvery command that connects to brokers takes these flags.\n")
+	b.WriteString("\n## Connecting\n\nEvery command that connects to brokers takes these flags. A [profile](terminal.md#profiles) can keep them.\n")
 	connecting := &cobra.Command{}
 	new(remote).flags(connecting)
 	writeFlags(&b, connecting, nil)

@@ -240,11 +240,11 @@ func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
 		return err
 	}
 	a.grace.Store(int64(nodeGrace))
+	where := "not listening"
 	if n.addr != "" {
-		fmt.Fprintf(a.term.errors(), "millrace: listening on %s for Kafka clients; data in %s\n", n.addr, data)
-	} else {
-		fmt.Fprintf(a.term.errors(), "millrace: not listening; data in %s\n", data)
+		where = "listening on " + n.addr + " for Kafka clients"
 	}
+	a.term.notify("listening", where+"; data in "+data, "brokers", n.addr, "data", data)
 	n.printMembership(a.term.errors())
 	if n.admin != nil {
 		fmt.Fprintf(a.term.errors(), "millrace: metrics and health at %s://%s\n", n.admin.scheme(), n.admin.addr())

@@ -1,10 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,6 +24,7 @@ type runFlags struct {
 	parallelism int
 	epoch       time.Duration
 	quiet       bool
+	watch       bool
 	keepOpen    bool
 	state       stateFlags
 	member      bool // the built-in log turned out to be a node of a cluster
@@ -44,15 +45,20 @@ The console shows the pipeline in a browser, at the link that the run prints. If
 --admin-listen is in use, the run takes a free port.
 
 A run that would lose operator state refuses to start; see millrace plan. With
---rebuild-state it first replays the input for the operators that changed.`,
+--rebuild-state it first replays the input for the operators that changed.
+
+With --watch every valid save of the file starts the pipeline again. With --data or --brokers
+it resumes; otherwise it starts from scratch, and input topics keep their records.`,
 		Args: exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if f.watch {
+				return runWatching(c.Context(), a, args[0], &f)
+			}
 			g, err := a.load(args[0])
 			if err != nil {
 				return err
 			}
-			warnOtherCluster(a.term, &f.remote)
-			return a.run(c.Context(), g, &f)
+			return a.run(c.Context(), g, &f, (*runner).once)
 		},
 	}
 	flags := c.Flags()
@@ -63,6 +69,7 @@ A run that would lose operator state refuses to start; see millrace plan. With
 	durationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
 	flags.BoolVar(&f.keepOpen, "keep-open", false, "keep the log and the console up after the pipeline has ended or failed, until Ctrl-C")
+	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever the file is saved; implies --keep-open")
 	f.state.flags(flags)
 	f.remote.security.flagsWithoutKeyPair(c)
 	f.node.flags(c)
@@ -79,6 +86,7 @@ type runner struct {
 
 	// Set by open.
 	cluster  client.Cluster
+	addr     string // the built-in log's listeners
 	where    string // describes the log
 	admin    *admin // nil if disabled
 	closeLog func() error
@@ -93,9 +101,10 @@ type runner struct {
 // run wires a log to the engine:
 //
 //  1. open the log, in process or over the network, and the admin server;
-//  2. run the pipeline, showing progress, and print its summary;
+//  2. call pipelines, which executes g and any later versions of it;
 //  3. close the log, and remove a temporary directory that holds nothing of value.
-func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
+func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags, pipelines func(*runner, context.Context, *dsl.Graph) error) error {
+	warnOtherCluster(a.term, &f.remote)
 	temporary := f.data == ""
 	if temporary {
 		a.warnRepeated(g)
@@ -110,8 +119,8 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	if err := r.open(ctx, cancel); err != nil {
 		return errors.Join(err, f.discard(temporary))
 	}
-	err := r.pipelines(ctx, g)
-	removed := temporary && !r.dataWanted(ctx)
+	err := pipelines(r, ctx, g)
+	removed := temporary && !r.dataWanted(ctx, g)
 	err = errors.Join(err, r.closeLog())
 	if r.summarized {
 		a.printDataLocation(f, temporary, removed)
@@ -119,8 +128,8 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags) error {
 	return errors.Join(err, f.discard(removed))
 }
 
-// pipelines runs g and, with --keep-open, waits until ctx ends.
-func (r *runner) pipelines(ctx context.Context, g *dsl.Graph) error {
+// once runs g and, with --keep-open, waits until ctx ends.
+func (r *runner) once(ctx context.Context, g *dsl.Graph) error {
 	err := r.execute(ctx, g)
 	if !r.flags.keepOpen || r.last == nil || ctx.Err() != nil {
 		return err
@@ -128,9 +137,9 @@ func (r *runner) pipelines(ctx context.Context, g *dsl.Graph) error {
 	outcome := "ended"
 	if err != nil {
 		outcome = "failed"
-		r.term.printError("failed", err)
+		r.term.printError("failed", err, "pipeline", g.Name)
 	}
-	r.term.notify("staying open", g.Name+" has "+outcome+"; staying open until Ctrl-C", "pipeline", g.Name)
+	r.term.notify("waiting", g.Name+" has "+outcome+"; staying open until Ctrl-C", "pipeline", g.Name)
 	<-ctx.Done()
 	return err
 }
@@ -144,7 +153,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	began := time.Now()
 	ended := r.admin.show(g, p)
 	r.announce(g)
-	stopProgress := r.showProgress(p, began, r.flags.quiet)
+	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
 	err = p.Run(ctx)
 	stopProgress()
 	ended()
@@ -160,7 +169,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 		defer cancel()
 		why = explainNoOutput(ctx, g, stats, r.cluster)
 	}
-	r.summary(g, stats, time.Since(began), why)
+	printSummary(r.term, g, stats, time.Since(began), why)
 	r.summarized = true
 	return err
 }
@@ -168,7 +177,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	f := r.flags
 	return engine.Options{
-		Graph: g, Cluster: r.cluster, StateDir: filepath.Join(f.data, "state", g.Name), Stdout: r.term,
+		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: r.logger(),
 	}
@@ -183,7 +192,8 @@ func (r *runner) announce(g *dsl.Graph) {
 		if f.remote.brokers != "" {
 			kept = "state"
 		}
-		fmt.Fprintf(r.term.errors(), "millrace: running %s; %s; %s in %s\n", g.Name, r.where, kept, f.data)
+		r.term.notify("running", fmt.Sprintf("running %s; %s; %s in %s", g.Name, r.where, kept, f.data),
+			"pipeline", g.Name, "brokers", cmp.Or(f.remote.brokers, r.addr), "data", f.data)
 	}
 	if r.last == nil && (!f.quiet || f.keepOpen) {
 		r.admin.printLink(r.term, f.data)
@@ -194,16 +204,16 @@ func (r *runner) announce(g *dsl.Graph) {
 const lookupTimeout = 3 * time.Second
 
 // dataWanted reports whether the data directory holds a failed run to inspect, or user topics.
-func (r *runner) dataWanted(ctx context.Context) bool {
+func (r *runner) dataWanted(ctx context.Context, first *dsl.Graph) bool {
 	switch {
-	case r.last == nil:
+	case r.last == nil && !r.flags.watch:
 		return false
 	case r.failed && (r.started || !r.flags.keepOpen): // else clients have had time to write
 		return r.started
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
-	return r.flags.remote.brokers == "" && hasTopics(ctx, r.last, r.cluster)
+	return r.flags.remote.brokers == "" && hasTopics(ctx, cmp.Or(r.last, first), r.cluster)
 }
 
 // principal returns the engine's principal, or "" if the brokers derive it from a certificate.
@@ -239,7 +249,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 	if !f.quiet {
 		n.printMembership(r.term.errors())
 	}
-	r.admin, r.where = n.admin, "not listening"
+	r.admin, r.addr, r.where = n.admin, n.addr, "not listening"
 	if n.addr != "" {
 		r.where = "Kafka clients can connect to " + n.addr
 	}
@@ -278,90 +288,4 @@ func (r *runner) connect(ctx context.Context) error {
 		return errors.Join(err, r.closeLog())
 	}
 	return nil
-}
-
-// progressEvery is how often the progress line changes.
-const progressEvery = 200 * time.Millisecond
-
-func (a *app) showProgress(p *engine.Pipeline, began time.Time, quiet bool) (stop func()) {
-	if quiet || !a.term.live {
-		return func() {}
-	}
-	done, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		t := time.NewTicker(progressEvery)
-		defer t.Stop()
-		var last int64
-		at := began
-		for {
-			select {
-			case now := <-t.C:
-				s := p.Stats()
-				in := rowsRead(s)
-				a.term.progress(progressLine(s, in, float64(in-last)/now.Sub(at).Seconds()))
-				last, at = in, now
-			case <-done:
-				return
-			}
-		}
-	}()
-	return func() { close(done); <-ended; a.term.clear() }
-}
-
-func progressLine(s engine.Stats, in int64, rate float64) string {
-	if s.Reread > 0 {
-		return fmt.Sprintf("  rebuilding state: %s read again", quantity(s.Reread, "row"))
-	}
-	line := fmt.Sprintf("  %s in, %s out, %s rows/s, epoch %d", quantity(in, "row"), thousands(s.RowsOut), thousands(int64(rate)), s.Epoch)
-	if s.HasTime {
-		line += ", event time " + s.Watermark.Format(time.RFC3339)
-	}
-	if s.Late > 0 {
-		line += fmt.Sprintf(", %s late", thousands(s.Late))
-	}
-	if s.Errors > 0 {
-		line += ", " + quantity(s.Errors, "error")
-	}
-	return line
-}
-
-// rowsRead counts the rows that sources have read, committed or not.
-func rowsRead(s engine.Stats) int64 {
-	var n int64
-	for _, node := range s.Nodes {
-		if node.Kind == dsl.Source {
-			n += node.In
-		}
-	}
-	return n
-}
-
-func (a *app) summary(g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
-	w := a.term.errors()
-	rows := [][]string{{"", "ROWS IN", "OUT", "LATE", "ERRORS"}}
-	for _, n := range s.Nodes {
-		out := thousands(n.Out)
-		if n.Kind == dsl.Sink {
-			out = "-"
-		}
-		rows = append(rows, []string{n.Kind.String() + " " + n.Name, thousands(n.In), out, thousands(n.Late), thousands(n.Errors)})
-	}
-	fmt.Fprintln(w)
-	_ = printTable(w, rows)
-	in := quantity(s.RowsIn, "row") + " in"
-	if read := rowsRead(s); read > s.RowsIn {
-		in = fmt.Sprintf("%s in (%s committed)", quantity(read, "row"), thousands(s.RowsIn))
-	}
-	fmt.Fprintf(w, "\n%s: %s, %s out, %s late, %s in %s (%s rows/s), %s\n",
-		g.Name, in, thousands(s.RowsOut), thousands(s.Late), quantity(s.Errors, "error"),
-		took.Round(time.Millisecond), thousands(int64(float64(s.RowsIn)/took.Seconds())), plural(int(s.Commits), "epoch", "epochs"))
-	for _, n := range s.Nodes {
-		if n.LastError != "" {
-			fmt.Fprintf(w, "last error at %s, row %s: %s\n", n.Name, n.LastErrorPosition, g.Hide(n.LastError))
-		}
-	}
-	for _, reason := range why {
-		fmt.Fprintln(w, reason)
-	}
 }

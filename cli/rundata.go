@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
@@ -20,6 +21,8 @@ func (f *runFlags) makeData(g *dsl.Graph) (err error) {
 	f.data, err = os.MkdirTemp("", "millrace-"+g.Name+"-")
 	return err
 }
+
+func (f *runFlags) stateDir(g *dsl.Graph) string { return filepath.Join(f.data, "state", g.Name) }
 
 // discard removes the data directory if remove is set.
 func (f *runFlags) discard(remove bool) error {

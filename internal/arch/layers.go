@@ -19,6 +19,7 @@ var Layers = []Placement{
 	{"cli/internal/clusterctl", 85},
 	{"cli/internal/profile", 85},
 	{"cli/internal/recordfmt", 85},
+	{"cli/internal/watch", 85},
 
 	{"console/internal/consoletest", 81},
 	{"console", 80},

@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+)
+
+// progressEvery is how often the progress line changes.
+const progressEvery = 200 * time.Millisecond
+
+func showProgress(t *terminal, p *engine.Pipeline, began time.Time, quiet bool) (stop func()) {
+	if quiet || !t.live {
+		return func() {}
+	}
+	done, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		tick := time.NewTicker(progressEvery)
+		defer tick.Stop()
+		var last int64
+		at := began
+		for {
+			select {
+			case now := <-tick.C:
+				s := p.Stats()
+				in := rowsRead(s)
+				t.progress(progressLine(s, in, float64(in-last)/now.Sub(at).Seconds()))
+				last, at = in, now
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() { close(done); <-ended; t.clear() }
+}
+
+func progressLine(s engine.Stats, in int64, rate float64) string {
+	if s.Reread > 0 {
+		return fmt.Sprintf("  rebuilding state: %s read again", quantity(s.Reread, "row"))
+	}
+	line := fmt.Sprintf("  %s in, %s out, %s rows/s, epoch %d", quantity(in, "row"), thousands(s.RowsOut), thousands(int64(rate)), s.Epoch)
+	if s.HasTime {
+		line += ", event time " + s.Watermark.Format(time.RFC3339)
+	}
+	if s.Late > 0 {
+		line += fmt.Sprintf(", %s late", thousands(s.Late))
+	}
+	if s.Errors > 0 {
+		line += ", " + quantity(s.Errors, "error")
+	}
+	return line
+}
+
+// rowsRead counts the rows that sources have read, committed or not.
+func rowsRead(s engine.Stats) int64 {
+	var n int64
+	for _, node := range s.Nodes {
+		if node.Kind == dsl.Source {
+			n += node.In
+		}
+	}
+	return n
+}
+
+func printSummary(t *terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
+	if t.json {
+		logSummary(t, g, s, took, why)
+		return
+	}
+	w := t.errors()
+	rows := [][]string{{"", "ROWS IN", "OUT", "LATE", "ERRORS"}}
+	for _, n := range s.Nodes {
+		out := thousands(n.Out)
+		if n.Kind == dsl.Sink {
+			out = "-"
+		}
+		rows = append(rows, []string{n.Kind.String() + " " + n.Name, thousands(n.In), out, thousands(n.Late), thousands(n.Errors)})
+	}
+	fmt.Fprintln(w)
+	_ = printTable(w, rows)
+	in := quantity(s.RowsIn, "row") + " in"
+	if read := rowsRead(s); read > s.RowsIn {
+		in = fmt.Sprintf("%s in (%s committed)", quantity(read, "row"), thousands(s.RowsIn))
+	}
+	fmt.Fprintf(w, "\n%s: %s, %s out, %s late, %s in %s (%s rows/s), %s\n",
+		g.Name, in, thousands(s.RowsOut), thousands(s.Late), quantity(s.Errors, "error"),
+		took.Round(time.Millisecond), thousands(int64(float64(s.RowsIn)/took.Seconds())), plural(int(s.Commits), "epoch", "epochs"))
+	for _, n := range s.Nodes {
+		if n.LastError != "" {
+			fmt.Fprintf(w, "last error at %s, row %s: %s\n", n.Name, n.LastErrorPosition, g.Hide(n.LastError))
+		}
+	}
+	for _, reason := range why {
+		fmt.Fprintln(w, reason)
+	}
+}
+
+// nodeSummary is one row of the summary in JSON logs.
+type nodeSummary struct {
+	Name              string `json:"name"`
+	Kind              string `json:"kind"`
+	RowsIn            int64  `json:"rows_in"`
+	RowsOut           int64  `json:"rows_out"`
+	Late              int64  `json:"late"`
+	Errors            int64  `json:"errors"`
+	LastError         string `json:"last_error,omitempty"`
+	LastErrorPosition string `json:"last_error_position,omitempty"`
+}
+
+// logSummary prints the summary as one JSON line.
+func logSummary(t *terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
+	var nodes []nodeSummary
+	for _, n := range s.Nodes {
+		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
+	}
+	notes := []string{}
+	for _, reason := range why {
+		notes = append(notes, g.Hide(reason))
+	}
+	t.notify("summary", "summary of "+g.Name, "pipeline", g.Name, "rows_in", s.RowsIn, "rows_out", s.RowsOut,
+		"late", s.Late, "errors", s.Errors, "epochs", s.Commits, "seconds", took.Seconds(), "nodes", nodes, "notes", notes)
+}
