@@ -166,11 +166,15 @@ func checkSessionsReachAllNodes(t *testing.T, c *testCluster) {
 	for p := range int32(6) {
 		list.Topics[0].Partitions = append(list.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: -2})
 	}
-	for principal, want := range map[string]int16{EnginePrincipal: 0, "User:eve": kerr.TopicAuthorizationFailed.Code} {
-		resp, err := list.RequestWith(within(t), c.node(1).Session(SessionOptions{Principal: principal}))
+	for caller, want := range map[SessionOptions]int16{
+		{Principal: EnginePrincipal}:                    0,
+		{Principal: EnginePrincipal, Host: "127.0.0.1"}: kerr.TopicAuthorizationFailed.Code,
+		{Principal: "User:eve"}:                         kerr.TopicAuthorizationFailed.Code,
+	} {
+		resp, err := list.RequestWith(within(t), c.node(1).Session(caller))
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 6 ||
 			slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.ListOffsetsResponseTopicPartition) bool { return p.ErrorCode != want }) {
-			t.Errorf("ListOffsets of %s: %v, %+v", principal, err, resp)
+			t.Errorf("ListOffsets of %v: %v, %+v", caller, err, resp)
 		}
 	}
 	describe := kmsg.NewPtrDescribeGroupsRequest()

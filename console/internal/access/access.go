@@ -39,7 +39,8 @@ type Gate struct {
 	Token        string
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
 
-	logins logins
+	logins  logins
+	pending pending
 }
 
 // Method returns what a visitor needs to get in: "none", "password" or "token".
@@ -114,7 +115,12 @@ func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
 	case g.Authenticate == nil:
 		return Caller{}, unauthorized("this console takes no passwords; use the link that Millrace gave when it started")
 	}
-	valid, err := g.Authenticate(r.Context(), with.User, with.Password, RemoteHost(r))
+	host := RemoteHost(r)
+	if !g.pending.begin(host) {
+		return Caller{}, api.Errorf(http.StatusTooManyRequests, "too many passwords are being checked at once; try again")
+	}
+	defer g.pending.end(host)
+	valid, err := g.Authenticate(r.Context(), with.User, with.Password, host)
 	if errors.Is(err, client.ErrAuthentication) {
 		return Caller{}, unauthorized("the user or the password is wrong")
 	} else if err != nil {
