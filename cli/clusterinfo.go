@@ -99,7 +99,7 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == versionFeature }) {
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
-			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, clusterctl.Problems(s)
+			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()
 		case !errors.Is(err, clusterctl.ErrNoStatus) && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return info, err
 		}

@@ -48,7 +48,7 @@ with status 1.`,
 						return fmt.Sprintf("%d of %d nodes have joined", len(s.Nodes), nodes), nil
 					}
 					moving, err := w.moving(ctx, s, nil)
-					pending := append([]string{moving}, clusterctl.Problems(s)...)
+					pending := append([]string{moving}, s.Problems()...)
 					for _, n := range s.Nodes {
 						if n.Retiring {
 							pending = append(pending, fmt.Sprintf("node %d is retiring", n.ID))
@@ -146,7 +146,7 @@ func (w *watcher) moving(ctx context.Context, s *clusterapi.Status, chosen func(
 
 // withObstacle adds the cluster's first problem to pending work, which it may be holding up.
 func withObstacle(pending string, s *clusterapi.Status) string {
-	if problems := clusterctl.Problems(s); pending != "" && len(problems) > 0 {
+	if problems := s.Problems(); pending != "" && len(problems) > 0 {
 		return joinClauses(pending, problems[0])
 	}
 	return pending

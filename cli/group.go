@@ -4,25 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/log/client"
 )
 
 func (a *app) groupCommand() *cobra.Command {
 	return parentCommand("group", "List, describe, seek and delete consumer groups",
 		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDelete(), a.groupOffsetDelete())
-}
-
-// groupInfo is a group as list shows it.
-type groupInfo struct {
-	Group        string `json:"group"`
-	Type         string `json:"type"` // classic or consumer (KIP-848)
-	State        string `json:"state"`
-	ProtocolType string `json:"protocol_type"`
-	Coordinator  int32  `json:"coordinator"`
 }
 
 func (a *app) groupList() *cobra.Command {
@@ -34,8 +29,14 @@ func (a *app) groupList() *cobra.Command {
 		Short: "List groups",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
-				infos, err := fromAllBrokers(ctx, adm, func(ctx context.Context) ([]groupInfo, error) { return listGroups(ctx, adm, states) })
+			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+				infos, err := fromAllBrokers(ctx, conn.Admin(), func(ctx context.Context) ([]logview.ListedGroup, error) {
+					v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
+					if err != nil {
+						return nil, err
+					}
+					return v.ListGroups(ctx, states...)
+				})
 				if err != nil {
 					return err
 				}
@@ -54,32 +55,6 @@ func (a *app) groupList() *cobra.Command {
 	return c
 }
 
-// listGroups also lists by type, because kadm's result omits a group's type.
-func listGroups(ctx context.Context, adm *kadm.Client, states []string) ([]groupInfo, error) {
-	all, err := adm.ListGroups(ctx, states...)
-	if err != nil {
-		return nil, err
-	}
-	consumer, err := adm.ListGroupsByType(ctx, []string{"consumer"}, states...)
-	if err != nil {
-		return nil, err
-	}
-	classic, err := adm.ListGroupsByType(ctx, []string{"classic"}, states...)
-	if err != nil {
-		return nil, err
-	}
-	infos := []groupInfo{}
-	for _, g := range all.Sorted() {
-		info := groupInfo{g.Group, "classic", g.State, g.ProtocolType, g.Coordinator}
-		_, isClassic := classic[g.Group] // older brokers ignore the type filter
-		if _, ok := consumer[g.Group]; ok && !isClassic {
-			info.Type = "consumer"
-		}
-		infos = append(infos, info)
-	}
-	return infos, nil
-}
-
 func (a *app) groupDescribe() *cobra.Command {
 	var r remote
 	var output string
@@ -88,11 +63,18 @@ func (a *app) groupDescribe() *cobra.Command {
 		Short: "Show groups' members, offsets and lag",
 		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
-				groups := []groupDetail{}
+			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
+				if err != nil {
+					return err
+				}
+				groups := []logview.Group{}
 				var errs []error
 				for _, name := range args {
-					g, err := describeGroup(ctx, adm, name)
+					g, err := v.Group(ctx, name)
+					if errors.Is(err, logview.ErrNoGroup) {
+						err = fmt.Errorf("%w (see millrace group list)", err)
+					}
 					if err != nil {
 						errs = append(errs, fmt.Errorf("group %s: %w", name, err))
 						continue
@@ -119,7 +101,7 @@ func (a *app) groupDescribe() *cobra.Command {
 	return c
 }
 
-func printGroup(c *cobra.Command, g groupDetail) error {
+func printGroup(c *cobra.Command, g logview.Group) error {
 	out := c.OutOrStdout()
 	fmt.Fprintf(out, "group        %s\ntype         %s\nstate        %s\n", printable(g.Group), g.Type, g.State)
 	if g.Assignor != "" {
@@ -250,6 +232,14 @@ func parsePartitions(args []string) (kadm.TopicsSet, error) {
 		}
 	}
 	return set, nil
+}
+
+func parsePartition(s string) (int32, error) {
+	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("%q is not a partition", s)
+	}
+	return int32(n), nil
 }
 
 // expandPartitions fills in all partitions of bare topics. It fails on an unknown topic or partition.

@@ -4,28 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
-)
 
-func TestParseTarget(t *testing.T) {
-	now := time.UnixMilli(10_000_000)
-	for text, want := range map[string]target{
-		"start":                {kind: toStart},
-		"end":                  {kind: toEnd},
-		"42":                   {kind: toOffset, offset: 42},
-		"1970-01-01T00:00:07Z": {kind: toTime, millis: 7000},
-		"-1h":                  {kind: toTime, millis: 10_000_000 - 3_600_000},
-	} {
-		if got, err := parseTarget(text, now); err != nil || got != want {
-			t.Errorf("parseTarget(%q) = %v, %v; want %v", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"-1", "1h", "yesterday", "1970-01-01"} {
-		if got, err := parseTarget(text, now); err == nil {
-			t.Errorf("parseTarget(%q) = %v, not refused", text, got)
-		}
-	}
-}
+	"github.com/millrace/millrace/internal/logview"
+)
 
 // TestGroups follows a group as a person at the terminal would: it appears by a
 // seek, moves, tells its lag, refuses to move while it has a member, and goes.
@@ -44,7 +25,7 @@ func TestGroups(t *testing.T) {
 	run("group", "describe", "billing").want(t, 1, "no such group")
 
 	run("group", "seek", "billing", "--to", "4", "--topic", "orders").want(t, 0)
-	var groups []groupDetail
+	var groups []logview.Group
 	o := run("group", "describe", "billing", "-o", "json")
 	if err := json.Unmarshal([]byte(o.stdout), &groups); err != nil || len(groups) != 1 {
 		t.Fatalf("describe -o json: %v\n%s%s", err, o.stdout, o.stderr)

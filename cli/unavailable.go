@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/internal/logview"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -32,7 +33,7 @@ func fromAllBrokers[T any](ctx context.Context, adm brokerProber, list func(cont
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		result, err := list(attempt)
 		shards, sharded := errors.AsType[*kadm.ShardErrors](err)
-		again := sharded && !shards.AllFailed || err != nil && attempt.Err() != nil
+		again := sharded && !shards.AllFailed || errors.Is(err, logview.ErrIncomplete) || err != nil && attempt.Err() != nil
 		cancel()
 		if !again || clusterctl.Pause(ctx, 250*time.Millisecond) != nil {
 			return result, err
@@ -75,13 +76,6 @@ func firstShard(err error) error {
 	default:
 		return fmt.Errorf("%s at broker %d: %w (see millrace cluster info)", shards.Name, first.Broker.NodeID, first.Err)
 	}
-}
-
-// partialFailure reports whether err is about single brokers or partitions, so that the result
-// still has the others.
-func partialFailure(err error) bool {
-	_, sharded := errors.AsType[*kadm.ShardErrors](err)
-	return sharded
 }
 
 // announceLeaderless says why a command on a topic's partition (-1 for all) is going to wait.

@@ -10,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/log/client"
 )
 
 func (a *app) userCommand() *cobra.Command {
@@ -148,12 +151,6 @@ func (a *app) userPassword() *cobra.Command {
 	return c
 }
 
-// userInfo is a user with its SCRAM mechanisms.
-type userInfo struct {
-	User       string   `json:"user"`
-	Mechanisms []string `json:"mechanisms"`
-}
-
 func (a *app) userList() *cobra.Command {
 	var r remote
 	var output string
@@ -162,23 +159,20 @@ func (a *app) userList() *cobra.Command {
 		Short: "List users",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
-				users, err := adm.DescribeUserSCRAMs(ctx)
+			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 				if err != nil {
 					return err
 				}
-				infos := []userInfo{}
-				rows := [][]string{{"USER", "MECHANISMS"}}
-				for _, u := range users.Sorted() {
-					info := userInfo{u.User, []string{}}
-					for _, m := range u.CredInfos {
-						info.Mechanisms = append(info.Mechanisms, m.Mechanism.String())
-					}
-					slices.Sort(info.Mechanisms)
-					infos = append(infos, info)
-					rows = append(rows, []string{u.User, strings.Join(info.Mechanisms, ", ")})
+				users, err := v.Users(ctx)
+				if err != nil {
+					return err
 				}
-				return printList(c.OutOrStdout(), output, infos, rows)
+				rows := [][]string{{"USER", "MECHANISMS"}}
+				for _, u := range users {
+					rows = append(rows, []string{u.User, strings.Join(u.Mechanisms, ", ")})
+				}
+				return printList(c.OutOrStdout(), output, users, rows)
 			})
 		},
 	}

@@ -50,6 +50,9 @@ var Layers = []Placement{
 	{"operators/internal/unpack", 20},
 	{"operators/internal/testseed", 5},
 
+	// What the command line and the console show of a cluster.
+	{"internal/logview", 30},
+
 	// What expressions, formats and windows know of time.
 	{"internal/calendar", 20},
 

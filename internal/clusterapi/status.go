@@ -67,6 +67,9 @@ type Node struct {
 // Answers reports whether Status.From reaches the node.
 func (n *Node) Answers() bool { return n.State == Up || n.State == Starting || n.State == Stopping }
 
+// Stays reports whether the node has joined and is not leaving.
+func (n *Node) Stays() bool { return !n.Retiring && n.State != Joining }
+
 // Replication counts partitions, internal ones included, by Kafka's definitions.
 type Replication struct {
 	Partitions int `json:"partitions"`

@@ -1,6 +1,5 @@
-// Package clusterctl does the work behind the cluster commands: it sends their requests, judges
-// a cluster's health and measures the progress of reassignments. It parses no flags and prints
-// nothing.
+// Package clusterctl does the work behind the cluster commands: it sends their requests and
+// measures the progress of reassignments. It parses no flags and prints nothing.
 //
 // It uses Kafka's requests wherever they exist, and package clusterapi for the rest.
 package clusterctl
@@ -109,8 +108,8 @@ func (c *Client) Prepare(ctx context.Context) (*clusterapi.Status, error) {
 		if err != nil || s.Controller >= 0 {
 			return s, err
 		}
-		if reached, voters := countVoters(s); 2*reached <= voters || attempt == electionAttempts {
-			return nil, errors.New(noController(s))
+		if reached, voters := s.CountVoters(); 2*reached <= voters || attempt == electionAttempts {
+			return nil, errors.New(s.WhyNoController())
 		}
 		if err := Pause(ctx, time.Second); err != nil {
 			return nil, err

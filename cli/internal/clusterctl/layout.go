@@ -19,7 +19,7 @@ import (
 func Targets(s *clusterapi.Status) []placement.Node {
 	var nodes []placement.Node
 	for _, n := range s.Nodes {
-		if !n.Retiring && n.State != clusterapi.Joining {
+		if n.Stays() {
 			nodes = append(nodes, placement.Node{ID: n.ID, Rack: n.Rack, Down: n.State != clusterapi.Up})
 		}
 	}

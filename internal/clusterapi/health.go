@@ -1,21 +1,17 @@
-package clusterctl
+package clusterapi
 
-import (
-	"fmt"
-
-	"github.com/millrace/millrace/internal/clusterapi"
-)
+import "fmt"
 
 // Problems lists what is wrong with a cluster, causes before their effects. If there is
 // nothing, every node is ready and every replica in sync.
-func Problems(s *clusterapi.Status) []string {
+func (s *Status) Problems() []string {
 	var all []string
 	for _, n := range s.Nodes {
 		switch n.State {
-		case clusterapi.Up:
-		case clusterapi.Unreachable:
+		case Up:
+		case Unreachable:
 			all = append(all, fmt.Sprintf("node %d does not answer node %d at %s", n.ID, s.From, n.Address))
-		case clusterapi.Joining:
+		case Joining:
 			all = append(all, fmt.Sprintf("node %d has not finished joining", n.ID))
 		default:
 			all = append(all, fmt.Sprintf("node %d is %s", n.ID, n.State))
@@ -25,7 +21,7 @@ func Problems(s *clusterapi.Status) []string {
 		}
 	}
 	if s.Controller < 0 {
-		all = append(all, noController(s))
+		all = append(all, s.WhyNoController())
 	}
 	for _, id := range s.RetiredVoters {
 		all = append(all, fmt.Sprintf("the metadata quorum still counts on node %d", id))
@@ -40,22 +36,27 @@ func Problems(s *clusterapi.Status) []string {
 	if r.UnderMinISR > 0 {
 		all = append(all, partitionsHave(r.UnderMinISR)+" too few in-sync replicas for acks=all")
 	}
-	if len(all) == 0 && lacksVoters(s) {
+	if len(all) == 0 && s.lacksVoters() {
 		all = append(all, "the metadata quorum has not grown to its full size yet")
 	}
 	return all
 }
 
 // lacksVoters reports whether the quorum is still smaller than the nodes allow.
-func lacksVoters(s *clusterapi.Status) bool {
-	_, voters := countVoters(s)
-	staying := len(Targets(s))
+func (s *Status) lacksVoters() bool {
+	_, voters := s.CountVoters()
+	staying := 0
+	for _, n := range s.Nodes {
+		if n.Stays() {
+			staying++
+		}
+	}
 	return staying >= 3 && voters < 3 || staying >= 5 && voters < 5
 }
 
-// noController explains why a cluster accepts no changes.
-func noController(s *clusterapi.Status) string {
-	reached, voters := countVoters(s)
+// WhyNoController explains why a cluster accepts no changes.
+func (s *Status) WhyNoController() string {
+	reached, voters := s.CountVoters()
 	if 2*reached > voters {
 		return "no controller answers, although a majority of the voters does: if this lasts, see their logs"
 	}
@@ -63,7 +64,8 @@ func noController(s *clusterapi.Status) string {
 		"or add them to --brokers if they run", s.From, reached, voters)
 }
 
-func countVoters(s *clusterapi.Status) (reached, voters int) {
+// CountVoters returns how many voters answer, and how many exist.
+func (s *Status) CountVoters() (reached, voters int) {
 	for _, n := range s.Nodes {
 		if n.Voter {
 			voters++

@@ -1,0 +1,200 @@
+package logview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+const describeGroup = "DESCRIBE on the group"
+
+// ErrNoGroup means that a group has neither members nor offsets.
+var ErrNoGroup = errors.New("no such group")
+
+// Group describes a classic group (client-side assignment) or a KIP-848 consumer group
+// (assignment by the coordinator).
+type Group struct {
+	Group       string           `json:"group"`
+	Type        string           `json:"type"`
+	State       string           `json:"state"`
+	Assignor    string           `json:"assignor,omitempty"`
+	Epoch       *int32           `json:"epoch,omitempty"` // KIP-848 only
+	Coordinator int32            `json:"coordinator"`
+	Members     []Member         `json:"members"`
+	Partitions  []GroupPartition `json:"partitions"`
+	// Lag is the sum over the partitions whose lag is known; nil if none is.
+	Lag *int64 `json:"lag"`
+
+	operations int32 // that the user may perform (KIP-430)
+}
+
+// Member is a consumer in a group.
+type Member struct {
+	ID         string             `json:"id"`
+	InstanceID *string            `json:"instance_id,omitempty"`
+	ClientID   string             `json:"client_id"`
+	Host       string             `json:"host"`
+	Epoch      *int32             `json:"epoch,omitempty"` // KIP-848 only
+	Assigned   map[string][]int32 `json:"assigned"`
+}
+
+// GroupPartition is a partition that has a committed offset or is assigned to a member.
+type GroupPartition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed *int64 `json:"committed"` // nil if none
+	Start     *int64 `json:"start"`
+	End       *int64 `json:"end"`
+	Lag       *int64 `json:"lag"` // nil if nothing is committed
+	Metadata  string `json:"metadata,omitempty"`
+	Member    string `json:"member,omitempty"`
+	ClientID  string `json:"client_id,omitempty"`
+	Host      string `json:"host,omitempty"`
+	Error     string `json:"error,omitempty"`
+}
+
+// Group fetches a group's members, offsets and lag.
+func (v *View) Group(ctx context.Context, name string) (Group, error) {
+	g, err := v.members(ctx, name)
+	if err != nil {
+		return g, err
+	}
+	if g.Coordinator, err = v.coordinator(ctx, name); err != nil {
+		return g, err
+	}
+	committed, err := v.commitsOf(ctx, name)
+	if err != nil {
+		return g, err
+	}
+	parts := v.assigned(&g)
+	for tp, c := range committed {
+		p := parts[tp]
+		if c.err != nil {
+			p.Error = c.err.Error()
+		} else {
+			p.Committed, p.Metadata = &c.Offset, c.Metadata
+		}
+		parts[tp] = p
+	}
+	order := sortedPartitions(parts)
+	bounds := v.Bounds(ctx, order, Target{}, client.ReadUncommitted)
+	g.Partitions = []GroupPartition{}
+	for _, tp := range order {
+		g.add(tp, parts[tp], bounds[tp])
+	}
+	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	return g, nil
+}
+
+// assigned returns the partitions that have a member.
+func (v *View) assigned(g *Group) map[client.TopicPartition]GroupPartition {
+	parts := map[client.TopicPartition]GroupPartition{}
+	for _, m := range g.Members {
+		for topic, numbers := range m.Assigned {
+			if v.hidden(g.Group, topic) {
+				continue
+			}
+			for _, n := range numbers {
+				parts[client.TopicPartition{Topic: topic, Partition: n}] = GroupPartition{Member: m.ID, ClientID: m.ClientID, Host: m.Host}
+			}
+		}
+	}
+	return parts
+}
+
+func (g *Group) add(tp client.TopicPartition, p GroupPartition, b Bounds) {
+	p.Topic, p.Partition = tp.Topic, tp.Partition
+	if b.Err != nil {
+		p.Error = b.Err.Error()
+	} else {
+		p.Start, p.End = &b.Start, &b.End
+	}
+	if p.Committed != nil && p.End != nil {
+		p.Lag, g.Lag = new(max(b.End-*p.Committed, 0)), cmp.Or(g.Lag, new(int64))
+		*g.Lag += *p.Lag
+	}
+	g.Partitions = append(g.Partitions, p)
+}
+
+func (v *View) coordinator(ctx context.Context, group string) (int32, error) {
+	req := &kmsg.FindCoordinatorRequest{CoordinatorKey: group, CoordinatorKeys: []string{group}}
+	resp, err := req.RequestWith(ctx, v.anyNode())
+	if err != nil {
+		return -1, coordinatorError(err)
+	}
+	if len(resp.Coordinators) == 1 {
+		return resp.Coordinators[0].NodeID, codeError(resp.Coordinators[0].ErrorCode, describeGroup)
+	}
+	return resp.NodeID, codeError(resp.ErrorCode, describeGroup)
+}
+
+// coordinatorError explains a request that failed or, if err is nil, a response that lacks the group.
+func coordinatorError(err error) error {
+	if errors.Is(err, kerr.GroupAuthorizationFailed) { // from the client's own FindCoordinator
+		return codeError(kerr.GroupAuthorizationFailed.Code, describeGroup)
+	}
+	return fmt.Errorf("the group's coordinator does not answer: %w", cmp.Or(err, error(kerr.CoordinatorNotAvailable)))
+}
+
+// members describes a group without its offsets.
+func (v *View) members(ctx context.Context, name string) (Group, error) {
+	req := &kmsg.DescribeGroupsRequest{Groups: []string{name}, IncludeAuthorizedOperations: true}
+	resp, err := req.RequestWith(ctx, v.anyNode())
+	if err != nil || len(resp.Groups) != 1 {
+		return Group{}, coordinatorError(err)
+	}
+	d := resp.Groups[0]
+	if d.ErrorCode == kerr.GroupIDNotFound.Code || d.ErrorCode == 0 && d.State == "Dead" {
+		return v.consumerMembers(ctx, name)
+	}
+	g := Group{Group: name, Type: "classic", State: d.State, Assignor: d.Protocol, Members: []Member{}, operations: d.AuthorizedOperations}
+	for _, m := range d.Members {
+		member := Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Assigned: map[string][]int32{}}
+		var assignment kmsg.ConsumerMemberAssignment
+		if d.ProtocolType == "consumer" && assignment.ReadFrom(m.MemberAssignment) == nil {
+			for _, t := range assignment.Topics {
+				member.Assigned[t.Topic] = sortedCopy(t.Partitions)
+			}
+		}
+		g.Members = append(g.Members, member)
+	}
+	return g, codeError(d.ErrorCode, describeGroup)
+}
+
+func (v *View) consumerMembers(ctx context.Context, name string) (Group, error) {
+	req := &kmsg.ConsumerGroupDescribeRequest{Groups: []string{name}, IncludeAuthorizedOperations: true}
+	resp, err := req.RequestWith(ctx, v.anyNode())
+	if errors.Is(err, context.DeadlineExceeded) {
+		return Group{}, coordinatorError(err)
+	}
+	if err != nil || len(resp.Groups) != 1 { // the broker predates KIP-848
+		return Group{}, ErrNoGroup
+	}
+	d := resp.Groups[0]
+	if d.ErrorCode == kerr.GroupIDNotFound.Code || d.ErrorCode == kerr.UnsupportedVersion.Code {
+		return Group{}, ErrNoGroup
+	}
+	g := Group{Group: name, Type: "consumer", State: d.State, Assignor: d.AssignorName, Epoch: &d.Epoch, Members: []Member{}, operations: d.AuthorizedOperations}
+	for _, m := range d.Members {
+		member := Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch, Assigned: map[string][]int32{}}
+		for _, t := range m.Assignment.TopicPartitions {
+			member.Assigned[t.Topic] = sortedCopy(t.Partitions)
+		}
+		g.Members = append(g.Members, member)
+	}
+	return g, codeError(d.ErrorCode, describeGroup+" or its topics")
+}
+
+// sortedCopy never returns nil, which would be null in JSON.
+func sortedCopy(numbers []int32) []int32 {
+	sorted := append([]int32{}, numbers...)
+	slices.Sort(sorted)
+	return sorted
+}
