@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/logapi"
 )
 
 const (
@@ -23,6 +24,7 @@ const (
 func (c *Console) resources() []api.Route {
 	return slices.Concat(
 		c.pipelines.Routes(),
+		logapi.Routes(),
 	)
 }
 

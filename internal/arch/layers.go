@@ -25,6 +25,7 @@ var Layers = []Placement{
 	{"console", 80},
 	{"console/internal/*", 78},
 	{"console/internal/api", 76},
+	{"console/internal/search", 76},
 	{"pipetest", 80},
 
 	{"engine", 70},

@@ -16,13 +16,21 @@ type Problem struct {
 	Title  string `json:"title"`
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
+	// Position is set for an error in an expression.
+	Position *Position `json:"position,omitempty"`
+}
+
+// Position is the runes [From, To) of a text.
+type Position struct {
+	From int `json:"from"`
+	To   int `json:"to"`
 }
 
 func (p *Problem) Error() string { return p.Detail }
 
 // Errorf returns a *Problem. Its text is one sentence for the user.
 func Errorf(status int, format string, args ...any) error {
-	return &Problem{http.StatusText(status), status, fmt.Sprintf(format, args...)}
+	return &Problem{Title: http.StatusText(status), Status: status, Detail: fmt.Sprintf(format, args...)}
 }
 
 // Fail responds with err. An error that is no Problem is taken to come from the log.
@@ -30,7 +38,7 @@ func Fail(w http.ResponseWriter, err error) {
 	p, ok := errors.AsType[*Problem](err)
 	if !ok {
 		status := statusOf(err)
-		p = &Problem{http.StatusText(status), status, err.Error()}
+		p = &Problem{Title: http.StatusText(status), Status: status, Detail: err.Error()}
 		if status == http.StatusGatewayTimeout {
 			p.Detail = "the log did not answer in time; check that its nodes are up (" + p.Detail + ")"
 		}

@@ -1,0 +1,138 @@
+package search
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+)
+
+// maxTimestampMs is the end of the year 9999.
+const maxTimestampMs = 253_402_300_799_999
+
+// field is a column that a filter can read, and the way to get it from a record.
+type field struct {
+	column columnar.Column
+	add    func(to *columnar.Buffer, partition int32, r *record.Record)
+}
+
+// fields are named as in a topic source's record setting. What a record lacks, or has in another
+// format, is null: topics with mixed contents can be searched too.
+var fields = []field{
+	{column("key", columnar.String), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Key, utf8.Valid(r.Key)) }},
+	{column("key_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Key, true) }},
+	{column("value", columnar.JSON), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Value, json.Valid(r.Value)) }},
+	{column("text", columnar.String), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Value, utf8.Valid(r.Value)) }},
+	{column("value_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Value, true) }},
+	{column("partition", columnar.Int64), func(b *columnar.Buffer, p int32, _ *record.Record) { b.AppendInt64(int64(p)) }},
+	{column("offset", columnar.Int64), func(b *columnar.Buffer, _ int32, r *record.Record) { b.AppendInt64(r.Offset) }},
+	{column("time", columnar.Timestamp), addTime},
+}
+
+// Filter is a condition on records, in the expression language of pipelines. It is not safe
+// for concurrent use.
+type Filter struct {
+	eval    *expr.Eval
+	schema  *columnar.Schema
+	fields  []field
+	buffers []*columnar.Buffer // nil for the fields that the condition does not read
+	rows    []int32
+}
+
+// NewFilter compiles a condition. An error in its text is an *expr.Error.
+func NewFilter(text string) (*Filter, error) {
+	f := &Filter{fields: slices.Clone(fields)}
+	for _, name := range expr.Members(text, "headers") {
+		f.fields = append(f.fields, headerField(name))
+	}
+	var columns []columnar.Column
+	for _, field := range f.fields {
+		columns = append(columns, field.column)
+	}
+	var err error
+	if f.schema, err = columnar.NewSchema(columns...); err != nil {
+		return nil, err
+	}
+	program, err := expr.Compile(text, f.schema, expr.Options{Want: columnar.Bool})
+	if err != nil {
+		if e, ok := err.(*expr.Error); ok && e.Rule == "unknown-column" {
+			e.Hint = "use value.NAME for a JSON field, or key, text, headers.NAME, time, partition or offset"
+		}
+		return nil, err
+	}
+	f.eval, f.buffers = program.New(), make([]*columnar.Buffer, len(columns))
+	for _, name := range program.Columns() {
+		i := f.schema.Index(name)
+		f.buffers[i] = columnar.NewBuffer(columns[i].Type, 0)
+	}
+	return f, nil
+}
+
+// apply keeps the records that match, in place. The error is about the first record that failed.
+func (f *Filter) apply(partition int32, records []record.Record) ([]record.Record, error) {
+	batch := &columnar.Batch{Schema: f.schema, Rows: len(records), Cols: make([]arrow.Array, len(f.fields))}
+	for i, field := range f.fields {
+		b := f.buffers[i]
+		if b == nil {
+			batch.Cols[i] = columnar.NullArray(field.column.Type, len(records))
+			continue
+		}
+		b.Reset(field.column.Type)
+		for j := range records {
+			field.add(b, partition, &records[j])
+		}
+		batch.Cols[i] = b.Array()
+	}
+	rows, failed, err := f.eval.Filter(batch, f.rows)
+	if err != nil {
+		return nil, fmt.Errorf("offsets %d to %d: %w", records[0].Offset, records[len(records)-1].Offset, err)
+	}
+	if failed.Len() > 0 {
+		err = fmt.Errorf("offset %d: %w", records[failed.List[0].Row].Offset, failed.List[0].Err)
+	}
+	for i, row := range rows {
+		records[i] = records[row]
+	}
+	f.rows = rows
+	return records[:len(rows)], err
+}
+
+func column(name string, kind columnar.Kind) columnar.Column {
+	return columnar.Column{Name: name, Type: columnar.Type{Kind: kind, Nullable: true}}
+}
+
+// headerField reads the last header of a name.
+func headerField(name string) field {
+	text := columnar.Type{Kind: columnar.String, Nullable: true}
+	return field{columnar.Member(text, "headers", name), func(b *columnar.Buffer, _ int32, r *record.Record) {
+		var value []byte
+		for h := r.Headers(); h.Next(); {
+			if string(h.Key) == name {
+				value = h.Value
+			}
+		}
+		addIf(b, value, utf8.Valid(value))
+	}}
+}
+
+func addIf(b *columnar.Buffer, value []byte, valid bool) {
+	if value == nil || !valid {
+		b.AppendNull()
+		return
+	}
+	b.AppendBytes(value)
+}
+
+func addTime(b *columnar.Buffer, _ int32, r *record.Record) {
+	if r.Timestamp < 0 || r.Timestamp > maxTimestampMs {
+		b.AppendNull()
+		return
+	}
+	b.AppendInt64(r.Timestamp * 1000)
+}

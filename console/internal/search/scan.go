@@ -1,0 +1,212 @@
+package search
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
+)
+
+const (
+	// A search returns what it has after maxBytes of records or after maxDuration.
+	maxBytes    = 64 << 20
+	maxDuration = 3 * time.Second
+	// stallTimeout is how long the leaders may send nothing before they count as gone.
+	stallTimeout = 5 * time.Second
+	// chunkRecords is how many records a filter evaluates at once.
+	chunkRecords = 1024
+)
+
+var errStalled = errors.New("the leader does not answer")
+
+// scan reads lanes in rounds, one window each, until no lane can improve the page.
+type scan struct {
+	Query
+	backward bool
+	lanes    []*lane
+
+	began          time.Time
+	records, bytes int
+	advanced       bool // a window is complete, so the next page will not repeat this one
+	limited        bool
+	filterError    string
+
+	reader record.Reader
+	chunk  []record.Record
+}
+
+func newFetcher(cl *client.Client, level client.Isolation) *client.Fetcher {
+	// A search reads only what exists, so a long poll would just delay its next window.
+	return cl.NewFetcher(client.FetcherOptions{Isolation: level, MaxWait: 10 * time.Millisecond, MaxBytes: windowBytes, BufferBytes: windowBytes})
+}
+
+func (s *scan) run(ctx context.Context, cl *client.Client) error {
+	fetcher := newFetcher(cl, s.Isolation)
+	defer fetcher.Close()
+	defer s.reader.Release()
+	s.began = time.Now()
+	for due := s.due(); len(due) > 0 && !s.limited; due = s.due() {
+		if err := s.round(ctx, fetcher, due); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// due returns the lanes whose unread records may belong on the page.
+func (s *scan) due() (lanes []*lane) {
+	page, _ := s.merge()
+	for _, l := range s.lanes {
+		if l.err != nil || l.unread.size() == 0 || len(l.matches) == s.Limit {
+			continue
+		}
+		if len(page) < s.Limit || l.reachedMs == nil || s.before(*l.reachedMs, page[len(page)-1].TimestampMs) {
+			lanes = append(lanes, l)
+		}
+	}
+	return lanes
+}
+
+// before reports whether time a comes first in the order of the search.
+func (s *scan) before(a, b int64) bool { return a != b && a > b == s.backward }
+
+// merge returns the page so far, and how many of each lane's matches are on it.
+func (s *scan) merge() (page []Record, taken []int) {
+	page, taken = []Record{}, make([]int, len(s.lanes))
+	for len(page) < s.Limit {
+		var best *Record
+		var from int
+		for i, l := range s.lanes {
+			if taken[i] < len(l.matches) && (best == nil || s.before(l.matches[taken[i]].TimestampMs, best.TimestampMs)) {
+				best, from = &l.matches[taken[i]], i
+			}
+		}
+		if best == nil {
+			break
+		}
+		page = append(page, *best)
+		taken[from]++
+	}
+	return page, taken
+}
+
+// round reads one window of each lane, in the order in which the leaders answer.
+func (s *scan) round(ctx context.Context, fetcher *client.Fetcher, lanes []*lane) error {
+	reading := map[*client.Cursor]*lane{}
+	for _, l := range lanes {
+		reading[fetcher.Open(l.TopicPartition, l.open())] = l
+	}
+	for len(reading) > 0 {
+		if s.advanced && (s.records >= s.MaxScanned || s.bytes >= maxBytes || time.Since(s.began) >= maxDuration) {
+			s.limited = true
+			return nil
+		}
+		c, got, err := nextRange(ctx, fetcher)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if errors.Is(err, client.ErrNotAuthorized) {
+			return err
+		}
+		if c == nil {
+			for c, l := range reading {
+				l.err = err
+				c.Close()
+			}
+			return nil
+		}
+		l := reading[c]
+		if l.err = err; err != nil || s.advance(l, c, got) {
+			c.Close()
+			delete(reading, c)
+		}
+	}
+	return nil
+}
+
+// nextRange is like Fetcher.Next, but skips empty responses and fails with errStalled.
+func nextRange(ctx context.Context, fetcher *client.Fetcher) (*client.Cursor, *client.Fetched, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
+	defer cancel()
+	for {
+		if c, got, err := fetcher.Next(ctx); err != nil || got.Next > got.From {
+			return c, got, err
+		}
+	}
+}
+
+// advance reads a range into a lane's window, and reports whether the lane's round is over.
+func (s *scan) advance(l *lane, c *client.Cursor, got *client.Fetched) bool {
+	for _, batch := range got.Batches {
+		if l.err = s.readBatch(l, batch, got.From); l.err != nil {
+			return true
+		}
+		next := s.reader.Header().LastOffset() + 1
+		if next < l.window.to && l.window.bytes > windowBytes {
+			if next = l.narrow(next); next < l.window.to {
+				c.SeekTo(next)
+				return false
+			}
+		}
+		if next >= l.window.to {
+			break
+		}
+	}
+	if got.Next < l.window.to {
+		return false
+	}
+	l.complete()
+	s.advanced = true
+	return true
+}
+
+func (s *scan) readBatch(l *lane, batch []byte, from int64) error {
+	if err := s.reader.Reset(batch); err != nil {
+		return err
+	}
+	for r := (record.Record{}); s.reader.Next(&r) && r.Offset < l.window.to; {
+		if r.Offset < from {
+			continue
+		}
+		size := sizeOf(&r)
+		l.window.count(r.Timestamp, size)
+		s.records, s.bytes = s.records+1, s.bytes+size
+		if s.Key == nil || r.Key != nil && bytes.Equal(r.Key, s.Key) {
+			s.chunk = append(s.chunk, r)
+		}
+		if len(s.chunk) == chunkRecords {
+			s.flush(l)
+		}
+	}
+	s.flush(l)
+	return s.reader.Err()
+}
+
+// flush passes the records of the chunk that the filter accepts to the lane.
+func (s *scan) flush(l *lane) {
+	matches := s.chunk
+	s.chunk = s.chunk[:0]
+	if s.Filter != nil && len(matches) > 0 {
+		var err error
+		if matches, err = s.Filter.apply(l.Partition, matches); err != nil && s.filterError == "" {
+			s.filterError = fmt.Sprintf("partition %d, %v", l.Partition, err)
+		}
+	}
+	for i := range matches {
+		if matches[i].Offset < l.window.to {
+			l.keep(Show(l.Partition, &matches[i], previewBytes))
+		}
+	}
+}
+
+func sizeOf(r *record.Record) int {
+	size := len(r.Key) + len(r.Value)
+	for h := r.Headers(); h.Next(); {
+		size += len(h.Key) + len(h.Value)
+	}
+	return size
+}
