@@ -1,7 +1,23 @@
+import { aclsPage, nodesPage, partitionsPage, usersPage } from "./pages/log/cluster.js";
+import { groupPage, groupsPage } from "./pages/log/groups.js";
+import { topicPage, topicsPage } from "./pages/log/topics.js";
 /** The links in the masthead, by the first part of their path. */
 export const sections = {
   pipelines: "Pipelines",
+  topics: "Topics",
+  groups: "Groups",
+  cluster: "Cluster",
 };
 
 /** @type {Record<string, import("./lib/router.js").View>} */
-export const routes = {};
+export const routes = {
+  topics: topicsPage,
+  "topics/:topic": topicPage,
+  "topics/:topic/:tab": topicPage,
+  groups: groupsPage,
+  "groups/:group": groupPage,
+  cluster: nodesPage,
+  "cluster/partitions": partitionsPage,
+  "cluster/users": usersPage,
+  "cluster/acls": aclsPage,
+};

@@ -12,10 +12,14 @@ export const connection = new EventTarget();
 
 /** ApiError is a failed request. Its message is a sentence for the reader. */
 export class ApiError extends Error {
-  /** @param {number} status 0 if the server did not answer @param {string} message */
-  constructor(status, message) {
+  /**
+   * @param {number} status 0 if the server did not answer @param {string} message
+   * @param {{from: number, to: number}} [position] the code points at fault in an expression
+   */
+  constructor(status, message, position) {
     super(message);
     this.status = status;
+    this.position = position;
   }
 }
 
@@ -37,11 +41,12 @@ export async function send(method, address, body) {
 
 /**
  * Gets a resource now and then repeatedly, while the tab is visible. See keepUp for errors.
- * @param {string} address @param {AbortSignal} signal @param {(data: any) => void} onData
+ * @param {string | (() => string)} address @param {AbortSignal} signal @param {(data: any) => void} onData
  * @param {{everyMs?: number, onError?: (error: ApiError) => void}} [options]
  */
 export function poll(address, signal, onData, { everyMs = 2000, onError } = {}) {
-  keepUp(signal, everyMs, async (visible) => onData(await get(address, visible)), onError);
+  const current = typeof address === "string" ? () => address : address;
+  keepUp(signal, everyMs, async (visible) => onData(await get(current(), visible)), onError);
 }
 
 /**
@@ -102,7 +107,11 @@ async function request(address, init) {
   if (response.ok) return response;
   if (response.status === 401) connection.dispatchEvent(new Event("unauthorized"));
   const problem = await response.json().catch(() => null);
-  throw new ApiError(response.status, problem?.detail ?? `The server answered with status ${response.status}.`);
+  throw new ApiError(
+    response.status,
+    problem?.detail ?? `The server answered with status ${response.status}.`,
+    problem?.position,
+  );
 }
 
 /** @param {Response} response */

@@ -1,0 +1,184 @@
+import { url } from "../../lib/api.js";
+import { fill, h, patch, set } from "../../lib/dom.js";
+import { integer, NONE, plural } from "../../lib/format.js";
+import { href } from "../../lib/router.js";
+import { Chart } from "../../ui/chart.js";
+import { badge, button, empty, Figures, header, notice, section } from "../../ui/parts.js";
+import { Table } from "../../ui/table.js";
+import { live } from "./live.js";
+import { openReset } from "./reset.js";
+
+/** @import { Page } from "../../lib/router.js" */
+/** @import { Column } from "../../ui/table.js" */
+/** @typedef {{topic: string, partition: number, lag: number | null, error?: string}} GroupPartition */
+/** @typedef {{group: string, state: string, pipeline: boolean, members: unknown[], partitions: GroupPartition[]}} Group */
+
+const HISTORY_MS = 10 * 60_000;
+
+/** @type {Column[]} */
+const GROUP_COLUMNS = [
+  { title: "Name", value: (g) => g.group, cell: groupName, grow: true },
+  { title: "State", value: (g) => g.state, cell: stateBadge },
+  { title: "Protocol", value: protocol, optional: true },
+  { title: "Topics", value: (g) => g.topics.join(", ") || null, optional: true },
+  { title: "Lag", value: (g) => g.lag, numeric: true },
+];
+
+/** @type {Column[]} */
+const OFFSET_COLUMNS = [
+  { title: "Partition", value: (p) => `${p.topic}/${p.partition}`, cell: nextRecordLink, grow: true },
+  { title: "Client", value: (p) => p.client_id, optional: true },
+  { title: "Start", value: (p) => p.start, numeric: true, optional: true },
+  { title: "Committed", value: (p) => p.committed, numeric: true },
+  { title: "End", value: (p) => p.end, numeric: true, optional: true },
+  { title: "Lag", value: (p) => p.lag, numeric: true },
+];
+
+/** @type {Column[]} */
+const MEMBER_COLUMNS = [
+  { title: "Client", value: (m) => m.client_id },
+  { title: "Host", value: (m) => m.host, optional: true },
+  { title: "Member", value: (m) => m.instance_id ?? m.id, mono: true, optional: true },
+  { title: "Partitions", value: assignment, grow: true },
+];
+
+/** @param {Page} page */
+export function groupsPage(page) {
+  fill(page.root, header({ title: "Groups" }), groupList(page));
+}
+
+/** Lists all groups, or those of a topic with their lag in it. @param {Page} page @param {string} [topic] */
+export function groupList(page, topic) {
+  const table = new Table({
+    label: "Groups",
+    columns: GROUP_COLUMNS.filter((column) => !topic || column.title !== "Topics"),
+    key: (g) => g.group,
+    empty: topic
+      ? "No group has committed offsets in this topic"
+      : empty("No groups yet", "A group appears when a consumer joins it."),
+    filter: true,
+    page,
+    sort: "Name",
+  });
+  return live(page, url(["groups"], { topic }), table.el, (data) => table.update(data.groups), 2000);
+}
+
+/** @param {Page} page */
+export function groupPage(page) {
+  /** @type {Group} */
+  let group;
+  const badges = h("span", { class: "tagged" });
+  const outcome = h("div");
+  const done = (/** @type {number} */ n) =>
+    fill(outcome, notice("ok", `Reset the offsets of ${plural(n, "partition")}.`));
+  const reset = set(
+    button("Reset offsets…", () => openReset(group, done)),
+    { hidden: true },
+  );
+  const figures = new Figures([
+    ["Lag", totalLag],
+    ["Members", (g) => integer(g.members.length)],
+    ["Partitions", (g) => integer(g.partitions.length)],
+    ["Protocol", protocol],
+    ["Assignor", (g) => g.assignor ?? NONE],
+    ["Coordinator", (g) => `node ${g.coordinator}`],
+  ]);
+  const chart = new Chart({ label: "Lag by topic" });
+  const history = lagHistory();
+  const offsets = new Table({
+    label: "Offsets",
+    columns: OFFSET_COLUMNS,
+    key: (p) => `${p.topic}/${p.partition}`,
+    empty: "No committed offsets",
+    page,
+  });
+  const members = new Table({
+    label: "Members",
+    columns: MEMBER_COLUMNS,
+    key: (m) => m.id,
+    empty: "No consumer is connected",
+  });
+
+  /** @param {Group} data */
+  function update(data) {
+    group = data;
+    reset.hidden = group.partitions.length === 0;
+    patch(badges, stateBadge(group), group.pipeline && badge("pipeline"));
+    figures.update(group);
+    chart.update(history(group.partitions, Date.now()));
+    offsets.update(group.partitions);
+    members.update(group.members);
+  }
+  const lag = section("Lag in records", h("div", { class: "card" }, chart.el));
+  const content = [figures.el, lag, section("Offsets", offsets.el), section("Members", members.el)];
+  fill(
+    page.root,
+    header({ title: page.params.group, crumbs: [["Groups", href(["groups"])]], badges, actions: reset }),
+    outcome,
+    live(page, url(["groups", page.params.group]), content, update, 1000),
+  );
+}
+
+/** Returns a function that adds a sample and returns each topic's line, the highest first. */
+function lagHistory() {
+  /** @type {Map<string, number[][]>} */
+  const lines = new Map();
+  return (/** @type {GroupPartition[]} */ partitions, /** @type {number} */ now) => {
+    /** @type {Map<string, number>} */
+    const lags = new Map();
+    // Without one partition the sum would look like progress, so such a topic gets no sample.
+    for (const p of partitions)
+      if (p.error || p.lag !== null)
+        lags.set(p.topic, (lags.get(p.topic) ?? 0) + (p.error ? Number.NaN : Number(p.lag)));
+    const series = [...lags].map(([name, lag]) => {
+      const points = [...(lines.get(name) ?? []), [now, lag]].filter(
+        ([at, y]) => at > now - HISTORY_MS && !Number.isNaN(y),
+      );
+      lines.set(name, points);
+      return { name, points, lag: lag || 0 };
+    });
+    return series.filter((s) => s.points.length).sort((a, b) => b.lag - a.lag);
+  };
+}
+
+/** @param {any} g */
+function totalLag(g) {
+  const partial = g.lag !== null && g.partitions.some((/** @type {GroupPartition} */ p) => p.error);
+  return `${partial ? "≥ " : ""}${integer(g.lag)}`;
+}
+
+/** @param {Group} g */
+function groupName(g) {
+  return h(
+    "span",
+    { class: "tagged" },
+    h("a", { href: href(["groups", g.group]) }, g.group),
+    g.pipeline && badge("pipeline"),
+  );
+}
+
+/** @param {Group} g */
+function stateBadge({ state }) {
+  return badge(state || "Unknown", state === "Stable" ? "ok" : /^(Empty|Dead|)$/.test(state) ? "idle" : "info");
+}
+
+/** @param {any} g */
+function protocol(g) {
+  return g.type === "consumer" ? "KIP-848" : g.type;
+}
+
+/** @param {any} p */
+function nextRecordLink(p) {
+  const next = href(["topics", p.topic], { partition: p.partition, from: p.committed?.toString() });
+  const link = h("a", { href: next, title: "Show the records that the group reads next" }, `${p.topic}/${p.partition}`);
+  return h("span", { class: "tagged" }, link, p.error && set(badge("unavailable", "warn"), { title: p.error }));
+}
+
+/** @param {{assigned: Record<string, number[]>}} member */
+function assignment({ assigned }) {
+  return (
+    Object.entries(assigned)
+      .map(([topic, numbers]) => `${topic}: ${numbers.join(", ")}`)
+      .join("; ") || null
+  );
+}
