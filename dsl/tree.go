@@ -200,7 +200,7 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 			b.f.errorf(p, "key", "a key must be a single word, not %s", map[yaml.Kind]shape{yaml.MappingNode: isMapping, yaml.SequenceNode: isList}[key.Kind])
 			t.bad = true
 			continue
-		case key.Tag == "!!merge" || key.Value == "<<":
+		case key.Tag == "!!merge" || key.Value == "<<" && key.Style == 0: // in quotes it is a name
 			b.f.errorf(p, "merge-key", "merge keys (<<) are not supported").Hint = "write the keys out, or use an alias for a whole value"
 			t.bad = true
 			continue
