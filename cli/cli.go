@@ -170,7 +170,7 @@ func (a *app) root() *cobra.Command {
 		id, title string
 		commands  []*cobra.Command
 	}{
-		{"pipelines", "Pipelines", []*cobra.Command{a.runCommand(), a.lintCommand(), a.testCommand(), a.evalCommand(), a.explainCommand(), a.planCommand(), a.listCommand(), a.schemaCommand()}},
+		{"pipelines", "Pipelines", []*cobra.Command{createCommand(a), a.runCommand(), a.lintCommand(), a.testCommand(), a.evalCommand(), a.explainCommand(), a.planCommand(), a.listCommand(), a.schemaCommand()}},
 		{"log", "The log", []*cobra.Command{a.serverCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.txnCommand(), a.logCommand()}},
 		{"cluster", "Administration", []*cobra.Command{clusterCommands{a}.root(), a.configCommand(), a.userCommand(), a.aclCommand(), a.quotaCommand(), a.certCommand(), profileCommand(a.term)}},
 	} {

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/cli/internal/findings"
+	"github.com/millrace/millrace/cli/internal/manual"
 )
 
 func TestVersionAndHelp(t *testing.T) {
@@ -46,7 +49,7 @@ func TestUsage(t *testing.T) {
 
 func TestListNamesEverything(t *testing.T) {
 	o := millrace(t, "", "list", "-o", "json")
-	var verbs []verb
+	var verbs []manual.Entry
 	if err := json.Unmarshal([]byte(o.stdout), &verbs); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +89,7 @@ func TestFaultsStartNothing(t *testing.T) {
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("run made its data directory for a pipeline that is wrong")
 	}
-	var found []finding
+	var found []findings.Finding
 	o := millrace(t, "", "lint", path, "-o", "json")
 	if err := json.Unmarshal([]byte(o.stdout), &found); err != nil || len(found) != 1 || found[0].Line != 10 || found[0].Severity != "error" {
 		t.Errorf("lint -o json: %v %s", err, o.stdout)

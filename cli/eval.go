@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cli/internal/infer"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/calendar"
@@ -135,13 +136,9 @@ func (o *evalOptions) one(out io.Writer, text string) error {
 
 // rowBatch decodes --row as a JSON record with inferred types.
 func (o *evalOptions) rowBatch() (*columnar.Batch, error) {
-	var g guess
-	if err := g.objects([]byte(o.row)); err != nil || g.rows != 1 {
-		return nil, usagef(`--row takes a JSON object such as {"price": 5}, not %s`, o.row)
-	}
-	schema, err := g.schema()
+	schema, err := infer.LiteralRow(o.row)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, usagef(`--row takes a JSON object such as {"price": 5}, not %s`, o.row)
 	}
 	if len(schema.Columns) == 0 {
 		return &columnar.Batch{Schema: schema, Rows: 1}, nil
@@ -159,20 +156,27 @@ func (o *evalOptions) rowBatch() (*columnar.Batch, error) {
 
 // file prints the expression's input columns and result for each row of a file.
 func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string) error {
-	f, err := openData(ctx, path, o.zone)
+	if err := checkSampleFile(path, "eval"); err != nil {
+		return err
+	}
+	source, err := infer.LiteralFile(ctx, path)
 	if err != nil {
 		return err
 	}
-	p, err := o.compile(text, f.schema)
+	schema, err := source.Schema()
 	if err != nil {
-		return fmt.Errorf("%w\nthe file has the columns %s", err, f.schema)
+		return err
 	}
-	fmt.Fprintf(out, "%s %s\ntype    %s\n\n", "row    ", printable(f.schema.String()), p.Type())
+	p, err := o.compile(text, schema)
+	if err != nil {
+		return fmt.Errorf("%w\nthe file has the columns %s", err, schema)
+	}
+	fmt.Fprintf(out, "%s %s\ntype    %s\n\n", "row    ", printable(schema.String()), p.Type())
 	ev := p.New()
 	table := [][]string{append(append([]string{"ROW"}, p.Columns()...), "RESULT")}
 	n := 0
 	var failed error
-	err = f.read(ctx, func(b *columnar.Batch, undecoded []connectors.DecodeError) bool {
+	err = source.Read(ctx, o.zone, func(b *columnar.Batch, undecoded []connectors.DecodeError) bool {
 		values, errs, err := ev.Run(b)
 		if failed = err; err != nil {
 			return false

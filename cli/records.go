@@ -281,6 +281,11 @@ func (f *consumeFlags) parseFormat(c *cobra.Command) (err error) {
 }
 
 func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic string, out *bufio.Writer) error {
+	return f.scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) error { return f.print(out, tp, r) }, out.Flush)
+}
+
+// scan passes each selected record to visit. With --follow it calls flush after each fetch.
+func (f *consumeFlags) scan(ctx context.Context, cl *client.Client, topic string, visit func(client.TopicPartition, *client.Records) error, flush func() error) error {
 	from, ends, err := f.bounds(ctx, cl, topic)
 	if err != nil {
 		return err
@@ -298,7 +303,7 @@ func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic str
 			open++
 		}
 	}
-	var printed int64
+	var visited int64
 	var records client.Records
 	for open > 0 {
 		cursor, got, err := fetcher.Next(ctx)
@@ -309,10 +314,10 @@ func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic str
 			if !f.follow && records.Offset >= ends[got.Partition] {
 				break
 			}
-			if err := f.print(out, got.Partition, &records); err != nil {
+			if err := visit(got.Partition, &records); err != nil {
 				return err
 			}
-			if printed++; printed == f.count {
+			if visited++; visited == f.count {
 				return nil
 			}
 		}
@@ -324,7 +329,7 @@ func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic str
 			open--
 		}
 		if f.follow {
-			if err := out.Flush(); err != nil {
+			if err := flush(); err != nil {
 				return err
 			}
 		}

@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -175,37 +171,4 @@ func (r *testRun) result(a *app) error {
 		return usagef("no test has %q in its name; the tests are: %s", r.run, strings.Join(r.names, ", "))
 	}
 	return nil
-}
-
-// pipelineHead finds the key that makes a YAML file a pipeline.
-var pipelineHead = regexp.MustCompile(`(?m)^pipeline\s*:`)
-
-// pipelineFiles expands folders recursively to the pipeline files in them.
-func pipelineFiles(args []string) ([]string, error) {
-	var files []string
-	for _, arg := range args {
-		info, err := os.Stat(arg)
-		if err != nil || !info.IsDir() { // load reports a bad path
-			files = append(files, arg)
-			continue
-		}
-		before := len(files)
-		err = filepath.WalkDir(arg, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || !slices.Contains([]string{".yaml", ".yml"}, filepath.Ext(path)) {
-				return err
-			}
-			text, err := os.ReadFile(path)
-			if pipelineHead.Match(text) {
-				files = append(files, path)
-			}
-			return err
-		})
-		if err != nil {
-			return nil, usageError{err}
-		}
-		if len(files) == before {
-			return nil, usagef("no pipeline file in the folder %s", arg)
-		}
-	}
-	return files, nil
 }

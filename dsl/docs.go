@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/fielddoc"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -47,7 +48,7 @@ func (w *docWriter) fields(prefix string, fields []spec.Field) {
 	}
 	w.add("| key | type | default | |\n|---|---|---|---|\n")
 	for _, f := range fields {
-		w.add("| `%s%s` | %s | %s | %s |\n", prefix, f.Name, typeText(f), defaultText(f), cell(fieldText(f)))
+		w.add("| `%s%s` | %s | %s | %s |\n", prefix, f.Name, fielddoc.Type(f), fielddoc.Default(f), cell(fielddoc.Text(f)))
 	}
 	for _, f := range fields {
 		if len(f.Fields) > 0 {
@@ -55,69 +56,6 @@ func (w *docWriter) fields(prefix string, fields []spec.Field) {
 			w.fields(prefix+f.Name+".", f.Fields)
 		}
 	}
-}
-
-func typeText(f spec.Field) string {
-	switch f.Type {
-	case spec.Enum:
-		return "one of " + codes(f.Values)
-	case spec.Any:
-		return ""
-	}
-	if len(f.Values) > 0 {
-		return f.Type.String() + " or " + codes(f.Values)
-	}
-	return f.Type.String()
-}
-
-func codes(words []string) string { return "`" + strings.Join(words, "`, `") + "`" }
-
-func defaultText(f spec.Field) string {
-	switch {
-	case f.Required:
-		return "required"
-	case f.Default != "":
-		return "`" + f.Default + "`"
-	}
-	return ""
-}
-
-// fieldText returns a field's documentation with its shorthand, bounds and example.
-func fieldText(f spec.Field) string {
-	parts := []string{sentence(f.Doc)}
-	if f.Primary {
-		parts = append(parts, "Can be given directly as the verb's value.")
-	}
-	if f.Scalar != "" {
-		parts = append(parts, fmt.Sprintf("A single value sets `%s`.", f.Scalar))
-	}
-	switch {
-	case f.Min != "" && f.Max != "":
-		parts = append(parts, fmt.Sprintf("From %s to %s.", f.Min, f.Max))
-	case f.Min != "":
-		parts = append(parts, fmt.Sprintf("At least %s.", f.Min))
-	case f.Max != "":
-		parts = append(parts, fmt.Sprintf("At most %s.", f.Max))
-	}
-	if f.Secret {
-		parts = append(parts, "It is never shown.")
-	}
-	if f.Example != "" {
-		parts = append(parts, fmt.Sprintf("Example: `%s: %s`.", f.Name, f.Example))
-	}
-	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), " ")
-}
-
-// sentence capitalizes s and ends it with a period if needed.
-func sentence(s string) string {
-	s = strings.TrimSpace(s)
-	if s == "" {
-		return ""
-	}
-	if !strings.ContainsAny(s[len(s)-1:], ".!?") {
-		s += "."
-	}
-	return strings.ToUpper(s[:1]) + s[1:]
 }
 
 // cell escapes s for a Markdown table.
@@ -136,7 +74,7 @@ func (w *docWriter) common() {
 				on = append(on, k.String()+"s")
 			}
 		}
-		w.add("| `%s` | %s | %s | %s |\n", c.Name, strings.Join(on, ", "), defaultText(c.Field), cell(fieldText(c.Field)))
+		w.add("| `%s` | %s | %s | %s |\n", c.Name, strings.Join(on, ", "), fielddoc.Default(c.Field), cell(fielddoc.Text(c.Field)))
 	}
 	w.add("\n### event_time\n\n")
 	w.fields("", eventTimeFields)
@@ -161,7 +99,7 @@ func (w *docWriter) section(title string, k Kind) {
 			w.add("%s\n\n", strings.TrimSpace(v.doc))
 		}
 		if len(v.formats) > 0 {
-			w.add("Formats: %s", codes(v.formats))
+			w.add("Formats: %s", fielddoc.Codes(v.formats))
 			if v.format != "" {
 				w.add("; the default is `%s`", v.format)
 			}
@@ -190,7 +128,7 @@ func (w *docWriter) parts(parts []connectors.Part) {
 		if p.Members {
 			name += `["name"]`
 		}
-		w.add("| `%s` | %s | %s |\n", name, cell(p.Type.String()), cell(sentence(p.Doc)))
+		w.add("| `%s` | %s | %s |\n", name, cell(p.Type.String()), cell(fielddoc.Sentence(p.Doc)))
 	}
 }
 

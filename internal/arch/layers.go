@@ -16,6 +16,10 @@ var Layers = []Placement{
 	{"bench/...", 95},
 	{"examples/*", 95},
 	{"cli", 90},
+	{"cli/internal/scaffold", 86},
+	{"cli/internal/infer", 85},
+	{"cli/internal/findings", 85},
+	{"cli/internal/manual", 85},
 	{"cli/internal/clusterctl", 85},
 	{"cli/internal/profile", 85},
 	{"cli/internal/recordfmt", 85},
@@ -91,6 +95,7 @@ var Layers = []Placement{
 	{"statestore", 20},
 
 	// Leaves.
+	{"internal/fielddoc", 11},
 	{"internal/vfs/vfstest", 11},
 	{"operators/columnar", 10},
 	{"operators/spec", 10},

@@ -1,0 +1,279 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/millrace/millrace/cli/internal/infer"
+	"github.com/millrace/millrace/cli/internal/scaffold"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// schemaFile is the JSON Schema that create writes beside a pipeline.
+const schemaFile = "millrace.schema.json"
+
+// creator is one run of create.
+type creator struct {
+	app                *app
+	remote             remote
+	out                string
+	demo, topic, force bool
+}
+
+func createCommand(a *app) *cobra.Command {
+	cr := creator{app: a}
+	c := &cobra.Command{
+		Use:   "create FILE|TOPIC",
+		Short: "Write a first pipeline for a file or a topic",
+		Long: `Guess the format, schema and event time of a file, a pattern of files or a topic, and write a
+commented pipeline that summarizes it. Beside it goes ` + schemaFile + `, from which editors
+complete and check the keys.
+
+It recognizes JSON, Debezium changes, CSV and its dialects, access logs, syslog, logfmt and
+other logs with a time in their lines. The guess comes from the first 100 000 lines or records,
+or 8 MiB. For a file it is then checked, and corrected, on up to 2 million rows. What the
+data leaves open, such as whether the day or the month comes first, is printed for you to check.`,
+		Example: `  millrace create orders.csv
+  millrace create 'logs/*.log.gz' --out web.yaml
+  millrace create clicks --brokers kafka:9092
+  millrace create --demo`,
+		Args: func(c *cobra.Command, args []string) error {
+			if !cr.demo {
+				return exactArgs("a sample file, a topic or --demo")(c, args)
+			}
+			if len(args) > 0 {
+				return usagef("--demo takes no sample; to name the pipeline file, use --out")
+			}
+			return nil
+		},
+		RunE: cr.run,
+	}
+	c.ValidArgsFunction = func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if cr.wantsTopic(c) {
+			return a.completeOne(&cr.remote, topicNames)(c, args, prefix)
+		}
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	requiresACL(c, "read", "topic")
+	cr.remote.flags(c)
+	c.Flags().StringVar(&cr.out, "out", "", "file to write, or - for standard output (default: named after the sample)")
+	c.Flags().BoolVar(&cr.force, "force", false, "replace the pipeline file and the schema file if they exist")
+	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers implies it")
+	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
+	return c
+}
+
+func (cr *creator) run(c *cobra.Command, args []string) error {
+	if cr.demo {
+		return cr.write(c, "demo", scaffold.Demo(time.Now()))
+	}
+	source, err := cr.guess(c, args[0])
+	if err != nil {
+		return err
+	}
+	name := scaffold.FileName(source.Path)
+	if cr.topic { // the name is also a consumer group's, and the topic's own may be taken
+		name = scaffold.Name(source.Topic) + "_summary"
+	}
+	if cr.out != "" && cr.out != "-" {
+		name = scaffold.FileName(cr.out)
+	}
+	if sameFile(cr.path(name), source.Path) {
+		return usagef("%s is the sample itself; choose another file with --out", cr.path(name))
+	}
+	text, err := scaffold.Pipeline(name, source)
+	if err != nil {
+		return err
+	}
+	printGuess(cr.app.term.errors(), source)
+	return cr.write(c, name, text)
+}
+
+func (cr *creator) wantsTopic(c *cobra.Command) bool {
+	return cr.topic || c.Flags().Changed("brokers")
+}
+
+// dataExtension tells a mistyped file from a topic.
+var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|zst|bz2)$`)
+
+func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, err error) {
+	_, statErr := os.Lstat(name)
+	certain := cr.wantsTopic(c)
+	cr.topic = certain || statErr != nil && name != "-" && topicname.Valid(name) && !dataExtension.MatchString(name)
+	if !cr.topic {
+		return guessFile(c.Context(), name)
+	}
+	err = cr.app.withClient(c, &cr.remote, func(ctx context.Context, cl *client.Client) (err error) {
+		source, err = guessTopic(ctx, cl, name)
+		return err
+	})
+	if err != nil && !certain {
+		return nil, fmt.Errorf("found no file %s, so looked for a topic: %w", name, err)
+	}
+	return source, err
+}
+
+func guessFile(ctx context.Context, path string) (*infer.Source, error) {
+	if matches, _ := filepath.Glob(path); len(matches) == 0 || matches[0] == path { // not a pattern
+		if err := checkSampleFile(path, "create"); err != nil {
+			return nil, err
+		}
+	}
+	if strings.HasPrefix(path, "~") { // a name here, but the home directory in a pipeline
+		path = "./" + path
+	}
+	source, err := infer.File(ctx, path)
+	if err != nil && ctx.Err() == nil {
+		err = usageError{err}
+	}
+	return source, err
+}
+
+// checkSampleFile checks that a command can guess from a file and then read it again.
+func checkSampleFile(path, command string) error {
+	info, err := os.Stat(path)
+	switch {
+	case path == "-" && err != nil:
+		return usagef("%s must read its input twice; save standard input to a file first", command)
+	case errors.Is(err, fs.ErrNotExist):
+		return usagef("file %s does not exist", path)
+	case err != nil:
+		return usageError{err}
+	case info.IsDir():
+		return usagef("%s is a folder, not a regular file; name a file in it", path)
+	case !info.Mode().IsRegular():
+		return usagef("%s is not a regular file; %s must read it twice", path, command)
+	}
+	return nil
+}
+
+var errSampleFull = errors.New("the sample is full")
+
+func guessTopic(ctx context.Context, cl *client.Client, topic string) (*infer.Source, error) {
+	var records []infer.Record
+	size := 0
+	all := consumeFlags{from: "start", partition: -1}
+	err := all.scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) error {
+		if len(records) == infer.SampleRecords || size >= infer.SampleBytes {
+			return errSampleFull
+		}
+		size += len(r.Key) + len(r.Value)
+		records = append(records, infer.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Partition: tp.Partition, Offset: r.Offset, TimeMs: r.Timestamp})
+		return nil
+	}, nil)
+	if err != nil && !errors.Is(err, errSampleFull) {
+		return nil, err
+	}
+	source, err := infer.Topic(topic, records, err == nil)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return source, nil
+}
+
+func printGuess(w io.Writer, s *infer.Source) {
+	rows, when := quantity(int64(s.Rows), "row"), "no event time"
+	if !s.Whole {
+		rows = "the first " + rows
+	}
+	if s.Time != nil {
+		when = "event time from " + printable(cmp.Or(s.Time.Field, "each line"))
+	}
+	fmt.Fprintf(w, "read %s as %s: %s, %s\n", rows, s.Format, plural(max(len(s.Columns), 1), "column", "columns"), when)
+	for _, note := range s.Notes {
+		_ = style.Fprint(w, style.Warning("check:"), " ", printable(note), "\n")
+	}
+}
+
+func (cr *creator) path(name string) string { return cmp.Or(cr.out, name+".yaml") }
+
+// write writes the pipeline and the schema beside it, and prints the command that runs it.
+func (cr *creator) write(c *cobra.Command, name, text string) error {
+	path := cr.path(name)
+	if path == "-" {
+		_, err := io.WriteString(c.OutOrStdout(), text)
+		return err
+	}
+	err := cr.writeFile(path, []byte("# yaml-language-server: $schema=./"+schemaFile+"\n"+text))
+	if errors.Is(err, fs.ErrExist) {
+		return usagef("%s already exists; replace it with --force, or choose another file with --out", path)
+	} else if err != nil {
+		return err
+	}
+	if err := cr.writeSchema(filepath.Join(filepath.Dir(path), schemaFile)); err != nil {
+		return err
+	}
+	return style.Fprint(c.OutOrStdout(), "wrote ", printable(path), ", with ", schemaFile, " for your editor; run it with\n\n  ",
+		style.Bold(printable(cr.nextCommand(c, path))), "\n")
+}
+
+func (cr *creator) writeSchema(path string) error {
+	schema, err := dsl.JSONSchema(dsl.Catalog{})
+	if err != nil {
+		return err
+	}
+	if err := cr.writeFile(path, schema); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if old, _ := os.ReadFile(path); !bytes.Equal(old, schema) {
+		cr.app.term.warn("schema_differs", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shellQuote(path)))
+	}
+	return nil
+}
+
+// writeFile fails with fs.ErrExist instead of replacing a file, unless --force is set.
+func (cr *creator) writeFile(path string, text []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	mode := os.O_EXCL
+	if cr.force {
+		mode = os.O_TRUNC
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|mode, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Close())
+}
+
+// nextCommand returns the command that runs the pipeline, on the cluster that has its topic.
+func (cr *creator) nextCommand(c *cobra.Command, path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	words := []string{"millrace run", shellQuote(path)}
+	if cr.topic && !cr.demo {
+		words = append(words, "--brokers="+shellQuote(cr.remote.brokers))
+		run := cr.app.runCommand().Flags()
+		c.Flags().Visit(func(f *pflag.Flag) {
+			if f.Name != "brokers" && run.Lookup(f.Name) != nil {
+				words = append(words, "--"+f.Name+"="+shellQuote(f.Value.String()))
+			}
+		})
+	}
+	return strings.Join(words, " ")
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}

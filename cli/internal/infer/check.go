@@ -1,0 +1,144 @@
+package infer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+)
+
+var errNoTime = errors.New("it has no event time")
+
+// check counts the rows that fit a Source and observes their event times.
+type check struct {
+	*Source
+	eventTime *expr.Eval // nil if the values hold no time
+	failure   string     // where and why the first row failed
+}
+
+func (s *Source) newCheck() (*check, error) {
+	if s.Time == nil || s.Time.ofRecord {
+		return &check{Source: s}, nil
+	}
+	schema, err := s.Schema()
+	if err != nil {
+		return nil, err
+	}
+	text := s.Time.expr
+	if text == "" {
+		text = s.column(s.Time.Field).Ref()
+	}
+	p, err := expr.Compile(text, schema, expr.Options{})
+	if err != nil {
+		return nil, err
+	}
+	return &check{Source: s, eventTime: p.New()}, nil
+}
+
+// checkFile reads the file as the pipeline will, and returns the first rows that do not decode.
+func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
+	c, err := s.newCheck()
+	if err != nil {
+		return nil, err
+	}
+	size := 0
+	s.Whole, err = readNode(ctx, s.YAML(), "UTC", func(split connectors.Split, r *connectors.Read) bool {
+		file := filepath.Base(split.ID)
+		for _, e := range r.Errors {
+			c.fail(file+", line", e.Offset, e.Err)
+			if size += len(e.Raw); len(misfits) < maxMisfits && size < SampleBytes {
+				misfits = append(misfits, bytes.Clone(e.Raw))
+			}
+		}
+		c.batch(r.Batch, split.Partition, file+", line", r.Batch.Pos.Offset)
+		return s.Rows < checkRows
+	})
+	if err != nil {
+		return nil, err
+	}
+	return misfits, c.finish()
+}
+
+// checkRecords decodes the sample of a topic as the pipeline will.
+func (s *Source) checkRecords(in *sample) error {
+	c, err := s.newCheck()
+	if err != nil {
+		return err
+	}
+	d, err := s.decoder()
+	if err != nil {
+		return err
+	}
+	for _, r := range in.records {
+		place := fmt.Sprintf("partition %d, offset", r.Partition)
+		if err := decodeRecord(d, r); err != nil {
+			c.fail(place, r.Offset, err)
+			continue
+		}
+		c.batch(d.Flush(), r.Partition, place, []int64{r.Offset})
+		if s.Time != nil && s.Time.ofRecord {
+			s.Time.observe(r.Partition, time.UnixMilli(r.TimeMs))
+		}
+	}
+	s.Whole = in.whole
+	return c.finish()
+}
+
+func decodeRecord(d codec.Decoder, r Record) error {
+	if changes, ok := d.(codec.ChangeDecoder); ok {
+		return changes.DecodeRecord(r.Key, r.Value)
+	}
+	if r.Value == nil {
+		return errors.New("it is a tombstone; if the topic holds a table, add table: {key: COLUMN}")
+	}
+	return d.Decode(r.Value)
+}
+
+// batch counts decoded rows. Those without an event time fail, as they do in a pipeline.
+func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets []int64) {
+	if c.eventTime == nil || b.Rows == 0 {
+		c.Rows += b.Rows
+		return
+	}
+	times, errs, err := c.eventTime.Run(b)
+	for i := range b.Rows {
+		if err != nil || errs.Get(int32(i)) != nil || times.IsNull(i) {
+			c.fail(place, offsets[i], errNoTime)
+			continue
+		}
+		c.Rows++
+		c.Time.observe(partition, time.UnixMicro(int64(times.(*array.Timestamp).Value(i))))
+	}
+}
+
+func (c *check) fail(place string, offset int64, cause error) {
+	c.Rows++
+	if c.Failed++; c.Failed == 1 {
+		c.failure = fmt.Sprintf("%s %d: %v", place, offset, cause)
+	}
+}
+
+// finish adds the check's notes, or returns an error if no row fits.
+func (c *check) finish() error {
+	switch {
+	case c.Rows == 0:
+		return c.unreadable(errors.New("it has column names but no rows"))
+	case c.Failed == c.Rows:
+		return c.unreadable(fmt.Errorf("no row decodes as %s (%s)", c.Format, c.failure))
+	case c.Failed > 0:
+		c.notef("the guess does not fit %d of %d rows, such as %s", c.Failed, c.Rows, c.failure)
+	}
+	if t := c.Time; t != nil && t.Disorder > max(time.Minute, t.Last.Sub(t.First)/2) {
+		c.notef("the rows are not sorted by time, so windows stay open for out_of_order: %s", roundUp(t.Disorder))
+	}
+	return nil
+}

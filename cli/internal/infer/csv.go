@@ -1,0 +1,192 @@
+package infer
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// maxTitles is the number of lines in which the CSV decoder looks for the header.
+const maxTitles = 20
+
+// dialect describes the first lines as a table with one delimiter.
+type dialect struct {
+	delimiter rune
+	first     []string // the header, or else the first row
+	header    bool
+	rows      int // lines with as many fields as first
+	others    int // lines below the first of those that have another number
+}
+
+// sniff returns the dialect in which most lines have the same number of fields. The comma loses
+// ties, because it also occurs in numbers and text.
+func sniff(head []string) dialect {
+	var best dialect
+	for _, delimiter := range "\t;|," {
+		if d := tabulate(head, delimiter, 2); d.rows > best.rows || d.rows == best.rows && d.header && len(d.first) > len(best.first) {
+			best = d
+		}
+	}
+	if single := tabulate(head, ',', 1); best.rows == 0 || best.others > best.rows && len(single.first) == 1 {
+		return single
+	}
+	return best
+}
+
+// tabulate finds the most common number of fields, from minWidth up, and the header.
+func tabulate(head []string, delimiter rune, minWidth int) dialect {
+	records := split(head, delimiter)
+	byWidth, width := map[int][][]string{}, 0
+	for _, r := range records {
+		byWidth[len(r)] = append(byWidth[len(r)], r)
+		if len(r) >= minWidth && len(byWidth[len(r)]) > len(byWidth[width]) {
+			width = len(r)
+		}
+	}
+	d := dialect{delimiter: delimiter, rows: len(byWidth[width])}
+	if d.rows == 0 {
+		return d
+	}
+	titles := slices.IndexFunc(records, func(r []string) bool { return len(r) == width })
+	if d.others = len(records) - d.rows; titles < maxTitles && titles <= d.rows {
+		d.others -= titles
+	}
+	d.first, d.header = findHeader(byWidth[width][:min(d.rows, maxTitles)])
+	return d
+}
+
+// split cuts lines into trimmed fields.
+func split(lines []string, delimiter rune) [][]string {
+	r := csv.NewReader(strings.NewReader(strings.Join(lines, "\n")))
+	r.Comma, r.LazyQuotes, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, true, -1, delimiter != '\t'
+	records, _ := r.ReadAll() // with these settings no text is an error
+	for _, fields := range records {
+		for i, f := range fields {
+			fields[i] = strings.Trim(f, " \t\u00a0\ufeff")
+		}
+	}
+	return records
+}
+
+var (
+	valueLike = regexp.MustCompile(`^[-+(]?[\d.,' ]*\d\)?$|^\d+[-/.]\d+[-/.]\d+|\d\d:\d\d:\d\d|^(true|false)$`)
+	yearLike  = regexp.MustCompile(`^(19|20)\d\d$`)
+)
+
+// findHeader returns the first record that is no title, and whether it holds names. Spreadsheets
+// pad a title with empty fields.
+func findHeader(records [][]string) (first []string, header bool) {
+	filled := func(r []string) int { return count(r, func(f string) bool { return f != "" }) }
+	most := 0
+	for _, r := range records {
+		most = max(most, filled(r))
+	}
+	full := records[slices.IndexFunc(records, func(r []string) bool { return filled(r) == most })]
+	if isHeader(full) {
+		return full, true
+	}
+	for _, r := range records {
+		if 2*filled(r) > most || r[0] == "" && filled(r) > 0 && filled(r) == most-1 {
+			return r, isHeader(r)
+		}
+	}
+	return full, false
+}
+
+// isHeader reports whether no field looks like a value. Several years are names, as in a pivot table.
+func isHeader(fields []string) bool {
+	values := count(fields, valueLike.MatchString)
+	return values == 0 || values > 1 && values == count(fields, yearLike.MatchString)
+}
+
+// convincing reports whether text is a table although its name does not say so. Logs and prose
+// have commas too.
+func (d dialect) convincing() bool {
+	if len(d.first) < 2 || d.rows < 4*d.others || logLine.MatchString(strings.Join(d.first, string(d.delimiter))) {
+		return false
+	}
+	phrases := count(d.first, func(f string) bool { return strings.Count(f, " ") > 3 })
+	if d.header {
+		return d.rows > 1 && 2*phrases < len(d.first)
+	}
+	return 2*phrases < len(d.first) && strings.Count(d.first[0], " ") <= 3
+}
+
+// logLine matches logfmt, and a time before a word, also with the comma of Log4j and Python.
+var logLine = regexp.MustCompile(`^\w+=|^[^,;|\t]*:\d\d(,\d{3}[ \]]|[.\dZ\]]* \[?\pL{4})`)
+
+// readCSV sets the columns, with literal types.
+func (s *Source) readCSV(in *sample, d dialect) error {
+	s.Format = "csv"
+	if strings.Join(d.first, "") == "" {
+		return errors.New("it is empty")
+	}
+	if d.delimiter != ',' {
+		s.options["delimiter"] = string(d.delimiter)
+	}
+	s.nameColumns(d)
+	decoder, err := s.decoder()
+	if err != nil {
+		return err
+	}
+	rows, err := in.rows(decoder)
+	if err != nil {
+		return err
+	}
+	for row := range rows {
+		_ = decoder.Decode(row) // the check reports rows that do not fit
+	}
+	s.addCells(decoder.Flush(), d)
+	return nil
+}
+
+// nameColumns declares a nullable text column for each field that the decoder can find.
+func (s *Source) nameColumns(d dialect) {
+	if !d.header {
+		if s.Topic == "" {
+			s.options["header"] = "false"
+		}
+		s.notef("found no line of column names; rename column1 and the others")
+	}
+	for i, name := range d.first[:min(len(d.first), maxColumns)] {
+		if unusable := name == "" || s.column(name) != nil; !d.header || unusable && s.Topic != "" {
+			name = s.FreeName(fmt.Sprint("column", i+1))
+		} else if unusable {
+			s.notef("field %d has no name of its own and is skipped", i+1)
+			continue
+		}
+		c := textColumn(name)
+		c.Type.Nullable = true
+		s.Columns = append(s.Columns, c)
+	}
+}
+
+// addCells adds a batch of text to the columns, except empty rows and a header sent as a record.
+func (s *Source) addCells(b *columnar.Batch, d dialect) {
+	rows := 0
+	cells := make([]string, len(s.Columns))
+	for row := range b.Rows {
+		for i := range cells {
+			cells[i] = b.Cols[i].(*array.String).Value(row)
+		}
+		if slices.Max(cells) == "" || d.header && slices.Equal(cells, d.first) {
+			continue
+		}
+		rows++
+		for i, cell := range cells {
+			if cell != "" {
+				s.Columns[i].add(cell, literalKind(cell), columnar.String)
+			}
+		}
+	}
+	for _, c := range s.Columns {
+		c.Type.Nullable = len(c.Values) < rows
+	}
+}

@@ -1,0 +1,215 @@
+// Package infer guesses how to read a file or a topic: its format, schema and event time.
+// It serves the commands create and eval; a running pipeline never guesses.
+//
+//	source, err := infer.File(ctx, "orders.csv")
+//	fmt.Print(source.YAML())
+package infer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Limits that keep a guess to a few seconds on input of any size.
+const (
+	SampleRecords = 100_000 // lines or records from which to guess
+	SampleBytes   = 8 << 20
+
+	literalLines = 1000      // the sample of LiteralFile
+	checkRows    = 2_000_000 // rows of a file that are decoded to check a guess
+	maxMisfits   = 1000      // rows that a check adds to the sample
+	maxGuesses   = 4
+	maxColumns   = 1000
+)
+
+const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, and log lines with a time"
+
+// Source is a guess at the source node that reads a file or a topic.
+//
+// A guesser with its own parsers would disagree with the pipeline on the first odd row. This one
+// only proposes, and the real connector and decoders decide:
+//
+//  1. The file connector decompresses and converts the text, and the format cuts it into rows.
+//  2. A column gets a type if the format's decoder accepts its values as that type.
+//  3. A file is then read with the declaration that YAML returns. Rows beyond the sample that do
+//     not fit join the sample, and the guess is repeated.
+//  4. A choice that the data leaves open, such as day or month first, is named in Notes.
+type Source struct {
+	Path, Topic string // one is set
+	Format      string
+	Columns     []*Column // of a log: the fields that Column.Expr extracts
+	Key         []string  // set if the source is a table
+	Time        *Time     // nil if the rows have none
+	Notes       []string  // what the user should check, a sentence each
+
+	Rows, Failed int  // checked rows, and those of them that do not fit
+	Whole        bool // the check reached the end of the input
+
+	encoding string
+	options  map[string]string // of the format
+}
+
+// File guesses how to read a file, or the files of a pattern, and checks the guess.
+func File(ctx context.Context, path string) (*Source, error) {
+	in, err := sampleFile(ctx, path, SampleRecords)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, lookedFor)
+	}
+	var best *Source
+	for range maxGuesses {
+		s, err := guess(in)
+		if err != nil {
+			return nil, err
+		}
+		misfits, err := s.checkFile(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if best != nil && s.Failed >= best.Failed {
+			break
+		}
+		if best = s; in.whole || len(misfits) == 0 {
+			break
+		}
+		in.addLines(misfits)
+	}
+	return best, nil
+}
+
+// Topic guesses how to read a topic from its first records, and checks the guess on them.
+// whole reports that the topic has no other records.
+func Topic(name string, records []Record, whole bool) (*Source, error) {
+	in := &sample{topic: name, records: records, whole: whole}
+	s, err := guess(in)
+	if err != nil {
+		return nil, err
+	}
+	if s.Time == nil && s.Key == nil && !slices.ContainsFunc(records, func(r Record) bool { return r.TimeMs < 0 }) {
+		s.Time = &Time{Field: s.FreeName("record_time"), ofRecord: true}
+	}
+	return s, s.checkRecords(in)
+}
+
+// LiteralFile is like File, but takes values as they are spelled: it finds no decimals, Unix times,
+// object members or log fields, reads only .csv and .tsv files as tables, and checks nothing.
+func LiteralFile(ctx context.Context, path string) (*Source, error) {
+	in, err := sampleFile(ctx, path, literalLines)
+	if err != nil {
+		return nil, err
+	}
+	s := in.source()
+	switch {
+	case in.isJSON():
+		s.Format = "json"
+		if s.Columns = objectColumns(nil, in.objects()); len(s.Columns) == 0 {
+			err = errNoObject
+		}
+	case namedFormat(path) == "csv":
+		d := sniff(in.head())
+		d.header = true
+		err = s.readCSV(in, d)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s as %s: %w", path, s.Format, err)
+	}
+	return s, nil
+}
+
+// LiteralRow returns the schema of one JSON object, with the types of LiteralFile.
+func LiteralRow(text string) (*columnar.Schema, error) {
+	if !isObject(text) {
+		return nil, errNoObject
+	}
+	return (&Source{Columns: objectColumns(nil, []string{text})}).Schema()
+}
+
+// Schema returns the columns that the source decodes.
+func (s *Source) Schema() (*columnar.Schema, error) {
+	if s.Format == "lines" {
+		return columnar.NewSchema(columnar.Column{Name: "line", Type: columnar.Type{Kind: columnar.String}})
+	}
+	var columns []columnar.Column
+	for _, c := range s.Columns {
+		columns = append(columns, columnar.Member(c.Type, c.Path...))
+	}
+	return columnar.NewSchema(columns...)
+}
+
+// FreeName returns name, extended until no column or object has it.
+func (s *Source) FreeName(name string) string {
+	for slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Path[0] == name }) {
+		name += "_"
+	}
+	return name
+}
+
+func guess(in *sample) (*Source, error) {
+	s := in.source()
+	if err := s.readSample(in); err != nil {
+		return nil, s.unreadable(err)
+	}
+	if len(s.Columns) == maxColumns {
+		s.notef("the schema stops at %d columns; add others that you need", maxColumns)
+	}
+	return s, nil
+}
+
+// readSample chooses the format, from the most distinctive to the least.
+func (s *Source) readSample(in *sample) error {
+	head := in.head()
+	switch {
+	case len(head) == 0:
+		return errors.New("it is empty")
+	case in.isBinary():
+		return errors.New("it is binary data, not text")
+	case in.isJSON():
+		return s.readJSON(in)
+	}
+	d := sniff(head)
+	if namedFormat(in.path) != "csv" && !d.convincing() {
+		s.readLog(head)
+		return nil
+	}
+	if err := s.readCSV(in, d); err != nil {
+		return err
+	}
+	s.findNumbers()
+	s.findTimes()
+	if d.header && !slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Type.Kind != columnar.String }) && s.Path != "" {
+		s.notef("all columns are text, so the line taken for their names could be a row; if so, set header: false")
+	}
+	return nil
+}
+
+func (s *Source) unreadable(cause error) error {
+	name := s.Path
+	if name == "" {
+		name = "topic " + s.Topic
+	}
+	return fmt.Errorf("cannot read %s: %w; %s", name, cause, lookedFor)
+}
+
+func (s *Source) notef(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
+}
+
+// namedFormat returns the format that a file's extension announces, or "".
+func namedFormat(path string) string {
+	name := strings.ToLower(path)
+	for _, compressed := range []string{".gz", ".zst", ".bz2"} {
+		name = strings.TrimSuffix(name, compressed)
+	}
+	switch filepath.Ext(name) {
+	case ".json", ".jsonl", ".ndjson":
+		return "json"
+	case ".csv", ".tsv":
+		return "csv"
+	}
+	return ""
+}

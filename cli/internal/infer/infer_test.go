@@ -1,0 +1,130 @@
+package infer
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+func guessText(t *testing.T, name, text string) (*Source, error) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return File(t.Context(), path)
+}
+
+var commentOrSpace = regexp.MustCompile(`( #.*)?\s+`)
+
+// expect checks a part of the source's YAML, as one line, and a part of its notes; "" means no notes.
+func expect(t *testing.T, s *Source, err error, yaml, note string) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := commentOrSpace.ReplaceAllString(s.YAML(), " "); !strings.Contains(got, yaml) {
+		t.Errorf("got  %s\nwant %s", got, yaml)
+	}
+	if got := strings.Join(s.Notes, "\n"); !strings.Contains(got, note) || note == "" && got != "" {
+		t.Errorf("notes %q, want %q", got, note)
+	}
+}
+
+func TestFile(t *testing.T) {
+	for _, c := range []struct{ name, text, yaml, note string }{
+		{"codes.csv", "zip,phone,ip,big,n\n01234,+4930123456,192.168.100.200,12345678901234567890,1\n", "zip: string phone: string ip: string big: string n: int64", ""},
+		{"spelled.csv", "n,ok,sex,x\n(5),Yes,F,1.0\nNA,no,F,2.0\n", "n: int64|null ok: bool sex: string x: float64", ""},
+		{"german", "Umsatz;;\n\nTag;Ort;Betrag\n01.02.2026;K\xf6ln;1.249,50\n02.02.2026;Ulm;3,20\n",
+			`decimal: "," delimiter: ";" time_format: "2.1.2006" schema: Tag: timestamp(ms) Ort: string Betrag: decimal(2)`, "windows-1252"},
+		{"thousands.csv", "a,n\nx,\"1,249\"\n", `decimal: "." schema: a: string n: int64`, "decimals or thousands"},
+		{"open.csv", "at,n\n03/04/2026,1\n03/05/2026,1\n", `"1/2/2006"`, `read as 4 March 2026, the alternative is time_format: "2/1/2006"`},
+		{"settled.csv", "at,n\n03/04/2026,1\n13/04/2026,1\n", `"2/1/2006"`, ""},
+		{"bare", "2026-01-01T00:00:00Z|a|1\n2026-01-01T00:00:01Z|b|2\n", "header: false schema: column1: timestamp(ms)", "no line of column names"},
+		{"pandas.csv", ",a,a\n0,1,2\n", "schema: a: int64 ", "field 3 has no name of its own"},
+		{"words.csv", "ann,red\nben,blue\n", "ann: string", "could be a row"},
+		{"dash.csv", "a,n\n" + strings.Repeat("1,1\n", 10) + "1,-\n", "n: string", `because of "-"`},
+		{"units.csv", "a,n\n1,5 kg\n2,$7.50\n", "n: string", "not plain numbers"},
+		{"serial.csv", "date,n\n46085,1\n", "date: int64", "found no event time"},
+		{"ragged.csv", "a,b\n1,2\n3\n4,5\n", "a: int64 b: int64", "1 of 3 rows, such as ragged.csv, line 3"},
+		{"nested", `[{"u": {"id": 1767225600, "geo": {"c": "de"}}, "ts": 1767225609}, {"u": {"id": 2}, "ts": 1767225602}]`,
+			"u: id: int64 geo: c: string|null ts: timestamp(s) event_time: field: ts out_of_order: 10s", ""},
+		{"mixed.json", `{"a": 1} {"a": "x"}`, "a: json", "several types"},
+		{"reversed.json", `{"at": "2026-01-09"} {"at": "2026-01-01"}`, "out_of_order: 8d", "not sorted"},
+		{"changes", `{"schema": {"fields": [{"field": "after", "fields": [{"field": "p", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "3"}}]}]},` +
+			`"payload": {"after": {"p": "OjQ=", "id": 1}, "op": "c"}}`, "debezium schema: p: decimal(3) id: int64 table: key: - id", "primary key"},
+		{"prose", "one, two\nthree\nfour\n", "format: lines", "looked for JSON"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s, err := guessText(t, c.name, c.text)
+			expect(t, s, err, c.yaml, c.note)
+		})
+	}
+}
+
+func TestLogs(t *testing.T) {
+	for line, field := range map[string]string{
+		`::1 - - [04/Mar/2026:11:00:00 +0100] "GET / HTTP/1.1" 200 5 "-" "A (b; c, d)"`: "status=200",
+		`Mar  4 10:00:00 gate sshd[1]: closed`:                                          "program=sshd",
+		`2026-03-04T11:00:00.5+01:00 gate cron: ran`:                                    "program=cron",
+		`2026-03-04 10:00:00,123 WARNING slow`:                                          "level=WARNING",
+		`2026/03/04 10:00:00 [error] 7#7: open() failed`:                                "level=error",
+		`[Wed Mar 04 10:00:00.5 2026] [core:notice] up`:                                 "level=notice",
+		`E0304 10:00:00.000001 1 main.go:5] down`:                                       "level=E",
+		`ms=5 time=2026-03-04T10:00:00Z msg="a, b"`:                                     "ms=5",
+	} {
+		s, err := guessText(t, "log", line+"\n"+line)
+		if err != nil || s.Time == nil || len(s.Columns) == 0 {
+			t.Errorf("%s: %+v, %v", line, s, err)
+			continue
+		}
+		if got := s.Time.First.UTC().Format("Jan 2 15:04 ") + s.Columns[0].Name() + "=" + s.Columns[0].Values[0]; got != "Mar 4 10:00 "+field {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+}
+
+func TestLatestYear(t *testing.T) {
+	for text, want := range map[string]int{"Jan 5": 2026, "Dec 30": 2025, "Feb 29": 2024} {
+		at, _ := time.Parse("Jan 2", text)
+		if got := latestYear(at, time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)); got != want {
+			t.Errorf("%s: %d, want %d", text, got, want)
+		}
+	}
+}
+
+func TestRowsBeyondTheSampleCorrectTheGuess(t *testing.T) {
+	row := "1,2,3," + strings.Repeat("x", 4000) + "\n"
+	s, err := guessText(t, "late.csv", "a,b,c,d\n"+strings.Repeat(row, 2*SampleBytes/len(row))+"1.5,,x,K\xf6ln\n")
+	expect(t, s, err, "a: float64 b: int64|null c: string", "windows-1252")
+	if s.Failed > 0 || !s.Whole {
+		t.Errorf("%d rows fail, whole: %v", s.Failed, s.Whole)
+	}
+}
+
+func TestUnreadableFiles(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"empty", "\n", "it is empty"},
+		{"program", "\x7fELF\x02\x01\x01\x00\x00\x00", "binary data"},
+		{"numbers.json", "[1, 2]", "must be a JSON object"},
+		{"names.csv", "a,b\n", "no rows"},
+		{"book.xlsx", "PK\x03\x04 and more", "save the workbook as CSV"},
+	} {
+		if _, err := guessText(t, c.name, c.text); err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), lookedFor) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestTopic(t *testing.T) {
+	// Partitions may be any time apart.
+	s, err := Topic("t", []Record{{Value: []byte("a,1"), TimeMs: 9e6}, {Value: []byte("b,2"), Partition: 1}}, true)
+	expect(t, s, err, "column2: int64 record: {record_time: time} event_time: field: record_time out_of_order: 0s", "column names")
+
+	key := []byte(`{"sku": "a"}`)
+	s, err = Topic("t", []Record{{Key: key, Value: []byte(`{"after": {"id": 1, "sku": "a"}, "op": "c"}`)}, {Key: key}}, true)
+	expect(t, s, err, "key: - sku", "")
+}

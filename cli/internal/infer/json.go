@@ -1,0 +1,147 @@
+package infer
+
+import (
+	"encoding/json"
+	"errors"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A deeper object stays json. So does one with more members: its keys are probably data.
+const (
+	maxDepth   = 4
+	maxMembers = 50
+)
+
+var errNoObject = errors.New(`a row must be a JSON object with fields, such as {"price": 5}`)
+
+var jsonStart = regexp.MustCompile(`^[\s\x1e\[]*\{\s*["}]`)
+
+func (in *sample) isJSON() bool {
+	head := in.head()
+	if format := namedFormat(in.path); format != "" {
+		return format == "json"
+	}
+	return jsonStart.MatchString(strings.Join(head, "")) || 2*count(head, isObject) > len(head)
+}
+
+// objects returns the rows that are JSON objects.
+func (in *sample) objects() []string {
+	// Framing does not depend on the schema, and JSON has no header that could be wrong.
+	d, _ := (&Source{Format: "json", Columns: []*Column{textColumn("any")}}).decoder()
+	rows, _ := in.rows(d)
+	var objects []string
+	for row := range rows {
+		if text := string(row); isObject(text) {
+			objects = append(objects, text)
+		}
+	}
+	return objects
+}
+
+func (s *Source) readJSON(in *sample) error {
+	objects := in.objects()
+	if len(objects) > 0 && isChange(objects[0]) {
+		return s.readChanges(in, objects)
+	}
+	s.Format, s.Columns = "json", flatten(objectColumns(nil, objects), len(objects))
+	if len(s.Columns) == 0 {
+		return errNoObject
+	}
+	for _, c := range s.Columns {
+		switch {
+		case c.Type.Kind == columnar.Float64 && allIntegers(c.Values):
+			c.Type.Kind = columnar.JSON // beyond int64, where a float would lose digits
+		case c.Type.Kind == columnar.Float64 && isMoney(c.Values, "."):
+			s.adopt(c, money)
+		case c.Type.Kind != columnar.JSON:
+		case len(objects) == 1 && jsonStart.MatchString(c.Values[0]):
+			s.notef("the input is one object; if the rows are the elements of %s, see millrace list unnest", c.Name())
+		case !slices.ContainsFunc(c.Values, isNested):
+			s.notef("%s has values of several types and is read as json; convert it with string(), int() or float()", c.Name())
+		}
+	}
+	s.findTimes()
+	return nil
+}
+
+// objectColumns returns a column, below path, for each member that any of the objects has.
+func objectColumns(path, objects []string) []*Column {
+	var columns []*Column
+	byName := map[string]*Column{}
+	for _, object := range objects {
+		for name, value := range members(object) {
+			c := byName[name]
+			if c == nil {
+				if name == "" || len(columns) == maxColumns {
+					continue
+				}
+				c = textColumn(append(slices.Clone(path), name)...)
+				byName[name], columns = c, append(columns, c)
+			}
+			c.addJSON(value)
+		}
+	}
+	for _, c := range columns {
+		c.Type.Nullable = len(c.Values) < len(objects)
+	}
+	return columns
+}
+
+func (c *Column) addJSON(value string) {
+	var text string
+	switch {
+	case value == "null":
+	case isNested(value):
+		c.add(value, columnar.JSON, columnar.JSON)
+	case value[0] == '"' && json.Unmarshal([]byte(value), &text) == nil:
+		c.add(text, textKind(text), columnar.JSON)
+	default:
+		c.add(value, literalKind(value), columnar.JSON)
+	}
+}
+
+// flatten replaces each column of objects by its members.
+func flatten(columns []*Column, rows int) []*Column {
+	var flat []*Column
+	for _, c := range columns {
+		c.Type.Nullable = len(c.Values) < rows
+		clashes := func(other *Column) bool { return strings.HasPrefix(other.Name(), c.Name()+".") }
+		if c.Type.Kind == columnar.JSON && len(c.Path) < maxDepth && count(c.Values, isObject) == len(c.Values) && !slices.ContainsFunc(columns, clashes) {
+			if inner := objectColumns(c.Path, c.Values); len(inner) > 0 && len(inner) <= maxMembers {
+				flat = append(flat, flatten(inner, rows)...)
+				continue
+			}
+		}
+		flat = append(flat, c)
+	}
+	return flat[:min(len(flat), maxColumns)]
+}
+
+// members yields the names and the JSON values of an object in order, and nothing for other text.
+func members(object string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		d := json.NewDecoder(strings.NewReader(object))
+		if open, _ := d.Token(); open != json.Delim('{') {
+			return
+		}
+		var value json.RawMessage
+		for d.More() {
+			token, _ := d.Token()
+			name, ok := token.(string)
+			if !ok || d.Decode(&value) != nil || !yield(name, string(value)) {
+				return
+			}
+		}
+	}
+}
+
+func isObject(text string) bool {
+	return strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text))
+}
+
+func isNested(text string) bool { return strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") }

@@ -1,0 +1,154 @@
+package infer
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const accessLayout = "02/Jan/2006:15:04:05 -0700"
+
+// stamps are the ways in which logs write times, each with the time as its first group. Of two
+// that match equally many lines, the earlier wins.
+var stamps = []struct{ pattern, layout string }{
+	{`\[(\d\d/\w{3}/\d{4}:[\d:]{8} [+-]\d{4})\]`, accessLayout},
+	{`^(?:<\d+>)?(\w{3} [ \d]?\d [\d:]{8})`, time.Stamp},        // syslog
+	{`^\[(\w{3} \w{3} [ \d]\d [\d:.]{8,} \d{4})\]`, time.ANSIC}, // Apache's error log
+	{`^[IWEF](\d{4} [\d:]{8}\.\d+)`, "0102 15:04:05"},           // klog
+	{`(\d{4}-\d\d-\d\dT[\d:.,]{8,}(?:Z|[+-]\d\d:\d\d))`, time.RFC3339},
+	{`(\d{4}-\d\d-\d\dT[\d:.,]{8,}[+-]\d{4})`, "2006-01-02T15:04:05-0700"},
+	{`(\d{4}-\d\d-\d\dT[\d:]{8}(?:[.,]\d+)?)`, "2006-01-02T15:04:05"},
+	{`(\d{4}-\d\d-\d\d [\d:.,]{8,}(?:Z|[+-]\d\d:\d\d))`, "2006-01-02 15:04:05Z07:00"},
+	{`(\d{4}-\d\d-\d\d [\d:.,]{8,} [+-]\d{4})`, "2006-01-02 15:04:05 -0700"},
+	{`(\d{4}-\d\d-\d\d [\d:]{8}(?:[.,]\d+)?)`, time.DateTime},
+	{`(\d{4}/\d\d/\d\d [\d:]{8}(?:\.\d+)?)`, "2006/01/02 15:04:05"},   // Go, and nginx's error log
+	{`(\d\d \w{3} \d{4} [\d:]{8}(?:\.\d+)?)`, "02 Jan 2006 15:04:05"}, // Redis
+}
+
+// logField is a part of a line: the first group of pattern.
+type logField struct{ name, pattern string }
+
+// logKinds are the kinds of logs with known fields. The first field identifies the kind.
+var logKinds = [][]logField{
+	{
+		{"status", `" (\d{3}) [\d-]`},
+		{"client", `^(\S+)`},
+		{"method", `\] "([A-Z]+) `},
+		{"path", `\] "[A-Z]+ ([^ ?"]+)`},
+		{"bytes", `" \d{3} (\d+)`},
+	},
+	{
+		{"program", `:\d\d\S* [\w.-]*[a-z][\w.-]* ([^\s:\[]+)(?:\[\d+\])?: `},
+		{"host", `:\d\d\S* (\S+)`},
+		{"message", `: (.*)`},
+	},
+	{{"level", `^([IWEF])\d{4} `}},
+	{{"level", `(?i)\b(trace|debug|info|notice|warn|warning|error|crit|critical|fatal)\b`}},
+}
+
+// readLog finds the time and the fields in the first lines of text.
+func (s *Source) readLog(head []string) {
+	head = s.findStamp(head)
+	if s.Time == nil {
+		s.notef("each line is read as plain text; %s", lookedFor)
+	}
+	for _, kind := range append([][]logField{logfmtFields(head[0])}, logKinds...) {
+		if len(kind) > 0 && 2*len(extract(head, kind[0].pattern)) > len(head) {
+			for _, f := range kind {
+				s.Columns = append(s.Columns, f.column(head))
+			}
+			return
+		}
+	}
+}
+
+// findStamp sets the event time if a fifth of the lines have one; the rest can be stack traces.
+// It returns those lines, or else all.
+func (s *Source) findStamp(head []string) []string {
+	lines, most, layout, pattern := head, len(head)/5, "", ""
+	for _, stamp := range stamps {
+		var timed []string
+		re := regexp.MustCompile(stamp.pattern)
+		for _, line := range head {
+			if m := re.FindStringSubmatch(line); m != nil {
+				if _, err := time.Parse(stamp.layout, m[1]); err == nil {
+					timed = append(timed, line)
+				}
+			}
+		}
+		if len(timed) > most {
+			lines, most, layout, pattern = timed, len(timed), stamp.layout, stamp.pattern
+		}
+	}
+	if layout == "" {
+		return head
+	}
+	args := fmt.Sprintf("%s, %q", extraction(pattern), layout)
+	if !strings.Contains(layout, "2006") {
+		first, _ := time.Parse(layout, extract(lines, pattern)[0])
+		year := latestYear(first, time.Now())
+		args += fmt.Sprint(", ", year)
+		s.notef("the times have no year; if it is not %d, change it in event_time", year)
+	}
+	s.Time = &Time{expr: "parse_time(" + args + ")", Local: !calendar.HasOffset(layout)}
+	return lines
+}
+
+// latestYear returns the last year in which the month and day of at have begun in some zone.
+func latestYear(at, now time.Time) int {
+	for year := now.Year(); ; year-- {
+		if t := at.AddDate(year, 0, 0); t.Day() == at.Day() && t.Before(now.Add(day)) {
+			return year
+		}
+	}
+}
+
+var logfmtPair = regexp.MustCompile(`(?:^| )([a-zA-Z_]\w{0,63})=(?:"(?:[^"\\]|\\.)*"|\S*)`)
+
+// logfmtFields returns the fields of a line that consists of key=value pairs.
+func logfmtFields(line string) (fields []logField) {
+	if strings.TrimSpace(logfmtPair.ReplaceAllString(line, "")) != "" {
+		return nil
+	}
+	seen := map[string]bool{"line": true}
+	for _, m := range logfmtPair.FindAllStringSubmatch(line, maxMembers) {
+		if !seen[m[1]] {
+			seen[m[1]] = true
+			fields = append(fields, logField{m[1], `(?:^| )` + m[1] + `=("(?:[^"\\]|\\.)*"|\S+)`})
+		}
+	}
+	return fields
+}
+
+func (f logField) column(lines []string) *Column {
+	c := textColumn(f.name)
+	for _, v := range extract(lines, f.pattern) {
+		c.add(v, literalKind(v), columnar.String)
+	}
+	switch c.Expr = extraction(f.pattern); {
+	case c.Type.Kind == columnar.Int64:
+		c.Expr = "int(" + c.Expr + ")"
+	case c.Type.Kind == columnar.Float64:
+		c.Expr = "float(" + c.Expr + ")"
+	case strings.Contains(f.pattern, "=") && anyHas(c.Values, `"`) != "": // logfmt's quotes
+		c.Expr = "trim(" + c.Expr + ", `\"`)"
+	}
+	return c
+}
+
+func extraction(pattern string) string { return "regex_extract(line, `" + pattern + "`)" }
+
+// extract returns the pattern's first group from each line that matches.
+func extract(lines []string, pattern string) (values []string) {
+	re := regexp.MustCompile(pattern)
+	for _, line := range lines {
+		if m := re.FindStringSubmatch(line); m != nil {
+			values = append(values, m[1])
+		}
+	}
+	return values
+}

@@ -1,0 +1,121 @@
+package infer
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+var (
+	boolean = columnar.Type{Kind: columnar.Bool}
+	integer = columnar.Type{Kind: columnar.Int64}
+	float   = columnar.Type{Kind: columnar.Float64}
+	money   = columnar.Type{Kind: columnar.Decimal, Scale: 2}
+)
+
+// code matches text that would decode as a number and lose its meaning: postal codes, phone
+// numbers and IP addresses.
+var code = regexp.MustCompile(`^ *(0\d|\+\d{7,}$|\d+\.\d+\.\d+\.\d+$)`)
+
+// amount matches what a person would call a number, with or without a unit.
+var amount = regexp.MustCompile(`^-?\p{Sc}? ?-?\p{Nd}+([.,]\p{Nd}{3})*([.,．]\p{Nd}+)?\pZ?(\p{Sc}|%|°?\pL{1,3})?$`)
+
+// findNumbers finds the numbers and booleans among CSV columns, however they are spelled.
+func (s *Source) findNumbers() {
+	var candidates []*Column
+	for _, c := range s.Columns {
+		if k := c.Type.Kind; k == columnar.Float64 || k == columnar.String && !slices.ContainsFunc(c.Values, code.MatchString) {
+			c.Type.Kind = columnar.String
+			candidates = append(candidates, c)
+		}
+	}
+	mark := s.findDecimalMark(candidates)
+	for _, c := range candidates {
+		switch t := s.try(c, float, "decimal", mark); {
+		case t.decoded == 0:
+			if 2*count(c.Values, amount.MatchString) > len(c.Values) {
+				s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list csv", c.Name(), c.Values[0])
+			} else if !slices.ContainsFunc(c.Values, func(v string) bool { return len(v) == 1 }) { // F can be anything
+				s.adopt(c, boolean)
+			}
+		case !t.fits():
+			s.notef("%s is read as text because of %.40q; if that means no value, add it to the format's nulls and declare a number", c.Name(), t.rejected[0])
+		case anyHas(c.Values, mark) == "" && (s.adopt(c, integer) || allIntegers(c.Values)): // beyond int64 they stay text
+		case isMoney(c.Values, mark) && s.adopt(c, money):
+		default:
+			c.Type = t.typ
+		}
+	}
+}
+
+// findDecimalMark returns the mark with which more columns are numbers. If the numbers allow both,
+// as 1,249 does, it follows the delimiter: semicolons are customary beside decimal commas.
+func (s *Source) findDecimalMark(columns []*Column) string {
+	semicolons := s.options["delimiter"] == ";"
+	points, commas, grouped, doubt := 0, 0, false, ""
+	for _, c := range columns {
+		example := anyHas(c.Values, ".,")
+		if example == "" {
+			continue
+		}
+		point, comma := s.try(c, float, "decimal", ".").decoded, s.try(c, float, "decimal", ",").decoded
+		grouped = grouped || point > 0 && point >= comma && anyHas(c.Values, ",") != ""
+		switch {
+		case point > comma:
+			points++
+		case comma > point:
+			commas++
+		case point > 0:
+			doubt = example
+		}
+	}
+	mark, other := ".", ","
+	open := points == commas && doubt != "" && (semicolons || grouped)
+	if commas > points || open && semicolons {
+		mark, other = other, mark
+	}
+	if mark == "," || grouped {
+		s.options["decimal"] = mark
+	}
+	if open {
+		s.notef("%q could have decimals or thousands; it is read with decimal: %q, the alternative is %q", doubt, mark, other)
+	}
+	return mark
+}
+
+// adopt gives c the type if all its values decode as that.
+func (s *Source) adopt(c *Column, typ columnar.Type) bool {
+	t := s.try(c, typ, "decimal", s.options["decimal"])
+	if t.fits() {
+		c.Type = t.typ
+	}
+	return t.fits()
+}
+
+// isMoney reports whether no fraction has more than two digits, and one is padded to two with a
+// zero, which a program would not print for a float.
+func isMoney(values []string, mark string) (padded bool) {
+	for _, v := range values {
+		if _, fraction, ok := strings.Cut(strings.TrimRight(v, " -)"), mark); ok {
+			if len(fraction) > 2 {
+				return false
+			}
+			padded = padded || len(fraction) == 2 && fraction[1] == '0'
+		}
+	}
+	return padded
+}
+
+func allIntegers(numbers []string) bool { return anyHas(numbers, ".eE") == "" }
+
+// anyHas returns the first value that contains one of chars, or "".
+func anyHas(values []string, chars string) string {
+	for _, v := range values {
+		if strings.ContainsAny(v, chars) {
+			return v
+		}
+	}
+	return ""
+}

@@ -1,0 +1,162 @@
+package infer
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+)
+
+// headLines is the number of lines that decide the format.
+const headLines = 200
+
+// Record is a record of a topic.
+type Record struct {
+	Key, Value     []byte // nil for null
+	Partition      int32
+	Offset, TimeMs int64
+}
+
+// sample is the start of a topic, or of a file with a record for each line.
+type sample struct {
+	path, topic string
+	encoding    string
+	records     []Record
+	whole       bool // the input has nothing else
+}
+
+func sampleFile(ctx context.Context, path string, lines int) (*sample, error) {
+	in := &sample{path: path}
+	if err := in.readLines(ctx, lines); err != nil {
+		return nil, err
+	}
+	if in.findEncoding(); in.encoding != "" {
+		return in, in.readLines(ctx, lines)
+	}
+	return in, nil
+}
+
+func (in *sample) readLines(ctx context.Context, lines int) (err error) {
+	in.records = nil
+	left := SampleBytes
+	add := func(line []byte) {
+		if left <= 0 {
+			return
+		}
+		line = line[:min(len(line), SampleBytes)]
+		left -= len(line)
+		in.records = append(in.records, Record{Value: line})
+	}
+	// A JSON array is often a single line.
+	node := "file: {path: " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\n"
+	in.whole, err = readNode(ctx, node, "UTC", func(_ connectors.Split, r *connectors.Read) bool {
+		for i := range r.Batch.Rows {
+			add([]byte(r.Batch.Cols[0].(*array.String).Value(i)))
+		}
+		for _, e := range r.Errors {
+			add(bytes.Clone(e.Raw))
+		}
+		return left > 0 && len(in.records) < lines
+	})
+	return err
+}
+
+func (in *sample) addLines(lines [][]byte) {
+	for _, line := range lines {
+		in.records = append(in.records, Record{Value: line})
+	}
+	in.findEncoding()
+	for i := len(in.records) - len(lines); i < len(in.records); i++ { // types do not depend on the letters
+		in.records[i].Value = bytes.ToValidUTF8(in.records[i].Value, []byte("?"))
+	}
+}
+
+// findEncoding assumes the most common legacy encoding if most lines beyond ASCII are not UTF-8.
+func (in *sample) findEncoding() {
+	votes := 0
+	for _, r := range in.records {
+		switch {
+		case len(r.Value) == SampleBytes: // cut, perhaps within a character
+		case !utf8.Valid(r.Value):
+			votes++
+		case utf8.RuneCount(r.Value) < len(r.Value):
+			votes--
+		}
+	}
+	if votes > 0 {
+		in.encoding = "windows-1252"
+	}
+}
+
+// source returns a Source that reads the input as lines.
+func (in *sample) source() *Source {
+	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.encoding, options: map[string]string{}}
+	if in.encoding != "" {
+		s.notef("the text is not UTF-8 and is read as %s; if letters look wrong, change encoding", in.encoding)
+	}
+	return s
+}
+
+// head returns the first lines that are not blank.
+func (in *sample) head() []string {
+	var lines []string
+	for _, r := range in.records {
+		if len(lines) < headLines && len(bytes.TrimSpace(r.Value)) > 0 {
+			lines = append(lines, string(r.Value))
+		}
+	}
+	return lines
+}
+
+// isBinary reports whether at least half of the first lines have bytes that no text has.
+func (in *sample) isBinary() bool {
+	head := in.head()
+	return 2*count(head, func(line string) bool {
+		return !utf8.ValidString(line) && in.topic != "" || strings.ContainsFunc(line, func(r rune) bool { return r < '\t' })
+	}) >= len(head)
+}
+
+// rows cuts the sample into rows as the source will with d. The error is about a file's header.
+func (in *sample) rows(d codec.Decoder) (iter.Seq[[]byte], error) {
+	if in.topic != "" {
+		return in.values, nil
+	}
+	var text []byte
+	for _, r := range in.records {
+		text = append(append(text, r.Value...), '\n')
+	}
+	framer := codec.FramerOf(d)
+	start, _, err := framer.Head(text, true)
+	return func(yield func([]byte) bool) {
+		for rest := text[start:]; len(rest) > 0; {
+			row, n := framer.Next(rest, len(rest), true)
+			if row != nil && !yield(row) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}, err
+}
+
+func (in *sample) values(yield func([]byte) bool) {
+	for _, r := range in.records {
+		if r.Value != nil && !yield(r.Value) {
+			return
+		}
+	}
+}
+
+func count[T any](all []T, is func(T) bool) (n int) {
+	for _, v := range all {
+		if is(v) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,199 @@
+package infer
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Time is a source's event time, and what the check saw of it.
+type Time struct {
+	Field string // the column; "" if the time is parsed from a log line
+	Local bool   // the times name no zone
+
+	First, Last time.Time     // the earliest and the latest
+	Disorder    time.Duration // the most that a row lags behind an earlier one of its partition
+
+	expr     string
+	ofRecord bool // Field holds the record's timestamp
+	highest  map[int32]time.Time
+}
+
+func (t *Time) observe(partition int32, at time.Time) {
+	if t.highest == nil {
+		t.highest, t.First, t.Last = map[int32]time.Time{}, at, at
+	}
+	if at.Before(t.First) {
+		t.First = at
+	}
+	if at.After(t.Last) {
+		t.Last = at
+	}
+	if at.After(t.highest[partition]) {
+		t.highest[partition] = at
+	}
+	t.Disorder = max(t.Disorder, t.highest[partition].Sub(at))
+}
+
+var timestamp = columnar.Type{Kind: columnar.Timestamp}
+
+// timeWords are the words that name a time.
+var timeWords = []string{"timestamp", "time", "ts", "at", "datetime", "date", "created", "day", "epoch", "when", "t", "updated"}
+
+// layouts are the values of time_format to try. Of two that fit equally, the earlier wins.
+var layouts = func() []string {
+	all := []string{accessLayout, time.RFC1123Z, "Mon, 02 Jan 2006 15:04:05 GMT", time.ANSIC, time.RubyDate}
+	for _, date := range []string{
+		"2.1.2006", "02.01.06", "2/1/2006", "1/2/2006", "2/1/06", "1/2/06", "2-1-2006", "1-2-2006", "2006.01.02", "2006-01-02",
+		"2 Jan 2006", "2-Jan-2006", "2-Jan-06", "2 January 2006", "Jan 2, 2006", "Jan 2 2006", "January 2, 2006",
+	} {
+		all = append(all, date)
+		for _, clock := range []string{"15:04", "15:04:05", "15:04:05 -0700", "15:04:05Z07:00", "3:04 PM", "3:04:05 PM"} {
+			all = append(all, date+" "+clock, date+", "+clock)
+		}
+	}
+	return all
+}()
+
+var (
+	zoned       = regexp.MustCompile(`(?i)\d ?(Z|UTC|GMT)$|:\d\d([.,]\d+)? ?[+-]\d\d|^\d{9,10}(\d{3})*(\.\d+)?$`)
+	compactDate = regexp.MustCompile(`^(19|20)\d\d[01]\d[0-3]\d(\d{4}|\d{6})?$`)
+)
+
+// findTimes finds the columns of times and chooses the event time. A few bad values do not
+// disqualify the event time: the check reports their rows.
+func (s *Source) findTimes() {
+	var times []*Column
+	for _, c := range slices.SortedStableFunc(slices.Values(s.Columns), byPromise) {
+		switch {
+		case len(c.Values) == 0 || c.Type.Kind == columnar.JSON:
+		case c.Type.Kind != columnar.Timestamp && slices.ContainsFunc(c.Values, isNumber):
+			s.findUnixTime(c)
+		case c.Type.Kind == columnar.String || c.Type.Kind == columnar.Timestamp:
+			s.findTextTime(c, len(times) == 0)
+		}
+		if c.Type.Kind == columnar.Timestamp {
+			times = append(times, c)
+		}
+	}
+	if len(times) == 0 {
+		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && c.Named(timeWords...) }); i >= 0 {
+			s.notef("found no event time: %s has values such as %.40q; if they are times, convert them in event_time.expr", s.Columns[i].Name(), s.Columns[i].Values[0])
+		}
+		return
+	}
+	s.Time = &Time{Field: times[0].Name(), Local: !zoned.MatchString(times[0].Values[0])}
+	if len(times) > 1 {
+		s.notef("the event time is %s, but %s holds times too; see event_time.field", times[0].Name(), times[1].Name())
+	}
+}
+
+// byPromise orders candidates for the event time: those in more rows first, then by their names.
+func byPromise(a, b *Column) int {
+	rank := func(c *Column) uint { // -1, for no such word, becomes the highest
+		return uint(slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) }))
+	}
+	return cmp.Or(len(b.Values)-len(a.Values), cmp.Compare(rank(a), rank(b)))
+}
+
+func isNumber(text string) bool {
+	k := literalKind(text)
+	return k == columnar.Int64 || k == columnar.Float64
+}
+
+// findUnixTime makes a column of numbers a time if both its name and its values suggest one.
+func (s *Source) findUnixTime(c *Column) {
+	if len(c.Values) == 0 || !c.Named(timeWords...) || c.Named("id") {
+		return
+	}
+	first, typ, layout := c.Values[0], timestamp, s.options["time_format"]
+	if unit, ok := unixUnit(first); ok {
+		typ.Unit = unit
+	} else if !compactDate.MatchString(first) {
+		return
+	} else if minutes := "200601021504"; len(first) == len(minutes) {
+		if layout = cmp.Or(layout, minutes); layout != minutes || s.Format == "debezium" {
+			return
+		}
+	}
+	if t := s.try(c, typ, "time_format", layout); t.fits() {
+		s.setTime(c, t, layout)
+	}
+}
+
+// unixUnit returns the unit in which a number is a time from 1998 to 2099.
+func unixUnit(number string) (columnar.Unit, bool) {
+	n, _ := strconv.ParseFloat(number, 64)
+	for _, unit := range []columnar.Unit{columnar.Second, columnar.Millisecond, columnar.Microsecond, columnar.Nanosecond} {
+		if n >= 9e8 && n < 4.1e9 {
+			return unit, true
+		}
+		n /= 1000
+	}
+	return 0, false
+}
+
+// findTextTime makes a column of text a time if a layout fits. A source has one time_format, so the
+// first column that needs one decides.
+func (s *Source) findTextTime(c *Column, tolerant bool) {
+	c.Type.Kind = columnar.String
+	layout, rival := s.options["time_format"], ""
+	best := s.try(c, timestamp, "time_format", layout)
+	if layout == "" && !best.fits() {
+		for _, l := range likelyLayouts(c.Values) {
+			if t := s.try(c, timestamp, "time_format", l); t.decoded > best.decoded {
+				best, layout, rival = t, l, ""
+			} else if t.decoded == best.decoded && layout != "" {
+				rival = l
+			}
+		}
+	}
+	if best.decoded == 0 || !tolerant && !best.fits() {
+		if len(likelyLayouts(c.Values)) > 0 {
+			s.notef("%s is read as text, because no single time_format fits; see millrace list parse_time", c.Name())
+		}
+		return
+	}
+	if rival != "" {
+		if span(c.Values, rival) < span(c.Values, layout) { // consecutive days are likelier than months
+			layout, rival = rival, layout
+		}
+		at, _ := time.Parse(layout, strings.TrimSpace(c.Values[0]))
+		s.notef("%s could have the day or the month first; %.40q is read as %s, the alternative is time_format: %q",
+			c.Name(), c.Values[0], at.Format("2 January 2006"), rival)
+	}
+	s.setTime(c, best, layout)
+}
+
+func (s *Source) setTime(c *Column, t trial, layout string) {
+	c.Type = t.typ
+	if layout != "" {
+		s.options["time_format"] = layout
+	}
+}
+
+// likelyLayouts returns the layouts that fit one of the first values.
+func likelyLayouts(values []string) []string {
+	return slices.DeleteFunc(slices.Clone(layouts), func(layout string) bool {
+		return !slices.ContainsFunc(values[:min(len(values), 5)], func(v string) bool {
+			_, err := time.Parse(layout, strings.TrimSpace(v))
+			return err == nil
+		})
+	})
+}
+
+// span returns the time between the earliest and the latest value.
+func span(values []string, layout string) time.Duration {
+	var seen Time
+	for _, v := range values {
+		if at, err := time.Parse(layout, strings.TrimSpace(v)); err == nil {
+			seen.observe(0, at)
+		}
+	}
+	return seen.Last.Sub(seen.First)
+}

@@ -1,0 +1,168 @@
+package infer
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+const day = 24 * time.Hour
+
+// YAML returns the keys of the source's node, commented and not indented.
+func (s *Source) YAML() string {
+	var b strings.Builder
+	if s.Topic != "" {
+		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: earliest # or latest, to read only new records\n", Scalar(s.Topic))
+	} else {
+		fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", Scalar(s.Path))
+		if s.encoding != "" {
+			fmt.Fprintf(&b, "  encoding: %s\n", s.encoding)
+		}
+		b.WriteString("  follow: false # true keeps reading as the file grows\n")
+	}
+	s.writeFormat(&b)
+	if s.Format != "lines" {
+		s.writeSchema(&b)
+	}
+	if s.Key != nil {
+		b.WriteString("table: # a change replaces the row with its key\n  key:\n")
+		for _, name := range s.Key {
+			fmt.Fprintf(&b, "    - %s\n", Scalar(name))
+		}
+	}
+	if s.Time != nil {
+		s.writeTime(&b)
+	}
+	return b.String()
+}
+
+func (s *Source) writeFormat(b *strings.Builder) {
+	if len(s.options) == 0 {
+		fmt.Fprintf(b, "format: %s # see: millrace list %[1]s\n", s.Format)
+		return
+	}
+	fmt.Fprintf(b, "format:\n  %s: # see: millrace list %[1]s\n", s.Format)
+	for _, name := range slices.Sorted(maps.Keys(s.options)) {
+		switch value := s.options[name]; name {
+		case "header":
+			fmt.Fprintf(b, "    %s: %s\n", name, value)
+		case "time_format":
+			fmt.Fprintf(b, "    %s: %q # how the data would write 2 January 2006, 15:04:05\n", name, value)
+		default:
+			fmt.Fprintf(b, "    %s: %q\n", name, value)
+		}
+	}
+}
+
+func (s *Source) writeSchema(b *strings.Builder) {
+	b.WriteString("schema: # add |null to a type if its value can be missing\n")
+	var previous []string
+	for _, c := range s.Columns {
+		for depth, name := range c.Path {
+			key := strings.Repeat("  ", depth+1) + Key(name)
+			switch {
+			case depth == len(c.Path)-1:
+				fmt.Fprintf(b, "%s: %s\n", key, c.Type)
+			case depth >= len(previous) || !slices.Equal(previous[:depth+1], c.Path[:depth+1]):
+				fmt.Fprintf(b, "%s:\n", key)
+			}
+		}
+		previous = c.Path
+	}
+}
+
+func (s *Source) writeTime(b *strings.Builder) {
+	t := s.Time
+	if t.ofRecord {
+		fmt.Fprintf(b, "record: {%s: time} # the values hold no time, so take the record's\n", t.Field)
+	}
+	b.WriteString("event_time: # when a row happened; this closes windows, not the clock\n")
+	if t.expr != "" {
+		fmt.Fprintf(b, "  expr: %s\n", Expression(t.expr))
+	} else {
+		fmt.Fprintf(b, "  field: %s\n", Scalar(t.Field))
+	}
+	seen := "the sample is in order"
+	if t.Disorder > 0 {
+		seen = "the sample needs " + spec.DurationText(t.Disorder)
+	}
+	fmt.Fprintf(b, "  out_of_order: %s # how long to wait for delayed rows; %s\n", roundUp(t.Disorder), seen)
+	if s.Topic != "" {
+		b.WriteString("  idle: 30s # a partition that is silent for this long no longer holds windows open\n")
+	}
+}
+
+// roundUp returns a round duration of at least d, and at most a century.
+func roundUp(d time.Duration) string {
+	for _, unit := range []time.Duration{time.Second, time.Minute, time.Hour} {
+		for _, n := range []time.Duration{0, 1, 2, 5, 10, 30} {
+			if d <= n*unit && n*unit < day {
+				return spec.DurationText(n * unit)
+			}
+		}
+	}
+	return fmt.Sprintf("%dd", min((d-1)/day+1, 36500))
+}
+
+var (
+	plainText = regexp.MustCompile(`^(\.{0,2}/|[\pL_])[\pL\d_./-]*$`)
+	yamlWord  = regexp.MustCompile(`(?i)^(null|true|false|yes|no|on|off)$`)
+	variable  = regexp.MustCompile(`\$(\{[A-Za-z_]\w*(?::[^{}]*)?\})`)
+	plainName = regexp.MustCompile(`^[A-Za-z_][\w.]*$`)
+)
+
+// Key returns text as a key of a YAML mapping.
+func Key(text string) string {
+	if plainText.MatchString(text) && !yamlWord.MatchString(text) {
+		return text
+	}
+	return strconv.Quote(text) // YAML has all of Go's escapes
+}
+
+// Scalar returns text as a YAML value in which no environment variable is substituted.
+func Scalar(text string) string {
+	parts := strings.Split(text, "${{")
+	for i, part := range parts {
+		parts[i] = variable.ReplaceAllString(part, "$${$1}")
+	}
+	// The escape has no escape of its own, so its dollar sign comes from a default.
+	return Key(strings.Join(parts, "${MILLRACE_DOLLAR:$}{{"))
+}
+
+// Expression returns a function call of one line as a YAML value, with its backslashes as they are.
+func Expression(call string) string {
+	if strings.Contains(call, ": ") || strings.Contains(call, " #") {
+		return "'" + strings.ReplaceAll(call, "'", "''") + "'"
+	}
+	return call
+}
+
+// Ref returns an expression whose value is the column.
+func (c *Column) Ref() string {
+	name := c.Name()
+	if plainName.MatchString(name) && strings.Count(name, ".") == len(c.Path)-1 {
+		// The compiler knows which names are keywords.
+		schema, _ := columnar.NewSchema(columnar.Member(c.Type, c.Path...))
+		if p, err := expr.Compile(name, schema, expr.Options{}); err == nil && len(p.Columns()) == 1 && name != "where" {
+			return name
+		}
+	}
+	return "$env[" + strings.ReplaceAll(strconv.Quote(name), "${", `\u0024{`) + "]"
+}
+
+// Indent moves every line of text to the right.
+func Indent(text string, spaces int) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		b.WriteString(strings.Repeat(" ", spaces) + line)
+	}
+	return b.String()
+}

@@ -1,0 +1,70 @@
+// Package scaffold writes first pipelines: one that summarizes a guessed source, and a demo that
+// needs no input. It returns text and touches no file.
+package scaffold
+
+import (
+	"cmp"
+	_ "embed"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"text/template"
+	"time"
+
+	"github.com/millrace/millrace/cli/internal/infer"
+	"github.com/millrace/millrace/dsl"
+)
+
+// maxName is the length at which a derived name is cut.
+const maxName = 60
+
+var (
+	//go:embed demo.yaml
+	demo string
+	//go:embed pipeline.tmpl
+	pipeline string
+)
+
+// Demo returns an endless pipeline of generated rows whose times begin at start.
+func Demo(start time.Time) string {
+	return strings.Replace(demo, "2026-01-01T00:00:00Z", start.UTC().Format(time.RFC3339), 1)
+}
+
+// Pipeline returns a commented pipeline that prints a summary of the source. It checks the result
+// against the registered verbs.
+func Pipeline(name string, source *infer.Source) (string, error) {
+	t := template.Must(template.New("pipeline").Funcs(template.FuncMap{
+		"key": infer.Key, "scalar": infer.Scalar, "expression": infer.Expression, "indent": infer.Indent, "comment": comment,
+	}).Parse(pipeline))
+	var b strings.Builder
+	if err := t.Execute(&b, newPlan(name, source)); err != nil {
+		return "", err
+	}
+	_, err := dsl.Parse("the guessed pipeline", []byte(b.String()), dsl.Catalog{})
+	return b.String(), err
+}
+
+var (
+	notInName  = regexp.MustCompile(`[^a-z0-9-]+`)
+	extensions = regexp.MustCompile(`(?i)\.\w+(\.gz|\.zst|\.bz2)?$`)
+)
+
+// Name returns a valid pipeline name that resembles text.
+func Name(text string) string {
+	name := notInName.ReplaceAllString(strings.ToLower(text), "_")
+	return cmp.Or(strings.Trim(name[:min(len(name), maxName)], "_-"), "pipeline")
+}
+
+// FileName returns the Name of a file without its folder and extension.
+func FileName(path string) string { return Name(extensions.ReplaceAllString(filepath.Base(path), "")) }
+
+// comment replaces the characters that would end a YAML comment or hide in it.
+func comment(text string) string {
+	return strings.Map(func(r rune) rune {
+		if strconv.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}

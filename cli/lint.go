@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"errors"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/findings"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func (a *app) lintCommand() *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "lint FILE|FOLDER...",
+		Short: "Check pipelines and report all errors and warnings",
+		Long: `Check pipeline files, or all pipelines in a folder and below it; other YAML is skipped.
+
+For code review, -o github annotates a pull request from GitHub Actions, and -o sarif prints
+SARIF 2.1.0. Run it from the repository's root, so that the paths match.
+
+The exit status is 2 if there is an error; warnings do not change it.`,
+		Example: `  millrace lint pipeline.yaml
+  millrace lint . -o github
+  millrace lint pipelines -o sarif > millrace.sarif`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usagef("lint needs a pipeline file or a folder")
+			}
+			paths, err := pipelineFiles(args)
+			if err != nil {
+				return err
+			}
+			return a.lint(c.OutOrStdout(), output, paths)
+		},
+	}
+	c.Flags().StringVarP(&output, "output", "o", "text", "text, json, github or sarif")
+	oneOf(c, "output", &output, "text", "json", "github", "sarif")
+	return c
+}
+
+func (a *app) lint(out io.Writer, output string, paths []string) error {
+	var errs spec.Errors
+	all := []findings.Finding{}
+	for _, path := range paths {
+		g, err := a.load(path)
+		var found spec.Errors
+		switch {
+		case errors.As(err, &found):
+			errs = append(errs, found...)
+			all = findings.Append(all, "error", found)
+			continue
+		case err != nil:
+			return err
+		}
+		warnings := dsl.Lint(g)
+		all = findings.Append(all, "warning", warnings)
+		if output == "text" {
+			for _, w := range warnings {
+				printDiagnostic(out, "warning", w)
+			}
+			_ = style.Fprint(out, printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", plural(len(warnings), "warning", "warnings"), "\n")
+		}
+	}
+	if err := printFindings(out, output, all); err != nil || len(errs) == 0 {
+		return err
+	}
+	if output == "text" {
+		return errs
+	}
+	return usagef("%s", plural(len(errs), "error", "errors"))
+}
+
+// printFindings prints the outputs for programs.
+func printFindings(out io.Writer, output string, all []findings.Finding) (err error) {
+	switch output {
+	case "json":
+		err = printJSON(out, all)
+	case "sarif":
+		err = printJSON(out, findings.SARIF(all, buildVersion().Version))
+	case "github":
+		_, err = io.WriteString(out, findings.GitHub(all))
+	}
+	return err
+}
