@@ -17,6 +17,7 @@ const { MILLRACE = "millrace", CHROMIUM, SCREENSHOTS } = process.env;
 const DEADLINE_MS = 60_000;
 const BROWSER_FLAGS = [
   "--disable-gpu",
+  "--disable-software-rasterizer",
   "--disable-quic",
   "--no-first-run",
   "--disable-background-networking",

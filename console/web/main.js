@@ -12,6 +12,7 @@ import { button, empty, failure, header, notice } from "./ui/parts.js";
 /**
  * @typedef {object} Session
  * @property {"none" | "password" | "token"} login
+ * @property {boolean} can_log_in with a password, even if none is needed
  * @property {boolean} authenticated
  * @property {string} [principal]
  * @property {string} version
@@ -32,9 +33,12 @@ function navigate() {
   if (location.hash.startsWith("#token=")) history.replaceState(null, "", href([]));
   drawMasthead();
   if (!session) return router.show((page) => connect(page, token));
-  const { login, authenticated } = session;
-  if (!authenticated) return router.show((page) => loginPage(page, { login, token, enter }));
-  return router.follow();
+  return session.authenticated ? router.follow() : askLogin(session.login, token);
+}
+
+/** @param {Session["login"]} login @param {string | null} token */
+function askLogin(login, token) {
+  router.show((page) => loginPage(page, { login, token, enter }));
 }
 
 /** @param {Session | undefined} next undefined asks the server */
@@ -51,7 +55,7 @@ function connect({ root, signal }, token) {
   /** @param {Session} answer */
   function answered(answer) {
     if (answer.authenticated || !token) enter(answer);
-    else router.show((page) => loginPage(page, { login: answer.login, token, enter }));
+    else askLogin(answer.login, token);
   }
   poll(url(["session"]), signal, answered, { onError: (error) => patch(root, failedPage(error)) });
 }
@@ -71,12 +75,14 @@ function drawMasthead() {
     h("a", { href: href([path]), "aria-current": path === current ? "page" : null }, text),
   );
   patch(nav, session?.authenticated && links);
-  const loggedIn = session?.authenticated && session.login !== "none";
-  patch(
-    account,
-    h("span", { class: "optional" }, session?.version),
-    loggedIn && [h("b", null, session?.principal?.replace(/^User:/, "")), button("Log out", logOut)],
-  );
+  patch(account, h("span", { class: "optional" }, session?.version), session?.authenticated && visitor(session));
+}
+
+/** @param {Session} session */
+function visitor({ principal, can_log_in }) {
+  if (principal !== "User:ANONYMOUS")
+    return [h("b", null, principal?.replace(/^User:/, "")), button("Log out", logOut)];
+  return can_log_in && button("Log in", () => askLogin("password", null));
 }
 
 /** @param {import("./lib/router.js").Page} page */

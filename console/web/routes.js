@@ -1,6 +1,9 @@
 import { aclsPage, nodesPage, partitionsPage, usersPage } from "./pages/log/cluster.js";
 import { groupPage, groupsPage } from "./pages/log/groups.js";
 import { topicPage, topicsPage } from "./pages/log/topics.js";
+import { homePage, pipelinesPage } from "./pages/pipeline/list.js";
+import { pipelinePage } from "./pages/pipeline/page.js";
+
 /** The links in the masthead, by the first part of their path. */
 export const sections = {
   pipelines: "Pipelines",
@@ -11,6 +14,9 @@ export const sections = {
 
 /** @type {Record<string, import("./lib/router.js").View>} */
 export const routes = {
+  "": homePage,
+  pipelines: pipelinesPage,
+  "pipelines/:name": pipelinePage,
   topics: topicsPage,
   "topics/:topic": topicPage,
   "topics/:topic/:tab": topicPage,

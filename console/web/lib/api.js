@@ -41,7 +41,8 @@ export async function send(method, address, body) {
 
 /**
  * Gets a resource now and then repeatedly, while the tab is visible. See keepUp for errors.
- * @param {string | (() => string)} address @param {AbortSignal} signal @param {(data: any) => void} onData
+ * @param {string | (() => string)} address @param {AbortSignal} signal
+ * @param {(data: any) => unknown} onData may be async
  * @param {{everyMs?: number, onError?: (error: ApiError) => void}} [options]
  */
 export function poll(address, signal, onData, { everyMs = 2000, onError } = {}) {
@@ -77,7 +78,7 @@ export function subscribe(address, signal, handlers, onError) {
  * Repeats attempt until signal aborts, more slowly after failures. The server's refusals go to onError; the shell
  * reports a server that does not answer. Hiding the tab aborts the attempt: a browser has six connections per host
  * for all of its tabs, and a tap that nobody sees should cost the pipeline nothing.
- * @param {AbortSignal} signal @param {number} pauseMs @param {(visible: AbortSignal) => Promise<void>} attempt
+ * @param {AbortSignal} signal @param {number} pauseMs @param {(visible: AbortSignal) => Promise<unknown>} attempt
  * @param {(error: ApiError) => void} [onError]
  */
 async function keepUp(signal, pauseMs, attempt, onError) {

@@ -103,7 +103,7 @@ export class Chart {
   #xAxis(width, height) {
     const [min, max] = [this.#stops[0], this.#stops[this.#stops.length - 1]];
     this.#x = linear(min, max, MARGIN.left + 8, width - MARGIN.right - 8);
-    const ticks = (this.#options.x === "number" ? numberTicks : timeTicks)(min, max, Math.max(2.5, width / 120));
+    const ticks = (this.#options.x === "number" ? numberTicks : timeTicks)(min, max, Math.max(3.5, width / 120));
     return ticks.flatMap(({ at, text }) => [
       svg("path", { class: "axis", d: `M${this.#x(at)} ${height - MARGIN.bottom}v4` }),
       svg("text", { x: this.#x(at), y: height - 7 }, text),

@@ -1,0 +1,93 @@
+package browser
+
+import (
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/conformance/install"
+)
+
+// commandTime only ends a command that hangs.
+const commandTime = 8 * time.Minute
+
+var (
+	only        = flag.String("browser.run", ".", "run the browser tests whose name matches this `pattern`")
+	screenshots = flag.String("browser.screenshots", "", "save a picture of every page in this `directory`")
+)
+
+func TestMain(m *testing.M) {
+	defer install.Remove()
+	m.Run()
+}
+
+func TestTypes(t *testing.T) { run(t, workspace(t), "npm", "run", "types") }
+
+func TestLintAndFormat(t *testing.T) { run(t, workspace(t), "npm", "run", "lint") }
+
+func TestUnits(t *testing.T) { nodeTest(t, workspace(t), "unit/*.test.js", ".") }
+
+func TestPages(t *testing.T) {
+	t.Setenv("CHROMIUM", install.Need(t, "chromium"))
+	dir := workspace(t)
+	program, err := install.Millrace()
+	check(t, err)
+	t.Setenv("MILLRACE", program)
+	if *screenshots != "" {
+		path, err := filepath.Abs(*screenshots)
+		check(t, err)
+		t.Setenv("SCREENSHOTS", path)
+	}
+	nodeTest(t, dir, "*.test.js", *only)
+}
+
+// workspace copies what the tests read from the checkout to where Node finds the installed packages.
+// It returns the copy of this directory.
+func workspace(t *testing.T) string {
+	t.Helper()
+	install.Need(t, "node")
+	tools := install.Once(t, "browser", []string{"package.json"},
+		[]string{install.Need(t, "npm"), "install", "--no-audit", "--no-fund", "--no-package-lock", "--ignore-scripts"})
+	root := t.TempDir()
+	dir := filepath.Join(root, "conformance", "browser")
+	check(t, os.CopyFS(dir, os.DirFS(".")))
+	check(t, os.CopyFS(filepath.Join(root, "console", "web"), os.DirFS("../../console/web")))
+	example, err := os.ReadFile("../../pipeline.example.yaml")
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(root, "pipeline.example.yaml"), example, 0o644))
+	for _, name := range []string{"node_modules", "package.json"} {
+		check(t, os.Symlink(filepath.Join(tools, name), filepath.Join(root, name)))
+	}
+	return dir
+}
+
+// nodeTest runs the tests in the files that match glob, two files at a time: they mostly wait.
+func nodeTest(t *testing.T, dir, glob, names string) {
+	t.Helper()
+	files, err := filepath.Glob(glob)
+	check(t, err)
+	flags := []string{"--test", "--test-reporter=spec", "--test-concurrency=2", "--test-name-pattern=" + names}
+	run(t, dir, "node", append(flags, files...)...)
+}
+
+func run(t *testing.T, dir, program string, args ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), commandTime)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, t.Output(), t.Output()
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it ends its children
+	cmd.WaitDelay = 10 * time.Second
+	check(t, cmd.Run())
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

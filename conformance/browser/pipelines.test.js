@@ -1,0 +1,224 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { directory, inspect, open, start, until } from "./harness.js";
+
+/** @import { Locator, Page } from "playwright-core" */
+
+const SHOP = readFileSync("testdata/shop.yaml", "utf8");
+const MARKUP = "<img src=x onerror=alert(1)>";
+const GONE = /net::ERR_|status of (404|503)/; // browsers log each failed request
+
+/** @param {string} yaml @param {string[]} flags */
+function run(yaml, flags = [], dir = directory()) {
+  writeFileSync(join(dir, "pipeline.yaml"), yaml);
+  return start(["run", "pipeline.yaml", ...flags], dir);
+}
+
+/** Waits until an element's text has changed. @param {Locator} element */
+async function changes(element) {
+  const text = await element.textContent();
+  await until(async () => (await element.textContent()) !== text);
+}
+
+/** @param {Page} page @param {string | RegExp} text */
+const see = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
+
+/** @param {Page} page @param {string} name */
+const follow = (page, name) => page.getByRole("link", { name }).first().click();
+
+/** @param {Page} page @param {string[]} keys */
+async function press(page, ...keys) {
+  for (const key of keys) await page.keyboard.press(key);
+}
+
+// It takes five seconds, so it runs beside the other tests.
+const example = run(readFileSync("../../pipeline.example.yaml", "utf8"), ["--keep-open"]);
+
+const running = run(SHOP);
+
+// The steps of a test share a tab, because a new one takes longer than most of them.
+test("pipelines, with no error in the browser's log", async (t) => {
+  const shop = await running;
+  const page = await open(t, "about:blank");
+
+  await t.test("the list leads to a graph that moves, and a node to its definition", async () => {
+    await page.goto(`${shop.link}/#/pipelines`);
+    await see(page, "running");
+    await see(page, "in <b>euros</b>");
+    await inspect(page, "pipelines");
+    await follow(page, "shop");
+    await page.getByRole("link", { name: /^orders → priced: [1-9].*\/s/ }).waitFor();
+    await changes(page.getByTitle("operator priced").getByText(/\d failed/));
+    await page
+      .getByTitle("operator per_city")
+      .getByText(/\d late/)
+      .waitFor();
+    assert.equal(await page.evaluate(() => document.getAnimations().length), 0, "motion is reduced");
+    await page.emulateMedia({ reducedMotion: "no-preference" });
+    await until(() => page.evaluate(() => document.getAnimations().length));
+    await page.emulateMedia({ reducedMotion: "reduce" });
+    await inspect(page, "graph");
+
+    await page.getByTitle("operator per_city").click();
+    await see(page, `pipeline.yaml:${SHOP.split("\n").indexOf("  per_city:") + 1}`);
+    for (const text of ["tumbling: 2m", /^sum\(total\)$/, "window_start", /^[\d.]+ (Ki)?B/]) await see(page, text);
+    await inspect(page, "node");
+  });
+
+  await t.test("the keyboard opens a tap, whose rows hold still for the reader", async () => {
+    await page.goto(`${shop.url}/#/pipelines/shop?node=per_city`);
+    const focused = page.locator(":focus");
+    await page.getByRole("link", { name: "Late rows" }).focus();
+
+    await press(page, "Tab", "ArrowLeft", "ArrowDown", "Enter");
+    const edge = await focused.getAttribute("title");
+    await page.getByRole("heading", { name: "priced → totals" }).waitFor();
+    await see(page, MARKUP);
+    await see(page, "9007199254740993");
+    assert.equal(await page.locator("main img").count(), 0);
+    await changes(page.locator("tbody"));
+    assert.equal(await focused.getAttribute("title"), edge);
+
+    await page.locator("tbody").evaluate((body) => getSelection()?.selectAllChildren(body.children[0]));
+    const selection = await page.evaluate(() => String(getSelection()));
+    await see(page, "Held while you read");
+    await inspect(page, "tap");
+    assert.equal(await page.evaluate(() => String(getSelection())), selection);
+    await page.getByRole("button", { name: "Pause" }).press("Escape");
+    await see(page, "Throughput");
+    assert.equal(await focused.getAttribute("title"), edge);
+  });
+
+  await t.test("results are a chart and a table, and the address keeps the axes", async () => {
+    await page.goto(`${shop.url}/#/pipelines/shop?view=results`);
+    await page.getByRole("group", { name: "revenue over window_start" }).press("Home");
+    assert.match(await page.locator(".readout").innerText(), /2026-01-01 .* UTC/);
+    await until(async () => (await page.locator(".plot .line").count()) >= 4);
+    await inspect(page, "results");
+    await page.getByRole("button", { name: MARKUP }).click();
+    assert.equal(await page.locator(".plot > svg .line").count(), 3);
+    await page.getByLabel("Plot").selectOption("orders");
+    await follow(page, "Graph");
+    await page.goBack();
+    await page.getByRole("group", { name: "orders over window_start" }).waitFor();
+    await page.getByLabel("Results of").selectOption("totals");
+    await see(page, "The latest row of each key");
+    await until(async () => (await page.locator("tbody tr").count()) === 4);
+  });
+
+  await t.test("errors and late rows have their cause and their record", async () => {
+    await page.goto(`${shop.url}/#/pipelines/shop?view=errors`);
+    const details = page.getByRole("button", { name: "Details" }).first();
+    await details.press("Enter");
+    assert.match(await page.locator(".detail").innerText(), /int.*"quantity": "<img src=y>"/s);
+    await inspect(page, "errors");
+    await follow(page, "Late rows");
+    await see(page, "watermark ");
+    await details.press("Enter");
+    assert.match(await page.locator(".detail").innerText(), /watermark.*"city": /s);
+    await inspect(page, "late");
+  });
+
+  await t.test("a hidden tab releases its stream", async () => {
+    await page.goto(`${shop.url}/#/pipelines`);
+    /** A headless browser hides no tab by itself. @param {boolean} hidden */
+    const hide = (hidden) =>
+      page.evaluate((value) => {
+        Object.defineProperty(document, "hidden", { value, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"));
+      }, hidden);
+    await see(page, "running");
+    await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().endsWith("/events")), hide(true)]);
+    await Promise.all([page.waitForResponse(/events$/), hide(false)]);
+  });
+
+  await t.test("a graph of 200 nodes zooms and pans, and updates rebuild nothing", async () => {
+    const operators = Array.from(
+      { length: 100 },
+      (_, i) => `f${i}: {from: ${i ? `f${(i - 1) >> 1}` : "numbers"}, filter: n >= 0}`,
+    );
+    const sinks = Array.from({ length: 99 }, (_, i) => `s${i}: {from: f${i + 1}, stdout: {}}`);
+    const sources = "numbers: {generate: {rate: 2, fields: [{name: n, kind: sequence}]}}";
+    const { url, stop } = await run(
+      `{pipeline: wide, sources: {${sources}}, operators: {${operators}}, sinks: {${sinks}}}`,
+    );
+    await page.goto(`${url}/#/pipelines/wide`);
+
+    const viewport = page.locator(".viewport");
+    await page.getByTitle("source numbers").waitFor();
+    assert.equal(await page.locator(".node").count(), 200);
+    const drawn = await page.evaluateHandle(() => [...document.querySelectorAll(".stage *, tbody *")]);
+    await changes(page.locator(".figures"));
+    assert.ok(await drawn.evaluate((elements) => elements.every((el) => el.isConnected)));
+
+    await viewport.hover({ position: { x: 10, y: 10 } });
+    const top = await viewport.evaluate((el) => el.scrollTop);
+    await page.mouse.down();
+    await page.mouse.move(200, 700);
+    await page.mouse.up();
+    assert.ok((await viewport.evaluate((el) => el.scrollTop)) < top);
+    const fits = () =>
+      viewport.evaluate((el) => el.scrollWidth <= el.clientWidth && el.scrollHeight <= el.clientHeight);
+    await page.getByTitle("Fit").click();
+    assert.ok(await fits());
+    await page.getByTitle("Zoom in").click();
+    assert.ok(!(await fits()));
+    await page.goto("about:blank");
+    await stop();
+  });
+
+  await t.test("the example runs to its end", async () => {
+    const { url } = await example;
+    await page.goto(url);
+    await see(page, "The pipeline ended");
+    await page.getByRole("link", { name: "clicks → paid: 24k" }).waitFor();
+    await inspect(page, "ended");
+    await follow(page, "Results");
+    await page.getByRole("cell", { name: "guitars" }).first().waitFor();
+  });
+
+  await t.test("a failed pipeline shows why", async () => {
+    const { url } = await run(SHOP.replace(/ {2}errors: .*/, "on_error: fail"), ["--keep-open"]);
+    await page.goto(`${url}/#/pipelines/shop`);
+    await page
+      .getByRole("alert")
+      .filter({ hasText: /The pipeline failed.*<img src=y>/s })
+      .waitFor();
+    await inspect(page, "failed");
+  });
+});
+
+test("things that are gone", async (t) => {
+  const shop = await running;
+  const page = await open(t, "about:blank", { allow: GONE });
+
+  await t.test("an unknown page, pipeline or edge is named", async () => {
+    await page.goto(`${shop.url}/#/no/such%`);
+    await see(page, "no page at /no/such%");
+    await inspect(page, "unknown");
+    await page.goto(`${shop.url}/#/pipelines/nope`);
+    await page.locator(".notice", { hasText: "nope" }).waitFor();
+    await page.goto(`${shop.url}/#/pipelines/shop?edge=old`);
+    await see(page, "The graph has no “old”");
+  });
+
+  await t.test("the page outlives its process, and follows a new one with another graph", async () => {
+    await page.goto(`${shop.url}/#/pipelines/shop?view=results&node=per_city`);
+    await see(page, "Lagos");
+    await shop.stop("SIGINT");
+    await see(page, "The pipeline stopped");
+    await see(page, "Disconnected");
+    await follow(page, "Graph");
+    await page.getByTitle("operator per_city").waitFor();
+    await follow(page, "Errors");
+    await see(page, "Nothing was received");
+    await inspect(page, "disconnected");
+    await follow(page, "Graph");
+    await follow(page, "priced → per_city");
+    await run(SHOP.replaceAll("per_city", "per_town"), ["--admin-listen", new URL(shop.url).host]);
+    await page.getByTitle("operator per_town").waitFor();
+    assert.equal(await page.getByText("Disconnected").count(), 0);
+  });
+});

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { roundTicks, timeTicks } from "../../../console/web/lib/scale.js";
+import { ARRIVAL, axisChoices, currentRows, toSeries } from "../../../console/web/pages/pipeline/series.js";
+
+/** @param {Record<string, string>} schema */
+const fields = (schema) => Object.entries(schema).map(([name, type]) => ({ name, type }));
+
+/** @param {unknown[][]} rows */
+const numbered = (...rows) => rows.map((values, i) => ({ seq: i + 1, values }));
+
+test("ticks are round and enclose the values", () => {
+  assert.deepEqual(roundTicks(0, 0.29, 3), [0, 0.1, 0.2, 0.3]);
+  assert.deepEqual(roundTicks(-30, 120, 4), [-50, 0, 50, 100, 150]);
+  assert.deepEqual(roundTicks(0, 0, 4, 1), [0, 1]);
+});
+
+test("a time axis names the day at midnight", () => {
+  const ticks = timeTicks(Date.parse("2026-01-01T22:40Z"), Date.parse("2026-01-02T01:10Z"), 4);
+  assert.deepEqual(
+    ticks.map((tick) => tick.text),
+    ["23:00", "2026-01-02", "01:00"],
+  );
+});
+
+test("the default chart is a measure over time, with a line per key", () => {
+  /** @param {Record<string, string>} schema @param {string[]} key */
+  const guess = (schema, key = []) =>
+    Object.values(axisChoices({ columns: fields(schema), rows: [], key })).map(([best]) => best);
+  const time = "timestamp(ms)";
+  assert.deepEqual(guess({ last: time, window_start: time, ad: "string", n: "int64" }), ["window_start", "n", "ad"]);
+  assert.deepEqual(guess({ shop: "int64", sum: "decimal(2)|null" }, ["shop"]), [ARRIVAL, "sum", "shop"]);
+  assert.deepEqual(guess({ id: "int64", user_id: "string", at: time, ms: "float64" }), ["at", "ms", "(none)"]);
+});
+
+test("lines leave out what is not a number", () => {
+  const columns = fields({ k: "string", x: "int64", y: "float64|null" });
+  const rows = numbered(["a", 2, 1], ["a", 1, 0], ["a", 3, null], ["b", 1, "NaN"], ["b", 2, -5]);
+  const lines = toSeries({ columns, rows }, { x: "x", y: "y", by: "k" });
+  assert.deepEqual(
+    lines.map(({ name, points }) => `${name}: ${points.join(" ")}`),
+    ["b: 2,-5", "a: 1,0 2,1"],
+  );
+});
+
+test("a table's changes replace and delete its rows", () => {
+  const rows = [...numbered(["c", 1], ["a", 1], ["b", 1], ["a", 2]), { seq: 5, values: ["b", 1], deleted: true }];
+  const current = currentRows({ columns: fields({ k: "string", n: "int64" }), rows, table: true, key: ["k"] });
+  assert.deepEqual(
+    current.map((row) => row.values.join()),
+    ["a,2", "c,1"],
+  );
+});

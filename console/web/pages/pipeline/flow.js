@@ -1,0 +1,86 @@
+// The tab "Graph": the diagram, and below it the selected node or edge, or else an overview.
+
+import { fill, h, inUse } from "../../lib/dom.js";
+import { bytes, percent, rate } from "../../lib/format.js";
+import { Chart } from "../../ui/chart.js";
+import { notice, section } from "../../ui/parts.js";
+import { Table } from "../../ui/table.js";
+import { Diagram } from "./diagram.js";
+import { ERROR_PORT, linkTo } from "./model.js";
+import { nodePanel, tapPanel } from "./panels.js";
+
+/** @import { Page } from "../../lib/router.js" */
+/** @import { Graph, NodeStats, Part, Pipeline } from "./model.js" */
+
+/** @param {Page} page @param {Graph} graph @returns {() => Part} */
+export function graphTab(page, graph) {
+  const diagram = new Diagram(graph, (query) => linkTo(page, query));
+  const below = h("div", { class: "below stack" });
+  const el = h("div", { class: "page" }, diagram.el, below);
+  el.addEventListener("keydown", ({ key }) => {
+    if (key === "Escape" && below.querySelector(".panel")) location.assign(linkTo(page));
+  });
+  return () => {
+    const node = graph.nodes.find(({ id }) => id === page.query.get("node"));
+    const edge = graph.edges.find(({ id }) => id === page.query.get("edge"));
+    const panel = node ? nodePanel(page, graph, node) : edge && tapPanel(page, graph, edge);
+    const part = panel ?? overview(page, graph);
+    const gone = !panel && (page.query.get("node") ?? page.query.get("edge"));
+    diagram.select(node ?? edge);
+    if (inUse(below)) diagram.focus();
+    fill(below, gone && notice("warn", `The graph has no “${gone}”. The pipeline may have changed.`), part.el);
+    if (el.isConnected) panel?.el.firstElementChild?.scrollIntoView({ block: "nearest" });
+    return {
+      ...part,
+      el,
+      update(stats) {
+        diagram.update(stats);
+        part.update?.(stats);
+      },
+    };
+  };
+}
+
+/** Returns a chart of rows per second. @param {("in" | "out")[]} directions */
+export function throughput(directions) {
+  const chart = new Chart({ label: "Rows per second", format: rate });
+  return {
+    el: section("Throughput", h("div", { class: "card" }, chart.el)),
+    /** @param {Pipeline} pipeline */
+    update({ history }) {
+      chart.update(
+        directions.map((d) => ({ name: `rows ${d}`, points: history.map((p) => [Date.parse(p.time), Number(p[d])]) })),
+      );
+    },
+  };
+}
+
+/** @param {Page} page @param {Graph} graph @returns {Part} */
+function overview(page, graph) {
+  const chart = throughput(["in", "out"]);
+  const nodes = new Map(graph.nodes.map((node) => [node.id, node]));
+  /** @type {(title: string, value: (n: NodeStats) => number | undefined, format: typeof rate) => import("../../ui/table.js").Column<NodeStats>} */
+  const measure = (title, value, format) => ({ title, value, text: (n) => format(value(n)), numeric: true });
+  const table = new Table({
+    label: "Nodes",
+    key: (n) => n.id,
+    page,
+    columns: [
+      { title: "Node", value: (n) => n.id, link: (n) => linkTo(page, { node: n.id }), grow: true },
+      measure("In", (n) => (nodes.get(n.id)?.kind === "source" ? undefined : n.rows_in_per_second), rate),
+      measure("Out", (n) => (nodes.get(n.id)?.kind === "sink" ? undefined : n.rows_out_per_second), rate),
+      measure("Busy", (n) => n.busy, percent),
+      measure("Waiting", (n) => n.waiting, percent),
+      measure("State", (n) => n.state_bytes, bytes),
+      { title: "Late", value: (n) => n.late, numeric: true },
+      { title: "Errors", value: (n) => n.errors, numeric: true },
+    ],
+  });
+  return {
+    el: h("div", { class: "halves" }, chart.el, section("Nodes", table.el)),
+    update(stats) {
+      chart.update(stats);
+      table.update(stats.nodes.filter(({ id }) => id !== ERROR_PORT));
+    },
+  };
+}

@@ -1,0 +1,98 @@
+// The JSON of /v1/pipelines, which openapi.json describes, and the addresses of a pipeline's pages.
+
+import { href } from "../../lib/router.js";
+
+/** The node that stands for the pipeline's error port. It is not in the file. */
+export const ERROR_PORT = "errors";
+
+/**
+ * @typedef {object} Pipeline
+ * @property {string} name
+ * @property {string} [description]
+ * @property {boolean} local whether it runs in the process that serves the console
+ * @property {number} run
+ * @property {string} state
+ * @property {string} [error]
+ * @property {string} [started]
+ * @property {string} [ended]
+ * @property {number} [rows_in]
+ * @property {number} [rows_out]
+ * @property {number} [rows_in_per_second]
+ * @property {number} [rows_out_per_second]
+ * @property {number} [lag_rows]
+ * @property {number} [lag_seconds]
+ * @property {string} [watermark]
+ * @property {number} epoch
+ * @property {string} [last_commit]
+ * @property {number} [late]
+ * @property {number} [errors]
+ * @property {{time: string, in: number, out: number}[]} history
+ */
+
+/**
+ * @typedef {object} NodeStats
+ * @property {string} id
+ * @property {number} rows_in
+ * @property {number} rows_out
+ * @property {number} rows_in_per_second
+ * @property {number} rows_out_per_second
+ * @property {number} late
+ * @property {number} errors
+ * @property {number} busy
+ * @property {number} waiting the share of time for which a later node blocks it
+ * @property {number} [state_bytes]
+ * @property {number} [state_keys]
+ * @property {string} [watermark]
+ * @property {string} [last_error]
+ */
+
+/**
+ * @typedef {object} GraphNode
+ * @property {string} id
+ * @property {string} name
+ * @property {"source" | "operator" | "sink"} kind
+ * @property {string} verb
+ * @property {string} [description]
+ * @property {number} line
+ * @property {string} yaml
+ * @property {Field[]} schema
+ * @property {string[]} key
+ * @property {{field: string, text: string, line: number}[]} expressions
+ * @property {boolean} results
+ */
+
+/** @typedef {Pipeline & {nodes: NodeStats[], edges: {id: string, rows: number, rows_per_second: number}[]}} Stats */
+/** @typedef {{id: string, from: string, to: string, port: string}} Edge */
+/** @typedef {{run: number, path: string, nodes: GraphNode[], edges: Edge[]}} Graph */
+/** @typedef {{name: string, type: string}} Field */
+/** @typedef {{seq: number, values: unknown[], time?: string, deleted?: boolean, truncated?: boolean}} Row */
+/** @typedef {{columns: Field[], rows: Row[], table: boolean, key: string[], skipped: number}} Rows */
+
+/**
+ * Part is a piece of a pipeline's page. The page has one stream of events, for the part on screen.
+ * @typedef {object} Part
+ * @property {HTMLElement} el
+ * @property {(stats: Stats) => void} [update]
+ * @property {Record<string, string>} [query] what the stream must carry besides the statistics
+ * @property {Record<string, (data: any) => void>} [events] the handlers for that
+ */
+
+/** @param {import("../../lib/router.js").Page} page @param {import("../../lib/address.js").Query} [query] */
+export function linkTo(page, query) {
+  return href(["pipelines", page.params.name], query);
+}
+
+/** @param {Pipeline} pipeline */
+export function isOver({ state }) {
+  return ["ended", "stopped", "failed"].includes(state);
+}
+
+/** Reports whether an edge carries late or failed rows. @param {Edge} edge */
+export function isRejects({ from, port }) {
+  return from === ERROR_PORT || /^(errors|(.+_)?late)$/.test(port);
+}
+
+/** Returns "per_minute.late → archive". @param {Graph} graph @param {Edge} edge */
+export function edgeName(graph, { from, port, to }) {
+  return `${port && from !== ERROR_PORT ? `${from}.${port}` : from} → ${graph.nodes.find((node) => node.id === to)?.name}`;
+}

@@ -1,0 +1,142 @@
+// What opens below the diagram when a node or an edge is selected.
+
+import { h, patch, set, setText } from "../../lib/dom.js";
+import { bytes, compact, percent, plural, rate } from "../../lib/format.js";
+import { codeBlock } from "../../ui/json.js";
+import { badge, Figures, iconButton, notice } from "../../ui/parts.js";
+import { Feed } from "./feed.js";
+import { ERROR_PORT, edgeName, isOver, linkTo } from "./model.js";
+import { countLink, flowFigure, noted, timeFigure } from "./status.js";
+
+/** @import { Child } from "../../lib/dom.js" */
+/** @import { Page } from "../../lib/router.js" */
+/** @import { Edge, Graph, GraphNode, NodeStats, Part, Row, Rows } from "./model.js" */
+
+const TAP_ROWS = 50;
+
+/** @param {Page} page @param {Graph} graph @param {GraphNode} node @returns {Part} */
+export function nodePanel(page, graph, node) {
+  const figures = nodeFigures(page, node);
+  const problem = h("div");
+  const results = node.results && h("a", { href: linkTo(page, { view: "results", node: node.id }) }, "Show results");
+  const about = [badge(`${node.verb} ${node.kind}`), h("span", { class: "muted" }, node.description), results];
+  return {
+    el: panel(page, node.name, about, node.id !== ERROR_PORT && figures.el, problem, definition(page, graph, node)),
+    update({ nodes }) {
+      const stats = nodes.find(({ id }) => id === node.id);
+      if (!stats) return;
+      figures.update(stats);
+      // It has no role, or a screen reader would announce every failed row.
+      patch(
+        problem,
+        stats.last_error && set(notice("bad", h("b", null, "Last error: "), stats.last_error), { role: null }),
+      );
+    },
+  };
+}
+
+/** @param {Page} page @param {Graph} graph @param {Edge} edge @returns {Part} */
+export function tapPanel(page, graph, edge) {
+  const feed = new Feed("Rows on the edge");
+  const pruned = h("p", { class: "muted" });
+  const schema = edge.port ? [] : (graph.nodes.find(({ id }) => id === edge.from)?.schema ?? []);
+  const flow = h("span", { class: "muted" });
+  /** @type {Row[]} newest first */
+  let rows = [];
+  let count = 0;
+  /** @param {Rows} sample */
+  function tap(sample) {
+    const numbered = sample.rows.map((row) => ({ ...row, seq: count++ })); // each connection counts from the start
+    rows = [...numbered.reverse(), ...rows].slice(0, TAP_ROWS);
+    feed.showRows(sample.columns, rows, sample.table);
+    const unused = schema.map(({ name }) => name).filter((name) => !sample.columns.some((c) => c.name === name));
+    setText(pruned, unused.length ? `Left out because no later node reads them: ${unused.join(", ")}` : "");
+  }
+  return {
+    el: panel(page, edgeName(graph, edge), [flow, feed.controls], feed.el, pruned),
+    query: { tap: edge.id },
+    events: { tap },
+    update(stats) {
+      const counts = stats.edges.find(({ id }) => id === edge.id);
+      setText(flow, `A live sample of ${rate(counts?.rows_per_second)}; ${plural(counts?.rows, "row")} so far`);
+      if (isOver(stats)) feed.whenEmpty("No rows flow any more", "An edge shows rows only while the pipeline runs.");
+      else feed.whenEmpty("Waiting for rows", "They appear here as they pass this edge.");
+    },
+  };
+}
+
+/** @param {Page} page @param {string} title @param {Child} about @param {Child[]} content */
+function panel(page, title, about, ...content) {
+  const close = iconButton("close", "Close", () => location.assign(linkTo(page)));
+  const head = h("div", { class: "panel-head" }, h("div", { class: "toolbar" }, h("h2", null, title), about), close);
+  return h("section", { class: "section panel", "aria-label": title }, head, ...content);
+}
+
+/** @param {Page} page @param {GraphNode} node @returns {Figures<NodeStats>} */
+function nodeFigures(page, { id, kind }) {
+  const errors = linkTo(page, { view: "errors", node: id });
+  return new Figures([
+    ["Rows in", (n) => (kind === "source" ? flowFigure() : flowFigure(n.rows_in_per_second, n.rows_in))],
+    ["Rows out", (n) => (kind === "sink" ? flowFigure() : flowFigure(n.rows_out_per_second, n.rows_out))],
+    ["Busy", (n) => noted(percent(n.busy), `${percent(n.waiting)} waiting`)],
+    ["Watermark", (n) => timeFigure(n.watermark)],
+    ["State", (n) => noted(bytes(n.state_bytes), n.state_keys != null && plural(n.state_keys, "key"))],
+    ["Errors", (n) => noted(countLink(n.errors, errors), `and ${compact(n.late)} late`)],
+  ]);
+}
+
+/** @param {Page} page @param {Graph} graph @param {GraphNode} node */
+function definition(page, graph, node) {
+  const expressions = node.expressions.map(({ field, text }) => [field, text]);
+  const schema = node.schema.map(({ name, type }) => [name, node.key.includes(name) ? `${type} (key)` : type]);
+  const edges = graph.edges.filter(({ from, to }) => from === node.id || to === node.id);
+  const taps = edges.map((edge) => h("a", { href: linkTo(page, { edge: edge.id }) }, edgeName(graph, edge)));
+  return h(
+    "div",
+    { class: "card halves" },
+    node.yaml &&
+      h(
+        "div",
+        { class: "stack" },
+        h("h3", null, "Definition", h("code", { class: "aside" }, `${graph.path}:${node.line}`)),
+        yamlView(node),
+        expressions.length > 0 && [h("h3", null, "Expressions"), terms(expressions)],
+      ),
+    h(
+      "div",
+      { class: "stack" },
+      h("h3", null, "Schema"),
+      terms(schema),
+      h("h3", null, "Live rows"),
+      h("p", { class: "links" }, taps),
+    ),
+  );
+}
+
+/** @param {string[][]} pairs */
+function terms(pairs) {
+  return h(
+    "dl",
+    { class: "terms mono" },
+    pairs.flatMap(([term, text]) => [h("dt", null, term), h("dd", null, text)]),
+  );
+}
+
+/** Returns a node's lines of the pipeline file, with their numbers. @param {GraphNode} node */
+function yamlView({ yaml, line }) {
+  const lines = yaml
+    .trimEnd()
+    .split("\n")
+    .map((text, i) => {
+      const [, indent, key, rest] = text.match(/^(\s*(?:- )?)([\w.-]+(?=:))?(.*)$/s) ?? [];
+      return h(
+        "span",
+        { "data-line": line + i },
+        indent,
+        h("span", { class: "key" }, key),
+        rest[0] === "#" ? h("span", { class: "muted" }, rest) : rest,
+        "\n",
+      );
+    });
+  return codeBlock(lines);
+}

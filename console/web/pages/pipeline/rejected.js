@@ -1,0 +1,120 @@
+// The tabs "Errors" and "Late rows": each row with its cause and its record.
+
+import { h, patch } from "../../lib/dom.js";
+import { integer, plural, time } from "../../lib/format.js";
+import { href } from "../../lib/router.js";
+import { codeBlock, textView } from "../../ui/json.js";
+import { Feed } from "./feed.js";
+import { linkTo } from "./model.js";
+
+/** @import { Page } from "../../lib/router.js" */
+
+/**
+ * @typedef {object} Rejected
+ * @property {number} seq
+ * @property {"error" | "late"} kind
+ * @property {string} node
+ * @property {string} time
+ * @property {string} cause
+ * @property {string} [position]
+ * @property {string} record
+ * @property {"text" | "base64"} encoding
+ * @property {boolean} truncated
+ * @property {string} [topic]
+ * @property {number} [partition]
+ * @property {string} [offset]
+ */
+
+const ROWS_PER_NODE = 100; // so that a flood from one node does not hide another node's rows
+
+const KINDS = /** @type {const} */ ({
+  error: {
+    view: "errors",
+    noun: "failed row",
+    hint: "A row that cannot be decoded or computed appears here, with its cause.",
+  },
+  late: { view: "late", noun: "late row", hint: "A row that arrives too far behind the watermark appears here." },
+});
+
+/** @param {Page} page @param {Rejected["kind"]} kind @returns {() => import("./model.js").Part} */
+export function rejectedTab(page, kind) {
+  const { view, noun, hint } = KINDS[kind];
+  /** @type {Rejected[]} newest first */
+  let kept = [];
+  return () => {
+    const node = page.query.get("node");
+    const [feed, summary] = [new Feed(`${noun}s`), h("span", { class: "muted" })];
+    /** @param {{rows: Rejected[]}} more */
+    function rejected(more) {
+      const fresh = more.rows.filter((row) => row.kind === kind && row.seq > (kept[0]?.seq ?? -1));
+      kept = newestPerNode([...fresh.reverse(), ...kept]);
+      feed.show(
+        columns(page),
+        kept.filter((row) => !node || row.node === node),
+        detail,
+      );
+    }
+    rejected({ rows: [] });
+    const all = node && h("a", { href: linkTo(page, { view }) }, "Show all nodes");
+    return {
+      el: h("div", { class: "stack rejected" }, h("div", { class: "toolbar" }, summary, all, feed.controls), feed.el),
+      query: { rejected: "true" },
+      events: { rejected },
+      update(stats) {
+        const total = (node ? stats.nodes.find(({ id }) => id === node) : stats)?.[view] ?? 0;
+        patch(
+          summary,
+          plural(total, noun),
+          node && ` at ${node}`,
+          total > ROWS_PER_NODE && `; up to ${integer(ROWS_PER_NODE)} per node are shown`,
+        );
+        feed.whenEmpty(total ? "Loading…" : `No ${noun}s`, hint);
+      },
+    };
+  };
+}
+
+/** @param {Rejected[]} rows newest first */
+function newestPerNode(rows) {
+  const counts = new Map();
+  return rows.filter(({ node }) => {
+    counts.set(node, (counts.get(node) ?? 0) + 1);
+    return counts.get(node) <= ROWS_PER_NODE;
+  });
+}
+
+/** @param {Page} page @returns {import("../../ui/table.js").Column<Rejected>[]} */
+function columns(page) {
+  return [
+    { title: "Seen (UTC)", value: (row) => row.seq, text: (row) => time(row.time), mono: true, optional: true },
+    { title: "Node", value: (row) => row.node, link: (row) => linkTo(page, { node: row.node }) },
+    { title: "Cause", value: (row) => row.cause, grow: true },
+    {
+      title: "Record",
+      text: (row) => (row.encoding === "text" ? row.record : "(not text)"),
+      mono: true,
+      optional: true,
+    },
+  ];
+}
+
+/** @param {Rejected} row */
+function detail({ cause, position, record, encoding, truncated, topic, partition, offset }) {
+  const notes = [
+    position && `Read from ${position}. `,
+    encoding !== "text" && "The record is not text; these are its bytes. ",
+    truncated && "It is too long to show in full. ",
+  ];
+  const original =
+    topic && h("a", { href: href(["topics", topic], { partition, from: offset }) }, "Open the original record");
+  return [
+    h("b", null, cause),
+    h("p", { class: "muted" }, notes, original),
+    encoding === "text" ? textView(record) : codeBlock(hex(record)),
+  ];
+}
+
+/** @param {string} base64 */
+function hex(base64) {
+  return Array.from(atob(base64), (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join(" ");
+}

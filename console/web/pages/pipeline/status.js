@@ -1,0 +1,42 @@
+// How the state of a pipeline or a node is shown, wherever it appears.
+
+import { h } from "../../lib/dom.js";
+import { compact, integer, NONE, plural, rate, time } from "../../lib/format.js";
+import { badge } from "../../ui/parts.js";
+
+/** @type {Record<string, import("../../ui/parts.js").Tone>} the other states are steps towards running */
+const TONES = { running: "ok", retrying: "warn", failed: "bad", ended: "idle", stopped: "idle" };
+
+/** @param {{state: string}} pipeline */
+export function stateBadge({ state }) {
+  return badge(state, TONES[state] ?? "info");
+}
+
+/** @param {{late?: number, errors?: number}} counts */
+export function rejectBadges({ late, errors }) {
+  return [
+    Boolean(errors) && badge(`${compact(errors)} failed`, "bad"),
+    Boolean(late) && badge(`${compact(late)} late`, "warn"),
+  ];
+}
+
+/** Returns a figure with a line of small print. @param {import("../../lib/dom.js").Leaf} value @param {string | false} note */
+export function noted(value, note) {
+  return [value, h("small", null, note)];
+}
+
+/** @param {number} [perSecond] @param {number} [total] */
+export function flowFigure(perSecond, total) {
+  return noted(rate(perSecond), total != null && plural(total, "row"));
+}
+
+/** @param {string | undefined} at */
+export function timeFigure(at) {
+  const [date, clock] = time(at).split(" ");
+  return at ? noted(`${clock}Z`, date) : NONE;
+}
+
+/** Returns a count that links to its rows, if there are any. @param {number | undefined} count @param {string} href */
+export function countLink(count, href) {
+  return count ? h("a", { href }, integer(count)) : integer(count);
+}
