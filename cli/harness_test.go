@@ -12,12 +12,17 @@ import (
 	"time"
 )
 
-// TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.
+// TestMain keeps the developer's own cluster, profiles and collector out of the tests and their child processes.
 func TestMain(m *testing.M) {
 	os.Unsetenv("MILLRACE_BROKERS")
 	os.Unsetenv("MILLRACE_PROFILE")
 	os.Unsetenv("MILLRACE_PASSWORD")
 	os.Setenv("MILLRACE_CONFIG_DIR", os.DevNull)
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "OTEL_") {
+			os.Unsetenv(name)
+		}
+	}
 	m.Run()
 }
 

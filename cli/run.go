@@ -8,7 +8,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.opentelemetry.io/otel/trace"
 
+	"github.com/millrace/millrace/cli/internal/otlp"
+	"github.com/millrace/millrace/cli/internal/pipemetrics"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log"
@@ -82,7 +85,8 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 // log and the admin server.
 type runner struct {
 	*app
-	flags *runFlags
+	flags   *runFlags
+	tracing trace.TracerProvider // nil unless the environment configures an exporter
 
 	// Set by open.
 	cluster  client.Cluster
@@ -115,7 +119,9 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags, pipelines func
 	a.grace.Store(int64(runGrace))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &runner{app: a, flags: f}
+	tracing, stopTracing := otlp.Start(ctx, buildVersion().Version, a.logger())
+	defer stopTracing()
+	r := &runner{app: a, flags: f, tracing: tracing}
 	if err := r.open(ctx, cancel); err != nil {
 		return errors.Join(err, f.discard(temporary))
 	}
@@ -152,6 +158,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	}
 	began := time.Now()
 	ended := r.admin.show(g, p)
+	r.admin.setPipelineMetrics(pipemetrics.New(g, p.Stats))
 	r.announce(g)
 	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
 	err = p.Run(ctx)
@@ -179,7 +186,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	return engine.Options{
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
-		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: r.logger(),
+		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: r.logger(), TracerProvider: r.tracing,
 	}
 }
 

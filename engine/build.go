@@ -67,6 +67,8 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 		routes: map[*dsl.Node]*port{}, stats: b.p.stats, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.graph.Hide,
 		recent: b.p.monitor.rejected,
 	}}
+	c.spans = b.p.spans.NewTask()
+	c.fails.spans = c.spans
 	b.measure(c, f.head)
 	g.clock = c.clock
 	inputs := map[input]consumer{}
@@ -165,7 +167,7 @@ func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
 }
 
 func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
-	s := &sinkInput{node: n, provisional: b.p.provisional[n], stats: b.p.stats[n], gate: g, fails: c.fails, table: newTableRows(n)}
+	s := &sinkInput{node: n, provisional: b.p.provisional[n], stats: b.p.stats[n], gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
 	s.timer, s.results = b.measure(c, n), b.p.monitor.results[n]
 	if n.Sink.Log == nil {
 		s.write = b.p.sinks[n].write

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -18,6 +19,7 @@ type chain struct {
 	nodes     []*opNode // stateless operators in topological order
 	exchanges []*exchange
 	fails     *failureSink // where row errors go
+	spans     *spans.Task
 	clock     *stopwatch.Task
 	reached   *watermarkGauge
 }
@@ -203,6 +205,7 @@ func (c *chain) barrier() error {
 	if err := c.fails.flush(); err != nil {
 		return err
 	}
+	c.spans.Barrier()
 	for _, s := range c.exchanges {
 		if err := s.barrier(); err != nil {
 			return err

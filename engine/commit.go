@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -168,6 +169,7 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 		errs = append(errs, s.commit(ctx, o.staged[n.Name]))
 	}
 	p.life.committed(o.epochBegan, o.commitBegan)
+	p.spans.EndEpoch(spans.Epoch{Number: o.epoch, Rows: o.rows, Began: o.epochBegan, CommitBegan: o.commitBegan})
 	return errors.Join(errs...)
 }
 

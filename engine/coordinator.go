@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -115,6 +116,7 @@ func (c *coordinator) generation() error {
 	for {
 		done, err := c.nextEpoch(g)
 		if err != nil {
+			defer c.traceFailure(err) // once no task can hand over notes
 			return errors.Join(err, g.stop())
 		}
 		if done {
@@ -134,6 +136,12 @@ func (c *coordinator) generation() error {
 			return errors.Join(errSplitsChanged, g.stop())
 		}
 	}
+}
+
+// traceFailure ends the span of the open epoch with an error.
+func (c *coordinator) traceFailure(err error) {
+	p := c.p
+	p.spans.EndEpoch(spans.Epoch{Number: p.last.number.Load() + 1, Began: c.began, Failure: p.plan.graph.Hide(err.Error())})
 }
 
 // discoverEvery is the split discovery interval, unless a source asks for a shorter one.

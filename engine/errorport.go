@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -24,6 +25,7 @@ type failureSink struct {
 	routes map[*dsl.Node]*port // each node's error port or the pipeline's
 	stats  map[*dsl.Node]*nodeStats
 	rows   map[*dsl.Node]*errorRows
+	spans  *spans.Task
 	hide   func(string) string // dsl.Graph.Hide
 	recent *rejectedRows
 	order  []*dsl.Node // nodes with rows waiting, in order of their first failure
@@ -77,6 +79,7 @@ func (r *errorRows) batch() *columnar.Batch {
 
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
+	s.spans.Failed(node, b.Traces.At(row))
 	healthy := s.err == nil
 	s.take(node, cause, origin(b, row), func(r *errorRows) {
 		r.trace(b.Traces.At(row))
@@ -97,6 +100,7 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 
 // undecoded records a source record that failed to decode.
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
+	s.spans.Failed(node, e.Trace)
 	healthy := s.err == nil
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), func(r *errorRows) {
 		r.trace(e.Trace)

@@ -16,9 +16,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 )
@@ -49,6 +52,9 @@ type Options struct {
 	// Epoch, if not 0, overrides the pipeline's options.epoch_max.
 	Epoch  time.Duration
 	Logger *slog.Logger // default slog.Default()
+	// TracerProvider, if not nil, receives spans for epochs and sampled records. Trace contexts
+	// reach the sinks without it.
+	TracerProvider trace.TracerProvider
 }
 
 // Pipeline runs a graph exactly once over a log.
@@ -101,7 +107,8 @@ type Pipeline struct {
 	refresh     bool         // it commits all positions, changed or not
 
 	*progress
-	warned sync.Map // set of the sourceWarnings already logged
+	spans  *spans.Recorder // nil without a TracerProvider, and in a replay
+	warned sync.Map        // set of the sourceWarnings already logged
 }
 
 // job is the configuration and the log client that all parts of a Pipeline share.
@@ -121,6 +128,7 @@ var errStopped = errors.New("stopped")
 func Open(o Options) (*Pipeline, error) {
 	o.setDefaults()
 	p := newPipeline(o)
+	p.spans = spans.New(o.TracerProvider, o.Graph.Name)
 	if err := p.openConnectors(); err != nil {
 		return nil, errors.Join(err, p.closeConnectors())
 	}

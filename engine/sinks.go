@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -126,6 +127,7 @@ type sinkInput struct {
 
 	timer   *stopwatch.Timer
 	results *sampler
+	spans   *spans.Task
 	failed  []int32 // rows of the current batch that the sink rejected
 
 	provisional *provisional
@@ -180,6 +182,7 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 		}))
 	}
 	s.results.offer(b)
+	s.spans.Wrote(s.node, b)
 	if s.log == nil {
 		s.stats.recordBytes.add(preview.Size(b))
 		return

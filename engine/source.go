@@ -238,6 +238,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		s.warn(s.node.Name, rd.Warning)
 	}
 	if rows > 0 {
+		s.chain.spans.Read(s.node, rd.Batch)
 		b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: record: %w", s.node.Name, s.split.ID, err)

@@ -60,6 +60,9 @@ func TestMetricsThatAreNamedExist(t *testing.T) {
 	check := func(where, text string) {
 		t.Helper()
 		for _, n := range name.FindAllString(text, -1) {
+			if strings.HasPrefix(n, "millrace_pipeline_") {
+				continue // package cli serves and checks these
+			}
 			if n != "kafka_exporter" && !known[n] && !known[strings.TrimSuffix(n, "_bucket")] {
 				t.Errorf("%s names %s, which there is not", where, n)
 			}
@@ -100,7 +103,7 @@ func TestMetricsThatAreNamedExist(t *testing.T) {
 		Global        map[string]string
 	}
 	read(t, "../docs/prometheus/prometheus.yml", &config)
-	if len(config.ScrapeConfigs) != 1 || !slices.Equal(config.RuleFiles, []string{"alerts.yml"}) {
+	if len(config.ScrapeConfigs) == 0 || !slices.Equal(config.RuleFiles, []string{"alerts.yml"}) {
 		t.Errorf("%+v", config)
 	}
 }

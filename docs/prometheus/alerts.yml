@@ -80,3 +80,48 @@ groups:
         for: 5m
         annotations:
           summary: "the clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off; beyond a minute the node deletes nothing by age"
+  - name: millrace-pipelines
+    rules:
+      - alert: MillracePipelineDown
+        expr: up{job=~"millrace-run.*"} == 0 or millrace_pipeline_status{status="failed"} == 1
+        for: 2m
+        annotations:
+          summary: "the pipeline at {{ $labels.instance }} has failed or exited: see its log"
+      - alert: MillracePipelineRetrying
+        expr: avg_over_time(millrace_pipeline_status{status="retrying"}[5m]) > 0.5
+        for: 2m
+        annotations:
+          summary: "{{ $labels.pipeline }} keeps failing and retrying: its console and its log give the cause"
+      - alert: MillracePipelineStalled
+        expr: >-
+          changes(millrace_pipeline_epoch[5m]) == 0
+          and on (instance, pipeline) millrace_pipeline_lag_rows > 0
+          and on (instance, pipeline) millrace_pipeline_status{status="running"} == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.pipeline }} has input waiting but commits nothing: its console shows which node is busy"
+      - alert: MillracePipelineLagGrows
+        expr: millrace_pipeline_lag_seconds > 60 and deriv(millrace_pipeline_lag_seconds[10m]) > 0
+        for: 10m
+        annotations:
+          summary: "{{ $labels.pipeline }} is {{ $value | humanizeDuration }} behind in {{ $labels.node }} and not catching up: its console shows which node is busy"
+      - alert: MillracePipelineWatermarkStuck
+        expr: changes(millrace_pipeline_watermark_timestamp_seconds{kind="source"}[15m]) == 0 and rate(millrace_pipeline_rows_in_total[5m]) > 0
+        for: 10m
+        annotations:
+          summary: "{{ $labels.node }} of {{ $labels.pipeline }} reads rows but its watermark stands still, so no window closes: if a partition is quiet, set event_time.idle"
+      - alert: MillracePipelineRowsFail
+        expr: rate(millrace_pipeline_failed_rows_total[5m]) / rate(millrace_pipeline_rows_in_total[5m]) > 0.01
+        for: 10m
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the rows fail at {{ $labels.node }} of {{ $labels.pipeline }}: its console shows them with their causes"
+      - alert: MillracePipelineRowsLate
+        expr: rate(millrace_pipeline_late_rows_total[5m]) / rate(millrace_pipeline_rows_in_total[5m]) > 0.01
+        for: 10m
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the rows are late at {{ $labels.node }} of {{ $labels.pipeline }}: raise out_of_order or lateness"
+      - alert: MillracePipelineSlowCommits
+        expr: histogram_quantile(0.99, rate(millrace_pipeline_commit_duration_seconds_bucket[5m])) > 2
+        for: 10m
+        annotations:
+          summary: "commits of {{ $labels.pipeline }} take up to {{ $value | humanizeDuration }}: check the log's disks and the sinks"

@@ -1,0 +1,46 @@
+# For promtool test rules: half an hour of a healthy, an idle and a sick pipeline.
+rule_files: [../../docs/prometheus/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_pipeline_epoch{pipeline="healthy"}', values: 0+9x30}
+      - {series: 'millrace_pipeline_lag_rows{pipeline="healthy", kind="source", node="in"}', values: 5+0x30}
+      - {series: 'millrace_pipeline_lag_seconds{pipeline="healthy", kind="source", node="in"}', values: 1+0x30}
+      - {series: 'millrace_pipeline_rows_in_total{pipeline="healthy", kind="source", node="in"}', values: 0+1000x30}
+      - {series: 'millrace_pipeline_failed_rows_total{pipeline="healthy", kind="source", node="in"}', values: 0+1x30}
+      - {series: 'millrace_pipeline_late_rows_total{pipeline="healthy", kind="source", node="in"}', values: 0+1x30}
+      - {series: 'millrace_pipeline_watermark_timestamp_seconds{pipeline="healthy", kind="source", node="in"}', values: 0+60x30}
+      - {series: 'millrace_pipeline_status{pipeline="healthy", status="running"}', values: 1+0x30}
+      - {series: 'millrace_pipeline_epoch{pipeline="idle"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_lag_rows{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_lag_seconds{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_rows_in_total{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_failed_rows_total{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_late_rows_total{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_watermark_timestamp_seconds{pipeline="idle", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_status{pipeline="idle", status="running"}', values: 1+0x30}
+      - {series: 'millrace_pipeline_epoch{pipeline="sick"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_lag_rows{pipeline="sick", kind="source", node="in"}', values: 5+0x30}
+      - {series: 'millrace_pipeline_lag_seconds{pipeline="sick", kind="source", node="in"}', values: 0+60x30}
+      - {series: 'millrace_pipeline_rows_in_total{pipeline="sick", kind="source", node="in"}', values: 0+1000x30}
+      - {series: 'millrace_pipeline_failed_rows_total{pipeline="sick", kind="source", node="in"}', values: 0+50x30}
+      - {series: 'millrace_pipeline_late_rows_total{pipeline="sick", kind="source", node="in"}', values: 0+50x30}
+      - {series: 'millrace_pipeline_watermark_timestamp_seconds{pipeline="sick", kind="source", node="in"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_status{pipeline="sick", status="running"}', values: 1+0x30}
+      - {series: 'millrace_pipeline_status{pipeline="sick", status="failed"}', values: 1+0x30}
+      - {series: 'millrace_pipeline_status{pipeline="sick", status="retrying"}', values: 1+0x30}
+      - {series: 'millrace_pipeline_commit_duration_seconds_bucket{pipeline="sick", le="1"}', values: 0+0x30}
+      - {series: 'millrace_pipeline_commit_duration_seconds_bucket{pipeline="sick", le="5"}', values: 0+9x30}
+      - {series: 'millrace_pipeline_commit_duration_seconds_bucket{pipeline="sick", le="+Inf"}', values: 0+9x30}
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="MillracePipelineDown", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineRetrying", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineStalled", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineLagGrows", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineWatermarkStuck", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineRowsFail", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineRowsLate", pipeline="sick"}', value: 1}
+          - {labels: '{alertname="MillracePipelineSlowCommits", pipeline="sick"}', value: 1}

@@ -1,0 +1,140 @@
+package spans
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// operation is what happened to a record.
+type operation int
+
+const (
+	process operation = iota
+	send
+	fail
+)
+
+// operations follow OpenTelemetry's conventions for messaging, where those have a name.
+var operations = [...]struct {
+	name string
+	kind trace.SpanKind
+}{
+	process: {"process", trace.SpanKindConsumer},
+	send:    {"send", trace.SpanKindProducer},
+	fail:    {"fail", trace.SpanKindInternal},
+}
+
+// Task notes the sampled records of one goroutine. A nil Task notes nothing.
+type Task struct {
+	recorder *Recorder
+	notes    []note // since the last barrier
+}
+
+// NewTask returns a Task, or nil if r is.
+func (r *Recorder) NewTask() *Task {
+	if r == nil {
+		return nil
+	}
+	return &Task{recorder: r}
+}
+
+// Read notes the rows that a source has read.
+func (t *Task) Read(source *dsl.Node, b *columnar.Batch) {
+	if t != nil && b.Traces != nil {
+		t.addRows(note{op: process, node: source.Name, topic: connectors.LogTopic(source.Source)}, b)
+	}
+}
+
+// Wrote notes the rows that a sink has accepted.
+func (t *Task) Wrote(sink *dsl.Node, b *columnar.Batch) {
+	if t != nil && b.Traces != nil {
+		t.addRows(note{op: send, node: sink.Name, topic: sink.Sink.Topic}, b)
+	}
+}
+
+// Failed notes that a row failed at a node. The cause is left out, since it can quote the record.
+func (t *Task) Failed(node *dsl.Node, context []byte) {
+	if t != nil && tracecontext.Sampled(context) {
+		t.add(note{op: fail, node: node.Name}, context)
+	}
+}
+
+// Barrier hands the notes over to the epoch that is ending.
+func (t *Task) Barrier() {
+	if t == nil || len(t.notes) == 0 {
+		return
+	}
+	r := t.recorder
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.notes, t.notes = append(r.notes, t.notes...), nil
+}
+
+func (t *Task) addRows(n note, b *columnar.Batch) {
+	for row := range b.Selected() {
+		context := b.Traces.At(row)
+		if !tracecontext.Sampled(context) {
+			continue
+		}
+		if n.op == process {
+			n.partition, n.offset = b.Pos.Partition, b.Pos.Offset[row]
+		}
+		if !t.add(n, context) {
+			return
+		}
+	}
+}
+
+// add reports whether the note was within the limit.
+func (t *Task) add(n note, context []byte) bool {
+	if n.at = time.Now(); !t.recorder.admit(n.op, n.at) {
+		return false
+	}
+	parent, state := tracecontext.Split(context)
+	n.headers = propagation.MapCarrier{tracecontext.ParentHeader: string(parent), tracecontext.StateHeader: string(state)}
+	t.notes = append(t.notes, n)
+	return true
+}
+
+// note holds what the span of a record needs.
+type note struct {
+	op          operation
+	at          time.Time
+	headers     propagation.MapCarrier
+	node, topic string // topic is empty for other connectors
+	partition   int32  // of a record that was read
+	offset      int64
+}
+
+// start starts the span, as a child of the one that the record names.
+func (n note) start(tracer trace.Tracer, common trace.SpanStartOption) trace.Span {
+	op, parent := operations[n.op], propagation.TraceContext{}.Extract(context.Background(), n.headers)
+	_, s := tracer.Start(parent, op.name+" "+cmp.Or(n.topic, n.node), common, trace.WithSpanKind(op.kind), trace.WithTimestamp(n.at))
+	s.SetAttributes(attribute.String("millrace.node", n.node))
+	if n.op == fail {
+		s.SetStatus(codes.Error, "the row failed")
+	}
+	if n.topic == "" {
+		return s
+	}
+	s.SetAttributes(
+		attribute.String("messaging.system", "kafka"), attribute.String("messaging.destination.name", n.topic),
+		attribute.String("messaging.operation.name", op.name), attribute.String("messaging.operation.type", op.name),
+	)
+	if n.op == process {
+		s.SetAttributes(attribute.String("messaging.destination.partition.id", strconv.Itoa(int(n.partition))), attribute.Int64("messaging.kafka.offset", n.offset))
+	}
+	return s
+}
