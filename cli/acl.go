@@ -11,8 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func (a *app) aclCommand() *cobra.Command {
-	return parentCommand("acl", "Create, list and delete ACLs", a.aclCreate(), a.aclList(), a.aclDelete())
+// aclCommands builds the commands that manage ACLs.
+type aclCommands struct{ app *app }
+
+func (k aclCommands) root() *cobra.Command {
+	return parentCommand("acl", "Create, list and delete ACLs", k.create(), k.list(), k.delete())
 }
 
 // aclFlags describes the ACLs to create, or a filter for list and delete.
@@ -106,7 +109,7 @@ func (f *aclFlags) print(c *cobra.Command, acls []aclInfo) error {
 	return printList(c.OutOrStdout(), f.output, acls, rows)
 }
 
-func (a *app) aclCreate() *cobra.Command {
+func (k aclCommands) create() *cobra.Command {
 	var f aclFlags
 	c := &cobra.Command{
 		Use:   "create --allow User:NAME --operation OPERATION --topic TOPIC",
@@ -130,10 +133,10 @@ func (a *app) aclCreate() *cobra.Command {
 			if err := b.ValidateCreate(); err != nil {
 				return usageError{err}
 			}
-			return a.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error { return f.create(ctx, c, adm, b) })
+			return k.app.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error { return f.create(ctx, c, adm, b) })
 		},
 	}
-	f.flags(a, c, "literal", "prefixed")
+	f.flags(k.app, c, "literal", "prefixed")
 	return c
 }
 
@@ -188,7 +191,7 @@ func (f *aclFlags) filter() (*kadm.ACLBuilder, error) {
 	return b, nil
 }
 
-func (a *app) aclList() *cobra.Command {
+func (k aclCommands) list() *cobra.Command {
 	var f aclFlags
 	c := &cobra.Command{
 		Use:   "list",
@@ -199,7 +202,7 @@ func (a *app) aclList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error {
 				acls, err := listACLs(ctx, adm, b)
 				if err != nil {
 					return err
@@ -208,7 +211,7 @@ func (a *app) aclList() *cobra.Command {
 			})
 		},
 	}
-	f.flags(a, c, "any", "match", "literal", "prefixed")
+	f.flags(k.app, c, "any", "match", "literal", "prefixed")
 	return c
 }
 
@@ -236,7 +239,7 @@ func listACLs(ctx context.Context, adm *kadm.Client, b *kadm.ACLBuilder) ([]aclI
 	return acls, errors.Join(errs...)
 }
 
-func (a *app) aclDelete() *cobra.Command {
+func (k aclCommands) delete() *cobra.Command {
 	var f aclFlags
 	var all, dryRun bool
 	c := &cobra.Command{
@@ -254,7 +257,7 @@ func (a *app) aclDelete() *cobra.Command {
 			if b, err = f.filter(); err != nil {
 				return err
 			}
-			return a.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error {
 				if dryRun {
 					acls, err := listACLs(ctx, adm, b)
 					if err != nil {
@@ -266,7 +269,7 @@ func (a *app) aclDelete() *cobra.Command {
 			})
 		},
 	}
-	f.flags(a, c, "any", "match", "literal", "prefixed")
+	f.flags(k.app, c, "any", "match", "literal", "prefixed")
 	c.Flags().BoolVar(&all, "all", false, "delete every ACL if no filter is given")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	return c

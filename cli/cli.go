@@ -171,8 +171,8 @@ func (a *app) root() *cobra.Command {
 		commands  []*cobra.Command
 	}{
 		{"pipelines", "Pipelines", []*cobra.Command{createCommand(a), a.runCommand(), a.lintCommand(), a.testCommand(), a.evalCommand(), a.explainCommand(), a.planCommand(), a.listCommand(), a.schemaCommand()}},
-		{"log", "The log", []*cobra.Command{a.serverCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.txnCommand(), a.logCommand()}},
-		{"cluster", "Administration", []*cobra.Command{clusterCommands{a}.root(), a.configCommand(), a.userCommand(), a.aclCommand(), a.quotaCommand(), a.certCommand(), profileCommand(a.term)}},
+		{"log", "The log", []*cobra.Command{a.serverCommand(), topicCommands{a}.root(), a.produceCommand(), a.consumeCommand(), groupCommands{a}.root(), txnCommands{a}.root(), a.logCommand()}},
+		{"cluster", "Administration", []*cobra.Command{clusterCommands{a}.root(), configCommands{a}.root(), userCommands{a}.root(), aclCommands{a}.root(), quotaCommands{a}.root(), a.certCommand(), profileCommand(a.term)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title + ":"})
 		for _, c := range g.commands {

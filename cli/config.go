@@ -17,8 +17,11 @@ import (
 
 const configResources = `RESOURCE is topic/NAME, group/NAME, broker/ID, or broker for the defaults of all brokers.`
 
-func (a *app) configCommand() *cobra.Command {
-	return parentCommand("config", "Show and change the settings of topics, groups and brokers", a.configList(), a.configSet(), a.configUnset())
+// configCommands builds the commands that manage the settings of topics, groups and brokers.
+type configCommands struct{ app *app }
+
+func (k configCommands) root() *cobra.Command {
+	return parentCommand("config", "Show and change the settings of topics, groups and brokers", k.list(), k.set(), k.unset())
 }
 
 // resource identifies the topic, group or broker that configs belong to.
@@ -53,7 +56,7 @@ type configInfo struct {
 	Default *string `json:"default,omitempty"`
 }
 
-func (a *app) configList() *cobra.Command {
+func (k configCommands) list() *cobra.Command {
 	var r remote
 	var output string
 	var changed bool
@@ -68,7 +71,7 @@ func (a *app) configList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
 				infos, err := res.configs(ctx, conn)
 				if err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)
@@ -94,7 +97,7 @@ func (a *app) configList() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = a.completeResource(&r)
+	c.ValidArgsFunction = k.completeResource(&r)
 	r.flags(c)
 	outputFlag(c, &output)
 	c.Flags().BoolVar(&changed, "changed", false, "omit settings that come from defaults")
@@ -165,7 +168,7 @@ func sourceName(s kmsg.ConfigSource) string {
 	return strings.ToLower(s.String())
 }
 
-func (a *app) configSet() *cobra.Command {
+func (k configCommands) set() *cobra.Command {
 	var r remote
 	var dryRun bool
 	c := &cobra.Command{
@@ -184,16 +187,16 @@ func (a *app) configSet() *cobra.Command {
 				}
 				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: &v})
 			}
-			return a.alterConfigs(c, &r, args[0], changes, dryRun, "set")
+			return k.alterConfigs(c, &r, args[0], changes, dryRun, "set")
 		},
 	}
-	c.ValidArgsFunction = a.completeResource(&r)
+	c.ValidArgsFunction = k.completeResource(&r)
 	r.flags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
-func (a *app) configUnset() *cobra.Command {
+func (k configCommands) unset() *cobra.Command {
 	var r remote
 	var dryRun bool
 	c := &cobra.Command{
@@ -206,16 +209,16 @@ func (a *app) configUnset() *cobra.Command {
 			for _, k := range args[1:] {
 				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 			}
-			return a.alterConfigs(c, &r, args[0], changes, dryRun, "unset")
+			return k.alterConfigs(c, &r, args[0], changes, dryRun, "unset")
 		},
 	}
-	c.ValidArgsFunction = a.completeResource(&r)
+	c.ValidArgsFunction = k.completeResource(&r)
 	r.flags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
-func (a *app) alterConfigs(c *cobra.Command, r *remote, name string, changes []kadm.AlterConfig, dryRun bool, done string) error {
+func (k configCommands) alterConfigs(c *cobra.Command, r *remote, name string, changes []kadm.AlterConfig, dryRun bool, done string) error {
 	res, err := parseResource(name)
 	if err != nil {
 		return err
@@ -223,7 +226,7 @@ func (a *app) alterConfigs(c *cobra.Command, r *remote, name string, changes []k
 	if len(changes) == 0 {
 		return usagef("%s needs at least one setting", c.CommandPath())
 	}
-	return a.withConnection(c, r, func(ctx context.Context, conn *client.Connection) error {
+	return k.app.withConnection(c, r, func(ctx context.Context, conn *client.Connection) error {
 		responses, err := res.alter(ctx, conn, changes, dryRun)
 		if err != nil {
 			return err
@@ -261,8 +264,8 @@ func (res resource) alter(ctx context.Context, conn *client.Connection, changes 
 }
 
 // completeResource offers resources for the first argument.
-func (a *app) completeResource(r *remote) cobra.CompletionFunc {
-	return a.completeOne(r, func(ctx context.Context, adm *kadm.Client) ([]string, error) {
+func (k configCommands) completeResource(r *remote) cobra.CompletionFunc {
+	return k.app.completeOne(r, func(ctx context.Context, adm *kadm.Client) ([]string, error) {
 		topics, err := topicNames(ctx, adm)
 		names := []string{"broker"}
 		for _, t := range topics {

@@ -15,12 +15,15 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-func (a *app) groupCommand() *cobra.Command {
+// groupCommands builds the commands that manage consumer groups.
+type groupCommands struct{ app *app }
+
+func (k groupCommands) root() *cobra.Command {
 	return parentCommand("group", "List, describe, seek and delete consumer groups",
-		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDelete(), a.groupOffsetDelete())
+		k.list(), k.describe(), k.seek(), k.delete(), k.offsetDelete())
 }
 
-func (a *app) groupList() *cobra.Command {
+func (k groupCommands) list() *cobra.Command {
 	var r remote
 	var output string
 	var states []string
@@ -29,7 +32,7 @@ func (a *app) groupList() *cobra.Command {
 		Short: "List groups",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
 				infos, err := fromAllBrokers(ctx, conn.Admin(), func(ctx context.Context) ([]logview.ListedGroup, error) {
 					v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 					if err != nil {
@@ -55,7 +58,7 @@ func (a *app) groupList() *cobra.Command {
 	return c
 }
 
-func (a *app) groupDescribe() *cobra.Command {
+func (k groupCommands) describe() *cobra.Command {
 	var r remote
 	var output string
 	c := &cobra.Command{
@@ -63,7 +66,7 @@ func (a *app) groupDescribe() *cobra.Command {
 		Short: "Show groups' members, offsets and lag",
 		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
 				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 				if err != nil {
 					return err
@@ -95,7 +98,7 @@ func (a *app) groupDescribe() *cobra.Command {
 		},
 	}
 	requiresACL(c, "describe", "group")
-	c.ValidArgsFunction = a.completeWith(&r, groupNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, groupNames)
 	r.flags(c)
 	outputFlag(c, &output)
 	return c
@@ -138,7 +141,7 @@ func offsetText(o *int64) string {
 	return fmt.Sprint(*o)
 }
 
-func (a *app) groupDelete() *cobra.Command {
+func (k groupCommands) delete() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "delete GROUP...",
@@ -146,7 +149,7 @@ func (a *app) groupDelete() *cobra.Command {
 		Long:  "Delete groups and their offsets. A group must have no members.",
 		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				responses, err := adm.DeleteGroups(ctx, args...)
 				if err != nil {
 					return err
@@ -164,12 +167,12 @@ func (a *app) groupDelete() *cobra.Command {
 		},
 	}
 	requiresACL(c, "delete", "group")
-	c.ValidArgsFunction = a.completeWith(&r, groupNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, groupNames)
 	r.flags(c)
 	return c
 }
 
-func (a *app) groupOffsetDelete() *cobra.Command {
+func (k groupCommands) offsetDelete() *cobra.Command {
 	var r remote
 	var topics []string
 	c := &cobra.Command{
@@ -185,7 +188,7 @@ func (a *app) groupOffsetDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				if err := expandPartitions(ctx, adm, chosen); err != nil {
 					return err
 				}
@@ -204,10 +207,10 @@ func (a *app) groupOffsetDelete() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = a.completeWith(&r, groupNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, groupNames)
 	r.flags(c)
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable")
-	_ = c.RegisterFlagCompletionFunc("topic", a.completeWith(&r, topicNames))
+	_ = c.RegisterFlagCompletionFunc("topic", k.app.completeWith(&r, topicNames))
 	return c
 }
 

@@ -24,7 +24,7 @@ type seekFlags struct {
 	output  string
 }
 
-func (a *app) groupSeek() *cobra.Command {
+func (k groupCommands) seek() *cobra.Command {
 	var f seekFlags
 	c := &cobra.Command{
 		Use:   "seek GROUP --to WHERE | --to-group OTHER",
@@ -54,7 +54,7 @@ Without --topic it applies to every topic for which the group has committed offs
 			if err != nil {
 				return err
 			}
-			return a.withConnection(c, &f.remote, func(ctx context.Context, conn *client.Connection) error {
+			return k.app.withConnection(c, &f.remote, func(ctx context.Context, conn *client.Connection) error {
 				results, err := f.seek(ctx, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
 				if len(results) > 0 {
 					err = errors.Join(err, f.print(c, results))
@@ -64,7 +64,7 @@ Without --topic it applies to every topic for which the group has committed offs
 		},
 	}
 	requiresACL(c, "read", "group")
-	c.ValidArgsFunction = a.completeWith(&f.remote, groupNames)
+	c.ValidArgsFunction = k.app.completeWith(&f.remote, groupNames)
 	f.remote.flags(c)
 	outputFlag(c, &f.output)
 	flags := c.Flags()
@@ -73,8 +73,8 @@ Without --topic it applies to every topic for which the group has committed offs
 	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would change")
 	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("topic", a.completeWith(&f.remote, topicNames))
-	_ = c.RegisterFlagCompletionFunc("to-group", a.completeWith(&f.remote, groupNames))
+	_ = c.RegisterFlagCompletionFunc("topic", k.app.completeWith(&f.remote, topicNames))
+	_ = c.RegisterFlagCompletionFunc("to-group", k.app.completeWith(&f.remote, groupNames))
 	return c
 }
 

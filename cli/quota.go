@@ -12,8 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-func (a *app) quotaCommand() *cobra.Command {
-	return parentCommand("quota", "Manage quotas for users, client ids and addresses", a.quotaList(), a.quotaSet(), a.quotaUnset())
+// quotaCommands builds the commands that manage quotas.
+type quotaCommands struct{ app *app }
+
+func (k quotaCommands) root() *cobra.Command {
+	return parentCommand("quota", "Manage quotas for users, client ids and addresses", k.list(), k.set(), k.unset())
 }
 
 const quotaEntities = `ENTITY is user/NAME, client-id/NAME, ip/ADDRESS, or user/NAME,client-id/NAME for one user's
@@ -47,7 +50,7 @@ type quotaInfo struct {
 	Quotas map[string]float64 `json:"quotas"`
 }
 
-func (a *app) quotaList() *cobra.Command {
+func (k quotaCommands) list() *cobra.Command {
 	var r remote
 	var output string
 	c := &cobra.Command{
@@ -55,7 +58,7 @@ func (a *app) quotaList() *cobra.Command {
 		Short: "List quotas",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				described, err := adm.DescribeClientQuotas(ctx, false, nil)
 				if err != nil {
 					return err
@@ -105,7 +108,7 @@ const quotaKeys = `Quotas for users and client ids:
 Quotas for addresses:
   connection_creation_rate  new connections per second`
 
-func (a *app) quotaSet() *cobra.Command {
+func (k quotaCommands) set() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:     "set ENTITY QUOTA=VALUE...",
@@ -123,14 +126,14 @@ func (a *app) quotaSet() *cobra.Command {
 				}
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: k, Value: value})
 			}
-			return a.alterQuotas(c, &r, args[0], ops, "set")
+			return k.alterQuotas(c, &r, args[0], ops, "set")
 		},
 	}
 	r.flags(c)
 	return c
 }
 
-func (a *app) quotaUnset() *cobra.Command {
+func (k quotaCommands) unset() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "unset ENTITY QUOTA...",
@@ -142,14 +145,14 @@ func (a *app) quotaUnset() *cobra.Command {
 			for _, k := range args[1:] {
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: k, Remove: true})
 			}
-			return a.alterQuotas(c, &r, args[0], ops, "removed")
+			return k.alterQuotas(c, &r, args[0], ops, "removed")
 		},
 	}
 	r.flags(c)
 	return c
 }
 
-func (a *app) alterQuotas(c *cobra.Command, r *remote, name string, ops []kadm.AlterClientQuotaOp, done string) error {
+func (k quotaCommands) alterQuotas(c *cobra.Command, r *remote, name string, ops []kadm.AlterClientQuotaOp, done string) error {
 	entity, err := parseEntity(name)
 	if err != nil {
 		return err
@@ -157,7 +160,7 @@ func (a *app) alterQuotas(c *cobra.Command, r *remote, name string, ops []kadm.A
 	if len(ops) == 0 {
 		return usagef("%s needs at least one quota", c.CommandPath())
 	}
-	return a.withAdmin(c, r, func(ctx context.Context, adm *kadm.Client) error {
+	return k.app.withAdmin(c, r, func(ctx context.Context, adm *kadm.Client) error {
 		altered, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
 		if err != nil {
 			return err

@@ -17,12 +17,15 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-func (a *app) topicCommand() *cobra.Command {
+// topicCommands builds the commands that manage topics.
+type topicCommands struct{ app *app }
+
+func (k topicCommands) root() *cobra.Command {
 	return parentCommand("topic", "Create, list, describe, alter, expand, trim and delete topics",
-		a.topicCreate(), a.topicList(), a.topicDescribe(), clusterCommands{a}.alterTopic(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete())
+		k.create(), k.list(), k.describe(), clusterCommands(k).alterTopic(), k.addPartitions(), k.trim(), k.delete())
 }
 
-func (a *app) topicCreate() *cobra.Command {
+func (k topicCommands) create() *cobra.Command {
 	var r remote
 	spec := client.TopicSpec{}
 	var configs []string
@@ -44,7 +47,7 @@ func (a *app) topicCreate() *cobra.Command {
 				}
 				spec.Configs[k] = v
 			}
-			return a.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
+			return k.app.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
 				if err := cl.CreateTopics(ctx, spec); err != nil {
 					return err
 				}
@@ -95,7 +98,7 @@ func describeTopic(t *client.Topic) topicInfo {
 	return info
 }
 
-func (a *app) topicList() *cobra.Command {
+func (k topicCommands) list() *cobra.Command {
 	var r remote
 	var output string
 	var internal bool
@@ -104,7 +107,7 @@ func (a *app) topicList() *cobra.Command {
 		Short: "List topics",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
+			return k.app.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
 				topics, err := cl.ListTopics(ctx)
 				if err != nil {
 					return err
@@ -132,7 +135,7 @@ func (a *app) topicList() *cobra.Command {
 	return c
 }
 
-func (a *app) topicDescribe() *cobra.Command {
+func (k topicCommands) describe() *cobra.Command {
 	var r remote
 	var output string
 	c := &cobra.Command{
@@ -140,8 +143,8 @@ func (a *app) topicDescribe() *cobra.Command {
 		Short: "Show a topic's partitions, offsets and settings",
 		Args:  exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
-				cl := client.New(conn.Cluster(), client.Options{Logger: a.logger()})
+			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+				cl := client.New(conn.Cluster(), client.Options{Logger: k.app.logger()})
 				info, err := fullTopic(ctx, cl, clusterctl.New(conn), args[0])
 				if err != nil {
 					return err
@@ -154,7 +157,7 @@ func (a *app) topicDescribe() *cobra.Command {
 		},
 	}
 	requiresACL(c, "describe", "topic")
-	c.ValidArgsFunction = a.completeWith(&r, topicNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
 	r.flags(c)
 	outputFlag(c, &output)
 	return c
@@ -272,14 +275,14 @@ func printTopic(c *cobra.Command, info topicInfo) error {
 	return printTable(out, settings)
 }
 
-func (a *app) topicDelete() *cobra.Command {
+func (k topicCommands) delete() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics and everything in them",
 		Args:  someArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
+			return k.app.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
 				var errs []error
 				for _, topic := range args {
 					if err := cl.DeleteTopics(ctx, topic); err != nil {
@@ -293,7 +296,7 @@ func (a *app) topicDelete() *cobra.Command {
 		},
 	}
 	requiresACL(c, "delete", "topic")
-	c.ValidArgsFunction = a.completeWith(&r, topicNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
 	r.flags(c)
 	return c
 }

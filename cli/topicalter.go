@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func (a *app) topicAddPartitions() *cobra.Command {
+func (k topicCommands) addPartitions() *cobra.Command {
 	var r remote
 	var total int
 	c := &cobra.Command{
@@ -24,7 +24,7 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 			if total < 1 {
 				return usagef("%s needs --to, the new partition count", c.CommandPath())
 			}
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				responses, err := adm.UpdatePartitions(ctx, total, args...)
 				if err != nil {
 					return err
@@ -42,13 +42,13 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 		},
 	}
 	requiresACL(c, "alter", "topic")
-	c.ValidArgsFunction = a.completeWith(&r, topicNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
 	r.flags(c)
 	c.Flags().IntVar(&total, "to", 0, "the new partition count")
 	return c
 }
 
-func (a *app) topicTrim() *cobra.Command {
+func (k topicCommands) trim() *cobra.Command {
 	var r remote
 	var before string
 	var dryRun bool
@@ -70,13 +70,13 @@ immediately for all consumers.`,
 			if err != nil {
 				return err
 			}
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				return trim(ctx, c, adm, chosen, offset, dryRun)
 			})
 		},
 	}
 	requiresACL(c, "delete", "topic")
-	c.ValidArgsFunction = a.completeWith(&r, topicNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
 	r.flags(c)
 	c.Flags().StringVar(&before, "before", "", "an offset, or end for the high watermark")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")

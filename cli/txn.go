@@ -15,9 +15,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-func (a *app) txnCommand() *cobra.Command {
+// txnCommands builds the commands that manage transactions.
+type txnCommands struct{ app *app }
+
+func (k txnCommands) root() *cobra.Command {
 	return parentCommand("txn", "List, describe and abort transactions",
-		a.txnList(), a.txnDescribe(), a.txnProducers(), a.txnAbort())
+		k.list(), k.describe(), k.producers(), k.abort())
 }
 
 // txnInfo is a transactional id as list and describe show it.
@@ -32,7 +35,7 @@ type txnInfo struct {
 	Partitions    map[string][]int32 `json:"partitions,omitempty"`
 }
 
-func (a *app) txnList() *cobra.Command {
+func (k txnCommands) list() *cobra.Command {
 	var r remote
 	var output string
 	var states []string
@@ -41,7 +44,7 @@ func (a *app) txnList() *cobra.Command {
 		Short: "List transactional ids, with the age of open transactions",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				listed, err := listTxns(ctx, adm, states)
 				if err != nil {
 					return err
@@ -117,7 +120,7 @@ func (t *txnInfo) age() string {
 	return time.Since(*t.Started).Round(time.Second).String()
 }
 
-func (a *app) txnDescribe() *cobra.Command {
+func (k txnCommands) describe() *cobra.Command {
 	var r remote
 	var output string
 	c := &cobra.Command{
@@ -125,7 +128,7 @@ func (a *app) txnDescribe() *cobra.Command {
 		Short: "Show transactions and their partitions",
 		Args:  someArgs("a transactional id"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				infos, err := describeTxns(ctx, adm, args)
 				if err != nil {
 					return err
@@ -144,7 +147,7 @@ func (a *app) txnDescribe() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = a.completeWith(&r, transactionNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, transactionNames)
 	r.flags(c)
 	outputFlag(c, &output)
 	return c
@@ -191,7 +194,7 @@ type producerInfo struct {
 	ID string `json:"transactional_id,omitempty"`
 }
 
-func (a *app) txnProducers() *cobra.Command {
+func (k txnCommands) producers() *cobra.Command {
 	var r remote
 	var output string
 	var open bool
@@ -204,7 +207,7 @@ func (a *app) txnProducers() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				infos, err := producers(ctx, adm, chosen, open)
 				if err != nil {
 					return err
@@ -220,7 +223,7 @@ func (a *app) txnProducers() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = a.completeWith(&r, topicNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
 	r.flags(c)
 	outputFlag(c, &output)
 	c.Flags().BoolVar(&open, "open", false, "list only entries with an open transaction")
@@ -264,7 +267,7 @@ func producers(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSet, ope
 	return infos, nil
 }
 
-func (a *app) txnAbort() *cobra.Command {
+func (k txnCommands) abort() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "abort TRANSACTIONAL-ID",
@@ -276,12 +279,12 @@ transactional id does when it starts, so it works on any Kafka.
 millrace txn producers TOPIC --open shows which transactions block read_committed consumers.`,
 		Args: exactArgs("a transactional id"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
 				return abortTxn(ctx, c, conn, args[0])
 			})
 		},
 	}
-	c.ValidArgsFunction = a.completeWith(&r, transactionNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, transactionNames)
 	r.flags(c)
 	return c
 }

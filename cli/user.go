@@ -15,9 +15,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-func (a *app) userCommand() *cobra.Command {
+// userCommands builds the commands that manage users and their passwords.
+type userCommands struct{ app *app }
+
+func (k userCommands) root() *cobra.Command {
 	return parentCommand("user", "Manage users and their passwords",
-		a.userCreate(), a.userPassword(), a.userList(), a.userDelete())
+		k.create(), k.password(), k.list(), k.delete())
 }
 
 // scramIterations is the maximum that brokers accept. Setting a password pays the cost once;
@@ -63,9 +66,9 @@ func parseMechanism(name string) (kadm.ScramMechanism, error) {
 }
 
 // setPassword sets a user's password. It fails unless the user's existence matches exists.
-func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists bool) error {
+func (k userCommands) setPassword(c *cobra.Command, n *newPassword, name string, exists bool) error {
 	var upserts []kadm.UpsertSCRAM
-	password, generated, err := n.password(a)
+	password, generated, err := n.password(k.app)
 	for _, text := range n.mechanisms {
 		m, merr := parseMechanism(text)
 		err = errors.Join(err, merr)
@@ -74,7 +77,7 @@ func (a *app) setPassword(c *cobra.Command, n *newPassword, name string, exists 
 	if err != nil {
 		return err
 	}
-	return a.withAdmin(c, &n.remote, func(ctx context.Context, adm *kadm.Client) error {
+	return k.app.withAdmin(c, &n.remote, func(ctx context.Context, adm *kadm.Client) error {
 		users, err := adm.DescribeUserSCRAMs(ctx)
 		if err != nil {
 			return err
@@ -125,33 +128,33 @@ func alterUsers(ctx context.Context, adm *kadm.Client, deletes []kadm.DeleteSCRA
 	return nil
 }
 
-func (a *app) userCreate() *cobra.Command {
+func (k userCommands) create() *cobra.Command {
 	var n newPassword
 	c := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a user",
 		Long:  "Create a user. If the nodes run with --authorize, grant access with millrace acl create.",
 		Args:  exactArgs("a user name"),
-		RunE:  func(c *cobra.Command, args []string) error { return a.setPassword(c, &n, args[0], false) },
+		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], false) },
 	}
 	n.flags(c)
 	return c
 }
 
-func (a *app) userPassword() *cobra.Command {
+func (k userCommands) password() *cobra.Command {
 	var n newPassword
 	c := &cobra.Command{
 		Use:   "password NAME",
 		Short: "Set a user's password",
 		Args:  exactArgs("a user name"),
-		RunE:  func(c *cobra.Command, args []string) error { return a.setPassword(c, &n, args[0], true) },
+		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], true) },
 	}
 	n.flags(c)
-	c.ValidArgsFunction = a.completeWith(&n.remote, userNames)
+	c.ValidArgsFunction = k.app.completeWith(&n.remote, userNames)
 	return c
 }
 
-func (a *app) userList() *cobra.Command {
+func (k userCommands) list() *cobra.Command {
 	var r remote
 	var output string
 	c := &cobra.Command{
@@ -159,7 +162,7 @@ func (a *app) userList() *cobra.Command {
 		Short: "List users",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
 				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 				if err != nil {
 					return err
@@ -181,14 +184,14 @@ func (a *app) userList() *cobra.Command {
 	return c
 }
 
-func (a *app) userDelete() *cobra.Command {
+func (k userCommands) delete() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete users and close their connections",
 		Args:  someArgs("a user name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
 				users, err := adm.DescribeUserSCRAMs(ctx)
 				if err != nil {
 					return err
@@ -215,7 +218,7 @@ func (a *app) userDelete() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = a.completeWith(&r, userNames)
+	c.ValidArgsFunction = k.app.completeWith(&r, userNames)
 	r.flags(c)
 	return c
 }
