@@ -109,7 +109,9 @@ func (w *reloader) runUntilChange(ctx context.Context, g *dsl.Graph) (next *dsl.
 func (w *reloader) awaitSave(ctx context.Context, g *dsl.Graph) *dsl.Graph {
 	for w.file.Wait(ctx) {
 		next, err := dsl.Load(w.path, dsl.Catalog{})
-		if err == nil && !w.fromScratch {
+		if errors.Is(err, os.ErrNotExist) {
+			err = fmt.Errorf("%s no longer exists: save it again under that name", w.path)
+		} else if err == nil && !w.fromScratch {
 			err = w.checkState(ctx, g, next)
 		}
 		if err == nil {

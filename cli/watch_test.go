@@ -88,6 +88,10 @@ func TestWatchStartsFromScratch(t *testing.T) {
 	w.produce("in", addOne)
 	w.printed("v1 set,a,1")
 
+	if err := os.Remove(w.path); err != nil {
+		t.Fatal(err)
+	}
+	w.until(t, "no longer exists")
 	w.save("pipeline: [", "diagnostic")
 	w.produce("in", addOne)
 	w.printed("v1 set,a,2")
