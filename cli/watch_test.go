@@ -120,6 +120,16 @@ func TestWatchStartsFromScratch(t *testing.T) {
 	}
 }
 
+// TestWatchSaveDuringStart: two saves in quick succession ended the command with NON_EMPTY_GROUP.
+func TestWatchSaveDuringStart(t *testing.T) {
+	w := startWatched(t, summing("v1", "out"), "--config", "group.initial.rebalance.delay.ms=800")
+	w.until(t, "console at")
+	w.await("group", func() bool {
+		return strings.Contains(millrace(t, "", "group", "list", "-b", w.addr, "-o", "json").stdout, `"p"`)
+	})
+	w.save(summing("v2", "out"), "running")
+}
+
 func TestWatchKeepsState(t *testing.T) {
 	for _, flag := range []string{"--data", "--brokers"} {
 		t.Run(flag, func(t *testing.T) {

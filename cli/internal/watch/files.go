@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -51,12 +52,7 @@ func newFiles(paths func() []string) *Files { return &Files{paths, stat(paths())
 // Wait returns true once the files have changed and then stayed the same for one poll, so that a
 // save in several steps counts once. It returns false when ctx ends.
 func (f *Files) Wait(ctx context.Context) bool {
-	for last := f.seen; ; {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-time.After(pollEvery):
-		}
+	for last := f.seen; wait.For(ctx, pollEvery) == nil; {
 		now := stat(f.paths())
 		if now.equal(last) && !now.equal(f.seen) {
 			f.seen = now
@@ -64,6 +60,7 @@ func (f *Files) Wait(ctx context.Context) bool {
 		}
 		last = now
 	}
+	return false
 }
 
 // snapshot describes the files that exist, by path.

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -135,6 +136,16 @@ func (s *Scratch) deleteGroup(ctx context.Context) error {
 	if _, err := s.client.FetchOffsets(ctx, s.pipeline, true); err != nil {
 		return err
 	}
+	for {
+		// A group that was just joined counts as not empty until its initial rebalance delay is over.
+		err := s.tryDeleteGroup(ctx)
+		if !errors.Is(err, kerr.NonEmptyGroup) || wait.For(ctx, pollEvery) != nil {
+			return err
+		}
+	}
+}
+
+func (s *Scratch) tryDeleteGroup(ctx context.Context) error {
 	if err := s.removeMembers(ctx); err != nil {
 		return fmt.Errorf("leave group %s: %w", s.pipeline, err)
 	}
