@@ -74,7 +74,7 @@ data leaves open, such as whether the day or the month comes first, is printed f
 	cr.remote.flags(c)
 	c.Flags().StringVar(&cr.out, "out", "", "file to write, or - for standard output (default: named after the sample)")
 	c.Flags().BoolVar(&cr.force, "force", false, "replace the pipeline file and the schema file if they exist")
-	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers implies it")
+	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
 	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
 	return c
 }
@@ -106,7 +106,7 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 }
 
 func (cr *creator) wantsTopic(c *cobra.Command) bool {
-	return cr.topic || c.Flags().Changed("brokers")
+	return cr.topic || c.Flags().Changed("brokers") || c.Flags().Changed("profile")
 }
 
 // dataExtension tells a mistyped file from a topic.
