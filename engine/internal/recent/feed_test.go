@@ -1,0 +1,66 @@
+package recent
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// offer offers the numbers [from, to), each of the given size, and returns how many were built.
+func offer(f *Feed[int], from, to, bytes int) (built int) {
+	f.Offer(to-from, func(i int) (int, int) {
+		built++
+		return from + i, bytes
+	})
+	return built
+}
+
+func wantRead(t *testing.T, f *Feed[int], after uint64, skipped int64, items ...int) uint64 {
+	t.Helper()
+	got, gap, next := f.Read(after)
+	if !slices.Equal(got, items) || gap != skipped {
+		t.Errorf("after %d: %v and %d skipped, want %v and %d", after, got, gap, items, skipped)
+	}
+	return next
+}
+
+func TestAFloodIsSampled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFeed[int](Limit{Burst: 3, PerSecond: 2})
+		if built := offer(f, 0, 100, 1) + offer(f, 100, 200, 1); built != 3 {
+			t.Errorf("built %d items, want 3", built)
+		}
+		f.Commit()
+		cursor := wantRead(t, f, 0, 197, 97, 98, 99)
+		time.Sleep(time.Second)
+		offer(f, 200, 300, 1)
+		f.Commit()
+		cursor = wantRead(t, f, cursor, 98, 298, 299)
+		wantRead(t, f, cursor, 0)
+		wantRead(t, f, cursor+1000, 0)
+		wantRead(t, f, 0, 297, 99, 298, 299)
+	})
+}
+
+func TestALargeItemCountsAsSeveral(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFeed[int](Limit{Burst: 4, PerSecond: 1})
+		for second := range 10 {
+			offer(f, second, second+1, 10*unitBytes)
+			time.Sleep(time.Second)
+		}
+		f.Commit()
+		wantRead(t, f, 0, 9, 7) // the first item overdrew the limit by six
+	})
+}
+
+func TestARetryIsShownOnceAndWhole(t *testing.T) {
+	f := NewFeed[int](Limit{Burst: 3})
+	offer(f, 10, 13, 1)
+	wantRead(t, f, 0, 0)
+	f.Abort()
+	offer(f, 0, 3, 1)
+	f.Commit()
+	wantRead(t, f, 0, 0, 0, 1, 2)
+}
