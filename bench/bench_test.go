@@ -36,6 +36,9 @@ func TestRun(t *testing.T) {
 		if strings.HasPrefix(s.name, "cluster_") {
 			continue // see TestCluster
 		}
+		if s.name == "watch_filter" {
+			continue // watch_window with another pipeline
+		}
 		if strings.HasPrefix(s.name, "window_") {
 			if s.name != "window_10k" {
 				continue // the same with another key
@@ -58,8 +61,8 @@ func TestRun(t *testing.T) {
 	if err := json.Unmarshal(text, &got); err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Results) != 47 || len(got.Latencies) != 6 {
-		t.Fatalf("%d results and %d latencies, want 47 and 6", len(got.Results), len(got.Latencies))
+	if len(got.Results) != 49 || len(got.Latencies) != 6 {
+		t.Fatalf("%d results and %d latencies, want 49 and 6", len(got.Results), len(got.Latencies))
 	}
 	for _, r := range got.Results {
 		if len(r.NsPerEv) != 1 || r.NsPerEv[0] <= 0 || r.Events == 0 {

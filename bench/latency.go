@@ -62,7 +62,7 @@ func latencies(ctx context.Context, b *fixture) error {
 	if err != nil {
 		return err
 	}
-	p, closer, err := b.open(fmt.Sprintf(passYAML, b.unique("pass"), in, out), exactlyOnce)
+	p, closer, err := b.open(fmt.Sprintf(passYAML, b.unique("pass"), in, out), exactlyOnce, "")
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ const (
 
 // millrace runs the pipeline of c in this process until it has read and committed n events.
 func (b *fixture) millrace(ctx context.Context, c comparison, input, output string, n int, g guarantee) error {
-	p, closer, err := b.open(fmt.Sprintf(c.yaml, b.unique("bench"), input, output), g)
+	p, closer, err := b.open(fmt.Sprintf(c.yaml, b.unique("bench"), input, output), g, c.watch)
 	if err != nil {
 		return err
 	}
@@ -52,8 +52,9 @@ func (b *fixture) millrace(ctx context.Context, c comparison, input, output stri
 	return nil
 }
 
-// open opens a pipeline on the fixture's node; closer also removes its state.
-func (b *fixture) open(yaml string, g guarantee) (p *engine.Pipeline, closer func() error, err error) {
+// open opens a pipeline on the fixture's node; closer also removes its state. For watch, see
+// comparison.
+func (b *fixture) open(yaml string, g guarantee, watch string) (p *engine.Pipeline, closer func() error, err error) {
 	graph, err := dsl.Parse("bench.yaml", []byte(yaml), dsl.Catalog{})
 	if err != nil {
 		return nil, nil, err
@@ -63,5 +64,11 @@ func (b *fixture) open(yaml string, g guarantee) (p *engine.Pipeline, closer fun
 	if err != nil {
 		return nil, nil, err
 	}
-	return p, func() error { return errors.Join(p.Close(), os.RemoveAll(state)) }, nil
+	stopWatching := func() error { return nil }
+	if watch != "" {
+		if stopWatching, err = b.watch(graph, p, watch); err != nil {
+			return nil, nil, errors.Join(err, p.Close())
+		}
+	}
+	return p, func() error { return errors.Join(stopWatching(), p.Close(), os.RemoveAll(state)) }, nil
 }

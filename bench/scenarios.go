@@ -25,6 +25,9 @@ var scenarios = []scenario{
 	{"top", ordered{"top", topOperators}.run},
 	{"join", ordered{"join", joinOperators}.run},
 	{"join_table", lookup},
+	// The cheapest pipelines, in which watching has its largest share.
+	{"watch_filter", watching{comparison{yaml: filterMapYAML}, "bids~dear"}.run},
+	{"watch_window", watching{windows("category", 1, 1), "bids~totals"}.run},
 	{"produce", produce},
 	{"fetch", fetch},
 	{"latency", latencies},
@@ -92,6 +95,8 @@ type comparison struct {
 	scale int
 	// drain is how long the pipeline keeps running after the last event, to flush buffered rows.
 	drain time.Duration
+	// watch, if not "", is the query of a console event stream that is read during the run.
+	watch string
 }
 
 // windows counts and sums per key in tumbling windows.

@@ -31,11 +31,21 @@ import (
 // tested against a log that is not ours.
 func newCluster(t *testing.T) client.Cluster {
 	t.Helper()
+	return connect(t, newBroker(t))
+}
+
+func newBroker(t *testing.T) *kfake.Cluster {
+	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SleepOutOfOrder())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
+	return c
+}
+
+func connect(t *testing.T, c *kfake.Cluster) client.Cluster {
+	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)

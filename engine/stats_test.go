@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -106,8 +107,8 @@ func TestStatusWhileRetrying(t *testing.T) {
 
 func TestStatusOfTwoWorkers(t *testing.T) {
 	t.Parallel()
-	cluster := newCluster(t)
-	a, b := openWatched(t, cluster, watchedWindows), openWatched(t, cluster, watchedWindows)
+	broker := newBroker(t) // on a shared connection, one worker's join would block the other's
+	a, b := openWatched(t, connect(t, broker), watchedWindows), openWatched(t, connect(t, broker), watchedWindows)
 	b.options.Worker = "1"
 	startRun(t, a.Pipeline)
 	startRun(t, b.Pipeline)
@@ -118,6 +119,34 @@ func TestStatusOfTwoWorkers(t *testing.T) {
 		}
 		return active.Status == StatusRunning && standby.Status == StatusStandby && !standby.Lag.Known
 	})
+}
+
+func TestStatusDuringARebuild(t *testing.T) {
+	t.Parallel()
+	cluster := newCluster(t)
+	w := openWatched(t, cluster, watchedWindows)
+	w.produce(inputRecord("a", 3, 1), inputRecord("a", 3, 20))
+	stop := startRun(t, w.Pipeline)
+	w.awaitRows(2)
+	stop()
+
+	w = openWatched(t, cluster, strings.Replace(watchedWindows, "sum(value)", "count()", 1))
+	w.options.State.Rebuild = []string{"sums"}
+	var seen []Status // whenever the operator is created
+	op := w.node("sums").Op
+	create := op.New
+	op.New = func() (operators.Operator, error) {
+		seen = append(seen, w.Stats().Status)
+		return create()
+	}
+	stop = startRun(t, w.Pipeline)
+	s := awaitStats(t, w.Pipeline, func(s Stats) bool { return s.Status == StatusRunning })
+	stop()
+	if seen = slices.Compact(seen); !slices.Equal(seen, []Status{StatusRebuilding, StatusRestoring}) || s.Nodes[2].StateKeys != 1 {
+		t.Errorf("statuses %v, then %d keys", seen, s.Nodes[2].StateKeys)
+	}
+	results, _ := w.Monitor().Results(w.node("sums"), 0)
+	wantSample(t, results) // the replay's windows are not new results
 }
 
 func TestHistogram(t *testing.T) {

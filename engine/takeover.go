@@ -25,6 +25,7 @@ import (
 //  7. rebuild state that a changed operator cannot read, in a separate epoch;
 //  8. replay the changelog to its end.
 func (p *Pipeline) takeOver(ctx context.Context) error {
+	p.life.attempt(StatusStarting)
 	var err error
 	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
 		return err
