@@ -11,12 +11,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The limits on results, in rows. Rendering one takes about a microsecond, so they cost a busy
+// The limits on results, in rows. Rendering one takes a microsecond or two, so they cost a busy
 // pipeline well under a hundredth of a core.
 const (
 	resultRows      = 5000 // kept per node
 	resultRate      = 1000 // per node and second
 	totalResultRate = 5000 // per second, divided among the nodes
+	floodDivisor    = 10   // results that are incomplete anyway are sampled this much more thinly
 )
 
 // Monitor shows the rows inside a pipeline: those on an edge, recent results, and those that
@@ -40,6 +41,7 @@ type Monitor struct {
 
 // Sample is part of the rows of an edge or a node.
 type Sample struct {
+	// Columns omits those that nothing reads, which the pipeline need not decode or carry.
 	Columns []SampleColumn
 	// Table is set if the rows are changes to a table. Key is then as in operators.Table.
 	Table bool
@@ -54,13 +56,11 @@ type Sample struct {
 type SampleColumn struct {
 	Name string
 	Type string // as a schema writes it
-	// Unused is set if the pipeline need not decode or carry the column, so rows may lack it.
-	Unused bool
 }
 
 // Row is a copy of a row for display.
 type Row struct {
-	// Values is a JSON object with a member per column. Timestamps are in RFC 3339 and bytes in
+	// Values is a JSON array with an element per column. Timestamps are in RFC 3339 and bytes in
 	// base64. NaN and infinities are strings.
 	Values    json.RawMessage
 	EventTime time.Time // zero if it has none
@@ -91,7 +91,7 @@ func newMonitor(g *dsl.Graph) *Monitor {
 	}
 	for n, e := range shown {
 		rate := min(resultRate, max(1, totalResultRate/len(shown)))
-		m.results[n] = newSampler(m.ports[edgePort(e)], recent.Limit{Burst: resultRows, PerSecond: rate})
+		m.results[n] = newSampler(m.ports[edgePort(e)], recent.Limit{Burst: resultRows, PerSecond: rate}, max(1, rate/floodDivisor))
 	}
 	return m
 }
@@ -100,7 +100,8 @@ func newMonitor(g *dsl.Graph) *Monitor {
 // for any other node. The first cursor is 0.
 //
 // A node keeps its last 5000 rows. None are skipped while it averages up to 1000 rows per second,
-// in bursts of up to 5000. More than five nodes divide 5000 rows per second equally.
+// in bursts of up to 5000. Beyond that it samples 100 per second. More than five nodes divide the
+// rates of five equally.
 func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
 	s, ok := m.results[n]
 	if !ok {
@@ -129,13 +130,18 @@ type sampler struct {
 	rows   *recent.Feed[Row]
 }
 
-func newSampler(p *portStats, limit recent.Limit) *sampler {
-	s := &sampler{render: p.render, rows: recent.NewFeed[Row](limit)}
+func newSampler(p *portStats, limit recent.Limit, floodRate int) *sampler {
+	s := &sampler{render: p.render, rows: recent.NewFeed[Row](limit, floodRate)}
 	for _, c := range p.edge.Schema().Columns {
-		s.header.Columns = append(s.header.Columns, SampleColumn{c.Name, c.Type.String(), p.render.Unused[c.Name]})
+		if !p.render.Unused[c.Name] {
+			s.header.Columns = append(s.header.Columns, SampleColumn{c.Name, c.Type.String()})
+		}
 	}
 	if isTable(p.edge) && !carriesRejected(p.edge) {
-		s.header.Table, s.header.Key = true, p.edge.From.Table.Key
+		s.header.Table = true
+		if key := p.edge.From.Table.Key; !slices.ContainsFunc(key, func(name string) bool { return p.render.Unused[name] }) {
+			s.header.Key = key
+		}
 	}
 	return s
 }
@@ -146,7 +152,8 @@ func (s *sampler) offer(b *columnar.Batch) {
 		if b.Sel != nil {
 			i = int(b.Sel[i])
 		}
-		row := newRow(s.render, b, i)
+		row := Row{EventTime: eventTimeOf(b, i), Retracted: b.Back != nil && b.Back[i]}
+		row.Values, row.Truncated = s.render.Array(b, i)
 		return row, len(row.Values)
 	})
 }
@@ -157,13 +164,11 @@ func (s *sampler) read(after uint64) Sample {
 	return sample
 }
 
-func newRow(render preview.Renderer, b *columnar.Batch, i int) Row {
-	row := Row{Retracted: b.Back != nil && b.Back[i]}
-	row.Values, row.Truncated = render.Row(b, i)
-	if b.EventTime != nil {
-		row.EventTime = calendarTime(b.EventTime[i])
+func eventTimeOf(b *columnar.Batch, row int) time.Time {
+	if b.EventTime == nil {
+		return time.Time{}
 	}
-	return row
+	return calendarTime(b.EventTime[row])
 }
 
 // calendarTime converts an event time. It returns zero outside the years that RFC 3339 can write,

@@ -127,12 +127,12 @@ func TestTaps(t *testing.T) {
 	w.produce(inputRecord("b", 7, 1)) // into the buffers of the first batch
 	w.awaitRows(3)
 
-	const a, b = `{"key":"a","value":3,"at":"1970-01-01T00:00:20Z"}`, `{"key":"b","value":7,"at":"1970-01-01T00:00:01Z"}`
+	const a, b = `["a",3,"1970-01-01T00:00:20Z"]`, `["b",7,"1970-01-01T00:00:01Z"]`
 	s := first.Next()
 	wantSample(t, s, a, b)
 	wantSample(t, second.Next(), b)
 	wantSample(t, late.Next(), b)
-	if got := s.Columns[1:3]; !slices.Equal(got, []SampleColumn{{"value", "int64", false}, {"note", "string|null", true}}) {
+	if got := s.Columns[1:3]; !slices.Equal(got, []SampleColumn{{"value", "int64"}, {"at", "timestamp(s)"}}) {
 		t.Errorf("columns are %v", got)
 	}
 
@@ -163,7 +163,7 @@ func TestResultsOfAbortedEpochsAreNotShown(t *testing.T) {
 	}
 	for _, n := range g.graph.Nodes[1:4] {
 		s, _ := p.Monitor().Results(n, 0)
-		wantSample(t, s, `{"key":"a","end":1000,"sum":1}`, `{"key":"a","end":3000,"sum":2}`, `{"key":"a","end":5000,"sum":3}`)
+		wantSample(t, s, `["a",1000,1]`, `["a",3000,2]`, `["a",5000,3]`)
 		s, _ = p.Monitor().Results(n, s.Cursor)
 		wantSample(t, s)
 	}
@@ -186,7 +186,7 @@ sinks:
 		w.produce(inputRecord("a", 1, 1))
 		w.awaitRows(i + 1)
 	}
-	const one, two, three = `{"key":"a","sum":1}`, `{"key":"a","sum":2}`, `{"key":"a","sum":3}`
+	const one, two, three = `["a",1]`, `["a",2]`, `["a",3]`
 	s, _ := w.Monitor().Results(w.node("sums"), 0)
 	wantSample(t, s, one, "-"+one, two, "-"+two, three)
 	s, _ = w.Monitor().Results(w.node("out"), 0)
@@ -209,8 +209,8 @@ sinks:
 	startRun(t, w.Pipeline)
 	w.awaitRows(2)
 	s, _ := w.Monitor().Results(w.node("out"), 0)
-	wantSample(t, s, `{"v":1e+308,"token":"${TOKEN}"}`)
-	if rows := w.Monitor().Rejected(0); len(rows) != 1 || rows[0].Node.Name != "out" || strings.Contains(string(rows[0].Row.Values), "hunter2") {
+	wantSample(t, s, `[1e+308,"${TOKEN}"]`)
+	if rows := w.Monitor().Rejected(0); len(rows) != 1 || rows[0].Node.Name != "out" || strings.Contains(string(rows[0].Row), "hunter2") {
 		t.Errorf("rejected %+v", rows)
 	}
 }
@@ -233,14 +233,14 @@ func TestRejectedRows(t *testing.T) {
 	for _, r := range rows {
 		by[r.Node.Name] = r
 	}
-	if r := by["in"]; string(r.Record) != garbage[:errorPartBytes] || r.RecordBytes != len(garbage) || r.Row.Values != nil || r.Cause == "" {
+	if r := by["in"]; string(r.Record) != garbage[:errorPartBytes] || !r.Truncated || r.Row != nil || r.Cause == "" {
 		t.Errorf("the undecoded record: %+v", r)
 	}
-	if r := by["some"]; r.Late || r.Topic != "in" || r.Offset != 1 || string(r.Row.Values) != `{"key":"zero","value":0,"at":"1970-01-01T00:00:20Z"}` {
+	if r := by["some"]; r.Late || r.Topic != "in" || r.Offset != 1 || string(r.Row) != `{"key":"zero","value":0,"at":"1970-01-01T00:00:20Z"}` {
 		t.Errorf("the failed row: %+v", r)
 	}
 	const cause = "event time 1970-01-01T00:00:05Z is 15s behind the watermark 1970-01-01T00:00:20Z"
-	if r := by["sums"]; !r.Late || r.Cause != cause || r.Split != "in/0" || r.Watermark.Unix() != 20 || r.Row.EventTime.Unix() != 5 || !json.Valid(r.Row.Values) {
+	if r := by["sums"]; !r.Late || r.Cause != cause || r.Split != "in/0" || r.Watermark.Unix() != 20 || r.EventTime.Unix() != 5 || !json.Valid(r.Row) {
 		t.Errorf("the late row: %+v", r)
 	}
 }

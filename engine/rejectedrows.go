@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,11 +41,15 @@ type RejectedRow struct {
 	Topic     string
 	Partition int32
 
-	// Row is the row as the node received it. If the record did not decode, Row.Values is nil, Key
-	// and Record hold the first 4 KiB of its key and value, and RecordBytes is the value's size.
-	Row         Row
+	// Row is the row as the node received it: a JSON object without the pruned columns. Its values,
+	// EventTime and Truncated are as in the type Row.
+	Row       json.RawMessage
+	EventTime time.Time
+	Truncated bool
+
+	// If the record did not decode, Row is nil, Key and Record hold the first 4 KiB of its key and
+	// value, and Truncated is set if the value was longer.
 	Key, Record []byte
-	RecordBytes int
 }
 
 // Rejected returns the recent failed and late rows whose Seq is above after, oldest first.
@@ -115,9 +120,9 @@ func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, cause err
 // undecoded is like failed for a record that did not decode.
 func (r *rejectedRows) undecoded(n *dsl.Node, s connectors.Split, e connectors.DecodeError, fatal bool) {
 	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
-		row := &RejectedRow{Node: n, Source: n.Name, Split: s.ID, Partition: s.Partition, Offset: e.Offset, RecordBytes: len(e.Raw)}
+		row := &RejectedRow{Node: n, Source: n.Name, Split: s.ID, Partition: s.Partition, Offset: e.Offset}
 		row.Key, _ = l.render.Bytes(e.Key, errorPartBytes)
-		row.Record, _ = l.render.Bytes(e.Raw, errorPartBytes)
+		row.Record, row.Truncated = l.render.Bytes(e.Raw, errorPartBytes)
 		r.add(l, row, e.Err.Error())
 	}
 }
@@ -142,7 +147,8 @@ func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
 }
 
 func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32) *RejectedRow {
-	row := &RejectedRow{Node: n, Row: newRow(l.render, b, int(i))}
+	row := &RejectedRow{Node: n, EventTime: eventTimeOf(b, int(i))}
+	row.Row, row.Truncated = l.render.Object(b, int(i))
 	if p := b.Pos; p != nil {
 		row.Source, row.Split, row.Partition, row.Offset = p.Source, p.Split, p.Partition, p.Offset[i]
 	}
@@ -181,5 +187,5 @@ func (r *rejectedRows) topicOf(source string) string {
 
 func (r *RejectedRow) repeats(o *RejectedRow) bool {
 	return r.Offset == o.Offset && r.Split == o.Split && r.Source == o.Source &&
-		bytes.Equal(r.Row.Values, o.Row.Values) && bytes.Equal(r.Record, o.Record)
+		bytes.Equal(r.Row, o.Row) && bytes.Equal(r.Record, o.Record)
 }

@@ -35,7 +35,7 @@ func (m *Monitor) Tap(e dsl.Edge) (*Tap, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.taps++; p.taps == 1 {
-		s := newSampler(p, recent.Limit{Burst: tapRows, PerSecond: tapRate})
+		s := newSampler(p, recent.Limit{Burst: tapRows, PerSecond: tapRate}, tapRate)
 		p.tapped.Store(s)
 		return &Tap{port: p, sampler: s}, true
 	}

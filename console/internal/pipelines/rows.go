@@ -14,9 +14,6 @@ import (
 // maxRejected bounds one response; the engine's limit is per node.
 const maxRejected = 2000
 
-// keptRecordBytes is where engine.RejectedRow cuts a record. Hiding a secret changes its length too.
-const keptRecordBytes = 4 << 10
-
 // Rows is the JSON of a tap or of results.
 type Rows struct {
 	Columns []column `json:"columns"`
@@ -27,11 +24,11 @@ type Rows struct {
 }
 
 type row struct {
-	Seq       uint64            `json:"seq"`
-	Values    []json.RawMessage `json:"values"`
-	Time      time.Time         `json:"time,omitzero"`
-	Deleted   bool              `json:"deleted,omitempty"`
-	Truncated bool              `json:"truncated,omitempty"`
+	Seq       uint64          `json:"seq"`
+	Values    json.RawMessage `json:"values"`
+	Time      time.Time       `json:"time,omitzero"`
+	Deleted   bool            `json:"deleted,omitempty"`
+	Truncated bool            `json:"truncated,omitempty"`
 }
 
 // Rejected is the JSON of failed and late rows.
@@ -55,23 +52,13 @@ type rejectedRow struct {
 	Truncated bool      `json:"truncated"`
 }
 
-// newRows leaves out the columns that the pipeline has pruned, which would look like nulls.
 func newRows(s engine.Sample) Rows {
 	out := Rows{Columns: []column{}, Table: s.Table, Key: append([]string{}, s.Key...), Skipped: s.Skipped, Rows: make([]row, len(s.Rows))}
 	for _, c := range s.Columns {
-		if !c.Unused {
-			out.Columns = append(out.Columns, column{c.Name, c.Type})
-		}
+		out.Columns = append(out.Columns, column(c))
 	}
-	byName := map[string]json.RawMessage{}
 	for i, r := range s.Rows {
-		clear(byName)
-		unreadable := json.Unmarshal(r.Values, &byName) != nil
-		values := make([]json.RawMessage, len(out.Columns))
-		for j, c := range out.Columns {
-			values[j] = byName[c.Name]
-		}
-		out.Rows[i] = row{s.Cursor - uint64(len(s.Rows)-1-i), values, r.EventTime, r.Retracted, r.Truncated || unreadable}
+		out.Rows[i] = row{s.Cursor - uint64(len(s.Rows)-1-i), r.Values, r.EventTime, r.Retracted, r.Truncated}
 	}
 	return out
 }
@@ -81,7 +68,7 @@ func newRejected(rows []engine.RejectedRow) Rejected {
 	for _, r := range last(rows, maxRejected) {
 		d := rejectedRow{
 			Seq: r.Seq, Kind: "error", Node: nodeID(r.Node), Time: jsonTime(r.At), Cause: r.Cause, Watermark: r.Watermark,
-			Record: string(r.Row.Values), Encoding: "text", Truncated: r.Row.Truncated,
+			Record: string(r.Row), Encoding: "text", Truncated: r.Truncated,
 		}
 		if r.Late {
 			d.Kind = "late"
@@ -92,8 +79,8 @@ func newRejected(rows []engine.RejectedRow) Rejected {
 		if r.Topic != "" {
 			d.Topic, d.Partition, d.Offset = r.Topic, &r.Partition, strconv.FormatInt(r.Offset, 10)
 		}
-		if r.Row.Values == nil {
-			d.Record, d.Truncated = string(r.Record), r.RecordBytes > keptRecordBytes
+		if r.Row == nil {
+			d.Record = string(r.Record)
 			if !utf8.Valid(r.Record) {
 				d.Record, d.Encoding = base64.StdEncoding.EncodeToString(r.Record), "base64"
 			}

@@ -36,21 +36,29 @@ type Renderer struct {
 	Unused Columns             // see Unused
 }
 
-// Row returns a row as a flat JSON object, and whether a value was truncated. The result shares no
-// memory with b. Pruned values are omitted, because a null would misstate the record.
-func (r Renderer) Row(b *columnar.Batch, row int) (object []byte, truncated bool) {
-	w := writer{Renderer: r, out: append(make([]byte, 0, 32*len(b.Cols)), '{'), limit: valueBytes}
+// Array returns a row as a JSON array without the unused columns, and whether a value was
+// truncated. The result shares no memory with b.
+func (r Renderer) Array(b *columnar.Batch, row int) (values []byte, truncated bool) {
+	w := writer{Renderer: r, out: append(make([]byte, 0, 16*len(b.Cols)), '['), limit: valueBytes}
+	for i, col := range b.Cols {
+		if c := &b.Schema.Columns[i]; !r.Unused[c.Name] {
+			w.next()
+			w.value(c.Type, col, row)
+		}
+	}
+	return append(w.out, ']'), w.truncated
+}
+
+// Object is like Array for a flat JSON object. It omits only the values that were in fact pruned,
+// where a null would misstate the record.
+func (r Renderer) Object(b *columnar.Batch, row int) (object []byte, truncated bool) {
+	w := writer{Renderer: r, out: []byte{'{'}, limit: valueBytes}
 	for i, col := range b.Cols {
 		c := &b.Schema.Columns[i]
 		if col == nil || col.IsNull(row) && r.Unused[c.Name] {
 			continue
 		}
-		if len(w.out) > 1 {
-			w.out = append(w.out, ',')
-		}
-		if len(w.out) >= rowBytes {
-			w.limit = shortBytes
-		}
+		w.next()
 		w.quote(c.Name)
 		w.out = append(w.out, ':')
 		w.value(c.Type, col, row)
@@ -90,8 +98,18 @@ type writer struct {
 	truncated bool
 }
 
+// next begins a column.
+func (w *writer) next() {
+	if len(w.out) > 1 {
+		w.out = append(w.out, ',')
+	}
+	if len(w.out) >= rowBytes {
+		w.limit = shortBytes
+	}
+}
+
 func (w *writer) value(t columnar.Type, col arrow.Array, row int) {
-	if col.IsNull(row) {
+	if col == nil || col.IsNull(row) {
 		w.out = append(w.out, "null"...)
 		return
 	}

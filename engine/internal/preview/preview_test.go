@@ -70,8 +70,8 @@ func TestValues(t *testing.T) {
 		{"[string]", list(0, nil), `[]`, false},
 		{"[string]", list(20_000, text("")), `"[a list of 20000]"`, true},
 	} {
-		got, truncated := render.Row(batch(t, "v: "+c.typ, c.fill), 0)
-		if string(got) != `{"v":`+c.want+`}` || truncated != c.truncated {
+		got, truncated := render.Array(batch(t, "v: "+c.typ, c.fill), 0)
+		if string(got) != "["+c.want+"]" || truncated != c.truncated {
 			t.Errorf("%s: %.2000s, truncated %v; want %s, %v", c.typ, got, truncated, c.want, c.truncated)
 		}
 	}
@@ -80,7 +80,7 @@ func TestValues(t *testing.T) {
 func TestPrunedColumnsAreNotShownAsNull(t *testing.T) {
 	b := batch(t, "absent: int64, unused: int64, user: {id: int64|null}", (*buffer).AppendNull)
 	b.Cols[0] = nil
-	if got, _ := render.Row(b, 0); string(got) != `{"user.id":null}` || Size(b) != 0 {
+	if got, _ := render.Object(b, 0); string(got) != `{"user.id":null}` || Size(b) != 0 {
 		t.Errorf("%s of size %d", got, Size(b))
 	}
 }
@@ -90,7 +90,7 @@ func TestAWideRowIsBounded(t *testing.T) {
 	for i := range 200 {
 		columns = append(columns, fmt.Sprintf("c%d: string", i))
 	}
-	got, truncated := render.Row(batch(t, strings.Join(columns, ", "), text(strings.Repeat("x", 1000))), 0)
+	got, truncated := render.Object(batch(t, strings.Join(columns, ", "), text(strings.Repeat("x", 1000))), 0)
 	if len(got) > 2*rowBytes || !truncated || !json.Valid(got) {
 		t.Errorf("%d bytes, truncated %v, valid %v", len(got), truncated, json.Valid(got))
 	}

@@ -33,6 +33,11 @@ func (l *Limit) Available(now time.Time) int {
 // Take removes n tokens, available or not.
 func (l *Limit) Take(n int) { l.used += float64(n) }
 
+// drain is like Take, but forgives any debt beyond one second.
+func (l *Limit) drain(n int) {
+	l.used = max(l.used, min(l.used+float64(n), float64(l.Burst+l.PerSecond)))
+}
+
 // Feed holds the most recent items that its Limit admitted. It is safe for concurrent use.
 //
 // A queue per reader would multiply the writer's work and need a policy for slow readers. Here
@@ -44,7 +49,8 @@ func (l *Limit) Take(n int) { l.used += float64(n) }
 //  4. A reader gets each committed item once, or finds it counted as skipped.
 type Feed[T any] struct {
 	mu                 sync.Mutex
-	limit              Limit
+	limit              Limit // also charged for skipped items, so a flood keeps it empty
+	flood              Limit // admits items while limit is empty
 	committed, pending window[T]
 }
 
@@ -61,23 +67,29 @@ type entry[T any] struct {
 	units int
 }
 
-// NewFeed returns an empty feed.
-func NewFeed[T any](l Limit) *Feed[T] { return &Feed[T]{limit: l} }
+// NewFeed returns a feed that is complete within l, and otherwise admits floodRate items a second.
+func NewFeed[T any](l Limit, floodRate int) *Feed[T] {
+	return &Feed[T]{limit: l, flood: Limit{Burst: floodRate, PerSecond: floodRate}}
+}
 
 // Offer adds n items, of which it builds and keeps the last that the limit admits. Items must
 // not change afterwards.
 func (f *Feed[T]) Offer(n int, build func(i int) (item T, bytes int)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	w := &f.pending
-	available, taken, had := f.limit.Available(time.Now()), 0, len(w.entries)
+	w, now := &f.pending, time.Now()
+	available, taken, had := max(0, f.limit.Available(now), f.flood.Available(now)), 0, len(w.entries)
 	for i := n - 1; i >= 0 && taken < available; i-- {
 		item, bytes := build(i)
 		w.entries = append(w.entries, entry[T]{item, w.end + uint64(i), units(bytes)})
 		taken += units(bytes)
 	}
 	slices.Reverse(w.entries[had:])
-	f.limit.Take(taken)
+	overdraft := max(0, taken-available)
+	f.limit.drain(taken - overdraft + n - len(w.entries[had:]))
+	f.flood.drain(taken - overdraft)
+	f.limit.Take(overdraft)
+	f.flood.Take(overdraft)
 	w.units += taken
 	w.end += uint64(n)
 	w.trim(f.limit.Burst)

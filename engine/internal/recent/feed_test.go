@@ -27,13 +27,13 @@ func wantRead(t *testing.T, f *Feed[int], after uint64, skipped int64, items ...
 
 func TestAFloodIsSampled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFeed[int](Limit{Burst: 3, PerSecond: 2})
+		f := NewFeed[int](Limit{Burst: 3, PerSecond: 2}, 2)
 		if built := offer(f, 0, 100, 1) + offer(f, 100, 200, 1); built != 3 {
 			t.Errorf("built %d items, want 3", built)
 		}
 		f.Commit()
 		cursor := wantRead(t, f, 0, 197, 97, 98, 99)
-		time.Sleep(time.Second)
+		time.Sleep(2 * time.Second)
 		offer(f, 200, 300, 1)
 		f.Commit()
 		cursor = wantRead(t, f, cursor, 98, 298, 299)
@@ -43,20 +43,39 @@ func TestAFloodIsSampled(t *testing.T) {
 	})
 }
 
+func TestAFeedIsCompleteAgainAfterAFlood(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFeed[int](Limit{Burst: 500, PerSecond: 100}, 10)
+		tenSeconds := func(rate int) (built int) {
+			for range 20 {
+				time.Sleep(time.Second / 2)
+				built += offer(f, 0, rate/2, 1)
+			}
+			return built
+		}
+		for _, c := range []struct{ offered, built int }{{100, 100}, {10_000, 10}, {50, 50}} {
+			tenSeconds(c.offered) // to settle
+			if got := tenSeconds(c.offered); got != 10*c.built {
+				t.Errorf("at %d items a second, built %d in ten, want %d", c.offered, got, 10*c.built)
+			}
+		}
+	})
+}
+
 func TestALargeItemCountsAsSeveral(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFeed[int](Limit{Burst: 4, PerSecond: 1})
+		f := NewFeed[int](Limit{Burst: 4, PerSecond: 1}, 1)
 		for second := range 10 {
 			offer(f, second, second+1, 10*unitBytes)
 			time.Sleep(time.Second)
 		}
 		f.Commit()
-		wantRead(t, f, 0, 9, 7) // the first item overdrew the limit by six
+		wantRead(t, f, 0, 9, 8) // the first item left a debt of seven seconds
 	})
 }
 
 func TestARetryIsShownOnceAndWhole(t *testing.T) {
-	f := NewFeed[int](Limit{Burst: 3})
+	f := NewFeed[int](Limit{Burst: 3}, 0)
 	offer(f, 10, 13, 1)
 	wantRead(t, f, 0, 0)
 	f.Abort()
