@@ -116,7 +116,7 @@ func (c *coordinator) generation() error {
 	for {
 		done, err := c.nextEpoch(g)
 		if err != nil {
-			defer c.traceFailure(err) // once no task can hand over notes
+			defer c.traceFailure(g, err)
 			return errors.Join(err, g.stop())
 		}
 		if done {
@@ -138,8 +138,17 @@ func (c *coordinator) generation() error {
 	}
 }
 
-// traceFailure ends the span of the open epoch with an error.
-func (c *coordinator) traceFailure(err error) {
+// traceFailure ends the spans of a stopped generation's open epoch with an error.
+func (c *coordinator) traceFailure(g *generation, err error) {
+	for _, s := range g.splits {
+		s.chain.spans.Barrier()
+	}
+	for _, t := range g.tasks {
+		t.chain.spans.Barrier()
+	}
+	if row, ok := errors.AsType[*RowFailure](err); ok {
+		err = fmt.Errorf("a row failed at %s", row.Node) // the cause can quote the record
+	}
 	p := c.p
 	p.spans.EndEpoch(spans.Epoch{Number: p.last.number.Load() + 1, Began: c.began, Failure: p.plan.graph.Hide(err.Error())})
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/client"
@@ -68,6 +71,7 @@ var tracedNodes = []struct{ name, operator, sink, want string }{
 	{name: "older", operator: "from: filtered, unaware: {}", want: "a- c- c-"},
 	{name: "too_late", sink: "from: tumbling.late", want: "d7"},
 	{name: "failed", sink: "from: errors", want: "4 8"},
+	{name: "bare", sink: "from: filtered, topic: {name: bare, headers: {traceparent: string(nil)}}", want: "a- c- c-"},
 	{name: "own", sink: `from: filtered, topic: {name: own, headers: {TraceParent: 'n == 2 ? "mine" : nil'}}`, want: "a[TraceParent:mine] c- c-"},
 }
 
@@ -84,12 +88,35 @@ func TestTracesReachTheSinks(t *testing.T) {
 	}
 	for _, records := range tracedRuns {
 		produceTraced(t, c, records)
-		runUntilRead(t, Options{Graph: g, Cluster: cluster}, len(records))
+		if err := runUntilRead(t, Options{Graph: g, Cluster: cluster}, len(records)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, n := range tracedNodes {
 		if got := tracesIn(t, c, n.name); got != n.want {
 			t.Errorf("%s wrote %q, want %q", n.name, got, n.want)
 		}
+	}
+}
+
+// A record that stopped the pipeline left no span: its task never reached the barrier.
+func TestFatalRecordHasASpan(t *testing.T) {
+	cluster, spans := newCluster(t), tracetest.NewSpanRecorder()
+	c := client.New(cluster, client.Options{})
+	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}); err != nil {
+		t.Fatal(err)
+	}
+	produceTraced(t, c, []tracedRecord{{key: `"`, parent: traceparent(1)}})
+	g, err := dsl.Parse("test.yaml", []byte("{pipeline: p, sources: {in: {topic: in, "+tracedSchema+"}}, sinks: {out: {from: in, topic: out}}}"), dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans), sdk.WithSampler(sdk.ParentBased(sdk.NeverSample())))
+	if runUntilRead(t, Options{Graph: g, Cluster: cluster, TracerProvider: provider}, 1) == nil {
+		t.Fatal("the record did not stop the pipeline")
+	}
+	if got := spans.Ended(); len(got) != 1 || got[0].Name() != "fail in" || got[0].Status().Description != "a row failed at in" {
+		t.Errorf("got %+v", tracetest.SpanStubsFromReadOnlySpans(got))
 	}
 }
 
@@ -165,7 +192,7 @@ func produceTraced(t *testing.T, c *client.Client, records []tracedRecord) {
 }
 
 // runUntilRead runs a pipeline in a new state directory until it has committed that many rows.
-func runUntilRead(t *testing.T, o Options, rows int) {
+func runUntilRead(t *testing.T, o Options, rows int) error {
 	t.Helper()
 	o.StateDir, o.FS, o.Parallelism, o.Logger = "/state", vfstest.NewMem(), 2, slog.New(slog.DiscardHandler)
 	p, err := Open(o)
@@ -181,9 +208,7 @@ func runUntilRead(t *testing.T, o Options, rows int) {
 		}
 		cancel()
 	}()
-	if err := p.Run(ctx); err != nil {
-		t.Fatal(err)
-	}
+	return p.Run(ctx)
 }
 
 // tracesIn describes a topic's records, except those of the key z; see tracedRuns.

@@ -25,7 +25,8 @@ const (
 // each row would be costly and say little. Instead each task notes when it saw a sampled record,
 // and the spans are created once the epoch's outcome is known.
 //
-//  1. A task hands over its notes at its barrier, so each belongs to the epoch that ends next.
+//  1. A task hands over its notes at its barrier or after a failure, so each belongs to the epoch
+//     that ends next.
 //  2. The number of spans is bounded by time, however many records are sampled.
 type Recorder struct {
 	tracer   trace.Tracer
