@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log"
 )
 
@@ -159,7 +160,7 @@ func (n *node) listen(listeners []log.ListenerOptions) error {
 			for _, l := range bound {
 				err = errors.Join(err, l.Close())
 			}
-			if errors.Is(err, syscall.EADDRINUSE) {
+			if errno.Is(err, syscall.EADDRINUSE) {
 				return addressInUse(o.Address)
 			}
 			return err

@@ -14,11 +14,14 @@ prints "$id" $podman pull --quiet "oci-archive:$(echo dist/*.image.tar)"
 prints guitars $run -v /tmp/pipeline.example.yaml:/pipeline.yaml:ro "$image" run /pipeline.yaml
 
 # The server of docs/install.md writes to a new volume, and not as root.
-$run --name node -v millrace:/data "$image" server --data /data \
-  --listen 0.0.0.0:9092 --advertise localhost:9092 --insecure --admin-listen 0.0.0.0:9644 --admin-insecure 2>node.log &
-await $! node.log "for Kafka clients"
+$run -v millrace:/data "$image" cert init
+$run --name node -v millrace:/data "$image" server --data /data --listen 0.0.0.0:9092 --advertise localhost:9092 --insecure \
+  --admin-listen 0.0.0.0:9644 --admin-insecure --admin-tls-cert certs/server.pem --admin-tls-key certs/server.key 2>node.log &
+await $! node.log "console at https://localhost:9644"
+volume=podman/volumes/millrace/_data
 ./millrace topic create orders
-prints ready curl -fsS http://localhost:9644/readyz
-prints 65532 stat -c %u podman/volumes/millrace/_data/log
+token=$(sed 's/.*#token=//' $volume/*.link)
+prints orders curl -fsS --cacert $volume/certs/ca.pem --oauth2-bearer "$token" https://localhost:9644/v1/topics
+prints 65532 stat -c %u $volume/log
 $podman kill --signal TERM node
 wait $!

@@ -40,5 +40,4 @@ await() {
   done
 }
 
-set -x
-eval "$script"
+eval "set -x; $script"
