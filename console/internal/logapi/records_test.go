@@ -112,6 +112,17 @@ func TestPagesHoldEveryMatchOnce(t *testing.T) {
 	}
 }
 
+func TestAScanStopsInsideABatch(t *testing.T) {
+	f := start(t, consoletest.Options{})
+	f.producer = f.client.NewProducer(client.ProducerOptions{})
+	defer f.producer.Close()
+	f.topic("t", 1, 5000)
+	for from, want := range map[string]string{"start": "[0 2000 4000] true", "end": "[4000 2000 0] true"} {
+		got, limited := f.walk("t", "limit=500&max_scanned=600&from="+from+"&"+filter("offset % 2000 == 0"))
+		f.equal(want, got, limited > 2)
+	}
+}
+
 func TestTail(t *testing.T) {
 	f := start(t, consoletest.Options{})
 	f.topic("t", 2, 4)

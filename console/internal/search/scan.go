@@ -19,6 +19,8 @@ const (
 	stallTimeout = 5 * time.Second
 	// chunkRecords is how many records a filter evaluates at once.
 	chunkRecords = 1024
+	// headerBytes is about the memory that even an empty header takes in a match.
+	headerBytes = 128
 )
 
 var errStalled = errors.New("the leader does not answer")
@@ -72,7 +74,7 @@ func (s *scan) due() (lanes []*lane) {
 }
 
 // before reports whether time a comes first in the order of the search.
-func (s *scan) before(a, b int64) bool { return a != b && a > b == s.backward }
+func (s *scan) before(a, b int64) bool { return a != b && (a > b) == s.backward }
 
 // merge returns the page so far, and how many of each lane's matches are on it.
 func (s *scan) merge() (page []Record, taken []int) {
@@ -101,8 +103,7 @@ func (s *scan) round(ctx context.Context, fetcher *client.Fetcher, lanes []*lane
 		reading[fetcher.Open(l.TopicPartition, l.open())] = l
 	}
 	for len(reading) > 0 {
-		if s.advanced && (s.records >= s.MaxScanned || s.bytes >= maxBytes || time.Since(s.began) >= maxDuration) {
-			s.limited = true
+		if s.atLimit() {
 			return nil
 		}
 		c, got, err := nextRange(ctx, fetcher)
@@ -128,6 +129,12 @@ func (s *scan) round(ctx context.Context, fetcher *client.Fetcher, lanes []*lane
 	return nil
 }
 
+// atLimit reports whether the search must stop.
+func (s *scan) atLimit() bool {
+	s.limited = s.advanced && (s.records >= s.MaxScanned || s.bytes >= maxBytes || time.Since(s.began) >= maxDuration)
+	return s.limited
+}
+
 // nextRange is like Fetcher.Next, but skips empty responses and fails with errStalled.
 func nextRange(ctx context.Context, fetcher *client.Fetcher) (*client.Cursor, *client.Fetched, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
@@ -142,7 +149,7 @@ func nextRange(ctx context.Context, fetcher *client.Fetcher) (*client.Cursor, *c
 // advance reads a range into a lane's window, and reports whether the lane's round is over.
 func (s *scan) advance(l *lane, c *client.Cursor, got *client.Fetched) bool {
 	for _, batch := range got.Batches {
-		if l.err = s.readBatch(l, batch, got.From); l.err != nil {
+		if l.err = s.readBatch(l, batch, got.From); l.err != nil || s.limited {
 			return true
 		}
 		next := s.reader.Header().LastOffset() + 1
@@ -179,7 +186,9 @@ func (s *scan) readBatch(l *lane, batch []byte, from int64) error {
 			s.chunk = append(s.chunk, r)
 		}
 		if len(s.chunk) == chunkRecords {
-			s.flush(l)
+			if s.flush(l); s.atLimit() { // one batch can hold millions of records
+				return nil
+			}
 		}
 	}
 	s.flush(l)
@@ -206,7 +215,7 @@ func (s *scan) flush(l *lane) {
 func sizeOf(r *record.Record) int {
 	size := len(r.Key) + len(r.Value)
 	for h := r.Headers(); h.Next(); {
-		size += len(h.Key) + len(h.Value)
+		size += headerBytes + len(h.Key) + len(h.Value)
 	}
 	return size
 }
