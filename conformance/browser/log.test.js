@@ -37,8 +37,21 @@ const orders = Array.from(
 node.run("topic create orders -p 3 -c retention.ms=86400000");
 node.run("produce orders -K \\t", orders.join(""));
 
-test("a topic is paged, searched and tailed", async (t) => {
-  const page = await open(t, `${node.url}/#/topics/orders`, { allow: /400.*filter=price/ });
+// A browser profile is slow to start, so the steps share one.
+test("the log's pages", async (t) => {
+  const page = await open(t, `${node.url}/#/groups`, { allow: /400.*filter=price|409.*reset|404.*absent/ });
+  await sees(page, "No groups yet");
+  await t.test("a topic is paged, searched and tailed", () => searching(page));
+  await t.test("markup stays text; large, binary and null values say what they are", () => oddRecords(page));
+  await t.test("a group is reset as previewed, unless it has moved since", () => resetting(page));
+  await t.test("a user leads to the user's ACLs", () => access(page));
+  await t.test("a thousand topics are paged, sorted and filtered", () => manyTopics(page));
+  await t.test("with a node gone, pages show the rest and say what is missing", () => nodeGone(page));
+});
+
+/** @param {Page} page */
+async function searching(page) {
+  await page.goto(`${node.url}/#/topics/orders`);
   await sees(page, "50 of 120 offsets");
   await press(page, "Next");
   await sees(page, "100 of 120 offsets");
@@ -71,28 +84,32 @@ test("a topic is paged, searched and tailed", async (t) => {
   await follow(page, "Settings");
   assert.match(await page.innerText("[aria-label=Settings] tbody tr"), /retention.ms\s+86400000\s+1 d\s+overridden/);
   await inspect(page, "settings");
-});
+}
 
-test("markup stays text; large, binary and null values say what they are", async (t) => {
+/** @param {Page} page */
+async function oddRecords(page) {
   node.run("topic create odd -c max.message.bytes=20000000");
   const lines = [`${MARKUP}\t${MARKUP}`, `large\t${"x".repeat(10 << 20)}`, "image\t\x89PNG\x00\xff", "gone\t"];
   node.run("produce odd -K \\t --tombstones", Buffer.from(lines.join("\n"), "latin1"));
-  const page = await open(t, `${node.url}/#/topics/odd?from=start`);
+  await page.goto(`${node.url}/#/topics/odd?from=start`);
+  await sees(page, "4 records · searched");
   for (const i of lines.keys()) await rows(page).nth(i).click();
   assert.deepEqual(await page.locator(".detail").first().locator("pre").allTextContents(), [MARKUP, MARKUP]);
   assert.equal(await page.locator("main img").count(), 0);
-  for (const text of ["Cut: the first 128 KiB of 10 MiB", "Not text", "0000 89 50 4e 47 00 ff", "this tombstone"])
+  for (const text of ["Cut to 128 KiB of 10 MiB", "Not text", "0000 89 50 4e 47 00 ff", "this tombstone"])
     await sees(page, text);
   const [download] = await Promise.all([page.waitForEvent("download"), page.click("[download='odd-0-1.value']")]);
   assert.equal(statSync(await download.path()).size, 10 << 20);
+  await page.evaluate(() => scrollTo(0, 0));
   await inspect(page, "odd-records");
-});
+}
 
-test("a group is reset as previewed, unless it has moved since", async (t) => {
+/** @param {Page} page */
+async function resetting(page) {
   const group = "eu/<b>billing</b>";
   const lag = () => JSON.parse(node.run(`group describe ${group} -o json`))[0].lag;
   node.run(`group seek ${group} --to 5 --topic orders`);
-  const page = await open(t, `${node.url}/#/topics/orders/groups`, { allow: /409.*reset/ });
+  await page.goto(`${node.url}/#/topics/orders/groups`);
   await sees(page, group);
   await inspect(page, "groups");
   await follow(page, group);
@@ -117,12 +134,13 @@ test("a group is reset as previewed, unless it has moved since", async (t) => {
   await page.keyboard.press("Home");
   assert.equal(await page.textContent(".readout b"), String(before + 3));
   await inspect(page, "group");
-});
+}
 
-test("a user leads to the user's ACLs", async (t) => {
+/** @param {Page} page */
+async function access(page) {
   node.run("user create anna");
   node.run("acl create --allow User:anna --allow User:ben --operation read --topic orders");
-  const page = await open(t, `${node.url}/#/cluster/users`);
+  await page.goto(`${node.url}/#/cluster/users`);
   await sees(page, "SCRAM-SHA-256");
   await inspect(page, "users");
   await follow(page, "anna");
@@ -131,14 +149,15 @@ test("a user leads to the user's ACLs", async (t) => {
     /^User:anna\s+allow\s+read\s+topic\s+orders\s+literal\s+\*\s*$/,
   );
   await inspect(page, "acls");
-});
+}
 
-test("a thousand topics are paged, sorted and filtered", async (t) => {
+/** @param {Page} page */
+async function manyTopics(page) {
   await createTopics(
     node.brokers,
     Array.from({ length: 1000 }, (_, i) => `sensor-${i}`),
   );
-  const page = await open(t, `${node.url}/#/topics`, { allow: /404.*absent/ });
+  await page.goto(`${node.url}/#/topics`);
   await sees(page, /1–100 of 1\s00\d/);
   await press(page, "Records");
   assert.match(await rows(page).first().innerText(), /orders/);
@@ -151,10 +170,10 @@ test("a thousand topics are paged, sorted and filtered", async (t) => {
   await sees(page, "__consumer_offsets");
   await page.goto(`${node.url}/#/topics/absent`);
   await sees(page, "topic absent does not exist");
-});
+}
 
-test("with a node gone, pages show the rest and say what is missing", async (t) => {
-  await node.stop();
+/** @param {Page} page */
+async function nodeGone(page) {
   const first = await server("--node-listen", "127.0.0.1:0");
   const second = await server("--node-listen", "127.0.0.1:0", "--join", first.run("cluster invite").trim());
   await until(() => JSON.parse(first.run("cluster info -o json")).nodes[1]?.state === "up");
@@ -162,7 +181,7 @@ test("with a node gone, pages show the rest and say what is missing", async (t) 
   for (const partition of [0, 1]) first.run(`produce split -p ${partition}`, "a record\n");
   await second.stop();
 
-  const page = await open(t, `${first.url}/#/topics/split`);
+  await page.goto(`${first.url}/#/topics/split`);
   await sees(page, /Records of partition \d are missing/);
   assert.equal(await rows(page).count(), 1);
   await page.goto(`${first.url}/#/cluster`);
@@ -171,7 +190,7 @@ test("with a node gone, pages show the rest and say what is missing", async (t) 
   await page.goto(`${first.url}/#/cluster/partitions?q=split`);
   await sees(page, /^(offline|no answer)$/);
   await inspect(page, "partitions");
-});
+}
 
 /** Sends one CreateTopics request, in place of a process for each topic. @param {string} broker @param {string[]} names */
 async function createTopics(broker, names) {

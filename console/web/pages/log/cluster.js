@@ -24,7 +24,7 @@ export const partitionColumns = [
     grow: true,
   },
   { ...STATE, cell: (p) => (p.error && p.state === "online" ? badge("no answer", "warn") : STATE.cell?.(p)) },
-  { title: "Leader", value: (p) => (p.leader < 0 ? null : p.leader), numeric: true },
+  { title: "Leader", value: (p) => (p.leader < 0 ? null : p.leader) },
   { title: "Replicas", value: (p) => p.replicas.join(", ") },
   { title: "In sync", value: (p) => p.isr.join(", ") || null },
   { title: "Start", value: (p) => p.start, numeric: true },

@@ -70,7 +70,7 @@ export function groupPage(page) {
   const badges = h("span", { class: "tagged" });
   const outcome = h("div");
   const done = (/** @type {number} */ n) =>
-    fill(outcome, notice("ok", `Reset the offsets of ${plural(n, "partition")}.`));
+    fill(outcome, notice("ok", `The offsets of ${plural(n, "partition")} were reset.`));
   const reset = set(
     button("Reset offsets…", () => openReset(group, done)),
     { hidden: true },

@@ -11,7 +11,7 @@ import { failure, notice } from "../../ui/parts.js";
  */
 export function live(page, address, content, update, everyMs = 5000) {
   const warnings = h("div");
-  const body = h("div", { class: "page" }, content);
+  const body = h("div", { class: "page listing" }, content);
   let loaded = false;
   /** @param {{missing?: string[]}} data */
   function onData(data) {

@@ -57,7 +57,7 @@ function describe(topic, record) {
     `Partition ${partition}, offset ${offset}`,
   );
   return [
-    h("p", { class: "muted" }, place, record.timestamp_ms >= 0 && ` · ${timeOf(record)} UTC`),
+    h("p", { class: "tagged muted" }, place, record.timestamp_ms >= 0 && `${timeOf(record)} UTC`),
     part(topic, record, "key"),
     part(topic, record, "value") ??
       h("p", null, "The value is null: in a compacted topic, this tombstone deletes the key."),
@@ -79,7 +79,7 @@ function part(topic, record, name) {
     { class: "toolbar" },
     h("b", null, name === "key" ? "Key" : "Value"),
     shown < payload.size_bytes
-      ? badge(`Cut: the first ${bytes(shown)} of ${size}`, "warn")
+      ? badge(`Cut to ${bytes(shown)} of ${size}`, "warn")
       : h("span", { class: "muted" }, size),
     binary && badge("Not text: shown as hex", "info"),
     h("a", { href: `${address(topic, record)}/${name}`, download, "aria-label": `Download the ${name}` }, "Download"),
@@ -94,8 +94,7 @@ function part(topic, record, name) {
 
 /** @param {LogRecord} record */
 function headers({ headers, header_count }) {
-  const cut =
-    headers.length < header_count && badge(`Cut: the first ${headers.length} of ${integer(header_count)}`, "warn");
+  const cut = headers.length < header_count && badge(`Cut to ${headers.length} of ${integer(header_count)}`, "warn");
   const pairs = headers.flatMap(({ key, value }) => [
     h("dt", null, inline(key, 200)),
     h("dd", null, inline(value, 4096)),

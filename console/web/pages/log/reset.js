@@ -13,8 +13,8 @@ import { targetFields } from "./target.js";
 /** @type {import("../../ui/table.js").Column<Move>[]} */
 const COLUMNS = [
   { title: "Partition", text: (m) => `${m.topic}/${m.partition}`, grow: true },
-  { title: "Now", text: (m) => integer(m.prior), numeric: true },
-  { title: "New", text: (m) => integer(m.new), numeric: true },
+  { title: "Before", text: (m) => integer(m.prior), numeric: true },
+  { title: "After", text: (m) => integer(m.new), numeric: true },
   { title: "Effect", text: effect, numeric: true, optional: true },
 ];
 

@@ -39,7 +39,7 @@ export function searchForm(query, partitions, onSearch) {
     query.get("isolation"),
   );
   const key = textInput(query, "key", "Any");
-  const filter = textInput(query, "filter", "float(value.price) > 100");
+  const filter = textInput(query, "filter", "e.g. int(value.id) == 7");
 
   /** @param {Event} event */
   function onsubmit(event) {

@@ -1,4 +1,4 @@
-import { get, url } from "../../lib/api.js";
+import { get, poll, url } from "../../lib/api.js";
 import { fill, h, setText } from "../../lib/dom.js";
 import { bytes, duration, integer, NONE, plural } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
@@ -23,7 +23,7 @@ const TOPIC_COLUMNS = [
 
 /** @type {Column[]} */
 const SETTING_COLUMNS = [
-  { title: "Setting", value: (s) => s.name, cell: (s) => h("span", { class: "wraps" }, s.name), mono: true },
+  { title: "Setting", value: (s) => s.name, cell: settingName, mono: true },
   { title: "Value", value: (s) => s.value, cell: settingValue, grow: true },
 ];
 
@@ -74,6 +74,7 @@ export async function topicPage(page) {
     if (!current) throw new Error(`A topic has no view “${tab}”.`);
     const { partitions } = await get(url(["topics", topic]), page.signal);
     setText(about, summary(partitions));
+    poll(url(["topics", topic]), page.signal, (data) => setText(about, summary(data.partitions)), { everyMs: 5000 });
     const link = (/** @type {string} */ name) =>
       href(name === names[0] ? ["topics", topic] : ["topics", topic, name.toLowerCase()]);
     page.root.append(
@@ -122,6 +123,15 @@ function topicName(t) {
     t.internal && badge("internal"),
     t.offline > 0 && badge(`${t.offline} offline`, "bad"),
     t.under_replicated > 0 && badge(`${t.under_replicated} under-replicated`, "warn"),
+  );
+}
+
+/** On a narrow screen a name breaks after a dot. @param {{name: string}} setting */
+function settingName({ name }) {
+  return h(
+    "span",
+    { class: "dotted" },
+    name.split(/(?<=\.)/).map((word) => h("span", null, word)),
   );
 }
 

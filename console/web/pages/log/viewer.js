@@ -116,12 +116,13 @@ export class Viewer {
     const extent = found.next
       ? `${integer(scanned)} of ${integer(scanned + found.remaining)} offsets`
       : plural(scanned, "offset");
-    const end = found.limited ? ", paused at the scan limit" : found.next ? "" : ", no more";
+    const end = found.limited ? ", paused at the scan limit" : found.next ? "" : " to the end";
     setText(this.#progress, `${plural(found.records.length, "record")} · searched ${extent}${end}`);
     fill(this.#blank, this.#whyNothing(found));
     this.#offerNext(found.next, found.limited);
     this.#warn(found);
     this.#table.update(found.records);
+    if (this.#table.el.getBoundingClientRect().top < 0) this.#table.el.scrollIntoView();
   }
 
   /** Shows the newest records each second. On a busy topic it skips the rest. @param {AbortSignal} signal */
