@@ -9,7 +9,10 @@ import (
 const (
 	// windowBytes is about the most that one window reads.
 	windowBytes = 8 << 20
-	// growth is the factor by which the window after a small one is wider.
+	// targetBytes is the size to which windows grow: one fetch. Larger ones would often be
+	// incomplete when the search reaches a limit, and their work lost.
+	targetBytes = 1 << 20
+	// growth is the largest factor by which a window is wider than the one before.
 	growth = 8
 )
 
@@ -98,8 +101,8 @@ func (l *lane) complete() {
 	if w.records > 0 {
 		l.reachedMs = &reachedMs
 	}
-	if w.bytes < windowBytes/growth && l.step < unbounded/growth {
-		l.step *= growth
+	if w.bytes < targetBytes && l.step < unbounded/growth {
+		l.step *= int64(min(targetBytes/max(w.bytes, 1), growth))
 	}
 }
 

@@ -19,6 +19,8 @@ const (
 	stallTimeout = 5 * time.Second
 	// chunkRecords is how many records a filter evaluates at once.
 	chunkRecords = 1024
+	// framingBytes is about what an empty record takes in a batch.
+	framingBytes = 8
 	// headerBytes is about the memory that even an empty header takes in a match.
 	headerBytes = 128
 )
@@ -213,7 +215,7 @@ func (s *scan) flush(l *lane) {
 }
 
 func sizeOf(r *record.Record) int {
-	size := len(r.Key) + len(r.Value)
+	size := framingBytes + len(r.Key) + len(r.Value)
 	for h := r.Headers(); h.Next(); {
 		size += headerBytes + len(h.Key) + len(h.Value)
 	}
