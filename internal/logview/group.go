@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +14,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-const describeGroup = "DESCRIBE on the group"
+const (
+	describeGroup = "DESCRIBE on the group"
+	// coordinatorTimeout covers a fail-over, for a View without a Timeout.
+	coordinatorTimeout = 15 * time.Second
+	coordinatorPause   = 100 * time.Millisecond
+)
 
 // ErrNoGroup means that a group has neither members nor offsets.
 var ErrNoGroup = errors.New("no such group")
@@ -143,8 +149,23 @@ func coordinatorError(err error) error {
 	return fmt.Errorf("the group's coordinator does not answer: %w", cmp.Or(err, error(kerr.CoordinatorNotAvailable)))
 }
 
-// members describes a group without its offsets.
+// members describes a group without its offsets. It waits for a coordinator: Kafka creates them
+// only when the first group is used.
 func (v *View) members(ctx context.Context, name string) (Group, error) {
+	for deadline := time.Now().Add(cmp.Or(v.opts.Timeout, coordinatorTimeout)); ; {
+		g, err := v.membersOnce(ctx, name)
+		if !kerr.IsRetriable(err) || time.Now().After(deadline) {
+			return g, err
+		}
+		select {
+		case <-time.After(coordinatorPause):
+		case <-ctx.Done():
+			return g, err
+		}
+	}
+}
+
+func (v *View) membersOnce(ctx context.Context, name string) (Group, error) {
 	req := &kmsg.DescribeGroupsRequest{Groups: []string{name}, IncludeAuthorizedOperations: true}
 	resp, err := req.RequestWith(ctx, v.anyNode())
 	if err != nil || len(resp.Groups) != 1 {
