@@ -40,7 +40,7 @@ node.run("produce orders -K \\t", orders.join(""));
 // A browser profile is slow to start, so the steps share one.
 test("the log's pages", async (t) => {
   const page = await open(t, `${node.url}/#/groups`, { allow: /400.*filter=price|409.*reset|404.*absent/ });
-  await sees(page, "No groups yet");
+  await sees(page, "No groups found");
   await t.test("a topic is paged, searched and tailed", () => searching(page));
   await t.test("markup stays text; large, binary and null values say what they are", () => oddRecords(page));
   await t.test("a group is reset as previewed, unless it has moved since", () => resetting(page));
@@ -134,6 +134,13 @@ async function resetting(page) {
   await page.keyboard.press("Home");
   assert.equal(await page.textContent(".readout b"), String(before + 3));
   await inspect(page, "group");
+
+  node.run("topic create spend.splits");
+  node.run("group seek spend --to start --topic orders");
+  await page.goto(`${node.url}/#/groups/spend`);
+  await page.getByRole("heading", { name: "spend" }).waitFor();
+  await press(page, "Reset offsets…");
+  await sees(page, "an exactly-once pipeline refuses to start");
 }
 
 /** @param {Page} page */

@@ -55,7 +55,7 @@ export function groupList(page, topic) {
     key: (g) => g.group,
     empty: topic
       ? "No group has committed offsets in this topic"
-      : empty("No groups yet", "A group appears when a consumer joins it."),
+      : empty("No groups found", "A group appears when a consumer joins it."),
     filter: true,
     page,
     sort: "Name",

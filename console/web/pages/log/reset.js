@@ -2,13 +2,17 @@ import { get, send, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
 import { integer, plural } from "../../lib/format.js";
 import { openDialog } from "../../ui/dialog.js";
-import { field, notice, select } from "../../ui/parts.js";
+import { field, select } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { difference, sum } from "./live.js";
+import { difference, sentences, sum } from "./live.js";
 import { targetFields } from "./target.js";
 
 /** @import { Numeric } from "../../lib/json.js" */
 /** @typedef {{topic: string, partition: number, prior: Numeric | null, new: Numeric}} Move */
+
+const PIPELINE_WARNING =
+  "These are a pipeline's positions. If you move them, an exactly-once pipeline refuses to start until they are " +
+  "set back. To replay its input, run it under another name";
 
 /** @type {import("../../ui/table.js").Column<Move>[]} */
 const COLUMNS = [
@@ -83,13 +87,11 @@ function scopeFields(partitions) {
 
 /** @param {import("./groups.js").Group} group */
 function warning({ members, pipeline }) {
-  if (members.length) {
-    const advice = pipeline ? "Stop the pipeline" : "Stop its consumers";
-    return notice("warn", `The group has ${plural(members.length, "member")}. ${advice} before a reset.`);
-  }
-  const text =
-    "These are a pipeline's positions. It keeps its state and its output, so rereading can count or write records twice, or drop them as late.";
-  return pipeline && notice("warn", text);
+  const advice = pipeline ? "Stop the pipeline and let its session expire" : "Stop its consumers";
+  return sentences("warn", [
+    ...(pipeline ? [PIPELINE_WARNING] : []),
+    ...(members.length ? [`The group has ${plural(members.length, "member")}. ${advice} before a reset`] : []),
+  ]);
 }
 
 /** @param {Move[]} moves */
