@@ -55,19 +55,15 @@ func runWatching(ctx context.Context, a *app, path string, f *runFlags) error {
 
 func (w *reloader) loop(ctx context.Context, g *dsl.Graph) error {
 	for {
-		scratch, err := w.newScratch(ctx, g)
-		if err != nil {
-			return err
-		}
 		next, err := w.runUntilChange(ctx, g)
 		if ctx.Err() != nil {
 			return err
 		}
 		w.flags.state.drop = nil // the user agreed to lose the state of one version, not of all later ones
 		how := "resuming from the last commit"
-		if scratch != nil {
+		if w.fromScratch {
 			how = "starting from scratch"
-			if err := w.clear(ctx, scratch, g, next); err != nil {
+			if err := w.clear(ctx, g, next); err != nil {
 				return fmt.Errorf("remove the data of the previous version: %w", err)
 			}
 		}
@@ -140,23 +136,14 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 	return errors.New(next.Hide(loss.Error()))
 }
 
-// newScratch returns nil unless versions start from scratch.
-func (w *reloader) newScratch(ctx context.Context, g *dsl.Graph) (*watch.Scratch, error) {
-	if !w.fromScratch {
-		return nil, nil
-	}
+// clear removes the data of g, and warns about results that stay.
+func (w *reloader) clear(ctx context.Context, g, next *dsl.Graph) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearTimeout)
 	defer cancel()
-	return watch.NewScratch(ctx, client.New(w.cluster, client.Options{Logger: w.logger()}), g)
-}
-
-// clear removes the data of g, and warns about results that stay.
-func (w *reloader) clear(ctx context.Context, scratch *watch.Scratch, g, next *dsl.Graph) error {
-	for _, topic := range scratch.Kept {
+	kept, err := watch.Clear(ctx, client.New(w.cluster, client.Options{Logger: w.logger()}), g, next)
+	for _, topic := range kept {
 		w.term.warn("notice", "topic "+g.Hide(topic)+" keeps the earlier results, because it may also hold your records")
 	}
 	w.warnRepeated(next)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearTimeout)
-	defer cancel()
-	return errors.Join(scratch.Clear(ctx, next), os.RemoveAll(w.flags.stateDir(g)))
+	return errors.Join(err, os.RemoveAll(w.flags.stateDir(g)))
 }

@@ -103,11 +103,15 @@ func TestWatchStartsFromScratch(t *testing.T) {
 	}
 
 	w.produce("mine", "precious")
+	w.produce("out", "precious") // a record sent while the sink was running used to be trimmed away
 	w.save(summing("v3", "mine"), "running")
+	w.until(t, "topic out keeps the earlier results")
 	w.save(strings.Replace(summing("v4", "out"), "pipeline: p", "pipeline: q", 1), "running")
 	w.printed("v4 set,a,2")
-	if got := w.consume("mine"); !strings.HasPrefix(got, "precious") {
-		t.Errorf("the user's topic holds %q after a sink named it", got)
+	for _, topic := range []string{"mine", "out"} {
+		if got := w.consume(topic); !strings.Contains(got, "precious") {
+			t.Errorf("topic %s has lost the user's record: %q", topic, got)
+		}
 	}
 
 	resp, err := http.Get(w.events("console")[0]["url"].(string) + "/livez")

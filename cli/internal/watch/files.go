@@ -1,4 +1,4 @@
-// Package watch supports run --watch: Files notices a saved change, and Scratch removes what the
+// Package watch supports run --watch: Files notices a saved change, and Clear removes what the
 // previous version of a pipeline has left in a temporary log.
 package watch
 

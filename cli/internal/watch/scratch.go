@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,58 +16,50 @@ import (
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
 )
 
-// Scratch is what one version of a pipeline writes to a temporary log of one node.
-//
-// A new log for each version would be simpler, but it would disconnect clients and lose the records
-// that the user has produced to try the pipeline. So Clear removes only the pipeline's own data.
-//
-// Invariants:
-//  1. A topic that this version or the next one reads keeps its records.
-//  2. So does a topic that had records before this version started, even if a sink names it.
-type Scratch struct {
+// scanTimeout bounds the search for other clients' records. A topic too large for it is kept.
+const scanTimeout = 10 * time.Second
+
+// scratch is what one version of a pipeline has written to a temporary log of one node.
+type scratch struct {
 	client   *client.Client
 	pipeline string
-	outputs  []string // the sinks' topics that Clear empties
-
-	// Kept lists the sinks' topics that Clear leaves alone.
-	Kept []string
 }
 
-// NewScratch notes which topics hold nothing but g's results. Call it before g runs.
-func NewScratch(ctx context.Context, c *client.Client, g *dsl.Graph) (*Scratch, error) {
-	s := &Scratch{client: c, pipeline: g.Name}
-	for _, n := range g.Nodes {
-		if n.Kind != dsl.Sink || n.Sink.Topic == "" || slices.Contains(s.Kept, n.Sink.Topic) {
-			continue
-		}
-		filled, err := s.filled(ctx, n.Sink.Topic)
-		switch {
-		case err != nil:
-			return nil, err
-		case len(filled) > 0 || reads(g, n.Sink.Topic):
-			s.Kept = append(s.Kept, n.Sink.Topic)
-		default:
-			s.outputs = append(s.outputs, n.Sink.Topic)
-		}
-	}
-	return s, nil
-}
-
-// Clear removes the stopped pipeline's positions, state and results, so that next starts from scratch.
-func (s *Scratch) Clear(ctx context.Context, next *dsl.Graph) error {
+// Clear removes the positions, state and results of the stopped pipeline g, so that next starts from
+// scratch. It returns the topics that keep results because they may hold other records too.
+//
+// A new log for each version would be simpler, but it would disconnect clients and lose the records
+// that the user has produced to try the pipeline. So Clear removes only the pipeline's own data:
+//
+//  1. A topic that g or next reads keeps its records.
+//  2. So does a topic with a record from any other producer, even if a sink names it.
+func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph) (kept []string, err error) {
+	s := &scratch{client: c, pipeline: g.Name}
 	errs := []error{
 		s.deleteGroup(ctx),
 		s.deleteTopic(ctx, s.pipeline+topicname.SplitsSuffix),
 		s.deleteTopic(ctx, s.pipeline+topicname.ChangelogSuffix),
 	}
-	for _, topic := range s.outputs {
-		if !reads(next, topic) {
-			errs = append(errs, s.empty(ctx, topic))
+	scan, cancel := context.WithTimeout(ctx, scanTimeout)
+	defer cancel()
+	for _, n := range g.Nodes {
+		if n.Kind != dsl.Sink || n.Sink.Topic == "" || slices.Contains(kept, n.Sink.Topic) {
+			continue
+		}
+		topic := n.Sink.Topic
+		switch filled, err := s.filled(ctx, topic); {
+		case err != nil:
+			errs = append(errs, err)
+		case reads(g, topic) || !s.wroteAll(scan, filled):
+			kept = append(kept, topic)
+		case !reads(next, topic):
+			errs = append(errs, s.empty(ctx, topic, filled))
 		}
 	}
-	return errors.Join(errs...)
+	return kept, errors.Join(errs...)
 }
 
 func reads(g *dsl.Graph, topic string) bool {
@@ -75,8 +68,14 @@ func reads(g *dsl.Graph, topic string) bool {
 	})
 }
 
-// filled returns the end offsets of a topic's partitions that have records.
-func (s *Scratch) filled(ctx context.Context, topic string) (map[client.TopicPartition]int64, error) {
+// extent is the offsets of a partition's records, from start up to but excluding end.
+type extent struct {
+	client.TopicPartition
+	start, end int64
+}
+
+// filled returns the extents of a topic's partitions that have records.
+func (s *scratch) filled(ctx context.Context, topic string) ([]extent, error) {
 	t, err := s.client.DescribeTopic(ctx, topic)
 	if err != nil {
 		return nil, ignore(err, client.ErrUnknownTopic)
@@ -90,13 +89,49 @@ func (s *Scratch) filled(ctx context.Context, topic string) (map[client.TopicPar
 		return nil, err
 	}
 	ends, err := s.client.ListOffsets(ctx, client.HighWatermark, all...)
-	maps.DeleteFunc(ends, func(tp client.TopicPartition, end int64) bool { return end == starts[tp] })
-	return ends, err
+	var filled []extent
+	for tp, end := range ends {
+		if end > starts[tp] {
+			filled = append(filled, extent{tp, starts[tp], end})
+		}
+	}
+	return filled, err
+}
+
+// wroteAll reports whether every batch is known to come from the pipeline's transactions. It reads
+// them, because DescribeProducers omits producers that are not idempotent.
+func (s *scratch) wroteAll(ctx context.Context, filled []extent) bool {
+	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, s.client.Cluster())
+	if err != nil {
+		return false
+	}
+	own := map[int64]bool{}
+	for _, t := range resp.TransactionStates {
+		own[t.ProducerID] = strings.HasPrefix(t.TransactionalID, s.pipeline+"/")
+	}
+	return !slices.ContainsFunc(filled, func(e extent) bool { return !s.writtenBy(ctx, e, own) })
+}
+
+func (s *scratch) writtenBy(ctx context.Context, e extent, producers map[int64]bool) bool {
+	fetcher := s.client.NewFetcher(client.FetcherOptions{})
+	defer fetcher.Close()
+	for cursor := fetcher.Open(e.TopicPartition, e.start); cursor.Position() < e.end; {
+		_, fetched, err := fetcher.Next(ctx)
+		if err != nil {
+			return false
+		}
+		for _, batch := range fetched.Batches {
+			if h, err := record.ParseHeader(batch); err != nil || !producers[h.ProducerID] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // empty trims a topic, which keeps its settings and its consumers. A compacted topic cannot be
 // trimmed, so it is deleted, and the pipeline creates it again.
-func (s *Scratch) empty(ctx context.Context, topic string) error {
+func (s *scratch) empty(ctx context.Context, topic string, filled []extent) error {
 	configs, err := s.client.TopicConfigs(ctx, topic)
 	if err != nil {
 		return ignore(err, kerr.UnknownTopicOrPartition)
@@ -104,13 +139,12 @@ func (s *Scratch) empty(ctx context.Context, topic string) error {
 	if configs["cleanup.policy"] == "compact" {
 		return s.deleteTopic(ctx, topic)
 	}
-	ends, err := s.filled(ctx, topic)
-	if err != nil || len(ends) == 0 {
-		return err
+	if len(filled) == 0 {
+		return nil
 	}
 	trim := kmsg.DeleteRecordsRequestTopic{Topic: topic}
-	for tp, end := range ends {
-		trim.Partitions = append(trim.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: tp.Partition, Offset: end})
+	for _, e := range filled {
+		trim.Partitions = append(trim.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: e.Partition, Offset: e.end})
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Topics = append(req.Topics, trim)
@@ -126,12 +160,12 @@ func (s *Scratch) empty(ctx context.Context, topic string) error {
 	return nil
 }
 
-func (s *Scratch) deleteTopic(ctx context.Context, topic string) error {
+func (s *scratch) deleteTopic(ctx context.Context, topic string) error {
 	return ignore(s.client.DeleteTopics(ctx, topic), client.ErrUnknownTopic)
 }
 
 // deleteGroup deletes the group whose offsets are the pipeline's positions in topics.
-func (s *Scratch) deleteGroup(ctx context.Context) error {
+func (s *scratch) deleteGroup(ctx context.Context) error {
 	// Unlike the requests below, this waits for the coordinator and for the last epoch's markers.
 	if _, err := s.client.FetchOffsets(ctx, s.pipeline, true); err != nil {
 		return err
@@ -145,7 +179,7 @@ func (s *Scratch) deleteGroup(ctx context.Context) error {
 	}
 }
 
-func (s *Scratch) tryDeleteGroup(ctx context.Context) error {
+func (s *scratch) tryDeleteGroup(ctx context.Context) error {
 	if err := s.removeMembers(ctx); err != nil {
 		return fmt.Errorf("leave group %s: %w", s.pipeline, err)
 	}
@@ -161,7 +195,7 @@ func (s *Scratch) tryDeleteGroup(ctx context.Context) error {
 }
 
 // removeMembers empties the group. A worker is a static member, which stays after it has stopped.
-func (s *Scratch) removeMembers(ctx context.Context) error {
+func (s *scratch) removeMembers(ctx context.Context) error {
 	describe := kmsg.DescribeGroupsRequest{Groups: []string{s.pipeline}}
 	resp, err := describe.RequestWith(ctx, s.client.Cluster())
 	if err != nil {
