@@ -68,6 +68,19 @@ func numbersOf(t *testing.T, text string) []int {
 	return rows
 }
 
+// A line break in a spreadsheet's column name tore the heading apart.
+func TestHeadingIsEscaped(t *testing.T) {
+	schema, err := columnar.NewSchema(columnar.Column{Name: "a\n\x1b", Type: columnar.Type{Kind: columnar.Int64}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := newTable(schema)
+	table.rows = [][]string{{"1"}}
+	if lines, _ := table.take(); strings.Join(lines, "|") != `a\n\x1b|      1` {
+		t.Errorf("printed %q", lines)
+	}
+}
+
 func TestTable(t *testing.T) {
 	schema, err := columnar.NewSchema(
 		columnar.Column{Name: "ad", Type: columnar.Type{Kind: columnar.String, Nullable: true}},

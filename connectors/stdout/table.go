@@ -20,6 +20,7 @@ import (
 // repeats the heading when a column widens, and every headEvery lines.
 type table struct {
 	schema *columnar.Schema
+	names  []string // escaped, since they can come from a file's header
 	widths []int
 	rows   [][]string
 	headed int // lines since the heading; -1 before the first
@@ -34,7 +35,8 @@ const maxCell = 80
 func newTable(s *columnar.Schema) *table {
 	t := &table{schema: s, widths: make([]int, len(s.Columns)), headed: -1}
 	for i, c := range s.Columns {
-		t.widths[i] = utf8.RuneCountInString(c.Name)
+		t.names = append(t.names, escape(c.Name))
+		t.widths[i] = utf8.RuneCountInString(t.names[i])
 	}
 	return t
 }
@@ -73,7 +75,7 @@ func (t *table) take() (out []string, headings []int) {
 	for _, row := range t.rows {
 		if t.headed < 0 || grew || t.headed >= headEvery {
 			headings = append(headings, len(out))
-			out = append(out, t.line(t.schema.Names()))
+			out = append(out, t.line(t.names))
 			t.headed, grew = 0, false
 		}
 		out = append(out, t.line(row))
@@ -133,7 +135,8 @@ func number(v float64) string {
 	return strconv.FormatFloat(v, 'f', -1, 64)
 }
 
-func clean(s string) string {
+// escape makes text printable on one line.
+func escape(s string) string {
 	plain := utf8.ValidString(s)
 	for _, r := range s {
 		plain = plain && unicode.IsPrint(r)
@@ -142,7 +145,12 @@ func clean(s string) string {
 		s = strconv.Quote(s)
 		s = s[1 : len(s)-1]
 	}
-	if utf8.RuneCountInString(s) <= maxCell {
+	return s
+}
+
+// clean escapes a value and cuts it to maxCell.
+func clean(s string) string {
+	if s = escape(s); utf8.RuneCountInString(s) <= maxCell {
 		return strings.Clone(s) // s is only valid as long as the batch
 	}
 	return string([]rune(s)[:maxCell-1]) + "…"
