@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/cli/internal/infer"
+	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/style"
@@ -34,6 +35,7 @@ type creator struct {
 	remote             remote
 	out                string
 	demo, topic, force bool
+	cluster            []string // the flags with which run reaches the topic
 }
 
 func createCommand(a *app) *cobra.Command {
@@ -53,15 +55,7 @@ data leaves open, such as whether the day or the month comes first, is printed f
   millrace create 'logs/*.log.gz' --out web.yaml
   millrace create clicks --brokers kafka:9092
   millrace create --demo`,
-		Args: func(c *cobra.Command, args []string) error {
-			if !cr.demo {
-				return exactArgs("a sample file, a topic or --demo")(c, args)
-			}
-			if len(args) > 0 {
-				return usagef("--demo takes no sample; to name the pipeline file, use --out")
-			}
-			return nil
-		},
+		Args: cr.checkArgs,
 		RunE: cr.run,
 	}
 	c.ValidArgsFunction = func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
@@ -77,6 +71,20 @@ data leaves open, such as whether the day or the month comes first, is printed f
 	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
 	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
 	return c
+}
+
+func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
+	switch {
+	case cr.out != "" && (isFolder(cr.out) || os.IsPathSeparator(cr.out[len(cr.out)-1])):
+		return usagef("--out %s is a folder; name a file, such as %s", cr.out, filepath.Join(cr.out, "pipeline.yaml"))
+	case cr.demo && len(args) > 0:
+		return usagef("--demo takes no sample; to name the pipeline file, use --out")
+	case cr.demo:
+		return nil
+	case len(args) > 1:
+		return usagef("create takes one sample, not %d; for several files, quote a pattern such as 'logs/*.log'", len(args))
+	}
+	return exactArgs("a sample file, a topic or --demo")(c, args)
 }
 
 func (cr *creator) run(c *cobra.Command, args []string) error {
@@ -110,7 +118,7 @@ func (cr *creator) wantsTopic(c *cobra.Command) bool {
 }
 
 // dataExtension tells a mistyped file from a topic.
-var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|zst|bz2)$`)
+var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|zst|bz2|zip|xlsx?|parquet)$`)
 
 func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, err error) {
 	_, statErr := os.Lstat(name)
@@ -119,10 +127,16 @@ func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, e
 	if !cr.topic {
 		return guessFile(c.Context(), name)
 	}
+	cr.cluster = cr.flagsForRun(c)
 	err = cr.app.withClient(c, &cr.remote, func(ctx context.Context, cl *client.Client) (err error) {
 		source, err = guessTopic(ctx, cl, name)
 		return err
 	})
+	if cmp.Or(cr.remote.profile, profile.None) == profile.None {
+		// run ignores the environment and the current profile, so spell out what they have supplied.
+		_ = c.Flags().Set("brokers", cr.remote.brokers)
+		cr.cluster = cr.flagsForRun(c)
+	}
 	if err != nil && !certain {
 		return nil, fmt.Errorf("found no file %s, so looked for a topic: %w", name, err)
 	}
@@ -130,7 +144,12 @@ func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, e
 }
 
 func guessFile(ctx context.Context, path string) (*infer.Source, error) {
-	if matches, _ := filepath.Glob(path); len(matches) == 0 || matches[0] == path { // not a pattern
+	switch matches, _ := filepath.Glob(path); {
+	case isFolder(path):
+		return nil, usagef("%s is a folder; name a file in it, or a pattern such as %s", path, shellQuote(filepath.Join(path, "*")))
+	case len(matches) == 0 && strings.Contains(path, "*"):
+		return nil, usagef("no file matches the pattern %s", path)
+	case len(matches) == 0 || matches[0] == path: // not a pattern
 		if err := checkSampleFile(path, "create"); err != nil {
 			return nil, err
 		}
@@ -220,7 +239,7 @@ func (cr *creator) write(c *cobra.Command, name, text string) error {
 		return err
 	}
 	return style.Fprint(c.OutOrStdout(), "wrote ", printable(path), ", with ", schemaFile, " for your editor; run it with\n\n  ",
-		style.Bold(printable(cr.nextCommand(c, path))), "\n")
+		style.Bold(printable(cr.nextCommand(path))), "\n")
 }
 
 func (cr *creator) writeSchema(path string) error {
@@ -232,7 +251,7 @@ func (cr *creator) writeSchema(path string) error {
 		return err
 	}
 	if old, _ := os.ReadFile(path); !bytes.Equal(old, schema) {
-		cr.app.term.warn("schema_differs", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shellQuote(path)))
+		cr.app.term.warn("notice", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shellQuote(path)))
 	}
 	return nil
 }
@@ -255,21 +274,27 @@ func (cr *creator) writeFile(path string, text []byte) error {
 }
 
 // nextCommand returns the command that runs the pipeline, on the cluster that has its topic.
-func (cr *creator) nextCommand(c *cobra.Command, path string) string {
+func (cr *creator) nextCommand(path string) string {
 	if strings.HasPrefix(path, "-") {
 		path = "./" + path
 	}
-	words := []string{"millrace run", shellQuote(path)}
-	if cr.topic && !cr.demo {
-		words = append(words, "--brokers="+shellQuote(cr.remote.brokers))
-		run := cr.app.runCommand().Flags()
-		c.Flags().Visit(func(f *pflag.Flag) {
-			if f.Name != "brokers" && run.Lookup(f.Name) != nil {
-				words = append(words, "--"+f.Name+"="+shellQuote(f.Value.String()))
-			}
-		})
-	}
-	return strings.Join(words, " ")
+	return strings.Join(append([]string{"millrace run", shellQuote(path)}, cr.cluster...), " ")
+}
+
+// flagsForRun returns the flags that are set and that run has too.
+func (cr *creator) flagsForRun(c *cobra.Command) (words []string) {
+	run := cr.app.runCommand().Flags()
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if run.Lookup(f.Name) != nil {
+			words = append(words, "--"+f.Name+"="+shellQuote(f.Value.String()))
+		}
+	})
+	return words
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 func sameFile(a, b string) bool {

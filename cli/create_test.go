@@ -32,7 +32,7 @@ func TestCreatedPipelinesRun(t *testing.T) {
 		"p/2.log":   "time=2026-01-01T00:00:00Z msg=c bytes=3\n",
 	})
 	for sample, want := range map[string]string{
-		odd:                                   "Z 2 1 4 3.50 y",
+		odd:                                   "Z 2 3.50 1 4 y",
 		"deep.json":                           "2026-01-01T00:01:00Z 1 7 7 1.5 1.5",
 		"p/*.log":                             "2026-01-01T00:01:00Z 2 5",
 		examples + "/revenue/orders.csv":      "sale 2026-03-28T00:00:00Z 2026-03-29T00:00:00Z 3 1311.2",
@@ -58,9 +58,42 @@ func TestCreateFromATopic(t *testing.T) {
 	millrace(t, "", "create", "sales", "-b", addr).want(t, 2, "topic sales: it is empty")
 	millrace(t, `{"amount": 4711}`+"\n", "produce", "sales").want(t, 0)
 	millrace(t, "", "create", "sales").want(t, 0, "millrace run sales_summary.yaml --brokers="+addr+"\n")
+	t.Setenv("MILLRACE_CONFIG_DIR", t.TempDir())
+	t.Setenv("MILLRACE_BROKERS", "")
+	millrace(t, "", "profile", "create", "dev", "-b", addr).want(t, 0)
+	millrace(t, "", "create", "sales", "--profile", "dev", "--out", "named.yaml").want(t, 0, "run named.yaml --profile=dev\n")
+	millrace(t, "", "create", "named.yaml", "--profile", "dev").want(t, 1, "topic named.yaml")
+	millrace(t, "", "profile", "use", "dev").want(t, 0)
+	millrace(t, "", "create", "sales", "--out", "current.yaml").want(t, 0, "run current.yaml --brokers="+addr+"\n")
 	run := start(t, "run", "sales_summary.yaml", "--brokers="+addr, "--data", t.TempDir(), "--admin-listen", "none")
 	run.untilRows(t)
 	outcome{status: run.stop(t), stdout: run.stdout.String()}.want(t, 0, "sum_amount", "4711")
+}
+
+func TestCreateFindsTheNumbers(t *testing.T) {
+	inFolder(t, map[string]string{
+		"m/jan.csv": "January\nk,amount\nx,1\nx,2\ny,3\n",
+		"m/feb.csv": "February\namount,note,k\n4,a,x\n5,b,y\n",
+		"trips":     "at,lat,lon,amount\n2026-01-01,52.10,13.40,7\n",
+		"app.log":   strings.Repeat("size=1\n", 300) + "size=1.5\n",
+	})
+	millrace(t, "", "create", "m/*", "--out", "-").want(t, 0, "amount: int64\n", "sum(amount)")
+	millrace(t, "", "create", "trips", "--out", "-").want(t, 0, "sum(amount)", "min(lat)")
+	millrace(t, "", "create", "app.log", "--out", "-").want(t, 0, "size: float(")
+}
+
+func TestCreateExplainsWrongPaths(t *testing.T) {
+	inFolder(t, map[string]string{"d/a.csv": "n\n1\n"})
+	for args, want := range map[string]string{
+		"d":               "a pattern such as 'd/*'",
+		"d/a.csv d/b.csv": "quote a pattern",
+		"d/*.log":         "no file matches",
+		"book.xlsx":       "file book.xlsx does not exist",
+		"d/a.csv --out d": "--out d is a folder",
+		"--demo --out e/": "--out e/ is a folder",
+	} {
+		millrace(t, "", strings.Fields("create "+args)...).want(t, 2, want)
+	}
 }
 
 func TestCreateKeepsFiles(t *testing.T) {

@@ -83,7 +83,6 @@ var (
 // findHeader returns the first record that is no title, and whether it holds names. Spreadsheets
 // pad a title with empty fields.
 func findHeader(records [][]string) (first []string, header bool) {
-	filled := func(r []string) int { return count(r, func(f string) bool { return f != "" }) }
 	most := 0
 	for _, r := range records {
 		most = max(most, filled(r))
@@ -100,6 +99,8 @@ func findHeader(records [][]string) (first []string, header bool) {
 	return full, false
 }
 
+func filled(fields []string) int { return count(fields, func(f string) bool { return f != "" }) }
+
 // isHeader reports whether no field looks like a value. Several years are names, as in a pivot table.
 func isHeader(fields []string) bool {
 	values := count(fields, valueLike.MatchString)
@@ -107,9 +108,9 @@ func isHeader(fields []string) bool {
 }
 
 // convincing reports whether text is a table although its name does not say so. Logs and prose
-// have commas too.
+// have commas too, and stack traces are indented with tabs.
 func (d dialect) convincing() bool {
-	if len(d.first) < 2 || d.rows < 4*d.others || logLine.MatchString(strings.Join(d.first, string(d.delimiter))) {
+	if filled(d.first) < 2 || d.rows < 4*d.others || logLine.MatchString(strings.Join(d.first, string(d.delimiter))) {
 		return false
 	}
 	phrases := count(d.first, func(f string) bool { return strings.Count(f, " ") > 3 })
@@ -136,12 +137,9 @@ func (s *Source) readCSV(in *sample, d dialect) error {
 	if err != nil {
 		return err
 	}
-	rows, err := in.rows(decoder)
-	if err != nil {
+	// The check reports rows that do not fit.
+	if err := in.eachRow(decoder, func(row []byte) { _ = decoder.Decode(row) }); err != nil {
 		return err
-	}
-	for row := range rows {
-		_ = decoder.Decode(row) // the check reports rows that do not fit
 	}
 	s.addCells(decoder.Flush(), d)
 	return nil

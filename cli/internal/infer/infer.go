@@ -110,7 +110,7 @@ func LiteralFile(ctx context.Context, path string) (*Source, error) {
 		if s.Columns = objectColumns(nil, in.objects()); len(s.Columns) == 0 {
 			err = errNoObject
 		}
-	case namedFormat(path) == "csv":
+	case in.named == "csv":
 		d := sniff(in.head())
 		d.header = true
 		err = s.readCSV(in, d)
@@ -172,8 +172,8 @@ func (s *Source) readSample(in *sample) error {
 		return s.readJSON(in)
 	}
 	d := sniff(head)
-	if namedFormat(in.path) != "csv" && !d.convincing() {
-		s.readLog(head)
+	if in.named != "csv" && !d.convincing() {
+		s.readLog(in)
 		return nil
 	}
 	if err := s.readCSV(in, d); err != nil {

@@ -56,6 +56,8 @@ func TestFile(t *testing.T) {
 		{"reversed.json", `{"at": "2026-01-09"} {"at": "2026-01-01"}`, "out_of_order: 8d", "not sorted"},
 		{"changes", `{"schema": {"fields": [{"field": "after", "fields": [{"field": "p", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "3"}}]}]},` +
 			`"payload": {"after": {"p": "OjQ=", "id": 1}, "op": "c"}}`, "debezium schema: p: decimal(3) id: int64 table: key: - id", "primary key"},
+		{"clock.csv", "Date,Time\n2026-03-04,10:30\n", "field: Date", "if Time is the time of day"},
+		{"java.log", "2026-03-04 10:00:00 ERROR no\n" + strings.Repeat("\tat a.b(C.java:1)\n", 30), "format: lines event_time:", "30 of 31 rows"},
 		{"prose", "one, two\nthree\nfour\n", "format: lines", "looked for JSON"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -23,8 +23,8 @@ var jsonStart = regexp.MustCompile(`^[\s\x1e\[]*\{\s*["}]`)
 
 func (in *sample) isJSON() bool {
 	head := in.head()
-	if format := namedFormat(in.path); format != "" {
-		return format == "json"
+	if in.named != "" {
+		return in.named == "json"
 	}
 	return jsonStart.MatchString(strings.Join(head, "")) || 2*count(head, isObject) > len(head)
 }
@@ -33,13 +33,12 @@ func (in *sample) isJSON() bool {
 func (in *sample) objects() []string {
 	// Framing does not depend on the schema, and JSON has no header that could be wrong.
 	d, _ := (&Source{Format: "json", Columns: []*Column{textColumn("any")}}).decoder()
-	rows, _ := in.rows(d)
 	var objects []string
-	for row := range rows {
+	_ = in.eachRow(d, func(row []byte) {
 		if text := string(row); isObject(text) {
 			objects = append(objects, text)
 		}
-	}
+	})
 	return objects
 }
 

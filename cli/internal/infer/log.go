@@ -51,25 +51,30 @@ var logKinds = [][]logField{
 }
 
 // readLog finds the time and the fields in the first lines of text.
-func (s *Source) readLog(head []string) {
-	head = s.findStamp(head)
+func (s *Source) readLog(in *sample) {
+	head, all := s.findStamp(in.head()), in.lines(SampleRecords)
 	if s.Time == nil {
 		s.notef("each line is read as plain text; %s", lookedFor)
 	}
 	for _, kind := range append([][]logField{logfmtFields(head[0])}, logKinds...) {
 		if len(kind) > 0 && 2*len(extract(head, kind[0].pattern)) > len(head) {
 			for _, f := range kind {
-				s.Columns = append(s.Columns, f.column(head))
+				c := f.column(head)
+				if k := c.Type.Kind; k == columnar.Int64 || k == columnar.Float64 {
+					c = f.column(all) // a later value that is no such number would fail its row
+				}
+				s.Columns = append(s.Columns, c)
 			}
 			return
 		}
 	}
 }
 
-// findStamp sets the event time if a fifth of the lines have one; the rest can be stack traces.
-// It returns those lines, or else all.
+// findStamp sets the event time if a fifth of the unindented lines have one; the rest can be stack
+// traces. It returns the lines with a time, or else all.
 func (s *Source) findStamp(head []string) []string {
-	lines, most, layout, pattern := head, len(head)/5, "", ""
+	unindented := count(head, func(line string) bool { return line[0] != ' ' && line[0] != '\t' })
+	lines, most, layout, pattern := head, unindented/5, "", ""
 	for _, stamp := range stamps {
 		var timed []string
 		re := regexp.MustCompile(stamp.pattern)

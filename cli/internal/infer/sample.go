@@ -2,8 +2,9 @@ package infer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"iter"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -28,11 +29,13 @@ type sample struct {
 	path, topic string
 	encoding    string
 	records     []Record
-	whole       bool // the input has nothing else
+	named       string // the format that the files' extension announces, or ""
+	fileStarts  []int  // the index in records of each file's first line
+	whole       bool   // the input has nothing else
 }
 
 func sampleFile(ctx context.Context, path string, lines int) (*sample, error) {
-	in := &sample{path: path}
+	in := &sample{path: path, named: namedFormat(path)}
 	if err := in.readLines(ctx, lines); err != nil {
 		return nil, err
 	}
@@ -43,8 +46,8 @@ func sampleFile(ctx context.Context, path string, lines int) (*sample, error) {
 }
 
 func (in *sample) readLines(ctx context.Context, lines int) (err error) {
-	in.records = nil
-	left := SampleBytes
+	in.records, in.fileStarts = nil, nil
+	left, file := SampleBytes, ""
 	add := func(line []byte) {
 		if left <= 0 {
 			return
@@ -55,7 +58,11 @@ func (in *sample) readLines(ctx context.Context, lines int) (err error) {
 	}
 	// A JSON array is often a single line.
 	node := "file: {path: " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\n"
-	in.whole, err = readNode(ctx, node, "UTC", func(_ connectors.Split, r *connectors.Read) bool {
+	in.whole, err = readNode(ctx, node, "UTC", func(split connectors.Split, r *connectors.Read) bool {
+		if split.ID != file && r.Batch.Rows > 0 {
+			in.named = cmp.Or(in.named, namedFormat(split.ID))
+			file, in.fileStarts = split.ID, append(in.fileStarts, len(in.records))
+		}
 		for i := range r.Batch.Rows {
 			add([]byte(r.Batch.Cols[0].(*array.String).Value(i)))
 		}
@@ -103,11 +110,14 @@ func (in *sample) source() *Source {
 	return s
 }
 
-// head returns the first lines that are not blank.
-func (in *sample) head() []string {
+// head returns the lines that decide the format.
+func (in *sample) head() []string { return in.lines(headLines) }
+
+// lines returns the first n lines that are not blank.
+func (in *sample) lines(n int) []string {
 	var lines []string
 	for _, r := range in.records {
-		if len(lines) < headLines && len(bytes.TrimSpace(r.Value)) > 0 {
+		if len(lines) < n && len(bytes.TrimSpace(r.Value)) > 0 {
 			lines = append(lines, string(r.Value))
 		}
 	}
@@ -122,34 +132,44 @@ func (in *sample) isBinary() bool {
 	}) >= len(head)
 }
 
-// rows cuts the sample into rows as the source will with d. The error is about a file's header.
-func (in *sample) rows(d codec.Decoder) (iter.Seq[[]byte], error) {
+// eachRow cuts the sample into rows as the source will with d. Each file of a pattern has its own
+// header. The error is about the first file's; the check reports the others.
+func (in *sample) eachRow(d codec.Decoder, visit func(row []byte)) error {
 	if in.topic != "" {
-		return in.values, nil
+		for _, r := range in.records {
+			if r.Value != nil {
+				visit(r.Value)
+			}
+		}
+		return nil
 	}
-	var text []byte
-	for _, r := range in.records {
-		text = append(append(text, r.Value...), '\n')
-	}
-	framer := codec.FramerOf(d)
-	start, _, err := framer.Head(text, true)
-	return func(yield func([]byte) bool) {
-		for rest := text[start:]; len(rest) > 0; {
+	for i, text := range in.files() {
+		framer := codec.FramerOf(d)
+		start, _, err := framer.Head(text, true)
+		if err != nil && i == 0 {
+			return err
+		}
+		for rest := text[start:]; err == nil && len(rest) > 0; {
 			row, n := framer.Next(rest, len(rest), true)
-			if row != nil && !yield(row) {
-				return
+			if row != nil {
+				visit(row)
 			}
 			rest = rest[n:]
 		}
-	}, err
+	}
+	return nil
 }
 
-func (in *sample) values(yield func([]byte) bool) {
-	for _, r := range in.records {
-		if r.Value != nil && !yield(r.Value) {
-			return
+// files returns the sampled text of each file.
+func (in *sample) files() (texts [][]byte) {
+	for i, r := range in.records {
+		if _, starts := slices.BinarySearch(in.fileStarts, i); starts || i == 0 {
+			texts = append(texts, nil)
 		}
+		last := len(texts) - 1
+		texts[last] = append(append(texts[last], r.Value...), '\n')
 	}
+	return texts
 }
 
 func count[T any](all []T, is func(T) bool) (n int) {

@@ -62,6 +62,7 @@ var layouts = func() []string {
 
 var (
 	zoned       = regexp.MustCompile(`(?i)\d ?(Z|UTC|GMT)$|:\d\d([.,]\d+)? ?[+-]\d\d|^\d{9,10}(\d{3})*(\.\d+)?$`)
+	timeOfDay   = regexp.MustCompile(`(?i)^\d\d?:\d\d(:[\d.,]+)?( ?[AP]M)?$`)
 	compactDate = regexp.MustCompile(`^(19|20)\d\d[01]\d[0-3]\d(\d{4}|\d{6})?$`)
 )
 
@@ -90,6 +91,10 @@ func (s *Source) findTimes() {
 	s.Time = &Time{Field: times[0].Name(), Local: !zoned.MatchString(times[0].Values[0])}
 	if len(times) > 1 {
 		s.notef("the event time is %s, but %s holds times too; see event_time.field", times[0].Name(), times[1].Name())
+	}
+	clock := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && timeOfDay.MatchString(c.Values[0]) })
+	if clock >= 0 && s.Time.Local && anyHas(times[0].Values, ":") == "" {
+		s.notef("the event time is midnight of %s; if %s is the time of day, combine them in event_time.expr", times[0].Name(), s.Columns[clock].Name())
 	}
 }
 

@@ -23,6 +23,7 @@ var (
 	categories  = []string{"level", "severity", "status", "kind", "type", "category", "event", "action", "program"}
 	identifiers = []string{"id", "key", "no", "nr", "number", "code", "zip", "port", "pid", "year", "version", "status", "index", "offset", "seq", "order", "user", "customer"}
 	additive    = []string{"amount", "total", "revenue", "sales", "cost", "spend", "qty", "quantity", "count", "bytes", "size"}
+	gauges      = []string{"price", "rate", "ratio", "percent", "score", "balance", "temp", "temperature", "lat", "latitude", "lon", "lng", "longitude"}
 )
 
 // ownColumns are the names that an aggregate or the sink of a table adds to its rows.
@@ -53,10 +54,9 @@ func newPlan(name string, s *infer.Source) *plan {
 		p.Window = window(s.Time.Last.Sub(s.Time.First), s.Rows)
 	}
 	p.compute("rows", "count()")
-	measures := slices.DeleteFunc(slices.Clone(s.Columns), func(c *infer.Column) bool { return c == p.By || !isMeasure(c) })
-	for _, c := range measures[:min(len(measures), maxMeasures)] {
+	for _, c := range measures(s.Columns, p.By) {
 		functions := []string{"min", "max"}
-		if c.Named(additive...) || c.Type.Kind == columnar.Decimal {
+		if isAdditive(c) {
 			functions = []string{"sum"}
 		}
 		for _, f := range functions {
@@ -94,6 +94,27 @@ func grouping(columns []*infer.Column) (best *infer.Column) {
 		}
 	}
 	return best
+}
+
+// measures returns the columns to summarize, preferably those that add up.
+func measures(columns []*infer.Column, by *infer.Column) []*infer.Column {
+	var sums, others []*infer.Column
+	for _, c := range columns {
+		switch {
+		case c == by || !isMeasure(c):
+		case isAdditive(c):
+			sums = append(sums, c)
+		default:
+			others = append(others, c)
+		}
+	}
+	all := append(sums, others...)
+	return all[:min(len(all), maxMeasures)]
+}
+
+// isAdditive reports whether a column's sum means something. Decimals are usually money.
+func isAdditive(c *infer.Column) bool {
+	return c.Named(additive...) || c.Type.Kind == columnar.Decimal && !c.Named(gauges...)
 }
 
 // isMeasure reports whether a column holds quantities rather than identifiers.
