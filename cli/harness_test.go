@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -50,13 +51,21 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
+// withoutDefaultConsole keeps run off its default port. A test's own --admin-listen comes later and wins.
+func withoutDefaultConsole(args []string) []string {
+	if len(args) == 0 || args[0] != "run" {
+		return args
+	}
+	return slices.Concat([]string{"run", "--admin-listen=none"}, args[1:])
+}
+
 // millrace runs the command line in this process.
 func millrace(t *testing.T, stdin string, args ...string) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var stdout, stderr lockedBuffer
-	status := Run(ctx, args, strings.NewReader(stdin), &stdout, &stderr)
+	status := Run(ctx, withoutDefaultConsole(args), strings.NewReader(stdin), &stdout, &stderr)
 	return outcome{status, stdout.String(), stderr.String()}
 }
 
@@ -71,7 +80,7 @@ func start(t *testing.T, args ...string) *background {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &background{cancel: cancel, done: make(chan int, 1)}
-	go func() { b.done <- Run(ctx, args, strings.NewReader(""), &b.stdout, &b.stderr) }()
+	go func() { b.done <- Run(ctx, withoutDefaultConsole(args), strings.NewReader(""), &b.stdout, &b.stderr) }()
 	t.Cleanup(func() { b.stop(t) })
 	return b
 }

@@ -196,7 +196,7 @@ func (l *life) advanced(t *testing.T, events int64) moment {
 func (l *life) run(t *testing.T, kill moment) bool {
 	t.Helper()
 	addr := freeAddress(t)
-	cmd := exec.Command(l.bin, append([]string{"run", l.yaml, "--data", l.dir, "--listen", addr, "-v"}, l.args...)...)
+	cmd := exec.Command(l.bin, append([]string{"run", l.yaml, "--data", l.dir, "--listen", addr, "--admin-listen", "none", "-v"}, l.args...)...)
 	cmd.Env = append(os.Environ(), "EPOCH="+l.epoch.String(), "READ="+l.read)
 	stderr := &l.stderr
 	cmd.Stdout, cmd.Stderr = &bytes.Buffer{}, stderr

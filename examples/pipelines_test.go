@@ -53,7 +53,7 @@ func TestPipelinesPrintWhatTheirReadmeShows(t *testing.T) {
 			if !ok || shown[0][0] != "cd examples/"+dir || len(shown) < 2 {
 				t.Fatalf("README.md begins with %q, want cd, %q and what that prints", shown[0], program)
 			}
-			printed, _ := millrace(t, append(strings.Fields(command), "--data", t.TempDir(), "--listen", "none")...)
+			printed, _ := millrace(t, append(strings.Fields(command), "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")...)
 			columns, rows := tableRows(printed)
 			wantColumns, want := tableRows(strings.Join(shown[1], "\n"))
 			if columns != wantColumns || !slices.Equal(rows, want) {

@@ -28,7 +28,7 @@ func TestReadmeRuns(t *testing.T) {
 		t.Fatalf("README.md has no command that begins %q", program)
 	}
 	data := t.TempDir()
-	args := append(strings.Fields(commands[at][len(program):]), "--listen", "none", "--data", data)
+	args := append(strings.Fields(commands[at][len(program):]), "--listen", "none", "--admin-listen", "none", "--data", data)
 	printed, summary := millrace(t, args...)
 	for _, text := range []string{"24 000 rows in", "late", "0 errors", "rows/s", data} {
 		if !strings.Contains(summary, text) {

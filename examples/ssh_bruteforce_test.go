@@ -39,7 +39,7 @@ func bruteforce(t *testing.T, log, year, expected string) (data string) {
 	t.Setenv("AUTH_LOG", log)
 	t.Setenv("YEAR", year)
 	data = t.TempDir()
-	printed, _ := millrace(t, "run", "ssh-bruteforce/pipeline.yaml", "--data", data, "--listen", "none")
+	printed, _ := millrace(t, "run", "ssh-bruteforce/pipeline.yaml", "--data", data, "--listen", "none", "--admin-listen", "none")
 	wantColumns, want := csvRows(t, expected)
 	if columns, got := tableRows(printed); columns != wantColumns || !slices.Equal(got, want) {
 		t.Errorf("printed %s\n%s\nwant %s\n%s", columns, strings.Join(got, "\n"), wantColumns, strings.Join(want, "\n"))

@@ -58,7 +58,7 @@ func runExample(t *testing.T, program, file, brokers string) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "run", filepath.Base(file), "--brokers", brokers, "--data", t.TempDir())
+	cmd := exec.CommandContext(ctx, program, "run", filepath.Base(file), "--admin-listen", "none", "--brokers", brokers, "--data", t.TempDir())
 	cmd.Dir = filepath.Dir(file)
 	var said safeBuffer
 	cmd.Stderr = &said

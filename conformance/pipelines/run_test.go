@@ -75,7 +75,7 @@ func startPipeline(t *testing.T, text string, flags ...string) *pipeline {
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p := &pipeline{t: t, args: append([]string{"run", file, "--data", filepath.Join(dir, "data")}, flags...)}
+	p := &pipeline{t: t, args: append([]string{"run", file, "--admin-listen", "none", "--data", filepath.Join(dir, "data")}, flags...)}
 	t.Cleanup(func() {
 		p.stop(syscall.SIGKILL)
 		if t.Failed() {

@@ -36,7 +36,7 @@ const rowPartitions, buckets = 3, 10
 // with the pipeline.
 func pipelineAsClient(tr *trial) {
 	f := startFeed(tr)
-	args := []string{"run", f.file, "--verbose", "--data", tr.t.TempDir()}
+	args := []string{"run", f.file, "--verbose", "--admin-listen", "none", "--data", tr.t.TempDir()}
 	p := tr.Spawn("pipeline", args...)
 	f.awaitCommit()
 	for i, n := range append(tr.Nodes(), tr.Nodes()[0]) {

@@ -44,7 +44,7 @@ func TestPipelineRuns(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	args := []string{"run", "pipeline.yaml", "--data", t.TempDir(), "--listen", "none"}
+	args := []string{"run", "pipeline.yaml", "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none"}
 	if status := cli.Run(ctx, args, strings.NewReader(""), &stdout, &stderr); status != 0 {
 		t.Fatalf("status %d\n%s", status, stderr.String())
 	}
