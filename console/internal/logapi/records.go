@@ -173,7 +173,7 @@ func readError(r *api.Request, err error) error {
 	switch {
 	case errors.Is(err, client.ErrNotAuthorized):
 		return api.Errorf(http.StatusForbidden, "this user lacks READ on topic %s; an administrator can grant it with millrace acl create", r.PathValue("topic"))
-	case errors.Is(err, search.ErrCursor):
+	case errors.Is(err, search.ErrCursor), errors.Is(err, search.ErrSlowFilter):
 		return badRequest("%v", err)
 	}
 	return err

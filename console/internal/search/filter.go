@@ -80,7 +80,6 @@ func (f *Filter) apply(partition int32, records []record.Record) ([]record.Recor
 	for i, field := range f.fields {
 		b := f.buffers[i]
 		if b == nil {
-			batch.Cols[i] = columnar.NullArray(field.column.Type, len(records))
 			continue
 		}
 		b.Reset(field.column.Type)

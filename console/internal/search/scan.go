@@ -17,10 +17,11 @@ const (
 	maxDuration = 3 * time.Second
 	// stallTimeout is how long the leaders may send nothing before they count as gone.
 	stallTimeout = 5 * time.Second
-	// chunkRecords is how many records a filter evaluates at once.
-	chunkRecords = 1024
 	// framingBytes is about what an empty record takes in a batch.
 	framingBytes = 8
+	// chunkRecords is how many records a filter evaluates at once. It cannot be interrupted, and
+	// can build megabytes of text for each.
+	chunkRecords = 16
 	// headerBytes is about the memory that even an empty header takes in a match.
 	headerBytes = 128
 )
@@ -34,6 +35,7 @@ type scan struct {
 	lanes    []*lane
 
 	began          time.Time
+	filtering      time.Duration
 	records, bytes int
 	advanced       bool // a window is complete, so the next page will not repeat this one
 	limited        bool
@@ -110,7 +112,7 @@ func (s *scan) round(ctx context.Context, fetcher *client.Fetcher, lanes []*lane
 		}
 		c, got, err := nextRange(ctx, fetcher)
 		if ctx.Err() != nil {
-			return context.Cause(ctx)
+			return s.interrupted(ctx)
 		}
 		if errors.Is(err, client.ErrNotAuthorized) {
 			return err
@@ -123,12 +125,20 @@ func (s *scan) round(ctx context.Context, fetcher *client.Fetcher, lanes []*lane
 			return nil
 		}
 		l := reading[c]
-		if l.err = err; err != nil || s.advance(l, c, got) {
+		if l.err = err; err != nil || s.advance(ctx, l, c, got) {
 			c.Close()
 			delete(reading, c)
 		}
 	}
-	return nil
+	return s.interrupted(ctx)
+}
+
+// interrupted returns why the search has not finished before ctx did, or nil while ctx is live.
+func (s *scan) interrupted(ctx context.Context) error {
+	if ctx.Err() != nil && s.filtering > maxDuration {
+		return ErrSlowFilter
+	}
+	return context.Cause(ctx)
 }
 
 // atLimit reports whether the search must stop.
@@ -149,9 +159,9 @@ func nextRange(ctx context.Context, fetcher *client.Fetcher) (*client.Cursor, *c
 }
 
 // advance reads a range into a lane's window, and reports whether the lane's round is over.
-func (s *scan) advance(l *lane, c *client.Cursor, got *client.Fetched) bool {
+func (s *scan) advance(ctx context.Context, l *lane, c *client.Cursor, got *client.Fetched) bool {
 	for _, batch := range got.Batches {
-		if l.err = s.readBatch(l, batch, got.From); l.err != nil || s.limited {
+		if l.err = s.readBatch(ctx, l, batch, got.From); l.err != nil || s.limited {
 			return true
 		}
 		next := s.reader.Header().LastOffset() + 1
@@ -173,7 +183,12 @@ func (s *scan) advance(l *lane, c *client.Cursor, got *client.Fetched) bool {
 	return true
 }
 
-func (s *scan) readBatch(l *lane, batch []byte, from int64) error {
+// readBatch stops early at a limit or when ctx ends. One fetch can hold millions of records, in
+// batches of any size.
+func (s *scan) readBatch(ctx context.Context, l *lane, batch []byte, from int64) error {
+	if s.atLimit() || ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if err := s.reader.Reset(batch); err != nil {
 		return err
 	}
@@ -188,8 +203,8 @@ func (s *scan) readBatch(l *lane, batch []byte, from int64) error {
 			s.chunk = append(s.chunk, r)
 		}
 		if len(s.chunk) == chunkRecords {
-			if s.flush(l); s.atLimit() { // one batch can hold millions of records
-				return nil
+			if s.flush(l); s.atLimit() || ctx.Err() != nil {
+				return ctx.Err()
 			}
 		}
 	}
@@ -202,10 +217,12 @@ func (s *scan) flush(l *lane) {
 	matches := s.chunk
 	s.chunk = s.chunk[:0]
 	if s.Filter != nil && len(matches) > 0 {
+		began := time.Now()
 		var err error
 		if matches, err = s.Filter.apply(l.Partition, matches); err != nil && s.filterError == "" {
 			s.filterError = fmt.Sprintf("partition %d, %v", l.Partition, err)
 		}
+		s.filtering += time.Since(began)
 	}
 	for i := range matches {
 		if matches[i].Offset < l.window.to {

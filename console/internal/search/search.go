@@ -21,6 +21,9 @@ const MaxPartitions = 1024
 // ErrCursor means that a cursor does not come from a search of the topic as it is now.
 var ErrCursor = errors.New("the cursor is damaged, or the topic was recreated: start the search again")
 
+// ErrSlowFilter means that the filter used up the time of a search.
+var ErrSlowFilter = errors.New("the filter takes too long on these records: simplify it, or search by key as well")
+
 // Query describes a page of records.
 type Query struct {
 	// Partitions belong to one topic. There is at least one.
