@@ -39,7 +39,7 @@ func (r *rejections) hash(topic string, key, value []byte) uint64 {
 func (r *rejections) add(e *client.RefusedRecords) bool {
 	fresh := false
 	for _, rec := range e.Records {
-		if r.check(e.Partition.Topic, rec.Key, rec.Value) != nil {
+		if r.check(e.Partition.Topic, rec.Key, rec.Value, rec.HeaderCount) != nil {
 			continue
 		}
 		fresh = true
@@ -50,11 +50,14 @@ func (r *rejections) add(e *client.RefusedRecords) bool {
 }
 
 // check returns an ErrRecordRefused if the log has rejected this record.
-func (r *rejections) check(topic string, key, value []byte) error {
+func (r *rejections) check(topic string, key, value []byte, headerCount int) error {
 	if len(r.known) == 0 {
 		return nil
 	}
 	for _, k := range r.known[r.hash(topic, key, value)] {
+		if headerCount < k.record.HeaderCount && errors.Is(k.cause, client.ErrRecordTooLarge) {
+			continue // it may fit without its trace context
+		}
 		if k.topic == topic && (k.record.Key == nil) == (key == nil) && bytes.Equal(k.record.Key, key) && bytes.Equal(k.record.Value, value) {
 			return rejectedRow{k.cause, k.record.Reason}
 		}

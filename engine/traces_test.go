@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
@@ -118,6 +120,43 @@ func TestFatalRecordHasASpan(t *testing.T) {
 	if got := spans.Ended(); len(got) != 1 || got[0].Name() != "fail in" || got[0].Status().Description != "a row failed at in" {
 		t.Errorf("got %+v", tracetest.SpanStubsFromReadOnlySpans(got))
 	}
+}
+
+// Where only the broker knew a topic's limit, a row that fitted without its trace failed: the
+// engine took the shorter record for the one that had been rejected.
+func TestRejectedTraceKeepsItsRow(t *testing.T) {
+	cluster := newCluster(t)
+	c := client.New(cluster, client.Options{})
+	small := client.TopicSpec{Name: "out", Partitions: 1, Configs: map[string]string{"max.message.bytes": "150"}}
+	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, small); err != nil {
+		t.Fatal(err)
+	}
+	produceTraced(t, c, []tracedRecord{{"a", 1, 100, traceparent(1)}, {strings.Repeat("b", 70), 2, 100, traceparent(2)}})
+	g, err := dsl.Parse("test.yaml", []byte("{pipeline: p, on_error: drop, sources: {in: {topic: in, "+tracedSchema+"}}, sinks: {out: {from: in, topic: out}}}"), dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := runUntilRead(t, Options{Graph: g, Cluster: privateConfigs{cluster}}, 2); err != nil {
+		t.Fatal(err)
+	}
+	if got := tracesIn(t, c, "out"); got != "a-" {
+		t.Errorf("wrote %q, want the short row without its trace", got)
+	}
+}
+
+// privateConfigs is a log that denies describe_configs on the topic out.
+type privateConfigs struct{ client.Cluster }
+
+func (p privateConfigs) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := p.Cluster.Request(ctx, req)
+	if described, ok := resp.(*kmsg.DescribeConfigsResponse); ok {
+		for i := range described.Resources {
+			if r := &described.Resources[i]; r.ResourceName == "out" {
+				r.ErrorCode, r.Configs = kerr.TopicAuthorizationFailed.Code, nil
+			}
+		}
+	}
+	return resp, err
 }
 
 func tracedGraph(t *testing.T) *dsl.Graph {

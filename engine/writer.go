@@ -112,7 +112,7 @@ func (r *epochWriter) Append(topic string, partition int32, timestampMs int64, k
 
 // AppendWithHeaders implements connectors.HeaderWriter.
 func (r *epochWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
-	if err := r.rejected.check(topic, key, value); err != nil {
+	if err := r.rejected.check(topic, key, value, len(headers)); err != nil {
 		return rejectedRecord{err}
 	}
 	const overhead = 16 // bytes per record besides key, value and headers

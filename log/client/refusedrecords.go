@@ -25,8 +25,9 @@ type RefusedRecords struct {
 
 // RefusedRecord is a record that a broker rejected.
 type RefusedRecord struct {
-	Key, Value []byte
-	Reason     string // the broker's message for this record, if any
+	Key, Value  []byte
+	Reason      string // the broker's message for this record, if any
+	HeaderCount int
 }
 
 func (e *RefusedRecords) Error() string {
@@ -78,7 +79,7 @@ func (a *accumulator) isolate(o outgoing, p *kmsg.ProduceResponseTopicPartition,
 	err := r.Reset(o.batch.data)
 	for i, rec := int32(0), (record.Record{}); err == nil && r.Next(&rec); i++ {
 		if reason, named := reasons[i]; named || o.batch.count == 1 {
-			refused.Records = append(refused.Records, RefusedRecord{bytes.Clone(rec.Key), bytes.Clone(rec.Value), reason})
+			refused.Records = append(refused.Records, RefusedRecord{bytes.Clone(rec.Key), bytes.Clone(rec.Value), reason, rec.HeaderCount})
 		}
 	}
 	if len(refused.Records) == 0 {
