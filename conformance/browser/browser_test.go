@@ -16,7 +16,7 @@ import (
 const commandTime = 8 * time.Minute
 
 var (
-	only        = flag.String("browser.run", ".", "run the browser tests whose name matches this `pattern`")
+	only        = flag.String("browser.files", "*.test.js", "run the browser tests in the files that match this `glob`")
 	screenshots = flag.String("browser.screenshots", "", "save a picture of every page in this `directory`")
 )
 
@@ -29,7 +29,7 @@ func TestTypes(t *testing.T) { run(t, workspace(t), "npm", "run", "types") }
 
 func TestLintAndFormat(t *testing.T) { run(t, workspace(t), "npm", "run", "lint") }
 
-func TestUnits(t *testing.T) { nodeTest(t, workspace(t), "unit/*.test.js", ".") }
+func TestUnits(t *testing.T) { nodeTest(t, workspace(t), "unit/*.test.js") }
 
 func TestPages(t *testing.T) {
 	t.Setenv("CHROMIUM", install.Need(t, "chromium"))
@@ -42,7 +42,7 @@ func TestPages(t *testing.T) {
 		check(t, err)
 		t.Setenv("SCREENSHOTS", path)
 	}
-	nodeTest(t, dir, "*.test.js", *only)
+	nodeTest(t, dir, *only)
 }
 
 // workspace copies what the tests read from the checkout to where Node finds the installed packages.
@@ -66,11 +66,14 @@ func workspace(t *testing.T) string {
 }
 
 // nodeTest runs the tests in the files that match glob, two files at a time: they mostly wait.
-func nodeTest(t *testing.T, dir, glob, names string) {
+func nodeTest(t *testing.T, dir, glob string) {
 	t.Helper()
 	files, err := filepath.Glob(glob)
 	check(t, err)
-	flags := []string{"--test", "--test-reporter=spec", "--test-concurrency=2", "--test-name-pattern=" + names}
+	if len(files) == 0 {
+		t.Fatalf("no file matches %s", glob)
+	}
+	flags := []string{"--test", "--test-reporter=spec", "--test-concurrency=2"}
 	run(t, dir, "node", append(flags, files...)...)
 }
 

@@ -45,7 +45,10 @@ export function directory() {
   return mkdtempSync(join(home, "dir-"));
 }
 
-/** Runs a millrace command to its end, and returns its output. @param {string[]} args @param {string | Buffer} [input] */
+/**
+ * Runs a millrace command to its end, and returns its output.
+ * @param {string[]} args @param {string | Buffer} [input]
+ */
 export function millrace(args, input) {
   return execFileSync(MILLRACE, args, { input, env, cwd: home, encoding: "utf8", stdio: "pipe", timeout: DEADLINE_MS });
 }
@@ -71,7 +74,7 @@ export async function start(args, cwd = directory()) {
   }
   /** Waits for a message, and returns the pattern's first group. @param {RegExp} pattern */
   async function printed(pattern) {
-    await until(() => pattern.test(log) || child.stderr.closed);
+    await until(() => pattern.test(log) || child.stderr.closed).catch(() => {}); // the next line says more
     return (log.match(pattern) ?? assert.fail(`millrace did not print ${pattern}:\n${log}`))[1];
   }
   stops.push(stop);
@@ -127,6 +130,14 @@ export async function inspect(page, name) {
   const narrow = await faults(page, { runOnly: ["color-contrast"] });
   await display(page, SCREENS.wide, "light");
   assert.deepEqual({ name, narrow, wide: await faults(page, {}) }, { name, narrow: [], wide: [] });
+}
+
+/**
+ * Is inspect for another state of a page that is inspected already. It runs only with screenshots, to save time.
+ * @param {Page} page @param {string} name
+ */
+export async function inspectVariant(page, name) {
+  if (SCREENSHOTS) await inspect(page, name);
 }
 
 /** @param {Page} page @param {axe.RunOptions} rules */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
-import { directory, inspect, open, start } from "./harness.js";
+import { directory, inspect, inspectVariant, open, start } from "./harness.js";
 
 const PASSWORD = "correct horse battery";
 
@@ -23,7 +23,7 @@ test("a password or a token opens the console", async (t) => {
   await page.keyboard.press("Enter");
   await page.getByText("No pipelines yet").waitFor();
   assert.equal(await page.getByRole("searchbox").inputValue(), "sh");
-  await inspect(page, "no-pipelines");
+  await inspectVariant(page, "no-pipelines");
 
   // A run with credentials of its own has a token.
   const brokers = await server.printed(/listening on (\S+)/);
@@ -36,7 +36,7 @@ test("a password or a token opens the console", async (t) => {
 
   await page.getByRole("link", { name: "shop" }).click();
   await page.getByText("belongs to another process").waitFor();
-  await inspect(page, "remote");
+  await inspectVariant(page, "remote");
   await page.getByRole("button", { name: "Log out" }).click();
   await page.getByLabel("User").waitFor();
 });

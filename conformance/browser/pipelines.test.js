@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { directory, inspect, open, start, until } from "./harness.js";
+import { directory, inspect, inspectVariant, millrace, open, start, until } from "./harness.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 
@@ -83,6 +83,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
 
     await page.locator("tbody").evaluate((body) => getSelection()?.selectAllChildren(body.children[0]));
     const selection = await page.evaluate(() => String(getSelection()));
+    assert.match(selection, /9007199254740993/);
     await see(page, "Held while you read");
     await inspect(page, "tap");
     assert.equal(await page.evaluate(() => String(getSelection())), selection);
@@ -93,9 +94,12 @@ test("pipelines, with no error in the browser's log", async (t) => {
 
   await t.test("results are a chart and a table, and the address keeps the axes", async () => {
     await page.goto(`${shop.url}/#/pipelines/shop?view=results`);
+    await until(async () => (await page.locator(".plot > svg .line").count()) === 4);
     await page.getByRole("group", { name: "revenue over window_start" }).press("Home");
-    assert.match(await page.locator(".readout").innerText(), /2026-01-01 .* UTC/);
-    await until(async () => (await page.locator(".plot .line").count()) >= 4);
+    await page
+      .locator(".readout")
+      .getByText(/2026-01-01 .* UTC/)
+      .waitFor();
     await inspect(page, "results");
     await page.getByRole("button", { name: MARKUP }).click();
     assert.equal(await page.locator(".plot > svg .line").count(), 3);
@@ -118,7 +122,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await see(page, "watermark ");
     await details.press("Enter");
     assert.match(await page.locator(".detail").innerText(), /watermark.*"city": /s);
-    await inspect(page, "late");
+    await inspectVariant(page, "late");
   });
 
   await t.test("a hidden tab releases its stream", async () => {
@@ -132,6 +136,19 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await see(page, "running");
     await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().endsWith("/events")), hide(true)]);
     await Promise.all([page.waitForResponse(/events$/), hide(false)]);
+  });
+
+  await t.test("a record that is not text is shown as bytes, and links to its topic", async () => {
+    const brokers = ["--brokers", await shop.printed(/connect to ([\d.:]+)/)];
+    millrace(["topic", "create", "raw", ...brokers]);
+    millrace(["produce", "raw", ...brokers], Buffer.from([0x80, 0xfe, 0x01, 0x0a]));
+    const source = "raw: {topic: raw, format: json, schema: {n: int64}, on_error: drop}";
+    const { url } = await run(`{pipeline: raw, sources: {${source}}, sinks: {out: {from: raw, stdout: {}}}}`, brokers);
+    await page.goto(`${url}/#/pipelines/raw?view=errors`);
+    await page.getByText("(not text)").click();
+    await see(page, "80 fe 01");
+    await follow(page, "Open the original record");
+    await page.getByRole("table", { name: "Records" }).waitFor();
   });
 
   await t.test("a graph of 200 nodes zooms and pans, and updates rebuild nothing", async () => {
@@ -174,7 +191,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await page.goto(url);
     await see(page, "The pipeline ended");
     await page.getByRole("link", { name: "clicks → paid: 24k" }).waitFor();
-    await inspect(page, "ended");
+    await inspectVariant(page, "ended");
     await follow(page, "Results");
     await page.getByRole("cell", { name: "guitars" }).first().waitFor();
   });
@@ -186,7 +203,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
       .getByRole("alert")
       .filter({ hasText: /The pipeline failed.*<img src=y>/s })
       .waitFor();
-    await inspect(page, "failed");
+    await inspectVariant(page, "failed");
   });
 });
 
@@ -197,7 +214,7 @@ test("things that are gone", async (t) => {
   await t.test("an unknown page, pipeline or edge is named", async () => {
     await page.goto(`${shop.url}/#/no/such%`);
     await see(page, "no page at /no/such%");
-    await inspect(page, "unknown");
+    await inspectVariant(page, "unknown");
     await page.goto(`${shop.url}/#/pipelines/nope`);
     await page.locator(".notice", { hasText: "nope" }).waitFor();
     await page.goto(`${shop.url}/#/pipelines/shop?edge=old`);
@@ -214,7 +231,7 @@ test("things that are gone", async (t) => {
     await page.getByTitle("operator per_city").waitFor();
     await follow(page, "Errors");
     await see(page, "Nothing was received");
-    await inspect(page, "disconnected");
+    await inspectVariant(page, "disconnected");
     await follow(page, "Graph");
     await follow(page, "priced → per_city");
     await run(SHOP.replaceAll("per_city", "per_town"), ["--admin-listen", new URL(shop.url).host]);

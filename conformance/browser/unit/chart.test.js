@@ -29,6 +29,7 @@ test("the default chart is a measure over time, with a line per key", () => {
     Object.values(axisChoices({ columns: fields(schema), rows: [], key })).map(([best]) => best);
   const time = "timestamp(ms)";
   assert.deepEqual(guess({ last: time, window_start: time, ad: "string", n: "int64" }), ["window_start", "n", "ad"]);
+  assert.deepEqual(guess({ a: "string", b: "int64", window_start: time, n: "int64" }), ["window_start", "n", "a + b"]);
   assert.deepEqual(guess({ shop: "int64", sum: "decimal(2)|null" }, ["shop"]), [ARRIVAL, "sum", "shop"]);
   assert.deepEqual(guess({ id: "int64", user_id: "string", at: time, ms: "float64" }), ["at", "ms", "(none)"]);
 });
@@ -36,6 +37,7 @@ test("the default chart is a measure over time, with a line per key", () => {
 test("lines leave out what is not a number", () => {
   const columns = fields({ k: "string", x: "int64", y: "float64|null" });
   const rows = numbered(["a", 2, 1], ["a", 1, 0], ["a", 3, null], ["b", 1, "NaN"], ["b", 2, -5]);
+  assert.equal(toSeries({ columns, rows }, { x: "x", y: "y", by: "k + x" })[0].name, "b, 2");
   const lines = toSeries({ columns, rows }, { x: "x", y: "y", by: "k" });
   assert.deepEqual(
     lines.map(({ name, points }) => `${name}: ${points.join(" ")}`),

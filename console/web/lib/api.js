@@ -23,7 +23,10 @@ export class ApiError extends Error {
   }
 }
 
-/** Returns the address of a resource. @param {(string | number)[]} path @param {import("./address.js").Query} [query] */
+/**
+ * Returns the address of a resource.
+ * @param {(string | number)[]} path @param {import("./address.js").Query} [query]
+ */
 export function url(path, query) {
   return `v1/${encode(path, query)}`;
 }

@@ -64,7 +64,10 @@ export function time(at, milliseconds = false) {
     .slice(0, milliseconds ? -1 : -5);
 }
 
-/** Returns "5 s ago". Pass the server's time as now where it is known. @param {Instant} at @param {string | number} now */
+/**
+ * Returns "5 s ago". Pass the server's time as now where it is known.
+ * @param {Instant} at @param {string | number} now
+ */
 export function ago(at, now = Date.now()) {
   if (at == null) return NONE;
   const seconds = Math.floor((new Date(now).getTime() - new Date(at).getTime()) / 1000);

@@ -63,7 +63,10 @@ export function layout(ids, links, options) {
   return { width, height, edges, nodes: slots.map((s) => point(starts[s.layer] + node.length / 2, s.across)) };
 }
 
-/** Returns an SVG path that stays within the box of each two consecutive points. @param {Point[]} points @param {boolean} down */
+/**
+ * Returns an SVG path that stays within the box of each two consecutive points.
+ * @param {Point[]} points @param {boolean} down
+ */
 export function curve(points, down) {
   const parts = points.slice(1).map((to, i) => {
     const from = points[i];
@@ -73,7 +76,10 @@ export function curve(points, down) {
   return `M${points[0].x},${points[0].y}${parts.join("")}`;
 }
 
-/** Returns a slot for each node, and for each link its slots from end to end. @param {string[]} ids @param {Link[]} links */
+/**
+ * Returns a slot for each node, and for each link its slots from end to end.
+ * @param {string[]} ids @param {Link[]} links
+ */
 function connect(ids, links) {
   /** @type {(layer: number) => Slot} */
   const newSlot = (layer) => ({ layer, breadth: 0, across: 0, before: [], after: [] });
@@ -92,7 +98,10 @@ function connect(ids, links) {
   return { slots, chains };
 }
 
-/** Puts each node as early as it can be, then later where that shortens edges. @param {number} count @param {number[][]} pairs */
+/**
+ * Puts each node as early as it can be, then later where that shortens edges.
+ * @param {number} count @param {number[][]} pairs
+ */
 function assignLayers(count, pairs) {
   const layers = Array.from({ length: count }, () => 0);
   for (const [from, to] of pairs.toSorted((a, b) => a[0] - b[0])) layers[to] = Math.max(layers[to], layers[from] + 1);
@@ -196,7 +205,10 @@ function spread(layer, wishes, side) {
   }
 }
 
-/** Returns where each layer's nodes begin. Edges that swing far get more room. @param {Slot[][]} layers @param {number} length */
+/**
+ * Returns where each layer's nodes begin. Edges that swing far get more room.
+ * @param {Slot[][]} layers @param {number} length
+ */
 function layerStarts(layers, length) {
   const starts = [0];
   for (const layer of layers.slice(1)) {

@@ -44,7 +44,8 @@ export class Chart {
     set(this.#plot, {
       onpointermove: (event) => this.#point(event),
       onpointerdown: (event) => this.#point(event),
-      onpointerleave: (event) => event.pointerType === "touch" || this.#moveTo(undefined),
+      onpointerleave: (event) =>
+        event.pointerType === "touch" || this.#plot.matches(":focus-visible") || this.#moveTo(undefined),
       onfocus: () => this.#moveTo(this.#cursor ?? this.#stops.at(-1)),
       onblur: () => this.#moveTo(undefined),
       onkeydown: (event) => this.#key(event),
@@ -88,7 +89,10 @@ export class Chart {
     this.#moveTo(this.#stops.find((x) => x >= (this.#cursor ?? Infinity)));
   }
 
-  /** Sets the vertical scale, which always includes zero. @param {number[]} values @param {number} width @param {number} height */
+  /**
+   * Sets the vertical scale, which always includes zero.
+   * @param {number[]} values @param {number} width @param {number} height
+   */
   #yAxis(values, width, height) {
     const minStep = values.every(Number.isInteger) ? 1 : 0;
     const ticks = roundTicks(Math.min(0, ...values), Math.max(0, ...values), height / 45, minStep);

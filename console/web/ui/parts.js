@@ -13,7 +13,7 @@ const ICONS = {
   warn: "M8 2l6.5 11.5h-13zM8 6.5v2.7M8 11.4v.1",
   bad: `${RING}M6 6l4 4M10 6l-4 4`,
   info: `${RING}M8 7.5V11M8 5v.1`,
-  idle: "M4.5 4.5h7v7h-7z",
+  idle: `${RING}M5.5 8h5`,
   close: "M4 4l8 8M12 4l-8 8",
   next: "M6 3.5L10.5 8 6 12.5",
   previous: "M10 3.5L5.5 8l4.5 4.5",
@@ -55,7 +55,10 @@ export function section(title, ...children) {
   return h("section", { class: "section" }, h("h2", null, title), ...children);
 }
 
-/** Returns links to the views of a page. @param {string} label @param {[text: Child, href: string, current: boolean][]} items */
+/**
+ * Returns links to the views of a page.
+ * @param {string} label @param {[text: Child, href: string, current: boolean][]} items
+ */
 export function tabs(label, items) {
   const links = items.map(([text, href, current]) => h("a", { href, "aria-current": current ? "page" : null }, text));
   return h("nav", { class: "tabs", "aria-label": label }, links);

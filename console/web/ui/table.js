@@ -244,7 +244,10 @@ function classOf(column) {
   return /** @type {const} */ (["numeric", "mono", "grow", "optional"]).filter((name) => column[name]).join(" ");
 }
 
-/** Makes children the content of parent, without detaching the one in use. @param {Element} parent @param {Element[]} children */
+/**
+ * Makes children the content of parent, without detaching the one in use.
+ * @param {Element} parent @param {Element[]} children
+ */
 function arrange(parent, children) {
   const wanted = new Set(children);
   for (const child of [...parent.children]) if (!wanted.has(child)) child.remove();

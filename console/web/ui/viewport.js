@@ -40,7 +40,7 @@ export class Viewport {
       ontouchmove: (event) => this.#touch(event),
       onkeydown: (event) => this.#key(event),
     });
-    onResize(this.el, () => this.#zoomed || this.show(this.#size));
+    onResize(this.el, () => this.#zoomed || !this.el.isConnected || this.show(this.#size));
   }
 
   /** Takes on a drawing of a new size. @param {import("../lib/layout.js").Size} size */
@@ -52,7 +52,10 @@ export class Viewport {
     this.#setScale(Math.max(LEGIBLE_SCALE, this.#fitting));
   }
 
-  /** Scrolls a point of the drawing to the middle, unless it is in view. @param {import("../lib/layout.js").Point} point */
+  /**
+   * Scrolls a point of the drawing to the middle, unless it is in view.
+   * @param {import("../lib/layout.js").Point} point
+   */
   reveal({ x, y }) {
     const { clientWidth, clientHeight, scrollLeft, scrollTop } = this.el;
     const left = PADDING + x * this.#scale - clientWidth / 2;

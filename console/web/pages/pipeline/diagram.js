@@ -72,7 +72,10 @@ export class Diagram {
       this.#viewport.el,
       legend(this.#viewport.controls),
     );
-    onResize(this.el, () => this.#arrange());
+    onResize(this.el, () => {
+      this.#arrange();
+      this.#viewport.reveal(this.#current.at); // a visit to another tab resets the scroll position
+    });
   }
 
   /** @param {Stats} stats */
@@ -108,7 +111,6 @@ export class Diagram {
     set(this.#wires, size);
     this.el.dataset.flow = down ? "down" : "right";
     this.#viewport.show(size);
-    this.#viewport.reveal(this.#current.at);
   }
 
   /** @param {Item} item */
@@ -144,7 +146,10 @@ function neighbour(items, from, direction, along) {
   return candidates.sort((a, b) => a.ahead - b.ahead || a.aside - b.aside)[0]?.item ?? from;
 }
 
-/** Returns the nodes with the error port as late as it can be, so that the main flow is drawn first. @param {Graph} graph */
+/**
+ * Returns the nodes with the error port as late as it can be, so that the main flow is drawn first.
+ * @param {Graph} graph
+ */
 function errorsLast({ nodes, edges }) {
   const reader = edges.find((edge) => edge.from === ERROR_PORT)?.to;
   const port = nodes.filter((node) => node.id === ERROR_PORT);

@@ -61,7 +61,10 @@ export class Feed {
     else this.#draw();
   }
 
-  /** Is show for a pipeline's rows. @param {Field[]} fields @param {Row[]} rows @param {boolean} changes rows upsert or delete */
+  /**
+   * Is show for a pipeline's rows.
+   * @param {Field[]} fields @param {Row[]} rows @param {boolean} changes rows upsert or delete
+   */
   showRows(fields, rows, changes = false) {
     const columns = fields.map(fieldColumn);
     if (changes)

@@ -1,12 +1,12 @@
 // The tab "Graph": the diagram, and below it the selected node or edge, or else an overview.
 
 import { fill, h, inUse } from "../../lib/dom.js";
-import { bytes, percent, rate } from "../../lib/format.js";
+import { bytes, integer, percent, rate } from "../../lib/format.js";
 import { Chart } from "../../ui/chart.js";
 import { notice, section } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
 import { Diagram } from "./diagram.js";
-import { ERROR_PORT, linkTo } from "./model.js";
+import { ERROR_PORT, isOver, linkTo } from "./model.js";
 import { nodePanel, tapPanel } from "./panels.js";
 
 /** @import { Page } from "../../lib/router.js" */
@@ -59,16 +59,23 @@ export function throughput(directions) {
 function overview(page, graph) {
   const chart = throughput(["in", "out"]);
   const nodes = new Map(graph.nodes.map((node) => [node.id, node]));
-  /** @type {(title: string, value: (n: NodeStats) => number | undefined, format: typeof rate) => import("../../ui/table.js").Column<NodeStats>} */
-  const measure = (title, value, format) => ({ title, value, text: (n) => format(value(n)), numeric: true });
+  let over = false;
+  /** @param {string} title @param {"rows_in" | "rows_out"} rows @param {string} except the kind of node that has none */
+  const flow = (title, rows, except) =>
+    measure(
+      title,
+      (n) =>
+        nodes.get(n.id)?.kind === except ? undefined : n[over ? rows : /** @type {const} */ (`${rows}_per_second`)],
+      (amount) => (over ? integer(amount) : rate(amount)),
+    );
   const table = new Table({
     label: "Nodes",
     key: (n) => n.id,
     page,
     columns: [
       { title: "Node", value: (n) => n.id, link: (n) => linkTo(page, { node: n.id }), grow: true },
-      measure("In", (n) => (nodes.get(n.id)?.kind === "source" ? undefined : n.rows_in_per_second), rate),
-      measure("Out", (n) => (nodes.get(n.id)?.kind === "sink" ? undefined : n.rows_out_per_second), rate),
+      flow("In", "rows_in", "source"),
+      flow("Out", "rows_out", "sink"),
       measure("Busy", (n) => n.busy, percent),
       measure("Waiting", (n) => n.waiting, percent),
       measure("State", (n) => n.state_bytes, bytes),
@@ -79,8 +86,17 @@ function overview(page, graph) {
   return {
     el: h("div", { class: "halves" }, chart.el, section("Nodes", table.el)),
     update(stats) {
+      over = isOver(stats);
       chart.update(stats);
       table.update(stats.nodes.filter(({ id }) => id !== ERROR_PORT));
     },
   };
+}
+
+/**
+ * @param {string} title @param {(n: NodeStats) => number | undefined} value @param {typeof rate} format
+ * @returns {import("../../ui/table.js").Column<NodeStats>}
+ */
+function measure(title, value, format) {
+  return { title, value, text: (n) => format(value(n)), numeric: true };
 }

@@ -23,7 +23,10 @@ const COLUMNS = [
   { title: "Errors", value: (p) => p.errors, cell: (p) => countLink(p.errors, link(p, "errors")), numeric: true },
 ];
 
-/** Leads to this process's pipeline if it has one, and otherwise to the list. @param {import("../../lib/router.js").Page} page */
+/**
+ * Leads to this process's pipeline if it has one, and otherwise to the list.
+ * @param {import("../../lib/router.js").Page} page
+ */
 export async function homePage(page) {
   /** @type {{pipelines: Pipeline[]}} */
   const { pipelines } = await get(url(["pipelines"]), page.signal);

@@ -14,8 +14,8 @@ import { countLink, flowFigure, noted, stateBadge, timeFigure } from "./status.j
 
 /** @type {[string, (p: Pipeline) => import("../../lib/dom.js").Child][]} */
 const FIGURES = [
-  ["Rows in", (p) => flowFigure(p.rows_in_per_second, p.rows_in)],
-  ["Rows out", (p) => flowFigure(p.rows_out_per_second, p.rows_out)],
+  ["Rows in", (p) => flowFigure(p.rows_in_per_second, p.rows_in, isOver(p))],
+  ["Rows out", (p) => flowFigure(p.rows_out_per_second, p.rows_out, isOver(p))],
   [
     "Lag",
     (p) =>

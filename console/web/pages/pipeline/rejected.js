@@ -101,7 +101,7 @@ function columns(page) {
 /** @param {Rejected} row */
 function detail({ cause, position, record, encoding, truncated, topic, partition, offset }) {
   const notes = [
-    position && `Read from ${position}. `,
+    position && `Read from split ${position.replace(/@(?=\d+$)/, " at offset ")}. `,
     encoding !== "text" && "The record is not text; these are its bytes. ",
     truncated && "It is too long to show in full. ",
   ];

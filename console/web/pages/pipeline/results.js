@@ -58,13 +58,19 @@ export function resultsTab(page, graph) {
   };
 }
 
-/** Puts sinks of results before operators, and those before sinks of rejected rows. @param {Graph} graph @param {GraphNode} node */
+/**
+ * Puts sinks of results before operators, and those before sinks of rejected rows.
+ * @param {Graph} graph @param {GraphNode} node
+ */
 function rank(graph, node) {
   if (node.kind !== "sink") return 1;
   return graph.edges.some((edge) => edge.to === node.id && !isRejects(edge)) ? 0 : 2;
 }
 
-/** Adds the new rows: each connection begins with all that the engine has kept. @param {Rows | undefined} kept @param {Rows} more */
+/**
+ * Adds the new rows: each connection begins with all that the engine has kept.
+ * @param {Rows | undefined} kept @param {Rows} more
+ */
 function append(kept, more) {
   const rows = kept?.rows ?? [];
   const seen = rows.at(-1)?.seq ?? -1;

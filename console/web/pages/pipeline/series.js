@@ -7,9 +7,10 @@ import { compare, plain } from "../../lib/format.js";
 /** These stand for an axis that is not a column. */
 export const EVENT_TIME = "(event time)";
 export const ARRIVAL = "(arrival)";
-export const ONE_LINE = "(none)";
+const ONE_LINE = "(none)";
+const AND = " + ";
 
-/** @typedef {{x: string, y: string, by: string}} Axes by is the column whose values each get a line */
+/** @typedef {{x: string, y: string, by: string}} Axes by names the columns whose values each get a line */
 
 /** @param {Field} field */
 export function isNumber({ type }) {
@@ -26,13 +27,16 @@ export function isTime({ type }) {
  * @param {Pick<Rows, "columns" | "rows" | "key">} results
  * @returns {Record<keyof Axes, string[]>}
  */
-export function axisChoices({ columns, rows, key }) {
+export function axisChoices({ columns, rows, key: tableKey }) {
+  // A windowed aggregate is not a table, but it puts its keys before the window.
+  const window = columns.findIndex((field) => field.name === "window_start");
+  const key = window > 0 && !tableKey.length ? columns.slice(0, window).map((field) => field.name) : tableKey;
   /** @type {(test: (field: Field) => boolean) => string[]} */
   const names = (test) => columns.filter(test).map((field) => field.name);
   /** @param {string} name */
   const identifies = (name) => key.includes(name) || /(^|_)(id|rank|partition|offset)$/.test(name);
   const labels = names((field) => !isTime(field) && !/^(float|decimal)/.test(field.type));
-  const texts = names((field) => /^(string|bool)/.test(field.type)).filter((name) => !identifies(name));
+  const texts = names((field) => /^(string|bool)/.test(field.type)).filter((name) => window >= 0 || !identifies(name));
   const eventTime = rows.some((row) => row.time) ? [EVENT_TIME] : [];
   return {
     x: unique(
@@ -47,7 +51,7 @@ export function axisChoices({ columns, rows, key }) {
       names(isNumber),
     ),
     by: unique(
-      key.filter((name) => labels.includes(name)),
+      [key.filter((name) => labels.includes(name)).join(AND)].filter(Boolean),
       texts.slice(0, 1),
       [ONE_LINE],
       labels,
@@ -62,13 +66,13 @@ export function axisChoices({ columns, rows, key }) {
  */
 export function toSeries({ columns, rows }, axes) {
   const [x, y] = [axes.x, axes.y].map((name) => reader(columns, name));
-  const by = columns.findIndex(({ name }) => name === axes.by);
+  const by = columns.flatMap(({ name }, i) => (name === axes.by || axes.by.split(AND).includes(name) ? i : []));
   /** @type {Map<string, {name: string, points: number[][], weight: number}>} */
   const lines = new Map();
   for (const row of rows) {
     const point = [x(row), y(row)];
     if (row.deleted || !point.every(Number.isFinite)) continue;
-    const name = by < 0 ? axes.y : plain(row.values[by]);
+    const name = by.length ? by.map((i) => plain(row.values[i])).join(", ") : axes.y;
     const line = lines.get(name) ?? { name, points: [], weight: 0 };
     line.points.push(point);
     line.weight += Math.abs(point[1]);
@@ -78,7 +82,10 @@ export function toSeries({ columns, rows }, axes) {
   return ranked.map(({ name, points }) => ({ name, points: points.sort((a, b) => a[0] - b[0]) }));
 }
 
-/** Returns a stream's rows, newest first, or what a table's changes leave of it, by key. @param {Omit<Rows, "skipped">} results */
+/**
+ * Returns a stream's rows, newest first, or what a table's changes leave of it, by key.
+ * @param {Omit<Rows, "skipped">} results
+ */
 export function currentRows({ columns, rows, table, key }) {
   if (!table) return rows.toReversed();
   /** @type {Map<string, Row>} */

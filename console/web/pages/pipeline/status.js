@@ -20,13 +20,17 @@ export function rejectBadges({ late, errors }) {
   ];
 }
 
-/** Returns a figure with a line of small print. @param {import("../../lib/dom.js").Leaf} value @param {string | false} note */
+/**
+ * Returns a figure with a line of small print.
+ * @param {import("../../lib/dom.js").Leaf} value @param {string | false} note
+ */
 export function noted(value, note) {
   return [value, h("small", null, note)];
 }
 
 /** @param {number} [perSecond] @param {number} [total] */
-export function flowFigure(perSecond, total) {
+export function flowFigure(perSecond, total, over = false) {
+  if (over && total != null) return noted(integer(total), "in total");
   return noted(rate(perSecond), total != null && plural(total, "row"));
 }
 
