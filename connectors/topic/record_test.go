@@ -118,7 +118,7 @@ func TestRecordPartsDoNotAllocate(t *testing.T) {
 	p := newParts([]string{"key", "time", "offset", "headers.trace"}, client.TopicPartition{Topic: "t"})
 	var r record.Reader
 	var rec record.Record
-	allocs := testing.AllocsPerRun(10, func() {
+	allocs := testing.AllocsPerRun(500, func() { // many, because other goroutines allocate too
 		p.reset()
 		if err := r.Reset(batch); err != nil {
 			t.Fatal(err)

@@ -16,7 +16,7 @@ func TestRecordsDoNotAllocate(t *testing.T) {
 	f := &Fetched{Batches: [][]byte{batchAt(0, record.Header{ProducerID: -1}, values...)}}
 	var it Records
 	n := 0
-	allocs := testing.AllocsPerRun(10, func() {
+	allocs := testing.AllocsPerRun(500, func() { // many, because other goroutines allocate too
 		for it.Reset(f); it.Next(); {
 			n += len(it.Value)
 		}
