@@ -20,6 +20,7 @@ var (
 	ErrActive    = errors.New("the group has members")
 	ErrNoOffsets = errors.New("the group has no committed offsets")
 	ErrStale     = errors.New("the plan is out of date")
+	ErrSplits    = errors.New("the offset stores a pipeline's epoch")
 )
 
 // Reset asks for new committed offsets. Plan turns it into Moves, and Commit stores exactly
@@ -99,6 +100,8 @@ func (v *View) Verify(ctx context.Context, group string, moves []Move) error {
 		tp := m.partition()
 		c, committed := current[tp]
 		switch b := bounds[tp]; {
+		case v.hidden(group, m.Topic):
+			return explain(ErrSplits, "the offset in %s stores the pipeline's epoch: choose a topic that the pipeline reads", m.Topic)
 		case errors.Is(b.Err, errDeleted):
 			return explain(ErrStale, "%s does not exist", tp)
 		case b.Err != nil:

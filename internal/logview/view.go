@@ -29,8 +29,8 @@ type Options struct {
 	Timeout time.Duration
 	// Topic restricts the View to one topic; "" means all.
 	Topic string
-	// HideSplits omits a pipeline's splits topic from its group. The pipeline commits offset 0
-	// there only to store its epoch, which looks like a lag that grows forever.
+	// HideSplits omits a pipeline's splits topic from its group. The pipeline commits an offset
+	// there only to store its epoch, which a reset would erase.
 	HideSplits bool
 }
 

@@ -104,7 +104,7 @@ func decodeMoves(r *api.Request) ([]logview.Move, error) {
 
 func resetError(err error) error {
 	switch {
-	case errors.Is(err, logview.ErrActive):
+	case errors.Is(err, logview.ErrActive), errors.Is(err, logview.ErrSplits):
 		return api.Errorf(http.StatusConflict, "%v", err)
 	case errors.Is(err, logview.ErrNoOffsets):
 		return api.Errorf(http.StatusConflict, "%v: name a topic", err)

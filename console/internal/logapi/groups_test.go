@@ -103,4 +103,5 @@ func TestAPipelinesSplitsTopicIsNoLag(t *testing.T) {
 	f.commit("spend", "spend.splits", 0)
 	listed := f.list("/v1/groups").Groups[0]
 	f.equal("true 2 2 1", listed.Pipeline, *listed.Lag, *f.group("spend").Lag, len(f.preview("spend", "to=end")["moves"]))
+	f.refuses("/v1/groups/spend/reset?to=end&topic=spend.splits", nil, 409, "stores the pipeline's epoch")
 }
