@@ -147,6 +147,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await page.goto(`${url}/#/pipelines/raw?view=errors`);
     await page.getByText("(not text)").click();
     await see(page, "80 fe 01");
+    await see(page, "From offset 0 of raw/0");
     await follow(page, "Open the original record");
     await page.getByRole("table", { name: "Records" }).waitFor();
   });

@@ -119,6 +119,11 @@ function focusSearch(event) {
 connection.addEventListener("reachable", () => showConnection(true));
 connection.addEventListener("unreachable", () => showConnection(false));
 connection.addEventListener("unauthorized", () => session?.authenticated && enter(undefined));
+// A link to the current address changes no hash, but must still lead out of the login form or an error.
+nav.addEventListener(
+  "click",
+  ({ target }) => target instanceof HTMLAnchorElement && target.hash === location.hash && navigate(),
+);
 skip.addEventListener("click", () => main.focus());
 addEventListener("keydown", focusSearch);
 addEventListener("hashchange", navigate);

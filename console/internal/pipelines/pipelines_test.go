@@ -128,7 +128,7 @@ func TestAStoppedPipelineStaysVisible(t *testing.T) {
 		`{"field":"total","text":"sum(n)","line":16}`, `{"name":"city","type":"string"}`, `"from":"totals","to":"sink.totals"`, `{"id":"errors",`)
 	want(t, s, "/shop/results/totals", 200, `"Lima"`, "9007199254740993")
 	want(t, s, "/shop/rejected", 200, `"offset":"0","record":"//4=","encoding":"base64"`, `"record":"not ${CITY}","encoding":"text","truncated":false`,
-		`"kind":"late","node":"totals"`, `"topic":"orders","partition":0,"offset":"4"`)
+		`"kind":"late","node":"totals"`, `"source":"orders","position":"orders/0:4","topic":"orders","partition":0,"offset":"4"`, `"decoded":true`)
 
 	want(t, s, "/other", 404, "unknown pipeline")
 	want(t, s, "/other/events", 404, "unknown pipeline")

@@ -43,6 +43,7 @@ type rejectedRow struct {
 	Time      time.Time `json:"time"`
 	Cause     string    `json:"cause"`
 	Watermark time.Time `json:"watermark,omitzero"`
+	Source    string    `json:"source,omitempty"`
 	Position  string    `json:"position,omitempty"`
 	Topic     string    `json:"topic,omitempty"`
 	Partition *int32    `json:"partition,omitempty"`
@@ -50,6 +51,7 @@ type rejectedRow struct {
 	Record    string    `json:"record"`
 	Encoding  string    `json:"encoding"`
 	Truncated bool      `json:"truncated"`
+	Decoded   bool      `json:"decoded"`
 }
 
 func newRows(s engine.Sample) Rows {
@@ -68,18 +70,18 @@ func newRejected(rows []engine.RejectedRow) Rejected {
 	for _, r := range last(rows, maxRejected) {
 		d := rejectedRow{
 			Seq: r.Seq, Kind: "error", Node: nodeID(r.Node), Time: jsonTime(r.At), Cause: r.Cause, Watermark: r.Watermark,
-			Record: string(r.Row), Encoding: "text", Truncated: r.Truncated,
+			Record: string(r.Row), Encoding: "text", Truncated: r.Truncated, Decoded: r.Row != nil,
 		}
 		if r.Late {
 			d.Kind = "late"
 		}
 		if r.Source != "" {
-			d.Position = fmt.Sprintf("%s@%d", r.Split, r.Offset)
+			d.Source, d.Position = r.Source, fmt.Sprintf("%s:%d", r.Split, r.Offset)
 		}
 		if r.Topic != "" {
 			d.Topic, d.Partition, d.Offset = r.Topic, &r.Partition, strconv.FormatInt(r.Offset, 10)
 		}
-		if r.Row == nil {
+		if !d.Decoded {
 			d.Record = string(r.Record)
 			if !utf8.Valid(r.Record) {
 				d.Record, d.Encoding = base64.StdEncoding.EncodeToString(r.Record), "base64"

@@ -24,7 +24,7 @@ export function roundTicks(min, max, count, minStep = 0) {
  * @param {number} min @param {number} max @param {number} count @returns {Tick[]}
  */
 export function numberTicks(min, max, count) {
-  const ticks = roundTicks(min, max, count).filter((at) => at >= min && at <= max);
+  const ticks = roundTicks(min, max, count, max - min >= 2 ? 1 : 0).filter((at) => at >= min && at <= max);
   const format = ticks.every((at) => Number(at.toPrecision(3)) === at) ? compact : String;
   return ticks.map((at) => ({ at, text: format(at) }));
 }
@@ -35,7 +35,7 @@ export function numberTicks(min, max, count) {
  */
 export function timeTicks(minMs, maxMs, count) {
   const least = (maxMs - minMs || 1) / count;
-  const ofDay = least <= 500 ? Math.ceil(roundStep(least)) : TIME_STEPS_MS.find((ms) => ms >= least);
+  const ofDay = maxMs - minMs < 2000 ? Math.ceil(roundStep(least)) : TIME_STEPS_MS.find((ms) => ms >= least);
   const step = ofDay ?? Math.ceil(roundStep(least / DAY_MS)) * DAY_MS;
   const length = step < 1000 ? 12 : step < 60_000 ? 8 : 5;
   return multiples(step, Math.ceil(minMs / step), Math.floor(maxMs / step)).map((at) => {

@@ -37,7 +37,7 @@ const OFFSET_COLUMNS = [
 /** @type {Column[]} */
 const MEMBER_COLUMNS = [
   { title: "Client", value: (m) => m.client_id },
-  { title: "Host", value: (m) => m.host, optional: true },
+  { title: "Host", value: (m) => m.host.replace(/^\//, ""), optional: true },
   { title: "Member", value: (m) => m.instance_id ?? m.id, mono: true, optional: true },
   { title: "Partitions", value: assignment, grow: true },
 ];

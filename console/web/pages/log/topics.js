@@ -111,7 +111,7 @@ function summary(partitions) {
   const facts = [plural(partitions.length, "partition"), plural(partitions[0].replicas.length, "replica")];
   if (records !== null) facts.push(plural(records, "record"));
   if (size !== null) facts.push(bytes(size));
-  return facts.join(" · ");
+  return facts.map((fact) => fact.replace(" ", "\u00a0")).join(" · ");
 }
 
 /** @param {any} t */

@@ -9,7 +9,6 @@ import { rejectBadges } from "./status.js";
 /** @import { Point } from "../../lib/layout.js" */
 /** @import { Edge, Graph, GraphNode, NodeStats, Stats } from "./model.js" */
 
-const NODE = { width: 144, height: 58 };
 const LABEL = { width: 60, height: 34 };
 const DOWN_BELOW_PX = 720; // on a narrower screen the rows flow from top to bottom
 const LOADED = 0.5; // the share of time from which a node is marked as busy or waiting
@@ -33,6 +32,7 @@ const ARROW_KEYS = {
 export class Diagram {
   #graph;
   #nodes;
+  #nodeSize;
   #edges;
   #wires;
   #viewport;
@@ -46,6 +46,7 @@ export class Diagram {
   /** @param {Graph} graph @param {(query: Record<string, string>) => string} link */
   constructor(graph, link) {
     this.#graph = graph;
+    this.#nodeSize = nodeSize(graph);
     this.#nodes = errorsLast(graph).map((node) => nodeItem(node, link({ node: node.id })));
     this.#edges = graph.edges.map((edge) => edgeItem(edge, edgeName(graph, edge), link({ edge: edge.id })));
     this.#items = [...this.#nodes, ...this.#edges];
@@ -60,10 +61,9 @@ export class Diagram {
       "div",
       { class: "stage", onkeydown: (event) => this.#key(event) },
       this.#wires,
-
       this.#items.map((item) => item.el),
     );
-    for (const [side, px] of Object.entries(NODE)) stage.style.setProperty(`--node-${side}`, `${px}px`);
+    for (const [side, px] of Object.entries(this.#nodeSize)) stage.style.setProperty(`--node-${side}`, `${px}px`);
     this.#viewport = new Viewport(stage);
     const label = "Graph. The arrow keys move between nodes and edges; plus, minus and zero zoom.";
     this.el = h(
@@ -102,7 +102,7 @@ export class Diagram {
     if (!this.el.isConnected || down === this.#down) return;
     this.#down = down;
     const ids = this.#nodes.map((item) => item.subject.id);
-    const { nodes, edges, ...size } = layout(ids, this.#graph.edges, { node: NODE, label: LABEL, down });
+    const { nodes, edges, ...size } = layout(ids, this.#graph.edges, { node: this.#nodeSize, label: LABEL, down });
     for (const [i, at] of nodes.entries()) place(this.#nodes[i], at);
     for (const [i, { label, points }] of edges.entries()) {
       place(this.#edges[i], label);
@@ -156,6 +156,12 @@ function errorsLast({ nodes, edges }) {
   return nodes
     .filter((node) => node.id !== ERROR_PORT)
     .flatMap((node) => (node.id === reader ? [...port, node] : node));
+}
+
+/** Returns a size that fits the longest name, up to about 24 characters. @param {Graph} graph */
+function nodeSize({ nodes }) {
+  const characters = Math.min(24, Math.max(...nodes.map(({ name }) => name.length)));
+  return { width: Math.max(144, 48 + 8 * characters), height: 58 };
 }
 
 /** @param {Item} item @param {Point} at */

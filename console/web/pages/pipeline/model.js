@@ -5,6 +5,8 @@ import { href } from "../../lib/router.js";
 /** The node that stands for the pipeline's error port. It is not in the file. */
 export const ERROR_PORT = "errors";
 
+const STALL_SECONDS = 10;
+
 /**
  * @typedef {object} Pipeline
  * @property {string} name
@@ -85,6 +87,16 @@ export function linkTo(page, query) {
 /** @param {Pipeline} pipeline */
 export function isOver({ state }) {
   return ["ended", "stopped", "failed"].includes(state);
+}
+
+/**
+ * Reports whether no rows move although a node is not idle. A pipeline whose log is gone looks like this: it stays
+ * "running" while its client tries again.
+ * @param {Stats} stats
+ */
+export function isStalled({ state, history, nodes }) {
+  const stillSeconds = history.length - 1 - history.findLastIndex((point) => point.in > 0 || point.out > 0);
+  return state === "running" && stillSeconds >= STALL_SECONDS && nodes.some((node) => node.busy + node.waiting > 0.9);
 }
 
 /** Reports whether an edge carries late or failed rows. @param {Edge} edge */

@@ -1,13 +1,13 @@
 import { get, poll, subscribe, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
-import { ago, compact, duration, integer, NONE, time } from "../../lib/format.js";
+import { compact, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
 import { graphTab, throughput } from "./flow.js";
-import { isOver, linkTo } from "./model.js";
+import { isOver, isStalled, linkTo } from "./model.js";
 import { rejectedTab } from "./rejected.js";
 import { resultsTab } from "./results.js";
-import { countLink, flowFigure, noted, stateBadge, timeFigure } from "./status.js";
+import { commitFigure, countLink, flowFigure, lagFigure, noted, stateBadge, timeFigure } from "./status.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Graph, Part, Pipeline, Stats } from "./model.js" */
@@ -16,15 +16,9 @@ import { countLink, flowFigure, noted, stateBadge, timeFigure } from "./status.j
 const FIGURES = [
   ["Rows in", (p) => flowFigure(p.rows_in_per_second, p.rows_in, isOver(p))],
   ["Rows out", (p) => flowFigure(p.rows_out_per_second, p.rows_out, isOver(p))],
-  [
-    "Lag",
-    (p) =>
-      p.lag_rows == null
-        ? noted(NONE, "only for topics")
-        : noted(`${compact(p.lag_rows)} rows`, `${duration(p.lag_seconds)} behind`),
-  ],
+  ["Lag", lagFigure],
   ["Watermark", (p) => timeFigure(p.watermark)],
-  ["Last commit", (p) => noted(ago(p.last_commit), `epoch ${integer(p.epoch)}`)],
+  ["Last commit", commitFigure],
 ];
 
 /**
@@ -65,6 +59,7 @@ function remoteView(page) {
     if (!state.isConnected) fill(page.root, head(page, state), figures.el, notice("info", about), chart.el);
     patch(state, stateBadge(pipeline));
     figures.update(pipeline);
+    chart.el.hidden = pipeline.lag_rows == null; // the rate comes from its offsets in topics
     chart.update(pipeline);
   };
 }
@@ -98,8 +93,8 @@ class Run {
     this.#tabs = [
       { view: null, title: "Graph", open: graphTab(page, graph) },
       { view: "results", title: "Results", open: resultsTab(page, graph) },
-      { view: "errors", title: "Errors", open: rejectedTab(page, "error") },
-      { view: "late", title: "Late rows", open: rejectedTab(page, "late") },
+      { view: "errors", title: "Errors", open: rejectedTab(page, graph, "error") },
+      { view: "late", title: "Late rows", open: rejectedTab(page, graph, "late") },
     ];
     const errors = linkTo(page, { view: "errors" });
     this.#figures = new Figures([
@@ -174,12 +169,18 @@ function head(page, badges) {
   return header({ title: page.params.name, crumbs: [["Pipelines", href(["pipelines"])]], badges });
 }
 
-/** @param {Pipeline} pipeline @param {boolean} exited */
+/** @param {Stats} pipeline @param {boolean} exited */
 function stateNotice(pipeline, exited) {
   const { state, error, ended } = pipeline;
   if (state === "retrying") return notice("warn", h("b", null, "The pipeline is retrying. "), error);
   if (state === "standby")
     return notice("info", "Another process runs this pipeline. This one takes over if that one stops.");
+  if (isStalled(pipeline))
+    return notice(
+      "warn",
+      h("b", null, "No rows are moving, "),
+      "although there is work to do. If this lasts, check that the log and the sinks are up.",
+    );
   if (!isOver(pipeline)) return null;
   const hint = [" Millrace has exited; ", h("code", null, "run --keep-open"), " keeps the console up after the end."];
   return notice(

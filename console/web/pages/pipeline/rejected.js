@@ -8,6 +8,7 @@ import { Feed } from "./feed.js";
 import { linkTo } from "./model.js";
 
 /** @import { Page } from "../../lib/router.js" */
+/** @import { Graph, Part } from "./model.js" */
 
 /**
  * @typedef {object} Rejected
@@ -17,6 +18,8 @@ import { linkTo } from "./model.js";
  * @property {string} time
  * @property {string} cause
  * @property {string} [position]
+ * @property {string} [source]
+ * @property {boolean} decoded then record is the row as the node received it
  * @property {string} record
  * @property {"text" | "base64"} encoding
  * @property {boolean} truncated
@@ -36,8 +39,8 @@ const KINDS = /** @type {const} */ ({
   late: { view: "late", noun: "late row", hint: "A row that arrives too far behind the watermark appears here." },
 });
 
-/** @param {Page} page @param {Rejected["kind"]} kind @returns {() => import("./model.js").Part} */
-export function rejectedTab(page, kind) {
+/** @param {Page} page @param {Graph} graph @param {Rejected["kind"]} kind @returns {() => Part} */
+export function rejectedTab(page, graph, kind) {
   const { view, noun, hint } = KINDS[kind];
   /** @type {Rejected[]} newest first */
   let kept = [];
@@ -51,7 +54,7 @@ export function rejectedTab(page, kind) {
       feed.show(
         columns(page),
         kept.filter((row) => !node || row.node === node),
-        detail,
+        (row) => detail(graph, row),
       );
     }
     rejected({ rows: [] });
@@ -98,10 +101,12 @@ function columns(page) {
   ];
 }
 
-/** @param {Rejected} row */
-function detail({ cause, position, record, encoding, truncated, topic, partition, offset }) {
+/** @param {Graph} graph @param {Rejected} row */
+function detail(graph, row) {
+  const { cause, node, decoded, record, encoding, truncated, topic, partition, offset } = row;
   const notes = [
-    position && `Read from split ${position.replace(/@(?=\d+$)/, " at offset ")}. `,
+    origin(graph, row),
+    decoded && `This is the row as it reached ${node}. `,
     encoding !== "text" && "The record is not text; these are its bytes. ",
     truncated && "It is too long to show in full. ",
   ];
@@ -112,6 +117,15 @@ function detail({ cause, position, record, encoding, truncated, topic, partition
     h("p", { class: "muted" }, notes, original),
     encoding === "text" ? textView(record) : codeBlock(hex(record)),
   ];
+}
+
+/** Says where the original record is. @param {Graph} graph @param {Rejected} row */
+function origin(graph, { source, position }) {
+  const [, split, number] = position?.match(/^(.*):(\d+)$/s) ?? [];
+  if (!number) return "It has no single original record. ";
+  const verb = graph.nodes.find(({ id }) => id === source)?.verb;
+  if (verb === "file") return `From line ${number} of ${split}. `;
+  return verb === "topic" ? `From offset ${number} of ${split}. ` : `From source ${source}, position ${position}. `;
 }
 
 /** @param {string} base64 */

@@ -1,10 +1,10 @@
 // The tab "Results": the committed rows of a sink or a keyed operator, as a chart and a table.
 
-import { fill, h, setText } from "../../lib/dom.js";
+import { fill, h, patch, setText } from "../../lib/dom.js";
 import { integer, plural } from "../../lib/format.js";
 import { throttle } from "../../lib/throttle.js";
 import { Chart } from "../../ui/chart.js";
-import { field, select } from "../../ui/parts.js";
+import { field, notice, select } from "../../ui/parts.js";
 import { Feed } from "./feed.js";
 import { isOver, isRejects, linkTo } from "./model.js";
 import { axisChoices, currentRows, EVENT_TIME, isTime, toSeries } from "./series.js";
@@ -35,21 +35,29 @@ export function resultsTab(page, graph) {
     const { id } = nodes.find((node) => node.id === page.query.get("node")) ?? nodes[0];
     const kept = last?.id === id ? last : { id };
     const [plot, feed, summary] = [new Plot(page, axes), new Feed("Results"), h("span", { class: "muted" })];
+    const caveat = h("div");
+    /** @type {Rows["rows"]} of this connection, which begins with all that the engine has kept */
+    let rows = [];
+    function open() {
+      rows = [];
+    }
     /** @param {Rows} more */
     function results(more) {
-      kept.results = append(kept.results, more);
+      rows = [...rows, ...more.rows].slice(-MAX_ROWS);
+      kept.results = { ...more, rows };
       plot.update(kept.results);
       feed.showRows(more.columns, currentRows(kept.results));
       setText(summary, describe(kept.results));
+      patch(caveat, incompleteNotice(kept.results));
     }
     last = kept;
     chooser.value = id;
-    fill(body, plot.el, h("div", { class: "toolbar" }, summary, feed.controls), feed.el);
+    fill(body, caveat, plot.el, h("div", { class: "toolbar" }, summary, feed.controls), feed.el);
     if (kept.results) results(kept.results);
     return {
       el,
       query: { results: id },
-      events: { results },
+      events: { open, results },
       update(stats) {
         if (isOver(stats)) feed.whenEmpty("No results", "This run committed no rows here.");
         else feed.whenEmpty("No results yet", "Rows appear once they are committed. A window waits for the watermark.");
@@ -67,14 +75,15 @@ function rank(graph, node) {
   return graph.edges.some((edge) => edge.to === node.id && !isRejects(edge)) ? 0 : 2;
 }
 
-/**
- * Adds the new rows: each connection begins with all that the engine has kept.
- * @param {Rows | undefined} kept @param {Rows} more
- */
-function append(kept, more) {
-  const rows = kept?.rows ?? [];
-  const seen = rows.at(-1)?.seq ?? -1;
-  return { ...more, rows: [...rows, ...more.rows.filter((row) => row.seq > seen)].slice(-MAX_ROWS) };
+/** @param {Rows} results */
+function incompleteNotice({ rows, table }) {
+  if ((rows.at(-1)?.seq ?? 0) <= rows.length) return null;
+  const effect = table ? "Keys may be missing or out of date here. " : "Not every row is shown. ";
+  return notice(
+    "info",
+    h("b", null, effect),
+    "The console keeps only recent rows, and samples them when they come fast. Sinks get them all.",
+  );
 }
 
 /** @param {Rows} results */

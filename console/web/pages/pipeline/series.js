@@ -38,6 +38,10 @@ export function axisChoices({ columns, rows, key: tableKey }) {
   const labels = names((field) => !isTime(field) && !/^(float|decimal)/.test(field.type));
   const texts = names((field) => /^(string|bool)/.test(field.type)).filter((name) => window >= 0 || !identifies(name));
   const eventTime = rows.some((row) => row.time) ? [EVENT_TIME] : [];
+  // A formatted date is text, but a line for each day would have nothing to connect.
+  /** @param {string} name */
+  const isDate = (name) =>
+    /^\d{4}-\d\d/.test(String(rows[0]?.values[columns.findIndex((field) => field.name === name)]));
   return {
     x: unique(
       names((field) => isTime(field) && field.name === "window_start"),
@@ -52,7 +56,7 @@ export function axisChoices({ columns, rows, key: tableKey }) {
     ),
     by: unique(
       [key.filter((name) => labels.includes(name)).join(AND)].filter(Boolean),
-      texts.slice(0, 1),
+      texts.filter((name) => !isDate(name)).slice(0, 1),
       [ONE_LINE],
       labels,
     ),

@@ -1,8 +1,11 @@
 // How the state of a pipeline or a node is shown, wherever it appears.
 
 import { h } from "../../lib/dom.js";
-import { compact, integer, NONE, plural, rate, time } from "../../lib/format.js";
+import { ago, compact, duration, integer, NONE, plural, rate, time } from "../../lib/format.js";
 import { badge } from "../../ui/parts.js";
+import { isOver } from "./model.js";
+
+/** @import { Pipeline } from "./model.js" */
 
 /** @type {Record<string, import("../../ui/parts.js").Tone>} the other states are steps towards running */
 const TONES = { running: "ok", retrying: "warn", failed: "bad", ended: "idle", stopped: "idle" };
@@ -38,6 +41,19 @@ export function flowFigure(perSecond, total, over = false) {
 export function timeFigure(at) {
   const [date, clock] = time(at).split(" ");
   return at ? noted(`${clock}Z`, date) : NONE;
+}
+
+/** @param {Pipeline} pipeline */
+export function lagFigure({ lag_rows: rows, lag_seconds: seconds }) {
+  if (rows == null) return noted(NONE, "not measured");
+  return noted(`${compact(rows)} ${rows === 1 ? "row" : "rows"}`, seconds != null && `${duration(seconds)} behind`);
+}
+
+/** After a run's end the page may get no more updates, and "just now" would stay. @param {Pipeline} pipeline */
+export function commitFigure(pipeline) {
+  const { last_commit: at, epoch, local } = pipeline;
+  if (!at) return NONE;
+  return noted(local && isOver(pipeline) ? `${time(at).split(" ")[1]}Z` : ago(at), `epoch ${integer(epoch)}`);
 }
 
 /** Returns a count that links to its rows, if there are any. @param {number | undefined} count @param {string} href */
