@@ -126,7 +126,7 @@ func (o *nodeOutput) Emit(b *columnar.Batch) error {
 			*o.latest = max(*o.latest, addTime(b.EventTime[i], 1))
 		}
 	}
-	return downstream(o.main.push(o.checkTraces(b)))
+	return downstream(o.main.push(o.conform(b, o.node.Schema)))
 }
 
 // EmitTo implements operators.Output.
@@ -135,17 +135,17 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	if !ok {
 		return fmt.Errorf("operator %s emits to port %q, which its plan does not declare", o.node.Name, name)
 	}
-	return downstream(p.push(o.checkTraces(b)))
+	return downstream(p.push(o.conform(b, o.node.Op.Ports[name])))
 }
 
-// checkTraces removes the trace contexts from the output of an operator that is unaware of them.
-// It may have copied them with the batch and then moved the rows.
-func (o *nodeOutput) checkTraces(b *columnar.Batch) *columnar.Batch {
-	if b.Traces == nil || o.node.Op.KeepsTraces {
+// conform repairs the output of an operator written for the first release. It may have copied
+// trace contexts with the batch and then moved the rows, or left its input's schema in place.
+func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *columnar.Batch {
+	if b.Traces == nil && b.Schema == declared || o.node.Op.KeepsTraces {
 		return b
 	}
 	c := *b
-	c.Traces = nil
+	c.Traces, c.Schema = nil, declared
 	return &c
 }
 

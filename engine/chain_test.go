@@ -46,7 +46,7 @@ type testChain struct {
 
 func newTestChain(op *forward) *testChain {
 	c := &testChain{chain: &chain{clock: testClock(), reached: newWatermarkGauge(), exchanges: []*exchange{testExchange(1, nil), testExchange(1, nil)}}}
-	n, stats := &dsl.Node{Name: "forward", OnError: dsl.Policy{Action: dsl.Route}}, &nodeStats{}
+	n, stats := &dsl.Node{Name: "forward", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &nodeStats{}
 	errorPort := &port{stats: &portStats{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
 		for i := range b.Rows {
 			c.failed = append(c.failed, b.Cols[b.Schema.Index("offset")].ValueStr(i))

@@ -28,7 +28,9 @@ func (halver) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err := out.Emit(b.Select(halves[0])); err != nil {
 		return err
 	}
-	return out.EmitTo("odd", b.Select(halves[1]))
+	odd := b.Select(halves[1])
+	odd.Schema = nil // the first release did not need it
+	return out.EmitTo("odd", odd)
 }
 
 // Rows that left by an operator's own port were missing in its count: it seemed to drop
