@@ -219,7 +219,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	})
 	defer stop()
 	r := &coordinator{p: p, ctx: inner, stopping: ctx.Done()}
-	stopMeasuring := p.measureLag(inner)
+	stopMeasuring := p.measureLag(inner, p.noteOutage)
 	err := r.loop()
 	stopMeasuring()
 	if errors.Is(err, errStopped) {

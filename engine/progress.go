@@ -64,11 +64,11 @@ func newProgress(g *dsl.Graph) *progress {
 }
 
 // measureLag runs the meters until stop is called.
-func (p *progress) measureLag(ctx context.Context) (stop func()) {
+func (p *progress) measureLag(ctx context.Context, outage func(source string, cause error)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	for _, m := range p.meters {
-		running.Go(func() { m.Run(ctx) })
+	for n, m := range p.meters {
+		running.Go(func() { m.Run(ctx, func(cause error) { outage(n.Name, cause) }) })
 	}
 	return func() {
 		cancel()

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -102,6 +104,34 @@ func TestStatusWhileRetrying(t *testing.T) {
 	mended.Store(true)
 	if s := awaitStats(t, p, func(s Stats) bool { return s.Status == StatusRunning }); s.Cause != "" || s.Lag.Known {
 		t.Errorf("cause %q, lag %+v", s.Cause, s.Lag)
+	}
+}
+
+// An idle pipeline whose only broker was killed stayed "running" and said nothing.
+func TestStatusDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	w := openWatched(t, newCluster(t), watchedWindows)
+	var logged strings.Builder
+	w.logger = slog.New(slog.NewTextHandler(&logged, nil))
+	down := errors.New("dial hunter2")
+	for i, step := range []struct {
+		source string
+		err    error
+		status Status
+		cause  string
+		lines  int
+	}{
+		{"a", nil, StatusRunning, "", 0},
+		{"a", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
+		{"b", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
+		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 1},
+		{"b", nil, StatusRunning, "", 2},
+	} {
+		w.noteOutage(step.source, step.err)
+		w.life.set(StatusRunning, "") // empty epochs keep succeeding
+		if s := w.Stats(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
+			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
+		}
 	}
 }
 

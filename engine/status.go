@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -15,19 +18,20 @@ const (
 	StatusRestoring  Status = "restoring"  // loading positions and state
 	StatusRebuilding Status = "rebuilding" // reading the input again for a changed operator
 	StatusRunning    Status = "running"    // processing rows, or waiting for them
-	StatusRetrying   Status = "retrying"   // no epoch has succeeded since a transient failure
+	StatusRetrying   Status = "retrying"   // a source is unavailable, or no epoch has succeeded since a transient failure
 	StatusEnded      Status = "ended"      // all input was read and committed
 	StatusStopped    Status = "stopped"    // the context of Run is done
 	StatusFailed     Status = "failed"     // Run returned an error
 )
 
-// lifecycle holds a pipeline's Status and the times of its epochs. Only the coordinator writes it.
+// lifecycle holds a pipeline's Status and the times of its epochs. Only the coordinator writes status.
 type lifecycle struct {
 	mu                sync.Mutex
 	status            Status
 	cause             string
 	since, lastCommit time.Time
 	epochs, commits   histogram
+	outages           map[string]string // causes by source; any turns StatusRunning into StatusRetrying
 }
 
 func (l *lifecycle) set(s Status, cause string) {
@@ -47,6 +51,27 @@ func (l *lifecycle) attempt(s Status) {
 	}
 }
 
+// setOutage records why a source is unavailable, or with "" that it is not. It reports whether
+// the first outage began or the last one ended.
+func (l *lifecycle) setOutage(source, cause string) (changed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	was := len(l.outages) > 0
+	switch {
+	case cause == "":
+		delete(l.outages, source)
+	case was:
+		l.outages[source] = cause
+	default:
+		l.outages = map[string]string{source: cause}
+	}
+	changed = was != (len(l.outages) > 0)
+	if changed && l.status == StatusRunning {
+		l.since = time.Now()
+	}
+	return changed
+}
+
 // committed records a commit that has just ended, given when it and its epoch began.
 func (l *lifecycle) committed(epoch, commit time.Time) {
 	l.mu.Lock()
@@ -60,5 +85,23 @@ func (l *lifecycle) report(s *Stats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.Status, s.Cause, s.StatusSince, s.LastCommit = l.status, l.cause, l.since, l.lastCommit
+	if l.status == StatusRunning && len(l.outages) > 0 {
+		s.Status, s.Cause = StatusRetrying, slices.Min(slices.Collect(maps.Values(l.outages)))
+	}
 	s.EpochDurations, s.CommitDurations = l.epochs.snapshot(), l.commits.snapshot()
+}
+
+// noteOutage shows that a source is unavailable, or with nil that it is not. Its readers retry in
+// silence and an idle pipeline commits nothing, so no epoch fails that would show it.
+func (p *Pipeline) noteOutage(source string, err error) {
+	if err == nil {
+		if p.life.setOutage(source, "") {
+			p.logger.Warn("the sources are available again") // whoever saw the warning must see its end
+		}
+		return
+	}
+	cause := p.plan.graph.Hide(fmt.Sprintf("source %s: %v", source, err))
+	if p.life.setOutage(source, cause) {
+		p.logger.Warn("a source is unavailable; retrying", "cause", cause)
+	}
 }

@@ -3,6 +3,8 @@ package lag
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -15,6 +17,8 @@ const (
 	interval = time.Second
 	// timeout is how long a source may take to answer before its lag becomes unknown.
 	timeout = 5 * time.Second
+	// patience is how long measurements must fail to count as an outage. Most failovers are shorter.
+	patience = 10 * time.Second
 )
 
 // Progress is how far a split has been committed.
@@ -67,10 +71,13 @@ func (m *Meter) Track(splits map[connectors.Split]Progress) {
 }
 
 // Run measures until ctx is done. The lag is then unknown.
-func (m *Meter) Run(ctx context.Context) {
+//
+// It calls outage with the cause while the source keeps failing, and with nil whenever it answers.
+func (m *Meter) Run(ctx context.Context, outage func(cause error)) {
 	defer m.Track(nil)
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+	var failing time.Time // since when
 	for {
 		select {
 		case <-ctx.Done():
@@ -78,7 +85,18 @@ func (m *Meter) Run(ctx context.Context) {
 		case <-tick.C:
 		case <-m.wake:
 		}
-		m.measure(ctx)
+		if failing.IsZero() {
+			failing = time.Now()
+		}
+		switch tried, err := m.measure(ctx); {
+		case !tried || ctx.Err() != nil:
+			failing = time.Time{}
+		case err == nil:
+			failing = time.Time{}
+			outage(nil)
+		case time.Since(failing) >= patience:
+			outage(err)
+		}
 	}
 }
 
@@ -92,12 +110,12 @@ func (m *Meter) Lag() (rows int64, age time.Duration, known bool) {
 	return m.rows, m.age, true
 }
 
-func (m *Meter) measure(ctx context.Context) {
+func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
 	m.mu.Lock()
 	splits := maps.Clone(m.splits)
 	m.mu.Unlock()
 	if splits == nil {
-		return
+		return false, nil
 	}
 	positions := make(map[connectors.Split][]byte, len(splits))
 	for s, p := range splits {
@@ -106,12 +124,15 @@ func (m *Meter) measure(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	asked := time.Now()
-	waiting, err := m.source.Lag(ctx, positions) // the source's readers report a lasting error
+	waiting, err := m.source.Lag(ctx, positions)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("no answer within %v: %w", timeout, err)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.known, m.rows, m.age = err == nil && m.splits != nil, 0, 0
 	if !m.known {
-		return
+		return true, err
 	}
 	for s, p := range splits {
 		if waiting[s] <= 0 {
@@ -123,6 +144,7 @@ func (m *Meter) measure(ctx context.Context) {
 		}
 		m.rows, m.age = m.rows+waiting[s], max(m.age, asked.Sub(p.Time))
 	}
+	return true, nil
 }
 
 // advance raises a split's Progress.Time.

@@ -29,12 +29,16 @@ func TestMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src, written := &source{}, time.Now().Add(-time.Hour)
 		m := NewMeter(src)
-		go m.Run(t.Context())
+		var down atomic.Bool
+		go m.Run(t.Context(), func(cause error) { down.Store(cause != nil) })
 		commit := func(pos byte) { m.Track(map[connectors.Split]Progress{{}: {[]byte{pos}, written}}) }
 		after := func(d time.Duration, story string, rows int64, age time.Duration, known bool) {
 			t.Helper()
 			time.Sleep(d)
 			synctest.Wait()
+			if down.Load() != (story == "an outage") {
+				t.Errorf("%s: outage is %v", story, down.Load())
+			}
 			if r, a, k := m.Lag(); r != rows || a != age || k != known {
 				t.Errorf("%s: lag is %d, %v, %v; want %d, %v, %v", story, r, a, k, rows, age, known)
 			}
@@ -52,5 +56,8 @@ func TestMeter(t *testing.T) {
 		after(9*time.Second, "stuck", 40, 10*time.Second, true)
 		src.end.Store(-1)
 		after(interval+timeout, "no answer", 0, 0, false)
+		after(patience-timeout, "an outage", 0, 0, false)
+		src.end.Store(10)
+		after(timeout, "recovered", 0, 0, true)
 	})
 }

@@ -90,8 +90,8 @@ export function isOver({ state }) {
 }
 
 /**
- * Reports whether no rows move although a node is not idle. A pipeline whose log is gone looks like this: it stays
- * "running" while its client tries again.
+ * Reports whether no rows move although a node is not idle. A pipeline whose sources answer stays "running"
+ * while a sink or a commit hangs.
  * @param {Stats} stats
  */
 export function isStalled({ state, history, nodes }) {
