@@ -182,6 +182,7 @@ type Resumer interface {
 type LagReporter interface {
 	// Lag returns about how many records follow each position; a nil position is the configured
 	// start. The engine calls it every second, concurrently with Splits, Open and the readers.
+	// Once it has failed for ten seconds, the pipeline's status is "retrying" until it succeeds.
 	Lag(ctx context.Context, positions map[Split][]byte) (map[Split]int64, error)
 }
 
@@ -226,6 +227,13 @@ type Reader interface {
 	// Committed confirms that all rows before pos are durable. Calls may repeat or be skipped.
 	Committed(ctx context.Context, pos []byte) error
 	Close() error
+}
+
+// OriginalReader is a Reader that can show the record behind a row that failed or was late.
+type OriginalReader interface {
+	// Original returns the undecoded record of a row of the last Read, given its index in the
+	// batch, or nil if it was not kept. The result is valid until the next Read.
+	Original(row int) []byte
 }
 
 // Read is the result of one Reader.Read.

@@ -75,7 +75,7 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 	members := append([]*dsl.Node{f.head}, f.nodes...)
 	for _, n := range f.keyed {
 		s := newExchange(n, b.stages[n], b.senders[n], b.p.stats[n], b.isolation[n])
-		s.clock, s.recent = c.clock, b.p.monitor.rejected
+		s.clock, s.recent, s.read = c.clock, b.p.monitor.rejected, &c.fails.read
 		b.stages[n].registerSender(n, s.sender, f)
 		if f.head.EventTime != nil && !b.p.plan.tables[f.head] {
 			s.outOfOrder = f.head.EventTime.OutOfOrder.Microseconds()

@@ -28,6 +28,7 @@ type failureSink struct {
 	spans  *spans.Task
 	hide   func(string) string // dsl.Graph.Hide
 	recent *rejectedRows
+	read   liveRead
 	order  []*dsl.Node // nodes with rows waiting, in order of their first failure
 	depth  int         // of the error rows that flush is pushing; 0 outside of it
 	err    error       // the first failure of a node whose policy is to fail
@@ -94,7 +95,7 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 		r.cols[8].AppendBytes(rowJSON(b, row))
 	})
 	if healthy {
-		s.recent.failed(node, b, row, cause, s.err != nil)
+		s.recent.failed(node, b, row, &s.read, cause, s.err != nil)
 	}
 }
 

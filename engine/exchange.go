@@ -22,6 +22,7 @@ type exchange struct {
 	isolation *isolation
 	clock     *stopwatch.Task // of the sender
 	recent    *rejectedRows
+	read      *liveRead
 
 	inputs []exchangeInput
 	encode columnar.KeyEncoder
@@ -143,7 +144,7 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 		return b, nil
 	}
 	s.stats.late.add(len(s.drop))
-	s.recent.late(s.node, b, s.drop)
+	s.recent.late(s.node, b, s.drop, s.read)
 	for _, late := range in.late {
 		if err := late.push(b.Select(s.drop)); err != nil {
 			return nil, err

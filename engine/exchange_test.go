@@ -45,7 +45,7 @@ func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
 		st.tasks = append(st.tasks, &task{inbox: newInbox(1, &memoryBudget{limit: unbounded})})
 	}
 	s := newExchange(n, st, 0, &nodeStats{}, &isolation{})
-	s.clock, s.recent = testClock(), newRejectedRows(&dsl.Graph{}, nil)
+	s.clock, s.recent, s.read = testClock(), newRejectedRows(&dsl.Graph{}, nil), &liveRead{}
 	return s
 }
 

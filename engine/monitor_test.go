@@ -4,12 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	_ "github.com/millrace/millrace/connectors/file"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
@@ -256,5 +259,45 @@ func TestTheRowThatStopsAPipelineIsKept(t *testing.T) {
 	rows := w.Monitor().Rejected(0)
 	if last := rows[len(rows)-1]; !strings.Contains(err.Error(), fmt.Sprintf("row in/0:%d:", last.Offset)) {
 		t.Errorf("the last row has offset %d, but: %v", last.Offset, err)
+	}
+}
+
+func TestRejectedRowsOfAFileHaveTheirText(t *testing.T) {
+	t.Parallel()
+	const (
+		early    = `{"a": 0, "bs": [1], "at": 20}`
+		unnested = `{"a": 1, "bs": [1, 1, 0], "at": 20}`
+		late     = `{"a": 1, "bs": [1], "at": 5, "undeclared": true}`
+	)
+	path := filepath.Join(t.TempDir(), "in.json")
+	noError(t, os.WriteFile(path, []byte(unnested+early+"\n"+unnested+"\n"+late+"\n"), 0o600))
+	g, err := dsl.Parse("test.yaml", fmt.Appendf(nil, `
+pipeline: originals
+on_error: drop
+sources:
+  in:
+    file: %q
+    format: json
+    schema: {a: int64, bs: [int64], at: timestamp(s)}
+    event_time: {field: at, out_of_order: 0s}
+operators:
+  first: {from: in, filter: 1 %% a == 0}
+  each: {from: first, unnest: bs}
+  second: {from: each, filter: 1 %% bs == 0}
+  counts: {from: second, aggregate: {by: [a], window: {tumbling: 10s, lateness: 0s}, compute: {n: count()}}}
+sinks:
+  out: {from: counts, topic: out}
+`, path), dsl.Catalog{})
+	noError(t, err)
+	p := openPipeline(t, &testGraph{graph: g}, newCluster(t), t.TempDir())
+	t.Cleanup(func() { noError(t, p.Close()) })
+	noError(t, p.Run(t.Context()))
+	var got []string
+	for _, r := range p.Monitor().Rejected(0) {
+		got = append(got, fmt.Sprintf("%s:%d %s", r.Node.Name, r.Offset, r.Record))
+	}
+	// After unnest, the two records of line 1 cannot be told apart.
+	if want := []string{"first:1 " + early, "second:1 ", "second:2 " + unnested, "counts:3 " + late}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

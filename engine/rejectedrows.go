@@ -48,7 +48,8 @@ type RejectedRow struct {
 	Truncated bool
 
 	// If the record did not decode, Row is nil, Key and Record hold the first 4 KiB of its key and
-	// value, and Truncated is set if the value was longer.
+	// value, and Truncated is set if the value was longer. If it did, Record is set in the same way
+	// for a row from a connectors.OriginalReader that had not yet entered a keyed operator.
 	Key, Record []byte
 }
 
@@ -96,10 +97,10 @@ func newRejectedRows(g *dsl.Graph, unused preview.Unused) *rejectedRows {
 }
 
 // late records late rows of b.
-func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32) {
+func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32, read *liveRead) {
 	l, admitted := r.admit(rejectedKind{n, true}, len(rows))
 	for _, i := range rows[len(rows)-admitted:] {
-		row := l.decoded(n, b, i)
+		row := l.decoded(n, b, i, read)
 		row.Late, row.Watermark = true, calendarTime(b.Before[i])
 		r.add(l, row, lateCause(b.EventTime[i], b.Before[i]))
 	}
@@ -111,9 +112,9 @@ func lateCause(eventTime, watermark int64) string {
 }
 
 // failed records a row that failed. fatal is set if it stops the pipeline.
-func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, cause error, fatal bool) {
+func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, read *liveRead, cause error, fatal bool) {
 	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
-		r.add(l, l.decoded(n, b, i), cause.Error())
+		r.add(l, l.decoded(n, b, i, read), cause.Error())
 	}
 }
 
@@ -146,11 +147,13 @@ func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
 	return l, n
 }
 
-func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32) *RejectedRow {
+func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read *liveRead) *RejectedRow {
 	row := &RejectedRow{Node: n, EventTime: eventTimeOf(b, int(i))}
 	row.Row, row.Truncated = l.render.Object(b, int(i))
 	if p := b.Pos; p != nil {
 		row.Source, row.Split, row.Partition, row.Offset = p.Source, p.Split, p.Partition, p.Offset[i]
+		record, cut := l.render.Bytes(read.original(p, i), errorPartBytes)
+		row.Record, row.Truncated = record, row.Truncated || cut
 	}
 	return row
 }
@@ -188,4 +191,27 @@ func (r *rejectedRows) topicOf(source string) string {
 func (r *RejectedRow) repeats(o *RejectedRow) bool {
 	return r.Offset == o.Offset && r.Split == o.Split && r.Source == o.Source &&
 		bytes.Equal(r.Row, o.Row) && bytes.Equal(r.Record, o.Record)
+}
+
+// liveRead is the read whose rows are passing through a chain. It is zero between reads, and in
+// the chain of a keyed operator.
+type liveRead struct {
+	reader connectors.OriginalReader
+	pos    *columnar.Positions
+}
+
+// original returns the record behind row i of p, or nil if it is not certain which one that is.
+func (r *liveRead) original(p *columnar.Positions, i int32) []byte {
+	switch {
+	case r.pos == nil:
+		return nil
+	case r.pos == p:
+		return r.reader.Original(int(i))
+	}
+	// An operator has moved the rows. Records on one line of a file share their offset.
+	row := slices.Index(r.pos.Offset, p.Offset[i])
+	if row < 0 || slices.Contains(r.pos.Offset[row+1:], p.Offset[i]) {
+		return nil
+	}
+	return r.reader.Original(row)
 }

@@ -238,6 +238,10 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		s.warn(s.node.Name, rd.Warning)
 	}
 	if rows > 0 {
+		if r, ok := s.reader.(connectors.OriginalReader); ok {
+			s.chain.fails.read = liveRead{r, rd.Batch.Pos}
+			defer func() { s.chain.fails.read = liveRead{} }()
+		}
 		s.chain.spans.Read(s.node, rd.Batch)
 		b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
 		if err != nil {

@@ -152,6 +152,20 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await page.getByRole("table", { name: "Records" }).waitFor();
   });
 
+  await t.test("a failed row of a file has its original text", async () => {
+    const dir = directory();
+    writeFileSync(join(dir, "in.csv"), `n,note\n1,fine\n0,${MARKUP}\n`);
+    const yaml = `
+pipeline: csv
+sources: {in: {file: in.csv, format: csv, schema: {n: int64, note: string}}}
+operators: {some: {from: in, filter: 1 % n == 0, on_error: drop}}
+sinks: {out: {from: some, stdout: {}}}`;
+    const { url } = await run(yaml, ["--keep-open"], dir);
+    await page.goto(`${url}/#/pipelines/csv?view=errors`);
+    await page.getByText(`0,${MARKUP}`).click();
+    assert.match(await page.locator(".detail").innerText(), /line 3 of .*0,<img .*as it reached some.*"n": 0/s);
+  });
+
   await t.test("a graph of 200 nodes zooms and pans, and updates rebuild nothing", async () => {
     const operators = Array.from(
       { length: 100 },

@@ -7,6 +7,21 @@ import (
 	"unicode/utf8"
 )
 
+// tryLines decodes lines for as long as each is a row, and reports whether the batch is full.
+func (r *reader) tryLines() (full bool) {
+	first, from := len(r.pos.Offset), r.took
+	for !full && r.tryLine() {
+		full = r.found() >= batchRows
+	}
+	p := passage{first: first, end: len(r.pos.Offset), text: r.buf[from:r.took], lines: true}
+	if full {
+		r.originals.borrow(p)
+	} else {
+		r.originals.copy(p)
+	}
+	return full
+}
+
 // tryLine tries to decode the next line as a row, and consumes nothing if that fails. In most files
 // every line is a row, so this saves searching for the row's end.
 func (r *reader) tryLine() bool {

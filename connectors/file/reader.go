@@ -23,6 +23,7 @@ type reader struct {
 	decoder    codec.Decoder
 	parts      parts
 	history    history
+	originals  originals
 
 	singleLine bool      // the last row was one line, so the next one may be too
 	headRead   bool      // the header has been read
@@ -155,9 +156,10 @@ func (r *reader) claim() {
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
+	r.originals.reset()
 	for r.found() < batchRows {
-		if r.singleLine && r.tryLine() {
-			continue
+		if r.singleLine && r.tryLines() {
+			break
 		}
 		text, line, ok, err := r.line()
 		if ok {
@@ -229,6 +231,8 @@ func (r *reader) row(text []byte, line int64) {
 		r.fail(text, line, r.hint(text, err))
 		return
 	}
+	n := len(r.pos.Offset)
+	r.originals.copy(passage{first: n, end: n + 1, text: text})
 	r.pos.Offset = append(r.pos.Offset, line)
 }
 

@@ -52,6 +52,7 @@ type rejectedRow struct {
 	Encoding  string    `json:"encoding"`
 	Truncated bool      `json:"truncated"`
 	Decoded   bool      `json:"decoded"`
+	Original  string    `json:"original,omitempty"`
 }
 
 func newRows(s engine.Sample) Rows {
@@ -81,7 +82,9 @@ func newRejected(rows []engine.RejectedRow) Rejected {
 		if r.Topic != "" {
 			d.Topic, d.Partition, d.Offset = r.Topic, &r.Partition, strconv.FormatInt(r.Offset, 10)
 		}
-		if !d.Decoded {
+		if d.Decoded {
+			d.Original = string(r.Record)
+		} else {
 			d.Record = string(r.Record)
 			if !utf8.Valid(r.Record) {
 				d.Record, d.Encoding = base64.StdEncoding.EncodeToString(r.Record), "base64"

@@ -21,6 +21,7 @@ import { linkTo } from "./model.js";
  * @property {string} [source]
  * @property {boolean} decoded then record is the row as the node received it
  * @property {string} record
+ * @property {string} [original] the text in a file that the row was decoded from
  * @property {"text" | "base64"} encoding
  * @property {boolean} truncated
  * @property {string} [topic]
@@ -94,7 +95,7 @@ function columns(page) {
     { title: "Cause", value: (row) => row.cause, grow: true },
     {
       title: "Record",
-      text: (row) => (row.encoding === "text" ? row.record : "(not text)"),
+      text: (row) => (row.encoding === "text" ? (row.original ?? row.record) : "(not text)"),
       mono: true,
       optional: true,
     },
@@ -103,18 +104,20 @@ function columns(page) {
 
 /** @param {Graph} graph @param {Rejected} row */
 function detail(graph, row) {
-  const { cause, node, decoded, record, encoding, truncated, topic, partition, offset } = row;
+  const { cause, node, decoded, record, original, encoding, truncated, topic, partition, offset } = row;
+  const reached = `This is the row as it reached ${node}. `;
   const notes = [
     origin(graph, row),
-    decoded && `This is the row as it reached ${node}. `,
+    original ? "This is the original record. " : decoded && reached,
     encoding !== "text" && "The record is not text; these are its bytes. ",
     truncated && "It is too long to show in full. ",
   ];
-  const original =
+  const topicLink =
     topic && h("a", { href: href(["topics", topic], { partition, from: offset }) }, "Open the original record");
   return [
     h("b", null, cause),
-    h("p", { class: "muted" }, notes, original),
+    h("p", { class: "muted" }, notes, topicLink),
+    ...(original ? [codeBlock(original), h("p", { class: "muted" }, reached)] : []),
     encoding === "text" ? textView(record) : codeBlock(hex(record)),
   ];
 }

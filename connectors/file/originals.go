@@ -1,0 +1,71 @@
+package file
+
+import (
+	"bytes"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+// originalBytes limits the text that is copied for one Read: a full batch of 2 KiB rows.
+const originalBytes = 8 << 20
+
+// originals keeps the text of the rows of one Read.
+//
+// The file cannot be asked again, because it may be compressed or rewritten, and the read buffer
+// is reused within a Read. Consecutive one-line rows are kept as one passage, which is split into
+// lines only when a row is asked for.
+type originals struct {
+	passages []passage
+	copied   []byte
+}
+
+// passage is the text of the rows in [first, end).
+type passage struct {
+	first, end int
+	text       []byte
+	lines      bool // each row is a terminated line; otherwise text is one row
+}
+
+func (o *originals) reset() {
+	clear(o.passages)
+	o.passages, o.copied = o.passages[:0], o.copied[:0]
+}
+
+// borrow keeps a passage whose text does not change before the next Read.
+func (o *originals) borrow(p passage) { o.passages = append(o.passages, p) }
+
+// copy keeps a copy of a passage, if there is room.
+func (o *originals) copy(p passage) {
+	if n := len(o.copied); p.first < p.end && n+len(p.text) <= originalBytes {
+		o.copied = append(o.copied, p.text...)
+		p.text = o.copied[n:]
+		o.borrow(p)
+	}
+}
+
+// Original implements connectors.OriginalReader. The text is in UTF-8, whatever the file's encoding.
+func (r *reader) Original(row int) []byte {
+	for _, p := range r.originals.passages {
+		if row < p.first || row >= p.end {
+			continue
+		}
+		if !p.lines {
+			return p.text
+		}
+		for line := range bytes.Lines(p.text) {
+			if row == p.first {
+				return bytes.TrimRight(line, "\r\n")
+			}
+			row--
+		}
+	}
+	return nil
+}
+
+// Original implements connectors.OriginalReader.
+func (r *tableReader) Original(row int) []byte {
+	if in, ok := r.in.(connectors.OriginalReader); ok {
+		return in.Original(row)
+	}
+	return nil
+}
