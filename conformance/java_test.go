@@ -22,7 +22,7 @@ func installJava(t *testing.T) (dir string, java []string) {
 	dir = install.Once(t, "java", files,
 		[]string{"mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"},
 		[]string{"javac", "-Xlint:all", "-Werror", "-cp", jars, "-d", "classes", "Steps.java", "Scenario.java", "WordCount.java"})
-	return dir, []string{"-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", "classes" + string(filepath.ListSeparator) + jars}
+	return dir, []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", "classes" + string(filepath.ListSeparator) + jars}
 }
 
 // Apache Kafka's own client: idempotent producer, both group protocols, transactions,

@@ -9,7 +9,13 @@ import (
 	"testing"
 )
 
-var fixed = flag.Uint64("seed", 0, "seed of the randomized tests; 0 picks a random one")
+var (
+	fixed  = flag.Uint64("seed", 0, "seed of the randomized tests; 0 picks a random one")
+	rounds = flag.Int("rounds", 8, "inputs that each slow randomized test tries")
+)
+
+// Rounds returns the value of -rounds. A few suffice, because every run has a new seed.
+func Rounds() int { return *rounds }
 
 // Get logs and returns the value of -seed, or a random seed if the flag is unset.
 func Get(t testing.TB) uint64 {
