@@ -5,6 +5,7 @@
 #
 # The clicks are made up, always the same ones: ten minutes of them, five seconds
 # long. Results go to a topic, exactly once, and to the terminal.
+# Add --keep-open to look around in the console afterwards.
 pipeline: ad_metrics
 description: What each ad earns per minute.
 
