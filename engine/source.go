@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -124,7 +125,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	}
 	if s.tooFarAhead() {
 		s.chain.clock.Set(stopwatch.Idle)
-		pauseFor(readCtx, skewPause)
+		_ = wait.For(readCtx, skewPause)
 		return nil
 	}
 	rd, err := s.read(readCtx)
@@ -175,16 +176,6 @@ func (s *splitTask) tooFarAhead() bool {
 		return false
 	}
 	return s.clock.watermark > addTime(s.peers.least(), s.maxSkew)
-}
-
-// pauseFor waits for d or the end of ctx.
-func pauseFor(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // end stops reading a bounded split. Its watermark stays what it is; see endofinput.go.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 )
@@ -243,7 +244,7 @@ func runUntilRead(t *testing.T, o Options, rows int) error {
 	defer cancel()
 	go func() {
 		for ctx.Err() == nil && p.Stats().RowsIn < int64(rows) {
-			pauseFor(ctx, time.Millisecond)
+			_ = wait.For(ctx, time.Millisecond)
 		}
 		cancel()
 	}()

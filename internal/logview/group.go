@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -157,9 +158,7 @@ func (v *View) members(ctx context.Context, name string) (Group, error) {
 		if !kerr.IsRetriable(err) || time.Now().After(deadline) {
 			return g, err
 		}
-		select {
-		case <-time.After(coordinatorPause):
-		case <-ctx.Done():
+		if wait.For(ctx, coordinatorPause) != nil {
 			return g, err
 		}
 	}
