@@ -1,12 +1,9 @@
 package engine
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"math"
 	"path"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -79,139 +76,6 @@ func (b *stateBackend) openStates() error {
 		b.states[f.head] = &keyedState{node: f.head, store: store, flush: newFlusher(store)}
 	}
 	return nil
-}
-
-// loadStates brings every keyed operator's state up to the last committed epoch:
-// the last checkpoint from disk, then the changelog's tail.
-func (b *stateBackend) loadStates(ctx context.Context) error {
-	if err := b.readRetention(ctx); err != nil {
-		return err
-	}
-	from := map[client.TopicPartition]int64{}
-	owners := map[string]*keyedState{}
-	for _, f := range b.plan.stages {
-		k := b.states[f.head]
-		k.release()
-		owners[b.last.stableName(f.head)] = k
-		if err := b.loadState(ctx, k, from); err != nil {
-			return fmt.Errorf("load state of operator %s: %w", f.head.Name, err)
-		}
-	}
-	if len(from) == 0 {
-		return nil
-	}
-	return b.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
-		if err := b.last.checkSplitsTopic(1); err != nil && !b.options.AtLeastOnce {
-			return err // there is state, but no epoch record
-		}
-		return restore(owners, tp, key, value)
-	})
-}
-
-// restore applies a changelog record. owners is indexed by stable name.
-func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value []byte) error {
-	name, err := statestore.Operator(key)
-	if err != nil {
-		return fmt.Errorf("changelog %s/%d: %w", tp.Topic, tp.Partition, err)
-	}
-	k := owners[name]
-	if k == nil {
-		return nil // state of an operator that the pipeline no longer has; see statereview.go
-	}
-	return k.tasks[k.owner[tp.Partition]].Restore(tp.Partition, key, value)
-}
-
-// makeTasks assigns an operator's state partitions to tasks and loads their checkpoints.
-func (b *stateBackend) makeTasks(k *keyedState) error {
-	partitions := b.settings.StatePartitions
-	tasks := min(b.parallelism(k.node), partitions)
-	owned := make([][]int32, tasks)
-	k.owner = make([]int32, partitions)
-	for i := range partitions {
-		t := i * tasks / partitions
-		k.owner[i] = int32(t)
-		owned[t] = append(owned[t], int32(i))
-	}
-	for _, parts := range owned {
-		t, err := k.store.Task(parts)
-		if err != nil {
-			return err
-		}
-		k.tasks = append(k.tasks, t)
-		if err := t.Load(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// loadState creates an operator's tasks and lowers from to their checkpoint offsets.
-func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[client.TopicPartition]int64) error {
-	if err := b.makeTasks(k); err != nil {
-		return err
-	}
-	starts, err := b.client.ListOffsets(ctx, client.Earliest, b.plan.changelogPartitions()...)
-	if err != nil {
-		return err
-	}
-	for _, t := range k.tasks {
-		for _, part := range t.Partitions() {
-			tp := client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: part}
-			at, err := b.restoreFrom(t, part, starts[tp])
-			if err != nil {
-				return err
-			}
-			if was, ok := from[tp]; !ok || at < was {
-				from[tp] = at
-			}
-		}
-	}
-	return nil
-}
-
-// tombstoneRetention is the delete.retention.ms of a changelog that the engine creates. A
-// checkpoint too old for it is not used: missed tombstones would resurrect closed windows.
-const tombstoneRetention = 24 * time.Hour
-
-const (
-	retentionConfig = "delete.retention.ms"
-	// shortRetention is less than a replay of the whole changelog may take.
-	shortRetention = 10 * time.Minute
-)
-
-// readRetention fetches the changelog's delete.retention.ms, which may not be the one we set.
-func (b *stateBackend) readRetention(ctx context.Context) error {
-	b.tombstones = tombstoneRetention
-	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
-	if errors.Is(err, client.ErrNotAuthorized) {
-		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.changelogTopic())
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
-		b.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
-	}
-	if b.tombstones < shortRetention {
-		b.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
-			"topic", b.plan.changelogTopic(), "retention", b.tombstones)
-	}
-	return nil
-}
-
-// restoreFrom returns the changelog offset at which a partition's restore starts. It drops a
-// checkpoint that the changelog no longer covers, and restores from the beginning.
-func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart int64) (int64, error) {
-	pos, ok := t.Position(partition)
-	switch {
-	case !ok:
-		return 0, nil
-	case pos.Offset >= logStart && pos.Fresh(time.Now(), b.tombstones) == nil:
-		return pos.Offset, nil
-	}
-	b.logger.Info("checkpoint too old for the changelog's tail; restoring from its start", "partition", partition, "checkpoint", pos.Time)
-	return 0, t.Wipe(partition)
 }
 
 func (b *stateBackend) parallelism(n *dsl.Node) int {
