@@ -108,10 +108,14 @@ func hostRelease(t *testing.T) string {
 	return sharedDir
 }
 
+// need skips a test that lacks one of the programs. With CI=true it fails the test.
 func need(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {
+			if os.Getenv("CI") == "true" {
+				t.Fatalf("needs %s", name)
+			}
 			t.Skipf("needs %s", name)
 		}
 	}

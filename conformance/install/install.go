@@ -1,5 +1,5 @@
 // Package install brings other people's programs to the tests: fetched once, by their package names, and
-// kept in the user's cache. A test whose program cannot be had is skipped by name.
+// kept in the user's cache. A test whose program cannot be had is skipped by name; with CI=true it fails.
 package install
 
 import (
@@ -15,7 +15,7 @@ import (
 )
 
 // stepTime bounds one step of an installation.
-const stepTime = 3 * time.Minute
+const stepTime = 10 * time.Minute
 
 // Once returns a folder that holds a copy of the files and what the steps, commands run in it, add to
 // them. The folder is named by the files' content, so the steps run again only when a file changes.
@@ -23,7 +23,7 @@ func Once(t testing.TB, client string, files []string, steps ...[]string) string
 	t.Helper()
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		t.Skipf("%s: there is no folder to keep it in: %v", client, err)
+		Missing(t, "%s: there is no folder to keep it in: %v", client, err)
 	}
 	sum := sha256.New()
 	contents := map[string][]byte{}
@@ -40,7 +40,7 @@ func Once(t testing.TB, client string, files []string, steps ...[]string) string
 		return dir
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Skipf("%s: %v", client, err)
+		Missing(t, "%s: %v", client, err)
 	}
 	for name, b := range contents {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o644); err != nil {
@@ -63,16 +63,25 @@ func run(t testing.TB, client, dir string, step []string) {
 	cmd := exec.CommandContext(ctx, step[0], step[1:]...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skipf("%s is not installed and cannot be: %s: %v\n%s", client, strings.Join(step, " "), err, out)
+		Missing(t, "%s is not installed and cannot be: %s: %v\n%s", client, strings.Join(step, " "), err, out)
 	}
 }
 
-// Need returns the path of a program, or skips the test, by the program's name.
+// Need returns the path of a program, or ends the test as Missing does.
 func Need(t testing.TB, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
-		t.Skipf("%s is not installed", program)
+		Missing(t, "%s is not installed", program)
 	}
 	return path
+}
+
+// Missing skips a test that lacks a program. With CI=true it fails the test, so that a green run has left nothing out.
+func Missing(t testing.TB, format string, args ...any) {
+	t.Helper()
+	if os.Getenv("CI") == "true" {
+		t.Fatalf(format, args...)
+	}
+	t.Skipf(format, args...)
 }

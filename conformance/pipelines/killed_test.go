@@ -17,7 +17,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("pipelines.seed", 1, "seed of the rows and of the moments of the kills")
-	killsFlag = flag.Int("pipelines.kills", 8, "how often a process is killed")
+	killsFlag = flag.Int("pipelines.kills", 12, "how often a process is killed")
 )
 
 // survivor keeps state of every kind: windows, also those of each row, rows held until their time has come,
