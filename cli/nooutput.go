@@ -13,8 +13,8 @@ import (
 )
 
 // explainNoOutput returns notes on the sources that read nothing and on the first operator
-// that emitted nothing. Without them an empty run looks like a bug.
-func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster client.Cluster) []string {
+// that emitted nothing. Without them an empty run looks like a bug. remote is set with --brokers.
+func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster client.Cluster, remote bool) []string {
 	resumed := s.Epoch > uint64(s.Commits) // an earlier run has committed
 	var why []string
 	for i, n := range g.Nodes {
@@ -23,23 +23,38 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file":
-			why = append(why, explainEmptyFile(n, resumed))
+			why = append(why, explainEmptyFile(n, resumed, remote))
 		case n.Kind == dsl.Source && resumed:
 			why = append(why, n.Name+" was read to its end by an earlier run")
 		case n.Kind == dsl.Operator && read > 0 && s.Nodes[i].Out == 0:
-			if n.Op.Timing != nil {
-				return append(why, n.Name+" has no result yet: a window is emitted when the watermark passes its end plus lateness")
-			}
-			return append(why, fmt.Sprintf("%s received %s and emitted none", n.Name, quantity(read, "row")))
+			return append(why, explainSilentOperator(g, n, s.Nodes[i]))
 		}
 	}
 	return why
 }
 
-const readAgain = "to read it again, rename the pipeline or use a new --data"
+// explainSilentOperator explains why an operator has received rows and emitted none.
+func explainSilentOperator(g *dsl.Graph, n *dsl.Node, s engine.NodeStats) string {
+	none := fmt.Sprintf("%s received %s and emitted none", n.Name, quantity(s.In, "row"))
+	switch timing := n.Op.Timing; {
+	case s.Late == s.In:
+		return none + ": all were late"
+	case s.Errors == s.In:
+		return none + ": all failed"
+	case timing == nil || g.Bounded(): // the end of the input releases whatever waits for the watermark
+		return none
+	case timing.FirstEnd(0) == 1: // it works on points in time, as joins and dedup do
+		return none + "; a row waits until the watermark has passed its event time plus lateness"
+	}
+	return n.Name + " has no result yet: a window is emitted when the watermark passes its end plus lateness"
+}
+
+// readAgain always works. Another --data does not: it lacks the topics, and with --brokers the
+// positions are not in it.
+const readAgain = "to read it again, rename the pipeline"
 
 // explainEmptyFile explains why a file source read nothing.
-func explainEmptyFile(n *dsl.Node, resumed bool) string {
+func explainEmptyFile(n *dsl.Node, resumed, remote bool) string {
 	pattern := n.Config.Get("path")
 	names, _ := filepath.Glob(pattern.Text)
 	var size int64
@@ -51,10 +66,14 @@ func explainEmptyFile(n *dsl.Node, resumed bool) string {
 	switch {
 	case size == 0:
 		return pattern.Show() + " is empty"
-	case resumed:
-		return pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain
+	case !resumed:
+		return pattern.Show() + " has no rows"
 	}
-	return pattern.Show() + " has no rows"
+	why := pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain
+	if remote {
+		return why
+	}
+	return why + " or use a new --data"
 }
 
 // explainEmptyTopic explains why a topic source read nothing.

@@ -45,7 +45,7 @@ With --data the next run resumes where this one stopped. Without it every run st
 scratch in a temporary directory, which a successful run removes unless it holds user topics.
 
 The console shows the pipeline in a browser, at the link that the run prints. If the default
---admin-listen is in use, the run takes a free port.
+--admin-listen is in use, the run takes a free port. Without --data that also holds for --listen.
 
 A run that would lose operator state refuses to start; see millrace plan. With
 --rebuild-state it first replays the input for the operators that changed.
@@ -174,7 +174,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	if !r.failed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
-		why = explainNoOutput(ctx, g, stats, r.cluster)
+		why = explainNoOutput(ctx, g, stats, r.cluster, r.flags.remote.brokers != "")
 	}
 	printSummary(r.term, g, stats, time.Since(began), why)
 	r.summarized = true
@@ -243,7 +243,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 		return r.connect(ctx)
 	}
 	r.warnExposed(f.node.secrets()...)
-	n, err := f.node.open(ctx, f.data, r.logger())
+	n, err := r.openNode(ctx)
 	var taken addressInUse
 	if errors.As(err, &taken) {
 		return fmt.Errorf("%w; if a node runs there, --brokers %s runs the pipeline over its log", err, string(taken))
@@ -268,6 +268,22 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 		return n.close(ctx)
 	}
 	return nil
+}
+
+// openNode starts the built-in log. No client knows a temporary log yet, so it moves to a free port
+// if the default one is taken, as it is wherever Kafka runs.
+func (r *runner) openNode(ctx context.Context) (*node, error) {
+	f := r.flags
+	n, err := f.node.open(ctx, f.data, r.logger())
+	var taken addressInUse
+	if !errors.As(err, &taken) || f.node.settings.changed("data") || f.node.settings.changed("listen") || f.node.settings.changed("advertise") {
+		return n, err
+	}
+	f.node.listen.listen = []string{"127.0.0.1:0"}
+	if n, err = f.node.open(ctx, f.data, r.logger()); err == nil {
+		r.term.warn("notice", fmt.Sprintf("%s is in use, so this run's own log listens on %s; to use the topics of the other, add --brokers %[1]s", string(taken), n.addr))
+	}
+	return n, err
 }
 
 // connect is open for --brokers.
