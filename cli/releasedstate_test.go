@@ -1,0 +1,315 @@
+package cli
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// testdata/state has a directory for each release, with two pipelines and an archive of what the
+// release's own program wrote for each over the first half of shopInput.
+
+var keepState = flag.String("keep-state", "", "RELEASE=PROGRAM: write the archives of testdata/state/RELEASE with that program")
+
+// TestKilledReleaseResumes: the release was killed with state of every kind, in a checkpoint and
+// in the changelog's tail. The results are those of today's program alone.
+func TestKilledReleaseResumes(t *testing.T) {
+	t.Parallel()
+	for _, release := range stateReleases(t) {
+		pipeline, whole := filepath.Join(release, "running.yaml"), t.TempDir()
+		want := runShop(t, pipeline, whole, 0)
+		for _, from := range []string{"checkpoint", "changelog"} {
+			t.Run(filepath.Base(release)+"/"+from, func(t *testing.T) {
+				old := t.TempDir()
+				unpack(t, filepath.Join(release, "running.tar.gz"), old)
+				if from == "changelog" {
+					if err := os.RemoveAll(filepath.Join(old, "state")); err != nil {
+						t.Fatal(err)
+					}
+				}
+				millrace(t, "", "plan", pipeline, "--data", old).want(t, 0)
+				got := runShop(t, pipeline, old, 1)
+				for topic, w := range want {
+					switch g := got[topic]; {
+					case len(w) == 0:
+						t.Errorf("%s has no rows: the test tests nothing", topic)
+					case topic == "stream.percentiles":
+						wantClose(t, g, w)
+					case !slices.Equal(g, w):
+						t.Errorf("%s lacks %q and has too many: %q", topic, surplus(w, g), surplus(g, w))
+					}
+				}
+			})
+		}
+	}
+}
+
+// TestEndedReleaseResumes: the release read a file to its end and wrote provisional results, and
+// then the file grew. Every row of a single run is written once, and is the last of its key.
+func TestEndedReleaseResumes(t *testing.T) {
+	for _, release := range stateReleases(t) {
+		t.Run(filepath.Base(release), func(t *testing.T) {
+			old, whole := t.TempDir(), t.TempDir()
+			unpack(t, filepath.Join(release, "ended.tar.gz"), old)
+			before := csvRows(t, filepath.Join(old, "tumbling.csv"))
+			for _, dir := range []string{old, whole} {
+				t.Chdir(dir)
+				writeClicks(t, dir, 2)
+				millrace(t, "", "run", filepath.Join(release, "ended.yaml"), "--data", "data", "--listen", "none", "--sync", "os").want(t, 0)
+			}
+			if got := csvRows(t, filepath.Join(old, "tumbling.csv")); !slices.Equal(got[:len(before)], before) {
+				t.Errorf("the rows that the release wrote have changed: %q", got)
+			}
+			// The numbers are how many of the first columns identify a result.
+			for name, key := range map[string]int{"tumbling.csv": 2, "sessions.csv": 2, "once.csv": 1, "totals.csv": 2} {
+				got, want := csvRows(t, filepath.Join(old, name)), csvRows(t, filepath.Join(whole, name))
+				if g, w := lastRows(got, key), lastRows(want, key); !slices.Equal(g, w) || len(w) < 5 {
+					t.Errorf("%s lacks %q and has too many: %q", name, surplus(w, g), surplus(g, w))
+				}
+				if n := len(slices.Compact(slices.Sorted(slices.Values(got)))); n != len(got) {
+					t.Errorf("%s repeats %d rows", name, len(got)-n)
+				}
+			}
+		})
+	}
+}
+
+// TestKeepState is no test: it writes a release's archives.
+func TestKeepState(t *testing.T) {
+	name, program, ok := strings.Cut(*keepState, "=")
+	if !ok {
+		t.Skip("needs -keep-state")
+	}
+	release, err := filepath.Abs(filepath.Join("testdata/state", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	dir, addr := t.TempDir(), freeAddress(t)
+	running := exec.CommandContext(t.Context(), program, "run", filepath.Join(release, "running.yaml"), "--data", dir, "--listen", addr, "--admin-listen", "none")
+	b := &background{}
+	running.Stderr = &b.stderr
+	if err := running.Start(); err != nil {
+		t.Fatal(err)
+	}
+	b.until(t, "running running")
+	feedShop(t, b, addr, 0, 1)
+	_ = running.Process.Kill()
+	_ = running.Wait() // it reports the signal
+	pack(t, dir, filepath.Join(release, "running.tar.gz"))
+
+	ended := exec.CommandContext(t.Context(), program, "run", filepath.Join(release, "ended.yaml"), "--data", "data", "--listen", "none", "--admin-listen", "none")
+	ended.Dir = t.TempDir()
+	writeClicks(t, ended.Dir, 1)
+	if out, err := ended.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	pack(t, ended.Dir, filepath.Join(release, "ended.tar.gz"))
+}
+
+func stateReleases(t *testing.T) []string {
+	t.Helper()
+	dir, err := filepath.Abs("testdata/state")
+	releases, _ := filepath.Glob(filepath.Join(dir, "*"))
+	if err != nil || len(releases) == 0 {
+		t.Fatalf("no release: %v", err)
+	}
+	return releases
+}
+
+// shopTopics lists tables before the streams that are joined with them.
+var shopTopics = []string{"ads", "users", "changes", "payments", "clicks"}
+
+// shopInput returns the lines of each topic in the first (0) or second (1) half of the input. The
+// second ends a week later, so that all windows close. The archives depend on the first.
+func shopInput(half int) map[string][]string {
+	const clicks = 200
+	rng := rand.New(rand.NewPCG(uint64(half), 2))
+	rows := map[string][]string{}
+	add := func(topic, format string, args ...any) {
+		rows[topic] = append(rows[topic], fmt.Sprintf(format+"\n", args...))
+	}
+	user := func() string { return fmt.Sprint("u", rng.IntN(8)) }
+	at := func(second int) int64 { return time.Date(2026, 1, 1, 0, 0, second, 0, time.UTC).UnixMilli() }
+	const click = `{"id": %d, "ad": "a%d", "user": %q, "price": %s, "rate": %.3f, "cost": %.2f, "at": %d}`
+
+	for ad := range 4 * (1 - half) {
+		add("ads", `{"ad": "a%d", "brand": "b%d", "active": %t}`, ad, ad%2, ad != 1)
+	}
+	for id := half * clicks; id < (half+1)*clicks; id++ {
+		price := fmt.Sprint(100 + rng.IntN(900))
+		if rng.IntN(8) == 0 {
+			price = "null"
+		}
+		add("clicks", click, id, rng.IntN(4), user(), price, 1+rng.Float64(), 5+20*rng.Float64(), at(30+2*id-rng.IntN(5)))
+		if id%3 == 0 { // some are for clicks of the other half
+			add("payments", `{"click": %d, "amount": %d, "at": %d}`, id-rng.IntN(40), rng.IntN(100), at(30+2*id))
+		}
+		if id%10 == 0 { // ahead of the clicks, so that changes are pending in the join
+			add("users", `{"user": %q, "plan": "p%d", "at": %d}`, user(), id, at(90+2*id))
+		}
+		if id%2 == 0 {
+			add("changes", `{"order": %d, "user": %q, "status": %q, "total": %d}`, rng.IntN(40), user(), []string{"open", "paid", "sent", "gone"}[rng.IntN(4)], rng.IntN(50))
+		}
+	}
+	if half == 1 {
+		const week = 7 * 24 * 3600
+		add("users", `{"user": "u0", "plan": "last", "at": %d}`, at(2*week))
+		add("payments", `{"click": -1, "amount": 1, "at": %d}`, at(week))
+		add("clicks", click, 2*clicks, 0, "u0", "1", 1.0, 1.0, at(week))
+	}
+	return rows
+}
+
+// feedShop produces halves of the input, a topic at a time, and waits until b has committed each.
+func feedShop(t *testing.T, b *background, addr string, from, to int) {
+	t.Helper()
+	conn, err := client.Connect(t.Context(), client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	cl, total := client.New(conn.Cluster(), client.Options{}), map[string]int64{}
+	for half := range to {
+		input := shopInput(half)
+		for _, topic := range shopTopics {
+			// The last rows come apart, so that the changelog is ahead of the checkpoint.
+			for rows := range slices.Chunk(input[topic], 180) {
+				total[topic] += int64(len(rows))
+				if half < from {
+					continue
+				}
+				millrace(t, strings.Join(rows, ""), "produce", topic, "--brokers", addr).want(t, 0)
+				for deadline := time.Now().Add(2 * time.Minute); committed(t.Context(), cl, "running", topic) != total[topic]; time.Sleep(10 * time.Millisecond) {
+					if time.Now().After(deadline) {
+						t.Fatalf("the pipeline does not get to the end of %s:\n%s", topic, b.stderr.String())
+					}
+				}
+			}
+		}
+	}
+}
+
+// runShop runs the pipeline from a half of the input to its end. It returns the sorted rows of
+// each stream that the pipeline writes, and the current rows of each table.
+func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
+	t.Helper()
+	addr := freeAddress(t)
+	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--sync", "os")
+	b.until(t, "running running")
+	feedShop(t, b, addr, from, 2)
+	if status := b.stop(t); status != 0 {
+		t.Fatalf("it ended with status %d:\n%s", status, b.stderr.String())
+	}
+
+	addr, node := server(t, dir)
+	defer node.stop(t)
+	results := map[string][]string{}
+	for _, topic := range strings.Fields(millrace(t, "", "topic", "list", "--brokers", addr).stdout) {
+		if !strings.HasPrefix(topic, "stream.") && !strings.HasPrefix(topic, "table.") {
+			continue
+		}
+		o := millrace(t, "", "consume", topic, "--brokers", addr, "--format", `%k\t%s\n`)
+		o.want(t, 0)
+		rows := map[string]string{}
+		for line := range strings.Lines(o.stdout) {
+			key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+			if strings.HasPrefix(topic, "stream.") {
+				key = fmt.Sprint(len(rows))
+			}
+			if rows[key] = value; value == "" {
+				delete(rows, key)
+			}
+		}
+		results[topic] = slices.Sorted(maps.Values(rows))
+	}
+	if len(results) < 20 {
+		t.Fatalf("results in %d topics", len(results))
+	}
+	return results
+}
+
+// wantClose compares the numbers in rows of JSON. The release kept percentiles to within 1 %.
+func wantClose(t *testing.T, got, want []string) {
+	t.Helper()
+	var g, w map[string]any
+	if len(got) != 1 || len(want) != 1 || json.Unmarshal([]byte(got[0]), &g) != nil || json.Unmarshal([]byte(want[0]), &w) != nil {
+		t.Fatalf("got %q, want one object like %q", got, want)
+	}
+	for name, value := range w {
+		x, isNumber := value.(float64)
+		if y, _ := g[name].(float64); isNumber && math.Abs(y-x) > x/100 {
+			t.Errorf("%s is %v, want about %v", name, g[name], x)
+		}
+	}
+}
+
+// writeClicks writes so many halves of the clicks to a file.
+func writeClicks(t *testing.T, dir string, halves int) {
+	t.Helper()
+	var rows []string
+	for half := range halves {
+		rows = append(rows, shopInput(half)["clicks"]...)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "clicks.jsonl"), []byte(strings.Join(rows, "")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func csvRows(t *testing.T, path string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Fields(string(text))
+}
+
+// lastRows returns the last row of each key, sorted. The key is a row's first columns.
+func lastRows(rows []string, columns int) []string {
+	last := map[string]string{}
+	for _, row := range rows {
+		last[strings.Join(strings.Split(row, ",")[:columns], ",")] = row
+	}
+	return slices.Sorted(maps.Values(last))
+}
+
+// surplus returns the rows of a that are left when each row of b has cancelled one.
+func surplus(a, b []string) []string {
+	a = slices.Clone(a)
+	for _, row := range b {
+		if i := slices.Index(a, row); i >= 0 {
+			a = slices.Delete(a, i, i+1)
+		}
+	}
+	return a
+}
+
+// pack is the inverse of unpack.
+func pack(t *testing.T, dir, archive string) {
+	t.Helper()
+	f, err := os.Create(archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	z, _ := gzip.NewWriterLevel(f, gzip.BestCompression) // the level is valid
+	w := tar.NewWriter(z)
+	if err := errors.Join(w.AddFS(os.DirFS(dir)), w.Close(), z.Close(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
