@@ -17,6 +17,7 @@ type stateBackend struct {
 	*job
 	last   *committedEpoch
 	states map[*dsl.Node]*keyedState
+	budget *statestore.Budget // of all operators; nil until the stores are open
 
 	cluster     string
 	changelogID [16]byte
@@ -60,21 +61,28 @@ func (b *stateBackend) openStates() error {
 	if b.states != nil {
 		return nil
 	}
-	b.states = map[*dsl.Node]*keyedState{}
+	b.states, b.budget = map[*dsl.Node]*keyedState{}, statestore.NewBudget(b.settings.StateMemory)
 	for _, f := range b.plan.stages {
-		store, err := statestore.Open(statestore.Options{
-			FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.stableName(f.head)), Logger: b.logger,
-			MemoryBytes: b.settings.StateMemory / int64(len(b.plan.stages)),
-			Identity: statestore.Identity{
-				ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
-				ChangelogTopicID: b.changelogID, Partitions: int32(b.settings.StatePartitions),
-			},
-		})
-		if err != nil {
+		if err := b.openState(f.head); err != nil {
 			return fmt.Errorf("open state of operator %s: %w", f.head.Name, err)
 		}
-		b.states[f.head] = &keyedState{node: f.head, store: store, flush: newFlusher(store)}
 	}
+	return nil
+}
+
+func (b *stateBackend) openState(n *dsl.Node) error {
+	store, err := statestore.Open(statestore.Options{
+		FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.stableName(n)), Logger: b.logger,
+		Budget: b.budget,
+		Identity: statestore.Identity{
+			ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
+			ChangelogTopicID: b.changelogID, Partitions: int32(b.settings.StatePartitions),
+		},
+	})
+	if err != nil {
+		return err
+	}
+	b.states[n] = &keyedState{node: n, store: store, flush: newFlusher(store)}
 	return nil
 }
 

@@ -11,7 +11,7 @@ func (v *View) Scratch() *View {
 
 // Discard frees a view returned by Scratch and invalidates its tables.
 func (v *View) Discard() {
-	v.task.uncharge(v.task.charged)
+	v.uncharge(v.size)
 	v.spaces = nil
 }
 

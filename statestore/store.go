@@ -19,10 +19,12 @@
 package statestore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"path"
 	"slices"
 	"sync"
@@ -56,6 +58,11 @@ type Options struct {
 	// State that was written within it always loads; beyond it writes fail with
 	// ErrMemory.
 	MemoryBytes int64
+	// Budget, if not nil, replaces MemoryBytes with a budget that other stores share.
+	Budget *Budget
+	// Overdraw exempts the store from any budget: its writes never fail with ErrMemory, and
+	// never make those of another store fail.
+	Overdraw bool
 
 	memTable uint64 // for tests; default memTableSize
 
@@ -70,7 +77,7 @@ type Options struct {
 type Store struct {
 	db     *pebble.DB
 	lock   io.Closer
-	budget budget
+	budget *Budget
 	health *health
 	dir    string
 	total  int32 // state partitions of the pipeline
@@ -94,8 +101,10 @@ func Open(o Options) (*Store, error) {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	if o.MemoryBytes == 0 {
-		o.MemoryBytes = defaultMemory
+	if o.Overdraw {
+		o.Budget = NewBudget(math.MaxInt64)
+	} else if o.Budget == nil {
+		o.Budget = NewBudget(cmp.Or(o.MemoryBytes, defaultMemory))
 	}
 	if o.memTable == 0 {
 		o.memTable = memTableSize
@@ -114,7 +123,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
 	s := &Store{lock: lock, dir: o.Dir, total: o.Identity.Partitions, memTable: o.memTable, owned: map[int32]*Task{},
-		health: newHealth(o.Logger, o.Fatal), budget: budget{limit: o.MemoryBytes}}
+		health: newHealth(o.Logger, o.Fatal), budget: o.Budget}
 	if err := s.open(o); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
@@ -195,8 +204,8 @@ func (s *Store) Flush() error {
 	}
 }
 
-// MemoryBytes returns the memory used by all tasks, and the budget.
-func (s *Store) MemoryBytes() (used, limit int64) { return s.budget.used.Load(), s.budget.limit }
+// MemoryBytes returns the memory used by all tasks that share the store's budget, and the budget.
+func (s *Store) MemoryBytes() (used, limit int64) { return s.budget.MemoryBytes() }
 
 // Close releases the directory. Tasks must be idle. Unflushed checkpoints may be lost,
 // as in a crash, and are recovered from the changelog. Close may be called twice.

@@ -266,7 +266,7 @@ func (t *Table) account() error {
 		return nil
 	}
 	t.size = size
-	return t.family.view.task.charge(delta, t.family.view.operator)
+	return t.family.view.charge(delta)
 }
 
 // FindAll looks up the keys selected by sel and stores one slot per element, or 0 for a

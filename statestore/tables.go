@@ -173,7 +173,7 @@ func (ts *Tables) recycle(t *Table) {
 			arena: arena{data: t.arena.data[:0]}, size: t.size,
 		})
 	} else {
-		ts.view.task.uncharge(t.size)
+		ts.view.uncharge(t.size)
 	}
 	*t = Table{family: ts, ns: t.ns, width: t.width} // the epoch's lists may still refer to it
 }
@@ -214,7 +214,7 @@ func (ts *Tables) decode(l Layout) error {
 			return err
 		}
 		to.arena.commit()
-		task.uncharge(from.size)
+		ts.view.uncharge(from.size)
 		delete(old, ns)
 	}
 	return nil

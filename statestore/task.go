@@ -67,6 +67,7 @@ func (t *Task) View(operator string) *View {
 	v := t.views[operator]
 	if v == nil {
 		v = &View{task: t, operator: strings.Clone(operator), spaces: map[uint8]*Tables{}}
+		v.share = t.store.budget.share(v.operator)
 		t.views[v.operator] = v
 	}
 	return v
@@ -188,7 +189,7 @@ func (t *Task) Abort() {
 		table.family.abortDrops()
 	}
 	for _, v := range t.views {
-		t.uncharge(v.charged)
+		v.uncharge(v.charged)
 		v.charged = 0
 	}
 	t.endEpoch()
@@ -281,8 +282,10 @@ func (t *Task) Release() {
 	}
 	t.released = true
 	t.Abort()
+	for _, v := range t.views {
+		v.uncharge(v.size)
+	}
 	t.views, t.checkpoint = map[string]*View{}, nil
-	t.uncharge(t.charged)
 	t.store.release(t)
 }
 

@@ -3,6 +3,7 @@ package statestore
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
 )
@@ -21,8 +22,10 @@ type View struct {
 	task     *Task
 	operator string
 	spaces   map[uint8]*Tables
-	charged  int64  // see Charge
-	popped   []byte // backs the key that PopTimer returned
+	size     int64         // bytes of the budget
+	charged  int64         // the part of size that comes from Charge
+	share    *atomic.Int64 // size, summed over the operator's tasks
+	popped   []byte        // backs the key that PopTimer returned
 	scratch  []byte
 }
 
@@ -119,7 +122,7 @@ func (v *View) Clear() {
 // releases all of it. The bytes are counted even if Charge returns ErrMemory.
 func (v *View) Charge(bytes int64) error {
 	v.charged += bytes
-	return v.task.charge(bytes, v.operator)
+	return v.charge(bytes)
 }
 
 func (v *View) sortedSpaces() []uint8 {

@@ -1,0 +1,34 @@
+package statestore
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/vfs/vfstest"
+)
+
+// TestSharedBudget: each operator had an equal share, so five tiny ones stopped a large one
+// that ran alone.
+func TestSharedBudget(t *testing.T) {
+	budget := NewBudget(8 << 20)
+	view := func(name string, overdraw bool) *View {
+		s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/state", Identity: testIdentity, Budget: budget, Overdraw: overdraw})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { s.Close() })
+		return restoreTask(t, s, []int32{0}, &changelog{}).View(name)
+	}
+	large, small, exempt := view("large", false), view("small", false), view("exempt", true)
+	if err := errors.Join(exempt.Charge(64<<20), large.Charge(7<<20), small.Charge(1<<19)); err != nil {
+		t.Fatal(err)
+	}
+	if err := small.Charge(1 << 20); !errors.Is(err, ErrMemory) || !strings.Contains(err.Error(), "operator large holds 7 MiB") {
+		t.Errorf("beyond the budget: %v", err)
+	}
+	large.task.Release()
+	if used, _ := budget.MemoryBytes(); used != 3<<19 {
+		t.Errorf("%d bytes in use, want those of small alone", used)
+	}
+}
