@@ -81,6 +81,15 @@ func (c *testCluster) add(change ...func(*Options)) int32 {
 // newMachine prepares the next node and its invitation, without starting or counting it.
 func (c *testCluster) newMachine(change ...func(*Options)) *machine {
 	c.t.Helper()
+	if len(c.machines) == 0 {
+		return c.newUninvited(change...)
+	}
+	invitation := c.invite()
+	return c.newUninvited(append([]func(*Options){func(o *Options) { o.Cluster.Join = invitation }}, change...)...)
+}
+
+// newUninvited is newMachine without the invitation.
+func (c *testCluster) newUninvited(change ...func(*Options)) *machine {
 	id, level := int32(len(c.machines)+1), slog.LevelInfo
 	if *clusterDebugFlag {
 		level = slog.LevelDebug
@@ -92,9 +101,6 @@ func (c *testCluster) newMachine(change ...func(*Options)) *machine {
 		Cluster: ClusterOptions{Listen: m.addr, dial: c.Dialer(id)},
 	}
 	shortTimings(&m.opts)
-	if id > 1 {
-		m.opts.Cluster.Join = c.invite()
-	}
 	for _, f := range slices.Concat(c.change, change) {
 		f(&m.opts)
 	}

@@ -3,8 +3,10 @@ package log
 import (
 	"archive/tar"
 	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path"
 	"path/filepath"
@@ -31,7 +33,11 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 		t.Fatalf("no archives: %v", err)
 	}
 	for _, archive := range archives {
-		t.Run(filepath.Base(archive), func(t *testing.T) {
+		if strings.Contains(archive, "cluster-") {
+			continue
+		}
+		release := filepath.Base(filepath.Dir(archive))
+		t.Run(release+"/"+filepath.Base(archive), func(t *testing.T) {
 			t.Parallel()
 			large := strings.Contains(archive, "journal")
 			if large && testing.Short() {
@@ -49,6 +55,9 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 				for p := range int32(16) {
 					expectReleased(t, addr, "wide", p, want)
 				}
+			}
+			if release != "ce40516" {
+				return // it is at level 2 already
 			}
 			if names, err := disk.List(releaseDir); fmt.Sprint(names) != "[LOCK journal metadata node quarantine topics]" {
 				t.Errorf("at level 1 the directory holds %v (%v)", names, err)
@@ -97,6 +106,50 @@ func TestReleasedDirectoryFoundsACluster(t *testing.T) {
 	checkRelease(t, c.node(2), c.addr(2))
 }
 
+// The directories of a released cluster open at other addresses, and lose nothing with any node.
+func TestReleasedClustersOpen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("three nodes")
+	}
+	t.Parallel()
+	archives, err := filepath.Glob("testdata/releases/*/cluster-*.tar.gz")
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no archives: %v", err)
+	}
+	for _, archive := range archives {
+		t.Run(strings.TrimPrefix(filepath.ToSlash(archive), "testdata/releases/"), func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 0, releaseOptions)
+			addresses := map[int32]string{1: unusedAddress(t), 2: unusedAddress(t), 3: unusedAddress(t)}
+			for id := int32(1); id <= 3; id++ {
+				m := c.newUninvited(func(o *Options) {
+					o.DataDir, o.Cluster.Listen = fmt.Sprintf("n%d/log", id), addresses[id]
+					o.Cluster.dial = func(ctx context.Context, to int32, _ string) (net.Conn, error) {
+						return c.Dialer(id)(ctx, to, addresses[to])
+					}
+				})
+				m.disk = unpackRelease(t, archive)
+				c.machines[id] = m
+			}
+			c.start(1, 2, 3)
+			c.awaitFormed()
+			checkRelease(t, c.node(1), c.addr(1))
+			for id := range c.machines {
+				c.crash(id)
+				c.awaitInSync()
+				checkReleasedRecords(t, c.addr(id%3+1))
+				c.start(id)
+				c.awaitInSync()
+			}
+			for id, m := range c.machines {
+				if names, err := m.disk.List(m.opts.DataDir + "/quarantine"); len(names) > 0 {
+					t.Errorf("node %d has set aside %v (%v)", id, names, err)
+				}
+			}
+		})
+	}
+}
+
 const releaseDir = "data/log"
 
 func releaseOptions(o *Options) {
@@ -119,15 +172,21 @@ func unpackRelease(t *testing.T, archive string) *vfstest.Mem {
 	z, err := gzip.NewReader(f)
 	check(err)
 	disk := vfstest.NewMem()
+	var logs []string
 	for r := tar.NewReader(z); ; {
 		h, err := r.Next()
 		if err == io.EOF {
-			check(disk.SyncAll(releaseDir))
+			for _, dir := range logs {
+				check(disk.SyncAll(dir))
+			}
 			return disk
 		}
 		check(err)
 		if h.FileInfo().IsDir() {
 			check(disk.MkdirAll(h.Name))
+			if path.Base(h.Name) == "log" {
+				logs = append(logs, path.Clean(h.Name))
+			}
 			continue
 		}
 		if strings.Contains(h.Name, "/0/") && h.Size > 1<<20 {
@@ -178,8 +237,8 @@ func finalizeLevel2(t *testing.T, n *Node) {
 	t.Fatal("storage stays at level 1")
 }
 
-// checkRelease compares a node with what every archive holds.
-func checkRelease(t *testing.T, n *Node, addr string) {
+// checkReleasedRecords compares the topics without transactions with what every archive holds.
+func checkReleasedRecords(t *testing.T, addr string) {
 	for p, start := range []int{0, 5} {
 		var want []string
 		for i := start; i < 40; i++ {
@@ -192,6 +251,11 @@ func checkRelease(t *testing.T, n *Node, addr string) {
 		prices = append(prices, fmt.Sprintf("%d=price-%d", i, i))
 	}
 	expectReleased(t, addr, "prices", 0, prices)
+}
+
+// checkRelease compares a node with what every archive holds.
+func checkRelease(t *testing.T, n *Node, addr string) {
+	checkReleasedRecords(t, addr)
 
 	// The open transaction has timed out, or the producer's next instance aborts it.
 	ctx, quick := within(t), kgo.RetryBackoffFn(func(tries int) time.Duration { return time.Duration(tries*tries) * 5 * time.Millisecond })

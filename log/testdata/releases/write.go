@@ -2,7 +2,7 @@
 
 // Write has a released program write the data directories that README.md describes.
 //
-//	go run write.go PROGRAM OUTPUT
+//	go run write.go PROGRAM OUTPUT ARCHIVE...
 package main
 
 import (
@@ -26,20 +26,24 @@ var ctx = context.Background()
 
 func main() {
 	var wg sync.WaitGroup
-	for _, name := range []string{"stopped", "killed", "journal"} {
+	for _, name := range os.Args[3:] {
 		wg.Go(func() { write(must(filepath.Abs(os.Args[1])), name, filepath.Join(os.Args[2], name+".tar.gz")) })
 	}
 	wg.Wait()
 }
 
 func write(program, name, archive string) {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
-	n := &node{program: program, dir: must(os.MkdirTemp("", name)), addr: l.Addr().String()}
-	check(l.Close())
+	n := &cluster{program: program, dir: must(os.MkdirTemp("", name)), nodes: []*node{{data: "data", addr: freeAddress()}}}
 	defer os.RemoveAll(n.dir)
+	if strings.HasPrefix(name, "cluster-") {
+		n.nodes = nil
+		for id := 1; id <= 3; id++ {
+			n.nodes = append(n.nodes, &node{data: fmt.Sprint("n", id), addr: freeAddress(), peer: freeAddress()})
+		}
+	}
 
+	defer n.stop(syscall.SIGKILL)
 	n.start()
-	defer func() { _ = n.cmd.Process.Kill() }()
 	n.create("orders", 2, "segment.bytes=1024")
 	n.orders(0, 20)
 	n.stop(syscall.SIGTERM) // for a second leader epoch
@@ -56,57 +60,94 @@ func write(program, name, archive string) {
 	if name == "journal" {
 		n.wide()
 	}
-	if name == "stopped" {
+	if strings.HasSuffix(name, "stopped") {
 		n.stop(syscall.SIGTERM)
 	} else {
 		n.stop(syscall.SIGKILL)
 	}
-	check(exec.Command("tar", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0",
-		"-I", "gzip -9n", "-cf", archive, "-C", n.dir, "data").Run())
+	tar := exec.Command("tar", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0",
+		"-I", "gzip -9n", "-cf", archive, "-C", n.dir)
+	for _, node := range n.nodes {
+		tar.Args = append(tar.Args, node.data)
+	}
+	check(tar.Run())
+}
+
+// cluster is one node or three.
+type cluster struct {
+	program, dir string
+	nodes        []*node
+	admin        *kadm.Client
 }
 
 type node struct {
-	program, dir, addr string
-	cmd                *exec.Cmd
-	admin              *kadm.Client
+	data, addr, peer string
+	cmd              *exec.Cmd
 }
 
-func (n *node) start() {
-	n.cmd = exec.Command(n.program, "server", "--data", "data", "--listen", n.addr, "--admin-listen", "none",
-		"--authorize", "--super-user", "User:ANONYMOUS")
-	n.cmd.Dir, n.cmd.Stderr = n.dir, os.Stderr
-	check(n.cmd.Start())
+func freeAddress() string {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	return l.Addr().String()
+}
+
+func (n *cluster) start() {
 	cl := n.client()
+	for i, node := range n.nodes {
+		args := []string{"server", "--data", node.data, "--listen", node.addr, "--admin-listen", "none",
+			"--authorize", "--super-user", "User:ANONYMOUS"}
+		if node.peer != "" {
+			args = append(args, "--node-listen", node.peer)
+		}
+		if i > 0 && node.cmd == nil {
+			args = append(args, "--join", n.run("cluster", "invite", "--timeout", "1m"))
+		}
+		node.cmd = exec.Command(n.program, args...)
+		node.cmd.Dir, node.cmd.Stderr = n.dir, os.Stderr
+		check(node.cmd.Start())
+	}
 	for cl.Ping(ctx) != nil {
 		time.Sleep(50 * time.Millisecond)
+	}
+	if len(n.nodes) > 1 {
+		n.run("cluster", "wait", "--nodes", fmt.Sprint(len(n.nodes)))
 	}
 	n.admin = kadm.NewClient(cl)
 }
 
-func (n *node) stop(s os.Signal) {
-	check(n.cmd.Process.Signal(s))
-	_ = n.cmd.Wait()
+// run returns the output of a command.
+func (n *cluster) run(args ...string) string {
+	return string(must(exec.Command(n.program, append(args, "--brokers", n.nodes[0].addr)...).Output()))
 }
 
-func (n *node) client(opts ...kgo.Opt) *kgo.Client {
-	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(n.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+func (n *cluster) stop(s os.Signal) {
+	for _, node := range n.nodes {
+		_ = node.cmd.Process.Signal(s) // it may have ended
+	}
+	for _, node := range n.nodes {
+		_ = node.cmd.Wait()
+	}
+}
+
+func (n *cluster) client(opts ...kgo.Opt) *kgo.Client {
+	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(n.nodes[0].addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))...))
 }
 
-func (n *node) create(topic string, partitions int32, configs ...string) {
+func (n *cluster) create(topic string, partitions int32, configs ...string) {
 	m := map[string]*string{"retention.ms": new("-1")}
 	for _, c := range configs {
 		key, value, _ := strings.Cut(c, "=")
 		m[key] = &value
 	}
-	must(n.admin.CreateTopic(ctx, partitions, 1, m, topic))
+	must(n.admin.CreateTopic(ctx, partitions, int16(len(n.nodes)), m, topic))
 }
 
 func send(cl *kgo.Client, topic string, partition int32, key string, value []byte) {
 	check(cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: partition, Key: []byte(key), Value: value}).FirstErr())
 }
 
-func (n *node) orders(from, to int) {
+func (n *cluster) orders(from, to int) {
 	cl := n.client()
 	for i := from; i < to; i++ {
 		for p := range int32(2) {
@@ -115,7 +156,7 @@ func (n *node) orders(from, to int) {
 	}
 }
 
-func (n *node) security() {
+func (n *cluster) security() {
 	check(must(n.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{
 		{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "ann-test-password"},
 		{User: "bob", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "bob-test-password"},
@@ -132,7 +173,7 @@ func (n *node) security() {
 	}}))[0].Err)
 }
 
-func (n *node) compacted() {
+func (n *cluster) compacted() {
 	n.create("prices", 1, "cleanup.policy=compact", "segment.bytes=1024", "min.cleanable.dirty.ratio=0.01",
 		fmt.Sprint("delete.retention.ms=", int64(math.MaxInt32)*1000))
 	cl := n.client()
@@ -141,19 +182,19 @@ func (n *node) compacted() {
 	for i := 2; i < 60; i++ {
 		send(cl, "prices", 0, fmt.Sprint("k", i%5), fmt.Append(nil, "price-", i))
 	}
-	for len(must(filepath.Glob(n.dir+"/data/log/topics/*/0/cleaner"))) == 0 {
+	for len(must(filepath.Glob(n.dir+"/*/log/topics/*/0/cleaner"))) < len(n.nodes) {
 		time.Sleep(time.Second)
 	}
 }
 
 // group leaves a member in the group.
-func (n *node) group(name string, offset int64, opts ...kgo.Opt) {
+func (n *cluster) group(name string, offset int64, opts ...kgo.Opt) {
 	cl := n.client(append(opts, kgo.ConsumerGroup(name), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...)
 	check(cl.PollFetches(ctx).Err())
 	check(cl.CommitRecords(ctx, &kgo.Record{Topic: "orders", Offset: offset - 1, LeaderEpoch: -1}))
 }
 
-func (n *node) transactions() {
+func (n *cluster) transactions() {
 	n.create("payments", 1)
 	cl := n.client(kgo.TransactionalID("payer"), kgo.TransactionTimeout(15*time.Minute))
 	for _, outcome := range []string{"committed", "aborted", "open"} {
@@ -168,7 +209,7 @@ func (n *node) transactions() {
 
 // wide writes more than a journal file holds, to so many partitions that the node prefers
 // the journal to syncing segments.
-func (n *node) wide() {
+func (n *cluster) wide() {
 	n.create("wide", 16)
 	cl := n.client()
 	for i := range 160 {
