@@ -226,7 +226,7 @@ func needTimes(g *Graph) {
 		if n.Kind != Operator {
 			continue
 		}
-		all := n.Op.RisingTimes || n.Op.Key == nil && needs[n]
+		all := n.Op.RisingTimes || n.Op.PassesTimes() && needs[n]
 		for _, edges := range n.Inputs {
 			for _, e := range edges {
 				needs[e.From] = needs[e.From] || all || n.ReadsChanges(e.From)

@@ -18,6 +18,7 @@ type pooledBatch struct {
 	message rowsMessage // of batch
 	keys    columnar.Keys
 	times   []int64
+	before  []int64
 	back    []bool
 	pos     columnar.Positions
 	traces  columnar.Traces
@@ -60,18 +61,21 @@ func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32,
 	c.batch.Keys = &c.keys
 	c.batch.Traces = c.traces.Gather(b.Traces, rows)
 	c.batch.Pos = nil
-	if positions && b.Pos != nil {
-		offsets := gather(c.pos.Offset, b.Pos.Offset, rows)
-		c.pos = *b.Pos
-		c.pos.Offset = offsets
-		c.batch.Pos = &c.pos
+	if positions {
+		c.batch.Pos = c.pos.Gather(b.Pos, rows)
 	}
 	c.message.bytes = c.bytes()
 }
 
+// fillBefore adds the watermarks that preceded the rows, for a later operator to decide lateness.
+func (c *pooledBatch) fillBefore(b *columnar.Batch, rows []int32) {
+	c.before = gather(c.before, b.Before, rows)
+	c.batch.Before, c.message.bytes = c.before, c.bytes()
+}
+
 // bytes returns the capacity of the batch's buffers, which can exceed their contents.
 func (c *pooledBatch) bytes() int {
-	n := cap(c.back) + 8*(cap(c.times)+cap(c.pos.Offset)+cap(c.keys.Hash)) + 4*(cap(c.keys.Off)+cap(c.keys.Partition)) + cap(c.keys.Data)
+	n := cap(c.back) + 8*(cap(c.times)+cap(c.before)+cap(c.pos.Offset)+cap(c.pos.From)+cap(c.keys.Hash)) + 4*(cap(c.keys.Off)+cap(c.keys.Partition)) + cap(c.keys.Data)
 	for _, col := range c.cols {
 		if col != nil {
 			n += col.Memory()

@@ -138,14 +138,26 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	return downstream(p.push(o.conform(b, o.node.Op.Ports[name])))
 }
 
-// conform repairs the output of an operator written for the first release. It may have copied
-// trace contexts with the batch and then moved the rows, or left its input's schema in place.
+// conform repairs the output of an operator written for an earlier release. It may have copied
+// the batch and then moved the rows without the metadata that it does not know, or left its
+// input's schema in place.
 func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *columnar.Batch {
-	if b.Traces == nil && b.Schema == declared || o.node.Op.KeepsTraces {
+	traces := !o.node.Op.KeepsTraces && (b.Traces != nil || b.Schema != declared)
+	origins := b.Pos != nil && b.Pos.From != nil && (len(b.Pos.From) != b.Rows || len(b.Pos.Offset) != b.Rows)
+	before := b.Before != nil && len(b.Before) < b.Rows
+	if !traces && !origins && !before {
 		return b
 	}
 	c := *b
-	c.Traces, c.Schema = nil, declared
+	if traces {
+		c.Traces, c.Schema = nil, declared
+	}
+	if origins {
+		c.Pos = nil
+	}
+	if before {
+		c.Before = nil
+	}
 	return &c
 }
 

@@ -222,7 +222,7 @@ func shortText(s string, isJSON bool) string {
 func (r *errorRows) trace(context []byte) { r.traces.Add(r.cols[0].Len()-1, context) }
 
 func (r *errorRows) origin(p *columnar.Positions, row int32) {
-	if p == nil {
+	if p == nil || p.From != nil {
 		for _, c := range r.cols[2:5] {
 			c.AppendNull()
 		}
@@ -234,7 +234,7 @@ func (r *errorRows) origin(p *columnar.Positions, row int32) {
 }
 
 func origin(b *columnar.Batch, row int32) string {
-	if b.Pos == nil {
+	if b.Pos == nil || b.Pos.From != nil {
 		return ""
 	}
 	return fmt.Sprintf("%s:%d", b.Pos.Split, b.Pos.Offset[row])

@@ -110,6 +110,9 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 		}
 		c := in.pool.get()
 		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.isolation.rowByRow.Load())
+		if b.Before != nil && !in.changes && s.node.Op.PassesTimes() {
+			c.fillBefore(b, rows)
+		}
 		s.clock.Set(stopwatch.Blocked)
 		err := s.stage.tasks[t].inbox.put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message})
 		s.clock.Set(stopwatch.Busy)

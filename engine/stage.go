@@ -139,7 +139,7 @@ func (t *task) processRowByRow(input int, b *columnar.Batch) error {
 // rowID identifies a row across attempts, or returns "" if its origin is unknown. It includes the
 // source because split IDs are unique only within one.
 func rowID(input int, b *columnar.Batch, row int32) string {
-	if b.Pos == nil {
+	if b.Pos == nil || b.Pos.From != nil {
 		return ""
 	}
 	return fmt.Sprintf("%d/%s/%s", input, b.Pos.Source, origin(b, row))

@@ -55,6 +55,7 @@ type PlanInput struct {
 	EventTime []bool             // whether each input carries event time
 	Tables    []*Table           // per input; nil for a stream
 	Changes   []bool             // whether each input is eligible for Plan.Changes
+	Whole     []bool             // whether such an input is always read in full, and so has no versions
 	Config    spec.Config
 }
 
@@ -73,6 +74,9 @@ type Plan struct {
 	// PassesThrough declares that output rows are unchanged input rows. An input column not in
 	// Columns is then needed only if it is needed downstream.
 	PassesThrough bool
+	// InPlace declares that a stateless operator moves no row: it emits its input batch with
+	// other columns or a smaller selection. It can then run on a source table's changes.
+	InPlace bool
 	// Through maps, per input, each output column that is passed through unchanged to its input
 	// name. Such a column is needed only if it is in Columns or needed downstream.
 	Through []map[string]string
@@ -87,8 +91,8 @@ type Plan struct {
 	Keeps   string // for explain: what input is retained, and for how long
 	Notes   []Note // for explain: one per expression
 
-	// Positions requests Batch.Pos, for instance to break ties. Pos is still nil downstream of
-	// a keyed operator.
+	// Positions requests Batch.Pos, for instance to break ties. An operator that emits at most
+	// one row per input row should request it and pass it on; behind any other, Pos is nil.
 	Positions bool
 	// RisingTimes makes event times non-decreasing within each split. If the source declares no
 	// event time, the record timestamp is used where there is one.
@@ -98,6 +102,9 @@ type Plan struct {
 	// non-decreasing within its split, and below SinceEver if it is valid from the beginning of
 	// time. Changes are never late. The operator may implement TableWatcher.
 	Changes []bool
+	// Lookup is set if the operator joins stream rows with whatever its table inputs hold at that
+	// moment. It must implement TableLoader, and gets no watermark before TableLoaded.
+	Lookup bool
 	// Warnings are lint findings for a valid configuration.
 	Warnings spec.Errors
 
@@ -126,6 +133,13 @@ type Plan struct {
 
 	// New creates an instance. It is called once per task, and again after an abort.
 	New func() (Operator, error)
+}
+
+// PassesTimes reports whether output rows have the time of an input row while the operator
+// itself has no use for it. Such an operator passes Batch.Before on with Batch.EventTime, so that
+// a later one can decide lateness.
+func (p *Plan) PassesTimes() bool {
+	return p.Key == nil || p.KeepsEventTime && p.Timing == nil && !p.RisingTimes
 }
 
 // Note describes one expression in the output of explain.
@@ -185,6 +199,13 @@ type TableWatcher interface {
 	// TableWatermark signals that no further change will take effect before t. Watermark is
 	// never called with a later time.
 	TableWatermark(t int64, out Output) error
+}
+
+// TableLoader is an Operator with Plan.Lookup, which buffers stream rows until its table is loaded.
+type TableLoader interface {
+	// TableLoaded is called once per instance, when Process has received the table as computed from
+	// all that its sources held at the start, or when state has no room for more stream rows.
+	TableLoaded(out Output) error
 }
 
 // SinceEver precedes all event times of streams. A change that is valid from the beginning of time

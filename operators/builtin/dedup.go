@@ -76,7 +76,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		},
 	}
 	if !waits {
-		plan.Class, plan.Positions = operators.Arrival, false
+		plan.Class = operators.Arrival
 		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(micros(within))
 	}
 	return plan, nil
@@ -170,7 +170,7 @@ func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
 
 func (d *dedup) emit(b *columnar.Batch, out operators.Output) error {
 	b = d.pruner.expand(b)
-	b.Keys, b.Pos = nil, nil
+	b.Keys = nil
 	return emitWhole(b, func(column int) bool { return d.pruner.lacking(column, b.Cols[column]) }, out)
 }
 

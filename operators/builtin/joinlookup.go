@@ -204,6 +204,7 @@ type matches struct {
 	rows   []int32
 	timed  bool // the stream has event time; other times in its batches are not passed on
 	times  []int64
+	pos    columnar.Positions
 	traces columnar.Traces
 	batch  columnar.Batch
 }
@@ -257,6 +258,7 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 		}
 		m.batch.EventTime = m.times
 	}
+	m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
 	m.batch.Traces = m.traces.Gather(b.Traces, m.rows)
 	err := out.Emit(&m.batch)
 	m.rows = m.rows[:0]

@@ -49,7 +49,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		keys[i], columns[i] = keyColumns(on[i], in.Inputs[i])
 	}
 	plan := &operators.Plan{
-		Output: shape.schema, Class: operators.Arrival, Key: keys,
+		Output: shape.schema, Class: operators.Arrival, Key: keys, Positions: true,
 		Keeps:          "the current row of each key of the table",
 		StateVersion:   1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", keyText(on[stream]), in.Inputs[table]),
@@ -60,7 +60,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Timing = pointTiming(lateness, 0)
 	}
 	if in.Changes[table] {
-		plan.Positions, plan.Changes = true, make([]bool, 2)
+		plan.Changes = make([]bool, 2)
 		plan.Changes[table] = true
 		plan.Keeps = "the latest row of each key of the table; the stream's rows until the table has been read"
 	}

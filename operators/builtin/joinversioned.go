@@ -114,7 +114,7 @@ func (p *versionedTable) apply(b *columnar.Batch) error {
 // keep stores changes after the horizon.
 func (p *versionedTable) keep(b *columnar.Batch) error {
 	p.keys.Reset()
-	origin := statekey.Origin(b.Pos)
+	origin := columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
 	var order [changeOrder]byte
 	for _, i := range p.ahead {
 		binary.BigEndian.PutUint64(order[:], columnar.OrderedInt64(b.EventTime[i]))

@@ -13,14 +13,13 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
-	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
 // latest runs the table operator: it keeps the latest row per key.
 //
-// Rows are compared by `order`, time, source and partition, offset, and finally their bytes (rows
-// downstream of a keyed operator have no position). This is a total order, so the winner does not
+// Rows are compared by `order`, time, source and partition, offset, and finally their bytes (results
+// of windows and interval joins have no position). This is a total order, so the winner does not
 // depend on arrival. For rows with neither time nor position, the last to arrive wins.
 //
 // A deleted key keeps a tombstone as long as an older row can arrive: until the watermark
@@ -52,7 +51,7 @@ type latest struct {
 const (
 	latestKind   = iota // holdsRow or isDeleted
 	latestTime          // encoded by columnar.OrderedInt64
-	latestOrigin        // see statekey.Origin
+	latestOrigin        // see columnar.Origin.Rank
 	latestOffset
 	latestWords // the number of words
 
@@ -135,7 +134,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
 		return err
 	}
-	next := latestRow{words: [latestWords]uint64{latestOrigin: statekey.Origin(b.Pos)}, byArrival: b.EventTime == nil && b.Pos == nil}
+	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
 	traced := b.Traces != nil || l.traces.table(thisEpoch) != nil
 	for j, i := range sel {
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.keys.Key(i), nil
@@ -146,7 +145,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 			next.words[latestTime] = columnar.OrderedInt64(b.EventTime[i])
 		}
 		if b.Pos != nil {
-			next.words[latestOffset] = uint64(b.Pos.Offset[i])
+			next.words[latestOrigin], next.words[latestOffset] = origins.At(i).Rank(), uint64(b.Pos.Offset[i])
 		}
 		if l.order >= 0 {
 			next.rank = l.ranks.keys.Key(i)

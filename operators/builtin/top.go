@@ -199,6 +199,7 @@ type top struct {
 
 	cols   []*columnar.Buffer // of the rows held, and the rank
 	times  []int64
+	pos    columnar.Positions
 	traces columnar.Traces
 }
 
@@ -273,7 +274,7 @@ func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out o
 	for range rows {
 		t.times = append(t.times, at)
 	}
-	b.EventTime = t.times
+	b.EventTime, b.Pos = t.times, t.rows.Positions(&t.pos, w, rows)
 	return emitWhole(b, func(column int) bool {
 		return column < len(t.input.Columns) && t.pruner.lacking(column, b.Cols[column])
 	}, out)

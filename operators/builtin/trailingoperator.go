@@ -105,7 +105,7 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 	for _, c := range t.added {
 		t.cols = append(t.cols, c.Array())
 	}
-	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime, Traces: b.Traces}
+	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime, Pos: b.Pos, Traces: b.Traces}
 	out = wholeRows{out, func(column int) bool { return column < inputs && t.pruner.lacking(column, t.cols[column]) }}
 	if len(errs) > 0 {
 		return (&resultEmitter{errs: errs}).emitValid(result, out)

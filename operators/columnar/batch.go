@@ -32,7 +32,7 @@ type Batch struct {
 	EventTime []int64
 
 	// Before is the watermark of each row's source partition just before that row. The first
-	// stateful operator decides lateness by it; further downstream it is nil.
+	// operator that needs event time decides lateness by it; further downstream it is nil.
 	Before []int64
 
 	// Back marks the rows of a table that are retractions. An update is a retraction directly
@@ -71,6 +71,9 @@ type Positions struct {
 	// Reading numbers, from 1, the snapshots of a table source that is always read in full,
 	// such as a reference file. See operators.Completer.
 	Reading int64
+	// From is set downstream of a keyed operator, where a batch mixes splits. It is Rows long
+	// and replaces Source, Split and Partition. Origins reads either form.
+	From []Origin
 }
 
 // Len returns the number of selected rows.

@@ -37,12 +37,7 @@ func (r *Repeater) Repeat(b *Batch, rows []int32, with []bool) *Batch {
 	r.batch.Before = repeat(&r.before, b.Before, rows)
 	r.batch.Back = repeat(&r.back, b.Back, rows)
 	r.batch.Traces = r.traces.Gather(b.Traces, rows)
-	if b.Pos != nil {
-		offsets := repeat(&r.pos.Offset, b.Pos.Offset, rows)
-		r.pos = *b.Pos
-		r.pos.Offset = offsets
-		r.batch.Pos = &r.pos
-	}
+	r.batch.Pos = r.pos.Gather(b.Pos, rows)
 	return &r.batch
 }
 

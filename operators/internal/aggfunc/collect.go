@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -70,7 +69,7 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.Rows}
 	c.encoder.Encode(&c.selected, []int{0}, 1, &c.values)
 	pos := p.Batch.Pos
-	origin := statekey.Origin(pos)
+	origins := pos.Origins()
 	for j, s := range p.Slots {
 		row := p.Rows[j]
 		if arg.IsNull(int(row)) {
@@ -81,7 +80,7 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 			offset = uint64(pos.Offset[row])
 		}
 		c.entry = binary.BigEndian.AppendUint64(c.entry[:0], columnar.OrderedInt64(p.Batch.EventTime[row]))
-		c.entry = binary.BigEndian.AppendUint64(c.entry, origin)
+		c.entry = binary.BigEndian.AppendUint64(c.entry, origins.At(row).Rank())
 		c.entry = append(binary.BigEndian.AppendUint64(c.entry, offset), c.values.Key(row)...)
 		if err := c.addEntries(p.Table, s, c.entry, uint64(len(c.entry))); err != nil {
 			return err

@@ -8,7 +8,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -84,7 +83,7 @@ const rankWords = 3
 //
 // State: a presence word, then the rank (ordering argument, event time, source hash and
 // partition, offset), then the value as a word or blob. The value is the final tie-breaker,
-// since rows downstream of a keyed operator have no position.
+// since the results of a window have no position.
 type firstByRank struct {
 	count uint32
 	rank  uint32 // where the rank begins
@@ -114,7 +113,7 @@ func (c *firstByRank) Add(p *Input, arg arrow.Array) error {
 		return err
 	}
 	pos := p.Batch.Pos
-	origin := statekey.Origin(pos)
+	origins := pos.Origins()
 	for j, s := range p.Slots {
 		row := p.Rows[j]
 		if arg.IsNull(int(row)) || c.by && p.By.IsNull(int(row)) {
@@ -128,7 +127,7 @@ func (c *firstByRank) Add(p *Input, arg arrow.Array) error {
 		if pos != nil {
 			offset = uint64(pos.Offset[row])
 		}
-		rank = append(rank, columnar.OrderedInt64(p.Batch.EventTime[row]), origin, offset)
+		rank = append(rank, columnar.OrderedInt64(p.Batch.EventTime[row]), origins.At(row).Rank(), offset)
 		if c.blob < 0 {
 			rank = append(rank, value(row))
 		}

@@ -27,28 +27,40 @@ type Block struct {
 	charged int // bytes charged to state, including overhead
 }
 
-// origin is a split of a source.
-type origin struct {
-	source    string
-	partition int32
-}
-
-// origins numbers splits from 1.
+// origins numbers splits from 1; 0 is the unknown origin.
 type origins struct {
-	list []origin
-	by   map[origin]int32
+	list []columnar.Origin
+	by   map[columnar.Origin]int32
+	last int32 // the latest result of number
 }
 
-func newOrigins() *origins { return &origins{list: make([]origin, 1), by: map[origin]int32{}} }
+func newOrigins() *origins {
+	return &origins{list: make([]columnar.Origin, 1), by: map[columnar.Origin]int32{{}: 0}}
+}
 
-func (o *origins) number(at origin) int32 {
+func (o *origins) number(at columnar.Origin) int32 {
+	if o.list[o.last] == at {
+		return o.last
+	}
 	n, ok := o.by[at]
 	if !ok {
 		n = int32(len(o.list))
 		o.by[at] = n
 		o.list = append(o.list, at)
 	}
+	o.last = n
 	return n
+}
+
+// of returns the number of the split of a batch that has only one.
+func (o *origins) of(pos *columnar.Positions) int32 {
+	if pos == nil {
+		return 0
+	}
+	if last := o.list[o.last]; o.last > 0 && last.Partition() == pos.Partition && last.Source() == pos.Source {
+		return o.last
+	}
+	return o.number(columnar.NewOrigin(pos.Source, pos.Partition))
 }
 
 func newBlock(schema *columnar.Schema) *Block {
@@ -98,24 +110,43 @@ func (b *Block) add(src *columnar.Batch, rows []int32, o *origins) error {
 	for i, c := range b.Cols {
 		c.Gather(src.Cols[i], rows)
 	}
-	from := int32(0)
-	if src.Pos != nil {
-		from = o.number(origin{src.Pos.Source, src.Pos.Partition})
-	}
 	b.addTraces(src.Traces, rows)
 	b.Times = gather(b.Times, src.EventTime, rows)
 	b.addKeys(src.Keys, rows)
-	if from > 0 {
-		b.offset = gather(b.offset, src.Pos.Offset, rows)
-	}
-	b.from, b.offset = slices.Grow(b.from, len(rows)), slices.Grow(b.offset, len(rows))
-	for len(b.from) < len(b.Times) {
-		b.from = append(b.from, from)
-	}
-	for len(b.offset) < len(b.Times) {
-		b.offset = append(b.offset, 0)
-	}
+	b.addPositions(src.Pos, rows, o)
 	return b.check()
+}
+
+// addPositions copies the positions of rows; pos is nil if they have none.
+func (b *Block) addPositions(pos *columnar.Positions, rows []int32, o *origins) {
+	b.from = slices.Grow(b.from, len(rows))
+	if pos != nil && pos.From != nil {
+		for _, i := range rows {
+			b.from = append(b.from, o.number(pos.From[i]))
+		}
+	} else {
+		from := o.of(pos)
+		for range rows {
+			b.from = append(b.from, from)
+		}
+	}
+	if pos != nil {
+		b.offset = gather(b.offset, pos.Offset, rows)
+	} else {
+		b.offset = append(b.offset, make([]int64, len(rows))...)
+	}
+}
+
+// positions sets into to the positions of rows and returns it, or nil if none has one.
+func (b *Block) positions(into *columnar.Positions, rows []int32, o *origins) *columnar.Positions {
+	if !slices.ContainsFunc(rows, func(i int32) bool { return b.from[i] > 0 }) {
+		return nil
+	}
+	into.Offset, into.From = gather(into.Offset[:0], b.offset, rows), slices.Grow(into.From[:0], len(rows))
+	for _, i := range rows {
+		into.From = append(into.From, o.list[b.from[i]])
+	}
+	return into
 }
 
 // addTraces copies the trace contexts of rows that are about to be added.
@@ -163,12 +194,11 @@ func (b *Block) check() error {
 }
 
 // compare orders two rows with the same event time by source, partition and offset, then by
-// value and trace context (rows downstream of a keyed operator have no position). Rows that
+// value and trace context (results of windows have no position). Rows that
 // compare equal are interchangeable.
 func (b *Block) compare(o *origins, i, j int32) int {
 	if b.from[i] != b.from[j] {
-		x, y := o.list[b.from[i]], o.list[b.from[j]]
-		return cmp.Or(cmp.Compare(x.source, y.source), cmp.Compare(x.partition, y.partition))
+		return o.list[b.from[i]].Compare(o.list[b.from[j]])
 	}
 	if c := cmp.Compare(b.offset[i], b.offset[j]); c != 0 {
 		return c

@@ -61,8 +61,8 @@ func appendBatch(dst []byte, schema *columnar.Schema, b *Block, rows []int32, st
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(known)))
 	for _, k := range known {
-		dst = appendText(dst, o.list[k].source)
-		dst = binary.AppendVarint(dst, int64(o.list[k].partition))
+		dst = appendText(dst, o.list[k].Source())
+		dst = binary.AppendVarint(dst, int64(o.list[k].Partition()))
 	}
 	if len(known) == 0 {
 		return dst
@@ -147,7 +147,7 @@ func readOrigins(d *unpack.Reader, b *Block, rows int, o *origins) {
 			d.Fail()
 			return
 		}
-		numbers = append(numbers, o.number(origin{source, int32(partition)}))
+		numbers = append(numbers, o.number(columnar.NewOrigin(source, int32(partition))))
 	}
 	for range rows {
 		from, offset := int32(0), int64(0)

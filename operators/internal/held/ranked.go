@@ -334,3 +334,8 @@ func (w *Ranking) appendLive(rows []int32, from int) []int32 {
 	}
 	return rows
 }
+
+// Positions sets into to the positions of a window's rows and returns it, or nil if none has one.
+func (r *Ranked) Positions(into *columnar.Positions, w *Ranking, rows []int32) *columnar.Positions {
+	return w.positions(into, rows, r.state.origins)
+}

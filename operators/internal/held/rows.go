@@ -12,8 +12,8 @@
 //
 // Invariants:
 //
-//  1. Rows are released by event time, then source, partition and offset. Downstream of a
-//     keyed operator, where rows have no position, their values break ties.
+//  1. Rows are released by event time, then source, partition and offset. Where rows
+//     have no position, as the results of windows, their values break ties.
 //  2. Between epochs, state holds every unreleased row and the progress of a partly
 //     released pane, so nothing is released twice when a restart resets the watermark.
 package held
@@ -175,7 +175,7 @@ func (r *Rows) free(p *pane) {
 }
 
 // Release calls fn with all unreleased rows before t, in order. The batches are dense, have
-// keys and are valid only during the call.
+// keys and positions, and are valid only during the call.
 func (r *Rows) Release(t int64, fn func(b *columnar.Batch) error) error {
 	return r.ReleaseSome(t, nil, fn)
 }
@@ -237,7 +237,7 @@ func (r *Rows) releasePane(p *pane, t int64, choose func(b *columnar.Batch) ([]i
 			}
 			batch = batch[:len(chosen)]
 		}
-		if err := fn(r.out.take(p.rows, batch)); err != nil {
+		if err := fn(r.out.take(p.rows, batch, r.state.origins)); err != nil {
 			return err
 		}
 	}
@@ -318,6 +318,7 @@ type sorted struct {
 	cols   []*columnar.Buffer
 	keys   columnar.Keys
 	times  []int64
+	pos    columnar.Positions
 	traces columnar.Traces
 }
 
@@ -335,7 +336,7 @@ func (s *sorted) describe(b *Block, rows []int32) *columnar.Batch {
 	return &columnar.Batch{Schema: s.batch.Schema, Rows: len(rows), EventTime: s.times, Keys: &s.keys}
 }
 
-func (s *sorted) take(b *Block, rows []int32) *columnar.Batch {
+func (s *sorted) take(b *Block, rows []int32, o *origins) *columnar.Batch {
 	for i, c := range s.cols {
 		c.Reset(c.Type)
 		c.Gather(b.Cols[i].Array(), rows)
@@ -344,5 +345,6 @@ func (s *sorted) take(b *Block, rows []int32) *columnar.Batch {
 	d := s.describe(b, rows)
 	s.batch.Rows, s.batch.EventTime, s.batch.Keys = d.Rows, d.EventTime, d.Keys
 	s.batch.Traces = s.traces.Gather(&b.Traces, rows)
+	s.batch.Pos = b.positions(&s.pos, rows, o)
 	return &s.batch
 }

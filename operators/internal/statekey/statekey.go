@@ -63,11 +63,3 @@ func Iota(rows []int32, n int) []int32 {
 	}
 	return rows
 }
-
-// Origin returns a word that orders rows by source and partition, or 0 if pos is nil.
-func Origin(pos *columnar.Positions) uint64 {
-	if pos == nil {
-		return 0
-	}
-	return columnar.HashKey([]byte(pos.Source))<<32 | uint64(uint32(pos.Partition))
-}
