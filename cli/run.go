@@ -26,12 +26,17 @@ type runFlags struct {
 	worker      string
 	parallelism int
 	epoch       time.Duration
+	session     time.Duration
+	atLeastOnce bool
 	quiet       bool
 	watch       bool
 	keepOpen    bool
 	state       stateFlags
 	member      bool // the built-in log turned out to be a node of a cluster
 }
+
+// minSession leaves time for a few heartbeats.
+const minSession = 100 * time.Millisecond
 
 func (a *app) runCommand() *cobra.Command {
 	var f runFlags
@@ -54,6 +59,9 @@ With --watch every valid save of the file starts the pipeline again. With --data
 it resumes; otherwise it starts from scratch, and input topics keep their records.`,
 		Args: exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if f.session < minSession {
+				return usagef("--session-timeout is %v: it must be at least %v", f.session, minSession)
+			}
 			if f.watch {
 				return runWatching(c.Context(), a, args[0], &f)
 			}
@@ -68,6 +76,8 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	flags.StringVar(&f.data, "data", "", "directory for the log and the pipeline's state (default: a temporary one)")
 	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "use these brokers (host:port,...) instead of the built-in log")
 	flags.StringVar(&f.worker, "worker", "0", "name of this worker within the pipeline")
+	durationVar(flags, &f.session, "session-timeout", engine.DefaultSessionTimeout, "how long a worker may be silent before a standby takes over; doubled while the brokers refuse it")
+	flags.BoolVar(&f.atLeastOnce, "at-least-once", false, "run without transactions, for clusters that lack them: a failure can repeat rows and count them twice")
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	durationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
@@ -186,6 +196,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	return engine.Options{
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
+		SessionTimeout: f.session, AtLeastOnce: f.atLeastOnce,
 		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: r.logger(), TracerProvider: r.tracing,
 	}
 }

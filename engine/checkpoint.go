@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -82,13 +81,9 @@ const checkpointSlice = 4 << 20
 
 // checkpoint runs on a task's goroutine between two epochs: it starts a
 // checkpoint if one is due, and writes a slice of the one that is running.
-func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error {
+func (b *stateBackend) checkpoint(_ context.Context, t *task, e *epoch) error {
 	if b.checkpointDue.Load() && !t.checkpointing {
-		positions, err := b.checkpointPositions(ctx, t, e)
-		if err != nil {
-			return err
-		}
-		if err := t.state.BeginCheckpoint(positions); err != nil {
+		if err := t.state.BeginCheckpoint(b.checkpointPositions(t, e)); err != nil {
 			return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
 		}
 		t.checkpointing = true
@@ -110,21 +105,13 @@ func (b *stateBackend) checkpoint(ctx context.Context, t *task, e *epoch) error 
 
 // checkpointPositions returns the changelog offsets just after the committed epoch e. A replay
 // from there sees every later change.
-func (b *stateBackend) checkpointPositions(ctx context.Context, t *task, e *epoch) (map[int32]statestore.Position, error) {
-	var mine []client.TopicPartition
-	for part, owner := range b.states[t.node].owner {
-		if int(owner) == t.index {
-			mine = append(mine, client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: int32(part)})
-		}
-	}
-	ends, err := b.client.ListOffsets(ctx, client.LastStable, mine...)
-	if err != nil {
-		return nil, fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
-	}
-	now := time.Now()
+//
+// They and their time are those of this worker's own restore or commit. The log's end would not
+// do: a worker that wakes from a pause would skip what its successor has written.
+func (b *stateBackend) checkpointPositions(t *task, e *epoch) map[int32]statestore.Position {
 	positions := map[int32]statestore.Position{}
-	for tp, at := range ends {
-		positions[tp.Partition] = statestore.Position{Offset: at, Epoch: e.number, Time: now}
+	for _, part := range t.state.Partitions() {
+		positions[part] = statestore.Position{Offset: b.last.changelog.ends[part], Epoch: e.number, Time: b.last.changelog.at}
 	}
-	return positions, nil
+	return positions
 }

@@ -18,6 +18,8 @@ import (
 // outcome holds what an epoch changes in committedEpoch if it commits.
 type outcome struct {
 	epoch     uint64
+	mark      string
+	changelog changelogExtent
 	positions map[splitKey]splitState
 	handles   map[string][]byte // the latest handle of every staged sink
 	staged    map[string][]byte // the handles prepared in this epoch
@@ -49,7 +51,7 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	began := time.Now()
 	p.refresh = began.Sub(p.last.refreshed) >= refreshEvery
 	o := &outcome{epoch: e.number, positions: maps.Clone(p.last.positions), handles: maps.Clone(p.last.handles), staged: map[string][]byte{}}
-	o.epochBegan, o.commitBegan = e.began, began
+	o.mark, o.epochBegan, o.commitBegan = offsetmeta.Mark(e.number, p.attempt), e.began, began
 	offsets, err := p.record(ctx, o, acks)
 	if err != nil {
 		return err
@@ -57,11 +59,12 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	if err := p.writer.Flush(ctx); err != nil {
 		return fmt.Errorf("commit epoch %d: %w", e.number, err)
 	}
+	o.changelog = p.extendChangelog(began)
 	// The splits topic's offset is unused. Commit its end so that tools show no lag.
 	home := offsets[p.plan.splitsPartition()]
 	home.Offset = p.writer.end(p.plan.splitsPartition())
 	offsets[p.plan.splitsPartition()] = home
-	if err := p.writer.commit(ctx, p.member.GroupMeta, offsets); err != nil {
+	if err := p.writer.commit(ctx, p.member.meta(), offsets); err != nil {
 		var doubt inDoubtError
 		if errors.As(err, &doubt) {
 			p.last.inDoubt = o
@@ -91,7 +94,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, acks *barrierAcks) (m
 		}
 	}
 	offsets := map[client.TopicPartition]client.Committed{
-		p.plan.splitsPartition(): {LeaderEpoch: -1, Metadata: offsetmeta.Format(o.epoch, columnar.MinTime)},
+		p.plan.splitsPartition(): {LeaderEpoch: -1, Metadata: o.mark},
 	}
 	for n, s := range p.sinks {
 		handle, err := s.prepare(ctx, o.epoch)
@@ -161,21 +164,18 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.monitor.commit()
 	p.commits.add(1)
 	p.rowsIn.add(int(o.rows))
-	var errs []error // one failing sink must not keep the others from delivering
 	for _, v := range p.provisional {
 		v.committed()
 	}
-	for n, s := range p.sinks {
-		errs = append(errs, s.commit(ctx, o.staged[n.Name]))
-	}
+	err := p.commitSinks(ctx, o.staged)
 	p.life.committed(o.epochBegan, o.commitBegan)
 	p.spans.EndEpoch(spans.Epoch{Number: o.epoch, Rows: o.rows, Began: o.epochBegan, CommitBegan: o.commitBegan})
-	return errors.Join(errs...)
+	return err
 }
 
 // resolveEpoch determines the outcome of a failed generation's open epoch and resets state and
 // sinks to the last commit. It returns false if a new takeover is needed.
-func (p *Pipeline) resolveEpoch(ctx context.Context, cause error) (bool, error) {
+func (p *Pipeline) resolveEpoch(ctx context.Context) (bool, error) {
 	o := p.last.inDoubt
 	p.last.inDoubt = nil
 	if p.last.unannounced {
@@ -183,45 +183,22 @@ func (p *Pipeline) resolveEpoch(ctx context.Context, cause error) (bool, error) 
 		p.finalizeStates()
 		p.last.unannounced = false
 	}
-	if o != nil {
-		committed, err := p.wasCommitted(ctx, o.epoch)
-		if err != nil {
-			return false, nil // takeOver resolves the transaction and reloads
-		}
-		if committed {
-			p.finalizeStates()
-			return true, p.apply(ctx, o)
-		}
-	} else if errors.As(cause, new(memberLost)) || lostGroup(cause) || errors.Is(cause, client.ErrFenced) {
+	mark, err := p.endTransaction(ctx, o != nil)
+	switch {
+	case err != nil:
+		p.logger.Debug("could not end the transaction; taking over again", "cause", err)
 		return false, nil
-	} else if err := p.writer.abort(ctx); err != nil {
-		p.logger.Warn("could not abort the transaction", "error", err)
-		return false, nil
+	case o != nil && mark == o.mark:
+		p.finalizeStates()
+		return true, p.apply(ctx, o)
+	case mark != p.last.mark:
+		return false, nil // another worker has committed, so the state in memory is outdated
 	}
 	p.uncommitted.Store(0)
 	for _, st := range p.backend.states {
 		st.abort()
 	}
 	return true, p.recoverSinks(ctx)
-}
-
-// wasCommitted reports whether an in-doubt epoch committed. Reinitializing the producer completes
-// the open transaction; the group's stable offsets then show its outcome.
-func (p *Pipeline) wasCommitted(ctx context.Context, epoch uint64) (bool, error) {
-	if err := p.writer.init(ctx); err != nil {
-		return false, err
-	}
-	home := p.plan.splitsPartition()
-	at, err := p.client.FetchOffsets(ctx, p.plan.graph.Name, true, home)
-	if err != nil {
-		return false, err
-	}
-	c, ok := at[home]
-	if !ok {
-		return false, nil
-	}
-	last, _, err := offsetmeta.Parse(c.Metadata)
-	return err == nil && last >= epoch, err
 }
 
 func (p *Pipeline) recoverSinks(ctx context.Context) error {

@@ -21,12 +21,14 @@ import (
 type committedEpoch struct {
 	plan   *plan
 	number atomic.Uint64
+	mark   string // see fencing.go
 
 	positions   map[splitKey]splitState
 	handles     map[string][]byte // of staged sinks, by node name
 	topicSplits map[splitKey]client.TopicPartition
 	topicIDs    map[string]string // in hex, by topic name
-	refreshed   time.Time         // when all positions were last committed
+	changelog   changelogExtent
+	refreshed   time.Time // when all positions were last committed
 
 	names          stableNames
 	dropped        []string          // stable names of discarded operator state
@@ -139,7 +141,8 @@ func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, er
 
 // advance moves on to an epoch that has just committed.
 func (c *committedEpoch) advance(o *outcome) {
-	c.positions, c.handles, c.renamed = o.positions, o.handles, false
+	c.positions, c.handles, c.renamed, c.mark = o.positions, o.handles, false, o.mark
+	c.changelog = o.changelog
 	c.number.Store(o.epoch)
 }
 

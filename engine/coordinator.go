@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/spans"
@@ -57,7 +59,7 @@ func (c *coordinator) takeOver() error {
 		if c.stopped() {
 			return errStopped
 		}
-		if errors.Is(err, client.ErrFenced) {
+		if errors.Is(err, kerr.FencedInstanceID) {
 			return c.fencedError(err)
 		}
 		if errors.Is(err, client.ErrNotAuthorized) {
@@ -67,7 +69,7 @@ func (c *coordinator) takeOver() error {
 			}
 			continue
 		}
-		if !retriable(err) && !lostGroup(err) {
+		if !retriable(err) && !lostGroup(err) && !errors.Is(err, client.ErrFenced) {
 			return fmt.Errorf("take over: %w", err)
 		}
 		c.failures++
@@ -241,8 +243,8 @@ func (c *coordinator) awaitEpochEnd(g *generation) error {
 		case <-p.wakeup.c:
 		case <-g.failed:
 			return g.cause
-		case <-p.member.Lost():
-			return memberLost{p.member.Err()}
+		case <-p.member.lost:
+			return memberLost{p.member.err}
 		}
 	}
 }
@@ -253,10 +255,16 @@ func (c *coordinator) afterFailure(err error) error {
 	p.aborts.add(1)
 	c.failures++
 	written := p.uncommitted.Load() - p.writer.Unacknowledged()
-	if resolved, serr := p.resolveEpoch(c.ctx, err); serr != nil {
+	tenure := p.member
+	if resolved, serr := p.resolveEpoch(c.ctx); serr != nil {
 		return errors.Join(err, serr)
 	} else if !resolved {
 		c.owned = false
+	}
+	// The group has moved on, and with it a successor may have: the failure says nothing.
+	regrouped := lostGroup(err) || tenure.ended() && (errors.As(err, new(memberLost)) || errors.Is(err, client.ErrFenced))
+	if c.stopped() && regrouped {
+		return errStopped // the next worker repeats the epoch
 	}
 	if c.stopped() {
 		return fmt.Errorf("the last epoch could not be committed: %w", err)
@@ -264,7 +272,6 @@ func (c *coordinator) afterFailure(err error) error {
 	var poison *poisonRow
 	var own *nodeFailure
 	var fail *RowFailure
-	var member memberLost
 	var rejected *client.RefusedRecords
 	var changed *statestore.LayoutError
 	switch {
@@ -281,19 +288,13 @@ func (c *coordinator) afterFailure(err error) error {
 		return c.afterPoison(poison)
 	case errors.As(err, &own):
 		return c.afterNodeFailure(own)
-	case lostGroup(err):
-		c.owned = false
-		return nil
-	case errors.As(err, &member):
-		if errors.Is(err, client.ErrFenced) {
-			return c.fencedError(err)
-		}
-		c.owned = false
+	case regrouped:
+		c.owned = c.owned && p.group != nil // a replay cannot rejoin
 		return nil
 	case errors.Is(err, client.ErrNotAuthorized):
 		return c.afterDenial(err)
 	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && time.Since(c.began) >= p.limits.timeout:
-		// Either the transaction timed out or another worker fenced it. Rejoining shows which.
+		// The transaction has timed out, unless a replaced worker has fenced it.
 		c.owned = false
 		p.limits.timedOut(written)
 		return c.backOff(err)
@@ -371,12 +372,17 @@ func unreachable(err error) bool {
 	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
 }
 
-// backOff waits before a retry: 20 ms, doubling up to 10 s.
+// retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
+func (p *Pipeline) retrying(cause error, failures int) time.Duration {
+	wait := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
+	p.logger.Warn("the pipeline failed; retrying", "cause", cause, "wait", wait)
+	p.life.set(StatusRetrying, p.plan.graph.Hide(cause.Error()))
+	return wait
+}
+
+// backOff waits before a retry.
 func (c *coordinator) backOff(cause error) error {
-	wait := min(10*time.Millisecond<<min(c.failures, 12), 10*time.Second)
-	c.p.logger.Warn("the pipeline failed; retrying", "cause", cause, "wait", wait)
-	c.p.life.set(StatusRetrying, c.p.plan.graph.Hide(cause.Error()))
-	t := time.NewTimer(wait)
+	t := time.NewTimer(c.p.retrying(cause, c.failures))
 	defer t.Stop()
 	select {
 	case <-t.C:

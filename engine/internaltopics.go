@@ -11,7 +11,7 @@ import (
 // grows with every epoch and is read in full at startup, would reach that size uncompacted. A
 // size limit suffices: a quiet pipeline needs no segment.ms.
 const (
-	splitsSegmentBytes    = 16 << 20 // read in less than a second
+	splitsSegmentBytes    = 50 << 20 // the least that Confluent Cloud accepts
 	changelogSegmentBytes = 64 << 20 // there may be hundreds of partitions with a lot of state
 )
 

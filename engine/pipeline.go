@@ -47,7 +47,8 @@ type Options struct {
 	// AtLeastOnce disables transactions: a crash repeats output and state changes since the last
 	// commit. It is meant for benchmarks and for clusters without transactions.
 	AtLeastOnce bool
-	// SessionTimeout is the time without heartbeats before a standby takes over; default 45 s.
+	// SessionTimeout is the time without heartbeats before a standby takes over; default
+	// DefaultSessionTimeout. It is doubled while the brokers refuse it.
 	SessionTimeout time.Duration
 	// Epoch, if not 0, overrides the pipeline's options.epoch_max.
 	Epoch  time.Duration
@@ -67,7 +68,8 @@ type Options struct {
 // Invariants:
 //
 //  1. One epoch is open at a time. It commits or aborts as a whole, for every task.
-//  2. Every epoch commits offsets, so a worker fenced from the group cannot commit anything.
+//  2. Only the worker that initialized the transactional ID last can commit, and only while the
+//     group accepts its offsets.
 //  3. State changes become final, and may reach the disk, only after their epoch has committed.
 //  4. After an abort every operator instance is new and every reader at its committed position.
 //  5. An in-doubt epoch is neither applied nor rolled back until the transaction coordinator has
@@ -75,8 +77,9 @@ type Options struct {
 type Pipeline struct {
 	*job
 	writer  writer
-	group   *client.Group
-	member  *client.Generation
+	group   *membership // nil in a trial and a replay
+	member  *tenure
+	attempt uint64 // identifies the latest take-over; see fencing.go
 	last    *committedEpoch
 	backend *stateBackend
 
@@ -163,6 +166,7 @@ func (o *Options) setDefaults() {
 	}
 	o.State = cmp.Or(o.State, &StatePolicy{})
 	o.Worker = cmp.Or(o.Worker, "0")
+	o.SessionTimeout = cmp.Or(o.SessionTimeout, DefaultSessionTimeout)
 	o.Parallelism = cmp.Or(o.Parallelism, runtime.GOMAXPROCS(0))
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	o.Epoch = cmp.Or(o.Epoch, o.Graph.Options.EpochMax)
@@ -254,18 +258,22 @@ const stopTimeout = 30 * time.Second
 // Close closes the sources and sinks. Run must have returned.
 func (p *Pipeline) Close() error { return p.closeConnectors() }
 
-// release closes the stores and the writer, and leaves the group.
+// leaveTimeout is how long the end of a run tries to leave the group.
+const leaveTimeout = 2 * time.Second
+
+// release closes the writer, leaves the group, and only then closes the stores, which can be slow.
 func (p *Pipeline) release() error {
-	errs := []error{p.backend.closeStates()}
+	var err error
 	if p.writer != nil {
-		errs = append(errs, p.writer.Close())
-		p.writer = nil
+		err, p.writer = p.writer.Close(), nil
 	}
 	if p.group != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
-		errs = append(errs, p.group.Close(ctx))
+		if err := p.group.leave(ctx); err != nil {
+			p.logger.Debug("could not leave the group; a standby waits for the session to expire", "cause", err)
+		}
 		p.group = nil
 	}
-	return errors.Join(errs...)
+	return errors.Join(err, p.backend.closeStates())
 }

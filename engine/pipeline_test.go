@@ -216,8 +216,8 @@ func TestSinkFailsAfterTheCommit(t *testing.T) {
 	}
 }
 
-// TestSinkFailsForAWhile is the same with a sink that can be tried again: the tasks of
-// this process continue, and they had not heard of the commit.
+// TestSinkFailsForAWhile: after a transient failure the log said "retrying", but the sink was
+// told to discard the epoch's rows, and the run ended well without them.
 func TestSinkFailsForAWhile(t *testing.T) {
 	cluster := newCluster(t)
 	src := &memSource{splits: rowsFor(11, 2, 2000), step: 20}
@@ -229,8 +229,8 @@ func TestSinkFailsForAWhile(t *testing.T) {
 	if err := p.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if p.Stats().Aborts != 1 {
-		t.Errorf("%d generations failed, not the one of the sink", p.Stats().Aborts)
+	if got, want := g.sums.sorted(), expected(src.splits); !slices.Equal(got, want) || g.sums.failAfter != 0 {
+		t.Errorf("the sink has %d rows, want %d", len(got), len(want))
 	}
 	if got, want := readTopic(t, cluster, "out"), expected(src.splits); !slices.Equal(got, want) {
 		t.Errorf("the topic differs: %d rows, want %d", len(got), len(want))

@@ -18,6 +18,12 @@ func (b *stateBackend) loadStates(ctx context.Context) error {
 	if err := b.readRetention(ctx); err != nil {
 		return err
 	}
+	// The replay below reads at least this far.
+	var err error
+	b.last.changelog.at = time.Now()
+	if b.last.changelog.ends, err = b.changelogOffsets(ctx, client.HighWatermark); err != nil {
+		return err
+	}
 	from := map[client.TopicPartition]int64{}
 	owners := map[string]*keyedState{}
 	for _, f := range b.plan.stages {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"sort"
 	"strings"
 	"time"
@@ -17,8 +18,8 @@ import (
 // takeOver makes this worker the active one and loads the last committed epoch, in this order:
 //
 //  1. check ACLs and create topics, which all later steps need;
-//  2. join the group, which fences the previous worker's offset commits;
-//  3. initialize the transactional ID, which completes its open transaction;
+//  2. join the group, and stand by until it assigns the pipeline to this worker;
+//  3. initialize the transactional ID, which fences the previous worker and ends its transaction;
 //  4. fetch the group's offsets, waiting for pending transactional commits;
 //  5. only then find the end of the splits topic and read up to it;
 //  6. recover staged sinks, which commit the last handle and discard the rest;
@@ -29,6 +30,13 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 	var err error
 	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
 		return err
+	}
+	if !p.options.AtLeastOnce {
+		if err := p.client.CheckTransactions(ctx); errors.Is(err, client.ErrUnsupported) {
+			return fmt.Errorf("exactly-once results need transactions: %w; to do without, and have a crash repeat rows and count them twice, run with --at-least-once", err)
+		} else if err != nil {
+			return err
+		}
 	}
 	if err := (aclChecker{p.job}).check(ctx); err != nil {
 		return err
@@ -126,56 +134,26 @@ func topicsOf(n *dsl.Node) []string {
 	return nil
 }
 
-// joinGroup joins as a static member, so that a restart resumes immediately. The member assigned
-// to the splits topic's only partition runs the pipeline; the others stand by.
+// joinGroup returns once the group has assigned the pipeline to this worker.
 func (p *Pipeline) joinGroup(ctx context.Context) error {
-	name := p.plan.graph.Name
 	if p.group == nil {
-		p.group = p.client.NewGroup(client.GroupOptions{
-			Group: name, Instance: p.transactionalID(), Topics: []string{p.plan.splitsTopic()},
-			SessionTimeout: p.options.SessionTimeout, Logger: p.logger,
-		})
+		p.group = newMembership(p.job)
 	}
-	for {
-		member, err := p.group.Join(ctx)
-		if err != nil {
-			return fmt.Errorf("join group %s: %w", name, err)
-		}
-		p.member = member
-		if len(member.Partitions) > 0 {
-			return nil
-		}
+	tenure, err := p.group.acquire(ctx, func() {
 		p.logger.Info("another worker runs the pipeline; standing by")
 		p.standBy()
-		select {
-		case <-member.Lost():
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if p.writer != nil {
+			p.abandonTransaction(ctx) // of a rebuild that was cut short
 		}
-	}
-}
-
-// openWriter creates the writer if necessary and completes any transaction left open.
-func (p *Pipeline) openWriter(ctx context.Context) error {
-	if p.writer == nil {
-		o := client.ProducerOptions{Logger: p.logger}
-		if p.options.AtLeastOnce {
-			p.writer = &plainWriter{p.client.NewProducer(o), p.client, o}
-		} else {
-			p.writer = transaction{p.client.NewTxnProducer(client.TxnOptions{TransactionalID: p.transactionalID(), ProducerOptions: o})}
+		for _, k := range p.backend.states {
+			k.release()
 		}
+	})
+	if err == nil {
+		p.member, p.attempt = tenure, rand.Uint64()
 	}
-	if t, ok := p.writer.(transaction); ok {
-		t.SetTimeout(p.limits.timeout)
-	}
-	if err := p.writer.init(ctx); err != nil {
-		return fmt.Errorf("take over the transactional id: %w", err)
-	}
-	return nil
+	return err
 }
-
-// transactionalID returns the worker's transactional ID, which is also its group instance ID.
-func (j *job) transactionalID() string { return j.plan.graph.Name + "/" + j.options.Worker }
 
 // loadPositions loads the committed positions from the group's offsets and the splits topic. It
 // fails if the offsets were changed externally.
@@ -184,6 +162,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 	if err != nil {
 		return fmt.Errorf("read the splits topic: %w", err)
 	}
+	p.reviewed, p.rebuilding, p.last.dropped = false, nil, nil // another version may have run meanwhile
 	if err := p.loadEpoch(log); err != nil {
 		return err
 	}
@@ -191,6 +170,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 		return err
 	}
 	p.last.number.Store(log.epoch.Epoch)
+	p.last.mark, p.last.refreshed = offsets[p.plan.splitsPartition()].Metadata, time.Time{}
 	clear(p.last.topicIDs)
 	maps.Copy(p.last.topicIDs, log.epoch.TopicIDs)
 	if len(p.plan.stages) > 0 {

@@ -82,7 +82,7 @@ func OpenTrial(ctx context.Context, o TrialOptions) (*Trial, error) {
 	if t.p, err = Open(Options{Graph: g, StateDir: "/state", FS: vfs.Memory(), Parallelism: parallelism, Logger: logger}); err != nil {
 		return nil, err
 	}
-	t.p.writer, t.p.member, t.p.exchangeBytes = t.log, &client.Generation{}, unbounded
+	t.p.writer, t.p.member, t.p.exchangeBytes = t.log, newTenure(&client.Generation{}), unbounded
 	t.r = &coordinator{p: t.p, ctx: ctx, owned: true}
 	if err := t.restart(ctx); err != nil {
 		return nil, errors.Join(err, t.Close())

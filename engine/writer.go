@@ -17,20 +17,25 @@ type writer interface {
 	Unacknowledged() int64
 	Close() error
 
+	// Written returns the offset after the last acknowledged record in a partition, or -1.
+	Written(tp client.TopicPartition) int64
 	// end returns a partition's end offset after the commit, assuming a Flush and no other writer.
 	end(tp client.TopicPartition) int64
 
 	init(ctx context.Context) error
 	// commit makes everything since the last commit visible, with the offsets.
 	commit(ctx context.Context, g client.GroupMeta, offsets map[client.TopicPartition]client.Committed) error
-	// abort discards everything since the last commit.
+	// abort discards everything since the last commit. After an error, only init can.
 	abort(ctx context.Context) error
 	// awaitVisible waits until readers see what was committed last.
 	awaitVisible(ctx context.Context) error
 }
 
 // transaction is the exactly-once writer.
-type transaction struct{ *client.TxnProducer }
+type transaction struct {
+	*client.TxnProducer
+	id string
+}
 
 func (t transaction) init(ctx context.Context) error { return t.Init(ctx) }
 
@@ -50,12 +55,7 @@ func (t transaction) commit(ctx context.Context, g client.GroupMeta, offsets map
 	return err
 }
 
-func (t transaction) abort(ctx context.Context) error {
-	if err := t.End(ctx, false); err == nil {
-		return nil
-	}
-	return t.Init(ctx) // completes any open transaction
-}
+func (t transaction) abort(ctx context.Context) error { return t.End(ctx, false) }
 
 func (t transaction) awaitVisible(ctx context.Context) error { return t.AwaitVisible(ctx) }
 

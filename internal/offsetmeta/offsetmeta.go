@@ -17,7 +17,10 @@ func Format(epoch uint64, watermark int64) string {
 	return fmt.Sprintf("v1 %d %d", epoch, watermark)
 }
 
-// Parse reverses Format. Foreign metadata yields epoch 0 and NoWatermark.
+// Mark returns the metadata for an epoch that names the attempt which commits it.
+func Mark(epoch, attempt uint64) string { return fmt.Sprintf("v1 %d by %016x", epoch, attempt) }
+
+// Parse reverses Format, and reads the epoch of a Mark. Foreign metadata yields epoch 0 and NoWatermark.
 func Parse(s string) (epoch uint64, watermark int64, err error) {
 	watermark = NoWatermark
 	n, err := fmt.Sscanf(s, "v1 %d %d", &epoch, &watermark)

@@ -36,6 +36,8 @@ var (
 	// ErrNotAuthorized: the ACLs do not allow the request. The kerr error wrapped
 	// alongside it identifies the resource type.
 	ErrNotAuthorized = errors.New("not authorized")
+	// ErrUnsupported: the brokers do not implement a request, and retrying will not help.
+	ErrUnsupported = errors.New("the cluster does not support the request")
 	// ErrClosed: used after Close.
 	ErrClosed = errors.New("closed")
 	// ErrRetriable is wrapped by transient broker errors, such as a leader change. Only
@@ -178,7 +180,7 @@ func retriable(code int16) bool {
 // transient reports whether a failed request is worth retrying. Broker errors are judged by
 // their code. Others count as network errors, which are transient until ctx ends.
 func transient(ctx context.Context, err error) bool {
-	if ctx.Err() != nil || errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrClosed) || errors.Is(err, kgo.ErrClientClosed) {
+	if ctx.Err() != nil || errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrClosed) || errors.Is(err, kgo.ErrClientClosed) {
 		return false
 	}
 	var brokerErr *BrokerError

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,23 @@ func (gen *Generation) end(err error) {
 	}
 }
 
+// Confirm sends a heartbeat now, and returns nil if gen is still current. Any other answer ends
+// gen. Confirm may be called concurrently with the other methods.
+func (g *Group) Confirm(ctx context.Context, gen *Generation) error {
+	err := retry(ctx, nil, func() error {
+		if gen.Err() != nil {
+			return nil
+		}
+		err := g.heartbeat(ctx, gen, g.o.SessionTimeout)
+		if err != nil && ctx.Err() == nil && (errors.Is(err, ErrRebalance) || !transient(ctx, err)) {
+			gen.end(err)
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(err, gen.Err())
+}
+
 // begin makes gen the current generation and starts its heartbeats.
 func (g *Group) begin(gen *Generation) {
 	gen.lost = make(chan struct{})
@@ -76,7 +94,8 @@ func (g *Group) endHeartbeats() {
 	}
 	g.stop()
 	<-g.done
-	if err := g.current.Err(); err != nil && !errors.Is(err, ErrRebalance) {
+	// After ErrSessionExpired the coordinator may only have been unreachable; the next join tells.
+	if err := g.current.Err(); err != nil && !errors.Is(err, ErrRebalance) && !errors.Is(err, ErrSessionExpired) {
 		g.owned = nil
 		if errors.Is(err, kerr.UnknownMemberID) {
 			g.member = ""

@@ -133,7 +133,7 @@ func (g *Group) joinError(code int16, what string) error {
 	case nil:
 		return nil
 	case kerr.UnknownMemberID:
-		g.member = ""
+		g.member, g.owned = "", nil
 		return errRejoin
 	case kerr.RebalanceInProgress, kerr.IllegalGeneration:
 		return errRejoin

@@ -166,12 +166,20 @@ func (c *Client) commitOffsetsOnce(ctx context.Context, g GroupMeta, offsets map
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if err := brokerError(p.ErrorCode, nil, "%s/%d", t.Topic, p.Partition); err != nil {
-				return err
+			if p.ErrorCode != 0 {
+				return c.partitionError(p.ErrorCode, t.Topic, t.TopicID, p.Partition)
 			}
 		}
 	}
 	return nil
+}
+
+// partitionError returns the error of a partition in a response that may carry only its topic's id.
+func (c *Client) partitionError(code int16, topic string, id [16]byte, partition int32) error {
+	if topic == "" {
+		topic, _ = c.meta.name(id)
+	}
+	return brokerError(code, nil, "%s/%d", topic, partition)
 }
 
 // topicID returns a topic's id, or zero if it was deleted. Request versions without

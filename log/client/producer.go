@@ -4,7 +4,7 @@ import "context"
 
 // Producer is an idempotent producer with acks=all: retries cause no duplicates, and each
 // partition keeps the order of Append. Append may be called concurrently. Full batches are sent
-// in the background, with one Produce in flight per broker; Flush sends the rest.
+// in the background, in requests of at most about 1 MB; Flush sends the rest.
 type Producer struct{ a *accumulator }
 
 // NewProducer returns a producer, which the caller must close. It requests its producer

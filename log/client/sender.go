@@ -13,9 +13,13 @@ import (
 const (
 	// produceTimeoutMs is how long a broker may wait for its followers.
 	produceTimeoutMs = 30_000
-	// maxRequestBytes bounds one Produce, well below brokers' limits. A larger batch is
-	// sent alone.
-	maxRequestBytes = 16 << 20
+	// maxRequestBytes bounds one Produce. Azure Event Hubs closes the connection above
+	// 1 046 528 bytes, and Java's client sends no more either. A larger batch is sent alone.
+	maxRequestBytes = 1_040_000
+	// batchOverhead exceeds what a Produce adds to a batch and its topic's name.
+	batchOverhead = 32
+	// maxRequests bounds the Produce requests that are sent to a broker at once.
+	maxRequests = 16
 	// unknownTopicTries bounds the lookups of an unknown topic, to about four seconds.
 	unknownTopicTries = 12
 	// warnInterval is the minimum time between warnings about retries.
@@ -26,8 +30,8 @@ const (
 type sending struct {
 	ctx         context.Context // for requests; canceled by discard
 	cancel      context.CancelFunc
-	inFlight    int            // requests and lookups
-	busy        map[int32]bool // brokers with a Produce in flight
+	inFlight    int           // requests and lookups
+	busy        map[int32]int // Produce requests in flight, by broker
 	refreshing  map[string]bool
 	addingTxn   bool
 	lastWarning time.Time
@@ -38,7 +42,7 @@ func (s *sending) init(lifetime context.Context) {
 		s.cancel()
 	}
 	s.ctx, s.cancel = context.WithCancel(lifetime)
-	s.busy, s.refreshing = map[int32]bool{}, map[string]bool{}
+	s.busy, s.refreshing = map[int32]int{}, map[string]bool{}
 	s.addingTxn = false
 }
 
@@ -75,8 +79,7 @@ func (a *accumulator) dispatch() time.Duration {
 		return pause
 	}
 	now := time.Now()
-	requests := map[int32][]outgoing{}
-	sizes := map[int32]int{}
+	ready := map[int32][]outgoing{}
 	var add []*queue
 	for _, t := range *a.topics.Load() {
 		for _, q := range t.queues {
@@ -92,30 +95,39 @@ func (a *accumulator) dispatch() time.Duration {
 				continue
 			}
 			leader, topic, ok := a.leader(q)
-			if !ok || a.sending.busy[leader] {
+			if !ok || a.sending.busy[leader] > 0 {
 				continue
 			}
-			batch := q.ready[0]
-			if n := sizes[leader]; n > 0 && n+len(batch.data) > maxRequestBytes {
-				continue
-			}
-			sizes[leader] += len(batch.data)
-			requests[leader] = append(requests[leader], outgoing{q, batch, topic})
+			ready[leader] = append(ready[leader], outgoing{q, q.ready[0], topic})
 		}
 	}
 	if len(add) > 0 && !a.sending.addingTxn {
 		a.sending.addingTxn = true
 		a.start(func(ctx context.Context) { a.addPartitions(ctx, add) })
 	}
-	for leader, out := range requests {
-		a.sending.busy[leader] = true
-		for _, o := range out {
-			o.q.inFlight = true
+	for leader, rest := range ready {
+		for len(rest) > 0 && a.sending.busy[leader] < maxRequests {
+			out, id := rest[:fitRequest(rest)], a.producer
+			rest = rest[len(out):]
+			a.sending.busy[leader]++
+			for _, o := range out {
+				o.q.inFlight = true
+			}
+			a.start(func(ctx context.Context) { a.send(ctx, leader, out, id) })
 		}
-		id := a.producer
-		a.start(func(ctx context.Context) { a.send(ctx, leader, out, id) })
 	}
 	return pause
+}
+
+// fitRequest returns how many of the batches go into the next Produce; at least one.
+func fitRequest(out []outgoing) int {
+	size := 0
+	for i, o := range out {
+		if size += len(o.batch.data) + len(o.q.tp.Topic) + batchOverhead; size > maxRequestBytes && i > 0 {
+			return i
+		}
+	}
+	return len(out)
 }
 
 // start runs f in a goroutine that counts as in flight; a.mu is held.
@@ -185,12 +197,16 @@ func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing, id
 	resp, err := a.c.cluster.Broker(leader).Request(ctx, a.request(out))
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.sending.busy, leader)
+	a.sending.busy[leader]--
 	for _, o := range out {
 		o.q.inFlight = false
 	}
 	if ctx.Err() != nil {
 		return // discarded, regardless of the response
+	}
+	if errors.Is(err, ErrUnsupported) {
+		a.fail(err)
+		return
 	}
 	if err != nil {
 		for _, o := range out {

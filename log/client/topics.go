@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ type TopicSpec struct {
 	Partitions        int32 // 0: the broker's default, and an existing topic may have any number
 	ReplicationFactor int16 // 0: the broker's default
 	Configs           map[string]string
-	// Tuning holds optional configs. EnsureTopics omits them if the cluster rejects them,
+	// Tuning holds optional configs. EnsureTopics omits those that the cluster rejects,
 	// as managed services do for configs that they control.
 	Tuning map[string]string
 }
@@ -84,12 +85,7 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 			c.meta.put(t)
 			return nil
 		case errors.Is(err, ErrUnknownTopic) && !created:
-			err = c.CreateTopics(ctx, spec)
-			if len(spec.Tuning) > 0 && rejectsConfig(err) {
-				c.logger.Info("the cluster rejected optional topic configs; creating the topic without them", "topic", spec.Name, "settings", spec.Tuning, "cause", err)
-				spec.Tuning = nil
-				err = c.CreateTopics(ctx, spec)
-			}
+			err = c.createTuned(ctx, spec)
 			if err != nil && !errors.Is(err, ErrTopicExists) && !errors.Is(err, ErrRetriable) {
 				return err
 			}
@@ -104,6 +100,29 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 			return fmt.Errorf("wait for topic %s to have leaders: %w", spec.Name, err)
 		}
 	}
+}
+
+// createTuned creates a topic with as much of its Tuning as the cluster accepts.
+func (c *Client) createTuned(ctx context.Context, spec TopicSpec) error {
+	err := c.CreateTopics(ctx, spec)
+	if len(spec.Tuning) == 0 || !rejectsConfig(err) {
+		return err
+	}
+	wanted := spec.Tuning
+	spec.Tuning = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		spec.Tuning[name] = wanted[name]
+		if err := c.createTopics(ctx, true, spec); rejectsConfig(err) {
+			c.logger.Info("the cluster rejected an optional topic config; creating the topic without it", "topic", spec.Name, "config", name, "cause", err)
+			delete(spec.Tuning, name)
+		}
+	}
+	if err = c.CreateTopics(ctx, spec); len(spec.Tuning) > 0 && rejectsConfig(err) {
+		c.logger.Info("the cluster rejected configs that it had validated; creating the topic without them", "topic", spec.Name, "settings", spec.Tuning, "cause", err)
+		spec.Tuning = nil
+		err = c.CreateTopics(ctx, spec)
+	}
+	return err
 }
 
 // rejectsConfig reports whether topic creation failed because of a config.
@@ -125,8 +144,12 @@ func (t *Topic) hasLeaders() bool {
 // CreateTopics creates topics in one request. It returns the first failure, such as
 // ErrTopicExists; the other topics may have been created.
 func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) error {
+	return c.createTopics(ctx, false, specs...)
+}
+
+func (c *Client) createTopics(ctx context.Context, validateOnly bool, specs ...TopicSpec) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = createTimeoutMs
+	req.TimeoutMillis, req.ValidateOnly = createTimeoutMs, validateOnly
 	for _, spec := range specs {
 		req.Topics = append(req.Topics, spec.wire())
 	}

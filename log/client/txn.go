@@ -228,6 +228,25 @@ func (p *TxnProducer) abort(ctx context.Context) error {
 	return nil
 }
 
+// Abandon aborts the open transaction of a producer that may have been replaced. Unlike End it
+// never initializes the id, which would fence the successor. Only Init can continue after it.
+func (p *TxnProducer) Abandon(ctx context.Context) error {
+	open := p.poisoned == nil && (p.began || p.a.hasBegun())
+	p.poisoned = errNotInitialised
+	var err error
+	if open && p.version < 2 {
+		// The epoch stays the same, so a write that arrives after the abort would hang.
+		if err = p.Flush(ctx); errors.Is(err, ErrGeneration) {
+			err = nil // from CommitOffsets, which writes no records
+		}
+	}
+	p.a.discard(ErrAborted)
+	if open && err == nil {
+		_, err = p.endTxn(ctx, false)
+	}
+	return err
+}
+
 // AwaitVisible waits until the last ended transaction is visible to read_committed
 // consumers, since the coordinator responds before it writes the markers. After an
 // error, visibility is unknown.

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,20 +15,48 @@ import (
 // errMustAbort: the coordinator refuses to commit and waits for the abort.
 var errMustAbort = fmt.Errorf("the coordinator refuses to commit: %w", ErrAbortable)
 
+// CheckTransactions returns ErrUnsupported if the cluster has no transactions.
+func (c *Client) CheckTransactions(ctx context.Context) error {
+	_, err := c.transactionVersion(ctx)
+	return err
+}
+
+// OpenTransactions returns the ids of the ongoing transactions that the client may describe. It
+// makes one attempt, and can return some ids with an error.
+func (c *Client) OpenTransactions(ctx context.Context) ([]string, error) {
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.StateFilters = []string{"Ongoing"}
+	resp, err := req.RequestWith(ctx, c.cluster)
+	if resp == nil {
+		return nil, err
+	}
+	var ids []string
+	for _, t := range resp.TransactionStates {
+		ids = append(ids, t.TransactionalID)
+	}
+	return ids, cmp.Or(err, brokerError(resp.ErrorCode, nil, "list transactions"))
+}
+
 // transactionVersion asks which transaction protocol is in effect.
 func (c *Client) transactionVersion(ctx context.Context) (int, error) {
-	var version int
-	err := retry(ctx, nil, func() error {
+	var resp *kmsg.ApiVersionsResponse
+	err := retry(ctx, nil, func() (err error) {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "1"
-		resp, err := req.RequestWith(ctx, c.cluster)
-		if err != nil {
+		if resp, err = req.RequestWith(ctx, c.cluster); err != nil {
 			return err
 		}
-		version = transactionVersion(resp)
 		return brokerError(resp.ErrorCode, nil, "ask for versions")
 	})
-	return version, err
+	if err != nil {
+		return 0, err
+	}
+	for _, need := range []kmsg.Key{kmsg.InitProducerID, kmsg.TxnOffsetCommit, kmsg.EndTxn} {
+		if !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == need.Int16() }) {
+			return 0, fmt.Errorf("%w (%s)", ErrUnsupported, need.Name())
+		}
+	}
+	return transactionVersion(resp), nil
 }
 
 // initProducerID requests a producer id, for txnID if not nil. It retries transient errors.
@@ -115,8 +145,8 @@ func (p *TxnProducer) sendOffsets(ctx context.Context, g GroupMeta, offsets map[
 	}
 	for _, t := range resp.Topics {
 		for _, tp := range t.Partitions {
-			if err := brokerError(tp.ErrorCode, nil, "%s/%d", t.Topic, tp.Partition); err != nil {
-				return err
+			if tp.ErrorCode != 0 {
+				return p.c.partitionError(tp.ErrorCode, t.Topic, t.TopicID, tp.Partition)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -64,6 +65,9 @@ func (w *watchdog) do(ctx context.Context, broker int32, to kmsg.Requestor, req 
 	resp, err := to.Request(watched, req)
 	if err != nil && ctx.Err() == nil {
 		err = cmp.Or(context.Cause(watched), err)
+	}
+	if err != nil && strings.Contains(err.Error(), "broker is too old") { // kgo exports no sentinel
+		err = fmt.Errorf("%w (%s): %w", ErrUnsupported, kmsg.NameForKey(req.Key()), err)
 	}
 	return resp, err
 }
