@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -297,7 +298,7 @@ func hasDeletedMark(v []byte, p int) bool {
 			return false
 		}
 		if string(m.key) == deletedMark {
-			deleted, _ := parseBool(bytes.Trim(v[m.p:end], `"`))
+			deleted, _ := scalar.Bool(bytes.Trim(v[m.p:end], `"`))
 			return deleted
 		}
 		m.p = end

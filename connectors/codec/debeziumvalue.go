@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -25,12 +26,12 @@ func (d *jsonDecoder) connectDecimal(f *jsonField, text []byte) error {
 		w = *f.wire
 	}
 	if w.base64 {
-		if ok, err := appendBase64Decimal(f.col, text, w.scale); ok {
+		if err := d.unscaled.appendTo(f, text, int(w.scale)); err != errNotUnscaled {
 			return err
 		}
 		return fmt.Errorf("%s is not a decimal in Base64; if the connector writes decimals as text, set format: {debezium: {decimals: number}}", quoted(text))
 	}
-	n, end := scanDecimal(text, 0)
+	n, end := scalar.Scan(text, 0)
 	if end != len(text) {
 		return fmt.Errorf("%s is not a number; if the connector writes decimals in Base64, leave decimals: number out", quoted(text))
 	}
@@ -48,8 +49,8 @@ func (d *jsonDecoder) variableDecimal(f *jsonField, v []byte, p int) (int, error
 		}
 		switch text := v[m.p:end]; string(m.key) {
 		case "scale":
-			if n, last := scanDecimal(text, 0); last == len(text) {
-				scale, _ = n.scaled(0, false)
+			if n, last := scalar.Scan(text, 0); last == len(text) {
+				scale, _ = n.Scaled(0, false)
 			}
 		case "value":
 			value = bytes.Trim(text, `"`)
@@ -60,7 +61,7 @@ func (d *jsonDecoder) variableDecimal(f *jsonField, v []byte, p int) (int, error
 		return m.p, m.err
 	}
 	if scale >= 0 && scale <= columnar.DecimalDigits {
-		if ok, err := appendBase64Decimal(f.col, value, uint8(scale)); ok {
+		if err := d.unscaled.appendTo(f, value, int(scale)); err != errNotUnscaled {
 			return m.p, err
 		}
 	}

@@ -4,35 +4,25 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// units returns the number as an unscaled decimal(scale). Excess digits are an error and are never
+// appendDecimal appends a number to a column of decimals. Excess digits are an error and are never
 // rounded. text is the original notation, for messages.
-func (d decimal) units(scale uint8, text []byte) (int64, error) {
-	units, err := d.scaled(int(scale), false)
+func appendDecimal(col *columnar.Buffer, n scalar.Number, text []byte) error {
+	units, err := n.Scaled(int(col.Type.Scale), false)
 	switch {
-	case errors.Is(err, errNotInt):
-		return 0, fmt.Errorf("%s has more than %s after the decimal point", quoted(text), count(int(scale), "digit"))
+	case errors.Is(err, scalar.ErrFraction):
+		return fmt.Errorf("%s has more than %s after the decimal point", quoted(text), count(int(col.Type.Scale), "digit"))
 	case err != nil || !columnar.IsDecimal(units):
-		return 0, errDigits(text)
+		return fmt.Errorf("%s has more than %d digits, including the type's decimal places", quoted(text), columnar.DecimalDigits)
 	}
-	return units, nil
-}
-
-func errDigits(text []byte) error {
-	return fmt.Errorf("%s has more than %d digits, including the type's decimal places", quoted(text), columnar.DecimalDigits)
-}
-
-// appendDecimal appends a number to a column of decimals.
-func appendDecimal(col *columnar.Buffer, d decimal, text []byte) error {
-	units, err := d.units(col.Type.Scale, text)
-	if err == nil {
-		col.AppendInt64(units)
-	}
-	return err
+	col.AppendInt64(units)
+	return nil
 }
 
 // decimalsField supports Kafka Connect's JSON, which encodes decimals in Base64 by default. Base64
@@ -41,40 +31,99 @@ var decimalsField = spec.Field{Name: "decimals", Type: spec.Enum, Values: []stri
 	Doc: "how text in a column of decimals is read: as a number, or with `base64` as Debezium and Kafka Connect write decimals, " +
 		"unscaled, so the type needs the same scale as in the database. Numbers without quotes are read either way"}
 
-// appendBase64Decimal appends a decimal whose unscaled value is a big-endian two's complement
-// integer in Base64. ok is false if text is not Base64.
-func appendBase64Decimal(col *columnar.Buffer, text []byte, scale uint8) (ok bool, err error) {
-	var buf [16]byte
-	if base64.StdEncoding.DecodedLen(len(text)) > len(buf) {
-		return false, nil
+// Limits of a decimal in Base64. Finding its digits takes quadratic time.
+const (
+	maxUnscaledText = 8 << 10 // some 14 000 digits
+	maxScale        = 16383   // PostgreSQL's
+)
+
+var errNotUnscaled = errors.New("not a decimal in Base64")
+
+// unscaled reads Kafka Connect's decimals: the unscaled value as a big-endian two's complement
+// integer of any width, in Base64. It reuses its memory.
+type unscaled struct{ bytes, digits []byte }
+
+// appendTo appends the decimal to a column of numbers, or its digits to a column of strings.
+func (u *unscaled) appendTo(f *jsonField, text []byte, scale int) (err error) {
+	if len(text) == 0 || len(text) > maxUnscaledText || scale < -maxScale || scale > maxScale {
+		return errNotUnscaled
 	}
-	n, err := base64.StdEncoding.Decode(buf[:], text)
-	if err != nil || n == 0 {
-		return false, nil
+	if u.bytes, err = base64.StdEncoding.AppendDecode(u.bytes[:0], text); err != nil || len(u.bytes) == 0 {
+		return errNotUnscaled
 	}
-	units := int64(int8(buf[0]))
-	for _, b := range buf[1:n] {
-		if units != units<<8>>8 {
-			return true, errDigits(text)
+	if f.typ.Kind == columnar.Decimal && int(f.typ.Scale) == scale && len(u.bytes) < 8 { // under 18 digits
+		units := int64(int8(u.bytes[0]))
+		for _, b := range u.bytes[1:] {
+			units = units<<8 | int64(b)
 		}
-		units = units<<8 | int64(b)
+		f.col.AppendInt64(units)
+		return nil
 	}
-	if scale != col.Type.Scale {
-		n := decimal{mantissa: uint64(units), exp: -int(scale), negative: units < 0}
-		if n.negative {
-			n.mantissa = -n.mantissa
+	digits := u.spell(scale)
+	n, _ := scalar.Scan(digits, 0)
+	switch f.typ.Kind {
+	case columnar.Int64:
+		return f.appendInt(n)
+	case columnar.Float64:
+		return f.appendFloat(n, digits)
+	case columnar.Decimal:
+		return appendDecimal(f.col, n, digits)
+	}
+	f.col.AppendBytes(digits)
+	return nil
+}
+
+// spell returns the number in u.bytes, which it consumes, as a database prints it.
+func (u *unscaled) spell(scale int) []byte {
+	rest, negative := u.bytes, u.bytes[0] >= 0x80
+	if negative {
+		negate(rest)
+	}
+	d := u.digits[:0] // from the last digit to the first
+	for ; scale < 0; scale++ {
+		d = append(d, '0')
+	}
+	for len(rest) > 0 {
+		var group uint64
+		rest, group = divide(rest, 1e9)
+		for range 9 {
+			d, group = append(d, byte('0'+group%10)), group/10
 		}
-		value, err := n.units(col.Type.Scale, text)
-		if err != nil {
-			_, err = n.units(col.Type.Scale, columnar.AppendDecimal(nil, units, scale)) // show the decoded number
-			return true, err
-		}
-		col.AppendInt64(value)
-		return true, nil
 	}
-	if !columnar.IsDecimal(units) {
-		return true, errDigits(text)
+	for len(d) > 0 && d[len(d)-1] == '0' {
+		d = d[:len(d)-1]
 	}
-	col.AppendInt64(units)
-	return true, nil
+	for len(d) <= scale {
+		d = append(d, '0')
+	}
+	if scale > 0 {
+		d = slices.Insert(d, scale, '.')
+	}
+	if negative {
+		d = append(d, '-')
+	}
+	slices.Reverse(d)
+	u.digits = d
+	return d
+}
+
+// negate replaces a big-endian integer with its two's complement.
+func negate(n []byte) {
+	carry := 1
+	for i, b := range slices.Backward(n) {
+		sum := int(^b) + carry
+		n[i], carry = byte(sum), sum>>8
+	}
+}
+
+// divide divides a big-endian integer in place. The quotient has no leading zeros.
+func divide(n []byte, by uint64) (quotient []byte, remainder uint64) {
+	for i, b := range n {
+		remainder = remainder<<8 | uint64(b)
+		n[i], remainder = byte(remainder/by), remainder%by
+	}
+	for len(n) > 0 && n[0] == 0 {
+		n = n[1:]
+	}
+	return n, remainder
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -29,6 +30,8 @@ type jsonDecoder struct {
 	scratch []byte
 
 	times          timeReader
+	numbers        scalar.Numbers
+	unscaled       unscaled
 	base64Decimals bool // see decimalsField
 	connect        bool // values are as Debezium writes them; see debeziumvalue.go
 
@@ -296,9 +299,9 @@ func (d *jsonDecoder) fieldError(field, p int, err error) error {
 	}
 	f := &d.fields[field]
 	switch {
-	case errors.Is(err, errRange):
+	case errors.Is(err, scalar.ErrRange):
 		err = fmt.Errorf("the number is out of range for %s", f.typ)
-	case errors.Is(err, errNotInt):
+	case errors.Is(err, scalar.ErrFraction):
 		err = errors.New("the number has a fraction, but the column is an int64")
 	}
 	return fmt.Errorf("field %s: %w", f.name, err)

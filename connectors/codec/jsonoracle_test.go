@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -64,14 +65,14 @@ func oracle(value []byte) (row string, ok bool) {
 		var ms int64
 		if stdjson.Unmarshal(raw, &ms) == nil {
 			if ms != ms*1000/1000 {
-				return "", errRange
+				return "", scalar.ErrRange
 			}
 			return fmt.Sprint(ms * 1000), nil
 		}
 		var at time.Time
 		err := stdjson.Unmarshal(raw, &at)
 		if len(raw) > 14 && raw[13] != 'T' && raw[14] != ':' || bytes.ContainsRune(raw, ',') {
-			return "", errTimeText // package time takes hours of one digit and a comma before the fraction
+			return "", scalar.ErrNotTime // package time takes hours of one digit and a comma before the fraction
 		}
 		return fmt.Sprint(at.UnixMicro()), err
 	})
@@ -79,7 +80,7 @@ func oracle(value []byte) (row string, ok bool) {
 	add("d", true, func(raw []byte) (string, error) {
 		v, isNumber := new(big.Rat).SetString(string(raw))
 		if !isNumber || raw[0] == '"' || !v.Mul(v, big.NewRat(1000, 1)).IsInt() || v.Num().CmpAbs(big.NewInt(columnar.MaxDecimal)) > 0 {
-			return "", errNotNumber
+			return "", scalar.ErrNotNumber
 		}
 		return string(columnar.AppendDecimal(nil, v.Num().Int64(), 3)), nil
 	})

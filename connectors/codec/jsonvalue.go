@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -22,7 +23,7 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 	}
 	switch f.typ.Kind {
 	case columnar.Int64:
-		n, end := scanDecimal(v, p)
+		n, end := scalar.Scan(v, p)
 		if end == 0 {
 			return d.text(f, v, p)
 		}
@@ -40,7 +41,7 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 		}
 		return d.escaped(f, v, p+1)
 	case columnar.Float64:
-		n, end := scanDecimal(v, p)
+		n, end := scalar.Scan(v, p)
 		if end == 0 {
 			return d.text(f, v, p)
 		}
@@ -49,13 +50,13 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 		}
 		return end, nil
 	case columnar.Decimal:
-		n, end := scanDecimal(v, p)
+		n, end := scalar.Scan(v, p)
 		if end == 0 {
 			return d.text(f, v, p)
 		}
 		return end, appendDecimal(f.col, n, v[p:end])
 	case columnar.Timestamp:
-		n, end := scanDecimal(v, p)
+		n, end := scalar.Scan(v, p)
 		if end == 0 || d.times.layout != "" {
 			return d.text(f, v, p)
 		}
@@ -92,16 +93,16 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 	return d.null(f, v, p)
 }
 
-func (f *jsonField) appendInt(n decimal) error {
-	i, err := n.scaled(0, false)
+func (f *jsonField) appendInt(n scalar.Number) error {
+	i, err := n.Scaled(0, false)
 	if err == nil {
 		f.col.AppendInt64(i)
 	}
 	return err
 }
 
-func (f *jsonField) appendFloat(n decimal, text []byte) error {
-	x, err := n.float(text)
+func (f *jsonField) appendFloat(n scalar.Number, text []byte) error {
+	x, err := n.Float(text)
 	if err == nil {
 		f.col.AppendFloat64(x)
 	}
@@ -180,7 +181,7 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 		f.col.AppendInt64(t)
 		return end, nil
 	case columnar.Bool:
-		if value, ok := parseBool(text); ok {
+		if value, ok := scalar.Bool(text); ok {
 			f.col.AppendBool(value)
 			return end, nil
 		}
@@ -189,30 +190,43 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 			return end, d.connectDecimal(f, text)
 		}
 		if f.typ.Kind == columnar.Decimal && d.base64Decimals {
-			if ok, err := appendBase64Decimal(f.col, text, f.typ.Scale); ok {
+			if err := d.unscaled.appendTo(f, text, int(f.typ.Scale)); err != errNotUnscaled {
 				return end, err
 			}
 		}
-		n, last := scanDecimal(text, 0)
-		if last != len(text) {
-			break
+		switch err := d.quotedNumber(f, text); err {
+		case scalar.ErrNotNumber, scalar.ErrUnit, scalar.ErrComma, scalar.ErrAmbiguous:
+		default:
+			return end, err
 		}
-		switch f.typ.Kind {
-		case columnar.Int64:
-			return end, f.appendInt(n)
-		case columnar.Decimal:
-			return end, appendDecimal(f.col, n, text)
-		}
-		return end, f.appendFloat(n, text)
 	}
 	return d.null(f, v, p)
+}
+
+// quotedNumber appends a number that is written as text.
+func (d *jsonDecoder) quotedNumber(f *jsonField, text []byte) error {
+	if f.typ.Kind == columnar.Float64 {
+		x, err := d.numbers.Float(text)
+		if err == nil {
+			f.col.AppendFloat64(x)
+		}
+		return err
+	}
+	n, _, err := d.numbers.Read(text)
+	switch {
+	case err != nil:
+		return err
+	case f.typ.Kind == columnar.Int64:
+		return f.appendInt(n)
+	}
+	return appendDecimal(f.col, n, text)
 }
 
 // unquoted returns the text of the string at p, or of a number that represents a time or boolean,
 // and nil for other values. The text is valid until the next call.
 func (d *jsonDecoder) unquoted(f *jsonField, v []byte, p int) (text []byte, end int, err error) {
 	if v[p] != '"' {
-		if _, end = scanDecimal(v, p); end == 0 || f.typ.Kind != columnar.Timestamp && (f.typ.Kind != columnar.Bool || !d.connect) {
+		if _, end = scalar.Scan(v, p); end == 0 || f.typ.Kind != columnar.Timestamp && (f.typ.Kind != columnar.Bool || !d.connect) {
 			return nil, p, nil
 		}
 		return v[p:end], end, nil

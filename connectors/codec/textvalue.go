@@ -5,13 +5,13 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	stdjson "encoding/json"
-	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -19,6 +19,7 @@ import (
 type textValues struct {
 	decimal byte     // '.' or ','; 0 means '.', with commas as grouping only where unambiguous
 	nulls   []string // texts that mean null in every column
+	numbers scalar.Numbers
 	times   timeReader
 	scratch []byte
 
@@ -42,7 +43,7 @@ func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) er
 		}
 		return r.bytes(col, text)
 	default:
-		text = trimSpaces(text)
+		text = scalar.Trim(text)
 		if len(text) == 0 || slices.Contains(r.nulls, string(text)) {
 			return appendNull(col, text)
 		}
@@ -71,8 +72,8 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 			return true
 		}
 	case columnar.Float64:
-		if d, end := scanDecimal(text, 0); end == len(text) && (d.plain || r.decimal != ',') {
-			f, err := d.float(text)
+		if d, end := scalar.Scan(text, 0); end == len(text) && (d.Plain || r.decimal != ',') {
+			f, err := d.Float(text)
 			if err != nil {
 				return false
 			}
@@ -81,7 +82,7 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 		}
 	case columnar.Decimal:
 		// With more fraction digits than the scale, the point could be a thousands separator.
-		if d, end := scanDecimal(text, 0); end == len(text) && (d.plain || r.decimal != ',') && -d.exp <= int(col.Type.Scale) {
+		if d, end := scalar.Scan(text, 0); end == len(text) && (d.Plain || r.decimal != ',') && -d.Exp <= int(col.Type.Scale) {
 			return appendDecimal(col, d, text) == nil
 		}
 	case columnar.Timestamp:
@@ -135,39 +136,32 @@ func (r *textValues) bytes(col *columnar.Buffer, text []byte) (err error) {
 
 // scalar appends a number, time or boolean.
 func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
+	r.numbers.Point = r.decimal
 	switch col.Type.Kind {
 	case columnar.Int64:
-		d, _, err := r.number(text)
+		v, err := r.numbers.Int(text)
 		if err != nil {
-			return err
-		}
-		if r.decimal == 0 && likeThousands(text) {
-			return fmt.Errorf("%s is %w", quoted(text), errAmbiguousSeparator)
-		}
-		v, err := d.scaled(0, false)
-		if err != nil {
-			return fmt.Errorf("%s is %w", quoted(text), err)
+			return numberError(text, err)
 		}
 		col.AppendInt64(v)
 	case columnar.Float64:
-		d, digits, err := r.number(text)
-		if err != nil {
-			return err
+		v, err := r.numbers.Float(text)
+		if err == nil && math.IsNaN(v) { // among the spellings of null
+			err = scalar.ErrNotNumber
 		}
-		v, err := d.float(digits)
 		if err != nil {
-			return fmt.Errorf("%s is %w", quoted(text), err)
+			return numberError(text, err)
 		}
 		col.AppendFloat64(v)
 	case columnar.Decimal:
-		d, _, err := r.number(text)
+		n, _, err := r.numbers.Read(text)
+		if err == nil && col.Type.Scale < 3 && r.numbers.CouldBeThousands(text) {
+			err = scalar.ErrAmbiguous
+		}
 		if err != nil {
-			return err
+			return numberError(text, err)
 		}
-		if r.decimal == 0 && col.Type.Scale < 3 && likeThousands(text) {
-			return fmt.Errorf("%s is %w", quoted(text), errAmbiguousSeparator)
-		}
-		return appendDecimal(col, d, text)
+		return appendDecimal(col, n, text)
 	case columnar.Timestamp:
 		v, err := r.times.read(text, col.Type.Unit)
 		if err != nil {
@@ -175,7 +169,7 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 		}
 		col.AppendInt64(v)
 	case columnar.Bool:
-		v, ok := parseBool(text)
+		v, ok := scalar.Bool(text)
 		if !ok {
 			return fmt.Errorf("%s is neither true nor false", quoted(text))
 		}
@@ -184,155 +178,16 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 	return nil
 }
 
-// likeThousands reports whether text has three decimals, like 12.000, and so could mean thousands.
-func likeThousands(text []byte) bool {
-	point := bytes.IndexByte(text, '.')
-	return point >= 0 && point == len(text)-4 && text[point+1]-'0' <= 9 && text[point+3]-'0' <= 9
-}
-
-// parseBool reads a boolean as databases and spreadsheets write it.
-func parseBool(text []byte) (value, ok bool) {
-	if len(text) > len("false") {
-		return false, false
+// numberError says why text is no number, and what makes it one.
+func numberError(text []byte, err error) error {
+	advice := ""
+	switch err {
+	case scalar.ErrAmbiguous:
+		advice = ` Set decimal: "." or decimal: "," to the mark before decimals`
+	case scalar.ErrComma:
+		advice = `; if it has a decimal comma, set decimal: ","`
+	case scalar.ErrUnit:
+		advice = `; declare the column as string and strip the rest, as in float(replace(price, "$", ""))`
 	}
-	for i, word := range [...]string{"true", "false", "1", "0", "t", "f", "yes", "no", "y", "n", "on", "off"} {
-		if strings.EqualFold(alias(text), word) {
-			return i%2 == 0, true
-		}
-	}
-	return false, false
-}
-
-// trimSpaces trims whitespace, including non-breaking spaces.
-func trimSpaces(text []byte) []byte {
-	if len(text) == 0 || text[0] > ' ' && text[0] < utf8.RuneSelf && text[len(text)-1] > ' ' && text[len(text)-1] < utf8.RuneSelf {
-		return text
-	}
-	return bytes.TrimSpace(text)
-}
-
-var (
-	errAmbiguousSeparator = errors.New(`ambiguous: thousands or decimals? Set decimal: "." or decimal: "," to the mark before decimals`)
-	errComma              = errors.New(`not a number with a decimal point; if it has a decimal comma, set decimal: ","`)
-	errUnit               = errors.New(`not a plain number; declare the column as string and strip the rest, as in float(replace(price, "$", ""))`)
-)
-
-// number reads a JSON number, also allowing a plus sign, leading zeros, a leading or trailing
-// point, and thousands separators. digits is the number in JSON notation, valid until the next
-// call.
-func (r *textValues) number(text []byte) (d decimal, digits []byte, err error) {
-	d, end := scanDecimal(text, 0)
-	if end == len(text) && (d.plain || r.decimal != ',') {
-		return d, text, nil
-	}
-	if r.scratch, err = plainNumber(r.scratch[:0], text, r.decimal); err != nil {
-		return d, nil, fmt.Errorf("%s is %w", quoted(text), err)
-	}
-	d, _ = scanDecimal(r.scratch, 0)
-	return d, r.scratch, nil
-}
-
-// plainNumber appends text in JSON notation. sign is the decimal separator, or 0 if unset.
-func plainNumber(dst, text []byte, sign byte) ([]byte, error) {
-	number, negative := cutSign(text)
-	if negative {
-		dst = append(dst, '-')
-	}
-	point := byte('.')
-	if sign == ',' {
-		point = ','
-	}
-	exponent := bytes.IndexAny(number, "eE")
-	if exponent < 0 {
-		exponent = len(number)
-	}
-	whole, decimals, hasPoint := bytes.Cut(number[:exponent], []byte{point})
-	from := len(dst)
-	dst, groups := appendGroups(dst, whole, point)
-	if groups == 0 || len(dst) == from && len(decimals) == 0 {
-		return dst, notNumber(number, sign)
-	}
-	if groups == 2 && sign == 0 && !hasPoint && bytes.IndexByte(whole, ',') >= 0 {
-		return dst, errAmbiguousSeparator
-	}
-	zeros := len(dst) - from - len(bytes.TrimLeft(dst[from:], "0"))
-	dst = append(dst[:from], dst[from+zeros:]...)
-	if len(dst) == from {
-		dst = append(dst, '0')
-	}
-	if len(decimals) > 0 {
-		dst = append(append(dst, '.'), decimals...)
-	}
-	dst = append(dst, number[exponent:]...)
-	if _, end := scanDecimal(dst, 0); end != len(dst) { // bad fraction or exponent
-		return dst, notNumber(number, sign)
-	}
-	return dst, nil
-}
-
-// cutSign removes a leading sign, or an accounting-style trailing minus or parentheses.
-func cutSign(text []byte) (number []byte, negative bool) {
-	last := len(text) - 1
-	switch {
-	case text[0] == '+':
-		return text[1:], false
-	case text[0] == '-':
-		return text[1:], true
-	case bytes.HasPrefix(text, []byte("\u2212")):
-		return text[len("\u2212"):], true
-	case text[last] == '-':
-		return text[:last], true
-	case text[0] == '(' && text[last] == ')':
-		return text[1:last], true
-	}
-	return text, false
-}
-
-// notNumber picks the most helpful error: decimal comma, attached unit, or not a number at all.
-func notNumber(text []byte, sign byte) error {
-	switch {
-	case !bytes.ContainsAny(text, "0123456789") || text[0] == '#': // such as #DIV/0!
-		return errNotNumber
-	case sign != ',' && bytes.IndexByte(text, ',') >= 0 && len(bytes.Trim(text, "0123456789.,")) == 0:
-		return errComma
-	case bytes.ContainsFunc(text, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsSymbol(r) || r == '%' }):
-		return errUnit
-	}
-	return errNotNumber
-}
-
-// separators lists the accepted thousands separators.
-var separators = []string{",", ".", "'", "’", " ", "\u00a0", "\u202f"}
-
-// appendGroups appends an integer's digits without thousands separators. groups is 0 if the integer
-// is malformed.
-func appendGroups(dst, whole []byte, point byte) (digits []byte, groups int) {
-	separator, size := "", 0 // size is the current group's
-	groups = 1
-	for i := 0; i < len(whole); {
-		if whole[i]-'0' <= 9 {
-			dst = append(dst, whole[i])
-			size++
-			i++
-			continue
-		}
-		if groups == 1 {
-			for _, s := range separators {
-				if s[0] != point && bytes.HasPrefix(whole[i:], []byte(s)) {
-					separator = s
-				}
-			}
-		}
-		first := groups == 1 && size >= 1 && size <= 3 && whole[0] != '0'
-		if separator == "" || !bytes.HasPrefix(whole[i:], []byte(separator)) || !first && (groups == 1 || size != 3) {
-			return dst, 0
-		}
-		i += len(separator)
-		groups++
-		size = 0
-	}
-	if groups > 1 && size != 3 {
-		return dst, 0
-	}
-	return dst, groups
+	return fmt.Errorf("%s is %w%s", quoted(text), err, advice)
 }

@@ -53,6 +53,8 @@ func TestTextValues(t *testing.T) {
 		{typ: "float64", text: "$5", want: "!not a plain number"},
 		{typ: "float64", text: "5%", want: "!not a plain number"},
 		{typ: "float64", text: "many", want: `!"many" is not a number`},
+		{typ: "float64", text: "#DIV/0!", want: "!is not a number"},
+		{typ: "float64", text: "-inf", want: "-Inf"},
 		{typ: "float64", text: "+", want: "!not a number"},
 		{typ: "float64", text: "1e", want: "!not a plain number"},
 		{typ: "float64", text: "0x1F", want: "!not a plain number"},
@@ -123,8 +125,5 @@ func TestTextValues(t *testing.T) {
 		if want, bad := strings.CutPrefix(test.want, "!"); got != test.want && !(bad && strings.HasPrefix(got, "!") && strings.Contains(got, want)) {
 			t.Errorf("%q as %s with %q: %s, want %s", test.text, test.typ, test.options, got, test.want)
 		}
-	}
-	if err := notNumber([]byte("#DIV/0!"), 0); err != errNotNumber {
-		t.Errorf("a spreadsheet's error is %v", err)
 	}
 }

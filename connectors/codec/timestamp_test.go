@@ -3,6 +3,8 @@ package codec
 import (
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/scalar"
 )
 
 // TestTimesAgainstPackageTime compares writing and reading with package time.
@@ -23,7 +25,7 @@ func TestTimesAgainstPackageTime(t *testing.T) {
 		if y := local.Year(); y < 0 || y > 9999 {
 			continue
 		}
-		back, _, err := parseTime([]byte(local.Format(time.RFC3339Nano)))
+		back, _, err := scalar.Time([]byte(local.Format(time.RFC3339Nano)))
 		if err != nil || back != micros {
 			t.Fatalf("%s is read as %d (%v), want %d", local.Format(time.RFC3339Nano), back, err, micros)
 		}

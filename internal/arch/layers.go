@@ -60,7 +60,8 @@ var Layers = []Placement{
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
 
-	// What expressions, formats and windows know of time.
+	// What expressions, formats and windows know of time and of values in text.
+	{"internal/scalar", 21},
 	{"internal/calendar", 20},
 
 	// The log, its client and the state store are independent of each other.

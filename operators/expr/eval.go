@@ -23,6 +23,10 @@ type Eval struct {
 	have []bool
 	now  int64 // now(), read once per call; 0 means not yet
 
+	// See Follow.
+	follows bool
+	latest  int64
+
 	// Variables of let, by slot.
 	vars    []vec
 	rowVars []value

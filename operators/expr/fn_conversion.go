@@ -5,15 +5,18 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 var conversionFunctions = []builtin{
 	{
 		Function: Function{Name: "int", Category: "conversion",
-			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, and a timestamp or duration becomes microseconds. A string must be a base-10 integer; a JSON value must be an integer or such a string.",
+			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, and a timestamp or duration becomes microseconds. A string or JSON value must be a whole number, in any notation that [`csv`](pipelines.md#csv) reads.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not an integer; a number beyond int64; NaN",
 			Examples: []Example{{`int("42")`, "42"}, {"int(-1.9)", "-1"}, {"int(true)", "1"}, {`int(fromJSON("{\"a\": 9007199254740993}").a)`, "9007199254740993"}}},
@@ -33,7 +36,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "float", Category: "conversion",
-			Doc:      "Converts to the nearest float64. A string must be a number; a JSON value must be a number or such a string.",
+			Doc:      "Converts to the nearest float64. A string or JSON value must be a number, in any notation that [`csv`](pipelines.md#csv) reads, or `NaN` or `Infinity`.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not a number, or beyond float64",
 			Examples: []Example{{`float("1.5")`, "1.5"}, {"float(3)", "3.0"}}},
@@ -65,7 +68,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "bool", Category: "conversion",
-			Doc:      "Converts the string `true` or `false`, or a JSON boolean or such a JSON string. For numbers write `x != 0`.",
+			Doc:      "Converts a string or JSON value: `true`, `t`, `yes`, `y`, `on` or `1`, or their opposites, in any case. For numbers write `x != 0`.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "anything else",
 			Examples: []Example{{`bool("true")`, "true"}}},
@@ -86,13 +89,15 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "timestamp", Category: "conversion",
-			Doc:      "A timestamp from text in RFC 3339. For other layouts use `parse_time`, for numbers `from_unix`.",
-			Errors:   "text that is not RFC 3339",
-			Examples: []Example{{`timestamp("2026-01-02T03:04:05+01:00")`, `timestamp("2026-01-02T02:04:05Z")`}}},
-		overloads: []overload{
-			{params: []param{p("t", kTime)}, result: typ{kind: kTime}, cost: costLoop, fn: fn1[int64, int64](sameInt)},
-			{params: []param{p("s", kString)}, result: typ{kind: kTime}, fails: true, fn: fn1[string, int64](parseTimestamp)},
-		},
+			Doc:    "Converts a string or JSON value as [a column](pipelines.md#json) of type `timestamp` reads it. A time without an offset is local time in the zone. For other layouts use `parse_time`; for numbers other than milliseconds from 1977 to 2099, `from_unix`.",
+			Nulls:  "null in, null out; JSON null is null",
+			Errors: "text that is not a time with the year first",
+			Examples: []Example{{`timestamp("2026-01-02T03:04:05+01:00")`, `timestamp("2026-01-02T02:04:05Z")`},
+				{`timestamp("2026-01-02 03:04", "Asia/Tokyo")`, `timestamp("2026-01-01T18:04:00Z")`}}},
+		overloads: append([]overload{{params: []param{p("t", kTime)}, result: typ{kind: kTime}, cost: costLoop, fn: fn1[int64, int64](sameInt)}}, zoned(
+			overload{params: []param{p("s", kString)}, result: typ{kind: kTime}, fails: true, local: bindTimestamp(sameText)},
+			overload{params: []param{p("j", kJSON)}, result: typ{kTime, true}, fails: true, local: bindTimestamp(jsonScalar)},
+		)...),
 	},
 }
 
@@ -117,35 +122,89 @@ func floatToInt(x float64) (int64, error) {
 }
 
 func textToInt(s string) (int64, error) {
-	x, err := strconv.ParseInt(s, 10, 64)
-	switch {
-	case err == nil:
+	var numbers scalar.Numbers
+	x, err := numbers.Int(scalar.Text(s))
+	switch err {
+	case nil:
 		return x, nil
-	case errors.Is(err, strconv.ErrRange):
+	case scalar.ErrRange:
 		return 0, errIntRange
+	case scalar.ErrAmbiguous:
+		return 0, errAmbiguous("int", s)
 	}
 	return 0, fmt.Errorf("int: %q is not an integer", clip(s, 40))
 }
 
 func textToFloat(s string) (float64, error) {
-	x, err := strconv.ParseFloat(s, 64)
-	switch {
-	case err == nil:
+	var numbers scalar.Numbers
+	x, err := numbers.Float(scalar.Text(s))
+	switch err {
+	case nil:
 		return x, nil
-	case errors.Is(err, strconv.ErrRange):
+	case scalar.ErrRange:
 		return 0, fmt.Errorf("float: %q is beyond the range of float64", clip(s, 40))
+	case scalar.ErrAmbiguous:
+		return 0, errAmbiguous("float", s)
+	}
+	if x, err := strconv.ParseFloat(s, 64); err == nil { // hexadecimal, which no format reads
+		return x, nil
 	}
 	return 0, fmt.Errorf("float: %q is not a number", clip(s, 40))
 }
 
+func errAmbiguous(function, s string) error {
+	return fmt.Errorf("%s: %q is %w Remove or change the separator with replace", function, clip(s, 40), scalar.ErrAmbiguous)
+}
+
 func textToBool(s string) (uint8, error) {
-	switch s {
-	case "true":
-		return triTrue, nil
-	case "false":
-		return triFalse, nil
+	b, ok := scalar.Bool(scalar.Text(s))
+	if !ok {
+		return 0, fmt.Errorf("bool: %q is neither true nor false", clip(s, 40))
 	}
-	return 0, fmt.Errorf("bool: %q is neither true nor false", clip(s, 40))
+	return uint8(b2i(b)), nil
+}
+
+// bindTimestamp binds timestamp for arguments from which text extracts the time.
+func bindTimestamp(text func(string) (string, error)) localBind {
+	return func(_ []value, zone *time.Location, _ bool) (kernel, *argError) {
+		return withClock{zone, func(clock *calendar.Clock) kernel {
+			return fn1[string, int64](func(s string) (int64, error) {
+				s, err := text(s)
+				if err != nil {
+					return 0, err
+				}
+				t, local, err := textToTime(s)
+				if local {
+					t = clock.Instant(t)
+				}
+				return t, err
+			})
+		}}, nil
+	}
+}
+
+// textToTime reads a time; if local is set, it is wall time. Where a column would warn that a
+// number may have another unit, it fails.
+func textToTime(s string) (t int64, local bool, err error) {
+	text := scalar.Trim(scalar.Text(s))
+	if t, local, err = scalar.Time(text); err == nil {
+		return t, local, nil
+	}
+	n, end := scalar.Scan(text, 0)
+	switch {
+	case err == scalar.ErrDayFirst:
+		return 0, false, fmt.Errorf("%q is %w Use parse_time", clip(s, 60), err)
+	case end == 0 || end != len(text):
+		return 0, false, fmt.Errorf("%q is %w", clip(s, 60), err)
+	case n.LikeDate():
+		if t, ok := scalar.Date(n.Mantissa); ok {
+			return t, true, nil
+		}
+	}
+	if t, err := n.Scaled(3, true); err == nil && t >= calendar.DayNumber(1977, 1, 1)*usPerDay && t < calendar.DayNumber(2100, 1, 1)*usPerDay {
+		return t, false, nil
+	}
+	return 0, false, fmt.Errorf("%q is not a time; for a number since 1970, name its unit in from_unix", clip(s, 60))
 }
 
 func boolToText(b uint8) (string, error) {

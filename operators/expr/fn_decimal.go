@@ -9,14 +9,15 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 var decimalFunctions = []builtin{
 	{
 		Function: Function{Name: "decimal", Category: "conversion",
-			Doc: "Converts to a decimal with `digits` decimal places, rounding halves away from zero. A string must be a number such as " +
-				"`12.30`; a JSON value must be a number or such a string. A float64 is rounded as it prints.",
+			Doc: "Converts to a decimal with `digits` decimal places, rounding halves away from zero. A string or JSON value must be a number, " +
+				"in any notation that [`csv`](pipelines.md#csv) reads. A float64 is rounded as it prints.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not a number; more than 18 digits in all; NaN",
 			Examples: []Example{{`decimal("12.345", 2)`, "decimal(12.35, 2)"}, {"string(decimal(7, 2))", `"7.00"`}}},
@@ -68,10 +69,14 @@ func toDecimal(name string, from kind, null bool, convert func(arg kind, scale u
 }
 
 func textToUnits(s string, scale uint8) (int64, error) {
-	n, ok := readNumeral(s)
-	if !ok {
+	var numbers scalar.Numbers
+	_, digits, err := numbers.Read(scalar.Text(s))
+	if err == scalar.ErrAmbiguous {
+		return 0, errAmbiguous("decimal", s)
+	} else if err != nil {
 		return 0, fmt.Errorf("decimal: %q is not a number", clip(s, 40))
 	}
+	n, _ := readNumeral(view(digits, 0, int32(len(digits))))
 	return n.units(scale)
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"unicode/utf8"
 )
 
@@ -149,14 +148,11 @@ func jsonToInt(j string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	x, err := strconv.ParseInt(s, 10, 64)
-	if errors.Is(err, strconv.ErrRange) {
-		return 0, errIntRange
-	}
-	if err != nil {
+	x, err := textToInt(s)
+	if err != nil && err != errIntRange {
 		return 0, fmt.Errorf("int: %s is not an integer", clip(trimJSON(j), 40))
 	}
-	return x, nil
+	return x, err
 }
 
 func jsonToFloat(j string) (float64, error) {
@@ -164,7 +160,7 @@ func jsonToFloat(j string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	x, err := strconv.ParseFloat(s, 64)
+	x, err := textToFloat(s)
 	if err != nil {
 		return 0, fmt.Errorf("float: %s is not a valid float64", clip(trimJSON(j), 40))
 	}
@@ -190,7 +186,7 @@ func jsonScalar(j string) (string, error) {
 	case s == "null":
 		return "", errNull
 	case len(s) > 1 && s[0] == '"':
-		return s[1 : len(s)-1], nil // with an escape it is not a number or boolean anyway
+		return s[1 : len(s)-1], nil // numbers, booleans and times need no escapes
 	}
 	return s, nil
 }

@@ -40,10 +40,21 @@ func (c *checker) zoneOf(o *overload, args []node) (zone *time.Location, named b
 	if zone = c.opts.Zone; zone == nil {
 		zone = time.UTC
 	}
-	if zone != time.UTC {
+	if zone != time.UTC && !(o.converts() && !isLocalTime(args[0])) {
 		c.zone = zone.String()
 	}
 	return zone, false, nil
+}
+
+// converts reports whether o is timestamp(x). Its releases read no local times, so the layouts of
+// their state name no zone, and that state must keep opening.
+func (o *overload) converts() bool { return len(o.params) == 1 && o.result.kind == kTime }
+
+// isLocalTime reports whether n is a constant time without an offset.
+func isLocalTime(n node) bool {
+	text, _ := constOf(n)
+	_, local, _ := textToTime(text.s)
+	return local
 }
 
 // withClock is a kernel that is recreated for each batch with its own clock.
