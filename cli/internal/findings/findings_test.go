@@ -16,8 +16,8 @@ func TestGitHubEscapes(t *testing.T) {
 
 func TestSARIF(t *testing.T) {
 	path, _ := filepath.Abs("dir/a #1.yaml")
-	text, _ := json.Marshal(SARIF([]Finding{{File: path, Severity: "warning", Message: "[a](b) {0}"}}, "1"))
-	for _, want := range []string{`"uri":"dir/a%20%231.yaml"`, `"startLine":1`, `"text":"\\[a\\](b) {{0}}"`, `"rules":[{"id":"pipeline"}]`} {
+	text, _ := json.Marshal(SARIF([]Finding{{File: path, Severity: "warning", Message: "[a](b) {0} {by: {}}"}}, "1"))
+	for _, want := range []string{`"uri":"dir/a%20%231.yaml"`, `"startLine":1`, `"text":"\\[a\\](b) {{0}} {{by: {{}}}}"`, `"rules":[{"id":"pipeline"}]`} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %s in %s", want, text)
 		}

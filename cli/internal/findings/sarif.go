@@ -3,7 +3,6 @@ package findings
 import (
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"strings"
 )
 
@@ -40,17 +39,17 @@ func SARIF(all []Finding, version string) any {
 }
 
 var (
-	placeholder = regexp.MustCompile(`\{\d+\}`)
-	brackets    = strings.NewReplacer(`\`, `\\`, "[", `\[`, "]", `\]`)
+	braces   = strings.NewReplacer("{", "{{", "}", "}}")
+	brackets = strings.NewReplacer(`\`, `\\`, "[", `\[`, "]", `\]`)
 )
 
-// plainMessage escapes what SARIF would take for a link or a placeholder. Other brackets stay as
-// they are, because hints are full of them and not every viewer removes escapes.
+// plainMessage doubles every brace (SARIF 3.11.5), and escapes brackets if they could be taken for
+// a link. Elsewhere they are literal text (3.11.6).
 func plainMessage(text string) string {
 	if strings.Contains(text, "](") {
 		text = brackets.Replace(text)
 	}
-	return placeholder.ReplaceAllString(text, "{$0}")
+	return braces.Replace(text)
 }
 
 func uri(path string) string {
