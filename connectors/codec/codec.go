@@ -6,6 +6,8 @@ package codec
 
 import (
 	"fmt"
+	"iter"
+	"log/slog"
 	"sort"
 	"sync"
 
@@ -40,6 +42,23 @@ func (f *Format) Decoder(schema *columnar.Schema, want, key []string, cfg spec.C
 	return f.NewDecoder(schema, want, cfg)
 }
 
+// Encoders checks a sink's options and returns the constructor of its encoders. Together they log
+// at most one warning about what they write. The logger may be nil.
+func (f *Format) Encoders(schema *columnar.Schema, cfg spec.Config) (func(*slog.Logger) (Encoder, error), error) {
+	var once sync.Once
+	_, err := f.NewEncoder(schema, cfg)
+	return func(logger *slog.Logger) (Encoder, error) {
+		e, err := f.NewEncoder(schema, cfg)
+		if w, ok := e.(warningEncoder); ok && logger != nil {
+			w.onWarning(func(text string) { once.Do(func() { logger.Warn(text) }) })
+		}
+		return e, err
+	}, err
+}
+
+// warningEncoder is an Encoder that can notice output which is probably unintended.
+type warningEncoder interface{ onWarning(func(text string)) }
+
 // Decoder appends values to columns. It is not safe for concurrent use.
 type Decoder interface {
 	// Decode appends a record value, or a line without its terminator, as one row. On failure it
@@ -58,6 +77,14 @@ type ChangeDecoder interface {
 	// DecodeRecord is like Decode for a keyed record; value is nil for a tombstone. It appends nothing
 	// if the record identifies no row.
 	DecodeRecord(key, value []byte) error
+}
+
+// Unpacker is a Decoder whose input holds any number of rows in each value. A source passes the
+// value to Unpack, and each row to Decode. The rows share the value's position.
+type Unpacker interface {
+	Decoder
+	// Unpack returns the rows in a value. Each is valid until the next.
+	Unpack(value []byte) (iter.Seq[[]byte], error)
 }
 
 // Nuller is implemented by decoders that can append an all-null row to represent a delete.

@@ -25,7 +25,13 @@ func init() {
 				Doc: "the decimal separator; the other character can then separate thousands. Without it `1,249`, and `12.000` as an int64, are error rows, because they are ambiguous"},
 			{Name: "nulls", Type: spec.Names, Example: `[NA, "-"]`,
 				Doc: "values that mean null; in text columns, only when unquoted"},
+			{Name: "comment", Type: spec.String, Example: `"#"`,
+				Doc: "lines that begin with this text are skipped. One that goes on with `Fields:`, as in the W3C logs of IIS and CloudFront, has the column names"},
+			{Name: "extra_field", Type: spec.Enum, Values: []string{firstField, lastField},
+				Doc: "where each row has a field that the column names lack, and that is skipped: `first` for the row names of R, `last` if rows end in a delimiter"},
 			timeFormatField, zoneField,
+			{Name: "formulas", Type: spec.Enum, Values: []string{escapeFormulas, keepFormulas},
+				Doc: "for sinks: whether to put an apostrophe before text that a spreadsheet would take for a formula. Without it the text is kept, and the first such field draws a warning"},
 		},
 		Schema: func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {
 			if _, err := newCSVOptions(cfg); err != nil {
@@ -34,6 +40,9 @@ func init() {
 			return needSchema("csv")(declared, cfg)
 		},
 		NewDecoder: func(schema *columnar.Schema, want []string, cfg spec.Config) (Decoder, error) {
+			if v := cfg.Values["formulas"]; v.Set {
+				return nil, spec.Errorf(v.Pos, "unknown-key", "formulas applies only to sinks, not to sources")
+			}
 			o, err := newCSVOptions(cfg)
 			if err != nil {
 				return nil, err
@@ -41,14 +50,14 @@ func init() {
 			return newCSVDecoder(schema, want, o), nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
-			if err := rejectReadOptions(cfg, "missing_columns", "quotes", "decimal", "nulls", timeFormatField.Name, zoneField.Name); err != nil {
+			if err := rejectReadOptions(cfg, "missing_columns", "quotes", "decimal", "nulls", "comment", "extra_field", timeFormatField.Name, zoneField.Name); err != nil {
 				return nil, err
 			}
 			o, err := newCSVOptions(cfg)
 			if err != nil {
 				return nil, err
 			}
-			return newCSVEncoder(schema, o.delimiter, o.header), nil
+			return newCSVEncoder(schema, o), nil
 		},
 	})
 }
@@ -76,15 +85,26 @@ An empty field is null if the column can be null, except that ` + "`\"\"`" + ` i
 ` + "`NULL`, `NA`, `N/A`, `None`, `NaN` and `\\N`" + `. Amounts such as ` + "`5.00 EUR`" + ` are not numbers: declare the column as ` + "`string`" + ` and take the number
 out, for instance with ` + "`float(replace(amount, \" EUR\", \"\"))`" + `.
 
-Text is written as it is. A spreadsheet takes a field that begins with ` + "`=`, `+`, `-` or `@`" + ` for a formula, so take care with
-untrusted data that people will open in one.
+A spreadsheet takes text that begins with ` + "`=`, `+`, `-`, `@`" + `, a tab or a line end for a formula: ` + "`=1+1`" + ` shows as 2, and ` + "`+49 30 1234`" + ` as
+an error. If people open the file, set ` + "`formulas: escape`" + `, which writes ` + "`\"'=1+1\"`" + `; if programs read it, ` + "`formulas: keep`" + `. Columns of
+numbers are never escaped.
 
 ` + "```yaml" + `
 orders:
   file: orders.csv
   format: {csv: {decimal: ",", nulls: [NA, "-"], time_format: "02.01.2006"}}
   schema: {id: string, amount: float64|null, day: timestamp}
-` + "```" + ``
+` + "```" + `
+
+` + "```yaml" + `
+report: {from: totals, file: totals.csv, format: {csv: {formulas: escape}}}
+` + "```"
+
+// The values of the option extra_field.
+const (
+	firstField = "first"
+	lastField  = "last"
+)
 
 type csvOptions struct {
 	csvSyntax
@@ -92,6 +112,10 @@ type csvOptions struct {
 	header bool
 	lacks  bool // a file can lack columns
 	values textValues
+
+	comment  string // "" if there are no comments
+	extra    string // firstField, lastField or ""
+	formulas string // escapeFormulas, keepFormulas or ""
 }
 
 func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
@@ -107,6 +131,7 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 	o = csvOptions{
 		csvSyntax: csvSyntax{delimiter: v.Text[0], quotes: !given || quotes.Bool},
 		fixed:     v.Set, header: cfg.Get("header").Bool, lacks: cfg.Values["missing_columns"].Bool,
+		comment: cfg.Values["comment"].Text, extra: cfg.Values["extra_field"].Text, formulas: cfg.Values["formulas"].Text,
 	}
 	if decimal := cfg.Values["decimal"].Text; decimal != "" {
 		o.values.decimal = decimal[0]

@@ -94,7 +94,7 @@ func TestCSVRoundTrip(t *testing.T) {
 			rows = append(rows, row)
 		}
 		b := batchOf(schema, rows...)
-		e, d := newCSVEncoder(schema, delimiter, true), csvOf(t, schema, "delimiter="+string(delimiter))
+		e, d := newCSVEncoder(schema, csvOptions{csvSyntax: csvSyntax{delimiter: delimiter}, header: true}), csvOf(t, schema, "delimiter="+string(delimiter))
 		file := append(slices.Clone(e.Header()), '\n')
 		if _, ok, err := d.Head(file, true); err != nil || !ok {
 			t.Fatal(ok, err)

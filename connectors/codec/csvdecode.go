@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -31,6 +32,12 @@ func newCSVDecoder(schema *columnar.Schema, want []string, o csvOptions) *csvDec
 
 // setOrder sets the mapping from fields to columns.
 func (d *csvDecoder) setOrder(order, absent []int) {
+	switch d.extra {
+	case firstField:
+		order = slices.Insert(order, 0, skipped)
+	case lastField:
+		order = append(order, skipped)
+	}
 	d.order, d.absent = order, absent
 	d.emptyRow = len(order) > 1 || order[0] != skipped
 	for _, i := range order {
@@ -44,7 +51,7 @@ func (d *csvDecoder) setOrder(order, absent []int) {
 // Decode implements Decoder.
 func (d *csvDecoder) Decode(value []byte) error {
 	d.begin()
-	if err := d.row(trimEnd(value)); err != nil {
+	if err := d.row(trimReturns(trimEnd(value))); err != nil {
 		d.rollback()
 		return err
 	}
@@ -56,6 +63,9 @@ func (d *csvDecoder) Decode(value []byte) error {
 func (d *csvDecoder) Warning() string { return d.values.times.warning }
 
 func (d *csvDecoder) row(line []byte) error {
+	if d.isComment(line) {
+		return d.commentError(line)
+	}
 	n := 0
 	for p := 0; p <= len(line); n++ {
 		text, isQuoted, next, err := d.field(line, p)
@@ -68,6 +78,9 @@ func (d *csvDecoder) row(line []byte) error {
 			}
 		}
 		p = next
+	}
+	if n == len(d.order)+1 && d.extra == "" {
+		return fmt.Errorf("the row has %d fields, not %d; if every row has one more than there are names, set extra_field", n, len(d.order))
 	}
 	if n != len(d.order) {
 		return fmt.Errorf("the row has %s, not %d", count(n, "field"), len(d.order))

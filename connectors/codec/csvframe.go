@@ -46,7 +46,7 @@ func closes(text []byte, p int) int {
 
 // Line implements Framer.
 func (d *csvDecoder) Line(line []byte) (row []byte) {
-	if line = trimEnd(line); d.noRow(line) {
+	if line = trimReturns(trimEnd(line)); d.noRow(line) {
 		return nil
 	}
 	return line
@@ -55,8 +55,11 @@ func (d *csvDecoder) Line(line []byte) (row []byte) {
 // Next implements Framer.
 func (d *csvDecoder) Next(text []byte, maxRow int, whole bool) (row []byte, n int) {
 	line, n := firstLine(text, whole)
-	if n == 0 || d.noRow(line) {
+	if n == 0 || d.noRow(trimReturns(line)) {
 		return nil, n
+	}
+	if d.isComment(line) { // it names other columns, which Decode reports
+		return line, n
 	}
 	end, found := d.rowEnd(text, len(d.order), whole)
 	switch {
@@ -68,6 +71,15 @@ func (d *csvDecoder) Next(text []byte, maxRow int, whole bool) (row []byte, n in
 	return line, n
 }
 
+// trimReturns removes the carriage returns at the end of a row. A program that writes CR LF in text
+// mode on Windows ends its lines with CR CR LF.
+func trimReturns(row []byte) []byte {
+	for len(row) > 0 && row[len(row)-1] == '\r' {
+		row = row[:len(row)-1]
+	}
+	return row
+}
+
 // repeatsHeader reports whether line repeats the header, possibly after a byte order mark, as
 // happens in concatenated files.
 func (d *csvDecoder) repeatsHeader(line []byte) bool {
@@ -77,11 +89,14 @@ func (d *csvDecoder) repeatsHeader(line []byte) bool {
 		bytes.HasSuffix(line, d.names) && (extra == 0 || string(line[:extra]) == mark)
 }
 
-// noRow reports whether to skip a line: a repeated header, a blank line (unless the only column is
+// noRow reports whether to skip a line: a repeated header, a comment, a blank line (unless the only column is
 // nullable), or a spreadsheet's empty row ",,," (unless every field can be empty).
 func (d *csvDecoder) noRow(line []byte) bool {
 	if d.repeatsHeader(line) {
 		return true
+	}
+	if d.isComment(line) {
+		return d.fieldsDirective(line) == nil || !d.header
 	}
 	delimiters := 0
 	for _, c := range line {

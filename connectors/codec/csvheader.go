@@ -25,7 +25,7 @@ func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 	var best *csvHeader // the line that lacks fewest columns
 	widest := 0         // the most fields of a line so far
 	apart := false      // the line before is blank
-	for line := range maxTitle {
+	for line, comments := 0, 0; line < maxTitle+comments; line++ {
 		row, size := d.headerRow(text[n:], whole)
 		if size == 0 {
 			if !whole {
@@ -34,11 +34,16 @@ func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 			break // the end of the file
 		}
 		n += size
-		if blank(row) {
+		row = trimReturns(row)
+		names := row
+		if d.isComment(row) { // without names it counts as blank
+			names, comments = bytes.Join(d.fieldsDirective(row), []byte{d.delimiter}), comments+1
+		}
+		if blank(names) {
 			apart = true
 			continue
 		}
-		found := d.readNames(row, line+1)
+		found := d.readNames(names, line+1)
 		if found.filled == 0 { // a spreadsheet's empty row
 			apart = true
 			continue
@@ -66,7 +71,7 @@ func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 // headerRow returns the next header candidate, which can span lines if it has quotes.
 func (d *csvDecoder) headerRow(text []byte, whole bool) (row []byte, n int) {
 	line, n := firstLine(text, whole)
-	if n == 0 || bytes.IndexByte(line, '"') < 0 {
+	if n == 0 || bytes.IndexByte(line, '"') < 0 || d.isComment(line) {
 		return line, n
 	}
 	switch end, found := d.rowEnd(text, 0, whole); {

@@ -48,6 +48,13 @@ func TestCSVHeader(t *testing.T) {
 		{name: "not there", file: "id,x\na,5\n", want: []string{"!set missing_columns: true"}},
 		{name: "not there, as allowed", file: "id,x\na,5\n", options: []string{"missing_columns=true"}, want: []string{`"a" null`}},
 		{name: "nothing there", file: "y,x\na,5\n", options: []string{"missing_columns=true"}, want: []string{"null null"}},
+		{name: "CR CR LF", file: "\"id\",\"qty\"\r\r\n\"a\r\",\"5\"\r\r\n\"id\",\"qty\"\r\r\nb,6\r\r\n", want: []string{`"a\r" 5`, `"b" 6`}},
+		{name: "CR CR LF after text", file: "qty,id\r\r\n5,a\r\r\n", want: []string{`"a" 5`}},
+		{name: "row names", file: "\"qty\",\"id\"\n\"1\",5,\"a\"\n", options: []string{"extra_field=first"}, want: []string{`"a" 5`}},
+		{name: "rows end in a delimiter", file: "qty,id\n5,a,\n", options: []string{"extra_field=last"}, want: []string{`"a" 5`}},
+		{name: "comments", file: strings.Repeat("# a \"b,\"c\n", 30) + "id,qty\n#x,1\na,5\n", options: []string{"comment=#"}, want: []string{`"a" 5`}},
+		{name: "a W3C log", file: "#Version: 1.0\n#Fields: qty x id\n5\t-\ta\n#Date: now\n#Fields: qty x id\n6\t-\tb\n",
+			options: []string{"comment=#", "delimiter=\t"}, want: []string{`"a" 5`, `"b" 6`}},
 		{name: "nothing", file: "\n\n"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

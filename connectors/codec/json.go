@@ -16,6 +16,10 @@ skipped. A field that is absent or ` + "`null`" + ` is null, and an error row if
 rows seem to have a column under another name. A file can hold an object per line, objects over several lines, or arrays of
 objects: each object is a row. A record of a topic is one row, so it holds one object.
 
+If each object, in a file or a topic, is an envelope such as ` + "`{\"device\": \"a\", \"readings\": [{…}, {…}]}`" + `, set ` + "`rows: readings`" + `.
+The schema then describes an element of the list, which is a row with its own event time. Other members of the envelope are declared as
+` + "`envelope: {device: string}`" + `. An envelope holds at most a million rows, and in a file it must fit into ` + "`max_line`" + `.
+
 Numbers are exact: an int64 out of range or with a fraction is an error row, and so is a decimal with more digits than its type has.
 Numbers and booleans can be quoted. Strings must be UTF-8, and bytes are Base64. A column of type ` + "`json`" + ` keeps the text
 of its value, whatever that is, up to 1024 levels deep.
@@ -35,7 +39,7 @@ shortest text that reads back the same. NaN and infinities have no notation in J
 func jsonFormat(name, summary, doc string) *Format {
 	return &Format{
 		Name: name, Summary: summary, Doc: doc,
-		Fields: []spec.Field{timeFormatField, zoneField, decimalsField},
+		Fields: []spec.Field{rowsField, timeFormatField, zoneField, decimalsField},
 		Schema: needSchema(name),
 		NewDecoder: func(schema *columnar.Schema, want []string, cfg spec.Config) (Decoder, error) {
 			times, err := newTimeReader(cfg)
@@ -44,10 +48,13 @@ func jsonFormat(name, summary, doc string) *Format {
 			}
 			d := newJSONDecoder(schema, want, times)
 			d.base64Decimals = cfg.Values[decimalsField.Name].Text == "base64"
+			if rows := cfg.Values[rowsField.Name]; rows.Set {
+				return newEnvelopeDecoder(d, rows)
+			}
 			return d, nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
-			if err := rejectReadOptions(cfg, timeFormatField.Name, zoneField.Name, decimalsField.Name); err != nil {
+			if err := rejectReadOptions(cfg, rowsField.Name, timeFormatField.Name, zoneField.Name, decimalsField.Name); err != nil {
 				return nil, err
 			}
 			return newJSONEncoder(schema), nil

@@ -46,7 +46,7 @@ func (d *jsonDecoder) findMismatch() string {
 
 // noColumn describes objects that have none of the columns.
 func (d *jsonDecoder) noColumn() string {
-	return fmt.Sprintf("an object has none of the columns, but %s; if the rows are within one of these, extract them first, for example with jq -c '.NAME[]'", clipped(strings.Join(d.objects[0].unknown(), ", "), 200))
+	return fmt.Sprintf("an object has none of the columns, but %s; if the rows are a list in one of these, set format: {json: {rows: NAME}}", clipped(strings.Join(d.objects[0].unknown(), ", "), 200))
 }
 
 // hint suggests where a missing column might be, or returns "".

@@ -45,7 +45,7 @@ func TestListsRoundTrip(t *testing.T) {
 	schema := schemaOf(t, "n: int64, items: [{sku: string, qty: int64|null, at: {day: timestamp|null}, marks: [int64]}], tags: [string|null], sums: [decimal(2)]")
 	d, e := newJSONDecoder(schema, nil, timeReader{}), newJSONEncoder(schema)
 	csv := csvOptions{csvSyntax: csvSyntax{delimiter: ',', quotes: true}}
-	table, toTable := newCSVDecoder(schema, nil, csv), newCSVEncoder(schema, ',', false)
+	table, toTable := newCSVDecoder(schema, nil, csv), newCSVEncoder(schema, csvOptions{csvSyntax: csvSyntax{delimiter: ','}})
 	var want []string
 	for i := range 3000 {
 		row := fmt.Sprintf(`{"n":%d,"items":%s,"tags":%s,"sums":%s}`, i, randomItems(rng),

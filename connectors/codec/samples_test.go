@@ -90,7 +90,7 @@ func TestRandomTables(t *testing.T) {
 			rows = append(rows, row)
 		}
 		b := batchOf(schema, rows...)
-		e := newCSVEncoder(schema, ',', true)
+		e := newCSVEncoder(schema, csvOptions{csvSyntax: csvSyntax{delimiter: ','}, header: true})
 		file := string(e.Header()) + "\n"
 		for row := range int32(b.Rows) {
 			line, err := e.Encode(nil, b, row)

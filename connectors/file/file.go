@@ -127,7 +127,8 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := f.NewEncoder(in.Schema, in.Format.Config); err != nil {
+	newEncoder, err := f.Encoders(in.Schema, in.Format.Config)
+	if err != nil {
 		return nil, err
 	}
 	return &connectors.SinkPlan{
@@ -137,7 +138,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			if err != nil {
 				return nil, err
 			}
-			return newSink(path, env, func() (codec.Encoder, error) { return f.NewEncoder(in.Schema, in.Format.Config) })
+			return newSink(path, env, func() (codec.Encoder, error) { return newEncoder(env.Logger) })
 		},
 	}, nil
 }

@@ -217,23 +217,39 @@ func (r *reader) position() []byte {
 // ended reports whether the split is exhausted.
 func (r *reader) ended() bool { return !r.source.follow && (r.in == nil || r.end) }
 
-// row decodes a row that starts at the given line.
+// row decodes a row that starts at the given line, or the rows of an envelope.
 func (r *reader) row(text []byte, line int64) {
 	r.rowBytes += len(text)
-	err := error(nil)
+	r.singleLine = false
 	if len(text) > r.source.maxLine {
-		err = fmt.Errorf("the row has more than %d bytes (max_line)", r.source.maxLine)
-	} else {
-		err = r.decoder.Decode(text)
+		r.fail(text, line, r.hint(text, fmt.Errorf("the row has more than %d bytes (max_line)", r.source.maxLine)))
+		return
 	}
-	r.singleLine = err == nil && r.at.line == line
+	unpacker, ok := r.decoder.(codec.Unpacker)
+	if !ok {
+		r.singleLine = r.decode(text, line) && r.at.line == line
+		return
+	}
+	rows, err := unpacker.Unpack(text)
 	if err != nil {
 		r.fail(text, line, r.hint(text, err))
 		return
 	}
+	for row := range rows {
+		r.decode(row, line)
+	}
+}
+
+// decode adds a row to the batch, or else to the errors, and reports which.
+func (r *reader) decode(text []byte, line int64) (ok bool) {
+	if err := r.decoder.Decode(text); err != nil {
+		r.fail(text, line, r.hint(text, err))
+		return false
+	}
 	n := len(r.pos.Offset)
 	r.originals.copy(passage{first: n, end: n + 1, text: text})
 	r.pos.Offset = append(r.pos.Offset, line)
+	return true
 }
 
 // fail records an error row.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
@@ -25,11 +26,13 @@ var errTombstone = errors.New("the record has no value (a tombstone)")
 
 // reader reads one partition. Its batches need not align with fetches.
 type reader struct {
-	cursor  *client.Cursor
-	decoder codec.Decoder
-	changes codec.ChangeDecoder // the decoder, if its format encodes deletes
-	parts   *parts              // nil: only values are read
-	table   bool                // a record without a value deletes a row
+	cursor      *client.Cursor
+	decoder     codec.Decoder
+	changes     codec.ChangeDecoder // the decoder, if its format encodes deletes
+	unpacker    codec.Unpacker      // the decoder, if a record holds several rows
+	propagators tracecontext.Propagators
+	parts       *parts // nil: only values are read
+	table       bool   // a record without a value deletes a row
 	// batchRows is the maximum number of rows per Read.
 	batchRows int
 	until     int64 // end offset; math.MaxInt64 if unbounded
@@ -141,29 +144,54 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 		}
 		r.next = it.Offset + 1
 		size += len(it.Key) + len(it.Value)
-		if err := r.decode(&it.Record); err != nil {
-			r.out.Errors = append(r.out.Errors, connectors.DecodeError{
-				Offset: it.Offset, Raw: bytes.Clone(it.Value), Key: bytes.Clone(it.Key), Err: err, Trace: appendTrace(nil, &it.Record),
-			})
-			continue
+		if r.unpacker != nil && it.Value != nil {
+			r.addRows(it.Record)
+		} else {
+			r.add(&it.Record)
 		}
-		if r.changes != nil && r.decoder.Rows() == len(r.pos.Offset) {
-			continue // the record changes no row
-		}
-		if r.parts != nil {
-			r.parts.add(&it.Record)
-		}
-		if r.table {
-			r.back = append(r.back, it.Value == nil)
-		}
-		if it.HeaderCount > 0 {
-			r.trace = appendTrace(r.trace[:0], &it.Record)
-			r.traces.Add(len(r.pos.Offset), r.trace)
-		}
-		r.pos.Offset = append(r.pos.Offset, it.Offset)
-		r.out.Timestamps = append(r.out.Timestamps, r.time(&it.Record))
 	}
 	return size, nil
+}
+
+// add adds a record to the batch, or else to the errors.
+func (r *reader) add(rec *record.Record) {
+	if err := r.decode(rec); err != nil {
+		r.fail(rec, err)
+		return
+	}
+	if r.changes != nil && r.decoder.Rows() == len(r.pos.Offset) {
+		return // the record changes no row
+	}
+	if r.parts != nil {
+		r.parts.add(rec)
+	}
+	if r.table {
+		r.back = append(r.back, rec.Value == nil)
+	}
+	if rec.HeaderCount > 0 {
+		r.trace = appendTrace(r.trace[:0], rec, r.propagators)
+		r.traces.Add(len(r.pos.Offset), r.trace)
+	}
+	r.pos.Offset = append(r.pos.Offset, rec.Offset)
+	r.out.Timestamps = append(r.out.Timestamps, r.time(rec))
+}
+
+// addRows adds each row of an envelope as if it were the record's value.
+func (r *reader) addRows(rec record.Record) {
+	rows, err := r.unpacker.Unpack(rec.Value)
+	if err != nil {
+		r.fail(&rec, err)
+		return
+	}
+	for rec.Value = range rows {
+		r.add(&rec)
+	}
+}
+
+func (r *reader) fail(rec *record.Record, cause error) {
+	r.out.Errors = append(r.out.Errors, connectors.DecodeError{
+		Offset: rec.Offset, Raw: bytes.Clone(rec.Value), Key: bytes.Clone(rec.Key), Err: cause, Trace: appendTrace(nil, rec, r.propagators),
+	})
 }
 
 // finishFetch releases the current fetch and sets the next offset.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/tracecontext"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -95,6 +96,8 @@ func (s *source) read(split connectors.Split, offset, until int64) (connectors.R
 	}
 	r := &reader{table: s.table, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, next: offset, until: until, batchRows: s.readRows()}
 	r.changes, _ = d.(codec.ChangeDecoder)
+	r.unpacker, _ = d.(codec.Unpacker)
+	r.propagators, _ = tracecontext.FromEnv()
 	r.pos = columnar.Positions{Source: s.node, Split: split.ID, Partition: split.Partition}
 	return r, nil
 }

@@ -156,7 +156,8 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if fault != nil {
 		return nil, fault
 	}
-	if _, err := f.NewEncoder(in.Schema, in.Format.Config); err != nil {
+	newEncoder, err := f.Encoders(in.Schema, in.Format.Config)
+	if err != nil {
 		return nil, err
 	}
 	keys := make([]string, len(in.Key))
@@ -175,7 +176,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			if in.Config.Values["timestamp"].Text == eventTime {
 				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{Logger: env.Logger})} })
 			}
-			e, err := f.NewEncoder(in.Schema, in.Format.Config)
+			e, err := newEncoder(env.Logger)
 			if err != nil {
 				return nil, err
 			}

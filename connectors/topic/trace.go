@@ -11,48 +11,61 @@ import (
 )
 
 var (
-	parentHeader = []byte(tracecontext.ParentHeader)
-	stateHeader  = []byte(tracecontext.StateHeader)
+	parentHeader  = []byte(tracecontext.ParentHeader)
+	stateHeader   = []byte(tracecontext.StateHeader)
+	baggageHeader = []byte(tracecontext.BaggageHeader)
 )
 
 // appendTrace appends a record's trace context to dst, if it has a valid one. The last header of
 // each name counts, as in Kafka's lastHeader.
-func appendTrace(dst []byte, r *record.Record) []byte {
-	var parent, state []byte
+func appendTrace(dst []byte, r *record.Record, p tracecontext.Propagators) []byte {
+	var h tracecontext.Headers
 	all := r.Headers()
 	for all.Next() {
 		switch {
 		case bytes.EqualFold(all.Key, parentHeader):
-			parent = all.Value
+			h.Parent = all.Value
 		case bytes.EqualFold(all.Key, stateHeader):
-			state = all.Value
+			h.State = all.Value
+		case bytes.EqualFold(all.Key, baggageHeader):
+			h.Baggage = all.Value
 		}
 	}
-	return tracecontext.Append(dst, parent, state)
+	return tracecontext.Append(dst, p.Select(h))
 }
 
 // traceEncoder turns trace contexts into headers, except those that the sink's `headers` names.
 type traceEncoder struct {
-	ownParent, ownState bool
-	headers             []client.Header // reused
+	propagators tracecontext.Propagators
+	ownState    bool
+	headers     []client.Header // reused
 }
 
 func newTraceEncoder(own []headerProgram) traceEncoder {
 	sets := func(name string) bool {
 		return slices.ContainsFunc(own, func(p headerProgram) bool { return strings.EqualFold(p.name, name) })
 	}
-	return traceEncoder{ownParent: sets(tracecontext.ParentHeader), ownState: sets(tracecontext.StateHeader)}
+	p, _ := tracecontext.FromEnv()
+	// A sink with its own traceparent begins another context, or turns propagation off.
+	p.Baggage = p.Baggage && !sets(tracecontext.ParentHeader) && !sets(tracecontext.BaggageHeader)
+	p.Trace = p.Trace && !sets(tracecontext.ParentHeader)
+	return traceEncoder{propagators: p, ownState: sets(tracecontext.StateHeader)}
 }
 
 // with returns headers followed by those of a context. The result is valid until the next call.
 func (e *traceEncoder) with(headers []client.Header, context []byte) []client.Header {
-	parent, state := tracecontext.Split(context)
-	if parent == nil || e.ownParent { // a tracestate is meaningless beside another traceparent
+	if len(context) == 0 {
 		return headers
 	}
-	e.headers = append(append(e.headers[:0], headers...), client.Header{Key: parentHeader, Value: parent})
-	if len(state) > 0 && !e.ownState {
-		e.headers = append(e.headers, client.Header{Key: stateHeader, Value: state})
+	h := e.propagators.Select(tracecontext.Split(context))
+	if e.ownState {
+		h.State = nil
+	}
+	e.headers = append(e.headers[:0], headers...)
+	for _, header := range [...]client.Header{{Key: parentHeader, Value: h.Parent}, {Key: stateHeader, Value: h.State}, {Key: baggageHeader, Value: h.Baggage}} {
+		if len(header.Value) > 0 {
+			e.headers = append(e.headers, header)
+		}
 	}
 	return e.headers
 }

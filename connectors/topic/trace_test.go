@@ -43,3 +43,20 @@ func TestOwnTracestateWins(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// Baggage was dropped, and OTEL_PROPAGATORS was ignored.
+func TestPropagators(t *testing.T) {
+	for _, c := range []struct{ env, own, want string }{
+		{"", "", "[{traceparent " + traceparent + "} {baggage user=ann}]"},
+		{"", "Baggage", "[{traceparent " + traceparent + "}]"},
+		{"", "traceparent", "[]"},
+		{"baggage", "", "[{baggage user=ann}]"},
+		{"none", "", "[]"},
+	} {
+		t.Setenv("OTEL_PROPAGATORS", c.env)
+		e := newTraceEncoder([]headerProgram{{name: c.own}})
+		if got := fmt.Sprintf("%s", e.with(nil, []byte(traceparent+"\nuser=ann"))); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

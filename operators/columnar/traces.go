@@ -1,7 +1,8 @@
 package columnar
 
 // Traces holds the W3C trace context of each row that has one: the 55 bytes of a version 00
-// traceparent, directly followed by the tracestate, if any.
+// traceparent, directly followed by the tracestate, if any. A row with baggage has a newline and the
+// baggage after that, or nothing else.
 //
 // Rows after the last traced one take no memory, so untraced input costs nothing. The zero
 // value is empty, and a nil *Traces can be read.

@@ -21,6 +21,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/millrace/millrace/internal/tracecontext"
 )
 
 // flushTimeout is how long the process waits for the collector before it exits.
@@ -35,6 +37,9 @@ const defaultEndpoint = "http://localhost:4318/v1/traces"
 // A bad setting is only logged: platforms often set these variables for all their processes, and
 // a pipeline matters more than its traces.
 func Start(ctx context.Context, version string, logger *slog.Logger) (provider trace.TracerProvider, stop func()) {
+	if _, unsupported := tracecontext.FromEnv(); len(unsupported) > 0 {
+		logger.Warn("OTEL_PROPAGATORS has values that are ignored; use tracecontext, baggage or none", "ignored", strings.Join(unsupported, ","))
+	}
 	p, err := newProvider(ctx, version, logger)
 	if err != nil {
 		logger.Warn("traces are not exported", "cause", err)
@@ -62,6 +67,9 @@ func newProvider(ctx context.Context, version string, logger *slog.Logger) (*sdk
 	if _, endpoint := setting("ENDPOINT"); endpoint == "" {
 		options = append(options, otlptracehttp.WithEndpointURL(defaultEndpoint))
 	}
+	if _, protocol := setting("PROTOCOL"); strings.EqualFold(protocol, "http/json") { // the SDK knows only lower case
+		options = append(options, otlptracehttp.WithEncoding(otlptracehttp.EncodingJSON))
+	}
 	exporter, err := otlptracehttp.New(ctx, options...)
 	if err != nil {
 		return nil, err
@@ -76,7 +84,7 @@ func newProvider(ctx context.Context, version string, logger *slog.Logger) (*sdk
 
 // enabled reports whether the environment asks for an export that is possible.
 func enabled() (bool, error) {
-	exporter := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER"))
+	exporter := strings.ToLower(strings.ReplaceAll(os.Getenv("OTEL_TRACES_EXPORTER"), " ", ""))
 	name, endpoint := setting("ENDPOINT")
 	switch {
 	case strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true"), exporter == "none", exporter == "" && endpoint == "":
@@ -88,7 +96,7 @@ func enabled() (bool, error) {
 	if u, err := url.Parse(cmp.Or(endpoint, defaultEndpoint)); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return false, fmt.Errorf("%s is not an HTTP URL; write it as http://HOST:4318", name)
 	}
-	if name, protocol := setting("PROTOCOL"); protocol != "" && protocol != "http/protobuf" && protocol != "http/json" {
+	if name, protocol := setting("PROTOCOL"); !slices.Contains([]string{"", "http/protobuf", "http/json"}, strings.ToLower(protocol)) {
 		return false, fmt.Errorf("%s is %q; use http/protobuf and the collector's HTTP port, usually 4318", name, protocol)
 	}
 	return true, nil

@@ -93,3 +93,20 @@ func TestHangingCollectorBlocksNothing(t *testing.T) {
 		t.Errorf("logged %s", line)
 	}
 }
+
+func TestProtocolIgnoresCase(t *testing.T) {
+	types := make(chan string, 200)
+	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { types <- r.Header.Get("Content-Type") }))
+	defer collector.Close()
+	setEnv(t, "EXPORTER_OTLP_PROTOCOL=HTTP/JSON EXPORTER_OTLP_ENDPOINT="+collector.URL+smallQueue)
+	provider, stop := Start(t.Context(), "test", slog.New(slog.DiscardHandler))
+	defer stop()
+	if provider == nil {
+		t.Fatal("nothing is exported")
+	}
+	_, s := provider.Tracer("test").Start(t.Context(), "span")
+	s.End()
+	if got := <-types; got != "application/json" {
+		t.Errorf("sent %s", got)
+	}
+}

@@ -102,8 +102,8 @@ func (t *Task) add(n note, context []byte) bool {
 	if n.at = time.Now(); !t.recorder.admit(n.op, n.at) {
 		return false
 	}
-	parent, state := tracecontext.Split(context)
-	n.headers = propagation.MapCarrier{tracecontext.ParentHeader: string(parent), tracecontext.StateHeader: string(state)}
+	h := tracecontext.Split(context)
+	n.headers = propagation.MapCarrier{tracecontext.ParentHeader: string(h.Parent), tracecontext.StateHeader: string(h.State)}
 	t.notes = append(t.notes, n)
 	return true
 }
