@@ -18,7 +18,7 @@ sources:
         - {name: ad, kind: choice, values: [boots, coffee, flights, guitars, lamps], skew: 0.8}
         - {name: user, kind: name, prefix: user-, count: 2000}
         - {name: kind, kind: choice, values: [view, click], skew: 1.2}
-        - {name: price, kind: int, min: 20000, max: 900000, nulls: 0.01}   # in millionths
+        - {name: price, kind: decimal, min: 0.02, max: 0.90, nulls: 0.01}
         # One row each 25 ms, up to 3 s out of order; one in 200 comes two minutes late.
         - {name: at, kind: time, start: "2026-01-01T12:00:03Z", step: 25ms, jitter: 3s, late: 0.005, late_by: 2m}
     event_time: {field: at, out_of_order: 3s, idle: never}
@@ -35,7 +35,7 @@ operators:
       compute: {clicks: count(), spend: sum(price)}
   revenue:
     from: per_ad_minute
-    map: {window_start: window_start, ad: ad, clicks: clicks, spend: spend / 1e6}
+    map: {window_start: window_start, ad: ad, clicks: clicks, spend: spend}
 
 sinks:
   minutes: {from: revenue, topic: ad-minutes, key: ad, format: json}
@@ -47,9 +47,9 @@ sinks:
 tests:
   - name: a minute closes once the clicks are 13 s past it, and what comes then is late
     steps:
-      - in: {clicks: [{ad: boots, kind: click, price: 1500000, at: "2026-01-01T12:00:10Z"}]}
+      - in: {clicks: [{ad: boots, kind: click, price: 1.50, at: "2026-01-01T12:00:10Z"}]}
       - advance: {clicks: "2026-01-01T12:01:13Z"}
-      - in: {clicks: [{ad: boots, kind: click, price: 20, at: "2026-01-01T12:00:20Z"}]}
+      - in: {clicks: [{ad: boots, kind: click, price: 0.20, at: "2026-01-01T12:00:20Z"}]}
       - expect:
-          minutes: [{ad: boots, clicks: 1, spend: 1.5}]
-          late: [{ad: boots, price: 20}]
+          minutes: [{ad: boots, clicks: 1, spend: 1.50}]
+          late: [{ad: boots, price: 0.20}]

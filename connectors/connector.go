@@ -322,6 +322,9 @@ type SinkInput struct {
 	Schema *columnar.Schema // of the rows that arrive
 	Key    []spec.Value     // the common key `key`: column names, checked to exist
 	Table  bool             // the input is a table with key Key, which is empty for a single-row table
+	// Groups names the columns by which the last keyed operator has grouped the rows, if they still
+	// have them. Rows of different groups arrive in no fixed order.
+	Groups []string
 }
 
 // SinkPlan is a validated sink. Exactly one of Log, Staged and AfterCommit is set.

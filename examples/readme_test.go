@@ -39,11 +39,14 @@ func TestReadmeRuns(t *testing.T) {
 	if columns != "window_start,ad,clicks,spend" {
 		t.Errorf("the table's columns are %s", columns)
 	}
+	if shown := regexp.MustCompile(`(?m)^2026.*`).FindAllString(printed, -1); !slices.IsSorted(shown) {
+		t.Errorf("the table is not ordered by minute and ad:\n%s", printed)
+	}
 	read := topics(t, data, "ad-minutes", "ad-late")
 	var inTopic []string
 	clicks := 0.0
 	for _, row := range read["ad-minutes"] {
-		inTopic = append(inTopic, fmt.Sprintf("%v,%v,%v,%v", row["window_start"], row["ad"], row["clicks"], row["spend"]))
+		inTopic = append(inTopic, fmt.Sprintf("%v,%v,%v,%.2f", row["window_start"], row["ad"], row["clicks"], row["spend"]))
 		clicks += row["clicks"].(float64)
 	}
 	slices.Sort(inTopic)

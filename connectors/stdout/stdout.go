@@ -19,7 +19,8 @@ func init() { connectors.RegisterSink(Spec) }
 var Spec = &connectors.SinkSpec{
 	Name:    "stdout",
 	Summary: "Prints rows once their epoch has committed.",
-	Doc: `Without a format rows are an aligned table: a heading, then a line per row. With ` + "`format: json`" + `, ` + "`csv`" + ` or
+	Doc: `Without a format rows are an aligned table: a heading, then a line per row. The rows of an epoch are ordered by event time and
+then by their group or key. With ` + "`format: json`" + `, ` + "`csv`" + ` or
 another text format they are what a file of that format would hold.
 
 A crash between the commit and the print loses the last epoch's rows: a terminal takes no part in a transaction. Send rows to a topic or a file if that matters.`,
@@ -33,24 +34,25 @@ A crash between the commit and the print loses the last epoch's rows: a terminal
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	prefix := in.Config.Get("prefix").Text
-	newPrinter := func() (printer, error) { return newTable(in.Schema), nil }
+	newPrinter := func(connectors.Env) (printer, error) { return newTable(in.Schema, newOrder(in)), nil }
 	if in.Format.Name != "" {
 		f, ok := codec.Lookup(in.Format.Name)
 		if !ok {
 			return nil, spec.Errorf(in.Config.Pos, "unknown-format", "unknown format %q", in.Format.Name)
 		}
-		newPrinter = func() (printer, error) {
-			e, err := f.NewEncoder(in.Schema, in.Format.Config)
-			return &lines{encoder: e}, err
-		}
-		if _, err := newPrinter(); err != nil {
+		newEncoder, err := f.Encoders(in.Schema, in.Format.Config)
+		if err != nil {
 			return nil, err
+		}
+		newPrinter = func(env connectors.Env) (printer, error) {
+			e, err := newEncoder(env.Logger)
+			return &lines{encoder: e}, err
 		}
 	}
 	return &connectors.SinkPlan{
 		Guarantee: connectors.AtMostOnce,
 		AfterCommit: func(env connectors.Env) (connectors.AfterCommitSink, error) {
-			p, err := newPrinter()
+			p, err := newPrinter(env)
 			if err != nil {
 				return nil, err
 			}

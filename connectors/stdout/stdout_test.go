@@ -74,8 +74,8 @@ func TestHeadingIsEscaped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := newTable(schema)
-	table.rows = [][]string{{"1"}}
+	table := newTable(schema, order{})
+	table.rows = []tableRow{{cells: []string{"1"}}}
 	if lines, _ := table.take(); strings.Join(lines, "|") != `a\n\x1b|      1` {
 		t.Errorf("printed %q", lines)
 	}

@@ -3,6 +3,7 @@ package stdout
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,8 +23,14 @@ type table struct {
 	schema *columnar.Schema
 	names  []string // escaped, since they can come from a file's header
 	widths []int
-	rows   [][]string
+	order  order
+	rows   []tableRow
 	headed int // lines since the heading; -1 before the first
+}
+
+type tableRow struct {
+	cells []string
+	key   []sortValue
 }
 
 // headEvery is the maximum number of lines under one heading.
@@ -32,8 +39,8 @@ const headEvery = 500
 // maxCell limits a cell's width; longer values end in an ellipsis.
 const maxCell = 80
 
-func newTable(s *columnar.Schema) *table {
-	t := &table{schema: s, widths: make([]int, len(s.Columns)), headed: -1}
+func newTable(s *columnar.Schema, o order) *table {
+	t := &table{schema: s, order: o, widths: make([]int, len(s.Columns)), headed: -1}
 	for i, c := range s.Columns {
 		t.names = append(t.names, escape(c.Name))
 		t.widths[i] = utf8.RuneCountInString(t.names[i])
@@ -54,7 +61,7 @@ func (t *table) row(b *columnar.Batch, row int32) error {
 		}
 		cells[i] = cell(c, int(row))
 	}
-	t.rows = append(t.rows, cells)
+	t.rows = append(t.rows, tableRow{cells, t.order.key(b, row, cells)})
 	return nil
 }
 
@@ -64,9 +71,10 @@ func (t *table) take() (out []string, headings []int) {
 	if len(t.rows) == 0 {
 		return nil, nil
 	}
+	slices.SortStableFunc(t.rows, func(a, b tableRow) int { return compareKeys(a.key, b.key) })
 	grew := false
 	for _, row := range t.rows {
-		for i, c := range row {
+		for i, c := range row.cells {
 			if n := utf8.RuneCountInString(c); n > t.widths[i] {
 				t.widths[i], grew = n, true
 			}
@@ -78,7 +86,7 @@ func (t *table) take() (out []string, headings []int) {
 			out = append(out, t.line(t.names))
 			t.headed, grew = 0, false
 		}
-		out = append(out, t.line(row))
+		out = append(out, t.line(row.cells))
 		t.headed++
 	}
 	t.rows = nil
