@@ -20,6 +20,9 @@ type Staged struct {
 
 // TestStaged runs epochs of Rows that commit, abort or crash between any two calls. After each
 // commit and recovery the target must hold the committed rows, once and in order.
+//
+// Some crashed sinks were only frozen. They wake beside their successor and continue with what
+// they knew, until the log would refuse their commit. They may fail, but not change the target.
 func TestStaged(t *testing.T, s Staged) {
 	rng := random(t)
 	run := &stagedRun{Staged: s, t: t, rng: rng}
@@ -40,6 +43,50 @@ type stagedRun struct {
 	last      []byte // handle of the last committed epoch
 	committed []int
 	epochs    uint64
+	progress  stagedProgress
+	frozen    []frozenSink
+}
+
+// frozenSink is the sink of a worker that has been replaced.
+type frozenSink struct {
+	connectors.StagedSink
+	last  []byte
+	epoch uint64
+	stagedProgress
+}
+
+// stagedProgress is how far an epoch has come.
+type stagedProgress struct {
+	prepared  bool
+	committed bool // the transaction has committed with a handle
+}
+
+// wake randomly lets a frozen sink continue to its end.
+func (r *stagedRun) wake() {
+	r.t.Helper()
+	if len(r.frozen) == 0 || r.rng.IntN(6) > 0 {
+		return
+	}
+	i := r.rng.IntN(len(r.frozen))
+	f := r.frozen[i]
+	r.frozen = slices.Delete(r.frozen, i, i+1)
+	before, ctx := r.Contents(r.t), r.t.Context()
+	check := func(call string, err error) bool {
+		r.t.Helper()
+		if got := r.Contents(r.t); !slices.Equal(got, before) {
+			r.t.Fatalf("epoch %d: after %s of the sink replaced in epoch %d the target holds %v, want %v", r.epochs, call, f.epoch, got, before)
+		}
+		return err == nil
+	}
+	if f.committed {
+		check("Commit", f.Commit(ctx, slices.Clone(f.last)))
+	}
+	if (f.committed || !f.prepared) && check("Write", f.Write(Rows(-1, -2), func(int32, error) {})) {
+		_, err := f.Prepare(ctx, f.epoch)
+		check("Prepare", err)
+	}
+	check("Recover", f.Recover(ctx, slices.Clone(f.last)))
+	check("Close", f.Close())
 }
 
 // start simulates a process start: it creates and recovers a sink.
@@ -66,8 +113,11 @@ func (r *stagedRun) check(when string) {
 
 // crash randomly restarts without closing the sink, and reports whether it did.
 func (r *stagedRun) crash() bool {
-	if r.rng.IntN(12) > 0 {
+	if r.wake(); r.rng.IntN(12) > 0 {
 		return false
+	}
+	if r.rng.IntN(3) > 0 {
+		r.frozen = append(r.frozen, frozenSink{r.sink, r.last, r.epochs, r.progress})
 	}
 	r.start()
 	return true
@@ -76,6 +126,7 @@ func (r *stagedRun) crash() bool {
 func (r *stagedRun) epoch() {
 	r.t.Helper()
 	r.epochs++
+	r.progress = stagedProgress{}
 	var rows []int
 	for range r.rng.IntN(4) {
 		b, written := r.numbers.batch(r.rng)
@@ -99,7 +150,7 @@ func (r *stagedRun) epoch() {
 	if handle == nil && len(rows) > 0 {
 		r.t.Fatalf("no handle for %d rows", len(rows))
 	}
-	if r.crash() {
+	if r.progress.prepared = true; r.crash() {
 		return
 	}
 	if r.rng.IntN(6) == 0 {
@@ -110,7 +161,7 @@ func (r *stagedRun) epoch() {
 	if handle == nil {
 		return
 	}
-	r.last = slices.Clone(handle)
+	r.last, r.progress.committed = slices.Clone(handle), true
 	if r.crash() {
 		return
 	}

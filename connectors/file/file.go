@@ -1,8 +1,7 @@
 // Package file implements the `file` source and sink, which read and write rows in text files.
 //
 // A source position is the offset of the next row plus the file's identity. The sink is staged: it
-// appends rows immediately and syncs them when the epoch is prepared. A restart truncates the file
-// to its length at the last committed epoch.
+// writes an epoch's rows to a side file, and copies them to the output once the epoch has committed.
 package file
 
 import (
@@ -45,7 +44,8 @@ is not read.
 
 With ` + "`table`" + ` the file holds a table, such as the names of countries. It is read again, whole, when it changes while the pipeline runs:
 missing rows are deleted, and unchanged rows have no effect. To keep a half-written file from deleting the rows it
-still lacks, it is read when it has been unchanged for a second; one that is missing or cannot be read leaves the table as it was. All files
+still lacks, it is read when it has been unchanged for a second; one that is missing, has no text or cannot be read leaves the table as it was,
+with a warning. To empty the table, write only the header, or ` + "`[]`" + ` in JSON. All files
 of a pattern are one table. A pipeline that ends by itself reads the files once, as they are. With ` + "`follow: true`" + `, or a format of
 changes, the file is a list of changes instead, to which new ones are added.
 
@@ -69,11 +69,12 @@ var SinkSpec = &connectors.SinkSpec{
 	Name:    "file",
 	Summary: "Writes rows to a file, exactly once.",
 	Doc: `Rows are appended to ` + "`path`" + `, which is created if need be. Whatever the file held when the pipeline first ran stays.
-After a crash the file is truncated to what the last committed epoch had written. A program that reads the file meanwhile may
-see rows of an epoch that is then aborted; read a topic if that matters.
+The file gets only committed rows. Until then they wait beside it in the directory ` + "`.NAME.millrace`" + `, from which a restart
+completes the file: do not remove that directory after a crash. Workers that take over from each other must share both.
 
 The file may be moved or deleted at any time, by log rotation for instance: the next rows begin a new one. Another file in its place
-is never truncated; new rows are appended to it, with a warning.`,
+is never truncated; new rows are appended to it, with a warning. A CSV file whose header names other columns is refused: after a
+change of columns, move it away.`,
 	Fields: []spec.Field{
 		{Name: "path", Type: spec.String, Primary: true, Required: true, Doc: "the file"},
 	},

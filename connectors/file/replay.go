@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
@@ -212,6 +213,9 @@ func (w *tableSource) Extent(ctx context.Context, split connectors.Split, until 
 		return e, fmt.Errorf("%w: %s is missing", connectors.ErrNoReplay, w.files.target)
 	}
 	e.Changed = len(until) > 0 && string(until) != string(tablePosition(now.fingerprint))
+	if e.Changed && !slices.ContainsFunc(now.paths, func(path string) bool { return !isBlank(path) }) {
+		return e, fmt.Errorf("%w: %s is empty: %s", connectors.ErrNoReplay, w.files.target, emptiedAdvice)
+	}
 	r, err := w.Replay(ctx, split, nil, until)
 	if err != nil {
 		return e, err

@@ -1,16 +1,15 @@
 package file
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
@@ -18,54 +17,70 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// sink appends rows to a file and, on recovery, truncates it to the last committed length.
+// sink appends the rows of committed epochs to a file.
 //
-// Before the first commit there is no such length, yet recovery must keep the file's original
-// contents and remove a partial epoch. So the sink records the original length in a sidecar file
-// (see mark) before its first write, and the first commit removes the sidecar.
+// Appending at once and truncating after a crash would write each row only once. But a worker
+// that was frozen and replaced would then overwrite or truncate its successor's rows before it
+// learns of it, and a lock would stay with the frozen process. So an epoch's rows go to a side
+// file, which is copied to the output once the epoch has committed.
 //
-// The file can be moved or replaced at any time. Handles and marks identify their file, so the
-// sink never truncates another one, and starts a new file if its own is gone.
+//  1. The output gets only committed rows, at the offset in their side file's name. Whoever
+//     copies them, however late, writes the same bytes to the same place.
+//  2. The side file of a committed epoch is removed only when the output holds it durably.
+//  3. The output is never truncated, except once after a version that wrote ahead of its commits.
+//  4. The output is open only during a call, so it can be moved or replaced at any time.
 type sink struct {
 	path       string
 	owner      string // the pipeline and its node
+	header     []byte // the first line of an output, with its line end; empty if the format has none
+	sides      sideFiles
 	newEncoder func() (codec.Encoder, error)
 	writer     sinkWriter // serves the sink's own Write
 	logger     *slog.Logger
 
-	mu     sync.Mutex // serializes appendLines; no other method overlaps with writers
-	file   *os.File
-	length int64    // bytes in the file
-	kept   int64    // bytes that the file keeps if the open epoch aborts
-	first  bool     // no epoch has committed to the file
-	marked bool     // the sidecar file records kept
-	before *written // fingerprint of the kept bytes
-	begins []byte   // the first bytes that the open epoch appended
-	last   *handle  // of the last committed epoch; nil if there is none
-	prefix []byte   // precedes the rows of the first epoch
-	buf    []byte
-	dirty  bool // something was written since the last Prepare
+	last     handle  // of the last committed epoch
+	seen     *string // the handle that Recover has last compared with the output
+	prepared string  // the side file of the last Prepare, until the epoch's outcome is known
+
+	mu   sync.Mutex // serializes appendLines; no other method overlaps with writers
+	open *os.File   // the side file of the open epoch; nil until it has rows
+	buf  *bufio.Writer
 }
 
 // handle is what Prepare leaves in the epoch's transaction.
 type handle struct {
-	Path   string `json:"path"`
-	Length int64  `json:"length"`
-	// Written fingerprints the file. It is nil in handles of older versions.
+	Path string `json:"path"`
+	// Length and Written describe the output with the epoch's rows. Written is nil in the oldest handles.
+	Length  int64    `json:"length"`
 	Written *written `json:"file,omitempty"`
+
+	// The rest is absent from the handles of versions that wrote ahead of their commits.
+	Side   string `json:"side,omitempty"`   // the side file's name, without its offset
+	Number uint64 `json:"number,omitempty"` // counts the sink's committed side files
+	Header int64  `json:"header,omitempty"` // bytes of the side file that precede the rows
 }
 
-// flushBytes is the size at which the buffer is written to the file.
+// flushBytes is the size of the writes to a side file.
 const flushBytes = 256 << 10
 
+// newSink changes no file. It rejects an output with other columns, so that a pipeline does not
+// replace the running version only to stop.
 func newSink(path string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
 	e, err := newEncoder()
 	if err != nil {
 		return nil, err
 	}
-	logger := cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
-	s := &sink{path: path, owner: env.Pipeline + "/" + env.Node, newEncoder: newEncoder, logger: logger}
-	s.writer = sinkWriter{sink: s, encoder: e}
+	s := &sink{
+		path: path, owner: env.Pipeline + "/" + env.Node, newEncoder: newEncoder,
+		logger: cmp.Or(env.Logger, slog.New(slog.DiscardHandler)), buf: bufio.NewWriterSize(nil, flushBytes),
+	}
+	s.sides, s.writer = newSideFiles(path, s.owner), sinkWriter{sink: s, encoder: e}
+	if h := e.Header(); h != nil {
+		s.header = append(append(s.header, h...), '\n')
+	}
+	if err := checkHeaderAt(path, s.header); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 
@@ -108,298 +123,166 @@ func (w *sinkWriter) Write(b *columnar.Batch, rowError func(int32, error)) error
 
 func (*sinkWriter) Close() error { return nil }
 
-func (s *sink) appendLines(lines []byte) error {
+func (s *sink) appendLines(lines []byte) (err error) {
+	if len(lines) == 0 {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.first && s.length == s.kept && len(s.buf) == 0 {
-		s.buf = append(s.buf, s.prefix...)
-	}
-	s.buf = append(s.buf, lines...)
-	s.dirty = s.dirty || len(lines) > 0
-	if len(s.buf) >= flushBytes {
-		return s.flush()
-	}
-	return nil
-}
-
-func (s *sink) flush() error {
-	if !s.inPlace() {
-		if err := s.replace(); err != nil {
+	if s.open == nil {
+		if s.open, err = s.sides.create(s.last.Number + 1); err != nil {
 			return err
 		}
+		s.buf.Reset(s.open)
+		_, _ = s.buf.Write(s.header) // the next write repeats an error
 	}
-	if s.length == s.kept {
-		s.begins = append(s.begins[:0], s.buf[:min(len(s.buf), beginBytes)]...)
-		if s.first {
-			if err := writeMark(s.path, mark{s.owner, s.kept, s.before, s.begins}); err != nil {
-				return err
-			}
-			s.marked = true
-		}
-	}
-	n, err := s.file.Write(s.buf)
-	s.length += int64(n)
-	s.buf = s.buf[:copy(s.buf, s.buf[n:])]
-	if err != nil {
-		return fmt.Errorf("write %s: %w", s.path, err)
+	if _, err := s.buf.Write(lines); err != nil {
+		return fmt.Errorf("stage rows for %s: %w", s.path, err)
 	}
 	return nil
 }
 
 // Prepare implements connectors.StagedSink.
 func (s *sink) Prepare(context.Context, uint64) ([]byte, error) {
-	if !s.dirty {
+	if s.open == nil {
 		return nil, nil
 	}
-	if err := s.flush(); err != nil {
-		return nil, err
+	if err := errors.Join(s.buf.Flush(), s.open.Sync()); err != nil {
+		return nil, fmt.Errorf("stage rows for %s: %w", s.path, err)
 	}
-	if err := s.file.Sync(); err != nil {
-		return nil, fmt.Errorf("sync %s: %w", s.path, err)
-	}
-	w, err := writtenTo(s.file, s.length)
+	out, err := openOutput(s.path)
 	if err != nil {
 		return nil, err
 	}
-	s.dirty = false
-	return json.Marshal(handle{s.path, s.length, w})
-}
-
-// inPlace reports whether the open file is still at the path and holds what the sink wrote.
-func (s *sink) inPlace() bool {
-	at, err := os.Stat(s.path)
+	defer out.Close()
+	h := handle{Path: s.path, Side: sideID(s.open.Name()), Number: s.last.Number + 1, Header: int64(len(s.header))}
+	text, err := out.addition(s.open, h.Header, out.size)
 	if err != nil {
-		return false
+		return nil, err
 	}
-	open, err := s.file.Stat()
-	return err == nil && os.SameFile(at, open) && at.Size() >= s.length && s.before.is(s.file, s.kept) &&
-		(s.length == s.kept || beganBy(s.file, s.kept, s.begins))
+	h.Length = out.size + text.Size()
+	if h.Written, err = out.writtenWith(text); err != nil {
+		return nil, err
+	}
+	side := s.open
+	s.open, s.prepared = nil, h.Side
+	if err := side.Close(); err != nil {
+		return nil, fmt.Errorf("stage rows for %s: %w", s.path, err)
+	}
+	if err := s.sides.place(side.Name(), out.size); isMissing(err) {
+		// A worker that has replaced this one does that.
+		return nil, fmt.Errorf("the rows staged for %s were removed; the epoch is written again: %w", s.path, connectors.ErrTransient)
+	} else if err != nil {
+		return nil, err
+	}
+	return json.Marshal(h)
 }
 
-// replace starts a new file after the old one was moved or deleted. The open epoch's rows move to
-// the new file; the old one keeps the committed rows.
-func (s *sink) replace() error {
-	rows := make([]byte, s.length-s.kept, s.length-s.kept+int64(len(s.buf)))
-	if !readFull(s.file, rows, s.kept) {
-		return fmt.Errorf("%s was truncated while the pipeline wrote to it; the epoch is written again: %w", s.path, connectors.ErrTransient)
-	}
-	rows = append(rows, s.buf...)
-	if s.first {
-		rows = rows[len(s.prefix):]
-	}
-	if err := s.abandon(); err != nil {
-		return err
-	}
-	if err := s.begin(); err != nil {
-		return err
-	}
-	s.buf = append(append(s.buf[:0], s.prefix...), rows...)
-	return nil
-}
-
-// Commit implements connectors.StagedSink. Prepare has already put the rows in place.
+// Commit implements connectors.StagedSink.
 func (s *sink) Commit(_ context.Context, b []byte) error {
 	if err := s.setLast(b); err != nil {
 		return err
 	}
-	s.keep(s.last)
-	return s.unmark()
-}
-
-// setLast decodes and stores the handle of the last committed epoch.
-func (s *sink) setLast(b []byte) error {
-	s.last = nil
-	if b == nil {
-		return nil
+	out, err := openOutput(s.path)
+	if err != nil {
+		return err
 	}
-	if err := json.Unmarshal(b, &s.last); err != nil {
-		return fmt.Errorf("handle of %s: %w", s.path, err)
-	}
-	if s.last.Path != s.path {
-		return fmt.Errorf("the last epoch wrote to %s, but the path is now %s: set the path back, or give the sink another name", s.last.Path, s.path)
-	}
-	return nil
-}
-
-// keep advances the committed length to that of a handle.
-func (s *sink) keep(h *handle) {
-	s.first, s.kept = false, h.Length
-	if h.Written != nil {
-		s.before = h.Written
-	}
-}
-
-// unmark removes the sidecar file.
-func (s *sink) unmark() error {
-	if !s.marked {
-		return nil
-	}
-	s.marked = false
-	return removeMark(s.path)
+	return errors.Join(s.publish(out), out.Close())
 }
 
 // Recover implements connectors.StagedSink.
 func (s *sink) Recover(_ context.Context, last []byte) error {
-	s.buf, s.dirty = s.buf[:0], false
-	if err := s.setLast(last); err != nil {
+	if err := errors.Join(s.discard(), s.setLast(last)); err != nil {
 		return err
 	}
-	if s.file == nil {
-		return s.begin()
+	out, err := openOutput(s.path)
+	if err != nil {
+		return err
 	}
-	if s.last != nil && s.last.isOf(s.file) {
-		s.keep(s.last)
-	}
-	if !s.inPlace() {
-		return errors.Join(s.abandon(), s.begin())
-	}
-	return errors.Join(s.truncate(s.kept), s.unmarkIfCommitted())
-}
-
-// abandon truncates a moved or deleted file to its committed length and closes it.
-func (s *sink) abandon() error {
-	if s.before.is(s.file, s.kept) {
-		if err := s.truncate(s.kept); err != nil {
+	defer out.Close()
+	// After an abort, this worker may have been replaced without knowing it.
+	fresh := s.seen == nil || *s.seen != string(last)
+	if fresh && s.last.Side == "" {
+		if err := out.removeUncommitted(s.last, s.owner); err != nil {
 			return err
 		}
 	}
-	return s.Close()
+	if err := s.publish(out); err != nil {
+		return err
+	}
+	if s.seen = new(string(last)); fresh && last != nil && out.size > 0 && !s.last.isOf(out.File) {
+		s.logger.Warn("this is not the file that the pipeline wrote to last; appending to it", "file", s.path, "bytes", out.size)
+	}
+	return checkHeader(out.File, s.header)
 }
 
-// isOf reports whether f starts with the bytes that the handle describes.
-func (h *handle) isOf(f *os.File) bool {
-	if h.Written != nil {
-		return h.Written.is(f, h.Length)
+// setLast decodes and stores the handle of the last committed epoch, which is nil if there is none.
+func (s *sink) setLast(b []byte) error {
+	var h handle
+	if b != nil {
+		if err := json.Unmarshal(b, &h); err != nil {
+			return fmt.Errorf("handle of %s: %w", s.path, err)
+		}
+		if h.Path != s.path {
+			return fmt.Errorf("the last epoch wrote to %s, but the path is now %s: set the path back, or give the sink another name", h.Path, s.path)
+		}
 	}
-	last := make([]byte, min(h.Length, 1))
-	return readFull(f, last, h.Length-int64(len(last))) && (h.Length == 0 || last[0] == '\n')
+	s.last = h
+	return nil
 }
 
-// begin opens the file at the path and determines how much of it to keep.
-func (s *sink) begin() error {
-	if err := s.open(); err != nil {
-		return err
-	}
-	info, err := s.file.Stat()
-	if err != nil {
-		return err
-	}
-	m, found, err := readMark(s.path)
-	if err != nil {
-		return err
-	}
-	if found && m.Owner != s.owner {
-		return fmt.Errorf("%s is written by %s, whose first epoch is not finished: let that run, or remove %s to give it up", s.path, m.Owner, markPath(s.path))
-	}
-	s.marked = found
-	// A new file may begin with the same few rows as the last one; then the mark decides.
-	ours := s.last != nil && s.last.isOf(s.file) && (!found || s.last.Written == nil || s.last.Written.Inode == inodeOf(info))
-	switch {
-	case ours:
-		s.keep(s.last)
-	case found && m.isOf(s.file, info):
-		s.first, s.kept = true, m.Length // drop the remains of a crashed first epoch
-	default:
-		s.first, s.kept = true, info.Size()
-		if err := s.unmark(); err != nil {
+// publish copies the last committed epoch to the output, unless that is done, and removes the
+// side files that can no longer commit.
+func (s *sink) publish(out *output) error {
+	for done := s.last.Side == ""; !done; {
+		name, offset, err := s.sides.find(s.last.Side)
+		if err == nil && name == "" {
+			break
+		}
+		if err == nil {
+			done, err = s.copySide(out, name, offset)
+		}
+		if err != nil && !isMissing(err) { // else another worker is doing the same
 			return err
 		}
-		s.warnIfReplaced()
 	}
-	if s.before, err = writtenTo(s.file, s.kept); err != nil {
-		return err
-	}
-	if err := s.findPrefix(); err != nil {
-		return err
-	}
-	return errors.Join(s.truncate(s.kept), s.unmarkIfCommitted())
+	prepared := s.prepared
+	s.prepared = ""
+	return s.sides.remove(s.last.Number, s.last.Side, prepared)
 }
 
-// warnIfReplaced warns if the sink is about to append to a file that replaced its own.
-func (s *sink) warnIfReplaced() {
-	if s.kept > 0 && s.last != nil {
-		s.logger.Warn("this is not the file that the pipeline wrote to last; appending to it", "file", s.path, "bytes", s.kept)
+// copySide copies a side file to its offset. If the output no longer continues there, because it
+// was moved or edited, it assigns the side file the output's end instead, and done is false.
+func (s *sink) copySide(out *output, name string, offset int64) (done bool, err error) {
+	side, err := openSide(name)
+	if err != nil {
+		return false, err
 	}
-}
-
-// findPrefix sets prefix to the header of an empty file, or to a missing final newline.
-func (s *sink) findPrefix() error {
-	s.prefix = nil
-	if s.kept == 0 {
-		if h := s.writer.encoder.Header(); h != nil {
-			s.prefix = append(append(s.prefix, h...), '\n')
+	defer side.Close()
+	if err := out.measure(); err != nil {
+		return false, err
+	}
+	var text *io.SectionReader
+	if offset <= out.size {
+		if text, err = out.addition(side, s.last.Header, offset); err != nil {
+			return false, err
 		}
+	}
+	if text == nil || !out.continuesWith(text, offset) {
+		return false, s.sides.place(name, out.size)
+	}
+	return true, out.write(text, offset)
+}
+
+// discard removes the rows of the open epoch, unless they are prepared.
+func (s *sink) discard() error {
+	if s.open == nil {
 		return nil
 	}
-	var last [1]byte
-	if _, err := s.file.ReadAt(last[:], s.kept-1); err != nil {
-		return fmt.Errorf("read %s: %w", s.path, err)
-	}
-	if last[0] != '\n' {
-		s.prefix = []byte{'\n'}
-	}
-	return nil
-}
-
-// unmarkIfCommitted removes the sidecar file if an epoch has committed to the file.
-func (s *sink) unmarkIfCommitted() error {
-	if s.first {
-		return nil
-	}
-	return s.unmark()
-}
-
-// truncate shortens the file to want, if it is longer.
-func (s *sink) truncate(want int64) error {
-	end, err := s.file.Seek(0, io.SeekEnd)
-	if err == nil && end > want {
-		err = s.file.Truncate(want)
-	}
-	if err == nil {
-		s.length, err = s.file.Seek(want, io.SeekStart)
-	}
-	if err != nil {
-		return fmt.Errorf("truncate %s to its committed length: %w", s.path, err)
-	}
-	return nil
-}
-
-// open opens or creates the file; a new file's name is made durable too.
-func (s *sink) open() error {
-	f, err := os.OpenFile(s.path, os.O_RDWR|os.O_CREATE|openNow, 0o644)
-	if err != nil {
-		return s.openError(err)
-	}
-	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s %w: the sink truncates it after a crash; write to a file, or use the sink stdout", s.path, errNotRegular)
-	}
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	s.file = f
-	return syncDir(s.path)
-}
-
-// openError adds advice to an error from opening the file.
-func (s *sink) openError(err error) error {
-	advice := ""
-	if dir := filepath.Dir(s.path); isMissing(err) {
-		advice = fmt.Sprintf(": create the directory first (mkdir -p %s)", dir)
-	} else if errors.Is(err, fs.ErrPermission) {
-		advice = ": grant this user write permission, or name another file"
-	} else if info, stat := os.Stat(s.path); stat == nil && info.IsDir() {
-		advice = ": name a file in it"
-	}
-	return fmt.Errorf("open the file to write: %w%s", err, advice)
+	side := s.open
+	s.open = nil
+	return errors.Join(side.Close(), removeFile(side.Name()))
 }
 
 // Close implements connectors.StagedSink.
-func (s *sink) Close() error {
-	if s.file == nil {
-		return nil
-	}
-	f := s.file
-	s.file = nil
-	return f.Close()
-}
+func (s *sink) Close() error { return errors.Join(s.discard(), s.sides.close()) }

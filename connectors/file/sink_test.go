@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -71,42 +70,25 @@ func TestSinkConformance(t *testing.T) {
 				New:      func(t *testing.T) connectors.StagedSink { return newTestSink(t, path, "csv", "p") },
 				Contents: func(t *testing.T) []int { return numbersIn(t, path, before) },
 			})
-			if _, err := os.Stat(markPath(path)); err == nil {
-				t.Error("the mark is still there")
-			}
 		})
 	}
 }
 
-// TestCrashInTheFirstEpoch: the file had rows, the pipeline crashes before its
-// first commit. The restart once took what the crash had left for rows that were
-// there before, and wrote the epoch again after it.
-func TestCrashInTheFirstEpoch(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "out.csv")
-	if err := os.WriteFile(path, []byte("n\n1\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	crashed := newTestSink(t, path, "csv", "p")
-	if err := crashed.Recover(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := crashed.Write(connectortest.Rows(2), nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := crashed.Prepare(t.Context(), 1); err != nil {
-		t.Fatal(err)
-	}
+// TestFirstEpochOfAnEarlierVersion: the file had a row, and a version that wrote ahead of its
+// commits crashed before the first.
+func TestFirstEpochOfAnEarlierVersion(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "out.csv")
+	put(t, dir, "out.csv", "n\n1\n2\n")
+	put(t, dir, "out.csv.millrace", `{"owner":"p/out","length":4}`)
 	other := newTestSink(t, path, "csv", "another")
 	if err := other.Recover(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "is written by p/out, whose first epoch is not finished") {
 		t.Fatalf("another pipeline takes the file: %v", err)
 	}
-	restarted := newTestSink(t, path, "csv", "p")
-	if err := restarted.Recover(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	if got := numbersIn(t, path, "n\n"); !slices.Equal(got, []int{1}) {
-		t.Fatalf("the file holds %v", got)
-	}
+	r := &sinkRuns{t: t, path: path}
+	r.start()
+	r.epoch(3)
+	r.want("n\n1\n3\n")
 }
 
 func TestSinkFaults(t *testing.T) {
@@ -174,6 +156,20 @@ func (r *sinkRuns) epoch(rows ...int) {
 	}
 }
 
+// want closes the sink, and checks the file's text and that nothing is left beside it.
+func (r *sinkRuns) want(text string) {
+	r.t.Helper()
+	if err := r.sink.Close(); err != nil {
+		r.t.Error(err)
+	}
+	if got, err := os.ReadFile(r.path); string(got) != text {
+		r.t.Errorf("the file holds %q, %v; want %q", got, err, text)
+	}
+	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(r.path), "*.millrace")); len(left) > 0 {
+		r.t.Errorf("left behind: %v", left)
+	}
+}
+
 // TestOutputMoved: the finished file is taken away, or another is put in its place. Once
 // the pipeline refused to run again, or cut the other file.
 func TestOutputMoved(t *testing.T) {
@@ -225,28 +221,47 @@ func TestOutputMoved(t *testing.T) {
 	}
 }
 
-// TestMovedBeforeTheCrash: a file is taken away after a crash, and what the crash left of
-// the first epoch in the next one goes.
-func TestMovedBeforeTheCrash(t *testing.T) {
-	r := &sinkRuns{t: t, path: filepath.Join(t.TempDir(), "out.csv")}
-	r.start()
-	r.epoch(5)
-	if err := os.Rename(r.path, r.path+".taken"); err != nil {
-		t.Fatal(err)
+// TestCrashAfterTheCommit: whatever has become of the file, the restart completes it.
+func TestCrashAfterTheCommit(t *testing.T) {
+	for _, test := range []struct{ name, found, want string }{
+		{"not copied", "n\n1\n", "n\n1\n22\n33\n"},
+		{"half copied", "n\n1\n22\n3", "n\n1\n22\n33\n"},
+		{"copied", "n\n1\n22\n33\n", "n\n1\n22\n33\n"},
+		{"power cut", "n\n1\n\x00\x00\x0033", "n\n1\n22\n33\n"},
+		{"emptied", "", "n\n22\n33\n"},
+		{"appended to", "n\n1\n7", "n\n1\n7\n22\n33\n"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := &sinkRuns{t: t, path: filepath.Join(t.TempDir(), "out.csv")}
+			r.start()
+			r.epoch(1)
+			r.prepare(9) // and crash before the commit
+			r.start()
+			r.handle = r.prepare(22, 33)
+			put(t, filepath.Dir(r.path), "out.csv", test.found)
+			r.start()
+			r.start()
+			r.want(test.want)
+		})
 	}
-	r.start()
-	r.prepare(5) // and crash: the new file begins as the old one did
-	r.start()
-	if text, err := os.ReadFile(r.path); err != nil || len(text) > 0 {
-		t.Errorf("the new file holds %q, %v", text, err)
-	}
-	r.prepare(5)
-	if err := os.WriteFile(r.path, []byte("somebody's\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	r.start()
-	if text, err := os.ReadFile(r.path); string(text) != "somebody's\n" {
-		t.Errorf("somebody's file holds %q, %v", text, err)
+}
+
+// TestOtherHeader: after a column was added, its values were appended under another's name.
+func TestOtherHeader(t *testing.T) {
+	for text, fits := range map[string]bool{"n\n": true, "n": true, "\ufeff\"N\"\r\n5\r\n": true, "n,m\n": false, "net\n1\n": false, "5\n": false} {
+		r := &sinkRuns{t: t, path: filepath.Join(t.TempDir(), "out.csv")}
+		r.start()
+		put(t, filepath.Dir(r.path), "out.csv", text)
+		if err := r.sink.Write(connectortest.Rows(1), nil); err != nil {
+			t.Fatal(err)
+		}
+		_, running := r.sink.Prepare(t.Context(), 1)
+		for _, err := range []error{running, r.sink.Recover(t.Context(), nil), checkHeaderAt(r.path, []byte("n\n"))} {
+			if fits && err != nil || !fits && (err == nil || !strings.Contains(err.Error(), `but the sink writes "n"`)) {
+				t.Errorf("%q: %v", text, err)
+			}
+		}
+		r.want(text)
 	}
 }
 
@@ -258,37 +273,27 @@ func TestOldHandle(t *testing.T) {
 	}
 	r.handle = []byte(fmt.Sprintf(`{"path":%q,"length":4}`, r.path))
 	r.start()
+	replaced, old := r.sink, r.handle
+	r.start()
 	r.epoch(3)
-	if got := numbersIn(t, r.path, "n\n"); !slices.Equal(got, []int{1, 3}) {
-		t.Errorf("the file holds %v", got)
+	if err := replaced.Recover(t.Context(), old); err != nil {
+		t.Error(err)
 	}
+	r.want("n\n1\n3\n")
 }
 
-// TestMarkFollowsNoLink: the name of the mark's temporary file was known beforehand, so
-// that somebody could have the pipeline write to any file through a link.
-func TestMarkFollowsNoLink(t *testing.T) {
-	dir := t.TempDir()
-	precious := filepath.Join(dir, "precious")
-	if err := os.WriteFile(precious, []byte("precious"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	r := &sinkRuns{t: t, path: filepath.Join(dir, "out.csv")}
-	if err := os.Symlink(precious, markPath(r.path)+".new"); err != nil {
-		t.Fatal(err)
-	}
-	r.start()
-	r.epoch(1)
-	if text, err := os.ReadFile(precious); string(text) != "precious" {
-		t.Errorf("the other file holds %q, %v", text, err)
-	}
-	if names, _ := filepath.Glob(filepath.Join(dir, "*")); len(names) != 3 {
-		t.Errorf("left behind: %v", names)
-	}
-	if err := os.Symlink(precious, markPath(r.path)); err != nil {
-		t.Fatal(err)
-	}
-	if err := newTestSink(t, r.path, "csv", "p").Recover(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "move it away") {
-		t.Errorf("a mark that is a link: %v", err)
+// TestSinkFollowsNoLink: the names beside the output are known beforehand, so somebody could
+// have the pipeline use any file through a link.
+func TestSinkFollowsNoLink(t *testing.T) {
+	for _, name := range []string{"out.csv.millrace", ".out.csv.millrace"} {
+		dir := t.TempDir()
+		if err := os.Symlink(t.TempDir(), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+		err := newTestSink(t, filepath.Join(dir, "out.csv"), "csv", "p").Recover(t.Context(), nil)
+		if err == nil || !strings.Contains(err.Error(), "move it away") {
+			t.Errorf("%s is a link: %v", name, err)
+		}
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 //  1. A file being rewritten in place briefly lacks rows. So a scan starts only after
 //     quietPeriod without changes, and has no effect if a file changes during it.
 //  2. The first scan, and the only scan of a bounded pipeline, do not wait.
-//  3. Missing or unreadable files leave the table unchanged.
+//  3. Missing, unreadable or emptied files leave the table unchanged.
 type tableSource struct {
 	sourceOptions
 	env   connectors.Env
@@ -116,13 +116,15 @@ type tableReader struct {
 	*tableSource
 	logger *slog.Logger
 	next   []byte // the position; nil until a scan completes
-	read   uint64 // fingerprint at the last complete scan, or 0
+	read   uint64 // fingerprint at the last complete or refused scan, or 0
 
 	seen    uint64    // the latest fingerprint
 	since   time.Time // when it first appeared
 	looked  time.Time // time of the last poll
 	warned  string    // the last error logged, to avoid repeats
 	reading int64     // the number of this scan
+
+	filled map[string]bool // the files that had text at the last scan
 
 	// The scan in progress:
 	now   listing
@@ -187,6 +189,10 @@ func (r *tableReader) begin() (bool, error) {
 		r.seen, r.since = now.fingerprint, time.Now()
 	}
 	if now.fingerprint == r.read || r.canWait() && time.Since(r.since) < quietPeriod {
+		return false, nil
+	}
+	if r.refuseEmptied(now) {
+		r.read = now.fingerprint
 		return false, nil
 	}
 	r.now, r.left = now, now.paths
