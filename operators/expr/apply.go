@@ -1,6 +1,9 @@
 package expr
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+)
 
 // errNull is returned by a scalar function when the result is null.
 var errNull = errors.New("null")
@@ -10,9 +13,13 @@ var errNull = errors.New("null")
 // of each scalar function; a kernel runs it over columns and over single values.
 type apply struct {
 	base
-	fn   kernel
-	args []node
+	fn     kernel
+	args   []node
+	weight weight // nil means 1
 }
+
+// weight returns the units of work that a function takes for each byte of its first argument.
+type weight func(args []value) int
 
 // kernel is a scalar function in both shapes.
 type kernel interface {
@@ -43,7 +50,7 @@ func (n *apply) row(e *Eval, i int32) (value, *Fault) {
 	if null {
 		return nullValue, nil
 	}
-	v, err := n.fn.row(e, args)
+	v, err := n.call(e, args)
 	switch {
 	case err == nil:
 		return v, nil
@@ -51,6 +58,24 @@ func (n *apply) row(e *Eval, i int32) (value, *Fault) {
 		return nullValue, nil
 	}
 	return nullValue, e.fault(&n.base, err.Error())
+}
+
+// call runs the function, if its work fits into Options.MaxWork.
+func (n *apply) call(e *Eval, args []value) (value, error) {
+	if e.maxWork == 0 {
+		return n.fn.row(e, args)
+	}
+	for k := range args {
+		each := 1
+		if k == 0 && n.weight != nil {
+			each = n.weight(args)
+		}
+		if err := e.workEach(len(args[k].s), each); err != nil {
+			return nullValue, err
+		}
+	}
+	v, err := n.fn.row(e, args)
+	return v, cmp.Or(err, e.work(len(v.s)))
 }
 
 func (n *apply) columns(e *Eval, sel []int32) vec {

@@ -10,7 +10,7 @@ import "unsafe"
 type text1[A cell] func(dst []byte, a A) ([]byte, error)
 
 func (f text1[A]) row(e *Eval, args []value) (value, error) {
-	s, err := e.build(func(dst []byte) ([]byte, error) { return f(dst, cellOf[A](&args[0])) })
+	s, err := e.buildText(func(dst []byte) ([]byte, error) { return f(dst, cellOf[A](&args[0])) })
 	return value{s: s}, err
 }
 
@@ -31,7 +31,7 @@ func (f text1[A]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 type text2[A, B cell] func(dst []byte, a A, b B) ([]byte, error)
 
 func (f text2[A, B]) row(e *Eval, args []value) (value, error) {
-	s, err := e.build(func(dst []byte) ([]byte, error) {
+	s, err := e.buildText(func(dst []byte) ([]byte, error) {
 		return f(dst, cellOf[A](&args[0]), cellOf[B](&args[1]))
 	})
 	return value{s: s}, err
@@ -55,7 +55,7 @@ func (f text2[A, B]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 type text3[A, B, C cell] func(dst []byte, a A, b B, c C) ([]byte, error)
 
 func (f text3[A, B, C]) row(e *Eval, args []value) (value, error) {
-	s, err := e.build(func(dst []byte) ([]byte, error) {
+	s, err := e.buildText(func(dst []byte) ([]byte, error) {
 		return f(dst, cellOf[A](&args[0]), cellOf[B](&args[1]), cellOf[C](&args[2]))
 	})
 	return value{s: s}, err
@@ -85,8 +85,8 @@ func (n *apply) keep(e *Eval, out *vec, i int32, dst []byte, err error) {
 	out.text[i] = e.added(dst)
 }
 
-// build runs f over the arena and returns what it appended.
-func (e *Eval) build(f func(dst []byte) ([]byte, error)) (string, error) {
+// buildText runs f over the arena and returns what it appended.
+func (e *Eval) buildText(f func(dst []byte) ([]byte, error)) (string, error) {
 	dst, err := f(e.arena)
 	if err != nil {
 		return "", err

@@ -41,6 +41,8 @@ type overload struct {
 	fails  bool
 	cost   int // 0 means costCall
 	fn     kernel
+	// weight is set if the work for a byte of the first argument depends on the others.
+	weight func(args []node) weight
 	// bind makes the kernel from the constant arguments where there are any; the
 	// kernel then takes only the others. An argError names the argument at fault.
 	bind  func(consts []value) (kernel, *argError)
@@ -86,7 +88,7 @@ var builtins = map[string]*builtin{}
 var categories = []string{"strings", "numbers", "time", "conversion", "nulls", "json", "arrays"}
 
 func init() {
-	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions} {
+	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions, closureFunctions} {
 		for i := range list {
 			b := &list[i]
 			for k := range b.overloads {

@@ -9,9 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// checker turns expr's syntax tree into a typed tree of nodes. expr's own checker
-// would give Go's types and expr's rules for them (int64+int64 is int, nil is an
-// error); it is used only for the opaque parts.
+// checker turns expr's syntax tree into a typed tree of nodes. expr's own checker would give Go's
+// types and expr's rules for them: int64+int64 is int, and nil is an error.
 type checker struct {
 	text   string
 	schema *columnar.Schema
@@ -20,18 +19,25 @@ type checker struct {
 	literals map[int]string // see literalTexts
 	deepest  int            // length of the longest path to a member of an object; 0 if there is none
 
-	lets  []letVar // innermost last
-	slots int      // variables so far
-	nodes int      // nodes visited, against MaxNodes
-	depth int      // nesting, against MaxDepth
-	zone  string   // see Program.Zone
+	closures []*closure        // around the current node, innermost last
+	uses     map[ast.Node]bool // see usesElement
+	// loose counts the closures and literals around the current node. Inside one, JSON needs no
+	// conversion, and the branches of a choice may differ in kind.
+	loose int
+
+	lets   []letVar // innermost last
+	slots  int      // variables so far
+	nodes  int      // nodes visited, against MaxNodes
+	depth  int      // nesting, against MaxDepth
+	worked int64    // on constants, against Options.MaxWork
+	zone   string   // see Program.Zone
 }
 
 // letVar is a name bound by let: to a slot, or to a constant.
 type letVar struct {
-	name    string
-	untyped bool
-	bind    func(from, to int) node
+	name      string
+	inClosure bool
+	bind      func(from, to int) node
 }
 
 // errorf returns an error positioned at a typed node.
@@ -62,16 +68,10 @@ func (c *checker) checkChain(n ast.Node) (node, *Error) {
 	if err := c.count(n); err != nil {
 		return nil, err
 	}
-	untyped, err := c.untyped(n)
-	if err != nil {
-		return nil, err
+	if len(c.closures) > 0 && !c.usesElement(n) {
+		return c.hoist(n)
 	}
-	var out node
-	if _, isName := n.(*ast.IdentifierNode); untyped && !isName && !c.isList(n) {
-		out, err = c.checkOpaque(n)
-	} else {
-		out, err = c.dispatch(n)
-	}
+	out, err := c.dispatch(n)
 	if err != nil {
 		return nil, err
 	}
@@ -120,10 +120,14 @@ func (c *checker) dispatch(n ast.Node) (node, *Error) {
 		return c.checkChoice(n)
 	case *ast.VariableDeclaratorNode:
 		return c.checkLet(n)
+	case *ast.ArrayNode:
+		return c.checkListLiteral(n)
+	case *ast.MapNode:
+		return c.checkObjectLiteral(n)
 	case *ast.SliceNode:
-		return nil, errorAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "only arrays can be sliced")
+		return c.checkSlice(n)
 	case *ast.PointerNode:
-		return nil, errorAt(n, "syntax", "", "# and a leading dot mean the element of an array, inside of filter(...), any(...) and the like")
+		return c.checkPointer(n)
 	case *ast.SequenceNode:
 		return nil, errorAt(n, "syntax", "name a value with let x = ...; and use it after the semicolon", "only the last of several expressions would count")
 	}
@@ -146,8 +150,9 @@ func (c *checker) fold(n node) (node, *Error) {
 			return n, nil
 		}
 	}
-	e := &Eval{p: &Program{text: c.text}, n: 1, maxText: maxBatchText}
+	e := &Eval{p: &Program{text: c.text}, n: 1, maxText: maxBatchText, meter: meter{worked: c.worked, maxWork: c.opts.MaxWork}}
 	v, fault := n.row(e, 0)
+	c.worked = e.worked
 	if fault != nil {
 		return nil, &Error{From: fault.From, To: max(fault.To, fault.From+1), Rule: "always-fails", Msg: "this fails for every row: " + fault.Msg}
 	}
@@ -169,8 +174,8 @@ func (c *checker) checkName(n *ast.IdentifierNode) (node, *Error) {
 func (c *checker) column(k int, at ast.Node) node {
 	l := at.Location()
 	t := c.schema.Columns[k].Type
-	out := &column{base: newBase(typeOf(t), l.From, l.To, 0), index: k, elem: t.Elem}
-	out.opaque = t.Kind == columnar.List
+	out := &column{base: newBase(typeOf(t), l.From, l.To, 0), index: k}
+	out.shape, out.opaque = columnShape(t), t.Kind == columnar.List
 	return out
 }
 
@@ -211,7 +216,8 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 }
 
 func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {
-	if c.schema.Find(n.Name) != nil {
+	inClosure := len(c.closures) > 0
+	if c.schema.Find(n.Name) != nil && c.loose == 0 {
 		return nil, errorAt(n, "shadowed-column", "choose another name", "let %s would hide the column %s", n.Name, n.Name)
 	}
 	val, err := c.check(n.Value)
@@ -219,17 +225,16 @@ func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {
 		return nil, err
 	}
 	if cst, ok := val.(*constant); ok {
-		return c.inScope(letVar{name: n.Name, bind: func(from, to int) node { return newConstant(cst.t, from, to, cst.v) }}, n.Expr)
+		return c.inScope(letVar{name: n.Name, inClosure: inClosure, bind: func(from, to int) node { return newConstant(cst.t, from, to, cst.v) }}, n.Expr)
 	}
 	slot := c.slots
 	c.slots++
-	t := val.info().t
 	bind := func(from, to int) node {
-		v := newVariable(t, slot, from, to)
-		v.opaque = t.kind == kAny
+		v := newVariable(shapeOf(val), slot, from, to)
+		v.opaque = val.info().opaque
 		return v
 	}
-	body, err := c.inScope(letVar{name: n.Name, untyped: t.kind == kAny, bind: bind}, n.Expr)
+	body, err := c.inScope(letVar{name: n.Name, inClosure: inClosure, bind: bind}, n.Expr)
 	if err != nil {
 		return nil, err
 	}
@@ -248,6 +253,7 @@ func (c *checker) checkChoice(n *ast.ConditionalNode) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	cond = c.narrow(cond, kBool)
 	if err := c.needBool(cond, "the condition"); err != nil {
 		return nil, err
 	}

@@ -44,7 +44,44 @@ func (c *checker) checkCall(cl *call) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.overloaded(cl.name, spanOf(cl.at), args...)
+	return c.callWith(cl.name, spanOf(cl.at), args)
+}
+
+// nestedCall types the functions that take a list or an object in place of a scalar. It returns nil
+// for other calls.
+func (c *checker) nestedCall(name string, at span, args []node) node {
+	if len(args) != 1 {
+		return nil
+	}
+	switch k := args[0].info().t.kind; {
+	case name == "json" && k != kJSON && k != kNull:
+		return c.toJSON(args[0], kJSON, at, appendJSON)
+	case name == "string" && k.nested():
+		return c.toJSON(args[0], kString, at, appendJSON)
+	case name == "len" && k.nested():
+		return c.strictCall(plain(kInt), at, func(_ *Eval, args []value) (value, error) {
+			if o, ok := args[0].x.(*object); ok {
+				return value{k: kInt, i: int64(len(o.names))}, nil
+			}
+			return value{k: kInt, i: int64(len(args[0].elems()))}, nil
+		}, args[0])
+	}
+	return nil
+}
+
+// callWith types a call of an overloaded function, whose arguments may be untyped.
+func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
+	if len(args) > 0 && args[0].info().t.kind == kAny {
+		switch name {
+		case "json":
+			return c.toJSON(args[0], kJSON, at, appendJSON), nil
+		case "decimal": // from its text, since a JSON number can have more digits than a float64
+			args[0] = c.toJSON(args[0], kJSON, at, appendOriginalJSON)
+		case "ceil", "floor", "round":
+			args[0] = c.narrow(args[0], kFloat)
+		}
+	}
+	return c.withUntyped(at, func(c *checker, args []node) (node, *Error) { return c.overloaded(name, at, args...) }, args...)
 }
 
 func (c *checker) unknownFunction(cl *call) *Error {
@@ -65,6 +102,8 @@ func (c *checker) unknownFunction(cl *call) *Error {
 	return errorAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name)
 }
 
+const noLogarithm = "there are no logarithms; for powers and roots write a ^ b"
+
 // otherNames maps function names from expr-lang and SQL to hints.
 var otherNames = map[string]string{
 	"uppercase": "write upper(s)", "toUpper": "write upper(s)", "lowercase": "write lower(s)", "toLower": "write lower(s)", "strip": "write trim(s)",
@@ -77,6 +116,7 @@ var otherNames = map[string]string{
 	"toJSON": "write json(x), or string(x) for the text of a JSON value", "keys": "the order of an object's members is not defined", "values": "the order of an object's members is not defined",
 	"toPairs": "the order of an object's members is not defined", "cast": "write int(x), float(x), string(x) or bool(x)",
 	"regexp_extract": "write regex_extract(s, pattern, group)", "regexp_matches": "write s matches pattern", "random": "expressions are deterministic", "rand": "expressions are deterministic",
+	"ln": noLogarithm, "log": noLogarithm, "log2": noLogarithm, "log10": noLogarithm, "exp": "write 2.718281828459045 ^ x",
 	"uuid": "expressions are deterministic", "contains": "write s contains sub", "startsWith": "write s startsWith prefix", "endsWith": "write s endsWith suffix",
 }
 
@@ -84,17 +124,11 @@ var otherNames = map[string]string{
 // once integers are converted to floats.
 func (c *checker) overloaded(name string, at span, args ...node) (node, *Error) {
 	b := builtins[name]
-	if len(args) == 1 {
-		switch args[0].info().t.kind {
-		case kAny:
-			if n, ok := newUntypedCast(name, at, args[0]); ok {
-				return n, nil
-			}
-		case kNull:
-			if b.Category == "conversion" {
-				return newConstant(b.overloads[0].result, at.from, at.to, nullValue), nil
-			}
-		}
+	if n := c.nestedCall(name, at, args); n != nil {
+		return n, nil
+	}
+	if len(args) == 1 && isNil(args[0]) && b.Category == "conversion" {
+		return newConstant(b.overloads[0].result, at.from, at.to, nullValue), nil
 	}
 	for _, promote := range []bool{false, true} {
 		for k := range b.overloads {
@@ -168,7 +202,11 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 	if cost == 0 {
 		cost = costCall
 	}
-	return newApply(result, fn, o.fails, cost, at.from, at.to, operands...), nil
+	n := newApply(result, fn, o.fails, cost, at.from, at.to, operands...)
+	if o.weight != nil && c.opts.MaxWork > 0 {
+		n.weight = o.weight(args)
+	}
+	return n, nil
 }
 
 // noOverload explains why no overload fits, using the closest one.

@@ -122,6 +122,9 @@ func (c *checker) decimalArith(op arithOp, l, r node, at span) (node, *Error) {
 	case opDiv:
 		return c.quotient(l, r, at)
 	case opMul:
+		if a+b > columnar.DecimalDigits && c.loose > 0 { // no decimal holds it, and closures have always accepted it
+			return newFloatArith(op, c.as(kFloat, l), c.as(kFloat, r), at.from, at.to), nil
+		}
 		if a+b > columnar.DecimalDigits {
 			return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch", Hint: "round one of them with decimal(x, 2)",
 				Msg: "the product would have " + strconv.Itoa(int(a+b)) + " decimal places, but a decimal has " + strconv.Itoa(columnar.DecimalDigits) + " digits in total"}

@@ -4,20 +4,22 @@ import (
 	"github.com/expr-lang/expr/ast"
 )
 
-// checkIn types `x in [a, b, c]` and `x in lo..hi`. Membership in other arrays is
-// opaque (see untyped).
+// checkIn types `x in [a, b, c]` and `x in lo..hi`. Where x is a scalar, neither builds a list.
 func (c *checker) checkIn(n *ast.BinaryNode) (node, *Error) {
 	x, err := c.checkChain(n.Left)
 	if err != nil {
 		return nil, err
 	}
 	at := spanOf(n)
-	if r, ok := n.Right.(*ast.BinaryNode); ok && r.Operator == ".." {
+	if k := x.info().t.kind; k == kAny || k.nested() || len(c.closures) > 0 && (k != kInt || x.info().t.null || !isRange(n.Right)) {
+		return c.inOther(x, n)
+	}
+	if r, ok := n.Right.(*ast.BinaryNode); ok && isRange(r) {
 		return c.between(x, r, at)
 	}
 	list, ok := n.Right.(*ast.ArrayNode)
 	if !ok {
-		return c.inOther(n)
+		return c.inOther(x, n)
 	}
 	items := make([]node, len(list.Nodes))
 	for i, item := range list.Nodes {
@@ -34,15 +36,21 @@ func (c *checker) checkIn(n *ast.BinaryNode) (node, *Error) {
 	return c.anyOf(x, items, at)
 }
 
-// inOther reports what cannot be searched; JSON is searched by the virtual machine.
-func (c *checker) inOther(n *ast.BinaryNode) (node, *Error) {
+func isRange(n ast.Node) bool {
+	r, ok := n.(*ast.BinaryNode)
+	return ok && r.Operator == ".."
+}
+
+// inOther types the search in a computed list or in JSON.
+func (c *checker) inOther(x node, n *ast.BinaryNode) (node, *Error) {
 	r, err := c.check(n.Right)
 	if err != nil {
 		return nil, err
 	}
 	switch k := r.info().t.kind; k {
-	case kJSON, kAny:
-		return c.checkOpaque(n)
+	case kJSON, kAny, kList, kObject:
+		_, literal := n.Right.(*ast.ArrayNode)
+		return c.inNested(x, r, literal, spanOf(n))
 	case kString:
 		return nil, c.errorf(r.info(), "type-mismatch", "to look for text in text write s contains sub", "in needs a list, got string")
 	default:
@@ -61,6 +69,7 @@ func (c *checker) between(x node, r *ast.BinaryNode, at span) (node, *Error) {
 		if err != nil {
 			return nil, err
 		}
+		bound = c.narrow(bound, kInt)
 		if k := bound.info().t.kind; k != kInt {
 			return nil, c.errorf(bound.info(), "type-mismatch", castHint(k, kInt), "range bounds must be integers, got %s", k)
 		}

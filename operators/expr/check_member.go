@@ -7,7 +7,7 @@ import (
 	"github.com/expr-lang/expr/parser"
 )
 
-// checkMember types x.name and x[i]: of objects, of JSON values, of the parts of split, and
+// checkMember types x.name and x[i]: of objects, lists and JSON values, of the parts of split, and
 // of $env, which reaches columns whose names are not identifiers.
 func (c *checker) checkMember(n *ast.MemberNode) (node, *Error) {
 	if object, name, ok := constantMember(n); ok && object == "$env" {
@@ -24,10 +24,15 @@ func (c *checker) checkMember(n *ast.MemberNode) (node, *Error) {
 		return nil, err
 	}
 	switch k := x.info().t.kind; k {
-	case kJSON:
-		return c.checkJSONMember(n, x)
-	case kAny:
-		return c.checkOpaque(n)
+	case kJSON, kAny, kList, kObject:
+		key, err := c.check(n.Property)
+		if err != nil {
+			return nil, err
+		}
+		if k == kJSON && key.info().t.kind != kAny {
+			return c.checkJSONMember(n, x, key)
+		}
+		return c.checkPart(n, x, key)
 	case kString:
 		return nil, errorAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "a string has no elements")
 	default:
@@ -74,11 +79,7 @@ func (v *memberVisitor) Visit(n *ast.Node) {
 	}
 }
 
-func (c *checker) checkJSONMember(n *ast.MemberNode, x node) (node, *Error) {
-	key, err := c.check(n.Property)
-	if err != nil {
-		return nil, err
-	}
+func (c *checker) checkJSONMember(n *ast.MemberNode, x, key node) (node, *Error) {
 	at, t := spanOf(n), typ{kJSON, true}
 	switch k := key.info().t.kind; k {
 	case kString:
@@ -107,7 +108,8 @@ func (c *checker) checkSplitPart(n *ast.MemberNode, args []ast.Node) (node, *Err
 		if err != nil {
 			return nil, err
 		}
-		if want := []kind{kString, kString, kInt}[i]; x.info().t.kind != want {
+		want := []kind{kString, kString, kInt}[i]
+		if x = c.narrow(x, want); x.info().t.kind != want {
 			k := x.info().t.kind
 			return nil, c.errorf(x.info(), "type-mismatch", castHint(k, want), "split(s, sep)[i] needs a %s here, got %s", want, k)
 		}

@@ -29,11 +29,29 @@ func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
 		return nil, isObject(n, strings.Join(path, "."), inner)
 	}
 	name := path[len(path)-1]
-	hint := didYouMean(name, members)
-	if hint == "" {
-		hint = "it has " + strings.Join(members, ", ")
+	return nil, errorAt(n, "unknown-column", memberHint(name, members), "%s has no member %q", strings.Join(outer, "."), name)
+}
+
+// objectIsNull types object == nil and object != nil, and returns nil for other comparisons. An
+// object is null if all its members are.
+func (c *checker) objectIsNull(n *ast.BinaryNode) (out node) {
+	object, other := n.Left, n.Right
+	if _, ok := object.(*ast.NilNode); ok {
+		object, other = other, object
 	}
-	return nil, errorAt(n, "unknown-column", hint, "%s has no member %q", strings.Join(outer, "."), name)
+	path := c.path(object)
+	if _, ok := other.(*ast.NilNode); !ok || n.Operator != "==" && n.Operator != "!=" || len(path) == 0 || c.schema.Members(path...) == nil {
+		return nil
+	}
+	at, not := spanOf(n), n.Operator == "!="
+	for _, k := range c.schema.Find(strings.Join(path, ".")) {
+		if test := c.checkIsNull(c.column(k, object), not, at); out == nil {
+			out = test
+		} else {
+			out = newLogic(not, out, test, at.from, at.to)
+		}
+	}
+	return out
 }
 
 // isObject returns the error of an object where a value is needed.

@@ -17,6 +17,13 @@ func (c *checker) checkUnary(n *ast.UnaryNode) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	if n.Operator == "not" || n.Operator == "!" {
+		arg = c.narrow(arg, kBool)
+	}
+	return c.withUntyped(spanOf(n), func(c *checker, args []node) (node, *Error) { return c.unary(n, args[0]) }, arg)
+}
+
+func (c *checker) unary(n *ast.UnaryNode, arg node) (node, *Error) {
 	at, k := spanOf(n), arg.info().t
 	switch n.Operator {
 	case "not", "!":
@@ -50,6 +57,9 @@ func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
 	if n.Operator == "in" {
 		return c.checkIn(n)
 	}
+	if test := c.objectIsNull(n); test != nil {
+		return test, nil
+	}
 	l, err := c.checkChain(n.Left)
 	if err != nil {
 		return nil, err
@@ -60,9 +70,16 @@ func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
 	}
 	switch n.Operator {
 	case "and", "&&", "or", "||":
-		return c.checkLogic(n, l, r)
-	case "==", "!=", "<", "<=", ">", ">=":
-		return c.checkCompare(n, l, r)
+		return c.checkLogic(n, c.narrow(l, kBool), c.narrow(r, kBool))
+	case "..":
+		return c.checkRange(spanOf(n), l, r)
+	case "==", "!=":
+		if isNil(l) || isNil(r) {
+			return c.checkCompare(n, l, r)
+		}
+		if c.needsTags(l, r) {
+			return c.taggedEqual(n.Operator == "!=", l, r, spanOf(n)), nil
+		}
 	case "??":
 		both, err := c.unify("both sides of ??", l, r)
 		if err != nil {
@@ -73,12 +90,40 @@ func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
 		}
 		at := spanOf(n)
 		return newCoalesce(both[0], both[1], at.from, at.to), nil
+	}
+	args := []node{l, r}
+	for i, a := range args {
+		if a.info().t.kind == kJSON && (c.isUntyped(l) || c.isUntyped(r)) {
+			args[i] = c.convert(a, untyped)
+		}
+	}
+	return c.withUntyped(spanOf(n), func(c *checker, args []node) (node, *Error) { return c.strictBinary(n, args[0], args[1]) }, args...)
+}
+
+// strictBinary types the operators that are null if an operand is.
+func (c *checker) strictBinary(n *ast.BinaryNode, l, r node) (node, *Error) {
+	if c.loose > 0 && n.Operator != "*" {
+		l, r = microseconds(l, r), microseconds(r, l)
+	}
+	switch n.Operator {
+	case "==", "!=", "<", "<=", ">", ">=":
+		return c.checkCompare(n, l, r)
 	case "matches":
 		return c.overloaded("regex_match", spanOf(n), l, r)
 	case "contains", "startsWith", "endsWith":
 		return c.checkTextOperator(n, l, r)
 	}
 	return c.checkArith(n, l, r)
+}
+
+// microseconds returns n as an int64 if it is a duration and other is a number. Lists hold durations
+// in that form.
+func microseconds(n, other node) node {
+	i := n.info()
+	if i.t.kind != kDuration || !other.info().t.kind.numeric() {
+		return n
+	}
+	return newApply(typ{kind: kInt}, fn1[int64, int64](sameInt), false, costLoop, i.from, i.to, n)
 }
 
 func (c *checker) checkLogic(n *ast.BinaryNode, l, r node) (node, *Error) {
@@ -154,6 +199,9 @@ func (c *checker) compare(op cmpOp, l, r node, at span) (node, *Error) {
 		return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch",
 			Msg:  "cannot compare " + lk.String() + " with " + rk.String(),
 			Hint: "convert the " + untypedSide(lk) + " side with int(...), float(...), string(...) or bool(...)"}
+	case lk.nested() || rk.nested():
+		return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch", Msg: "cannot compare " + lk.String() + " with " + rk.String(),
+			Hint: "to search a list write x in list"}
 	case lk.isDecimal() || rk.isDecimal():
 		if both, exact := promoteLiterals([]node{l, r}); exact {
 			return c.compareExact(op, both[0], both[1], at), nil

@@ -20,6 +20,14 @@ func (c *checker) needBool(n node, what string) *Error {
 // unify gives all nodes one kind: integers become floats next to floats, exact numbers take
 // the largest scale, and nil takes the kind of the others.
 func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
+	mixed := c.loose > 0 && commonOf(partShapes(nodes)).kind == kAny
+	for _, n := range nodes {
+		if k := n.info().t.kind; k.nested() || k == kAny || mixed && k != kJSON && k != kNull {
+			if out, ok := c.unifyNested(nodes); ok {
+				return out, nil
+			}
+		}
+	}
 	k := kNull
 	nodes, exact := promoteLiterals(nodes)
 	for _, n := range nodes {
@@ -65,6 +73,9 @@ func (c *checker) as(k kind, n node) node {
 
 // castHint suggests a conversion between two kinds.
 func castHint(from, to kind) string {
+	if from == kList {
+		return "pick an element with x[0], or test them with any(x, ...)"
+	}
 	if from == kTime && to == kString || from == kString && to == kTime {
 		return `convert with timestamp("2026-01-02T03:04:05Z") or string(...)`
 	}

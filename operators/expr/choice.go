@@ -8,7 +8,9 @@ type choice struct {
 }
 
 func newChoice(t typ, cond, yes, no node, from, to int) *choice {
-	return &choice{base: newBase(t, from, to, costLoop, cond, yes, no), cond: cond, yes: yes, no: no}
+	n := &choice{base: newBase(t, from, to, costLoop, cond, yes, no), cond: cond, yes: yes, no: no}
+	n.shape = yes.info().shape
+	return n
 }
 
 func (n *choice) row(e *Eval, i int32) (value, *Fault) {

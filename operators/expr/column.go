@@ -14,7 +14,6 @@ import (
 type column struct {
 	base
 	index int
-	elem  *columnar.Schema // of a list
 }
 
 func (c *column) columns(e *Eval, _ []int32) vec {
@@ -29,32 +28,14 @@ func (c *column) columns(e *Eval, _ []int32) vec {
 
 func (c *column) row(e *Eval, i int32) (value, *Fault) {
 	arr := e.b.Cols[c.index]
-	if arr.IsNull(int(i)) {
-		return nullValue, nil
+	if c.t.kind != kList {
+		return cellAt(arr, int(i)), nil
 	}
-	switch a := arr.(type) {
-	case *array.Boolean:
-		return boolValue(a.Value(int(i))), nil
-	case *array.Int64:
-		return value{i: a.Value(int(i))}, nil
-	case *array.Timestamp:
-		return value{i: int64(a.Value(int(i)))}, nil
-	case *array.Decimal64:
-		return value{i: int64(a.Value(int(i)))}, nil
-	case *array.Float64:
-		return value{f: a.Value(int(i))}, nil
-	case *array.String:
-		return value{s: a.Value(int(i))}, nil
-	case *array.Binary:
-		return value{s: a.ValueString(int(i))}, nil
-	case *array.List:
-		x, err := listValue(a, c.elem, int(i))
-		if err != nil {
-			return nullValue, e.fault(&c.base, err.Error())
-		}
-		return value{x: x}, nil
+	v, err := e.readPart(arr, c.shape, int(i))
+	if err != nil {
+		return nullValue, e.fault(&c.base, err.Error())
 	}
-	panic(fmt.Sprintf("expr: column %T passed checkColumn", arr))
+	return v, nil
 }
 
 // checkColumn checks that column c of the batch matches the schema.

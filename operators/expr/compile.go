@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/parser"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -38,7 +39,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	if perr != nil {
 		return nil, explainSyntax(toks, schema, syntaxError(perr))
 	}
-	c := &checker{text: text, schema: schema, opts: opts, literals: literalTexts(toks)}
+	c := &checker{text: text, schema: schema, opts: opts, literals: literalTexts(toks), uses: map[ast.Node]bool{}}
 	for _, column := range schema.Columns {
 		c.deepest = max(c.deepest, len(column.Path()))
 	}
@@ -51,8 +52,8 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	}
 	info := root.info()
 	prog := &Program{text: text, canonical: tree.Node.String(), zone: c.zone, schema: schema, root: root, slots: c.slots,
-		typ: info.t.columnar(), mode: Columns, mayFail: info.fails}
-	if info.opaque {
+		mode: Columns, mayFail: info.fails || opts.MaxWork > 0, maxWork: max(opts.MaxWork, 0)}
+	if info.opaque || opts.MaxWork > 0 {
 		prog.mode = Rows
 	}
 	seen := make([]bool, len(schema.Columns))
@@ -63,12 +64,11 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 			prog.columns = append(prog.columns, schema.Columns[i].Name)
 		}
 	}
+	prog.typ = shapeOf(root).columnType(finestUnit(schema, prog.reads))
 	if column, ok := root.(*column); ok {
 		prog.typ = schema.Columns[column.index].Type
 	}
-	if prog.typ.Kind == columnar.Timestamp {
-		prog.typ.Unit = finestUnit(schema, prog.reads)
-	}
+	prog.shape = columnShape(prog.typ)
 	return prog, nil
 }
 
@@ -78,10 +78,19 @@ func finestUnit(schema *columnar.Schema, reads []int) columnar.Unit {
 	fineness := map[columnar.Unit]int{columnar.Second: 1, columnar.Millisecond: 2, columnar.Microsecond: 3, columnar.Nanosecond: 4}
 	var unit columnar.Unit
 	best := 0
-	for _, c := range reads {
-		if t := schema.Columns[c].Type; t.Kind == columnar.Timestamp && fineness[t.Unit] > best {
+	var visit func(t columnar.Type)
+	visit = func(t columnar.Type) {
+		if t.Kind == columnar.Timestamp && fineness[t.Unit] > best {
 			unit, best = t.Unit, fineness[t.Unit]
 		}
+		if t.Kind == columnar.List {
+			for _, c := range t.Elem.Columns {
+				visit(c.Type)
+			}
+		}
+	}
+	for _, c := range reads {
+		visit(schema.Columns[c].Type)
 	}
 	return unit
 }
@@ -89,19 +98,25 @@ func finestUnit(schema *columnar.Schema, reads []int) columnar.Unit {
 // want checks the kind of the whole expression.
 func (c *checker) want(root node) (node, *Error) {
 	i := root.info()
-	if _, ok := root.(*column); ok && i.t.kind == kAny && c.opts.Want == columnar.Invalid {
-		return root, nil // a list that is only passed through
-	}
-	switch i.t.kind {
-	case kNull:
+	at := span{i.from, i.to}
+	switch k := i.t.kind; {
+	case k == kNull:
 		return nil, c.errorf(i, "type-mismatch", "give it a type, for instance int(nil)", "nil alone has no type")
-	case kAny:
-		return nil, c.errorf(i, "type-mismatch", "convert it with int(...), float(...), string(...), bool(...) or json(...)", "the value is untyped")
-	}
-	if c.opts.Want == columnar.Invalid {
+	case k == kObject:
+		return nil, c.errorf(i, "type-mismatch", "name one of its members, or convert it with json(...)", "a computed object cannot be a column")
+	case k == kJSON && c.opts.Want == columnar.List:
+		text := newApply(typ{kind: kString}, fn1[string, string](sameText), false, costLoop, at.from, at.to, root)
+		return c.strictCall(untypedList, at, jsonElements, text), nil
+	case k == kAny && c.opts.Want == columnar.List:
+		return c.convert(root, untypedList), nil
+	case k == kAny && c.opts.Want == columnar.Invalid:
+		return c.toJSON(root, kJSON, at, appendOriginalJSON), nil
+	case k == kAny:
+		return nil, c.errorf(i, "type-mismatch", "convert it with int(...), float(...), string(...) or bool(...)", "the value is untyped")
+	case c.opts.Want == columnar.Invalid:
 		return root, nil
 	}
-	have := i.t.columnar().Kind
+	have := shapeOf(root).columnType(0).Kind
 	switch {
 	case have == c.opts.Want:
 		return root, nil

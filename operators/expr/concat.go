@@ -41,6 +41,9 @@ func (n *concat) row(e *Eval, i int32) (value, *Fault) {
 	case size > MaxValueBytes:
 		return nullValue, e.fault(&n.base, msgTooLong)
 	}
+	if err := e.work(size); err != nil {
+		return nullValue, e.fault(&n.base, err.Error())
+	}
 	dst := e.arena
 	for _, s := range texts {
 		dst = append(dst, s...)

@@ -10,10 +10,6 @@ type constant struct {
 func newConstant(t typ, from, to int, v value) *constant {
 	t.null = v.null
 	c := &constant{base: newBase(t, from, to, 0), v: v, vec: vec{mask: 0}}
-	if t.kind == kAny {
-		c.opaque = true
-		return c
-	}
 	switch t.kind.lane() {
 	case laneInt:
 		c.vec.ints = []int64{v.i}

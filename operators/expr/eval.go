@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/expr-lang/expr/vm"
 
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -48,14 +47,19 @@ type Eval struct {
 	errs   RowErrors
 
 	out output
-	vm  vm.VM
+
+	// Of the row interpreter.
+	meter
+	stack []value // arguments of the calls in progress
+	typed map[untypedKey]typed
 }
 
 // New returns an evaluator with its own scratch memory.
 func (p *Program) New() *Eval {
 	n := len(p.schema.Columns)
 	return &Eval{p: p, maxText: maxBatchText, cols: make([]vec, n), have: make([]bool, n),
-		vars: make([]vec, p.slots), rowVars: make([]value, p.slots)}
+		vars: make([]vec, p.slots), rowVars: make([]value, p.slots),
+		meter: meter{maxWork: p.maxWork}, typed: map[untypedKey]typed{}}
 }
 
 // Run evaluates the expression for the rows of b.Sel. The array has length b.Rows and type
@@ -74,6 +78,13 @@ func (e *Eval) run(b *columnar.Batch, mode Mode) (arrow.Array, *RowErrors, error
 	}
 	if c, ok := e.p.root.(*column); ok {
 		return b.Cols[c.index], nil, nil
+	}
+	if e.p.typ.Kind == columnar.List {
+		arr, err := e.runLists(b.Sel)
+		if err != nil {
+			return nil, nil, e.wrap(err)
+		}
+		return arr, e.end(), nil
 	}
 	var v vec
 	if mode == Columns {
@@ -188,6 +199,7 @@ func (e *Eval) rowByRow(sel []int32) vec {
 	out := e.newVec(root.info().t.kind.lane())
 	text := 0
 	for _, i := range e.rows(sel) {
+		e.beginRow()
 		v, fault := root.row(e, i)
 		if fault != nil {
 			e.addFault(i, fault)

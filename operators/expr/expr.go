@@ -38,10 +38,14 @@ type Options struct {
 	Deterministic bool
 	// Want is the kind that the expression must have, for instance Bool for a
 	// filter. Invalid means any. An int64 expression is accepted for Float64 and
-	// converted.
+	// converted, and a JSON array for List.
 	Want columnar.Kind
 	// Zone is the default time zone of time functions; nil means UTC.
 	Zone *time.Location
+	// MaxWork, if positive, bounds the work for one row, and that for the constant parts in Compile. A row
+	// that would exceed it fails. A unit is about a byte that a function reads or writes, and a regular
+	// expression takes the size of its program for each byte. Such a program runs in Rows mode.
+	MaxWork int64
 
 	noFold bool // in tests: leave operations on constants to the evaluation
 }
@@ -52,5 +56,5 @@ type Mode string
 // The modes of evaluation.
 const (
 	Columns Mode = "columns" // loops over whole columns
-	Rows    Mode = "rows"    // row by row, because a part needs expr's own virtual machine
+	Rows    Mode = "rows"    // row by row, because a part works on arrays or objects
 )

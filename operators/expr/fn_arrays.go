@@ -1,67 +1,106 @@
 package expr
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/expr-lang/expr/ast"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
-const inClosure = " `#` is the element and `.name` its member."
-
-// arrayFunctions are documented here and carried out by expr's virtual machine
-// (see opaque).
 var arrayFunctions = []builtin{
 	{
-		Function: Function{Name: "split", Category: "arrays", Signatures: []string{"split(s string, sep string) untyped"},
-			Doc:      "The parts between the separators. `split(s, sep)[i]` is a string, null where there is no such part; negative `i` counts from the end.",
+		Function: Function{Name: "split", Category: "arrays", Signatures: []string{"split(s string, sep string) [string]"},
+			Doc:      "The parts between the separators. `split(s, sep)[i]` is null where there is no such part; negative `i` counts from the end.",
 			Nulls:    "null in, null out",
-			Examples: []Example{{`split("a,b,c", ",")[1]`, `"b"`}, {`split("a,b,c", ",")[-1]`, `"c"`}, {`split("a,b", ",")[7]`, "nil"}, {`len(split("a,b", ","))`, "2"}}},
-		special: checkArrayCall,
+			Examples: []Example{{`split("a,b", ",")`, `["a", "b"]`}, {`split("a,b,c", ",")[1]`, `"b"`}, {`split("a,b,c", ",")[-1]`, `"c"`}, {`split("a,b", ",")[7]`, "nil"}}},
+		special: checkSplit,
 	},
-	closure("any", "any(a untyped, condition) bool", "Whether the condition holds for at least one element.", `any(split("a,b", ","), # == "b")`, "true"),
-	closure("all", "all(a untyped, condition) bool", "Whether the condition holds for every element.", `all(fromJSON("[1, 2]"), # > 0)`, "true"),
-	closure("none", "none(a untyped, condition) bool", "Whether the condition holds for no element.", `none(fromJSON("[1, 2]"), # > 2)`, "true"),
-	closure("one", "one(a untyped, condition) bool", "Whether the condition holds for exactly one element.", `one(fromJSON("[1, 2]"), # > 1)`, "true"),
-	closure("count", "count(a untyped, condition) int64", "The number of elements for which the condition holds.", `count(fromJSON("[1, 2, 3]"), # > 1)`, "2"),
-	closure("filter", "filter(a untyped, condition) untyped", "The elements for which the condition holds.", `json(filter(fromJSON("[1, 2, 3]"), # > 1))`, `fromJSON("[2,3]")`),
-	closure("map", "map(a untyped, expression) untyped", "The result of the expression for every element.", `json(map(fromJSON("[{\"q\": 1}, {\"q\": 2}]"), .q * 10))`, `fromJSON("[10,20]")`),
-	closure("find", "find(a untyped, condition) untyped", "The first element for which the condition holds; null if there is none.", `int(find(fromJSON("[1, 5]"), # > 1))`, "5"),
-	closure("sum", "sum(a untyped[, expression]) untyped", "The sum of the elements, or of the expression of every element.", `int(sum(fromJSON("[1, 2, 3]")))`, "6"),
-	arrayFunction("first", "first(a untyped) untyped", "The first element; null if there is none.", `string(first(split("a,b", ",")))`, `"a"`),
-	arrayFunction("last", "last(a untyped) untyped", "The last element; null if there is none.", `string(last(split("a,b", ",")))`, `"b"`),
-	arrayFunction("join", "join(a untyped, sep string) string", "The elements, which must be strings, joined.", `join(split("a,b", ","), "+")`, `"a+b"`),
-	arrayFunction("sort", "sort(a untyped) untyped", "The elements in ascending order.", `join(sort(split("b,a", ",")), ",")`, `"a,b"`),
-	arrayFunction("reverse", "reverse(a untyped) untyped", "The elements in reverse order.", `join(reverse(split("a,b", ",")), ",")`, `"b,a"`),
-	arrayFunction("uniq", "uniq(a untyped) untyped", "The distinct elements, in order of first occurrence.", `join(uniq(split("a,b,a", ",")), ",")`, `"a,b"`),
-	arrayFunction("mean", "mean(a untyped) untyped", "The mean of the elements.", `float(mean(fromJSON("[1, 2]")))`, "1.5"),
-	arrayFunction("median", "median(a untyped) untyped", "The median of the elements.", `float(median(fromJSON("[1, 2, 9]")))`, "2.0"),
+	arrayFunction("first", "first(a [T]) T", "The first element; null if there is none.", Example{`first(split("a,b", ","))`, `"a"`}, checkEnd),
+	arrayFunction("last", "last(a [T]) T", "The last element; null if there is none.", Example{`last(split("a,b", ","))`, `"b"`}, checkEnd),
+	arrayFunction("join", "join(a [string], sep string) string", "The elements joined; null if one is null.", Example{`join(split("a,b", ","), "+")`, `"a+b"`}, checkJoin),
+	arrayFunction("sort", "sort(a [T][, order string]) [T]", "The elements in ascending order, or descending with `\"desc\"`. Nulls come last.", Example{`sort([10, 9])`, `[9, 10]`}, checkSort),
+	arrayFunction("reverse", "reverse(a [T]) [T]", "The elements in reverse order.", Example{`reverse(split("a,b", ","))`, `["b", "a"]`}, checkReverse),
+	arrayFunction("uniq", "uniq(a [T]) [T]", "The distinct elements, in order of first occurrence.", Example{`uniq(split("a,b,a", ","))`, `["a", "b"]`}, checkUniq),
+	arrayFunction("mean", "mean(a [number]) float64", "The mean of the elements; 0 if there are none, null if one is null.", Example{`mean([1, 2])`, "1.5"}, average(mean)),
+	arrayFunction("median", "median(a [number]) float64", "The median of the elements; 0 if there are none, null if one is null.", Example{`median(fromJSON("[1, 2, 9]"))`, "2.0"}, average(median)),
 }
 
-func closure(name, signature, doc, example, result string) builtin {
-	b := arrayFunction(name, signature, doc+inClosure, example, result)
-	b.Errors = "a condition that cannot be computed, for instance on a missing member"
-	return b
-}
-
-func arrayFunction(name, signature, doc, example, result string) builtin {
+func arrayFunction(name, signature, doc string, example Example, check func(*checker, *call) (node, *Error)) builtin {
 	return builtin{
 		Function: Function{Name: name, Category: "arrays", Signatures: []string{signature}, Doc: doc,
-			Errors:   "a value that is not an array",
-			Examples: []Example{{example, result}}},
-		special: checkArrayCall,
+			Errors:   "JSON that is not an array",
+			Examples: []Example{example}},
+		special: check,
 	}
 }
 
-// isArrayFunction reports whether calls of name are opaque.
-func isArrayFunction(name string) bool {
-	b, ok := builtins[name]
-	return ok && b.Category == "arrays"
+func argumentCount(cl *call) *Error {
+	return errorAt(cl.at, "argument-count", "usage: "+builtins[cl.name].Signatures[0], "%s does not take %d argument%s", cl.name, len(cl.args), plural(len(cl.args)))
 }
 
-// checkArrayCall handles misuse of an array function; untyped catches valid uses earlier.
-func checkArrayCall(c *checker, cl *call) (node, *Error) {
-	return c.checkOpaque(cl.at)
+// needList checks that the argument of a function is a list, or makes JSON check it for each row.
+func (c *checker) needList(n node, function string) (node, *Error) {
+	switch i := n.info(); i.t.kind {
+	case kList:
+		return n, nil
+	case kJSON, kAny:
+		return c.convert(n, untypedList), nil
+	default:
+		hint := aggregateHint(function)
+		if hint == "" {
+			hint = "arrays come from lists, split(s, sep), JSON and [a, b]"
+		}
+		return nil, c.errorf(i, "type-mismatch", hint, "%s works on an array, got %s", function, i.t.kind)
+	}
+}
+
+// checkKinds types the arguments of a call, of which those after the first required are optional.
+func (c *checker) checkKinds(cl *call, required int, kinds ...kind) ([]node, *Error) {
+	if len(cl.args) < required || len(cl.args) > len(kinds) {
+		return nil, argumentCount(cl)
+	}
+	args, err := c.checkArgs(cl, 0)
+	for i := 0; i < len(args) && err == nil; i++ {
+		if kinds[i] == kList {
+			args[i], err = c.needList(args[i], cl.name)
+		} else if kinds[i] != kAny {
+			if args[i].info().t.kind == kJSON {
+				args[i] = c.convert(args[i], untyped)
+			}
+			args[i], err = c.need(args[i], kinds[i], fmt.Sprintf("argument %d of %s", i+1, cl.name))
+		}
+	}
+	return args, err
+}
+
+func checkSplit(c *checker, cl *call) (node, *Error) {
+	args, err := c.checkKinds(cl, 2, kString, kString, kInt)
+	if err != nil {
+		return nil, err
+	}
+	return c.strictCall(listOf(plain(kString)), spanOf(cl.at), split, args...), nil
+}
+
+// split takes the text, the separator and optionally the largest number of parts.
+func split(e *Eval, args []value) (value, error) {
+	limit := MaxSteps + 1
+	if len(args) == 3 && args[2].i >= 0 {
+		limit = int(min(args[2].i, int64(limit)))
+	}
+	s, sep := args[0].s, args[1].s
+	parts := strings.SplitN(s, sep, min(limit, strings.Count(s, sep)+1))
+	if err := cmp.Or(e.step(len(parts)), e.build(len(parts)), e.work(len(s))); err != nil {
+		return nullValue, err
+	}
+	elems := make([]value, len(parts))
+	for i, p := range parts {
+		elems[i] = value{k: kString, s: p}
+	}
+	return listValue(elems), nil
 }
 
 // splitPart returns part i of s, as split(s, sep)[i].
@@ -93,65 +132,261 @@ func splitPart(s, sep string, i int64) (string, error) {
 	return part, nil
 }
 
-// untyped reports whether a node of the syntax tree yields something that only the virtual
-// machine can compute: arrays, objects, and what is made of them.
-func (c *checker) untyped(n ast.Node) (bool, *Error) {
-	if err := c.count(n); err != nil {
-		return false, err
+// checkEnd types first and last. Like a JSON member, they are null for JSON of another kind.
+func checkEnd(c *checker, cl *call) (node, *Error) {
+	args, err := c.checkKinds(cl, 1, kAny)
+	if err != nil {
+		return nil, err
 	}
-	switch n := n.(type) {
-	case *ast.ArrayNode, *ast.MapNode:
-		return true, nil
-	case *ast.BuiltinNode:
-		return c.untypedCall(n.Name, n.Arguments)
-	case *ast.CallNode:
-		id, ok := n.Callee.(*ast.IdentifierNode)
-		if !ok {
-			return false, nil
-		}
-		return c.untypedCall(id.Value, n.Arguments)
-	case *ast.BinaryNode:
-		switch n.Operator {
-		case "..":
-			return true, nil
-		case "in":
-			if _, ok := n.Right.(*ast.ArrayNode); ok {
-				return false, nil
-			}
-			if r, ok := n.Right.(*ast.BinaryNode); ok && r.Operator == ".." {
-				return false, nil
-			}
-			return c.untyped(n.Right)
-		}
-	case *ast.ChainNode:
-		return c.untyped(n.Node)
-	case *ast.SliceNode:
-		return c.untyped(n.Node)
-	case *ast.MemberNode:
-		if _, ok := splitCall(n); ok {
-			return false, nil
-		}
-		if c.isList(n) {
-			return true, nil
-		}
-		return c.untyped(n.Node)
-	case *ast.IdentifierNode:
-		for k := len(c.lets) - 1; k >= 0; k-- {
-			if c.lets[k].name == n.Value {
-				return c.lets[k].untyped, nil
-			}
-		}
-		return c.isList(n), nil
+	list, err := c.needList(args[0], cl.name)
+	if err != nil {
+		return nil, err
 	}
-	return false, nil
+	last := cl.name == "last"
+	return c.strictCall(shapeOf(list).elem.orUntyped().orNull(true), spanOf(cl.at), func(_ *Eval, args []value) (value, error) {
+		if args[0].k != kList || len(args[0].elems()) == 0 {
+			return nullValue, nil
+		}
+		elems := args[0].elems()
+		return elems[b2i(last)*(len(elems)-1)], nil
+	}, args[0]), nil
 }
 
-func (c *checker) untypedCall(name string, args []ast.Node) (bool, *Error) {
-	if isArrayFunction(name) {
-		return true, nil
+func checkJoin(c *checker, cl *call) (node, *Error) {
+	args, err := c.checkKinds(cl, 1, kList, kString)
+	if err != nil {
+		return nil, err
 	}
-	if (name == "len" || name == "min" || name == "max") && len(args) == 1 {
-		return c.untyped(args[0])
+	elem := shapeOf(args[0]).elem.orUntyped()
+	if elem.kind != kString && elem.kind != kAny {
+		return nil, c.errorf(args[0].info(), "type-mismatch", "convert them with map(a, string(#))", "join joins strings, got %s", elem.kind)
 	}
-	return false, nil
+	return c.strictCall(plain(kString).orNull(elem.null), spanOf(cl.at), join, args...), nil
+}
+
+func join(e *Eval, args []value) (value, error) {
+	elems, sep := args[0].elems(), ""
+	if len(args) == 2 {
+		sep = args[1].s
+	}
+	if err := e.step(len(elems)); err != nil {
+		return nullValue, err
+	}
+	dst := e.arena
+	for i, v := range elems {
+		if v, err := v.as(kString); err != nil || v.null {
+			return nullValue, err
+		}
+		if i > 0 {
+			dst = append(dst, sep...)
+		}
+		if dst = append(dst, v.s...); len(dst)-len(e.arena) > MaxValueBytes {
+			return nullValue, errTooLong
+		}
+	}
+	s := e.added(dst)
+	return value{k: kString, s: s}, e.work(len(s))
+}
+
+// rearrange returns a function that copies its list and lets change reorder or shorten the copy.
+func rearrange(change func(e *Eval, elems, more []value) ([]value, error)) rowFunc {
+	return func(e *Eval, args []value) (value, error) {
+		elems := args[0].elems()
+		if err := cmp.Or(e.step(len(elems)), e.build(len(elems))); err != nil {
+			return nullValue, err
+		}
+		elems, err := change(e, slices.Clone(elems), args[1:])
+		return listValue(elems), err
+	}
+}
+
+func checkReverse(c *checker, cl *call) (node, *Error) {
+	args, err := c.checkKinds(cl, 1, kList)
+	if err != nil {
+		return nil, err
+	}
+	return c.strictCall(shapeOf(args[0]), spanOf(cl.at), rearrange(func(_ *Eval, elems, _ []value) ([]value, error) {
+		slices.Reverse(elems)
+		return elems, nil
+	}), args...), nil
+}
+
+func checkSort(c *checker, cl *call) (node, *Error) {
+	args, err := c.checkKinds(cl, 1, kList, kString)
+	if err != nil {
+		return nil, err
+	}
+	s := shapeOf(args[0])
+	if s.elem.kind.nested() {
+		return nil, c.errorf(args[0].info(), "type-mismatch", "pick what to sort with map(a, .name)", "sort has no order for %s", s.elem.kind)
+	}
+	return c.strictCall(s, spanOf(cl.at), rearrange(sortElements), args...), nil
+}
+
+func sortElements(e *Eval, elems, more []value) (_ []value, err error) {
+	sign := 1
+	switch {
+	case len(more) == 0 || more[0].s == "asc":
+	case more[0].s == "desc":
+		sign = -1
+	default:
+		return nil, fmt.Errorf(`sort: the order is "asc" or "desc", not %q`, clip(more[0].s, 40))
+	}
+	slices.SortFunc(elems, func(a, b value) (c int) {
+		if a.null || b.null || err != nil {
+			return b2i(a.null) - b2i(b.null)
+		}
+		c, err = e.compare(&a, &b)
+		return sign * c
+	})
+	return elems, err
+}
+
+// compare is order with an error for values that have none.
+func (e *Eval) compare(a, b *value) (int, error) {
+	c, ok := order(a, b)
+	if !ok {
+		return 0, errors.New("cannot compare " + a.k.String() + " with " + b.k.String())
+	}
+	return c, e.work(min(len(a.s), len(b.s)))
+}
+
+func checkUniq(c *checker, cl *call) (node, *Error) {
+	args, err := c.checkKinds(cl, 1, kList)
+	if err != nil {
+		return nil, err
+	}
+	return c.strictCall(shapeOf(args[0]), spanOf(cl.at), rearrange(uniq), args...), nil
+}
+
+// uniq compares an element only with those of the same text or about the same number.
+func uniq(e *Eval, elems, _ []value) ([]value, error) {
+	type bucket struct {
+		text   string
+		number float64
+	}
+	seen, kept := map[bucket][]int{}, elems[:0]
+next:
+	for _, v := range elems {
+		var b bucket
+		switch {
+		case v.null || v.k.nested():
+		case v.k.numeric():
+			b.number = v.float()
+		case v.k.lane() == laneText:
+			b.text = v.s
+		default:
+			b.number = float64(v.i)
+		}
+		for n, i := range seen[b] {
+			same, err := e.equal(&v, &kept[i])
+			if err = cmp.Or(err, e.step(min(n, 1))); err != nil {
+				return nil, err
+			}
+			if same {
+				continue next
+			}
+		}
+		if err := e.work(len(b.text)); err != nil {
+			return nil, err
+		}
+		seen[b], kept = append(seen[b], len(kept)), append(kept, v)
+	}
+	return kept, nil
+}
+
+// leafShape returns the common shape of what flatten returns for the arguments.
+func leafShape(args []node) *shape {
+	shapes := partShapes(args)
+	for i := range shapes {
+		for shapes[i].kind == kList {
+			shapes[i] = shapes[i].elem
+		}
+	}
+	return commonOf(shapes).orUntyped()
+}
+
+// flatten appends the values to dst, and in place of a list its elements.
+func (e *Eval) flatten(dst, values []value) (_ []value, err error) {
+	for i := 0; i < len(values) && err == nil; i++ {
+		if v := &values[i]; v.k != kList || v.null {
+			dst = append(dst, *v)
+		} else if err = e.step(len(v.elems())); err == nil {
+			dst, err = e.flatten(dst, v.elems())
+		}
+	}
+	return dst, err
+}
+
+// extremeOfLists types min and max where an argument is a list or untyped.
+func (c *checker) extremeOfLists(cl *call, args []node, greater bool) (node, *Error) {
+	args, _ = promoteLiterals(args)
+	s := leafShape(args)
+	if s.kind == kObject || s.kind == kBool {
+		return nil, c.errorf(args[0].info(), "type-mismatch", "", "%s has no order for %s", cl.name, s.kind)
+	}
+	return c.strictCall(s.orNull(true), spanOf(cl.at), func(e *Eval, args []value) (value, error) {
+		values, err := e.flatten(nil, args)
+		if err != nil || len(values) == 0 || slices.ContainsFunc(values, func(v value) bool { return v.null }) {
+			return nullValue, err
+		}
+		best := &values[0]
+		for i := range values {
+			c, err := e.compare(&values[i], best)
+			if err != nil {
+				return nullValue, err
+			}
+			if values[i].isNaN() || !best.isNaN() && c != 0 && c > 0 == greater {
+				best = &values[i]
+			}
+		}
+		return *best, nil
+	}, args...), nil
+}
+
+// average types mean or median. of returns the result as a fraction. Decimals are counted in their
+// units, so that only the last division rounds.
+func average(of func(numbers []float64) (sum float64, count int)) func(*checker, *call) (node, *Error) {
+	return func(c *checker, cl *call) (node, *Error) {
+		args, err := c.checkArgs(cl, 1)
+		if err != nil {
+			return nil, err
+		}
+		k := leafShape(args).kind
+		if !k.numeric() && k != kDuration && k != kAny {
+			return nil, c.errorf(args[0].info(), "type-mismatch", castHint(k, kFloat), "%s takes numbers, got %s", cl.name, k)
+		}
+		if !k.isDecimal() {
+			k = kFloat
+		}
+		return c.strictCall(plain(kFloat).orNull(true), spanOf(cl.at), func(e *Eval, args []value) (value, error) {
+			values, err := e.flatten(nil, args)
+			if err != nil || len(values) == 0 {
+				return value{k: kFloat}, err
+			}
+			numbers := make([]float64, len(values))
+			for i, v := range values {
+				if v, err = v.as(k); err != nil || v.null {
+					return nullValue, err
+				}
+				if numbers[i] = v.f; k != kFloat {
+					numbers[i] = float64(v.i)
+				}
+			}
+			sum, n := of(numbers)
+			return value{k: kFloat, f: sum / (float64(n) * float64(columnar.PowersOfTen[fractionDigits(k)]))}, nil
+		}, args...), nil
+	}
+}
+
+func mean(numbers []float64) (sum float64, count int) {
+	for _, x := range numbers {
+		sum += x
+	}
+	return sum, len(numbers)
+}
+
+func median(numbers []float64) (sum float64, count int) {
+	slices.Sort(numbers)
+	return mean(numbers[(len(numbers)-1)/2 : len(numbers)/2+1])
 }

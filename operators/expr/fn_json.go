@@ -16,8 +16,8 @@ var jsonFunctions = []builtin{
 		overloads: []overload{{params: []param{p("s", kString)}, result: typ{kind: kJSON}, fails: true, fn: fn1[string, string](validJSON)}},
 	},
 	{
-		Function: Function{Name: "json", Category: "json", Signatures: []string{"json(a untyped) json"},
-			Doc:      "Converts a computed array or object to JSON.",
+		Function: Function{Name: "json", Category: "json", Signatures: []string{"json(x) json"},
+			Doc:      "Converts an array, an object or any other value to JSON. To parse a string use `fromJSON`.",
 			Errors:   "a value that JSON cannot hold, such as NaN",
 			Examples: []Example{{`json(split("a,b", ","))`, `fromJSON("[\"a\",\"b\"]")`}}},
 		overloads: []overload{{params: []param{p("j", kJSON)}, result: typ{kind: kJSON}, cost: costLoop, fn: fn1[string, string](sameText)}},

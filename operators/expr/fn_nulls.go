@@ -1,5 +1,7 @@
 package expr
 
+import "slices"
+
 var nullFunctions = []builtin{
 	{
 		Function: Function{Name: "coalesce", Category: "nulls", Signatures: []string{"coalesce(a, b, ...)"},
@@ -52,8 +54,9 @@ func checkConcat(c *checker, cl *call) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range args {
-		if k := a.info().t.kind; k != kString {
+	for i, a := range args {
+		args[i] = c.narrow(a, kString)
+		if k := args[i].info().t.kind; k != kString {
 			return nil, c.errorf(a.info(), "type-mismatch", castHint(k, kString), "concat joins strings, got %s", k)
 		}
 	}
@@ -66,6 +69,9 @@ func (c *checker) checkExtreme(cl *call, greater bool) (node, *Error) {
 	args, err := c.checkArgs(cl, 1)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(args, func(n node) bool { return n.info().t.kind == kList || c.isUntyped(n) }) || len(args) == 1 && args[0].info().t.kind == kJSON {
+		return c.extremeOfLists(cl, args, greater)
 	}
 	if len(args) == 1 {
 		return nil, errorAt(cl.at, "argument-count", aggregateHint(cl.name), "%s compares at least 2 values", cl.name)

@@ -45,8 +45,8 @@ var numberFunctions = []builtin{
 			{params: []param{p("a", kInt), p("b", kInt)}, result: typ{kind: kInt}, fails: true, fn: fn2[int64, int64, int64](idiv)},
 		},
 	},
-	extreme("min", "The least of the arguments: numbers, strings, timestamps or durations. NaN if one of them is.", "min(3, 1.5, 2)", "1.5"),
-	extreme("max", "The greatest of the arguments: numbers, strings, timestamps or durations. NaN if one of them is.", "max(3, 1.5, 2)", "3.0"),
+	extreme("min", "The least of the arguments, or of the elements of an array: numbers, strings, timestamps or durations. NaN if one of them is.", "min(3, 1.5, 2)", "1.5"),
+	extreme("max", "The greatest of the arguments, or of the elements of an array: numbers, strings, timestamps or durations. NaN if one of them is.", "max(3, 1.5, 2)", "3.0"),
 }
 
 // rounding builds a rounding function. It leaves integers unchanged and reduces decimals to

@@ -3,6 +3,7 @@ package expr
 import (
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +14,7 @@ var regexFunctions = []builtin{
 		Function: Function{Name: "regex_match", Category: "strings",
 			Doc:      "Whether the pattern ([RE2 syntax](https://github.com/google/re2/wiki/Syntax), constant, at most 1 KiB) matches anywhere in the string; the same as `s matches pattern`.",
 			Examples: []Example{{`regex_match("id=42", "id=[0-9]+")`, "true"}}},
-		overloads: []overload{{params: []param{p("s", kString), fixed("pattern", kString)}, result: typ{kind: kBool}, cost: costHeavy, bind: bindMatch}},
+		overloads: []overload{{params: []param{p("s", kString), fixed("pattern", kString)}, result: typ{kind: kBool}, cost: costHeavy, weight: patternSize, bind: bindMatch}},
 	},
 	{
 		Function: Function{Name: "regex_extract", Category: "strings",
@@ -21,9 +22,9 @@ var regexFunctions = []builtin{
 			Nulls:    "null in, null out; null where nothing matched",
 			Examples: []Example{{`regex_extract("from 10.0.0.1 port 22", "from (\\S+)")`, `"10.0.0.1"`}, {`regex_extract("a=1", "(?P<key>\\w+)=(?P<val>\\w+)", "val")`, `"1"`}, {`regex_extract("none", "x(.)")`, "nil"}}},
 		overloads: []overload{
-			{params: []param{p("s", kString), fixed("pattern", kString)}, result: typ{kString, true}, cost: costHeavy, bind: bindExtract},
-			{params: []param{p("s", kString), fixed("pattern", kString), fixed("group", kInt)}, result: typ{kString, true}, cost: costHeavy, bind: bindExtract},
-			{params: []param{p("s", kString), fixed("pattern", kString), fixed("name", kString)}, result: typ{kString, true}, cost: costHeavy, bind: bindExtract},
+			{params: []param{p("s", kString), fixed("pattern", kString)}, result: typ{kString, true}, cost: costHeavy, weight: patternSize, bind: bindExtract},
+			{params: []param{p("s", kString), fixed("pattern", kString), fixed("group", kInt)}, result: typ{kString, true}, cost: costHeavy, weight: patternSize, bind: bindExtract},
+			{params: []param{p("s", kString), fixed("pattern", kString), fixed("name", kString)}, result: typ{kString, true}, cost: costHeavy, weight: patternSize, bind: bindExtract},
 		},
 	},
 }
@@ -39,6 +40,19 @@ func compilePattern(pattern string, arg int) (*regexp.Regexp, *argError) {
 			"patterns use RE2 syntax; in a double-quoted string write \\\\d for \\d"}
 	}
 	return re, nil
+}
+
+// patternSize returns the size of a valid pattern's program. In the worst case a match runs all of it
+// for each byte, and copies the positions of the groups each time.
+func patternSize(args []node) weight {
+	pattern, _ := constOf(args[1])
+	size := 1
+	if re, err := syntax.Parse(pattern.s, syntax.Perl); err == nil {
+		if program, err := syntax.Compile(re.Simplify()); err == nil {
+			size = len(program.Inst) * (1 + program.NumCap/32)
+		}
+	}
+	return func([]value) int { return size }
 }
 
 func bindMatch(consts []value) (kernel, *argError) {

@@ -36,7 +36,8 @@ var stringFunctions = []builtin{
 			Examples: []Example{{`trim("  a ")`, `"a"`}, {`trim("[a]", "[]")`, `"a"`}}},
 		overloads: []overload{
 			{params: []param{p("s", kString)}, result: typ{kind: kString}, fn: fn1[string, string](trimSpace)},
-			{params: []param{p("s", kString), p("chars", kString)}, result: typ{kind: kString}, fn: fn2[string, string, string](trimChars)},
+			{params: []param{p("s", kString), p("chars", kString)}, result: typ{kind: kString}, fn: fn2[string, string, string](trimChars),
+				weight: func([]node) weight { return func(args []value) int { return len(args[1].s) } }},
 		},
 	},
 	{

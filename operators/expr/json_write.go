@@ -1,86 +1,104 @@
 package expr
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"math"
-	"reflect"
-	"slices"
 	"strconv"
+
+	"github.com/millrace/millrace/operators/columnar"
 )
+
+// floatDigits is the length up to which a number survives the way through a float64.
+const floatDigits = 16
 
 var errJSONTooLong = errors.New("json: " + msgTooLong)
 
-// appendJSON writes a value of the virtual machine as JSON, members in the order
-// of their names, so that equal values give equal text. It is not encoding/json
-// because of its limit: a value can share parts, so that what is small in memory is
-// exponentially long when written.
-func appendJSON(dst []byte, x any, limit int) ([]byte, error) {
-	if len(dst) > limit {
+// appendOriginalJSON is like appendJSON, but keeps the text of a value that was read from JSON.
+func appendOriginalJSON(dst []byte, v *value) ([]byte, error) {
+	if v.s != "" && (v.k == kJSON || v.k == kFloat || v.k.nested()) {
+		return append(dst, v.s...), nil
+	}
+	return appendJSON(dst, v)
+}
+
+// appendJSON writes a tagged value as JSON, members in the order of their names, so that equal
+// values give equal text. It stops at MaxValueBytes: a value can share parts, so that what is small in
+// memory is exponentially long when written.
+func appendJSON(dst []byte, v *value) (_ []byte, err error) {
+	if len(dst) > MaxValueBytes {
 		return nil, errJSONTooLong
 	}
-	if i, ok := machineInt(x); ok {
-		return strconv.AppendInt(dst, i, 10), nil
-	}
-	switch x := x.(type) {
-	case nil:
+	if v.null {
 		return append(dst, "null"...), nil
-	case bool:
-		return strconv.AppendBool(dst, x), nil
-	case float64:
-		if x != x || math.IsInf(x, 0) {
-			return nil, errors.New("json: cannot represent " + strconv.FormatFloat(x, 'g', -1, 64) + " in JSON")
-		}
-		return appendFloat(dst, x)
-	case string:
-		return appendJSONText(dst, x, limit)
-	case map[string]any:
-		return appendJSONObject(dst, x, limit)
 	}
-	if v := reflect.ValueOf(x); v.Kind() == reflect.Slice || v.Kind() == reflect.Array {
-		return appendJSONArray(dst, v, limit)
+	switch v.k {
+	case kBool:
+		return strconv.AppendBool(dst, v.i == 1), nil
+	case kFloat:
+		return appendJSONFloat(dst, v)
+	case kString:
+		return appendJSONText(dst, v.s)
+	case kBytes:
+		return appendJSONText(dst, base64.StdEncoding.EncodeToString([]byte(v.s)))
+	case kTime:
+		dst, err = appendTimestamp(append(dst, '"'), v.i)
+		return append(dst, '"'), err
+	case kList:
+		return appendJSONParts(dst, "[]", nil, v.elems())
+	case kObject:
+		o := v.x.(*object)
+		return appendJSONParts(dst, "{}", o.names, o.values)
 	}
-	return nil, errNotConvertible("json", x)
+	return columnar.AppendDecimal(dst, v.i, fractionDigits(v.k)), nil
 }
 
-func appendJSONArray(dst []byte, v reflect.Value, limit int) (_ []byte, err error) {
-	dst = append(dst, '[')
-	for i := range v.Len() {
+func appendJSONFloat(dst []byte, v *value) ([]byte, error) {
+	switch {
+	case len(v.s) > floatDigits:
+		return append(dst, v.s...), nil
+	case v.f != v.f || math.IsInf(v.f, 0):
+		return nil, errors.New("json: cannot represent " + strconv.FormatFloat(v.f, 'g', -1, 64) + " in JSON")
+	}
+	return appendFloat(dst, v.f)
+}
+
+// appendJSONParts writes an array, or with names an object.
+func appendJSONParts(dst []byte, brackets string, names []string, values []value) (_ []byte, err error) {
+	dst = append(dst, brackets[0])
+	for i := range values {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, err = appendJSON(dst, v.Index(i).Interface(), limit); err != nil {
+		if names != nil {
+			if dst, err = appendJSONText(dst, names[i]); err != nil {
+				return nil, err
+			}
+			dst = append(dst, ':')
+		}
+		if dst, err = appendJSON(dst, &values[i]); err != nil {
 			return nil, err
 		}
 	}
-	return append(dst, ']'), nil
+	return append(dst, brackets[1]), nil
 }
 
-func appendJSONObject(dst []byte, x map[string]any, limit int) (_ []byte, err error) {
-	names := make([]string, 0, len(x))
-	for name := range x {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	dst = append(dst, '{')
-	for i, name := range names {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		if dst, err = appendJSONText(dst, name, limit); err != nil {
-			return nil, err
-		}
-		if dst, err = appendJSON(append(dst, ':'), x[name], limit); err != nil {
-			return nil, err
-		}
-	}
-	return append(dst, '}'), nil
-}
-
-func appendJSONText(dst []byte, s string, limit int) ([]byte, error) {
-	if len(dst)+len(s) > limit {
+func appendJSONText(dst []byte, s string) ([]byte, error) {
+	if len(dst)+len(s) > MaxValueBytes {
 		return nil, errJSONTooLong
 	}
 	quoted, err := json.Marshal(s)
 	return append(dst, quoted...), err
+}
+
+// toJSON returns the JSON text of a value, as json or as a string.
+func (c *checker) toJSON(x node, k kind, at span, write func([]byte, *value) ([]byte, error)) node {
+	return c.strictCall(plain(k), at, func(e *Eval, args []value) (value, error) {
+		text, err := write(nil, &args[0])
+		if err != nil {
+			return nullValue, err
+		}
+		return value{k: k, s: e.added(append(e.arena, text...))}, e.workEach(len(text), costCall)
+	}, x)
 }

@@ -2,9 +2,9 @@ package expr
 
 import "github.com/millrace/millrace/operators/columnar"
 
-// kind is the static family of an expression. It is columnar.Kind with three more that
-// exist only inside expressions: the literal nil, durations, and values that only expr's
-// virtual machine understands. Each decimal scale is a separate kind (see decimalOf).
+// kind is the static family of an expression. It is columnar.Kind with four more that exist only
+// inside expressions: the literal nil, durations, objects and untyped values. Each decimal scale is a
+// separate kind (see decimalOf).
 type kind uint8
 
 const (
@@ -17,8 +17,10 @@ const (
 	kTime     // microseconds since the epoch
 	kDuration // microseconds; leaves the expression as int64
 	kJSON     // raw text of a JSON value
-	kAny      // arrays, maps and other values of the virtual machine
-	kDecimal  // any decimal, as the parameter of a function; the kinds of decimals follow it
+	kAny      // a part of decoded JSON, or one of several kinds: its value is tagged
+	kList     // see shape
+	kObject
+	kDecimal // any decimal, as the parameter of a function; the kinds of decimals follow it
 )
 
 // decimalOf returns the kind of decimals with the given scale.
@@ -29,7 +31,7 @@ func (k kind) isDecimal() bool { return k > kDecimal }
 // scale returns a decimal's number of decimal places.
 func (k kind) scale() uint8 { return uint8(k - kDecimal - 1) }
 
-var kindNames = [...]string{"nil", "bool", "int64", "float64", "string", "bytes", "timestamp", "duration", "json", "untyped", "decimal"}
+var kindNames = [...]string{"nil", "bool", "int64", "float64", "string", "bytes", "timestamp", "duration", "json", "untyped", "list", "object", "decimal"}
 
 func (k kind) String() string {
 	if k.isDecimal() {
@@ -59,7 +61,7 @@ func (t typ) orNull(null bool) typ {
 
 var fromColumnar = map[columnar.Kind]kind{
 	columnar.Bool: kBool, columnar.Int64: kInt, columnar.Float64: kFloat, columnar.String: kString,
-	columnar.Bytes: kBytes, columnar.Timestamp: kTime, columnar.JSON: kJSON, columnar.List: kAny,
+	columnar.Bytes: kBytes, columnar.Timestamp: kTime, columnar.JSON: kJSON, columnar.List: kList,
 }
 
 // typeOf returns a column's type in an expression.
@@ -106,7 +108,7 @@ const (
 	laneText              // strings, bytes, JSON
 )
 
-// lane returns the lane for k, which must not be kNull or kAny.
+// lane returns the lane for k, which must be the kind of a scalar.
 func (k kind) lane() lane {
 	switch k {
 	case kFloat:
@@ -119,4 +121,13 @@ func (k kind) lane() lane {
 	return laneInt
 }
 
-func (k kind) numeric() bool { return k == kInt || k == kFloat || k.isDecimal() }
+func (k kind) numeric() bool { return k == kFloat || k.exact() }
+func (k kind) exact() bool   { return k == kInt || k.isDecimal() }
+func (k kind) nested() bool  { return k == kList || k == kObject }
+
+func (k kind) withArticle() string {
+	if k == kInt || k == kObject {
+		return "an " + k.String()
+	}
+	return "a " + k.String()
+}

@@ -11,7 +11,9 @@ type let struct {
 }
 
 func newLet(slot int, val, body node, from, to int) *let {
-	return &let{base: newBase(body.info().t, from, to, 0, val, body), slot: slot, value: val, body: body}
+	n := &let{base: newBase(body.info().t, from, to, 0, val, body), slot: slot, value: val, body: body}
+	n.shape = body.info().shape
+	return n
 }
 
 func (n *let) row(e *Eval, i int32) (value, *Fault) {
@@ -53,14 +55,16 @@ func sharesValues(a, b *vec) bool {
 // same reports whether two slices are the same memory, even if they are empty.
 func same[T any](a, b []T) bool { return a != nil && unsafe.SliceData(a) == unsafe.SliceData(b) }
 
-// variable reads a let.
+// variable reads a slot: a let, or the element of a closure.
 type variable struct {
 	base
 	slot int
 }
 
-func newVariable(t typ, slot, from, to int) *variable {
-	return &variable{base: newBase(t, from, to, 0), slot: slot}
+func newVariable(s *shape, slot, from, to int) *variable {
+	n := &variable{base: newBase(s.typ, from, to, 0), slot: slot}
+	n.shape = s
+	return n
 }
 
 func (n *variable) row(e *Eval, _ int32) (value, *Fault) { return e.rowVars[n.slot], nil }

@@ -103,10 +103,12 @@ func TestSteps(t *testing.T) {
 	})
 	for _, test := range []struct{ text, want string }{
 		{`any(j, any(j, # == "none"))`, "steps"},
-		{`any(j, # not in j and # == "none")`, "steps"},
-		{`any(k, # in k and false)`, "steps"},
-		{`len(uniq(j))`, "steps"},
-		{`any(0..999999, # < 0)`, "memory budget"},
+		{`any(j, # + "?" in j)`, "steps"},
+		{`any(k, [#] in k)`, "steps"},
+		{`len(uniq(j))`, ""},
+		{`len(uniq(map(k, [#index])))`, "steps"},
+		{`any(0..1000000, # < 0)`, "elements in total"},
+		{`len(map(0..99999, [#, #, #, #, #, #, #, #, #, #]))`, "elements in total"},
 		{`any(0..99999, # < 0)`, ""},
 		{`any(j, any(0..9999, # < 0))`, "steps"},
 		{`len(map(j, # + s))`, "steps"},
@@ -158,6 +160,51 @@ func TestBatchText(t *testing.T) {
 		arr, errs, err := e.Run(b.Select([]int32{7, 299}))
 		if err != nil || errs.Len() > 0 || arr.IsNull(299) {
 			t.Errorf("%s: two rows: %v %v", text, err, errs)
+		}
+	}
+}
+
+// A console filter ran for minutes on tiny records: a match takes the size of the pattern's program
+// for each byte of the text, and both can be large.
+func TestMaxWork(t *testing.T) {
+	b := table(t, []string{`  s string  "10"  ""`})
+	for text, fails := range map[string]bool{
+		`repeat(s, 500000) matches "[0-9]{1,900}x"`:                            true,
+		`regex_extract(repeat(s, 500000), "([0-9]{1,900})x") == nil`:           true,
+		`trim(repeat(s, 500000), repeat("é", 100000) + "01") == ""`:            true,
+		`let long = repeat(s, 500000); any(1..9999, long contains string(-#))`: true,
+		`repeat(s, 500) matches "[0-9]+x"`:                                     false,
+	} {
+		p, err := Compile(text, b.Schema, Options{MaxWork: 1 << 24})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, errs, err := p.New().Filter(b, nil)
+		if err != nil || (errs.Get(0) != nil) != fails || errs.Get(1) != nil {
+			t.Errorf("%s: %v, %v", text, errs, err)
+		}
+	}
+	if _, err := compile(`repeat("1", 1000000) matches "[0-9]{1,900}x"`, b.Schema, Options{MaxWork: 1 << 24}); err == nil || err.Rule != "always-fails" {
+		t.Errorf("constants are computed without a limit: %v", err)
+	}
+}
+
+// Lists that share their parts are small in memory, but not as a type or in a column.
+func TestSharedParts(t *testing.T) {
+	b := table(t, []string{`  n int64  1`})
+	for _, double := range []string{"[#, #]", "{{a: #, b: #}}"} {
+		text := "[n]"
+		for range 40 {
+			text = "map(" + text + ", " + double + ")"
+		}
+		p, err := Compile(text, b.Schema, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := p.New()
+		e.maxText = 1 << 20
+		if _, errs, err := e.Run(b); !errors.Is(err, errTooMuchText) && errs.Len() == 0 {
+			t.Errorf("%s: 2^40 values were written: %v", double, err)
 		}
 	}
 }

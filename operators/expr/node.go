@@ -27,10 +27,11 @@ type filterer interface {
 // base holds the fields common to all nodes.
 type base struct {
 	t        typ
-	from, to int  // runes of the text, for messages
-	fails    bool // this node or one below may report a fault
-	opaque   bool // this node or one below cannot be vectorized
-	cost     int  // a rough measure of the work per row
+	shape    *shape // of a list or an object; read it with shapeOf
+	from, to int    // runes of the text, for messages
+	fails    bool   // this node or one below may report a fault
+	opaque   bool   // this node or one below cannot be vectorized
+	cost     int    // a rough measure of the work per row
 	children []node
 }
 

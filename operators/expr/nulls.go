@@ -71,7 +71,9 @@ type coalesce struct {
 
 func newCoalesce(l, r node, from, to int) *coalesce {
 	t := typ{l.info().t.kind, l.info().t.null && r.info().t.null}
-	return &coalesce{base: newBase(t, from, to, costLoop, l, r), l: l, r: r}
+	n := &coalesce{base: newBase(t, from, to, costLoop, l, r), l: l, r: r}
+	n.shape = l.info().shape
+	return n
 }
 
 func (n *coalesce) row(e *Eval, i int32) (value, *Fault) {

@@ -16,6 +16,7 @@ type output struct {
 	bits     []byte
 	off      []int32
 	data     []byte
+	lists    listWriter
 	lent     vec // values that the last array refers to
 }
 

@@ -14,6 +14,8 @@ type Program struct {
 	slots     int   // variables of let
 	reads     []int // columns read, by index
 	typ       columnar.Type
+	shape     *shape // of a column of typ
+	maxWork   int64
 	columns   []string
 	mode      Mode
 	mayFail   bool

@@ -206,6 +206,19 @@ func cellText(arr arrow.Array, t columnar.Type, i int) string {
 		return fmt.Sprintf("%q", a.Value(i))
 	case *array.Binary:
 		return fmt.Sprintf("b%q", a.Value(i))
+	case *array.List:
+		var elems []string
+		columns := columnar.Elements(a)
+		for e, to := a.ValueOffsets(i); e < to; e++ {
+			var members []string
+			for k, c := range t.Elem.Columns {
+				members = append(members, strings.TrimPrefix(c.Name+": ", ": ")+cellText(columns[k], c.Type, int(e)))
+			}
+			if elems = append(elems, strings.Join(members, ", ")); !t.Elem.Plain() {
+				elems[len(elems)-1] = "{" + elems[len(elems)-1] + "}"
+			}
+		}
+		return "[" + strings.Join(elems, ", ") + "]"
 	}
 	return fmt.Sprintf("%T", arr)
 }

@@ -1,151 +1,122 @@
 package expr
 
 import (
-	"encoding/json"
-	"fmt"
-	"strconv"
-	"strings"
+	"slices"
 )
 
-// untypedCast converts what the virtual machine computed: int(x), float(x),
-// string(x), bool(x) and json(x) of an untyped x.
-type untypedCast struct {
-	base
-	arg node
-	to  func(x any) (value, error)
+// maxUntypedArgs is the largest number of arguments of an operator or overload.
+const maxUntypedArgs = 4
+
+// likelyKinds are tried in place of untyped arguments to check a call and to find its type.
+var likelyKinds = []kind{kString, kInt, kFloat, kBool, kTime, decimalOf(2)}
+
+// typing types an operator or function for the given arguments.
+type typing func(c *checker, args []node) (node, *Error)
+
+// untypedCall is an operator or function with untyped arguments, such as .price * .qty on the
+// elements of a JSON array. It has no rules of its own: for each combination of kinds that occurs,
+// the checker types it over variables of those kinds. A type error then is a row error.
+type untypedCall struct {
+	rowOnly
+	typing typing
+	slot   int // of the first argument
+	opts   Options
+	loose  int
 }
 
-var untypedCasts = map[string]struct {
-	kind kind
-	to   func(x any) (value, error)
-}{
-	"int":    {kInt, anyToInt},
-	"float":  {kFloat, anyToFloat},
-	"string": {kString, anyToText},
-	"bool":   {kBool, anyToBool},
-	"json":   {kJSON, anyToJSON},
+// untypedKey identifies an untypedCall for one combination of kinds.
+type untypedKey struct {
+	call  *untypedCall
+	kinds [maxUntypedArgs]kind
 }
 
-func newUntypedCast(name string, at span, arg node) (node, bool) {
-	c, ok := untypedCasts[name]
-	if !ok {
-		return nil, false
+// typed is the result of a typing.
+type typed struct {
+	node node
+	err  *Error
+}
+
+// withUntyped applies t to args: now, or for each row if one of them is untyped.
+func (c *checker) withUntyped(at span, t typing, args ...node) (node, *Error) {
+	if len(args) > maxUntypedArgs || !slices.ContainsFunc(args, func(n node) bool { return n.info().t.kind == kAny }) {
+		return t(c, args)
 	}
-	n := &untypedCast{base: newBase(typ{c.kind, true}, at.from, at.to, costCall, arg), arg: arg, to: c.to}
-	n.fails, n.opaque = true, true
-	return n, true
+	n := &untypedCall{rowOnly: newRowOnly(untyped, at, args...), typing: t, slot: c.slots, opts: c.opts, loose: c.loose}
+	c.slots += len(args)
+	var kinds []kind
+	var failure *Error
+	n.eachLikely(untypedKey{call: n}, 0, func(key untypedKey) {
+		switch out, err := n.typeFor(c, key); {
+		case err == nil:
+			kinds = append(kinds, out.info().t.kind)
+		case failure == nil || failure.Rule == "type-mismatch" && err.Rule != failure.Rule:
+			failure = err
+		}
+	})
+	switch kinds = slices.Compact(kinds); {
+	case len(kinds) == 0:
+		return nil, failure
+	case len(kinds) == 1 && kinds[0] != kJSON:
+		n.t.kind = kinds[0]
+	}
+	return n, nil
 }
 
-func (n *untypedCast) columns(*Eval, []int32) vec {
-	panic("expr: an untyped value has no columns") // unreachable: such programs run in Rows mode
+// eachLikely calls try with each combination of likelyKinds for the untyped arguments from i on.
+func (n *untypedCall) eachLikely(key untypedKey, i int, try func(untypedKey)) {
+	switch {
+	case i == len(n.children):
+		try(key)
+	case n.children[i].info().t.kind != kAny:
+		n.eachLikely(key, i+1, try)
+	default:
+		for _, key.kinds[i] = range likelyKinds {
+			n.eachLikely(key, i+1, try)
+		}
+	}
 }
 
-func (n *untypedCast) row(e *Eval, i int32) (value, *Fault) {
-	v, fault := n.arg.row(e, i)
-	if fault != nil || v.null || v.x == nil {
+func (n *untypedCall) typeFor(c *checker, key untypedKey) (node, *Error) {
+	args := slices.Clone(n.children)
+	for i, a := range args {
+		s := shapeOf(a)
+		if _, isConst := a.(*constant); isConst {
+			continue
+		}
+		if s.kind == kAny {
+			s = &shape{typ: typ{kind: key.kinds[i]}, elem: untyped}
+		}
+		args[i] = newVariable(s, n.slot+i, a.info().from, a.info().to)
+	}
+	return n.typing(c, args)
+}
+
+func (n *untypedCall) row(e *Eval, i int32) (value, *Fault) {
+	key, null := untypedKey{call: n}, false
+	for k, a := range n.children {
+		v, fault := a.row(e, i)
+		if fault != nil {
+			return nullValue, fault
+		}
+		if a.info().t.kind == kAny {
+			key.kinds[k] = v.k
+		}
+		e.rowVars[n.slot+k], null = v, null || v.null
+	}
+	if null {
+		return nullValue, nil
+	}
+	t, ok := e.typed[key]
+	if !ok {
+		t.node, t.err = n.typeFor(&checker{text: e.p.text, opts: n.opts, loose: n.loose}, key)
+		e.typed[key] = t
+	}
+	if t.err != nil {
+		return nullValue, e.fault(&n.base, t.err.Msg)
+	}
+	v, fault := e.taggedRow(t.node, i)
+	if fault != nil {
 		return nullValue, fault
 	}
-	out, err := n.to(v.x)
-	if err != nil {
-		return nullValue, e.fault(&n.base, err.Error())
-	}
-	return out, nil
-}
-
-func anyToInt(x any) (value, error) {
-	if i, ok := machineInt(x); ok {
-		return value{i: i}, nil
-	}
-	var i int64
-	err := errNotConvertible("int", x)
-	switch x := x.(type) {
-	case float64:
-		i, err = floatToInt(x)
-	case string:
-		i, err = textToInt(x)
-	case bool:
-		i, err = int64(b2i(x)), nil
-	}
-	return value{i: i}, err
-}
-
-func anyToFloat(x any) (value, error) {
-	if i, ok := machineInt(x); ok {
-		return value{f: float64(i)}, nil
-	}
-	switch x := x.(type) {
-	case float64:
-		return value{f: x}, nil
-	case string:
-		f, err := textToFloat(x)
-		return value{f: f}, err
-	}
-	return nullValue, errNotConvertible("float", x)
-}
-
-func anyToBool(x any) (value, error) {
-	switch x := x.(type) {
-	case bool:
-		return boolValue(x), nil
-	case string:
-		b, err := textToBool(x)
-		return value{i: int64(b)}, err
-	}
-	return nullValue, errNotConvertible("bool", x)
-}
-
-func anyToText(x any) (value, error) {
-	if i, ok := machineInt(x); ok {
-		return value{s: strconv.FormatInt(i, 10)}, nil
-	}
-	switch x := x.(type) {
-	case string:
-		return value{s: x}, nil
-	case float64:
-		b, err := appendFloat(nil, x)
-		return value{s: string(b)}, err
-	case bool:
-		return value{s: strconv.FormatBool(x)}, nil
-	}
-	return anyToJSON(x)
-}
-
-func anyToJSON(x any) (value, error) {
-	b, err := appendJSON(nil, x, MaxValueBytes)
-	return value{s: string(b)}, err
-}
-
-func errNotConvertible(to string, x any) error {
-	return fmt.Errorf("%s: cannot convert %s", to, machineTypeName(x))
-}
-
-// decodeJSON returns a JSON value for the virtual machine. Integers stay integers.
-func decodeJSON(j string) (any, error) {
-	dec := json.NewDecoder(strings.NewReader(j))
-	dec.UseNumber()
-	var x any
-	if err := dec.Decode(&x); err != nil {
-		return nil, errBadJSON
-	}
-	return plainNumbers(x), nil
-}
-
-func plainNumbers(x any) any {
-	switch x := x.(type) {
-	case json.Number:
-		if i, err := strconv.Atoi(string(x)); err == nil {
-			return i
-		}
-		f, _ := x.Float64() // beyond float64 it is an infinity
-		return f
-	case []any:
-		for i := range x {
-			x[i] = plainNumbers(x[i])
-		}
-	case map[string]any:
-		for k := range x {
-			x[k] = plainNumbers(x[k])
-		}
-	}
-	return x
+	return n.result(e, v, nil)
 }

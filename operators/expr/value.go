@@ -2,9 +2,10 @@ package expr
 
 // value is one cell in the row interpreter. Which field counts follows from the
 // static kind of the node: i for the integer lane and for bool (0 or 1), f, s, or
-// x for untyped values.
+// x for lists and objects.
 type value struct {
 	null bool
+	k    kind // of a tagged value; see nested.go
 	i    int64
 	f    float64
 	s    string
@@ -13,12 +14,7 @@ type value struct {
 
 var nullValue = value{null: true}
 
-func boolValue(b bool) value {
-	if b {
-		return value{i: 1}
-	}
-	return value{}
-}
+func boolValue(b bool) value { return value{k: kBool, i: int64(b2i(b))} }
 
 // cellOf returns the value as a cell of type T.
 func cellOf[T cell](v *value) T {

@@ -1,0 +1,115 @@
+package expr
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+)
+
+// maxJSONDepth is the nesting that encoding/json accepts.
+const maxJSONDepth = 10_000
+
+// decodeJSON returns a JSON value as a tagged value. Integers stay integers. Arrays, objects and
+// floats keep their text in s, so that what an expression only passes on stays as it was written.
+func decodeJSON(j string) (value, error) {
+	sc := jsonScanner{text: j}
+	return sc.decode(0)
+}
+
+func (s *jsonScanner) decode(depth int) (v value, err error) {
+	s.space()
+	from := s.at
+	switch {
+	case depth > maxJSONDepth:
+		return nullValue, errBadJSON
+	case s.take('['):
+		v, err = s.decodeParts(']', depth)
+	case s.take('{'):
+		v, err = s.decodeParts('}', depth)
+	default:
+		text, ok := s.value()
+		if !ok {
+			return nullValue, errBadJSON
+		}
+		return decodeScalar(text)
+	}
+	v.s = s.text[from:s.at]
+	return v, err
+}
+
+// decodeParts reads the rest of an array or object.
+func (s *jsonScanner) decodeParts(end byte, depth int) (value, error) {
+	var names []string
+	values := []value{}
+	for s.begun = false; s.more(end); s.begun = true {
+		if end == '}' {
+			key, ok := s.str()
+			if s.space(); !ok || !s.take(':') {
+				return nullValue, errBadJSON
+			}
+			name, err := decodeScalar(key)
+			if err != nil {
+				return nullValue, err
+			}
+			names = append(names, name.s)
+		}
+		v, err := s.decode(depth + 1)
+		if err != nil {
+			return nullValue, err
+		}
+		values = append(values, v)
+	}
+	switch {
+	case s.bad:
+		return nullValue, errBadJSON
+	case end == '}':
+		return objectValue(names, values), nil
+	}
+	return listValue(values), nil
+}
+
+func decodeScalar(text string) (value, error) {
+	switch {
+	case text == "null":
+		return nullValue, nil
+	case text == "true" || text == "false":
+		return boolValue(text == "true"), nil
+	case text[0] == '"' && !strings.Contains(text, `\`):
+		return value{k: kString, s: text[1 : len(text)-1]}, nil
+	case text[0] == '"':
+		s, err := unquoteJSON(nil, text)
+		return value{k: kString, s: string(s)}, err
+	}
+	if !strings.ContainsAny(text, ".eE") {
+		if i, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return value{k: kInt, i: i}, nil
+		}
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil && !errors.Is(err, strconv.ErrRange) { // beyond float64 it is an infinity
+		return nullValue, errBadJSON
+	}
+	return value{k: kFloat, f: f, s: text}, nil
+}
+
+// jsonElements takes the text of a JSON array and returns its elements undecoded, for a column.
+func jsonElements(_ *Eval, args []value) (value, error) {
+	sc, elems := jsonScanner{text: trimJSON(args[0].s)}, []value{}
+	if sc.text == "null" {
+		return nullValue, nil
+	}
+	if !sc.take('[') {
+		return nullValue, errors.New(clip(sc.text, 40) + " is not an array")
+	}
+	for sc.more(']') {
+		text, ok := sc.value()
+		if !ok {
+			return nullValue, errBadJSON
+		}
+		elems = append(elems, value{k: kJSON, s: text, null: text == "null"})
+	}
+	if sc.bad {
+		return nullValue, errBadJSON
+	}
+	return listValue(elems), nil
+}

@@ -1,0 +1,173 @@
+package expr
+
+import (
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// cellAt returns the value of a row of a column that holds no lists.
+func cellAt(arr arrow.Array, row int) value {
+	if arr.IsNull(row) {
+		return nullValue
+	}
+	switch a := arr.(type) {
+	case *array.Boolean:
+		return boolValue(a.Value(row))
+	case *array.Float64:
+		return value{f: a.Value(row)}
+	case *array.String:
+		return value{s: a.Value(row)}
+	case *array.Binary:
+		return value{s: a.ValueString(row)}
+	}
+	return value{i: columnar.Int64s(arr)[row]}
+}
+
+// readPart returns the tagged value of a row of a list column, or of one of its element columns.
+// s comes from columnShape.
+func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error) {
+	switch {
+	case arr.IsNull(row):
+		return nullValue, nil
+	case s.kind == kAny:
+		return e.tagged(cellAt(arr, row), kJSON)
+	case s.kind != kList:
+		return e.tagged(cellAt(arr, row), s.kind)
+	}
+	lists := arr.(*array.List)
+	from, to := lists.ValueOffsets(row)
+	columns, elems := columnar.Elements(lists), make([]value, to-from)
+	for i := range elems {
+		if s.elem.kind == kObject {
+			elems[i], err = e.readObject(columns, s.elem, int(from)+i)
+		} else {
+			elems[i], err = e.readPart(columns[0], s.elem, int(from)+i)
+		}
+		if err != nil {
+			return nullValue, err
+		}
+	}
+	return listValue(elems), nil
+}
+
+func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, err error) {
+	o, null := &object{names: s.names, values: make([]value, len(s.names))}, s.null
+	for _, f := range s.fields {
+		at, _ := slices.BinarySearch(s.names, f.name)
+		if f.column < 0 {
+			o.values[at], err = e.readObject(columns, f.shape, row)
+		} else {
+			o.values[at], err = e.readPart(columns[f.column], f.shape, row)
+		}
+		if err != nil {
+			return nullValue, err
+		}
+		null = null && o.values[at].null
+	}
+	return value{k: kObject, x: o, null: null}, nil
+}
+
+// listWriter builds the column of an expression whose values are lists.
+type listWriter struct {
+	column columnar.Buffer
+	json   []byte // scratch
+	left   int    // bytes that the batch may still take
+}
+
+// runLists evaluates a program whose values are lists.
+func (e *Eval) runLists(sel []int32) (arrow.Array, error) {
+	w := &e.out.lists
+	if w.column.Memory() > maxKeptText {
+		*w = listWriter{}
+	}
+	w.column.Reset(e.p.typ)
+	w.left = e.maxText
+	pad := func(rows int) {
+		for w.column.Len() < rows {
+			w.column.AppendNull()
+		}
+	}
+	for _, i := range e.rows(sel) {
+		pad(int(i))
+		e.beginRow()
+		v, fault := e.p.root.row(e, i)
+		if fault == nil {
+			if err := w.write(&w.column, e.p.shape, v); err != nil {
+				w.column.Truncate(int(i))
+				fault = e.fault(e.p.root.info(), err.Error())
+			}
+		}
+		if e.tooMuch || w.left < 0 {
+			return nil, errTooMuchText
+		}
+		if fault != nil {
+			e.addFault(i, fault)
+		}
+	}
+	pad(e.n)
+	return w.column.Array(), nil
+}
+
+// write appends a tagged value to a column. s is the column's shape.
+func (w *listWriter) write(to *columnar.Buffer, s *shape, v value) error {
+	v, err := v.as(s.kind)
+	if err != nil {
+		return err
+	}
+	if w.left -= 8 + len(v.s); w.left < 0 {
+		return errTooMuchText
+	}
+	switch {
+	case v.null:
+		to.AppendNull()
+	case s.kind == kAny:
+		w.json, err = appendOriginalJSON(w.json[:0], &v)
+		w.left -= max(0, len(w.json)-len(v.s))
+		to.AppendBytes(w.json)
+	case s.kind == kList:
+		err = w.writeElements(to.Elems, s.elem, v.elems())
+		to.AppendList()
+	case s.kind == kBool:
+		to.AppendBool(v.i == 1)
+	case s.kind == kFloat:
+		to.AppendFloat64(v.f)
+	case s.kind.lane() == laneText:
+		to.AppendString(v.s)
+	default:
+		to.AppendInt64(v.i)
+	}
+	return err
+}
+
+func (w *listWriter) writeElements(columns []*columnar.Buffer, s *shape, elems []value) (err error) {
+	for i := 0; i < len(elems) && err == nil; i++ {
+		if s.kind == kObject {
+			err = w.writeObject(columns, s, elems[i])
+		} else {
+			err = w.write(columns[0], s, elems[i])
+		}
+	}
+	return err
+}
+
+func (w *listWriter) writeObject(columns []*columnar.Buffer, s *shape, v value) (err error) {
+	for _, f := range s.fields {
+		member := nullValue
+		if !v.null {
+			member, _ = v.member(f.name)
+		}
+		if f.column < 0 {
+			err = w.writeObject(columns, f.shape, member)
+		} else {
+			err = w.write(columns[f.column], f.shape, member)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package expr
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The parts of lists and objects, and untyped values, are tagged: value.k is their kind. So one
+// function compares or writes any of them, and a list can hold numbers of several kinds, which
+// become its element type only when they are taken out.
+
+// object is the x of a value of kObject. That of a list is a []value.
+type object struct {
+	names  []string // sorted
+	values []value
+}
+
+func listValue(elems []value) value { return value{k: kList, x: elems} }
+
+// elems returns the elements of a list.
+func (v *value) elems() []value { return v.x.([]value) }
+
+// member returns a member of an object, and whether it exists.
+func (v *value) member(name string) (value, bool) {
+	o := v.x.(*object)
+	if i, ok := slices.BinarySearch(o.names, name); ok {
+		return o.values[i], true
+	}
+	return nullValue, false
+}
+
+// objectValue returns the object with the given members. If a name repeats, the first wins.
+func objectValue(names []string, values []value) value {
+	order := make([]int, len(names))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return strings.Compare(names[a], names[b]) })
+	order = slices.CompactFunc(order, func(a, b int) bool { return names[a] == names[b] })
+	o := &object{names: make([]string, len(order)), values: make([]value, len(order))}
+	for to, from := range order {
+		o.names[to], o.values[to] = names[from], values[from]
+	}
+	return value{k: kObject, x: o}
+}
+
+// tagged returns a value of static kind k with its tag. It decodes JSON.
+func (e *Eval) tagged(v value, k kind) (value, error) {
+	switch {
+	case v.null:
+		return nullValue, nil
+	case k == kAny:
+		return v, nil
+	case k == kJSON:
+		if e.closures > 0 {
+			if err := e.step(len(v.s) / bytesPerStep); err != nil {
+				return nullValue, err
+			}
+		}
+		return decodeJSON(v.s)
+	case k == kDuration:
+		k = kInt
+	case k == kFloat:
+		v.s = "" // the text of a literal
+	}
+	v.k = k
+	return v, nil
+}
+
+// as returns a tagged value as one of static kind k, widening a number.
+func (v value) as(k kind) (value, error) {
+	switch {
+	case v.null || v.k == k || k == kAny || k == kDuration && v.k == kInt:
+		return v, nil
+	case k == kFloat && v.k.numeric():
+		return value{k: k, f: v.float()}, nil
+	case k.isDecimal() && v.k.exact():
+		units, err := rescale(fractionDigits(v.k), k.scale())(v.i)
+		return value{k: k, i: units}, err
+	}
+	return nullValue, fmt.Errorf("%s is needed here, got %s", k.withArticle(), v.k)
+}
+
+// float returns a tagged number as the nearest float64.
+func (v *value) float() float64 {
+	switch {
+	case v.k == kFloat:
+		return v.f
+	case v.k == kInt:
+		return float64(v.i)
+	}
+	return columnar.DecimalToFloat(v.i, v.k.scale())
+}
+
+// order compares two tagged values that are not null, as < does. NaN comes first. ok is false if
+// their kinds have no order.
+func order(a, b *value) (c int, ok bool) {
+	switch {
+	case a.k.exact() && b.k.exact():
+		x, y := fractionDigits(a.k), fractionDigits(b.k)
+		scale := max(x, y)
+		return cmp.Compare(saturated(a.i, columnar.PowersOfTen[scale-x]), saturated(b.i, columnar.PowersOfTen[scale-y])), true
+	case a.k == kInt && b.k == kFloat:
+		return b2i(!compareMixed(cmpLe, a.i, b.f)) - b2i(compareMixed(cmpLt, a.i, b.f)), true
+	case a.k == kFloat && b.k == kInt:
+		c, _ = order(b, a)
+		return -c, true
+	case a.k.numeric() && b.k.numeric():
+		return cmp.Compare(a.float(), b.float()), true
+	case a.k != b.k || a.k.nested():
+		return 0, false
+	case a.k.lane() == laneText:
+		return strings.Compare(a.s, b.s), true
+	}
+	return cmp.Compare(a.i, b.i), true
+}
+
+func (v *value) isNaN() bool { return v.k == kFloat && v.f != v.f }
+
+// equal reports whether two tagged values are the same. Null equals null, NaN equals nothing, and
+// values that cannot be compared differ.
+func (e *Eval) equal(a, b *value) (bool, error) {
+	switch {
+	case a.null || b.null:
+		return a.null == b.null, nil
+	case a.k == kList && b.k == kList:
+		return e.allEqual(a.elems(), b.elems())
+	case a.k == kObject && b.k == kObject:
+		x, y := a.x.(*object), b.x.(*object)
+		if !slices.Equal(x.names, y.names) {
+			return false, e.work(len(x.names))
+		}
+		return e.allEqual(x.values, y.values)
+	}
+	c, ok := order(a, b)
+	return ok && c == 0 && !a.isNaN(), e.work(1 + min(len(a.s), len(b.s)))
+}
+
+func (e *Eval) allEqual(a, b []value) (bool, error) {
+	if len(a) != len(b) {
+		return false, nil
+	}
+	for i := range a {
+		if err := e.step(1); err != nil {
+			return false, err
+		}
+		if same, err := e.equal(&a[i], &b[i]); !same || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
