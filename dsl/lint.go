@@ -143,7 +143,7 @@ func (l *linter) late(n *Node) {
 		l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)
 	}
 	switch {
-	case !n.DecidesLate || n.Op.Timing.Lateness > 0 || stated(n.Config, "lateness"):
+	case !n.DecidesLate || n.Op.Timing.Lateness > 0 || !leftUnset(n.Config, "lateness"):
 	case n.Op.Timing.FirstEnd(0) == 1:
 		l.warn(n.Pos, "late-early", "%s judges lateness by each row's own time, not by the end of a window", n.Name).Hint =
 			"set lateness: 10m to wait that long for delayed rows, or 0s not to wait"
@@ -153,10 +153,10 @@ func (l *linter) late(n *Node) {
 	}
 }
 
-// stated reports whether the file sets the named field, at any depth.
-func stated(c spec.Config, name string) bool {
+// leftUnset reports whether the verb has the named field, at any depth, and the file does not set it.
+func leftUnset(c spec.Config, name string) bool {
 	for key, v := range c.Values {
-		if key == name && v.Set || v.Sub != nil && stated(*v.Sub, name) {
+		if key == name && !v.Set || v.Sub != nil && leftUnset(*v.Sub, name) {
 			return true
 		}
 	}

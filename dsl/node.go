@@ -172,7 +172,14 @@ func article(k Kind) string {
 }
 
 func (r *reader) verbHint(k Kind) string {
-	return "use one of the verbs " + strings.Join(r.catalog.verbs(k), ", ")
+	if verbs := r.catalog.verbs(k); len(verbs) > 0 {
+		return "use one of the verbs " + strings.Join(verbs, ", ")
+	}
+	packages := `connectors/topic" and its siblings file, generate and stdout`
+	if k == Operator {
+		packages = `operators/builtin"`
+	}
+	return "this program has registered no " + k.String() + `s; add import _ "github.com/millrace/millrace/` + packages
 }
 
 // common reads the keys that do not belong to the verb.

@@ -193,7 +193,10 @@ func latestSpec() *operators.Spec {
 func firstSpec() *operators.Spec {
 	return &operators.Spec{
 		Name: "first", Summary: "Keeps the first row of each key.",
-		Fields: []spec.Field{{Name: "by", Type: spec.Names, Primary: true, Required: true, Doc: "The key."}},
+		Fields: []spec.Field{
+			{Name: "by", Type: spec.Names, Primary: true, Required: true, Doc: "The key."},
+			{Name: "lateness", Type: spec.Duration, Doc: "How long to wait."},
+		},
 		Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 			return &operators.Plan{Output: in.Inputs[0], New: newNothing, Key: [][]string{{in.Config.Get("by").Names[0].Text}}, KeepsEventTime: true,
 				Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return t + 1 }}}, nil

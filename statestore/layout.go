@@ -55,8 +55,8 @@ func (s StateLayout) Check(operator string, oldest, version int, layout string) 
 
 // CheckLayout compares the operator's state format with what the stored state was
 // written with, and records it, as part of the open epoch, in partitions that have no
-// record yet or whose task has no state. A difference is a *LayoutError; so is state of
-// another version without Migrate.
+// record yet or whose task has no state. A difference in layout or version is a
+// *LayoutError; CheckLayoutSince also accepts older versions.
 func (v *View) CheckLayout(version int, layout string) error {
 	return v.CheckLayoutSince(version, version, layout)
 }
