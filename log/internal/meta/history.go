@@ -4,15 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
-
-	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/millrace/millrace/log/internal/peer"
 )
 
 // ErrOldCopy means that the cluster has seen a later state of a data directory.
 var ErrOldCopy = errors.New("the data directory is an old copy")
+
+// errForked means that two members have committed different entries. That takes an old copy
+// which has formed a majority with nodes that had no evidence against it.
+var errForked = errors.New(`this node and the leader of the metadata quorum have committed different changes, so some node has run on an old copy of its data directory. ` +
+	`Nothing was deleted here. To continue with this node's data, stop all nodes and run "millrace cluster recover" on it; to continue with the others', join with an empty directory`)
 
 // oldCopy explains ErrOldCopy to the operator.
 func oldCopy(evidence string) error {
@@ -40,8 +40,8 @@ type Stamp struct {
 //  2. Every raft message carries the sender's Stamp, and the registration its incarnation.
 //  3. A node refuses another whose History lacks a Stamp or registration that it has seen.
 //
-// Registrations are durable and expose a copy taken before the last start. Stamps are kept in
-// memory and also expose one taken since. A copy passes with a node that has seen neither.
+// Registrations expose a copy taken before the last start, and the Stamps that a Witness stores
+// also expose one taken since. A copy passes with a node that has seen neither.
 type History struct {
 	// Since is the log index up to which registrations may predate Starts.
 	Since uint64
@@ -120,79 +120,4 @@ type Greeting struct {
 // NewGreeting returns the Greeting of a member with that history and image.
 func NewGreeting(h History, im *Image) Greeting {
 	return Greeting{History: h, Recoveries: im.roster.recovery.Count, RecoveredFrom: im.roster.recovery.NodeID}
-}
-
-// Witness decides which nodes a member talks to. The zero value is ready, and it is safe for
-// concurrent use.
-type Witness struct {
-	mu   sync.Mutex
-	seen map[int32]sighting
-}
-
-// sighting is the latest known state of a node's directory.
-type sighting struct {
-	Stamp
-	history History
-	// promised is the state at its last vote or entry, which it must never forget.
-	promised Stamp
-}
-
-// Saw records the state in which a node sent a message, or a sign of life if that is nil.
-func (w *Witness) Saw(node int32, h History, saves uint64, message *raftpb.Message) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.seen == nil {
-		w.seen = map[int32]sighting{}
-	}
-	s, stamp := w.seen[node], Stamp{h.Incarnation(), saves}
-	if saves > s.Saves {
-		s.Stamp, s.history = stamp, h
-	}
-	switch message.GetType() {
-	case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgSnap:
-		if !message.GetReject() && saves > s.promised.Saves {
-			s.promised = stamp
-		}
-	}
-	w.seen[node] = s
-}
-
-// Admit returns nil if a member with this image and quorum may talk to the other node. It
-// admits an unknown node, which may have joined while this member was away.
-func (w *Witness) Admit(im *Image, q Quorum, other Node, g Greeting) *peer.Rejection {
-	id, recovery := other.NodeID, im.roster.recovery
-	_, inQuorum := q.member(id)
-	switch known, _ := im.roster.nodes.get(id); {
-	case g.Recoveries > recovery.Count:
-		return nil // the operator has chosen its metadata over this member's
-	case g.Recoveries == recovery.Count && g.RecoveredFrom != recovery.NodeID:
-		return &peer.Rejection{Reason: fmt.Sprintf("the cluster was recovered twice, from node %d and from node %d: stop one of them, and join its machine with an empty data directory",
-			recovery.NodeID, g.RecoveredFrom)}
-	case im.roster.lost(id):
-		return final("the cluster was recovered without node %d: move its data directory away and join with a new invitation", id)
-	case known != nil && known.Directory != other.Directory:
-		return final("node %d has the data directory %s, not %s: join with an empty directory and a new invitation", id, known.Directory, other.Directory)
-	case im.Retired(id) && !inQuorum:
-		r := final("node %d was retired: to use its machine again, join with an empty data directory and a new invitation", id)
-		r.Retired = true
-		return r
-	}
-	if err := g.History.Check(im.Broker(id)); err != nil {
-		return final("%v", err)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch s := w.seen[id]; {
-	case g.History.includes(s.Stamp):
-	case g.History.exposes(s.history, im.Broker(id)) && g.History.includes(s.promised):
-		// This member has talked to a copy, but relies on nothing that it said.
-		w.seen[id] = sighting{g.History.Starts[len(g.History.Starts)-1], g.History, s.promised}
-	default:
-		return final("%v", oldCopy(fmt.Sprintf("node %d kept running after it was taken", id)))
-	}
-	return nil
-}
-
-func final(format string, args ...any) *peer.Rejection {
-	return &peer.Rejection{Reason: fmt.Sprintf(format, args...), Final: true}
 }

@@ -55,3 +55,24 @@ func TestWitnessPrefersTheRealDirectory(t *testing.T) {
 		t.Error("the node can vote twice")
 	}
 }
+
+func TestEvidenceOutlastsARestartButNotARecovery(t *testing.T) {
+	started := History{Starts: []Stamp{{ID{1}, 1}}}
+	copied := Greeting{History: History{Starts: []Stamp{{ID{1}, 1}, {ID{2}, 50}}}}
+	var before, after Witness
+	before.Saw(3, started, 100, nil)
+	if err := after.Restore(before.Unsaved()); err != nil || before.Unsaved() != nil {
+		t.Fatalf("the evidence was not handed out exactly once: %v", err)
+	}
+	if r := after.Admit(NewImage(), Quorum{}, Node{NodeID: 3}, copied); r == nil || !r.Final {
+		t.Errorf("after a restart: %v", r)
+	}
+	recovered, err := NewImage().Apply(1, []Record{&Recovery{Count: 1, NodeID: 3}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied.Recoveries, copied.RecoveredFrom = 1, 3
+	if r := after.Admit(recovered, Quorum{}, Node{NodeID: 3}, copied); r != nil {
+		t.Errorf("after a recovery from that copy: %v", r)
+	}
+}

@@ -44,6 +44,7 @@ type inspection struct {
 	write   Write  // hard state, snapshot and later entries; zero if nothing was ever saved
 	saves   uint64 // number of synced saves
 	history History
+	witness Witness
 
 	format  bool
 	entries []*raftpb.Entry // including those that the snapshot covers
@@ -222,6 +223,8 @@ func (in *inspection) key(key, value []byte) (err error) {
 		in.saves, err = decodeSaves(payload)
 	case string(key) == string(keyHistory):
 		in.history, err = decodeHistory(payload)
+	case string(key) == string(keyWitness):
+		err = in.witness.Restore(payload)
 	case string(key) == string(keySnapshot):
 		in.write.Snapshot, err = decodeSnapshot(append([]byte(nil), payload...))
 	case len(key) == 9 && key[0] == keyEntry:

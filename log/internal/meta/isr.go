@@ -22,6 +22,9 @@ type ISRChange struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	ISR            []ISRMember
+	// Successor, unless it is 0, is a member of ISR whose log continues the leader's. It becomes
+	// the leader and the whole ISR. A controller that ignores it only lets that replica join.
+	Successor int32
 }
 
 // ISRMember is a replica and the broker epoch of its fetches. A replica cannot join with an old
@@ -64,6 +67,9 @@ func (req AlterPartitions) alter(ch ISRChange, r *revision) error {
 		return Errorf(kerr.InvalidRequest, "an ISR without its leader %d", req.NodeID)
 	}
 	r.setISR(isr)
+	if slices.Contains(isr, ch.Successor) {
+		r.setISR([]int32{ch.Successor})
+	}
 	r.touch, r.Fresh = true, false
 	return nil
 }
@@ -93,6 +99,38 @@ func (req ReportLostReplicas) decide(c *Controller) (any, []Record, error) {
 		r.restart = true
 	})
 	c.report.warn("node has lost replicas and must copy them again", "node", req.NodeID)
+	return nil, records, err
+}
+
+// DisputeLeaders reports leaders that lack records which this follower knows to be committed.
+// Each leaves the ISR and the ELR even as their last member: the partition then has no leader
+// until an operator chooses a log by an unclean election. The response is nil or an *Error.
+type DisputeLeaders struct {
+	NodeID      int32
+	BrokerEpoch int64
+	Disputes    []Dispute
+}
+
+// Dispute names the leader of a partition by its epoch.
+type Dispute struct {
+	Partition   PartitionRef
+	LeaderEpoch int32
+}
+
+func init() { registerRequest[DisputeLeaders, any](idempotent) }
+
+func (req DisputeLeaders) decide(c *Controller) (any, []Record, error) {
+	if err := c.checkBrokerEpoch(req.NodeID, req.BrokerEpoch); err != nil {
+		return nil, nil, err
+	}
+	c.report.warn("deposed leaders that lack committed records: their nodes may run on old copies of their data directories", "reported_by", req.NodeID)
+	_, records, err := reviseEach(c.image, req.Disputes, func(d Dispute) PartitionRef { return d.Partition }, func(d Dispute, r *revision) error {
+		if r.HasReplica(req.NodeID) && r.LeaderEpoch == d.LeaderEpoch && r.Leader != -1 {
+			r.distrust(r.Leader)
+			r.behind, r.Leader = []int32{r.Leader}, req.NodeID // only a favourite; see elect
+		}
+		return nil
+	})
 	return nil, records, err
 }
 

@@ -65,7 +65,7 @@ func newLoop(m *Meta, member *Member, log *PebbleLog, history History) *loop {
 		stop: make(chan struct{}), failed: make(chan struct{}), waiting: map[core.Token]func(core.Done){}}
 	if m.opts.Peers != nil {
 		l.inbox = make(chan inbound, maxQueued)
-		l.transport = &transport{loop: l, peers: m.opts.Peers, links: map[uint64]*link{}}
+		l.transport = &transport{loop: l, peers: m.opts.Peers, witness: log.witness, links: map[uint64]*link{}}
 	}
 	l.publish()
 	return l
@@ -205,7 +205,7 @@ func (l *loop) fail(err error) {
 		done(core.Done{Token: token, Err: err})
 	}
 	// Open and Close return these, and neither means that the disk has failed.
-	if errors.Is(err, ErrOldCopy) && !l.opened.Load() || diskFull(err) && l.closing.Load() {
+	if (errors.Is(err, ErrOldCopy) || err == errForked) && !l.opened.Load() || diskFull(err) && l.closing.Load() {
 		return
 	}
 	l.logger.Error("metadata failed; the node must stop", "error", err)

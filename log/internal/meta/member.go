@@ -105,8 +105,8 @@ type Member struct {
 	contacts contacts
 	steering steering
 	reads    reads
-	pulsed   int  // the tick of the last pulse
-	forgot   bool // another member knows of entries that this log has lost
+	pulsed   int   // the tick of the last pulse
+	fault    error // a message has shown that this log or the leader's has lost entries
 }
 
 // Effects lists the work that the caller of Advance must do, in this order.
@@ -223,7 +223,9 @@ func (m *Member) Deliver(msg *raftpb.Message) {
 	switch kind := msg.GetType(); {
 	case kind == raftpb.MsgProp, kind == raftpb.MsgTimeoutNow && m.steering.stopping:
 	case m.provesLoss(msg):
-		m.forgot = true
+		m.fault = oldCopy("its metadata log lacks entries that it had acknowledged")
+	case m.contradictsCommitted(msg):
+		m.fault = errForked
 	default:
 		// An error means that the message is stale or from an unknown member.
 		_ = m.raw.Step(msg)
@@ -240,6 +242,20 @@ func (m *Member) provesLoss(msg *raftpb.Message) bool {
 		return s.RaftState == raft.StateLeader && msg.GetTerm() == s.HardState.GetTerm() && !msg.GetReject() && msg.GetIndex() > m.lastIndex()
 	}
 	return false
+}
+
+// contradictsCommitted reports whether a current leader has another entry where this member has
+// a committed one. Raft would acknowledge it unread, and the two images would differ for good.
+func (m *Member) contradictsCommitted(msg *raftpb.Message) bool {
+	if msg.GetType() != raftpb.MsgApp || msg.GetTerm() < m.raw.BasicStatus().HardState.GetTerm() {
+		return false
+	}
+	differs := func(index, term uint64) bool {
+		own, err := m.opts.Store.Term(index)
+		return index <= m.image.Index() && err == nil && own != term
+	}
+	return differs(msg.GetIndex(), msg.GetLogTerm()) ||
+		slices.ContainsFunc(msg.GetEntries(), func(e *raftpb.Entry) bool { return differs(e.GetIndex(), e.GetTerm()) })
 }
 
 // Renew ends the generation, for an owner that has sent the Controller a Resign of its own. If
@@ -266,8 +282,8 @@ func (m *Member) Propose(p core.Propose) error {
 // Advance saves and applies what raft has ready. After an error the member is unusable.
 func (m *Member) Advance() (Effects, error) {
 	var out Effects
-	if m.forgot {
-		return out, oldCopy("its metadata log lacks entries that it had acknowledged")
+	if m.fault != nil {
+		return out, m.fault
 	}
 	for {
 		for m.raw.HasReady() {

@@ -20,6 +20,7 @@ import (
 //	s                    snapshot: index, term, members as uvarints; framed image
 //	i                    incarnations, from level 2; see History
 //	n                    number of synced saves as uvarint; see mark
+//	w                    what was seen of other nodes' directories; see Witness
 //	e | index 8 bytes    entry: term, type as uvarints; framed batch of records
 var (
 	keyFormat    = []byte("f")
@@ -27,6 +28,7 @@ var (
 	keySnapshot  = []byte("s")
 	keyHistory   = []byte("i")
 	keySaves     = []byte("n")
+	keyWitness   = []byte("w")
 )
 
 // keyEntry is the key prefix of entries.
@@ -43,8 +45,9 @@ type PebbleLog struct {
 	saves   uint64 // total number of synced saves
 	mark    *mark
 	files   *retryFS
-	history History // as found on disk
-	broken  bool    // Pebble has panicked and may hold its locks
+	history History  // as found on disk
+	witness *Witness // stored with every synced save
+	broken  bool     // Pebble has panicked and may hold its locks
 }
 
 // openPebbleLog opens the log in dir, creating it unless mustExist is set. A damaged
@@ -75,7 +78,7 @@ func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log in %s: %w", dir, err)
 	}
-	l := &PebbleLog{MemoryStorage: raft.NewMemoryStorage(), db: db, failed: failed, saves: found.saves, files: files, history: found.history}
+	l := &PebbleLog{MemoryStorage: raft.NewMemoryStorage(), db: db, failed: failed, saves: found.saves, files: files, history: found.history, witness: &found.witness}
 	if l.mark, err = openMark(fsys, dir, l.saves, logger); err == nil {
 		err = found.write.ApplyTo(l.MemoryStorage)
 	}
@@ -136,6 +139,9 @@ func (l *PebbleLog) Save(w Write) error {
 		options = pebble.Sync
 		l.saves++
 		batch.Set(keySaves, frame(binary.AppendUvarint(nil, l.saves)), nil)
+		if evidence := l.witness.Unsaved(); evidence != nil {
+			batch.Set(keyWitness, frame(evidence), nil)
+		}
 	}
 	if err := l.commit(batch, options); err != nil {
 		return err

@@ -68,16 +68,22 @@ func decodeSnapshot(b []byte) (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Data: d.b, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, d.err
 }
 
+// stampBytes is the least size of an encoded Stamp.
+const stampBytes = 17
+
+func (e *encoder) stamp(s Stamp) { e.id(s.Incarnation); e.uvarint(s.Saves) }
+func (d *decoder) stamp() Stamp  { return Stamp{d.id(), d.uvarint()} }
+
 func encodeHistory(h History) []byte {
 	var e encoder
 	e.uvarint(h.Since)
-	encodeList(&e, h.Starts, func(s Stamp) { e.id(s.Incarnation); e.uvarint(s.Saves) })
+	encodeList(&e, h.Starts, e.stamp)
 	return e.b
 }
 
 func decodeHistory(b []byte) (History, error) {
 	d := decoder{b: b}
-	h := History{Since: d.uvarint(), Starts: decodeList(&d, 17, func() Stamp { return Stamp{d.id(), d.uvarint()} })}
+	h := History{Since: d.uvarint(), Starts: decodeList(&d, stampBytes, d.stamp)}
 	return h, d.err
 }
 

@@ -200,6 +200,28 @@ func TestForgottenEntriesAreAnError(t *testing.T) {
 	}
 }
 
+// An old copy formed a majority with a node that had been away. The third node, which had committed
+// more, acknowledged the new leader's entries without storing them, and never became ready.
+func TestForkedLogIsAnError(t *testing.T) {
+	q := newQuorum(t)
+	q.elect()
+	q.commit(&BrokerChange{NodeID: 2, Draining: true})
+	m := q.members[3]
+	last := m.Image().Index()
+	term, _ := m.opts.Store.Term(last)
+	before, _ := m.opts.Store.Term(last - 1)
+	for _, c := range []struct {
+		entryTerm uint64
+		want      error
+	}{{term, nil}, {term + 1, errForked}} {
+		m.Deliver(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(term + 1),
+			Index: new(last - 1), LogTerm: &before, Entries: []*raftpb.Entry{{Index: &last, Term: &c.entryTerm}}})
+		if _, err := m.Advance(); err != c.want {
+			t.Errorf("an entry of term %d in place of %d: %v", c.entryTerm, term, err)
+		}
+	}
+}
+
 // A deposed leader's uncommitted entries must not survive the snapshot that replaces them.
 func TestStoredSnapshotReplacesALongerLog(t *testing.T) {
 	disk := vfstest.NewMem()

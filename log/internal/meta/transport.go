@@ -22,8 +22,8 @@ const (
 	streamRaft = "raft"
 	// beaconTicks is the interval between signs of life.
 	beaconTicks = ElectionTicks / 2
-	// redialTicks is the longest pause between dials. It is short because a first node that has
-	// lost its directory learns so only by being dialed.
+	// redialTicks is the longest pause between dials. It is short so that a restarted node
+	// soon hears from the leader.
 	redialTicks = 2
 	// maxLinkQueue bounds the messages waiting for one member, at four times raft's window.
 	maxLinkQueue = 256
@@ -34,7 +34,7 @@ const (
 type transport struct {
 	loop    *loop
 	peers   *peer.Network
-	witness Witness
+	witness *Witness
 	// callers maps raft ids to the node ids of their hellos. A member must answer a leader
 	// that its own image does not list yet.
 	callers sync.Map

@@ -266,7 +266,7 @@ func TestOldCopiesAreRefused(t *testing.T) {
 	}
 	for _, id := range []int32{1, 2} {
 		c.await("a sign of life", func() bool {
-			w := &c.running[id].loop.transport.witness
+			w := c.running[id].loop.transport.witness
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return w.seen[3].Saves > saves+1 // the mark can be one behind

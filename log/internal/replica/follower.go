@@ -33,15 +33,14 @@ type follower struct {
 	work   sync.WaitGroup // changes of the log
 
 	// Guarded by mu.
-	machine      *replication.Follower
-	feed         *transport.Feed
-	uncleanEpoch int32
-	busy         bool // an Action is under way
-	paused       bool // a timer will ask for the next fetch
-	leaving      bool // the leader has yet to hear that this replica does not fetch
-	trimming     bool // the log start is being raised
-	leaderEnd    int64
-	recordBytes  float64 // bytes per offset in the last answer
+	machine     *replication.Follower
+	feed        *transport.Feed
+	busy        bool // an Action is under way
+	paused      bool // a timer will ask for the next fetch
+	leaving     bool // the leader has yet to hear that this replica does not fetch
+	trimming    bool // the log start is being raised
+	leaderEnd   int64
+	recordBytes float64 // bytes per offset in the last answer
 }
 
 // newFollower starts copying from the leader in r.state.
@@ -50,8 +49,7 @@ func newFollower(m *Manager, r *local) *follower {
 		machine: replication.NewFollower(replicatedLog{r.log}, m.broker.Epoch, r.log.Replica().HighWatermark())}
 	f.mu.Lock()
 	defer f.drain()
-	f.machine.Follow(r.state.LeaderEpoch, r.state.Epoch)
-	f.uncleanEpoch = r.state.UncleanEpoch
+	f.machine.Follow(r.state.LeaderEpoch, r.state.Epoch, r.state.UncleanEpoch)
 	f.publish(f.machine.HighWatermark())
 	f.feed = m.transport.Follow(f.leader, transport.Key{Topic: f.topic, Index: f.index}, f)
 	r.log.OnDurable(func(int64) { f.feed.Notify() })
@@ -63,8 +61,7 @@ func (f *follower) follow(state *meta.Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.epoch.Store(state.LeaderEpoch)
-	f.uncleanEpoch = state.UncleanEpoch
-	f.machine.Follow(state.LeaderEpoch, state.Epoch)
+	f.machine.Follow(state.LeaderEpoch, state.Epoch, state.UncleanEpoch)
 	f.feed.Notify()
 }
 
@@ -77,7 +74,7 @@ func (f *follower) resign(state *meta.Partition, err error) {
 		return
 	}
 	if state != nil && state.Leader != f.leader {
-		f.machine.Follow(state.LeaderEpoch, state.Epoch)
+		f.machine.Follow(state.LeaderEpoch, state.Epoch, state.UncleanEpoch)
 	}
 	f.close(err)
 	f.leaving = true
@@ -118,6 +115,12 @@ func (f *follower) Receive(a replication.Answer, batches []byte) {
 		f.pause(refusedPause)
 		return
 	}
+	if do.Dispute {
+		f.m.reporter.dispute(meta.Dispute{Partition: meta.PartitionRef{Topic: f.topic, Index: f.index}, LeaderEpoch: f.epoch.Load()},
+			fmt.Errorf("%s/%d is committed up to offset %d here, but not on node %d", f.name, f.index, f.machine.HighWatermark(), f.leader))
+		f.pause(replication.TickInterval(f.m.o.MaxLag))
+		return
+	}
 	f.leaderEnd = a.LogEnd
 	if high := f.machine.HighWatermark(); high != f.high.Load() && do.RestartAt < 0 {
 		f.log.Replica().SetHighWatermark(high)
@@ -129,10 +132,6 @@ func (f *follower) Receive(a replication.Answer, batches []byte) {
 	switch {
 	case do.Append:
 		f.append(batches)
-	case do.Committed && f.uncleanEpoch <= f.log.LeaderEpoch():
-		// Nobody has agreed to lose these records, so the files go to quarantine.
-		f.busy = true
-		f.m.reconciler.damaged(f.log, fmt.Errorf("it has committed records that its leader, node %d, lacks", f.leader))
 	case do.RestartAt >= 0:
 		f.publish(0) // nothing can be read until the next answer
 		f.cut(func() error { return f.log.Replica().Restart(do.RestartAt, storage.Horizon(do.Horizon)) })

@@ -69,7 +69,7 @@ func stage(t *testing.T, fabric *peertest.Fabric, node int32, high int64, batche
 		check(r.log.SetLeaderEpoch(9))
 		r.leader = newPartition(m, r)
 		r.leader.step(func(l *replication.Leader) {
-			l.Lead(0, replication.State{LeaderEpoch: 9, ISR: []int32{1}, Replicas: []replication.Replica{{Member: replication.Member{Node: 2}}}})
+			l.Lead(0, replication.State{LeaderEpoch: 9, ISR: []int32{1, 3}, Replicas: []replication.Replica{{Member: replication.Member{Node: 2}}}})
 		})
 	}
 	rate := func() int64 { return catchUpRate }
@@ -82,7 +82,7 @@ func stage(t *testing.T, fabric *peertest.Fabric, node int32, high int64, batche
 }
 
 // catchUp follows until the leader finds the logs equal. It returns false if the follower
-// gives its log up as damaged instead.
+// disputes the leader instead.
 func (s staged) catchUp(t *testing.T, leader staged) bool {
 	t.Helper()
 	if err := (change{local: s.local, m: s.m}).follow(); err != nil {
@@ -93,7 +93,7 @@ func (s staged) catchUp(t *testing.T, leader staged) bool {
 		return ok
 	}
 	for ctx := within(t, time.Minute); !equal(); {
-		if len(s.m.reconciler.amendments.Take()) > 0 {
+		if len(s.m.reporter.disputes.Take()) > 0 {
 			return false
 		}
 		if wait.For(ctx, time.Millisecond) != nil {

@@ -28,7 +28,9 @@ type reporter struct {
 	proposals *mailbox.Mailbox[proposal]
 	lost      *mailbox.Mailbox[meta.PartitionRef]
 	opened    *mailbox.Mailbox[struct{}]
+	disputes  *mailbox.Mailbox[meta.Dispute]
 	losses    tally // the causes for lost
+	disputed  tally // and for disputes
 }
 
 type proposal struct {
@@ -37,7 +39,8 @@ type proposal struct {
 }
 
 func newReporter(m *Manager) *reporter {
-	return &reporter{m: m, proposals: mailbox.New[proposal](), lost: mailbox.New[meta.PartitionRef](), opened: mailbox.New[struct{}]()}
+	return &reporter{m: m, proposals: mailbox.New[proposal](), lost: mailbox.New[meta.PartitionRef](), opened: mailbox.New[struct{}](),
+		disputes: mailbox.New[meta.Dispute]()}
 }
 
 func (r *reporter) start(ctx context.Context) {
@@ -49,6 +52,11 @@ func (r *reporter) start(ctx context.Context) {
 	r.m.work.Go(func() {
 		for ctx.Err() == nil {
 			r.reportLost(ctx, r.lost.Wait(ctx.Done()))
+		}
+	})
+	r.m.work.Go(func() {
+		for ctx.Err() == nil {
+			r.reportDisputes(ctx, r.disputes.Wait(ctx.Done()))
 		}
 	})
 	r.m.work.Go(func() {
@@ -113,6 +121,27 @@ func (r *reporter) reportLost(ctx context.Context, refs []meta.PartitionRef) {
 	}
 	for _, ref := range refs {
 		r.m.reconciler.amend(ref, func(r *local) { r.reporting = false })
+	}
+}
+
+// dispute queues a leader that lacks committed records.
+func (r *reporter) dispute(d meta.Dispute, cause error) {
+	r.disputed.add(cause)
+	r.disputes.Put(d)
+}
+
+// reportDisputes has leaders deposed. It tries once: a follower repeats its dispute for as long
+// as that leader answers.
+func (r *reporter) reportDisputes(ctx context.Context, disputes []meta.Dispute) {
+	if len(disputes) == 0 {
+		return
+	}
+	r.disputed.log(r.m.o.Logger.Error, "a leader lacks committed records, probably because its node runs on an old copy of its data directory. "+
+		`This node keeps them and has that leader deposed. If a partition is left without one, "millrace cluster elect --unclean" accepts a loss`)
+	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
+	defer cancel()
+	if _, err := meta.Ask[any](ctx, r.m.o.Meta, meta.DisputeLeaders{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch, Disputes: slices.Clone(disputes)}); err != nil {
+		r.m.o.Logger.Warn("cannot report those leaders to the controller; still trying", "error", err)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // LeaderState returns what the leader of partition p of topic t needs from an image.
 func LeaderState(im *meta.Image, t *meta.Topic, p *meta.Partition) replication.State {
-	s := replication.State{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch, ISR: p.ISR, MinInSync: t.MinInSync(p)}
+	s := replication.State{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch, UncleanEpoch: p.UncleanEpoch, ISR: p.ISR, MinInSync: t.MinInSync(p)}
 	for _, assigned := range p.Replicas {
 		r := replication.Replica{Member: replication.Member{Node: assigned.NodeID}, Fenced: true}
 		if b := im.Broker(r.Node); b != nil {
@@ -23,7 +23,7 @@ func LeaderState(im *meta.Image, t *meta.Topic, p *meta.Partition) replication.S
 
 // ISRChange returns a leader's proposal as the controller takes it.
 func ISRChange(ref meta.PartitionRef, p replication.Proposal) meta.ISRChange {
-	c := meta.ISRChange{Topic: ref.Topic, Index: ref.Index, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+	c := meta.ISRChange{Topic: ref.Topic, Index: ref.Index, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Successor: p.Successor}
 	for _, m := range p.ISR {
 		c.ISR = append(c.ISR, meta.ISRMember{NodeID: m.Node, BrokerEpoch: m.BrokerEpoch})
 	}

@@ -178,6 +178,8 @@ func (l *Leader) Answer(now time.Duration, node int32, read Read, found bool) (a
 	}
 	a = l.check(r)
 	switch {
+	case r.Node == l.successor || l.outruns(r): // it must keep its log until it leads
+		a = r.fetch.Refusal()
 	case a.Verdict != Records:
 	case found:
 		r.answeredEnd, r.answeredAt = read.To, now

@@ -7,13 +7,16 @@ package replication
 //     Fetch said. Compaction leaves gaps in offsets, so nothing else would notice a lost batch.
 //  3. It truncates by leader epoch, never to the high watermark (KIP-101, KIP-279).
 //  4. It adopts the leader's high watermark only up to an offset that the leader has checked.
+//  5. It never removes a committed record that its leader lacks, unless an unclean election has
+//     given the record up. It disputes that leader instead.
 //
 // The caller carries out each Action before the next input.
 type Follower struct {
-	log     Log
-	fetch   Fetch // the newest, and the epochs for the next one
-	waiting bool  // fetch is not answered yet
-	high    int64
+	log          Log
+	fetch        Fetch // the newest, and the epochs for the next one
+	waiting      bool  // fetch is not answered yet
+	high         int64
+	uncleanEpoch int32
 }
 
 // Action is what a follower does about an Answer, in the order of the fields. An offset of
@@ -24,9 +27,8 @@ type Action struct {
 	Horizon   Horizon
 	// TruncateTo removes the batches that end above this offset.
 	TruncateTo int64
-	// Committed warns that the restart or truncation removes committed records which the leader
-	// lacks. Only an unclean election should cause that.
-	Committed bool
+	// Dispute asks the controller to depose the leader, which lacks committed records.
+	Dispute bool
 	// Append appends the answer's batches. The first may begin below the start of an empty log.
 	Append bool
 	// LogStart deletes the records below this offset. It alone may be done later.
@@ -41,8 +43,9 @@ func NewFollower(log Log, brokerEpoch, highWatermark int64) *Follower {
 	return &Follower{log: log, fetch: Fetch{BrokerEpoch: brokerEpoch}, high: highWatermark}
 }
 
-// Follow takes over the partition's epochs from the metadata.
-func (f *Follower) Follow(leaderEpoch, partitionEpoch int32) {
+// Follow takes over the partition's epochs from the metadata. uncleanEpoch is as in State.
+func (f *Follower) Follow(leaderEpoch, partitionEpoch, uncleanEpoch int32) {
+	f.uncleanEpoch = uncleanEpoch
 	if leaderEpoch != f.fetch.LeaderEpoch || partitionEpoch != f.fetch.PartitionEpoch {
 		f.fetch.LeaderEpoch, f.fetch.PartitionEpoch, f.waiting = leaderEpoch, partitionEpoch, false
 	}
@@ -88,13 +91,16 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 	case Diverged:
 		_, end := f.log.EpochEnd(a.DivergingEpoch)
 		if end = min(end, a.DivergingEnd); end >= f.log.LogStart() {
-			do.TruncateTo, do.Committed, f.high = end, end < f.high && !a.Compacted, min(f.high, end)
+			if do.Dispute = end < f.high && f.mustKeep(&a); !do.Dispute {
+				do.TruncateTo, f.high = end, min(f.high, end)
+			}
 			break
 		}
 		fallthrough
 	case Restart:
-		do.Committed = f.high > a.LogStart && offset >= a.Horizon.Offset && !a.Compacted
-		do.RestartAt, do.Horizon, f.high = a.LogStart, a.Horizon, a.LogStart
+		if do.Dispute = f.high > a.LogStart && offset >= a.Horizon.Offset && f.mustKeep(&a); !do.Dispute {
+			do.RestartAt, do.Horizon, f.high = a.LogStart, a.Horizon, a.LogStart
+		}
 	case Records, Notice:
 		do.Append, f.high = a.Verdict == Records, max(f.high, min(a.HighWatermark, offset))
 		if f.log.LogStart() < a.LogStart {
@@ -102,6 +108,11 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 		}
 	}
 	return do, true
+}
+
+// mustKeep reports whether the committed records that an answer would remove still count.
+func (f *Follower) mustKeep(a *Answer) bool {
+	return !a.Compacted && f.fetch.LastEpoch >= f.uncleanEpoch
 }
 
 // HighWatermark returns the offset below which the log is known to be committed. It falls

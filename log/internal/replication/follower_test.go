@@ -6,7 +6,7 @@ import "testing"
 func fetching() (*Follower, *memLog) {
 	log := &memLog{epochs: []int32{1, 1, 1, 3, 3}}
 	f := NewFollower(log, 0, 2)
-	f.Follow(4, 9)
+	f.Follow(4, 9, 0)
 	f.Fetch(1)
 	return f, log
 }
@@ -26,8 +26,10 @@ func TestFollowerActions(t *testing.T) {
 		{"the leader has another epoch", Answer{Verdict: Diverged, DivergingEpoch: 2, DivergingEnd: 8},
 			func(do *Action) { do.TruncateTo = 3 }, 2},
 		{"the leader lacks a committed record", Answer{Verdict: Diverged, DivergingEpoch: 1, DivergingEnd: 1},
-			func(do *Action) { do.TruncateTo, do.Committed = 1, true }, 1},
-		{"the leader lacks everything", Answer{Verdict: Restart}, func(do *Action) { do.RestartAt, do.Committed = 0, true }, 0},
+			func(do *Action) { do.Dispute = true }, 2},
+		{"the leader has compacted it away", Answer{Verdict: Diverged, DivergingEpoch: 1, DivergingEnd: 1, Compacted: true},
+			func(do *Action) { do.TruncateTo = 1 }, 1},
+		{"the leader lacks everything", Answer{Verdict: Restart}, func(do *Action) { do.Dispute = true }, 2},
 		{"below the log start", Answer{Verdict: Restart, LogStart: 7}, func(do *Action) { do.RestartAt = 7 }, 7},
 		{"below the horizon", Answer{Verdict: Restart, Horizon: Horizon{8, 1}},
 			func(do *Action) { do.RestartAt, do.Horizon = 0, Horizon{8, 1} }, 0},
@@ -42,10 +44,21 @@ func TestFollowerActions(t *testing.T) {
 	}
 }
 
+func TestFollowerGivesWayOnlyToALaterUncleanElection(t *testing.T) {
+	for uncleanEpoch, dispute := range map[int32]bool{3: true, 4: false} {
+		f, _ := fetching()
+		f.Follow(4, 9, uncleanEpoch)
+		do, _ := f.Receive(Answer{ID: 1, Verdict: Diverged, DivergingEpoch: 1, DivergingEnd: 1})
+		if do.Dispute != dispute || (do.TruncateTo < 0) != dispute {
+			t.Errorf("after an unclean election in epoch %d: %+v", uncleanEpoch, do)
+		}
+	}
+}
+
 func TestFollowerIgnoresStaleAnswers(t *testing.T) {
 	for name, meanwhile := range map[string]func(*Follower, *memLog){
 		"a newer fetch":    func(f *Follower, _ *memLog) { f.Retry(); f.Fetch(2) },
-		"a new epoch":      func(f *Follower, _ *memLog) { f.Follow(5, 10) },
+		"a new epoch":      func(f *Follower, _ *memLog) { f.Follow(5, 10, 0) },
 		"another log end":  func(_ *Follower, l *memLog) { l.epochs = l.epochs[:4] },
 		"the same answer":  func(f *Follower, _ *memLog) { f.Receive(Answer{ID: 1}) },
 		"a restarted node": func(f *Follower, l *memLog) { *f = *NewFollower(l, 1, 2); f.Fetch(1) },

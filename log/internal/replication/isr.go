@@ -15,6 +15,8 @@ type Member struct {
 type Proposal struct {
 	LeaderEpoch, PartitionEpoch int32
 	ISR                         []Member
+	// Successor is 0, or a member of ISR that should take over.
+	Successor int32
 }
 
 // TickInterval returns how often a Leader with followers needs a Tick. Its clock need not
@@ -39,7 +41,7 @@ func (l *Leader) Proposal() (p Proposal, ok bool) {
 		return Proposal{}, false
 	}
 	l.unsent = false
-	return Proposal{l.state.LeaderEpoch, l.state.PartitionEpoch, l.proposal}, true
+	return Proposal{l.state.LeaderEpoch, l.state.PartitionEpoch, l.proposal, l.successor}, true
 }
 
 // ProposalRefused reports that the controller has refused p. The leader then proposes the
@@ -62,6 +64,9 @@ func (l *Leader) propose(now time.Duration) {
 	for i := range l.followers {
 		r := &l.followers[i]
 		r.proposed = !r.inSync && l.mayJoin(now, r)
+		if l.successor == 0 && l.admissible(now, r) && l.outruns(r) {
+			r.proposed, l.successor = true, r.Node
+		}
 		changed = changed || r.proposed || r.inSync && l.lags(now, r)
 	}
 	if changed {
@@ -79,12 +84,32 @@ func (l *Leader) lags(now time.Duration, r *follower) bool {
 // mayJoin reports whether a follower has everything that any leader has committed, and
 // keeps up.
 func (l *Leader) mayJoin(now time.Duration, r *follower) bool {
+	complete := r.offset >= max(l.high, l.epochStart) && r.fetch.LogStart >= l.log.LogStart()
+	return complete && (r.joining || r.offset >= l.end) && l.admissible(now, r)
+}
+
+// admissible reports whether a follower can be proposed now, if its log is good enough.
+func (l *Leader) admissible(now time.Duration, r *follower) bool {
 	// A fetch vouches for the log only in the epochs that it names: the node may since have
 	// lost its tail in a restart, or its files to damage or to a cancelled reassignment.
 	current := r.fetch.BrokerEpoch == r.BrokerEpoch && r.fetch.PartitionEpoch == l.state.PartitionEpoch
-	complete := r.offset >= max(l.high, l.epochStart) && r.fetch.LogStart >= l.log.LogStart()
-	keepsUp := r.connected && (r.joining || r.offset >= l.end) && !r.unfit
-	return r.Eligible && current && complete && keepsUp && now >= l.joinsAfter
+	return r.Eligible && current && r.connected && !r.unfit && now >= l.joinsAfter
+}
+
+// outruns reports whether a follower has the leader's whole log and more, and can take over
+// without any loss.
+//
+// Such a tail is normally uncommitted. But after all replicas were down, the leader may run on
+// a snapshot of its disk that is too recent for any node to expose, and the follower's saved high
+// watermark too old to show that the tail is committed. Keeping it is right in both cases.
+func (l *Leader) outruns(r *follower) bool {
+	f := &r.fetch
+	if f.Offset <= l.end || len(l.state.ISR) > 1 || l.end > l.epochStart || f.LastEpoch < l.state.UncleanEpoch {
+		return false
+	}
+	a := l.check(r)
+	sameRecords := a.Verdict == Diverged && a.DivergingEnd == l.end && (a.DivergingEpoch == f.LastEpoch || f.HighWatermark >= l.end)
+	return f.LogStart >= a.LogStart && (sameRecords || a.LogStart == l.end)
 }
 
 // members returns the leader and the chosen followers.
@@ -99,7 +124,7 @@ func (l *Leader) members(chosen func(*follower) bool) []Member {
 }
 
 func (l *Leader) endProposal() {
-	l.proposal, l.unsent = nil, false
+	l.proposal, l.successor, l.unsent = nil, 0, false
 	for i := range l.followers {
 		l.followers[i].proposed = false
 	}

@@ -30,6 +30,8 @@ var (
 //     proposal ends only when the metadata shows a higher partition epoch, because a
 //     refused request may have a late twin that is granted.
 //  4. Appends are acknowledged in order, except that acks=1 does not wait behind acks=all.
+//  5. A leader that is alone in the ISR and has appended nothing gives way to a follower whose
+//     log continues its own; see outruns.
 //
 // Any input can change HighWatermark, Acks, Due, Proposal and Hold.
 type Leader struct {
@@ -49,6 +51,7 @@ type Leader struct {
 	acks               []Ack
 
 	proposal   []Member      // nil if none is under way
+	successor  int32         // the proposed replica that should take over, or 0
 	unsent     bool          // proposal has to be sent, or sent again
 	joinsAfter time.Duration // no replica is proposed for the ISR before this time
 }
@@ -56,6 +59,8 @@ type Leader struct {
 // State is a partition's metadata, as its leader needs it.
 type State struct {
 	LeaderEpoch, PartitionEpoch int32
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0.
+	UncleanEpoch int32
 	// Replicas includes the leader.
 	Replicas  []Replica
 	ISR       []int32

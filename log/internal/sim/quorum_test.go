@@ -21,7 +21,8 @@ var quorumOptions = sim.Options{Safety: 40 * time.Second, Liveness: 15 * time.Se
 //  2. There are 1, 3 or 5 voters, also in each half of a joint configuration.
 //  3. An index names one image, and every leader has all that earlier terms acknowledged.
 //  4. A confirmed read includes all that any member had applied when it began.
-//  5. Every node with evidence against an old copy refuses it; no node refuses a current directory.
+//  5. Every node with evidence against an old copy refuses it, also after a restart; no node
+//     refuses a current directory.
 type quorumWorld struct {
 	s     *sim.Sim
 	hosts []*quorumHost
@@ -199,7 +200,7 @@ func TestQuorum(t *testing.T) {
 	sim.Run(t, seeds, quorumOptions, func(s *sim.Sim) { events["histories"]++; newQuorumWorld(s, events) })
 	t.Log(events)
 	for _, event := range []string{"1 to 3 voters", "3 to 5 voters", "5 to 3 voters", "3 to 1 voters", "5 to 5 voters",
-		"retired", "wiped", "stuck", "refused a copy of an earlier life", "refused a copy of the last life", "read"} {
+		"retired", "wiped", "stuck", "refused a copy of an earlier life", "refused a copy of the last life", "refused a copy after a restart", "read"} {
 		if events["histories"] >= 10 && events[event] == 0 {
 			t.Errorf("no history had the event %q", event)
 		}

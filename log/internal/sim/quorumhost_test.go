@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -23,6 +24,10 @@ type directory struct {
 	history meta.History
 	saves   uint64
 	doomed  bool // the operator is retiring it
+
+	running   *process         // whose evidence a synced save stores, or nil
+	evidence  []byte           // of its witness
+	witnessed map[int32]uint64 // its heardSaves
 }
 
 func (w *quorumWorld) newDirectory() *directory {
@@ -37,7 +42,13 @@ func (d *directory) Save(w meta.Write) error {
 	if w.Sync {
 		d.saves++
 	}
-	return d.disk.Save(w)
+	err := d.disk.Save(w)
+	if p := d.running; err == nil && w.Sync && p != nil {
+		if evidence := p.witness.Unsaved(); evidence != nil {
+			d.evidence, d.witnessed = evidence, maps.Clone(p.heardSaves)
+		}
+	}
+	return err
 }
 
 func (d *directory) clone() *directory {
@@ -78,6 +89,7 @@ type process struct {
 	witness    meta.Witness
 	admitted   map[*process]bool
 	heardSaves map[int32]uint64 // the test's own record of what witness was told
+	heardSince map[int32]bool   // by this process
 	stuck      bool
 	backlog    []func()
 	reads      []uint64 // by ticket: the index that it must reach
@@ -110,7 +122,13 @@ func (h *quorumHost) start(n *sim.Node) {
 	}
 	d.saves++
 	d.history = d.history.Begin(meta.Stamp{Incarnation: incarnation, Saves: d.saves}, member.Image().Broker(d.NodeID), member.Quorum().Last)
-	h.process = &process{host: h, member: member, waiting: map[core.Token]func(core.Done){}, admitted: map[*process]bool{}, heardSaves: map[int32]uint64{}}
+	h.process = &process{host: h, member: member, waiting: map[core.Token]func(core.Done){}, admitted: map[*process]bool{}, heardSaves: map[int32]uint64{}, heardSince: map[int32]bool{}}
+	if d.running = h.process; d.evidence != nil {
+		maps.Copy(h.heardSaves, d.witnessed)
+		if err := h.witness.Restore(d.evidence); err != nil {
+			s.Fail("node %d reads its evidence: %w", d.NodeID, err)
+		}
+	}
 	h.controller = n.Run(meta.NewController(meta.ControllerOptions{ClusterID: clusterID, Source: s.Rand}), h.process)
 	n.OnCrash(func() { d.crash(); h.process = nil })
 	n.Every(meta100ms, func() {
@@ -208,7 +226,7 @@ func (h *quorumHost) transmit(to *quorumHost, msg *raftpb.Message, input func())
 	h.w.s.Send(h.node, to.node, func() {
 		if to.running() && to.admitted[from] {
 			to.witness.Saw(node, history, saves, msg)
-			to.heardSaves[node] = max(to.heardSaves[node], saves)
+			to.heardSaves[node], to.heardSince[node] = max(to.heardSaves[node], saves), true
 			to.step(input)
 		}
 	})
@@ -266,6 +284,9 @@ func (h *quorumHost) admits(other *quorumHost) bool {
 		w.s.Fail("node %d answers node %d with %v; its evidence of a copy is %q", h.dir.NodeID, d.NodeID, r, evidence)
 	case r != nil:
 		w.events["refused a copy of "+evidence]++
+		if evidence == "the last life" && !h.heardSince[d.NodeID] {
+			w.events["refused a copy after a restart"]++
+		}
 	}
 	return r == nil
 }
@@ -284,7 +305,8 @@ func (h *quorumHost) evidenceAgainst(other *quorumHost) string {
 	return ""
 }
 
-// restore runs the node on its backup until the operator notices the mistake.
+// restore runs the node on its backup until the operator notices the mistake. Sometimes all
+// nodes restart with it.
 func (h *quorumHost) restore() {
 	if h.backup == nil {
 		return
@@ -292,7 +314,12 @@ func (h *quorumHost) restore() {
 	current := h.dir
 	h.w.note("restored", current.NodeID)
 	h.dir, h.current = h.backup.clone(), current
-	h.reboot()
+	all := h.w.s.Chance(0.3)
+	for _, other := range h.w.hosts {
+		if all || other == h {
+			other.reboot()
+		}
+	}
 	h.w.s.After(h.w.s.Between(0, 2*time.Second), func() {
 		if h.current == current {
 			h.dir, h.current = current, nil

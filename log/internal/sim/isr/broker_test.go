@@ -19,6 +19,7 @@ type broker struct {
 	rebooted   bool // since it last registered
 	poweredOff bool
 	gone       bool // it never starts again
+	restored   bool // it runs on an old copy of its disk, which no node has exposed
 	clockSkew  time.Duration
 
 	stuckSince, stuckUntil, fullUntil time.Duration // faults of the disk

@@ -25,6 +25,7 @@ type settings struct {
 	timing    meta.Timing
 	maxLag    time.Duration
 	compacted bool
+	allAcks   bool          // no client writes with acks=1
 	latency   time.Duration // of an ordinary message
 	// unreliable is the chance that a message is lost; also that it is doubled, and that it is late.
 	unreliable float64
@@ -37,7 +38,7 @@ type cluster struct {
 	quorum   *quorum
 	brokers  []*broker
 	oracle   oracle
-	cutUntil [nodes + 1][nodes + 1]time.Duration // by sender and receiver
+	cutUntil [nodes + 2][nodes + 2]time.Duration // by sender and receiver: the quorum, the nodes and a replacement
 	faultyAt time.Duration                       // when the network was last used in the safety phase
 	values   int
 	// intercept sees each proposal of an ISR, and reports whether it is lost. It may be nil.
@@ -125,7 +126,7 @@ func (c *cluster) work() {
 			r.produce(c.key(), tombstone, true)
 		default:
 			c.values++
-			r.produce(c.key(), c.values, c.Chance(0.7))
+			r.produce(c.key(), c.values, c.Chance(0.7) || c.allAcks)
 		}
 	}
 }

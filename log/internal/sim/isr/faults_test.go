@@ -58,7 +58,7 @@ func (b *broker) hidesLoss() bool {
 	if b.gone {
 		return !b.c.quorum.latest().Retired(b.ID)
 	}
-	return b.rebooted && b.c.policy != "always" || slices.ContainsFunc(b.logs[:], func(l *diskLog) bool { return l != nil && l.damaged })
+	return b.restored || b.rebooted && b.c.policy != "always" || slices.ContainsFunc(b.logs[:], func(l *diskLog) bool { return l != nil && l.damaged })
 }
 
 // mayLose reports whether the cluster has promised to survive the loss of b's data.
@@ -202,7 +202,8 @@ func (n *nemesis) addPartition(*broker) {
 	n.command(meta.CreatePartitions{Topics: []meta.MorePartitions{{Name: topicName, Count: maxPartitions}}})
 }
 
-// retire removes one node per history, either in order or after its disk was wiped.
+// retire removes one node per history, either in order or after its disk was wiped. The
+// wiped machine may return as a new node.
 func (n *nemesis) retire(b *broker) {
 	if n.retired || n.Chance(0.7) || n.quorum.latest().Broker(b.ID) == nil {
 		return
@@ -212,6 +213,10 @@ func (n *nemesis) retire(b *broker) {
 	if dead {
 		b.cutPower()
 		b.gone, b.logs = true, [maxPartitions]*diskLog{}
+		if n.Chance(0.5) {
+			n.brokers = append(n.brokers, newBroker(n.cluster, nodes+1))
+			n.broker(nodes + 1).Restart()
+		}
 	}
 	n.every(time.Second, func() {
 		if !n.quorum.latest().Retired(b.ID) {

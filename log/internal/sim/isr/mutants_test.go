@@ -50,6 +50,9 @@ var mutations = []mutation{
 	{"a move waits for its new replicas", "meta/reassign.go", "_, adding, removing := r.Reassignment()",
 		"@; if BROKEN && len(without(adding, r.Adding...)) == 0 { adding, removing = nil, nil }"},
 	{"draining ends with the process", "meta/brokers.go", "b.Retiring = false,", "b.Retiring = BROKEN && old != nil && old.Draining,"},
+	{"a follower keeps committed records", "replication/follower.go", "!a.Compacted &&", "@ !BROKEN &&"},
+	{"a disputed leader is deposed", "meta/isr.go", "r.LeaderEpoch == d.LeaderEpoch", "@ && !BROKEN"},
+	{"a leader gives way to a longer log", "replication/isr.go", "f.Offset <= l.end ||", "@ BROKEN ||"},
 	{"old metadata removes no directory", "replica/role.go", "b == nil || b.Epoch != self.Epoch", "(@) && !BROKEN"},
 }
 
@@ -69,7 +72,7 @@ func TestMutantsAreFound(t *testing.T) {
 		}
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			run := exec.Command(program, "-test.run", "TestNothingCommittedIsLost")
+			run := exec.Command(program, "-test.run", "TestRestoredDiskLosesNothing|TestNothingCommittedIsLost")
 			run.Env = append(os.Environ(), "BROKEN_RULE="+m.rule)
 			out, _ := run.CombinedOutput()
 			finding := regexp.MustCompile(`seed \d+: .*`).Find(out)

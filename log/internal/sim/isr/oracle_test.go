@@ -54,10 +54,10 @@ func (o *oracle) elected(r *localReplica, epoch int32) {
 	}
 	o.leaders[key] = r.b.self.Incarnation
 	superseded := slices.ContainsFunc(h.committedIn, func(e int32) bool { return e > epoch })
-	if !superseded && !o.hasAll(r.log, h) {
+	if !superseded && !r.b.restored && !o.hasAll(r.log, h) {
 		o.c.Fail("node %d leads partition %d without all committed records", r.b.ID, r.index)
 	}
-	if epoch == o.topic.Partitions[r.index].LeaderEpoch && r.log.start < h.deleted {
+	if epoch == o.topic.Partitions[r.index].LeaderEpoch && r.log.start < h.deleted && !r.b.restored {
 		o.c.Fail("node %d leads partition %d with deleted records below %d", r.b.ID, r.index, h.deleted)
 	}
 }
@@ -71,7 +71,7 @@ func (o *oracle) observe(r *localReplica) {
 	}
 	o.shown(r, r.log.high, high)
 	h.deleted = max(h.deleted, r.leader.LowWatermark())
-	if r.leader.OffsetsAvailable() && high < h.end() && h.committedIn[high] < epoch {
+	if r.leader.OffsetsAvailable() && !r.b.restored && high < h.end() && h.committedIn[high] < epoch {
 		o.c.Fail("the end offset of partition %d goes back to %d", r.index, high)
 	}
 	for _, ack := range r.leader.Acks() {

@@ -46,7 +46,7 @@ func (r *localReplica) serve(l *diskLog, p *meta.Partition) {
 func (r *localReplica) resign(p *meta.Partition) {
 	if r.follower != nil {
 		if p != nil && p.Leader != r.upstream.ID {
-			r.follower.Follow(p.LeaderEpoch, p.Epoch)
+			r.follower.Follow(p.LeaderEpoch, p.Epoch, p.UncleanEpoch)
 		}
 		r.leave()
 	}
@@ -178,7 +178,7 @@ func (r *localReplica) follow(p *meta.Partition) {
 		r.log.truncate(r.log.end)
 		r.follower, r.upstream = replication.NewFollower(r.log, r.b.self.Epoch, r.log.high), r.c.broker(p.Leader)
 	}
-	r.follower.Follow(p.LeaderEpoch, p.Epoch)
+	r.follower.Follow(p.LeaderEpoch, p.Epoch, p.UncleanEpoch)
 	r.fetch()
 }
 
@@ -210,7 +210,11 @@ func (r *localReplica) receive(a replication.Answer, records []record) {
 	switch {
 	case !ok:
 		return
-	case do.Committed:
+	case do.Dispute && r.upstream.restored:
+		d := meta.Dispute{Partition: r.ref(), LeaderEpoch: r.b.image.Partition(r.ref().Topic, r.index).LeaderEpoch}
+		r.b.ask(meta.DisputeLeaders{NodeID: r.b.ID, BrokerEpoch: r.b.self.Epoch, Disputes: []meta.Dispute{d}}, func(any, *meta.Image) {})
+		r.pause()
+	case do.Dispute:
 		r.c.Fail("node %d believes that its leader has lost committed records: %+v", r.b.ID, a)
 	case do.Pause:
 		r.pause()
