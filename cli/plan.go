@@ -114,7 +114,11 @@ func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorStat
 		if s.Refused {
 			refused++
 		}
-		rows = append(rows, []string{s.Operator, string(s.Fate), thousands(int64(s.Entries)), s.Why()})
+		name, entries := s.Operator, thousands(int64(s.Entries))
+		if s.Sink {
+			name, entries = "sink "+name, "-"
+		}
+		rows = append(rows, []string{name, string(s.Fate), entries, s.Why()})
 	}
 	var err error
 	switch {

@@ -119,8 +119,8 @@ sinks:
 	run("min(amount)", `{"city":"Oslo","n":5}`, saleAt("03:10", 1))
 }
 
-// TestRebuildTotalsOfReferenceFile: totals are rebuilt only from the version that was read,
-// because the difference to a newer one is still to come.
+// TestRebuildTotalsOfReferenceFile: totals are rebuilt from the version that was read, which
+// the table still holds, because the difference to a newer one is still to come.
 func TestRebuildTotalsOfReferenceFile(t *testing.T) {
 	j := changingJob{t, t.TempDir(), `pipeline: staff
 sources:
@@ -133,8 +133,7 @@ sinks:
 	j.write("shops.csv", "id,city,staff", "a,Oslo,10")
 	j.run("count()")
 	j.write("shops.csv", "id,city,staff", "a,Oslo,10", "b,Oslo,100")
-	j.plan("sum(staff)").want(t, exitFailed, "lost", "has changed since it was read")
-	j.run("count()")
+	j.plan("sum(staff)").want(t, exitFailed, "rebuilt", "its tables from their state")
 	j.run("sum(staff)")
 	j.write("shops.csv", "id,city,staff", "b,Oslo,100", "c,Oslo,1000")
 	j.run("sum(staff)")

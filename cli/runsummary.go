@@ -92,6 +92,10 @@ func printSummary(t *terminal, g *dsl.Graph, s engine.Stats, took time.Duration,
 		if n.LastError != "" {
 			fmt.Fprintf(w, "last error at %s, row %s: %s\n", n.Name, n.LastErrorPosition, g.Hide(n.LastError))
 		}
+		if n.Outdated > 0 {
+			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated: where a window or key appears twice, the last row counts\n",
+				n.Name, quantity(n.Outdated, "row"))
+		}
 	}
 	for _, reason := range why {
 		fmt.Fprintln(w, reason)
@@ -106,6 +110,7 @@ type nodeSummary struct {
 	RowsOut           int64  `json:"rows_out"`
 	Late              int64  `json:"late"`
 	Errors            int64  `json:"errors"`
+	Outdated          int64  `json:"outdated,omitempty"`
 	LastError         string `json:"last_error,omitempty"`
 	LastErrorPosition string `json:"last_error_position,omitempty"`
 }
@@ -114,7 +119,7 @@ type nodeSummary struct {
 func logSummary(t *terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
 	var nodes []nodeSummary
 	for _, n := range s.Nodes {
-		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
+		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, n.Outdated, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
 	}
 	notes := []string{}
 	for _, reason := range why {

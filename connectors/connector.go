@@ -331,6 +331,10 @@ type SinkInput struct {
 type SinkPlan struct {
 	Guarantee Guarantee
 	Topic     string // of a log sink, for explain and for creating the topic
+	// Target tells the place that another sink writes to from other places of its verb, as a file's
+	// path does, without a server's address or a secret. A table is written whole to a new target.
+	// If it is empty, the sink's name stands for its target.
+	Target string
 
 	// Log creates a sink that writes into the epoch's transaction.
 	Log func(Env) (LogSink, error)

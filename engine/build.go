@@ -25,6 +25,8 @@ type builder struct {
 	isolation map[*dsl.Node]*isolation
 	closers   []func() error
 
+	sideChains []*sideChain
+
 	watermarks map[*dsl.Node][]*watermarkGauge // of the chains that run each node
 }
 
@@ -147,7 +149,7 @@ func (b *builder) port(c *chain, key portKey) *port {
 }
 
 func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
-	op, err := n.Op.New()
+	op, err := newChained(n)
 	if err != nil {
 		return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
 	}
@@ -167,8 +169,9 @@ func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
 }
 
 func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
-	s := &sinkInput{node: n, provisional: b.p.provisional[n], stats: b.p.stats[n], gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
+	s := &sinkInput{node: n, stats: b.p.stats[n], gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
 	s.timer, s.results = b.measure(c, n), b.p.monitor.results[n]
+	s.streamLedger, s.tableLedger = b.p.ledgers.of(n)
 	if n.Sink.Log == nil {
 		s.write = b.p.sinks[n].write
 		if concurrent, ok := b.p.sinks[n].staged.(connectors.ConcurrentSink); ok {
@@ -200,24 +203,34 @@ func (b *builder) keyedTask(t *task, f *fragment) error {
 	if t.op, err = t.node.Op.New(); err != nil {
 		return fmt.Errorf("create operator %s: %w", t.node.Name, err)
 	}
-	if err := t.view.CheckLayoutSince(cmp.Or(t.node.Op.OldestState, t.node.Op.StateVersion), t.node.Op.StateVersion, t.node.Op.StateLayout); err != nil {
-		if changed := (*statestore.LayoutError)(nil); errors.As(err, &changed) {
-			changed.Operator = t.node.Name // rather than its stable name
-			return changed
-		}
-		return fmt.Errorf("operator %s: %w", t.node.Name, err)
+	if err := checkLayout(t.node, t.view); err != nil {
+		return err
 	}
 	b.closers = append(b.closers, t.op.Close)
-	err = guard(t.node, func() error {
-		return t.op.Open(&operators.Context{Name: t.node.Name, State: t.view, Wanted: &t.node.Needs})
-	})
-	if err != nil {
+	if err := openKeyed(t.node, t.op, t.view); err != nil {
 		return err
 	}
 	if t.tables != nil && !slices.ContainsFunc(t.tables.each, func(w int64) bool { return w != columnar.MaxTime }) {
 		return t.advanceTables(columnar.MaxTime) // a table without splits is complete
 	}
 	return nil
+}
+
+// checkLayout fails if a keyed operator cannot read its state.
+func checkLayout(n *dsl.Node, view *statestore.View) error {
+	err := view.CheckLayoutSince(cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout)
+	if changed, ok := errors.AsType[*statestore.LayoutError](err); ok {
+		changed.Operator = n.Name // rather than its stable name
+		return changed
+	}
+	if err != nil {
+		return fmt.Errorf("operator %s: %w", n.Name, err)
+	}
+	return nil
+}
+
+func openKeyed(n *dsl.Node, op operators.Operator, view *statestore.View) error {
+	return guard(n, func() error { return op.Open(&operators.Context{Name: n.Name, State: view, Wanted: &n.Needs}) })
 }
 
 // split creates a split's task at its committed position. arrival is a new split's watermark.

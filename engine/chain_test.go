@@ -33,10 +33,6 @@ func (f *forward) Watermark(_ int64, out operators.Output) error {
 	return out.Emit(f.atWatermark)
 }
 
-type consumerFunc func(*columnar.Batch) error
-
-func (f consumerFunc) push(b *columnar.Batch) error { return f(b) }
-
 // testChain is a forward operator that feeds two exchanges.
 type testChain struct {
 	*chain

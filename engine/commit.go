@@ -164,9 +164,7 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.monitor.commit()
 	p.commits.add(1)
 	p.rowsIn.add(int(o.rows))
-	for _, v := range p.provisional {
-		v.committed()
-	}
+	p.ledgers.committed()
 	err := p.commitSinks(ctx, o.staged)
 	p.life.committed(o.epochBegan, o.commitBegan)
 	p.spans.EndEpoch(spans.Epoch{Number: o.epoch, Rows: o.rows, Began: o.epochBegan, CommitBegan: o.commitBegan})

@@ -32,9 +32,13 @@ type committedEpoch struct {
 
 	names          stableNames
 	dropped        []string          // stable names of discarded operator state
-	renamed        bool              // no epoch has recorded names and dropped yet
+	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
 	emitted        map[string]int64  // see epochRecord
 	upstreamHashes map[string]string // see epochRecord
+	fingerprints   *fingerprints     // as the next epoch records them
+
+	hasLedgers  bool                       // a sink is ahead of the state
+	provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 
 	inDoubt     *outcome // the next epoch, if its commit has an unknown outcome
 	unannounced bool     // the epoch has committed, but the tasks have not been told
@@ -63,7 +67,9 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 		moved = moved || c.stableName(f.head) != names[dsl.Operator.String()][f.head.Name].As
 	}
 	c.names = names
-	c.renamed = log.epoch.Epoch > 0 && (!maps.EqualFunc(names, log.epoch.Names, maps.Equal) || len(c.dropped) > len(log.epoch.Dropped))
+	c.fingerprints = c.presentFingerprints(&log.epoch)
+	c.renamed = log.epoch.Epoch > 0 && (!maps.EqualFunc(names, log.epoch.Names, maps.Equal) ||
+		len(c.dropped) > len(log.epoch.Dropped) || !c.fingerprints.equal(log.epoch.Fingerprints))
 	c.positions, c.handles = map[splitKey]splitState{}, map[string][]byte{}
 	sources, sinks := names.owners(dsl.Source), names.owners(dsl.Sink)
 	for k, s := range log.splits {
@@ -78,6 +84,7 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 	}
 	c.loadEmitted(log)
 	c.loadUpstreamHashes(log)
+	c.loadLedgers(log)
 	return moved, nil
 }
 
@@ -115,7 +122,7 @@ func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Co
 func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, error) {
 	r := &epochRecord{
 		Epoch: o.epoch, Names: c.names, Dropped: c.dropped,
-		Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Views: c.tableViews(),
+		Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.fingerprints, Ledgers: c.hasLedgers,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
 	if id := c.topicIDs[c.plan.changelogTopic()]; id != "" && len(c.plan.stages) > 0 {

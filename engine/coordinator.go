@@ -114,6 +114,11 @@ func (c *coordinator) generation() error {
 	if err != nil {
 		return err
 	}
+	if err := c.refreshSinks(g); errors.Is(err, errStopped) {
+		return g.stop()
+	} else if err != nil {
+		return errors.Join(err, g.stop())
+	}
 	g.run()
 	for {
 		done, err := c.nextEpoch(g)
@@ -184,7 +189,7 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	p := c.p
 	stopping, ended := c.stopped(), g.ended()
 	e := newEpoch(p.last.number.Load() + 1)
-	e.began, e.last = c.began, ended
+	e.began = c.began
 	acks, err := g.barrier(e)
 	if err != nil {
 		return false, err
@@ -196,10 +201,13 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	}
 	p.epochSucceeded(g, acks)
 	p.backend.checkpointDue.Store(p.backend.wantsCheckpoint())
+	if err := p.ledgers.checkpoint(c.ctx, e); err != nil {
+		return false, err
+	}
 	p.last.unannounced = false
 	close(e.decided)
 	if ended && !stopping {
-		return true, c.closingEpoch(g, acks)
+		return true, c.closingEpoch(g)
 	}
 	return stopping, nil
 }
@@ -207,8 +215,9 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 // commitIfNeeded commits the epoch unless it is empty. It does not notify the tasks.
 func (c *coordinator) commitIfNeeded(e *epoch, acks *barrierAcks) error {
 	c.p.publishWatermark(acks)
-	if !c.p.needsCommit(acks) {
-		return nil
+	corrected, err := c.p.ledgers.endEpoch(e)
+	if err != nil || !corrected && !c.p.needsCommit(acks) {
+		return err
 	}
 	if err := c.p.commit(c.ctx, e, acks); err != nil {
 		return err

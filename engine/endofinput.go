@@ -5,39 +5,29 @@ package engine
 // a MaxTime watermark would make all future rows late. So a run ends in two epochs:
 //
 //  1. The last regular epoch commits positions, state and watermarks as usual.
-//  2. The closing epoch sends MaxTime through the graph and commits the output, but no state. Its
-//     rows are provisional: the next run resumes the open windows, emits them again, and
-//     suppresses unchanged rows (see provisional).
+//  2. The closing epoch sends MaxTime through the graph and commits the output, but no operator
+//     state. Its rows are provisional: the next run resumes the open windows and emits them again.
 //
-// Tables of window results are the exception. Provisional changes to them cannot be told from
-// final ones, so the closing epoch closes their windows permanently.
+// Only the sinks are then ahead of the state, and each has a ledger of the difference, which the
+// closing does commit (see package ledger).
 
-// provisionalMax is the most state entries that a closing epoch preserves. Above it, windows
-// close permanently and their rows need not be remembered.
-const provisionalMax = 1 << 18
-
-// closingEpoch runs the closing epoch. last holds the reports of the previous one.
-func (c *coordinator) closingEpoch(g *generation, last *barrierAcks) error {
+// closingEpoch runs the closing epoch.
+func (c *coordinator) closingEpoch(g *generation) error {
 	p := c.p
 	e := newEpoch(p.last.number.Load() + 1)
-	e.closing, e.tentative = true, last.entries <= p.provisionalMax && !p.plan.closedTables
-	p.tentative = e.tentative
-	for _, v := range p.provisional {
-		v.collect(e.tentative)
-	}
+	e.closing, p.tentative = true, true
+	p.ledgers.beginClosing()
+	written := p.rowsOut()
 	acks, err := g.barrier(e)
 	if err != nil {
 		return err
 	}
-	fresh := p.uncommitted.Load() > 0
-	for _, v := range p.provisional {
-		fresh = fresh || v.fresh > 0
+	p.advanceReleased(g, acks, false)
+	changed, err := p.ledgers.endEpoch(e)
+	if err != nil {
+		return err
 	}
-	p.advanceReleased(g, acks, !e.tentative)
-	if fresh || !e.tentative && p.needsCommit(acks) {
-		if err := p.recordProvisional(e.number); err != nil {
-			return err
-		}
+	if changed || p.rowsOut() > written {
 		if err := p.commit(c.ctx, e, acks); err != nil {
 			return err
 		}
@@ -50,10 +40,10 @@ func (c *coordinator) closingEpoch(g *generation, last *barrierAcks) error {
 	return nil
 }
 
-// finalizeStates commits an epoch's state changes, or rolls them back if it is tentative.
+// finalizeStates commits the operators' changes of an epoch, or rolls them back if it is tentative.
 func (p *Pipeline) finalizeStates() {
-	for _, st := range p.backend.states {
-		if p.tentative {
+	for _, f := range p.plan.stages {
+		if st := p.backend.states[f.head]; p.tentative {
 			st.abort()
 		} else {
 			st.commit()

@@ -18,9 +18,7 @@ type epoch struct {
 	began   time.Time
 	decided chan struct{} // closed once the epoch has committed
 
-	last      bool // all input has ended; the closing epoch follows
-	closing   bool // see endofinput.go
-	tentative bool // it changes no state
+	closing bool // see endofinput.go
 }
 
 func newEpoch(number uint64) *epoch {
@@ -69,7 +67,6 @@ type splitReport struct {
 type taskReport struct {
 	node    *dsl.Node
 	changed bool  // it changed state
-	entries int64 // number of state entries; set only if epoch.last
 	closed  int64 // event time up to which MaxTime closed windows, or MinTime
 	// watermark is the same for all tasks of an operator.
 	watermark int64
@@ -84,7 +81,6 @@ type barrierAcks struct {
 	missing    int // guarded by mu
 	splits     []splitReport
 	changed    bool                // a task changed state
-	entries    int64               // sum over all taskReports
 	closed     map[*dsl.Node]int64 // by operator
 	watermarks map[*dsl.Node]int64 // by operator
 	complete   chan struct{}
@@ -109,7 +105,6 @@ func (r *barrierAcks) task(t taskReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.changed = r.changed || t.changed
-	r.entries += t.entries
 	r.watermarks[t.node] = t.watermark
 	if t.closed > columnar.MinTime {
 		r.closed[t.node] = max(r.closed[t.node], t.closed)

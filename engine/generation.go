@@ -48,9 +48,6 @@ func (g *generation) run() {
 func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]connectors.Split) (*generation, error) {
 	g := &generation{failed: make(chan struct{}), groups: p.plan.groups()}
 	p.tentative = false
-	for _, v := range p.provisional {
-		v.aborted()
-	}
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	g.build = &builder{
 		p: p, ctx: g.ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
@@ -65,7 +62,10 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 	return g, nil
 }
 
-func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Split) error {
+func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Split) (err error) {
+	if p.ledgers, err = g.build.openLedgers(); err != nil {
+		return err
+	}
 	g.build.makeStages(splits)
 	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.plan.sources {

@@ -22,16 +22,15 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 		return nil // the first release recorded no operators, and had no tables
 	}
 	var all []OperatorState
-	had := p.log.epoch.Names.owners(dsl.Operator)
 	for _, f := range p.plan.stages {
 		n := f.head
 		s := OperatorState{Operator: n.Name, as: p.last.stableName(n), unreadable: n}
 		switch {
 		case p.retractsOtherRows(n):
-			s.Reason = "the expressions between it and its table have changed, so updates and deletes would not match the rows that it holds"
-		case had[s.as] != "":
+			s.Reason = "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"
+		case p.existed(n):
 			continue
-		case p.hadInput(n.TableInputs()...):
+		case p.hadInput(p.olderTables(n)...):
 			s.Reason = "it is new, and lacks the table rows that earlier runs have read"
 		case slices.Contains(p.options.State.Rebuild, n.Name) && p.hadInput(n):
 			s.Reason = "it is new"
@@ -39,6 +38,30 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 			continue
 		}
 		all = append(all, s)
+	}
+	return all
+}
+
+// existed reports whether the last epoch had a keyed operator.
+func (p *statePlanner) existed(n *dsl.Node) bool {
+	return p.log.epoch.Names.owners(dsl.Operator)[p.last.stableName(n)] != ""
+}
+
+// olderTables returns the tables that an operator reads, without those that begin empty in this run.
+func (p *statePlanner) olderTables(n *dsl.Node) []*dsl.Node {
+	return slices.DeleteFunc(n.TableInputs(), func(table *dsl.Node) bool {
+		origin := pathTo(dsl.Edge{From: table}).origin
+		return keyed(origin) && !p.existed(origin)
+	})
+}
+
+// withNewTables returns n and the new operators whose tables it reads, directly or through each other.
+func (p *statePlanner) withNewTables(n *dsl.Node) []*dsl.Node {
+	all := []*dsl.Node{n}
+	for _, table := range n.TableInputs() {
+		if origin := pathTo(dsl.Edge{From: table}).origin; keyed(origin) && !p.existed(origin) {
+			all = append(all, p.withNewTables(origin)...)
+		}
 	}
 	return all
 }
@@ -63,15 +86,19 @@ func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
 	})
 }
 
-// retractsOtherRows reports whether the expressions between a table and an operator have
+// retractsOtherRows reports whether the path from a table to an operator has
 // changed, so that retracted rows no longer match those that the operator has counted.
 func (p *statePlanner) retractsOtherRows(n *dsl.Node) bool {
-	was := p.log.epoch.Views[p.last.stableName(n)]
+	as := p.last.stableName(n)
+	if recorded := p.log.epoch.Fingerprints; recorded != nil {
+		return p.existed(n) && len(n.TableInputs()) > 0 && recorded.Operators[as] != p.last.operatorFingerprint(n)
+	}
+	was := p.log.epoch.Views[as]
 	return was != "" && was != tableView(n)
 }
 
 // tableView returns a hash of the expressions between a keyed operator and the tables that it
-// reads, "" if it reads none.
+// reads, "" if it reads none. Epochs recorded it before they had fingerprints.
 func tableView(n *dsl.Node) string {
 	tables := n.TableInputs()
 	if len(tables) == 0 {
@@ -84,17 +111,6 @@ func tableView(n *dsl.Node) string {
 		}
 	}
 	return hashExpressions(between)
-}
-
-// tableViews returns the tableView of each operator that has one, by stable name.
-func (c *committedEpoch) tableViews() map[string]string {
-	views := map[string]string{}
-	for _, f := range c.plan.stages {
-		if view := tableView(f.head); view != "" {
-			views[c.stableName(f.head)] = view
-		}
-	}
-	return views
 }
 
 // State stays readable when an upstream filter changes, but open windows then mix rows of both
@@ -134,8 +150,15 @@ func (c *committedEpoch) loadUpstreamHashes(log *splitsLog) {
 	}
 }
 
-// upstreamChanged reports whether an operator's state was built with other upstream expressions.
-func (p *statePlanner) upstreamChanged(n *dsl.Node) bool {
-	made := p.log.epoch.UpstreamHashes[p.last.stableName(n)]
-	return made != "" && made != upstreamHash(p.plan.graph, n)
+// doubt returns why a rebuild may correct the readable state of an operator, or "".
+func (p *statePlanner) doubt(n *dsl.Node) string {
+	as := p.last.stableName(n)
+	if readsOnlyTables(n) { // it follows them, whatever happens further upstream
+		if p.log.epoch.assumes(dsl.Operator, as, as) && p.rebuildRequested(n) {
+			return "an older Millrace built its state, and did not notice every edit"
+		}
+	} else if made := p.log.epoch.UpstreamHashes[as]; made != "" && made != upstreamHash(p.plan.graph, n) {
+		return "upstream expressions have changed, so its state mixes rows of both versions"
+	}
+	return ""
 }

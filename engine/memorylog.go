@@ -3,7 +3,6 @@ package engine
 import (
 	"bytes"
 	"context"
-	"sync"
 
 	"github.com/millrace/millrace/log/client"
 )
@@ -63,46 +62,8 @@ func (*memoryLog) end(client.TopicPartition) int64                   { return 0 
 func (*memoryLog) init(context.Context) error                        { return nil }
 func (*memoryLog) awaitVisible(context.Context) error                { return nil }
 
-// replayLog is the log of a replay. It discards all writes except the last record of each key in
-// table topics, which later replace those topics' contents.
-type replayLog struct {
-	memoryLog
-	partitions func(ctx context.Context, topic string) (int32, error)
-
-	mu     sync.Mutex // guards memoryLog.open, since chains write concurrently
-	tables map[string]map[topicKey]memoryRecord
-}
-
-// topicKey is a key of a compacted topic.
-type topicKey struct {
-	partition int32
-	key       string
-}
-
-// Partitions implements writer.
-func (l *replayLog) Partitions(ctx context.Context, topic string) (int32, error) {
-	return l.partitions(ctx, topic)
-}
+// replayLog is the log of a replay, which discards all writes.
+type replayLog struct{ memoryLog }
 
 // Append implements writer.
-func (l *replayLog) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
-	if l.tables[topic] == nil {
-		return nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.memoryLog.Append(topic, partition, ms, key, value, headers...)
-}
-
-func (l *replayLog) commit(context.Context, client.GroupMeta, map[client.TopicPartition]client.Committed) error {
-	for _, r := range l.open {
-		k := topicKey{r.Partition, string(r.key)}
-		if r.value == nil {
-			delete(l.tables[r.Topic], k)
-		} else {
-			l.tables[r.Topic][k] = r
-		}
-	}
-	l.open = l.open[:0]
-	return nil
-}
+func (*replayLog) Append(string, int32, int64, []byte, []byte, ...client.Header) error { return nil }

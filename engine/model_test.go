@@ -115,11 +115,7 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.provisionalMax = []int64{provisionalMax, provisionalMax, 0}[rng.IntN(3)]
 		p.exchangeBytes = []int64{exchangeBytes, 4096, 1}[rng.IntN(3)]
-		if attempt < attempts-1 {
-			p.provisionalMax = provisionalMax // what comes later belongs to windows of now
-		}
 		if err := p.Run(ctx); err != nil {
 			t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 		}

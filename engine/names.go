@@ -97,7 +97,7 @@ func (p *Pipeline) loadEpoch(log *splitsLog) error {
 	if err != nil {
 		return err
 	}
-	p.loadProvisional(log)
+	p.ledgers, p.backend.keepsLedgers = nil, p.last.hasLedgers || p.plan.graph.Bounded()
 	if !moved {
 		return nil
 	}

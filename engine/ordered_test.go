@@ -12,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
@@ -36,24 +35,17 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 				whole[i] = append(whole[i], memRow{fmt.Sprint("k", rng.IntN(4)), int64(1000*i + n), 10_000 + int64(n)*50 - rng.Int64N(400)})
 			}
 		}
-		cluster, dir, attempts, final := newCluster(t), t.TempDir(), 1+rng.IntN(4), rng.IntN(3) == 0
+		cluster, dir, attempts := newCluster(t), t.TempDir(), 1+rng.IntN(4)
 		for attempt := range attempts {
 			src := grownSource(rng, whole, attempt, attempts)
 			p, err := Open(Options{Graph: orderedGraph(src, plan), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if final {
-				p.provisionalMax = -1
-			}
 			if err := p.Run(t.Context()); err != nil {
 				t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 			}
 			p.Close()
-		}
-		if final {
-			checkApart(t, cluster, 3*time.Millisecond)
-			continue
 		}
 		got := readTopic(t, cluster, "out")
 		for i, row := range got {
@@ -75,8 +67,7 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 	}
 }
 
-// TestPairsAcrossRuns joins rows of one run with those of the next, where the end of a run is
-// permanently.
+// TestPairsAcrossRuns joins rows of one run with those of the next.
 func TestPairsAcrossRuns(t *testing.T) {
 	const pairs = tableSource + `
   odd: {from: mem, filter: value % 2 == 1}
@@ -102,7 +93,6 @@ sinks:
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.provisionalMax = -1
 		if err := p.Run(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -111,31 +101,6 @@ sinks:
 	slices.Sort(want)
 	if got := joinedRows(t, cluster); !slices.Equal(got, want) {
 		t.Errorf("%d pairs, want %d\n%v\n%v", len(got), len(want), got, want)
-	}
-}
-
-// checkApart looks for rows of one key that are too near to each other.
-func checkApart(t *testing.T, cluster client.Cluster, within time.Duration) {
-	t.Helper()
-	times := map[string][]time.Time{}
-	for _, row := range readTopic(t, cluster, "out") {
-		f := strings.Fields(row)
-		at, err := time.Parse(time.RFC3339Nano, f[2])
-		if err != nil {
-			t.Fatal(err)
-		}
-		times[f[0]] = append(times[f[0]], at)
-	}
-	if len(times) == 0 {
-		t.Error("no row passed")
-	}
-	for key, all := range times {
-		slices.SortFunc(all, time.Time.Compare)
-		for i := 1; i < len(all); i++ {
-			if apart := all[i].Sub(all[i-1]); apart < within {
-				t.Errorf("%s passed twice in %v", key, apart)
-			}
-		}
 	}
 }
 

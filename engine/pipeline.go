@@ -89,16 +89,16 @@ type Pipeline struct {
 
 	// Review and rebuild of state after the pipeline file has changed.
 	rebuilding []*dsl.Node // operators whose state must be rebuilt first
+	refreshes  []*refresh  // sinks that must get their whole table first
 	replaying  atomic.Pointer[replay]
 	reviewed   bool  // this run loses no state, or is allowed to
 	unreadable error // the layout error that forced a second review
 
 	// How bounded input ends; see endofinput.go.
-	provisional      map[*dsl.Node]*provisional // by sink
-	provisionalMax   int64                      // the constant, or less in a test
-	grown            map[splitKey]bool          // splits that had rows since Open
-	tentative        bool                       // the open epoch changes no state
-	releasedAdvanced time.Time                  // see advanceReleased
+	ledgers          *ledgers          // of the latest generation
+	grown            map[splitKey]bool // splits that had rows since Open
+	tentative        bool              // the open epoch changes no operator's state
+	releasedAdvanced time.Time         // see advanceReleased
 
 	exchangeBytes int64 // the constant, or less in a test
 
@@ -149,7 +149,7 @@ func newPipeline(o Options) *Pipeline {
 		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: newNotifier(),
 		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
 		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
-		grown: map[splitKey]bool{}, provisionalMax: provisionalMax, exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
+		grown: map[splitKey]bool{}, exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
 	}
 	for _, n := range o.Graph.Nodes {
 		p.isolation[n] = &isolation{skip: map[string]error{}}

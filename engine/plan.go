@@ -16,10 +16,8 @@ type plan struct {
 	sources   []*fragment // in the graph's order
 	stages    []*fragment // heads are keyed operators, in topological order
 	consumers map[portKey][]input
-	hasErrors bool // something reads the pipeline's own error port
-	// closedTables is set if a table is computed from rows that a watermark emits.
-	closedTables bool
-	tables       map[*dsl.Node]bool // sources that an operator reads as raw table changes
+	hasErrors bool               // something reads the pipeline's own error port
+	tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
 }
 
 // input is one input of a node.
@@ -53,13 +51,7 @@ func newPlan(g *dsl.Graph) *plan {
 			}
 		}
 	}
-	timed := map[*dsl.Node]bool{} // the node's rows have gone through an operator with Timing
 	for _, n := range g.Nodes {
-		for _, e := range slices.Concat(n.Inputs...) {
-			timed[n] = timed[n] || timed[e.From]
-		}
-		p.closedTables = p.closedTables || timed[n] && n.Table != nil
-		timed[n] = timed[n] || n.Kind == dsl.Operator && n.Op.Timing != nil
 		switch {
 		case n.Kind == dsl.Source:
 			p.sources = append(p.sources, p.cut(n))

@@ -22,7 +22,7 @@ import (
 //	epoch                   the last epoch; see epochRecord
 //	split/<source>/<split>  position and watermark of a split that has no group offset
 //	sink/<name>             handle of a staged sink's last Prepare
-//	provisional/<name>/<n>  rows that a sink has received for windows that are still open
+//	provisional/<name>/<n>  see provisional.go
 //
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
@@ -48,8 +48,12 @@ type epochRecord struct {
 	Emitted map[string]int64 `json:"written,omitempty"`
 	// UpstreamHashes holds the upstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
-	// Views holds each operator's tableView, by stable name.
-	Views map[string]string `json:"views,omitempty"`
+	// Fingerprints describes what the readers of tables hold. Older records have Views instead: each
+	// operator's tableView, by stable name.
+	Fingerprints *fingerprints     `json:"fingerprints,omitempty"`
+	Views        map[string]string `json:"views,omitempty"`
+	// Ledgers is set if a sink's ledger has entries.
+	Ledgers bool `json:"ledgers,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
 }
@@ -120,6 +124,7 @@ func (l *splitsLog) apply(key, value []byte) error {
 	var err error
 	switch kind {
 	case epochKey:
+		l.epoch = epochRecord{} // or the fields that this record omits would keep older values
 		err = json.Unmarshal(value, &l.epoch)
 	case "split":
 		err = l.applySplit(rest, value)

@@ -32,6 +32,7 @@ type progress struct {
 type nodeStats struct {
 	inputs, outputs  []*portStats // outputs omits the late and error ports
 	in, late, errors counter
+	outdated         counter // see NodeStats
 	recordBytes      counter // read by a source or written by a sink
 	lastError        atomic.Pointer[rowErrorText]
 
@@ -61,6 +62,16 @@ func newProgress(g *dsl.Graph) *progress {
 		p.stats[n] = st
 	}
 	return p
+}
+
+// rowsOut returns the number of rows that have reached a sink.
+func (p *progress) rowsOut() (rows int64) {
+	for n, st := range p.stats {
+		if n.Kind == dsl.Sink {
+			rows += st.in.load()
+		}
+	}
+	return rows
 }
 
 // measureLag runs the meters until stop is called.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,29 +25,33 @@ import (
 // watermarks, so its state is what the new version would have had there. If the windows differ,
 // it holds back results that the old version has not emitted (see emitted.go).
 //
-// One epoch, which moves no position, then replaces the old state. After a crash before that
+// One epoch, which moves no position, then replaces the old state and records which sinks must be
+// refreshed (see refresh.go). After a crash before that
 // commit, the next run restarts the rebuild. (To rebuild while the old version is running, a
 // replay would have to catch up with it repeatedly before replacing the state.)
 func (p *Pipeline) rebuild(ctx context.Context) error {
-	if len(p.rebuilding) == 0 {
+	operators := slices.Clone(p.rebuilding)
+	for _, r := range p.refreshes {
+		if r.replays && !slices.Contains(operators, r.table()) {
+			operators = append(operators, r.table()) // only for its rows; its state stays
+		}
+	}
+	if len(operators) == 0 {
 		return nil
 	}
-	for _, k := range p.backend.states {
-		k.release() // frees memory for the replay; loadStates reloads it
-	}
 	var names []string
-	for _, n := range p.rebuilding {
+	for _, n := range operators {
 		names = append(names, n.Name)
 	}
 	p.logger.Info("reading the input again to rebuild state", "operators", names)
 	p.life.set(StatusRebuilding, "")
 	began := time.Now()
-	r, err := p.openReplay(ctx)
+	r, err := p.openReplay(ctx, newReplayGraph(p.plan.graph, operators))
 	if err != nil {
 		return err
 	}
 	p.replaying.Store(r)
-	if err = r.run(ctx); err == nil {
+	if err = r.run(ctx); err == nil && len(p.rebuilding) > 0 {
 		err = p.adopt(ctx, r)
 	}
 	p.replaying.Store(nil)
@@ -62,39 +67,40 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 // replay reruns part of a pipeline up to that pipeline's committed positions.
 type replay struct {
 	*Pipeline
-	log        *replayLog
+	graph      *replayGraph
 	splits     map[*dsl.Node][]connectors.Split
 	ends       map[splitKey]splitState // of the splits
 	releasable map[splitKey]bool       // splits that no operator was waiting for
 	emitted    map[string]int64        // copied from the pipeline's committedEpoch
 }
 
-func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
-	o, g := p.options, *p.plan.graph
-	g.Nodes, g.Options.Checkpoint = upstreamOf(&g, p.rebuilding), 0
-	log := &replayLog{partitions: p.writer.Partitions, tables: map[string]map[topicKey]memoryRecord{}}
-	sinks, changed := map[*dsl.Node]*sharedSink{}, downstreamOf(&g, p.rebuilding...)
-	for i, n := range g.Nodes {
-		switch {
-		case n.Kind != dsl.Sink:
-		case n.Table != nil && changed[n]:
-			log.tables[n.Sink.Topic] = map[topicKey]memoryRecord{}
-		default:
-			discard := *n
-			discard.Sink, g.Nodes[i] = &connectors.SinkPlan{}, &discard
-			sinks[&discard] = &sharedSink{node: &discard, after: discardSink{}}
-		}
+func (p *Pipeline) openReplay(ctx context.Context, graph *replayGraph) (*replay, error) {
+	scans, err := p.scanTables(ctx, graph)
+	if err != nil {
+		return nil, err
 	}
+	for _, k := range p.backend.states {
+		k.release() // frees memory for the replay; loadStates reloads it
+	}
+	o, g := p.options, *p.plan.graph
+	g.Options.Checkpoint = 0
+	var sinks map[*dsl.Node]*sharedSink
+	g.Nodes, sinks = p.replaySinks(graph)
 	o.Graph, o.FS, o.StateDir = &g, vfs.Memory(), "/replay"
-	r := &replay{newPipeline(o), log, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.emitted}
-	r.client, r.writer, r.member, r.last.names, r.sinks = p.client, log, p.member, p.last.names, sinks
-	r.loadProvisional(newSplitsLog())
+	r := &replay{newPipeline(o), graph, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.emitted}
+	r.client, r.writer, r.member, r.last.names, r.sinks = p.client, &replayLog{}, p.member, p.last.names, sinks
 	splits, err := p.discover(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range r.plan.sources {
-		if err := r.addSource(ctx, p, f.head, splits); err != nil {
+		if rows := scans[f.head]; rows != nil {
+			r.sources[f.head] = rows
+			r.splits[f.head], err = rows.Splits(ctx)
+		} else {
+			err = r.addSource(ctx, p, f.head, splits)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("source %s: %w", f.head.Name, err)
 		}
 	}
@@ -107,6 +113,48 @@ func (p *Pipeline) openReplay(ctx context.Context) (*replay, error) {
 		}
 	}
 	return r, nil
+}
+
+// scanTables returns the rows of each source that stands for a table's state.
+func (p *Pipeline) scanTables(ctx context.Context, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
+	if len(graph.scans) == 0 {
+		return nil, nil
+	}
+	if err := p.backend.loadStates(ctx); err != nil {
+		return nil, err
+	}
+	scans := map[*dsl.Node]*tablerows.Copy{}
+	for source, table := range graph.scans {
+		rows, err := p.backend.copyTable(ctx, table)
+		if err != nil {
+			return nil, err
+		}
+		scans[source] = rows
+	}
+	return scans, nil
+}
+
+// replaySinks returns the nodes of a replay and its sinks. The pipeline's own discard their rows.
+// Further ones collect the tables that a refresh needs and cannot scan.
+func (p *Pipeline) replaySinks(graph *replayGraph) ([]*dsl.Node, map[*dsl.Node]*sharedSink) {
+	nodes, sinks := slices.Clone(graph.nodes), map[*dsl.Node]*sharedSink{}
+	for i, n := range nodes {
+		if n.Kind == dsl.Sink {
+			discard := *n
+			discard.Sink, nodes[i] = &connectors.SinkPlan{}, &discard
+			sinks[&discard] = &sharedSink{node: &discard, after: discardSink{}}
+		}
+	}
+	for _, r := range p.refreshes {
+		if !r.replays {
+			continue
+		}
+		from := dsl.Edge{From: graph.node(r.table()), Port: pathTo(r.sink.Inputs[0][0]).edges[0].Port}
+		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}}, Sink: &connectors.SinkPlan{}}
+		r.rows = tablerows.NewCopy(from.Schema())
+		nodes, sinks[collect] = append(nodes, collect), &sharedSink{node: collect, after: r.rows}
+	}
+	return nodes, sinks
 }
 
 // addSource decides which splits of a source are replayed, and where each ends.
@@ -269,14 +317,10 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 		name, err := statestore.Operator(key)
 		return slices.ContainsFunc(p.rebuilding, func(n *dsl.Node) bool { return p.last.stableName(n) == name }), err
 	}
-	now := time.Now().UnixMilli()
 	err := p.replaceRecords(ctx, p.plan.changelogTopic(), ours, func(put putRecord) error {
 		for _, n := range p.rebuilding {
-			for _, t := range r.backend.states[n].tasks {
-				err := t.View(p.last.stableName(n)).Entries(func(partition int32, key, value []byte) error {
-					return put(partition, now, key, value)
-				})
-				if err != nil {
+			for _, t := range r.backend.states[r.graph.node(n)].tasks {
+				if err := t.View(p.last.stableName(n)).Entries(put); err != nil {
 					return fmt.Errorf("operator %s: %w", n.Name, err)
 				}
 			}
@@ -286,27 +330,14 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 	if err != nil {
 		return err
 	}
-	for topic, rows := range r.log.tables {
-		all := func([]byte) (bool, error) { return true, nil }
-		err := p.replaceRecords(ctx, topic, all, func(put putRecord) error {
-			for _, row := range rows {
-				if err := put(row.Partition, row.ms, row.key, row.value, row.headers...); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
 	for _, n := range p.rebuilding {
 		p.last.upstreamHashes[p.last.stableName(n)] = upstreamHash(p.plan.graph, n)
+		p.last.fingerprints.confirm(p.last.stableName(n))
 	}
 	return p.commit(ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0))
 }
 
-type putRecord func(partition int32, ms int64, key, value []byte, headers ...client.Header) error
+type putRecord func(partition int32, key, value []byte) error
 
 // replaceRecords replaces the keys of a compacted topic that match ours. It appends the records
 // from write, then tombstones for the remaining keys.
@@ -315,20 +346,27 @@ func (p *Pipeline) replaceRecords(ctx context.Context, topic string, ours func(k
 	if err != nil {
 		return fmt.Errorf("read the keys of %s: %w", topic, err)
 	}
-	err = write(func(partition int32, ms int64, key, value []byte, headers ...client.Header) error {
+	now := time.Now().UnixMilli()
+	err = write(func(partition int32, key, value []byte) error {
 		delete(had, topicKey{partition, string(key)})
 		p.uncommitted.Add(int64(len(key) + len(value)))
-		return p.writer.Append(topic, partition, ms, key, value, headers...)
+		return p.writer.Append(topic, partition, now, key, value)
 	})
 	for k := range had {
 		if err == nil {
-			err = p.writer.Append(topic, k.partition, time.Now().UnixMilli(), []byte(k.key), nil)
+			err = p.writer.Append(topic, k.partition, now, []byte(k.key), nil)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("write to %s: %w", topic, err)
 	}
 	return nil
+}
+
+// topicKey is a key of a compacted topic.
+type topicKey struct {
+	partition int32
+	key       string
 }
 
 // keysOf returns the live keys of a compacted topic that match ours.

@@ -172,7 +172,7 @@ func (r *rebuiltRun) compare(was, is, rebuild string, window time.Duration) {
 	r.write(partitions)
 	r.run("changed", is, []string{rebuild}, r.written)
 	r.run("new", is, nil, r.written)
-	states, err := PlanState(r.t.Context(), Options{Graph: r.graph("changed", is), Cluster: r.cluster, State: &StatePolicy{Rebuild: []string{AllOperators}}})
+	states, err := PlanState(r.t.Context(), Options{Graph: r.graph("changed", is), Cluster: r.cluster, State: &StatePolicy{Rebuild: []string{AllOperators}}, Logger: slog.New(slog.DiscardHandler)})
 	for _, s := range states {
 		if s.Fate != StateKept || s.Why() != "" {
 			r.t.Errorf("after the rebuild %s is %s: %s", s.Operator, s.Fate, s.Why())

@@ -62,17 +62,13 @@ func (p *statePlanner) rebuildRequested(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.options.State.Drop, n.Name) {
 		return false
 	}
-	wanted := p.options.State.Rebuild
-	return slices.Contains(wanted, n.Name) || slices.Contains(wanted, AllOperators)
+	return p.options.State.rebuilds(n.Name)
 }
 
 // planRebuilds decides the fate of state that is unreadable or mixes rows of two versions.
 func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) error {
 	for i := range all {
 		s := &all[i]
-		if s.mixed != nil {
-			s.Reason = "upstream expressions have changed, so its state mixes rows of both versions"
-		}
 		if p.rebuildRequested(s.mixed) {
 			s.unreadable = s.mixed
 		} else if s.mixed != nil {
@@ -83,6 +79,9 @@ func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) er
 		}
 		if err := p.planRebuild(ctx, s); err != nil {
 			return err
+		}
+		if s.Fate == StateLost {
+			s.rebuilds = p.emptiedWith(s.unreadable)
 		}
 	}
 	for i := range all {
@@ -109,12 +108,14 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 
 func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error {
 	s.Remedy = "go back to the previous version of the file"
-	changed := downstreamOf(p.plan.graph, s.unreadable)
-	with := slices.DeleteFunc(slices.Clone(p.plan.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
-	reads, err := p.rereads(ctx, changed, with)
+	with := p.plan.keyedFrom(p.withNewTables(s.unreadable)...)
+	reads, err := p.rereads(ctx, with)
+	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
+		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(sink)))
+	}
 	var cannot notRebuildable
 	if errors.As(err, &cannot) && s.mixed != nil {
-		s.Reason, s.Remedy = s.Reason+"; it cannot be rebuilt, because "+string(cannot), ""
+		s.Reason, s.Remedy, s.warn = s.Reason+"; it cannot be rebuilt, because "+string(cannot), "", true
 		return nil
 	}
 	if errors.As(err, &cannot) {
@@ -130,12 +131,7 @@ func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error 
 		return nil
 	}
 	s.Fate, s.Reads, s.rebuilds = StateRebuilt, reads, with
-	var texts []string
-	for _, r := range reads {
-		s.warn = s.warn || r.Deleted > 0 || r.Changed
-		texts = append(texts, r.String())
-	}
-	again := strings.Join(texts, ", and ")
+	again := s.describeReads()
 	if p.rebuildRequested(s.unreadable) {
 		s.Remedy, s.Reason = "", s.Reason+"; the run reads "+again
 		return nil
@@ -145,32 +141,80 @@ func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error 
 	return nil
 }
 
+// describeReads returns what a rebuild reads, in words. It sets warn if results will lack rows.
+func (s *OperatorState) describeReads() string {
+	if len(s.Reads) == 0 {
+		return "its tables from their state"
+	}
+	var texts []string
+	for _, r := range s.Reads {
+		s.warn = s.warn || r.Deleted > 0 || r.Changed
+		texts = append(texts, r.String())
+	}
+	return strings.Join(texts, ", and ")
+}
+
+// keyedFrom returns the given operators and the keyed operators downstream of them.
+func (p *plan) keyedFrom(from ...*dsl.Node) []*dsl.Node {
+	changed := downstreamOf(p.graph, from...)
+	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
+}
+
+// emptiedWith returns the operators that hold rows of a table whose state is dropped. Nothing would
+// retract those rows, so they are rebuilt from the empty table, if that needs no input.
+func (p *statePlanner) emptiedWith(dropped *dsl.Node) []*dsl.Node {
+	readers := p.plan.keyedFrom(dropped)[1:]
+	if dropped.Table == nil || p.options.AtLeastOnce || len(newReplayGraph(p.plan.graph, readers).sources()) > 0 {
+		return nil
+	}
+	return readers
+}
+
+// unreplaceableSink returns a sink that would refuse to start if the operators were rebuilt, or nil.
+func (p *statePlanner) unreplaceableSink(operators []*dsl.Node) *dsl.Node {
+	for _, n := range p.plan.tableSinks() {
+		s := OperatorState{Operator: n.Name, refresh: &refresh{}}
+		if c := p.sinkChange(n, []OperatorState{{rebuilds: operators}}); c.rebuilt {
+			p.planStaleKeys(&s, c)
+		}
+		if s.Refused {
+			return n
+		}
+	}
+	return nil
+}
+
+// reportUnusedPolicy warns about each name in the policy that is not in the pipeline, and about each
+// rebuild that is asked for but not needed.
+func (p *statePlanner) reportUnusedPolicy(found []OperatorState) {
+	for _, name := range p.options.State.Rebuild {
+		named := func(n *dsl.Node) bool { return names([]string{name}, n.Name) }
+		used := slices.ContainsFunc(found, func(s OperatorState) bool {
+			if s.Sink {
+				return named(s.refresh.sink) || named(s.refresh.table())
+			}
+			return s.unreadable != nil && named(s.unreadable) || slices.ContainsFunc(s.rebuilds, named)
+		})
+		if !slices.ContainsFunc(p.plan.graph.Nodes, named) {
+			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
+		} else if !used {
+			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed", name))
+		}
+	}
+}
+
 // notRebuildable is the reason why state cannot be rebuilt.
 type notRebuildable string
 
 func (i notRebuildable) Error() string { return string(i) }
 
-// rereads returns the input needed to rebuild operators. changed also holds their descendants.
-func (p *statePlanner) rereads(ctx context.Context, changed map[*dsl.Node]bool, operators []*dsl.Node) ([]Reread, error) {
+// rereads returns the input needed to rebuild operators.
+func (p *statePlanner) rereads(ctx context.Context, operators []*dsl.Node) ([]Reread, error) {
 	if p.options.AtLeastOnce {
 		return nil, notRebuildable("the pipeline has no transactions")
 	}
-	writers := map[string]int{}
-	for _, n := range p.plan.graph.Nodes {
-		if n.Kind == dsl.Sink {
-			writers[n.Sink.Topic]++
-		}
-	}
-	for n := range changed {
-		if n.Kind == dsl.Sink && n.Table != nil && (n.Sink.Topic == "" || writers[n.Sink.Topic] > 1) {
-			return nil, notRebuildable(fmt.Sprintf("sink %s holds table rows, which can be replaced only in a topic that no other sink writes", n.Name))
-		}
-	}
 	var all []Reread
-	for _, n := range upstreamOf(p.plan.graph, operators) {
-		if n.Kind != dsl.Source {
-			continue
-		}
+	for _, n := range newReplayGraph(p.plan.graph, operators).sources() {
 		r, err := p.reread(ctx, n)
 		if err != nil {
 			return nil, err

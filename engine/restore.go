@@ -15,6 +15,9 @@ import (
 // loadStates brings every keyed operator's state up to the last committed epoch:
 // the last checkpoint from disk, then the changelog's tail.
 func (b *stateBackend) loadStates(ctx context.Context) error {
+	if err := b.openStates(); err != nil {
+		return err
+	}
 	if err := b.readRetention(ctx); err != nil {
 		return err
 	}
@@ -26,12 +29,11 @@ func (b *stateBackend) loadStates(ctx context.Context) error {
 	}
 	from := map[client.TopicPartition]int64{}
 	owners := map[string]*keyedState{}
-	for _, f := range b.plan.stages {
-		k := b.states[f.head]
+	for n, k := range b.states {
 		k.release()
-		owners[b.last.stableName(f.head)] = k
+		owners[b.last.stableName(n)] = k
 		if err := b.loadState(ctx, k, from); err != nil {
-			return fmt.Errorf("load state of operator %s: %w", f.head.Name, err)
+			return fmt.Errorf("load state of operator %s: %w", n.Name, err)
 		}
 	}
 	if len(from) == 0 {

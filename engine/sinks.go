@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -157,8 +158,9 @@ type sinkInput struct {
 	spans   *spans.Task
 	failed  []int32 // rows of the current batch that the sink rejected
 
-	provisional *provisional
-	table       *tableRows // nil for a stream
+	table        *tableRows // nil for a stream
+	streamLedger *ledger.Stream
+	tableLedger  *ledger.Table
 
 	log   connectors.LogSink // this chain's own instance
 	out   *epochWriter
@@ -170,11 +172,31 @@ func (s *sinkInput) push(b *columnar.Batch) error {
 	if err := s.gate.pass(); err != nil {
 		return err
 	}
-	if s.table != nil {
-		b = s.table.upserts(b)
-	} else if b = s.provisional.filter(b); b.Len() == 0 {
+	b, err := s.missing(b)
+	if err != nil {
+		return fmt.Errorf("sink %s: %w", s.node.Name, err)
+	}
+	if b.Len() == 0 {
 		return nil
 	}
+	return s.send(b)
+}
+
+// missing returns the rows of b that the sink must write: not those that it got in a closing.
+func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
+	switch {
+	case s.streamLedger != nil:
+		return s.streamLedger.Filter(b)
+	case s.tableLedger != nil:
+		return s.tableLedger.Filter(b, s.table.upserts(b))
+	case s.table != nil:
+		return s.table.upserts(b), nil
+	}
+	return b, nil
+}
+
+// send writes and counts rows.
+func (s *sinkInput) send(b *columnar.Batch) error {
 	s.stats.in.add(b.Len())
 	if err := s.deliver(s.table.withChangeColumn(b)); err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)

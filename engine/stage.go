@@ -217,7 +217,7 @@ func (t *task) endEpoch(ctx context.Context) error {
 // startEpoch resumes the task after the epoch e has committed.
 func (t *task) startEpoch(ctx context.Context, e *epoch) error {
 	t.finalizeState()
-	if e.tentative {
+	if e.closing {
 		return nil // nothing comes after it
 	}
 	if err := t.after(ctx, t, e); err != nil {
@@ -233,7 +233,7 @@ func (t *task) finalizeState() {
 	switch e := t.reported; {
 	case e == nil || !e.committed():
 		return
-	case e.tentative:
+	case e.closing:
 		t.state.Abort()
 	default:
 		t.state.Commit()
@@ -250,7 +250,7 @@ func (t *task) report(req *barrierRequest) error {
 		return err
 	}
 	report := taskReport{node: t.node, closed: t.closed, watermark: t.min.min}
-	if !req.epoch.tentative {
+	if !req.epoch.closing {
 		err := t.state.Changes(func(partition int32, key, value []byte) error {
 			report.changed = true
 			return t.log(partition, key, value)
@@ -258,9 +258,6 @@ func (t *task) report(req *barrierRequest) error {
 		if err != nil {
 			return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
 		}
-	}
-	if req.epoch.last {
-		report.entries = t.state.Stats().Keys
 	}
 	t.reported = req.epoch
 	req.acks.task(report)

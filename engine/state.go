@@ -19,6 +19,8 @@ type stateBackend struct {
 	states map[*dsl.Node]*keyedState
 	budget *statestore.Budget // of all operators; nil until the stores are open
 
+	keepsLedgers bool // see storeOwners
+
 	cluster     string
 	changelogID [16]byte
 	tombstones  time.Duration // the changelog's delete.retention.ms
@@ -56,15 +58,17 @@ func (k *keyedState) release() {
 	k.tasks = nil
 }
 
-// openStates opens the stores; they stay open until Run ends.
+// openStates opens the stores that are not open yet; they stay open until Run ends.
 func (b *stateBackend) openStates() error {
-	if b.states != nil {
-		return nil
+	if b.states == nil {
+		b.states, b.budget = map[*dsl.Node]*keyedState{}, statestore.NewBudget(b.settings.StateMemory)
 	}
-	b.states, b.budget = map[*dsl.Node]*keyedState{}, statestore.NewBudget(b.settings.StateMemory)
-	for _, f := range b.plan.stages {
-		if err := b.openState(f.head); err != nil {
-			return fmt.Errorf("open state of operator %s: %w", f.head.Name, err)
+	for _, n := range b.storeOwners() {
+		if b.states[n] != nil {
+			continue
+		}
+		if err := b.openState(n); err != nil {
+			return fmt.Errorf("open state of operator %s: %w", n.Name, err)
 		}
 	}
 	return nil
@@ -73,7 +77,7 @@ func (b *stateBackend) openStates() error {
 func (b *stateBackend) openState(n *dsl.Node) error {
 	store, err := statestore.Open(statestore.Options{
 		FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.stableName(n)), Logger: b.logger,
-		Budget: b.budget,
+		Budget: b.budget, Overdraw: n == ledgerNode,
 		Identity: statestore.Identity{
 			ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
 			ChangelogTopicID: b.changelogID, Partitions: int32(b.settings.StatePartitions),

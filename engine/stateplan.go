@@ -24,9 +24,12 @@ const (
 	StateMigrated StateFate = "migrated" // upgraded to a format that older programs cannot read
 	StateRebuilt  StateFate = "rebuilt"  // recomputed from the input
 	StateLost     StateFate = "lost"     // its contents will not appear in any result
+	// StateRefreshed is the fate of a table's sink that gets all rows of the table again.
+	StateRefreshed StateFate = "refreshed"
 )
 
-// OperatorState is the state that the last run left for one operator.
+// OperatorState is the state that the last run left for one operator, or the rows that it left
+// in a table's sink.
 type OperatorState struct {
 	// Operator is the name in the file or, for a removed operator, in the last run.
 	Operator string    `json:"operator"`
@@ -39,13 +42,16 @@ type OperatorState struct {
 	Reads []Reread `json:"reads,omitempty"`
 	// Refused is set if this state prevents the run from starting.
 	Refused bool `json:"refused"`
+	// Sink is set if Operator names a sink.
+	Sink bool `json:"sink,omitempty"`
 
 	as      string // stable name
 	dropped bool   // lost, and StatePolicy.Drop allows it
 	warn    bool   // the run starts with a warning
 	// unreadable is the operator, if it cannot use its state.
 	unreadable *dsl.Node
-	mixed      *dsl.Node   // the operator, if its upstream expressions have changed
+	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it
+	refresh    *refresh    // of a sink
 	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
 }
 
@@ -93,7 +99,11 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 		return nil, err
 	}
 	planner := &statePlanner{p.job, p.last, log, nil}
-	return planner.planAll(ctx)
+	all, err := planner.planAll(ctx)
+	if err == nil {
+		planner.reportUnusedPolicy(all)
+	}
+	return all, err
 }
 
 // statePlanner decides whether each operator's state is kept, migrated, rebuilt or lost.
@@ -135,14 +145,18 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 		} else {
 			s.Operator = n.Name
 			p.planExisting(&s, n, state.layout, was, last != nil)
-			if s.unreadable == nil && p.upstreamChanged(n) {
-				s.mixed = n
+			if doubt := p.doubt(n); s.unreadable == nil && doubt != "" {
+				s.mixed, s.Reason = n, doubt
 			}
 		}
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
-	return all, p.planRebuilds(ctx, all)
+	if err := p.planRebuilds(ctx, all); err != nil {
+		return nil, err
+	}
+	sinks, err := p.planSinks(ctx, all)
+	return append(all, sinks...), err
 }
 
 // planOrphaned handles state without an operator. The first release did not record operators, so
@@ -191,10 +205,7 @@ func (p *statePlanner) markLost(s *OperatorState) {
 	s.Remedy += fmt.Sprintf("; to discard its state, run with --drop-state %s", s.Operator)
 }
 
-func (p *statePlanner) mayDrop(s *OperatorState) bool {
-	allowed := p.options.State.Drop
-	return slices.Contains(allowed, s.Operator) || slices.Contains(allowed, AllOperators)
-}
+func (p *statePlanner) mayDrop(s *OperatorState) bool { return names(p.options.State.Drop, s.Operator) }
 
 // storedState summarizes one operator's records in the changelog.
 type storedState struct {

@@ -21,6 +21,14 @@ type StatePolicy struct {
 	Rebuild []string // replay the input
 }
 
+// rebuilds reports whether the policy asks to rebuild the node of this name.
+func (s *StatePolicy) rebuilds(name string) bool { return names(s.Rebuild, name) }
+
+// names reports whether a policy's list includes a node. A table source stands for its operator.
+func names(list []string, node string) bool {
+	return slices.ContainsFunc(list, func(name string) bool { return name == AllOperators || name == node || name+".table" == node })
+}
+
 // AllOperators in a StatePolicy stands for every operator.
 const AllOperators = "all"
 
@@ -34,23 +42,29 @@ func (e *StateLossError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "pipeline %s would lose state, so it has not started:", e.Pipeline)
 	for _, s := range e.Lost {
+		if s.Sink {
+			fmt.Fprintf(&b, "\nsink %s: %s", s.Operator, s.Why())
+			continue
+		}
 		fmt.Fprintf(&b, "\noperator %s (%s): %s", s.Operator, s.Size(), s.Why())
 	}
 	return b.String()
 }
 
 // reviewState looks for state that this run would lose. That reads the whole changelog, so it
-// runs only if operators were added or removed, a tableView changed, an operator found its state
+// runs only if operators were added or removed, a fingerprint changed, an operator found its state
 // unreadable, or a rebuild was requested.
 func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
-	if p.reviewed || log.epoch.Epoch == 0 {
+	p.refreshes = nil
+	planner := &statePlanner{p.job, p.last, log, p.sources}
+	if log.epoch.Epoch == 0 {
+		planner.reportUnusedPolicy(nil)
 		return nil
 	}
 	last := log.epoch.Names
-	planner := &statePlanner{p.job, p.last, log, p.sources}
 	if p.unreadable == nil {
 		planner.reportSources()
-		same := sameKeys(last.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) && maps.Equal(log.epoch.Views, p.last.tableViews())
+		same := sameKeys(last.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) && p.last.fingerprints.equal(log.epoch.Fingerprints)
 		if last != nil && len(p.options.State.Rebuild) == 0 && same {
 			p.reviewed = true
 			return nil
@@ -60,6 +74,7 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 	if err != nil {
 		return fmt.Errorf("look for state that would be lost: %w", err)
 	}
+	planner.reportUnusedPolicy(found)
 	loss := &StateLossError{Pipeline: p.plan.graph.Name}
 	for _, s := range found {
 		if s.Refused {
@@ -79,11 +94,20 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 				p.rebuilding = append(p.rebuilding, n)
 			}
 		}
-		if s.warn {
+		if s.refresh != nil {
+			p.refreshes = append(p.refreshes, s.refresh)
+		}
+		if s.warn && s.Sink {
+			p.logger.Warn(fmt.Sprintf("sink %s: %s", s.Operator, s.Why()), "sink", s.Operator)
+		} else if s.warn {
 			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
 		}
 	}
-	return p.loadEpoch(log)
+	if err := p.loadEpoch(log); err != nil {
+		return err
+	}
+	p.last.beginRefreshes(p.refreshes)
+	return nil
 }
 
 func sameKeys(a, b map[string]string) bool {

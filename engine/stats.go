@@ -47,6 +47,9 @@ type NodeStats struct {
 	Late, Errors      int64
 	LastError         string // of a row, "" if none
 	LastErrorPosition string
+	// Outdated counts the rows that a stream's sink received when the input of an earlier run ended,
+	// and that the input read since has changed or removed. A stream cannot take them back.
+	Outdated int64
 
 	// BytesIn and BytesOut are as in EdgeStats, except that a source's input and a sink's output
 	// count encoded records where the connector provides their size.
@@ -125,7 +128,7 @@ func (l Lag) plus(o Lag) Lag {
 func (st *nodeStats) snapshot(n *dsl.Node) NodeStats {
 	times, tasks := st.time.Total()
 	s := NodeStats{
-		Name: n.Name, Kind: n.Kind, In: st.in.load(), Late: st.late.load(), Errors: st.errors.load(),
+		Name: n.Name, Kind: n.Kind, In: st.in.load(), Late: st.late.load(), Errors: st.errors.load(), Outdated: st.outdated.load(),
 		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
 		StateBytes: st.stateBytes.Load(), StateKeys: st.stateKeys.Load(),
 	}

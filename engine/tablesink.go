@@ -27,11 +27,8 @@ func newTableRows(n *dsl.Node) *tableRows {
 	if n.Table == nil {
 		return nil
 	}
-	t, in := &tableRows{}, n.Inputs[0][0].Schema()
-	for _, name := range n.Table.Key {
-		t.key = append(t.key, in.Index(name))
-	}
-	if len(n.Schema.Columns) > len(in.Columns) {
+	t := &tableRows{key: keyColumns(n)}
+	if len(n.Schema.Columns) > len(n.Inputs[0][0].Schema().Columns) {
 		t.schema, t.change = n.Schema, columnar.NewBuffer(n.Schema.Columns[0].Type, 0)
 	}
 	return t

@@ -83,6 +83,9 @@ type Plan struct {
 	// Table is set if a keyed operator emits a table. A stateless operator inherits it from its
 	// input, and sets it only to change or remove the key.
 	Table *Table
+	// Regroups declares that a keyed operator emits the table that it reads, and keeps nothing
+	// beyond an epoch.
+	Regroups bool
 	// OnlyPorts declares that the main port emits nothing, so no node may read it.
 	OnlyPorts bool
 
@@ -117,7 +120,7 @@ type Plan struct {
 	Timing *Timing
 
 	// StateVersion and StateLayout identify the state's format: a change of either
-	// makes old state unusable without Migrate.
+	// makes old state unusable, except for the versions that OldestState admits.
 	StateVersion int
 	StateLayout  string
 	// OldestState is the oldest readable version of the same layout; 0 means only StateVersion.
@@ -146,6 +149,7 @@ func (p *Plan) PassesTimes() bool {
 type Note struct {
 	Text string // "filter: kind == \"click\""
 	Mode string // "columns" or "rows"
+	Zone string // the time zone that its result depends on, UTC if none; "" means the pipeline's
 }
 
 // Timing describes how a keyed operator uses event time. All values are microseconds.

@@ -5,6 +5,7 @@
 package file
 
 import (
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -133,7 +134,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		return nil, err
 	}
 	return &connectors.SinkPlan{
-		Guarantee: connectors.ExactlyOnce,
+		Guarantee: connectors.ExactlyOnce, Target: filepath.Clean(in.Config.Get("path").Text),
 		Staged: func(env connectors.Env) (connectors.StagedSink, error) {
 			path, err := absolute(env.Dir, in.Config.Get("path").Text)
 			if err != nil {

@@ -36,6 +36,7 @@ var Layers = []Placement{
 
 	{"engine", 70},
 	{"engine/internal/*", 65},
+	{"engine/internal/tablerows", 64},
 
 	// What the contracts are for: verbs.
 	{"connectors/*", 60},

@@ -7,6 +7,7 @@
 package builtin
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -39,7 +40,7 @@ func withPosition(v spec.Value, from int, err error) error {
 
 // note describes a program for explain.
 func note(prefix string, p *expr.Program) operators.Note {
-	return operators.Note{Text: prefix + ": " + p.Text(), Mode: string(p.Mode())}
+	return operators.Note{Text: prefix + ": " + p.Text(), Mode: string(p.Mode()), Zone: cmp.Or(p.Zone(), "UTC")}
 }
 
 // columnsOf returns the columns that the programs read and extra, each once, in the order

@@ -28,7 +28,7 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, spec.Errorf(in.Config.Pos, "table-key", "gather needs a table with a key")
 	}
 	return &operators.Plan{
-		Output: schema, Table: table, Class: operators.Convergent, Key: [][]string{table.Key},
+		Output: schema, Table: table, Class: operators.Convergent, Key: [][]string{table.Key}, Regroups: true,
 		StateVersion: 1, StateLayout: "gather",
 		KeepsTraces: true,
 		New: func() (operators.Operator, error) {

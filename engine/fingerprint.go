@@ -1,0 +1,217 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// An edit to a stream applies to later rows. An edit behind a table applies to all of its rows, since
+// each may be retracted later and must then match what its readers hold. So every epoch records, for
+// each reader of a table, a fingerprint of the path from the operator that stores the table.
+
+// fingerprints is the part of an epoch record that describes what the readers of tables hold.
+type fingerprints struct {
+	Operators map[string]string       `json:"operators,omitempty"` // by stable name
+	Targets   map[string]targetRecord `json:"targets,omitempty"`   // by targetID
+	// Assumed lists the operators and targets that are older than fingerprints, and so may have
+	// missed an edit.
+	Assumed []string `json:"assumed,omitempty"`
+}
+
+// targetRecord describes the rows in a sink's target. It is empty if no sink writes there any longer.
+type targetRecord struct {
+	Table string `json:"table,omitempty"` // stable name of the operator that stores them
+	Keys  string `json:"keys,omitempty"`  // while this stays, the table's state names every key
+	Rows  string `json:"rows,omitempty"`  // the fingerprint, or refreshing
+	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
+}
+
+// refreshing stands for a fingerprint until a refresh is complete. So it begins again after a crash,
+// and after a return to the previous file.
+const refreshing = "refreshing"
+
+func (f *fingerprints) equal(o *fingerprints) bool {
+	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) && slices.Equal(f.Assumed, o.Assumed)
+}
+
+// presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
+// that are not in it.
+func (c *committedEpoch) presentFingerprints(last *epochRecord) *fingerprints {
+	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}}
+	if last.Fingerprints != nil {
+		for id := range last.Fingerprints.Targets {
+			if !strings.HasPrefix(id, ownTarget) {
+				f.Targets[id] = targetRecord{}
+			}
+		}
+	}
+	for _, stage := range c.plan.stages {
+		n, as := stage.head, c.stableName(stage.head)
+		if len(n.TableInputs()) == 0 {
+			continue
+		}
+		f.Operators[as] = c.operatorFingerprint(n)
+		if last.assumes(dsl.Operator, as, as) {
+			f.Assumed = append(f.Assumed, as)
+		}
+	}
+	for _, n := range c.plan.tableSinks() {
+		id := c.targetID(n)
+		f.Targets[id] = c.targetRecord(n)
+		if last.assumes(dsl.Sink, c.stableName(n), id) {
+			f.Assumed = append(f.Assumed, id)
+		}
+	}
+	return f
+}
+
+// assumes reports whether the node with the stable name as is older than its fingerprint, which is
+// recorded under id.
+func (r *epochRecord) assumes(kind dsl.Kind, as, id string) bool {
+	if r.Fingerprints == nil {
+		return r.Names.owners(kind)[as] != ""
+	}
+	return slices.Contains(r.Fingerprints.Assumed, id)
+}
+
+// confirm records that an operator or target has been computed from the whole table.
+func (f *fingerprints) confirm(id string) {
+	f.Assumed = slices.DeleteFunc(f.Assumed, func(assumed string) bool { return assumed == id })
+}
+
+// operatorFingerprint returns the fingerprint of a keyed operator that reads tables. Its state layout
+// covers its own settings, but not all of its expressions.
+func (c *committedEpoch) operatorFingerprint(n *dsl.Node) string {
+	return digest(func(w io.Writer) {
+		for i, edges := range n.Inputs {
+			if slices.Contains(n.TableInputs(), edges[0].From) {
+				fmt.Fprintf(w, "input %d\n", i)
+				c.describePath(w, pathTo(edges[0]))
+			}
+		}
+		if readsOnlyTables(n) {
+			describeNotes(w, n.Op.Notes, c.plan.graph.Zone.String())
+		}
+	})
+}
+
+// targetRecord returns the record of a table's sink that is up to date.
+func (c *committedEpoch) targetRecord(sink *dsl.Node) targetRecord {
+	path := pathTo(sink.Inputs[0][0])
+	r := targetRecord{Table: c.stableName(path.origin)}
+	r.Rows = digest(func(w io.Writer) {
+		c.describePath(w, path)
+		fmt.Fprintf(w, "format %q\n", sink.Format.Name)
+		describeConfig(w, sink.Format.Config, nil)
+		describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr || v.Type == spec.ExprMap })
+	})
+	r.Keys = digest(func(w io.Writer) {
+		fmt.Fprintf(w, "%q", r.Table)
+		for _, k := range sink.Key {
+			fmt.Fprintf(w, " %d", slices.Index(sink.Table.Key, k.Text))
+		}
+		if !path.keepsKey() {
+			io.WriteString(w, r.Rows)
+		}
+		if keyed(path.origin) && !scannable(path.origin) { // its state can be empty, and so change freely, while the target is not
+			io.WriteString(w, path.origin.Op.StateLayout)
+		}
+	})
+	return r
+}
+
+// describePath writes what decides a path's rows. Of the nodes' names, only the table's stable one does.
+func (c *committedEpoch) describePath(w io.Writer, path tablePath) {
+	if keyed(path.origin) {
+		fmt.Fprintf(w, "table %q %q\n", c.stableName(path.origin), path.edges[0].Schema().Names())
+	}
+	for i, e := range path.edges {
+		if n := e.From; i > 0 && !n.Op.Regroups {
+			fmt.Fprintf(w, "verb %q\n", n.Verb)
+			describeConfig(w, n.Config, nil)
+			describeNotes(w, n.Op.Notes, c.plan.graph.Zone.String())
+		}
+		if e.Port != mainPort {
+			fmt.Fprintf(w, "port %q\n", e.Port)
+		}
+	}
+}
+
+func describeNotes(w io.Writer, notes []operators.Note, zone string) {
+	for _, note := range notes {
+		fmt.Fprintf(w, "%q in %q\n", note.Text, cmp.Or(note.Zone, zone))
+	}
+}
+
+// describeConfig writes the settings that the file states, or those of them that are wanted. Defaults
+// are left out, so that a new setting changes no fingerprint.
+func describeConfig(w io.Writer, c spec.Config, wanted func(spec.Value) bool) {
+	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
+		v := c.Values[name]
+		if v.Type == spec.Zone && v.Zone.String() != "UTC" && wanted == nil {
+			fmt.Fprintf(w, "%q in %q\n", name, v.Zone) // its default is the pipeline's
+		} else if v.Set && (wanted == nil || wanted(v)) {
+			fmt.Fprintf(w, "%q:", name)
+			describeValue(w, v)
+		}
+	}
+}
+
+func describeValue(w io.Writer, v spec.Value) {
+	if v.Secret {
+		return
+	}
+	fmt.Fprintf(w, "(%q", v.Text)
+	for _, name := range v.Names {
+		describeValue(w, name)
+	}
+	for _, e := range v.Map {
+		fmt.Fprintf(w, "%q:", e.Key)
+		describeValue(w, e.Value)
+	}
+	if v.Sub != nil {
+		describeConfig(w, *v.Sub, nil)
+	}
+	for _, c := range v.List {
+		describeConfig(w, c, nil)
+		io.WriteString(w, ",")
+	}
+	io.WriteString(w, ")")
+}
+
+func digest(write func(io.Writer)) string {
+	h := fnv.New64a()
+	write(h)
+	return fmt.Sprintf("%016x", h.Sum64())
+}
+
+// ownTarget begins the targetID of a sink whose target is known only by the sink's name.
+const ownTarget = "sink "
+
+// targetID identifies what a sink writes to, so that a renamed sink keeps its rows and a sink with
+// another target starts empty.
+func (c *committedEpoch) targetID(sink *dsl.Node) string {
+	id := digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", sink.Verb, target(sink)) })
+	if target(sink) == "" || c.plan.sharesTarget(sink) {
+		return ownTarget + c.stableName(sink) + " " + id
+	}
+	return id
+}
+
+func target(sink *dsl.Node) string { return cmp.Or(sink.Sink.Topic, sink.Sink.Target) }
+
+// sharesTarget reports whether another sink writes to the target of this one.
+func (p *plan) sharesTarget(sink *dsl.Node) bool {
+	return target(sink) != "" && slices.ContainsFunc(p.graph.Nodes, func(n *dsl.Node) bool {
+		return n.Kind == dsl.Sink && n != sink && n.Verb == sink.Verb && target(n) == target(sink)
+	})
+}

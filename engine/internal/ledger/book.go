@@ -1,0 +1,103 @@
+// Package ledger records how far a pipeline's sinks are ahead of its state.
+//
+// At the end of bounded input, the closing epoch emits the results of open windows and commits that
+// output, but no operator state: the input may grow, and the next run resumes those windows. It then
+// emits the same results again, or others. Each sink's ledger holds what the closing wrote, so that
+// the sink gets only the difference. The package knows neither the log nor the sinks.
+package ledger
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/millrace/millrace/statestore"
+)
+
+// The state spaces of a Book. A ledger is the namespace given by the hash of its name.
+const (
+	streamSpace = iota
+	tableSpace
+)
+
+// Book holds the ledgers of all sinks in one state view, whose epochs the caller commits or aborts.
+// An abort invalidates the Book.
+//
+// The Filter methods of its ledgers may be called concurrently. All other methods require that no
+// Filter is running.
+//
+// Invariants:
+//
+//  1. A stream's sink has received the rows that committed state accounts for, plus its entries.
+//  2. A table's sink holds the table in committed state, except for the keys of its entries.
+//  3. Between epochs no entry is marked as seen. So a closing that repeats the last one changes nothing.
+type Book struct {
+	partitions int32
+	closing    bool
+
+	mu       sync.Mutex // serializes the Filter methods
+	families [2]*statestore.Tables
+	opened   [2][]int64 // the namespaces in use, by space
+}
+
+// Open returns the book in v, which must own all state partitions.
+func Open(v *statestore.View) (*Book, error) {
+	streams, err1 := v.Tables(streamSpace, statestore.Layout{Words: streamWords})
+	tables, err2 := v.Tables(tableSpace, statestore.Layout{Words: tableWords + 1, Blobs: 1})
+	return &Book{partitions: int32(len(v.Partitions())), families: [2]*statestore.Tables{streams, tables}}, errors.Join(err1, err2)
+}
+
+// BeginClosing makes the rows that follow provisional.
+func (b *Book) BeginClosing() { b.closing = true }
+
+// DropUnopened deletes the ledgers that Stream and Table have not returned: their sinks are gone.
+func (b *Book) DropUnopened() {
+	for space, family := range b.families {
+		for _, ns := range family.Namespaces(nil) {
+			if !slices.Contains(b.opened[space], ns) {
+				family.Drop(ns)
+			}
+		}
+	}
+}
+
+// Empty reports whether every sink agrees with the state.
+func (b *Book) Empty() bool {
+	return !slices.ContainsFunc(b.families[:], func(family *statestore.Tables) bool {
+		_, found := family.First()
+		return found
+	})
+}
+
+// entries is the state of one ledger.
+type entries struct {
+	book   *Book
+	family *statestore.Tables
+	ns     int64
+	// inherited is set if an earlier closing left entries. Otherwise ordinary epochs skip the ledger.
+	inherited bool
+
+	slots []statestore.Slot
+	sel   []int32
+}
+
+func (b *Book) entries(space int, name string) entries {
+	e := entries{book: b, family: b.families[space], ns: int64(xxh3.HashString(name))}
+	e.inherited = e.family.Lookup(e.ns) != nil
+	b.opened[space] = append(b.opened[space], e.ns)
+	return e
+}
+
+func (e *entries) active() bool { return e.inherited || e.book.closing }
+
+// all returns the table and the slots of all entries.
+func (e *entries) all() (*statestore.Table, []statestore.Slot) {
+	t := e.family.Lookup(e.ns)
+	if t == nil {
+		e.inherited = false
+		return nil, nil
+	}
+	return t, t.Slots(nil)
+}

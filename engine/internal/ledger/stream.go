@@ -1,0 +1,168 @@
+package ledger
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// An entry of a stream. Its key is the hash of a row and its event time, 8 bytes little endian.
+const (
+	copiesWritten = iota
+	copiesSeen    // in the open closing
+	eventTime     // MaxTime if unknown
+	streamWords
+)
+
+// Stream is the ledger of a stream's sink: the provisional rows that it has received. A stream cannot
+// take them back, but it need not get them twice.
+type Stream struct {
+	entries
+	rows tablerows.Encoder
+	keys statestore.Keys
+}
+
+// Stream returns the ledger of a stream's sink.
+func (b *Book) Stream(name string) *Stream { return &Stream{entries: b.entries(streamSpace, name)} }
+
+// Filter returns b without the rows that the sink already has.
+func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
+	if !s.active() {
+		return b, nil
+	}
+	s.book.mu.Lock()
+	defer s.book.mu.Unlock()
+	s.encode(b)
+	t := s.family.At(s.ns)
+	slots, err := s.find(t)
+	if err != nil {
+		return nil, err
+	}
+	write, j := make([]int32, 0, b.Len()), -1
+	for row := range b.Selected() {
+		j++
+		fresh := slots[j] == 0
+		if s.book.closing {
+			fresh = countProvisional(t.Words()[slots[j]:], b, row)
+		} else if !fresh {
+			if fresh, err = s.countDown(t, int32(j)); err != nil {
+				return nil, err
+			}
+		}
+		if fresh {
+			write = append(write, row)
+		}
+	}
+	return b.Select(write), nil
+}
+
+// find returns the slots of keys, 0 for those without an entry. In a closing it creates them.
+func (s *Stream) find(t *statestore.Table) ([]statestore.Slot, error) {
+	s.slots = slices.Grow(s.slots[:0], len(s.sel))[:len(s.sel)]
+	if s.book.closing {
+		return s.slots, t.Upsert(&s.keys, s.sel, s.slots)
+	}
+	t.FindAll(&s.keys, s.sel, s.slots)
+	return s.slots, nil
+}
+
+// countProvisional counts a row of a closing, and reports whether the sink lacks this copy.
+func countProvisional(entry []uint64, b *columnar.Batch, row int32) bool {
+	entry[eventTime] = uint64(columnar.MaxTime)
+	if b.EventTime != nil {
+		entry[eventTime] = uint64(b.EventTime[row])
+	}
+	if entry[copiesSeen]++; entry[copiesSeen] <= entry[copiesWritten] {
+		return false
+	}
+	entry[copiesWritten]++
+	return true
+}
+
+// countDown makes one provisional copy of key i final. It reports true if none was left.
+func (s *Stream) countDown(t *statestore.Table, i int32) (fresh bool, err error) {
+	var slot [1]statestore.Slot
+	if err := t.Upsert(&s.keys, []int32{i}, slot[:]); err != nil {
+		return false, err
+	}
+	copies := t.Words()[slot[0]+copiesWritten]
+	if copies > 1 {
+		t.Words()[slot[0]+copiesWritten]--
+		return false, nil
+	}
+	return copies == 0, t.Remove(slot[0])
+}
+
+// encode sets keys to the keys of the selected rows, and sel to all of them.
+func (s *Stream) encode(b *columnar.Batch) {
+	s.rows.Rows(b)
+	s.resetKeys()
+	for i := range b.Selected() {
+		h := s.rows.Hash[i]
+		if b.EventTime != nil { // it tells equal rows of different windows apart
+			h = bits.RotateLeft64(h, 32) ^ uint64(b.EventTime[i])*0x9e3779b97f4a7c15
+		}
+		s.addKey(h)
+	}
+}
+
+func (s *Stream) resetKeys() {
+	k := &s.keys
+	s.sel, k.Off, k.Data, k.Hash, k.Partition = s.sel[:0], append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
+}
+
+func (s *Stream) addKey(rowHash uint64) {
+	k := &s.keys
+	k.Data = binary.LittleEndian.AppendUint64(k.Data, rowHash)
+	h := columnar.HashKey(k.Data[len(k.Data)-8:])
+	s.sel = append(s.sel, int32(len(k.Hash)))
+	k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, h), append(k.Partition, columnar.PartitionOf(h, s.book.partitions))
+}
+
+// Adopt adds entries for rows that an older program recorded: copies by hash.
+func (s *Stream) Adopt(rows map[uint64]int) error {
+	for h, copies := range rows {
+		s.resetKeys()
+		s.addKey(h)
+		t := s.family.At(s.ns)
+		var slot [1]statestore.Slot
+		if err := t.Upsert(&s.keys, s.sel, slot[:]); err != nil {
+			return err
+		}
+		entry := t.Words()[slot[0]:]
+		entry[copiesWritten], entry[eventTime], s.inherited = uint64(copies), uint64(columnar.MaxTime), true
+	}
+	return nil
+}
+
+// Settle ends a closing. It forgets the rows that the closing did not repeat, and returns their
+// number: the sink holds them, but a single run over the input would not have written them.
+func (s *Stream) Settle() (outdated int64, err error) {
+	t, slots := s.all()
+	for _, at := range slots {
+		entry := t.Words()[at:]
+		outdated += int64(entry[copiesWritten] - entry[copiesSeen])
+		if entry[copiesSeen] > 0 { // the closing has upserted it, so it may be changed in place
+			entry[copiesWritten], entry[copiesSeen] = entry[copiesSeen], 0
+		} else if err := t.Remove(at); err != nil {
+			return 0, err
+		}
+	}
+	return outdated, nil
+}
+
+// Expire is Settle for a pipeline that no longer ends: it forgets the rows behind the watermark.
+func (s *Stream) Expire(watermark int64) (outdated int64, err error) {
+	t, slots := s.all()
+	for _, at := range slices.DeleteFunc(slots, func(at statestore.Slot) bool { return int64(t.Words()[at+eventTime]) >= watermark }) {
+		outdated += int64(t.Words()[at+copiesWritten])
+		if err := t.Remove(at); err != nil {
+			return 0, err
+		}
+	}
+	return outdated, nil
+}

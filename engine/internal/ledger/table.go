@@ -1,0 +1,159 @@
+package ledger
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// An entry of a table. Its key is the table's key. Its blob is the base: the key's row in committed
+// state, or nil if it has none.
+const (
+	written = iota // rowHash of what the sink holds, or noRow
+	seen           // 1 if the open closing has changed the key
+	tableWords
+)
+
+// noRow is the hash of a key without a row. No row has it.
+const noRow = 0
+
+func rowHash(row []byte) uint64 {
+	if row == nil {
+		return noRow
+	}
+	return columnar.HashKey(row) | 1
+}
+
+// Table is the ledger of a table's sink: the keys whose rows a closing has replaced.
+type Table struct {
+	entries
+	schema     *columnar.Schema
+	key        []int
+	keys, rows tablerows.Encoder
+}
+
+// Table returns the ledger of a table's sink. key lists the key columns in schema.
+func (b *Book) Table(name string, schema *columnar.Schema, key []int) *Table {
+	return &Table{entries: b.entries(tableSpace, name), schema: schema, key: key}
+}
+
+// Filter returns upserts without the changes that the sink already has. upserts is changes without
+// the retractions that the next row replaces.
+func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error) {
+	if !l.active() {
+		return upserts, nil
+	}
+	l.book.mu.Lock()
+	defer l.book.mu.Unlock()
+	l.keys.Columns(changes, l.key, l.book.partitions)
+	l.rows.Rows(changes)
+	t := l.family.At(l.ns)
+	if l.book.closing {
+		if err := l.keepBases(t, changes); err != nil {
+			return nil, err
+		}
+	}
+	write := make([]int32, 0, upserts.Len())
+	for i := range upserts.Selected() {
+		at, found := t.Find(l.keys.Partition[i], l.keys.Key(i))
+		now := rowHash(l.row(upserts, i, false))
+		if !found || t.Words()[at+written] != now {
+			write = append(write, i)
+		}
+		if l.book.closing {
+			t.Words()[at+written] = now
+		} else if found {
+			if err := t.Remove(at); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return upserts.Select(write), nil
+}
+
+// row returns the encoding of row i if it is a retraction and retracted is set, or neither; else nil.
+func (l *Table) row(b *columnar.Batch, i int32, retracted bool) []byte {
+	if retracted != (b.Back != nil && b.Back[i]) {
+		return nil
+	}
+	return l.rows.Key(i)
+}
+
+// keepBases creates the entries of a closing's changes. A key's base is what the closing first retracts.
+func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
+	l.sel = slices.AppendSeq(l.sel[:0], changes.Selected())
+	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
+	fresh, err := t.UpsertNew((*statestore.Keys)(&l.keys.Keys), l.sel, l.slots, nil)
+	if err != nil {
+		return err
+	}
+	for _, j := range fresh { // an older entry has the same base, or an ordinary epoch would have removed it
+		base := l.row(changes, l.sel[j], true)
+		t.Words()[l.slots[j]+written] = rowHash(base)
+		if err := t.SetBlob(l.slots[j], 0, base); err != nil {
+			return err
+		}
+	}
+	for _, at := range l.slots {
+		t.Words()[at+seen] = 1
+	}
+	return nil
+}
+
+// Settle writes the base of each key that the open epoch has not changed provisionally, and forgets
+// the key. After a closing, the sink then holds what a single run would have written. After an
+// ordinary epoch, it holds the committed table.
+func (l *Table) Settle(write func(*columnar.Batch) error) error {
+	out := tablerows.NewBuilder(l.schema, l.key, write)
+	t, slots := l.all()
+	var key []byte
+	for _, at := range slots {
+		entry, base := t.Words()[at:], t.Blob(at, 0)
+		var err error
+		switch {
+		case entry[written] == rowHash(base):
+		case entry[seen] == 1:
+			entry[seen] = 0
+			continue
+		case base == nil:
+			key = t.Key(key[:0], at)
+			err = out.Delete(key)
+		default:
+			err = out.Set(base)
+		}
+		if err == nil {
+			err = t.Remove(at)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// Withdraw empties the ledger of a sink that is about to receive the whole table again, with other
+// columns or rows. It deletes the keys that only a closing had, since the table cannot name them.
+func (l *Table) Withdraw(write func(*columnar.Batch) error) error {
+	out := tablerows.NewBuilder(l.schema, l.key, write)
+	t, slots := l.all()
+	var key []byte
+	for _, at := range slots {
+		if t.Blob(at, 0) != nil {
+			continue
+		}
+		key = t.Key(key[:0], at)
+		if err := out.Delete(key); err != nil {
+			return err
+		}
+	}
+	l.Forget()
+	return out.Flush()
+}
+
+// Forget empties the ledger.
+func (l *Table) Forget() {
+	l.family.Drop(l.ns)
+	l.inherited = false
+}

@@ -1,0 +1,192 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// ledgerNode owns the store of the sinks' ledgers, as an operator owns its state. No node of a
+// pipeline can have its name.
+var ledgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism: 1}
+
+// storeOwners returns the nodes that have a store. Only a closing fills the ledgers, so a pipeline
+// that never ends needs them only if it once did.
+func (b *stateBackend) storeOwners() []*dsl.Node {
+	var owners []*dsl.Node
+	for _, f := range b.plan.stages {
+		owners = append(owners, f.head)
+	}
+	if len(owners) > 0 && b.keepsLedgers {
+		owners = append(owners, ledgerNode)
+	}
+	return owners
+}
+
+// ledgers holds the ledgers of one generation's sinks; see endofinput.go. The coordinator calls its
+// methods while the tasks are paused. All of them accept a nil receiver, which has no ledgers.
+type ledgers struct {
+	build   *builder
+	task    *task // never runs: it holds the state for checkpoints
+	book    *ledger.Book
+	streams map[*dsl.Node]*ledger.Stream
+	tables  map[*dsl.Node]*ledger.Table
+
+	outdated map[*dsl.Node]int64 // rows that the open epoch has found outdated, by sink
+	expired  time.Time           // see expireEvery
+}
+
+// openLedgers opens the ledger of every sink, or returns nil if the pipeline keeps none.
+func (b *builder) openLedgers() (*ledgers, error) {
+	k := b.p.backend.states[ledgerNode]
+	if k == nil {
+		return nil, nil
+	}
+	state := k.tasks[0]
+	book, err := ledger.Open(state.View(ledgerNode.Name))
+	if err != nil {
+		return nil, fmt.Errorf("open the sinks' ledgers: %w", err)
+	}
+	l := &ledgers{
+		build: b, task: &task{node: ledgerNode, state: state, checkpointing: state.Checkpointing()}, book: book,
+		streams: map[*dsl.Node]*ledger.Stream{}, tables: map[*dsl.Node]*ledger.Table{}, outdated: map[*dsl.Node]int64{},
+	}
+	last := b.p.last
+	for _, n := range b.p.plan.graph.Nodes {
+		switch {
+		case n.Kind != dsl.Sink:
+		case n.Table != nil:
+			l.tables[n] = book.Table(last.targetID(n), n.Inputs[0][0].Schema(), keyColumns(n))
+		default:
+			l.streams[n] = book.Stream(last.stableName(n))
+			if err := l.streams[n].Adopt(last.provisional[last.stableName(n)].known); err != nil {
+				return nil, fmt.Errorf("sink %s: %w", n.Name, err)
+			}
+		}
+	}
+	book.DropUnopened()
+	return l, nil
+}
+
+// of returns the ledger of a stream's or a table's sink, and nil for the other.
+func (l *ledgers) of(sink *dsl.Node) (*ledger.Stream, *ledger.Table) {
+	if l == nil {
+		return nil, nil
+	}
+	return l.streams[sink], l.tables[sink]
+}
+
+func (l *ledgers) beginClosing() {
+	if l != nil {
+		l.book.BeginClosing()
+	}
+}
+
+// expireEvery is how often a pipeline that no longer ends looks through its streams' ledgers.
+const expireEvery = 10 * time.Second
+
+// endEpoch is called once all rows of an epoch have reached the sinks. It reports whether the epoch
+// has changed a ledger. Provisional rows stand until the next closing, unless there will be none.
+func (l *ledgers) endEpoch(e *epoch) (changed bool, err error) {
+	if l != nil && !l.book.Empty() && (e.closing || !l.build.p.plan.graph.Bounded()) {
+		if err := l.settle(e); err != nil {
+			return false, err
+		}
+	}
+	return l.record()
+}
+
+// settle corrects the tables' sinks, and counts the rows that the streams' sinks cannot take back.
+func (l *ledgers) settle(e *epoch) error {
+	for n, table := range l.tables {
+		if err := table.Settle(l.build.sideWriter(n)); err != nil {
+			return err
+		}
+	}
+	if !e.closing && time.Since(l.expired) < expireEvery {
+		return nil
+	}
+	l.expired = time.Now()
+	for n, stream := range l.streams {
+		var err error
+		if e.closing {
+			l.outdated[n], err = stream.Settle()
+		} else {
+			l.outdated[n], err = stream.Expire(l.watermarkAt(n))
+		}
+		if err != nil {
+			return fmt.Errorf("sink %s: %w", n.Name, err)
+		}
+	}
+	return nil
+}
+
+// watermarkAt returns the event time before which no row will reach a sink.
+func (l *ledgers) watermarkAt(sink *dsl.Node) int64 {
+	least := columnar.MaxTime
+	for _, g := range l.build.watermarks[sink] {
+		if !g.released.Load() {
+			least = min(least, g.at.Load())
+		}
+	}
+	return least
+}
+
+// sideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
+func (b *builder) sideWriter(sink *dsl.Node) func(*columnar.Batch) error {
+	var side *sideChain
+	return func(rows *columnar.Batch) (err error) {
+		if side == nil {
+			if side, err = b.sideChain(sink); err != nil {
+				return err
+			}
+		}
+		return side.write(rows)
+	}
+}
+
+// record adds the ledgers' changes to the open epoch, and reports whether there were any.
+func (l *ledgers) record() (changed bool, err error) {
+	if l == nil {
+		return false, nil
+	}
+	p := l.build.p
+	p.last.hasLedgers = !l.book.Empty()
+	if changed, err = p.retireProvisional(); err != nil {
+		return false, err
+	}
+	log := p.plan.changelogFor(l.build.out.fork())
+	err = l.task.state.Changes(func(partition int32, key, value []byte) error {
+		changed = true
+		return log(partition, key, value)
+	})
+	if err != nil {
+		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
+	}
+	return changed, nil
+}
+
+// committed makes the open epoch's changes final.
+func (l *ledgers) committed() {
+	if l == nil {
+		return
+	}
+	l.task.state.Commit()
+	l.build.p.last.provisional = nil
+	for n, rows := range l.outdated {
+		l.build.p.stats[n].outdated.add(int(rows))
+	}
+	clear(l.outdated)
+}
+
+// checkpoint does for the ledgers what a task does for its state between two epochs.
+func (l *ledgers) checkpoint(ctx context.Context, e *epoch) error {
+	if l == nil {
+		return nil
+	}
+	return l.build.p.backend.checkpoint(ctx, l.task, e)
+}

@@ -1,0 +1,281 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// refresh brings the sink of a table up to date after an edit. Before any source is read, the table's
+// rows pass along this sink's path only, in as many epochs as they need. Those epochs move no position
+// and commit no operator state, so an interrupted refresh can simply begin again.
+type refresh struct {
+	sink  *dsl.Node
+	stale staleKeys
+	// replays is set if the table cannot be scanned, so that a rebuild must compute its rows first.
+	replays bool
+	rows    *tablerows.Copy // that result
+}
+
+// staleKeys is how a refresh finds the keys that the target must lose.
+type staleKeys uint8
+
+const (
+	ignoreStale staleKeys = iota // there are none, or the user accepts them
+	deleteStale                  // they are the table's keys whose rows do not reach the sink
+	sweepStale                   // they are the topic's keys that the refresh does not write
+)
+
+func (r *refresh) table() *dsl.Node { return pathTo(r.sink.Inputs[0][0]).origin }
+
+// beginRefreshes makes the next epoch record that the sinks are being refreshed.
+func (c *committedEpoch) beginRefreshes(all []*refresh) {
+	for _, r := range all {
+		record := c.targetRecord(r.sink)
+		record.Rows, record.Sweep = refreshing, r.stale == sweepStale
+		c.fingerprints.Targets[c.targetID(r.sink)] = record
+	}
+}
+
+// refreshEpochRows bounds an epoch of a refresh whose sink is outside the log, which counts no bytes.
+const refreshEpochRows = 1 << 18
+
+// refresher runs the refreshes in a generation whose goroutines have not started.
+type refresher struct {
+	c    *coordinator
+	g    *generation
+	rows int // written in the open epoch
+}
+
+// refreshSinks runs the refreshes that are due. It returns errStopped if the run was asked to end.
+func (c *coordinator) refreshSinks(g *generation) error {
+	p, run := c.p, &refresher{c: c, g: g}
+	for len(p.refreshes) > 0 {
+		r := p.refreshes[0]
+		p.tentative, c.began = true, time.Now()
+		p.logger.Info("writing a table to its sink again", "sink", r.sink.Name)
+		if err := run.write(r); err != nil {
+			return err
+		}
+		id, prints := p.last.targetID(r.sink), p.last.fingerprints
+		prints.Targets[id] = p.last.targetRecord(r.sink)
+		prints.confirm(id)
+		if err := run.commit(); err != nil {
+			p.last.beginRefreshes(p.refreshes)
+			return err
+		}
+		p.refreshes = p.refreshes[1:]
+		p.endIsolation()
+	}
+	p.tentative = false
+	return nil
+}
+
+func (run *refresher) write(r *refresh) error {
+	side, err := run.g.build.sideChain(r.sink)
+	if err != nil {
+		return err
+	}
+	if _, ledger := run.c.p.ledgers.of(r.sink); ledger != nil && r.stale == deleteStale {
+		if err := ledger.Withdraw(side.write); err != nil {
+			return err
+		}
+	} else if ledger != nil {
+		ledger.Forget()
+	}
+	switch r.stale {
+	case deleteStale:
+		return run.scan(r, newKeyDeleter(side, r).push)
+	case sweepStale:
+		return run.sweep(r, side)
+	}
+	return run.scan(r, side.first.push)
+}
+
+// scan passes the table's rows to push, and commits whenever the epoch is full.
+func (run *refresher) scan(r *refresh, push func(*columnar.Batch) error) error {
+	emit := func(b *columnar.Batch) error {
+		if err := push(b); err != nil {
+			return err
+		}
+		return run.wrote(b.Len())
+	}
+	if r.rows != nil {
+		return r.rows.Scan(emit)
+	}
+	for _, t := range run.g.build.stages[r.table()].tasks {
+		if err := scanTable(t.node, t.op, emit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sweep writes the table to its topic, then a tombstone for every other key there.
+func (run *refresher) sweep(r *refresh, side *sideChain) error {
+	topic, out := r.sink.Sink.Topic, side.sink.out
+	stale, err := run.c.p.keysOf(run.c.ctx, topic, func([]byte) (bool, error) { return true, nil })
+	if err != nil {
+		return fmt.Errorf("sink %s: read the keys of %s: %w", r.sink.Name, topic, err)
+	}
+	log := out.w
+	out.w = keyTracker{log, topic, stale}
+	err = run.scan(r, side.first.push)
+	out.w = log
+	for k := range stale {
+		if err == nil {
+			err = out.Append(topic, k.partition, time.Now().UnixMilli(), []byte(k.key), nil)
+		}
+		if err == nil {
+			err = run.wrote(1)
+		}
+	}
+	return err
+}
+
+func (run *refresher) wrote(rows int) error {
+	p := run.c.p
+	if run.rows += rows; run.rows < refreshEpochRows && p.uncommitted.Load() < p.limits.bytes {
+		return nil
+	}
+	if err := run.commit(); err != nil || !run.c.stopped() {
+		return err
+	}
+	return errStopped
+}
+
+func (run *refresher) commit() error {
+	c, p := run.c, run.c.p
+	if err := run.g.build.flushSideChains(); err != nil {
+		return err
+	}
+	if _, err := p.ledgers.record(); err != nil {
+		return err
+	}
+	if err := p.commit(c.ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0)); err != nil {
+		return err
+	}
+	run.rows, c.began, p.last.unannounced = 0, time.Now(), false
+	return nil
+}
+
+// keyTracker removes from stale the keys that are written to a topic.
+type keyTracker struct {
+	writer
+	topic string
+	stale map[topicKey]bool
+}
+
+// Append implements writer.
+func (t keyTracker) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
+	err := t.writer.Append(topic, partition, ms, key, value, headers...)
+	if err == nil && topic == t.topic {
+		delete(t.stale, topicKey{partition, string(key)})
+	}
+	return err
+}
+
+// keyDeleter sends a table's rows along a side chain, and deletes the keys of those that do not arrive.
+type keyDeleter struct {
+	side              *sideChain
+	tableKey, sinkKey []int
+	keys              tablerows.Encoder
+	arrived           map[string]bool // of the batch that is being pushed
+	deletes           *tablerows.Builder
+}
+
+func newKeyDeleter(side *sideChain, r *refresh) *keyDeleter {
+	d := &keyDeleter{side: side, sinkKey: keyColumns(r.sink), arrived: map[string]bool{}}
+	for _, name := range r.table().Table.Key {
+		d.tableKey = append(d.tableKey, r.table().Schema.Index(name))
+	}
+	d.deletes = tablerows.NewBuilder(r.sink.Inputs[0][0].Schema(), d.sinkKey, side.write)
+	side.last.outs = []consumer{consumerFunc(d.arrive)}
+	return d
+}
+
+func (d *keyDeleter) push(b *columnar.Batch) error {
+	clear(d.arrived)
+	if err := d.side.first.push(b); err != nil {
+		return err
+	}
+	d.keys.Columns(b, d.tableKey, 1)
+	for i := range b.Selected() {
+		if d.arrived[string(d.keys.Key(i))] {
+			continue
+		}
+		if err := d.deletes.Delete(d.keys.Key(i)); err != nil {
+			return err
+		}
+	}
+	return d.deletes.Flush()
+}
+
+func (d *keyDeleter) arrive(b *columnar.Batch) error {
+	if err := d.side.sink.push(b); err != nil {
+		return err
+	}
+	d.keys.Columns(b, d.sinkKey, 1)
+	for i := range b.Selected() {
+		d.arrived[string(d.keys.Key(i))] = !slices.Contains(d.side.sink.failed, i)
+	}
+	return nil
+}
+
+type consumerFunc func(*columnar.Batch) error
+
+func (f consumerFunc) push(b *columnar.Batch) error { return f(b) }
+
+// scannable reports whether a keyed operator can list the rows of its table.
+func scannable(n *dsl.Node) bool {
+	op, err := n.Op.New()
+	_, ok := op.(operators.TableScanner)
+	return ok && err == nil
+}
+
+// scanTable emits the rows of an open instance of n, if it can list them.
+func scanTable(n *dsl.Node, op operators.Operator, emit func(*columnar.Batch) error) error {
+	s, ok := op.(operators.TableScanner)
+	if !ok {
+		return nil
+	}
+	return guard(n, func() error { return s.ScanTable(scanOutput(emit)) })
+}
+
+// scanOutput is the operators.Output of a scan. Rows that fail in it were reported when they first did.
+type scanOutput func(*columnar.Batch) error
+
+func (o scanOutput) Emit(b *columnar.Batch) error         { return downstream(o(b)) }
+func (scanOutput) EmitTo(string, *columnar.Batch) error   { return nil }
+func (scanOutput) RowError(*columnar.Batch, int32, error) {}
+
+// copyTable returns the rows that a keyed operator has in its loaded state.
+func (b *stateBackend) copyTable(ctx context.Context, n *dsl.Node) (*tablerows.Copy, error) {
+	rows := tablerows.NewCopy(n.Schema)
+	for _, t := range b.states[n].tasks {
+		view := t.View(b.last.stableName(n))
+		if err := checkLayout(n, view); err != nil {
+			return nil, err
+		}
+		op, err := n.Op.New()
+		if err != nil {
+			return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
+		}
+		err = openKeyed(n, op, view)
+		if err == nil {
+			err = scanTable(n, op, func(b *columnar.Batch) error { return rows.Write(b, nil) })
+		}
+		if err := errors.Join(err, op.Close()); err != nil {
+			return nil, err
+		}
+	}
+	return rows, rows.Committed(ctx)
+}
