@@ -57,6 +57,7 @@ func (c *pooledBatch) fill(b *columnar.Batch, keys *columnar.Keys, rows []int32,
 		c.back = gather(c.back, b.Back, rows)
 		c.batch.Back = c.back
 	}
+	c.batch.Unchanged = b.Unchanged.Gather(c.batch.Unchanged, rows)
 	c.keys.Gather(keys, rows)
 	c.batch.Keys = &c.keys
 	c.batch.Traces = c.traces.Gather(b.Traces, rows)

@@ -71,11 +71,12 @@ type Decoder interface {
 	Flush() *columnar.Batch
 }
 
-// ChangeDecoder decodes a table's changelog. Flush marks deleted rows in Batch.Back.
+// ChangeDecoder decodes a table's changelog. Flush marks deleted rows in Batch.Back, and
+// the values that updates left out in Batch.Unchanged.
 type ChangeDecoder interface {
 	Decoder
 	// DecodeRecord is like Decode for a keyed record; value is nil for a tombstone. It appends nothing
-	// if the record identifies no row.
+	// if the record identifies no row. Both append two rows for an update that changes the key.
 	DecodeRecord(key, value []byte) error
 }
 

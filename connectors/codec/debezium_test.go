@@ -20,13 +20,17 @@ func feedOf(t testing.TB, schema, decimals string, key ...string) ChangeDecoder 
 	return d
 }
 
-// changesOf is the rows since the last Flush, those that are deleted with a minus in front.
+// changesOf is the rows since the last Flush, those that are deleted with a minus in front, and
+// with the columns that are unchanged.
 func changesOf(d Decoder) []string {
 	b := d.Flush()
 	rows := rowsOf(b)
 	for i := range rows {
 		if b.Back[i] {
 			rows[i] = "- " + rows[i]
+		}
+		for _, cell := range b.Unchanged.Of(int32(i)) {
+			rows[i] += " keeps " + b.Schema.Columns[cell.Column].Name
 		}
 	}
 	return rows
@@ -60,17 +64,27 @@ func TestDebeziumChanges(t *testing.T) {
 		{"a row that is marked", `{"id":7,"name":"Desk lamp","price":null,"__deleted":"false"}`, `7 "Desk lamp" null`},
 		{"a deleted row", `{"id":7,"name":"Desk lamp","price":"DBg=","__deleted":"true"}`, `- 7 null null`},
 		{"a deleted row's key", `{"id":7,"name":null,"price":null,"__deleted":"true"}`, `- 7 null null`},
-		{"a row whose first column is source", `{"source":"web","id":7,"name":"x","op":"c"}`, `error: the event has no row after the change (after)`},
+		{"a row whose first column is source", `{"source":"web","id":7,"name":"x","op":"c"}`, `7 "x" null`},
+		{"a row that resembles a delete", `{"source":"web","op":"d","before":null,"after":"y","id":7,"name":"x"}`, `7 "x" null`},
+		{"an event with a field of a transformation", `{"before":null,"after":` + row + `,` + source + `,"op":"c","name":"eu"}`, `7 "Desk lamp" 30.96`},
+		{"an event without a row", `{"before":null,"after":null,` + source + `,"op":"c"}`, `error: the event has no row after the change (after)`},
+		{"an update of the key", `{"before":{"id":6,"name":"x"},"after":` + row + `,"op":"u"}`, "7 \"Desk lamp\" 30.96\n- 6 null null"},
+		{"an update from a bad key", `{"before":{"id":"x"},"after":` + row + `,"op":"u"}`, `error: field id`},
+		{"a row without its key", `{"ID":7,"name":"x"}`, `error: field id of the table's key is null or missing; is it ID?`},
+		{"a document", `[{"_id":"7"}]{"before":null,"after":"{}",` + source + `,"op":"c"}`, `error: the event holds a document as text, as the connector for MongoDB`},
+		{"Avro", "[\x00\x00\x00\x00\x01\x0e]\x00\x00\x00\x00\x02\x0e", `error: the value begins with the id of a schema in a registry`},
+		{"merged tables", `[{"id":7,"__dbz__physicalTableIdentifier":"eu"}]` + row, `error: the table's primary key is id, __dbz__physicalTableIdentifier, not id; add __dbz__physicalTableIdentifier to the schema`},
+		{"a tombstone of merged tables", `[{"id":7,"__dbz__physicalTableIdentifier":"eu"}]`, `error: the table's primary key is id, __dbz`},
 		{"a truncated table", `{"before":null,"after":null,` + source + `,"op":"t"}`, `error: the table was emptied in the database (op t)`},
 		{"a message", `{` + source + `,"op":"m","message":{"prefix":"x"}}`, `error: op is not c, u, d or r`},
-		{"another key", `[{"sku":"a"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the table's primary key is sku, not id; set table: {key: [sku]}`},
-		{"more keys", `[{"id":7,"shop":2,"__dbz__physicalTableIdentifier":"x"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the table's primary key is id, shop, not id`},
+		{"another key", `[{"sku":"a"}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the table's primary key is sku, not id; add sku to the schema, set table: {key: [sku]}`},
+		{"more keys", `[{"id":7,"shop":2}]{"before":null,"after":` + row + `,"op":"c"}`, `error: the table's primary key is id, shop, not id`},
 		{"a delete without its key", `{"before":{"id":null,"name":"x"},"after":null,"op":"d"}`, `error: the row's delete has no id; the table's key has to be the primary key`},
-		{"a wrong type", `{"before":null,"after":{"id":"x","name":"y"},"op":"c"}`, `error: field id: "\"x\"" is not an int64`},
+		{"a wrong type", `{"before":null,"after":{"id":"x","name":"y"},"op":"c"}`, `error: field id: "x" is not an int64`},
 		{"a decimal as text", `{"before":null,"after":{"id":7,"name":"y","price":"30.96"},"op":"c"}`, `error: field price: "30.96" is not a decimal in Base64; if the connector`},
 		{"a decimal as a number", `{"before":null,"after":{"id":7,"name":"y","price":30.96},"op":"c"}`, `7 "y" 30.96`},
 		{"a decimal without a fixed scale", `{"before":null,"after":{"id":7,"name":"y","price":{"scale":1,"value":"ATU="}},"op":"c"}`, `7 "y" 30.90`},
-		{"a value that was not sent", `{"before":null,"after":{"id":7,"name":"__debezium_unavailable_value"},"op":"u"}`, `error: field name: the database did not send the value`},
+		{"a value that was not sent", `{"before":null,"after":{"id":7,"name":"__debezium_unavailable_value"},"op":"u"}`, `7 null null keeps name`},
 		{"an event cut off", `{"before":null,"after":` + row + `,"op":"c"`, `error: byte`},
 		{"no object", `[7]"x"`, `error: byte 0: not a JSON object`},
 		{"nothing", ` `, `error: the value is empty`},
@@ -207,12 +221,7 @@ func FuzzDebezium(f *testing.F) {
 		return fmt.Sprint(rows, err != nil) // messages may tell of other rows
 	}
 	newFeed := func(t testing.TB) ChangeDecoder {
-		d := feedOf(t, schema, "", "id")
-		if err := d.DecodeRecord([]byte(`{"id":1}`), []byte(`{"id":1}`)); err != nil { // the key is looked at once
-			t.Fatal(err)
-		}
-		d.Flush()
-		return d
+		return feedOf(t, schema, "", "id")
 	}
 	used := newFeed(f)
 	f.Fuzz(func(t *testing.T, key, value []byte) {

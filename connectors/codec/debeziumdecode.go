@@ -22,48 +22,49 @@ import (
 //	{"schema": {…}, "payload": …}        either of them with its schema
 //
 // One jsonDecoder for the whole value would see a different layout for each op. So the envelope is
-// only scanned, and a jsonDecoder reads the row inside, whose layout is stable. The schema, which
-// is most of the value, is just compared with the previous one.
+// only scanned, and a jsonDecoder reads the row inside, whose layout is stable.
 //
 //  1. Each sub-decoder appends to a subset of the same columns. Unfilled columns are null.
 //  2. A deleted row has only its key and the event's metadata, because the rest depends on
 //     the database's configuration.
-//  3. If a delete does not identify its row, the record key does.
+//  3. Key columns that the value lacks come from the record's key.
+//  4. A record is one row, or none, or two if an update changes the key.
 type debeziumDecoder struct {
 	Framer                     // of files that hold a feed
 	schema    *columnar.Schema // as declared
 	into      columns          // those of the schema, then deletedMark
 	retracted []bool           // by row: it is deleted
+	unchanged columnar.Cells   // the values that updates left out
 	key       []int            // columns of the table's key
-	texts     []int            // columns that can hold the unavailable placeholder
+	dates     []string         // see datesField
 
 	row            *jsonDecoder // an event's row
 	event          *jsonDecoder // an event's metadata; nil if unused
-	deletedKey     *jsonDecoder // the key of an event's deleted row
+	beforeKey      *jsonDecoder // the key of an event's previous row
 	flat           *jsonDecoder // a flattened row
 	flatDeletedKey *jsonDecoder // the key and metadata of a flattened delete
-	recordKey      *jsonDecoder // the key of a record
 
-	head         []byte   // the previous value's text before its payload, including the schema
-	learned      bool     // the decoders follow an embedded schema
-	uncheckedKey []string // the declared key, until a record key has confirmed it
-	warning      string
+	value       unwrapper
+	recordKey   recordKey
+	keyIsKnown  bool // the record's key is the declared one, so no update changes it
+	afterDelete bool // the previous row was deleted
+	warning     string
 }
 
 // deletedMark is the field that marks a flattened row as deleted.
 const deletedMark = "__deleted"
 
 // buildDebeziumDecoder returns a decoder whose sub-decoders have the options of like.
-func buildDebeziumDecoder(schema *columnar.Schema, want, key []string, like *jsonDecoder) (*debeziumDecoder, error) {
+func buildDebeziumDecoder(schema *columnar.Schema, want, key, dates []string, like *jsonDecoder) (*debeziumDecoder, error) {
 	mark := columnar.Column{Name: deletedMark, Type: columnar.Type{Kind: columnar.Bool, Nullable: true}}
 	whole, err := columnar.NewSchema(append(slices.Clone(schema.Columns), mark)...)
 	if err != nil {
 		return nil, err
 	}
 	if want != nil {
-		want = append(slices.Clone(want), deletedMark)
+		want = slices.Concat(want, key, []string{deletedMark})
 	}
-	d := &debeziumDecoder{Framer: nullLines{like}, schema: schema, into: *newColumns(whole, want), uncheckedKey: key}
+	d := &debeziumDecoder{Framer: nullLines{like}, schema: schema, into: *newColumns(whole, want), dates: dates}
 	isKey, isEvent := make([]bool, len(whole.Columns)), make([]bool, len(whole.Columns))
 	for i, c := range schema.Columns {
 		isKey[i] = slices.Contains(key, c.Name)
@@ -71,45 +72,47 @@ func buildDebeziumDecoder(schema *columnar.Schema, want, key []string, like *jso
 		if isKey[i] {
 			d.key = append(d.key, i)
 		}
-		if k := c.Type.Kind; d.into.cols[i] != nil && (k == columnar.String || k == columnar.Bytes || k == columnar.JSON) {
-			d.texts = append(d.texts, i)
-		}
 	}
-	if len(d.key) < len(key) {
-		d.uncheckedKey = nil // the other key columns come from record metadata
+	if len(d.key) == len(key) {
+		d.recordKey.declared = key
 	}
-	last := len(schema.Columns)
-	for _, part := range []struct {
-		decoder **jsonDecoder
-		takes   func(i int) bool
-		change  func(*columnar.Column)
-	}{
-		{&d.row, func(i int) bool { return i != last && !isEvent[i] }, nil},
-		{&d.event, func(i int) bool { return isEvent[i] }, func(c *columnar.Column) { *c = columnar.Member(c.Type, eventPath(c.Name)...) }},
-		{&d.deletedKey, func(i int) bool { return isKey[i] }, nullable},
-		{&d.flat, func(int) bool { return true }, nil},
-		{&d.flatDeletedKey, func(i int) bool { return isKey[i] || isEvent[i] }, nullable},
-		{&d.recordKey, func(i int) bool { return isKey[i] }, nullable},
-	} {
+	// part returns a decoder of some columns. The key's can be null until completeKey has run.
+	part := func(takes func(i int) bool, change func(*columnar.Column)) *jsonDecoder {
 		c := columns{}
 		var taken []columnar.Column
 		for i, column := range whole.Columns {
-			if d.into.cols[i] != nil && part.takes(i) {
-				if part.change != nil {
-					part.change(&column)
-				}
+			if d.into.cols[i] != nil && takes(i) {
+				column.Type.Nullable = column.Type.Nullable || isKey[i]
+				change(&column)
 				taken, c.cols = append(taken, column), append(c.cols, d.into.cols[i])
 			}
 		}
-		if c.schema, err = columnar.NewSchema(taken...); err != nil {
-			return nil, err
+		if err == nil {
+			c.schema, err = columnar.NewSchema(taken...)
 		}
-		*part.decoder = like.over(c)
+		if err != nil {
+			return nil
+		}
+		return like.over(c)
+	}
+	same := func(*columnar.Column) {}
+	d.row = part(func(i int) bool { return i < len(schema.Columns) && !isEvent[i] }, same)
+	d.event = part(func(i int) bool { return isEvent[i] }, func(c *columnar.Column) { *c = columnar.Member(c.Type, eventPath(c.Name)...) })
+	d.beforeKey = part(func(i int) bool { return isKey[i] }, same)
+	d.flat = part(func(int) bool { return true }, same)
+	d.flatDeletedKey = part(func(i int) bool { return isKey[i] || isEvent[i] }, nullable)
+	for _, column := range d.key {
+		d.recordKey.columns = append(d.recordKey.columns, part(func(i int) bool { return i == column }, same))
+	}
+	if err != nil {
+		return nil, err
 	}
 	if len(d.event.fields) == 0 {
 		d.event = nil
 	}
 	d.flat.fields[len(d.flat.fields)-1].extra = true
+	d.row.omits, d.flat.omits = true, true
+	d.learn()
 	return d, nil
 }
 
@@ -140,123 +143,175 @@ func (d *debeziumDecoder) Decode(value []byte) error { return d.DecodeRecord(nil
 // DecodeRecord implements ChangeDecoder.
 func (d *debeziumDecoder) DecodeRecord(key, value []byte) error {
 	d.begin()
-	if value == nil {
-		return d.tombstone(key)
+	rows := d.into.rows
+	if d.recordKey.set(key) {
+		d.learn()
 	}
-	err := d.checkKey(key)
-	if err == nil {
-		err = d.change(key, value)
+	var keyErr error
+	d.keyIsKnown, keyErr = d.recordKey.check(d.schema)
+	err := d.change(value)
+	if err != nil && d.value.forget() {
+		d.truncate(rows)
+		err = d.change(value)
 	}
-	if err != nil && len(d.head) > 0 { // the cached prefix may have matched by accident
-		d.into.rollback()
-		d.head = d.head[:0]
-		err = d.change(key, value)
+	if keyErr != nil && (err != nil || d.into.rows > rows) && err != errDocument && err != errRegistry {
+		err = keyErr
 	}
 	if err != nil {
-		d.into.rollback()
+		d.truncate(rows)
 	}
 	return err
 }
 
 func (d *debeziumDecoder) begin() {
 	if d.into.flushed {
-		d.retracted = d.retracted[:0]
+		d.retracted, d.unchanged = d.retracted[:0], d.unchanged[:0]
 	}
 	d.into.begin()
 }
 
-// read decodes the object at p with part and returns the index after it.
-func (d *debeziumDecoder) read(part *jsonDecoder, v []byte, p int) (int, error) {
-	part.rows = d.into.rows
-	return part.element(v, p)
+// truncate drops all but the first rows.
+func (d *debeziumDecoder) truncate(rows int) {
+	d.into.rows, d.retracted = rows, d.retracted[:rows]
+	d.into.rollback()
+	for len(d.unchanged) > 0 && int(d.unchanged[len(d.unchanged)-1].Row) >= rows {
+		d.unchanged = d.unchanged[:len(d.unchanged)-1]
+	}
 }
 
-// change decodes a record value.
-func (d *debeziumDecoder) change(key, value []byte) error {
-	v, p, err := d.payload(value)
-	switch {
-	case err != nil:
-		return err
-	case literal(v, p, "null") == len(v):
-		return d.tombstone(key)
-	case v[p] != '{':
-		return at(p, fmt.Errorf("not a JSON object but %s", quoted(v[p:])))
-	}
-	known, err := d.readEvent(key, v, p)
-	if known || err != nil {
-		return err
-	}
-	d.into.rollback()
-	return d.readRow(key, v, p)
+// read decodes the object at p with part and returns the index after it.
+func (d *debeziumDecoder) read(part *jsonDecoder, v []byte, p int) (int, error) {
+	part.rows, part.omitted = d.into.rows, part.omitted[:0]
+	return part.element(v, p)
 }
 
 var (
 	errTruncated = errors.New("the table was emptied in the database (op t), which cannot be ordered among the row changes; " +
 		"start again from a new snapshot, or leave it out in the connector with skipped.operations: t")
-	errNoRow = errors.New("the event has no row after the change (after)")
+	errNoRow    = errors.New("the event has no row after the change (after)")
+	errDocument = errors.New("the event holds a document as text, as the connector for MongoDB writes it; " +
+		"flatten it with the transformation ExtractNewDocumentState")
+	errRegistry = errors.New("the value begins with the id of a schema in a registry, as Avro and Protobuf do; " +
+		"set the connector's key.converter and value.converter to org.apache.kafka.connect.json.JsonConverter")
 )
 
-// readEvent decodes a change event. known is false if the object is not one.
-func (d *debeziumDecoder) readEvent(key, v []byte, p int) (known bool, err error) {
-	isEvent, before, after, op := false, -1, false, ""
+// change decodes a record value.
+func (d *debeziumDecoder) change(value []byte) error {
+	if value == nil {
+		return d.tombstone()
+	}
+	v, p, changed, err := d.value.payload(value)
+	if changed {
+		d.learn()
+	}
+	switch {
+	case err != nil:
+		return err
+	case literal(v, p, "null") == len(v):
+		return d.tombstone()
+	case value[0] == 0:
+		return errRegistry
+	case v[p] != '{':
+		return at(p, fmt.Errorf("not a JSON object but %s", quoted(v[p:])))
+	}
+	e, err := d.scanEvent(v, p)
+	switch {
+	case err != nil:
+		return err
+	case e.op != "":
+		return d.applyEvent(e, v, p)
+	}
+	d.into.rollback()
+	return d.readRow(v, p)
+}
+
+// envelope is what scanEvent found.
+type envelope struct {
+	op       string // "" if the object is no event
+	before   int    // the index of that row, or 0
+	after    bool   // that row has been appended
+	document bool   // after is text
+}
+
+// scanEvent locates the parts of a change event and decodes its new row. A table can have columns
+// named as those parts, but their values are no objects.
+func (d *debeziumDecoder) scanEvent(v []byte, p int) (e envelope, err error) {
+	hasObject, hasNull, hasColumn := false, false, false
 	m := members{v: v, p: p}
 	for first := true; m.next(); first = false {
-		from := m.p
-		switch string(m.key) {
-		case "before":
-			isEvent = true
-			if v[from] == '{' {
-				before = from
-			}
-		case "after":
-			isEvent = true
-			if v[from] == '{' && !after {
-				after = true
+		from, isObject := m.p, v[m.p] == '{'
+		switch name := alias(m.key); name {
+		case "before", "after", "source":
+			hasObject, hasNull = hasObject || isObject, hasNull || v[from] == 'n' && name != "source"
+			e.document = e.document || name == "after" && v[from] == '"'
+			if isObject && name == "before" {
+				e.before = from
+			} else if isObject && name == "after" && !e.after {
+				e.after = true
 				if m.p, err = d.read(d.row, v, from); err != nil {
-					return true, err
+					return e, err
 				}
 				continue
 			}
-		case "source":
-			isEvent = true
 		case "op", "ts_ms", "ts_us", "ts_ns", "transaction":
 		default:
-			if first {
-				return false, nil
+			if first || name == deletedMark {
+				return envelope{}, nil
 			}
+			hasColumn = hasColumn || d.schema.Index(name) >= 0
 		}
 		if m.p, err = skipValue(v, from); err != nil {
-			return true, at(m.p, err)
+			return e, at(m.p, err)
 		}
 		if string(m.key) == "op" {
-			op = opOfEvent(v[from:m.p])
+			e.op = opOfEvent(v[from:m.p])
 		}
 	}
-	if m.err == nil {
-		m.err = onlySpace(v, m.p)
+	if m.err != nil {
+		return e, m.err
 	}
+	if !hasObject && (!hasNull || hasColumn) {
+		e.op = ""
+	}
+	return e, onlySpace(v, m.p)
+}
+
+// applyEvent ends the rows of the change event at p.
+func (d *debeziumDecoder) applyEvent(e envelope, v []byte, p int) error {
 	switch {
-	case m.err != nil:
-		return true, m.err
-	case op == "" || !isEvent:
-		return false, nil
-	case op == "t":
-		return true, errTruncated
-	case op == "d":
+	case e.op == "t":
+		return errTruncated
+	case e.op == "?":
+		return errors.New("op is not c, u, d or r: the event is not a row change")
+	case e.op == "d":
 		d.into.rollback()
-		err = d.remove(d.deletedKey, key, v, before)
-	case op == "?":
-		return true, errors.New("op is not c, u, d or r: the event is not a row change")
-	case !after:
-		return true, errNoRow
+		if e.before > 0 {
+			if _, err := d.read(d.beforeKey, v, e.before); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(d.readMetadata(v, p), d.finishDelete())
+	case e.document:
+		return errDocument
+	case !e.after:
+		return errNoRow
 	}
-	if err == nil && d.event != nil {
+	if err := cmp.Or(d.readMetadata(v, p), d.finishRow(d.row)); err != nil || e.before == 0 || e.op != "u" || d.keyIsKnown {
+		return err
+	}
+	// A change of the primary key arrives as a delete and an insert, but a table need not have one.
+	if _, err := d.read(d.beforeKey, v, e.before); err != nil || !d.keyMoved() {
+		d.into.rollback()
+		return err
+	}
+	return cmp.Or(d.readMetadata(v, p), d.finishDelete())
+}
+
+func (d *debeziumDecoder) readMetadata(v []byte, p int) (err error) {
+	if d.event != nil {
 		_, err = d.read(d.event, v, p)
 	}
-	if err == nil {
-		err = d.finish(op == "d")
-	}
-	return true, err
+	return err
 }
 
 // opOfEvent returns an event's op, or "?" if it is invalid.
@@ -270,22 +325,22 @@ func opOfEvent(value []byte) string {
 }
 
 // readRow decodes a flattened row.
-func (d *debeziumDecoder) readRow(key, v []byte, p int) error {
+func (d *debeziumDecoder) readRow(v []byte, p int) error {
 	end, err := d.read(d.flat, v, p)
 	if err == nil {
 		err = onlySpace(v, end)
 	}
 	if err == nil && !bitutil.BitIsSet(d.into.cols[len(d.into.cols)-1].Bits, d.into.rows) {
-		return d.finish(false)
+		return d.finishRow(d.flat)
 	}
 	if err != nil && !hasDeletedMark(v, p) {
 		return err
 	}
 	d.into.rollback()
-	if err := d.remove(d.flatDeletedKey, key, v, p); err != nil {
+	if _, err := d.read(d.flatDeletedKey, v, p); err != nil {
 		return err
 	}
-	return d.finish(true)
+	return d.finishDelete()
 }
 
 // hasDeletedMark reports whether an undecodable row is marked as deleted. Such a row can lack
@@ -306,56 +361,50 @@ func hasDeletedMark(v []byte, p int) bool {
 	return false
 }
 
-// remove appends a deleted row's key, from the object at p (-1 for none) or else the record key.
-func (d *debeziumDecoder) remove(deletedKey *jsonDecoder, key, v []byte, p int) error {
-	if p >= 0 {
-		if _, err := d.read(deletedKey, v, p); err != nil {
-			return err
-		}
-		if d.hasKey() {
-			return nil
-		}
-		d.into.rollback()
+// finishRow ends an inserted or updated row, which part has read.
+func (d *debeziumDecoder) finishRow(part *jsonDecoder) error {
+	null, err := d.completeKey()
+	if err != nil {
+		return err
 	}
-	if !d.readKey(key) {
-		return fmt.Errorf("the row's delete has no %s; the table's key has to be the primary key of the database's table", strings.Join(d.names(), ", "))
+	for _, name := range null {
+		if t := d.schema.Columns[d.schema.Index(name)].Type; !t.Nullable {
+			f := part.fields[slices.IndexFunc(part.fields, func(f jsonField) bool { return f.name == name })]
+			return fmt.Errorf("field %s of the table's key is null or missing; %s", name, cmp.Or(part.hint(&f), "the key has to be the primary key of the database's table"))
+		}
 	}
+	if len(part.omitted) > 0 {
+		for i, c := range d.into.cols[:len(d.schema.Columns)] {
+			if slices.Contains(part.omitted, c) && !slices.Contains(d.key, i) {
+				d.unchanged = append(d.unchanged, columnar.Cell{Row: int32(d.into.rows), Column: int32(i)})
+			}
+		}
+	}
+	d.finish(false)
 	return nil
 }
 
-func (d *debeziumDecoder) names() []string {
-	var names []string
-	for _, i := range d.key {
-		names = append(names, d.schema.Columns[i].Name)
+// finishDelete ends a deleted row.
+func (d *debeziumDecoder) finishDelete() error {
+	null, err := d.completeKey()
+	if err == nil && null != nil {
+		err = fmt.Errorf("the row's delete has no %s; the table's key has to be the primary key of the database's table", strings.Join(null, ", "))
 	}
-	return names
-}
-
-// hasKey reports whether the row being read has a value in each column of the key.
-func (d *debeziumDecoder) hasKey() bool {
-	for _, i := range d.key {
-		if c := d.into.cols[i]; c != nil && (c.Len() == d.into.rows || c.IsNull(d.into.rows)) {
-			return false
-		}
+	if err == nil {
+		d.finish(true)
 	}
-	return true
+	return err
 }
 
 // finish ends a row.
-func (d *debeziumDecoder) finish(deleted bool) error {
+func (d *debeziumDecoder) finish(deleted bool) {
 	for _, c := range d.into.cols {
 		if c != nil && c.Len() == d.into.rows {
 			c.AppendNull()
 		}
 	}
-	for _, i := range d.texts {
-		if isUnavailable(d.into.cols[i]) {
-			return fmt.Errorf("field %s: %w", d.schema.Columns[i].Name, errUnavailable)
-		}
-	}
-	d.retracted = append(d.retracted, deleted)
+	d.retracted, d.afterDelete = append(d.retracted, deleted), deleted
 	d.into.rows++
-	return nil
 }
 
 // Rows implements Decoder.
@@ -365,13 +414,13 @@ func (d *debeziumDecoder) Rows() int { return d.into.Rows() }
 func (d *debeziumDecoder) Flush() *columnar.Batch {
 	d.begin()
 	b := d.into.Flush()
-	b.Schema, b.Cols, b.Back = d.schema, b.Cols[:len(d.schema.Columns)], d.retracted
+	b.Schema, b.Cols, b.Back, b.Unchanged = d.schema, b.Cols[:len(d.schema.Columns)], d.retracted, d.unchanged
 	return b
 }
 
 // Warning implements Warner.
 func (d *debeziumDecoder) Warning() string {
-	return cmp.Or(d.warning, d.row.Warning(), d.flat.Warning())
+	return cmp.Or(d.row.digitsWarning(), d.flat.digitsWarning(), d.warning, d.row.Warning(), d.flat.Warning())
 }
 
 // nullLines skips "null" lines, which Kafka's console consumer prints for tombstones.

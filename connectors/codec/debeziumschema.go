@@ -2,9 +2,10 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	stdjson "encoding/json"
 	"errors"
-	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -49,155 +50,146 @@ func unwrap(v []byte) (wrapped, error) {
 	return w, m.err
 }
 
-// payload strips any schema envelope from value. The payload is v[p:].
-func (d *debeziumDecoder) payload(value []byte) (v []byte, p int, err error) {
-	value = bytes.TrimRight(value, " \t\r\n")
-	if last := len(value) - 1; len(d.head) > 0 && last > len(d.head) && value[last] == '}' && bytes.HasPrefix(value, d.head) {
-		return bytes.TrimRight(value[:last], " \t\r\n"), len(d.head), nil
-	}
-	w, err := unwrap(value)
-	if err != nil {
-		return nil, 0, err
-	}
-	if w.payload == 0 {
-		if p = skipSpace(value, 0); p == len(value) {
-			return nil, 0, errors.New("the value is empty, not a JSON object")
-		}
-		if d.learned {
-			d.learn(nil)
-		}
-		return value, p, nil
-	}
-	d.head = d.head[:0]
-	if w.last {
-		d.head = append(d.head, value[:w.payload]...)
-	}
-	d.learn(value[w.schema:])
-	return value[:w.end], w.payload, nil
+// unwrapper strips the schemas from a feed's keys or values. A schema is most of the text, so it is
+// only compared with the previous one.
+type unwrapper struct {
+	head   []byte // the previous text before its payload, if that came last
+	text   []byte // of the schema
+	schema connectSchema
 }
 
-// connectSchema is a node of a Kafka Connect schema.
+// payload returns the payload as v[p:], and whether the schema has changed.
+func (u *unwrapper) payload(text []byte) (v []byte, p int, changed bool, err error) {
+	text = trimTrailingSpace(text)
+	if last := len(text) - 1; len(u.head) > 0 && last > len(u.head) && text[last] == '}' && bytes.HasPrefix(text, u.head) {
+		if v = trimTrailingSpace(text[:last]); len(v) > len(u.head) {
+			return v, skipSpace(v, len(u.head)), false, nil
+		}
+	}
+	w, err := unwrap(text)
+	if err != nil {
+		return nil, 0, false, err
+	}
+	u.forget()
+	if w.payload == 0 {
+		if p = skipSpace(text, 0); p == len(text) {
+			return nil, 0, false, errors.New("the value is empty, not a JSON object")
+		}
+		return text, p, u.adopt(nil), nil
+	}
+	if w.last {
+		u.head = append(u.head, text[:w.payload]...)
+	}
+	return text[:w.end], w.payload, u.adopt(valueAt(text, w.schema)), nil
+}
+
+// forget makes the next call parse the whole text, since a prefix can match by accident. It reports
+// whether that makes a difference.
+func (u *unwrapper) forget() bool {
+	had := len(u.head) > 0
+	u.head = u.head[:0]
+	return had
+}
+
+func (u *unwrapper) adopt(schema []byte) (changed bool) {
+	if bytes.Equal(schema, u.text) {
+		return false
+	}
+	u.text, u.schema = append(u.text[:0], schema...), connectSchema{}
+	_ = stdjson.Unmarshal(schema, &u.schema) // a null or malformed schema declares nothing
+	return true
+}
+
+func trimTrailingSpace(text []byte) []byte {
+	if len(text) > 0 && text[len(text)-1] > ' ' {
+		return text
+	}
+	return bytes.TrimRight(text, " \t\r\n")
+}
+
+// connectSchema is a node of a Kafka Connect schema. The zero value declares nothing.
 type connectSchema struct {
 	Field      string
 	Type       string
 	Name       string // the logical type
 	Fields     []connectSchema
+	Items      *connectSchema
 	Parameters map[string]string
 }
 
-// learn takes value encodings from the schema at the start of text. nil restores the declared ones.
-func (d *debeziumDecoder) learn(text []byte) {
-	d.learned = text != nil
-	var s connectSchema
-	_ = stdjson.NewDecoder(bytes.NewReader(text)).Decode(&s) // a null or malformed schema has no fields
-	for _, part := range []*jsonDecoder{d.flat, d.flatDeletedKey} {
-		part.learn(s.Fields)
-	}
-	var row []connectSchema
+func (s connectSchema) member(name string) connectSchema {
 	for _, f := range s.Fields {
-		if f.Field == "after" {
-			row = f.Fields
+		if f.Field == name {
+			return f
 		}
 	}
-	for _, part := range []*jsonDecoder{d.row, d.deletedKey} {
-		part.learn(row)
-	}
+	return connectSchema{}
 }
 
-func (d *jsonDecoder) learn(fields []connectSchema) {
-	d.layout.known = false
-	for i := range d.fields {
-		f := &d.fields[i]
-		f.typ.Unit, f.wire = f.col.Type.Unit, nil
-		for _, s := range fields {
-			if f.object == 0 && s.Field == f.key {
-				f.learn(s)
+// learn sets the encodings of all columns from the current schemas.
+func (d *debeziumDecoder) learn() {
+	flat, row := d.value.schema, d.value.schema.member("after")
+	d.learnFields(d.flat, flat)
+	d.learnFields(d.flatDeletedKey, flat)
+	d.learnFields(d.row, row)
+	d.learnFields(d.beforeKey, row)
+	for _, column := range d.recordKey.columns {
+		name, key := column.fields[0].key, d.recordKey.schema
+		if key.Type != "struct" { // a bare value
+			key.Field = name
+			key = connectSchema{Fields: []connectSchema{key}}
+		}
+		// Keys and values have their own converters, and often only values have schemas.
+		for _, s := range []connectSchema{key, row, flat} {
+			if d.learnFields(column, s); s.member(name).Type != "" {
+				break
 			}
 		}
-		f.unit = plausible[f.typ.Unit]
 	}
 }
 
-func (f *jsonField) learn(s connectSchema) {
-	switch s.Name {
-	case "io.debezium.time.Timestamp", "org.apache.kafka.connect.data.Timestamp":
-		f.typ.Unit = columnar.Millisecond
-	case "io.debezium.time.MicroTimestamp":
-		f.typ.Unit = columnar.Microsecond
-	case "io.debezium.time.NanoTimestamp":
-		f.typ.Unit = columnar.Nanosecond
-	case "org.apache.kafka.connect.data.Decimal":
-		if scale, err := strconv.ParseUint(s.Parameters["scale"], 10, 8); err == nil {
-			f.wire = &wireDecimal{base64: true, scale: uint8(scale)}
-		}
-	case "":
-		if s.Type == "string" {
-			f.wire = &wireDecimal{}
+func (d *debeziumDecoder) learnFields(part *jsonDecoder, object connectSchema) {
+	for i := range part.fields {
+		if f := &part.fields[i]; f.object == 0 {
+			part.learn(f, object.member(f.key), d.undeclared(f.key))
 		}
 	}
 }
 
-// members iterates over the object at p. After next, p is at the member's value, and the caller
-// must advance it past the value. At the end, p is the index after the object.
-type members struct {
-	v      []byte
-	p      int
-	key    []byte // still escaped
-	inside bool
-	err    error
+// undeclared returns a column's encoding in a feed without a schema.
+func (d *debeziumDecoder) undeclared(column string) wireType {
+	switch {
+	case slices.Contains(d.dates, column):
+		return wireType{encoding: wireDays, wall: true}
+	case d.row.times.epochs || eventPath(column) != nil:
+		return wireType{}
+	}
+	return wireType{wall: true, mayBeDay: d.dates == nil}
 }
 
-func (m *members) next() bool {
-	v := m.v
-	if !m.inside {
-		m.inside = true
-		m.p = skipSpace(v, m.p+1)
-		if m.p < len(v) && v[m.p] == '}' {
-			m.p++
-			return false
+// learn sets the encoding of a field, and of its elements, by s or else to undeclared.
+func (d *jsonDecoder) learn(f *jsonField, s connectSchema, undeclared wireType) {
+	if f.typ.Kind == columnar.List && f.typ.Elem.Plain() {
+		if f.elems == nil {
+			f.elems = d.over(columns{schema: f.typ.Elem, cols: f.col.Elems})
 		}
-	} else {
-		m.p = skipSpace(v, m.p)
-		switch {
-		case m.p == len(v):
-			return m.fail(errEnd)
-		case v[m.p] == '}':
-			m.p++
-			return false
-		case v[m.p] != ',':
-			return m.fail(fmt.Errorf("expected , or } after a value, found %s", quoted(v[m.p:])))
-		}
-		m.p = skipSpace(v, m.p+1)
+		f.elems.learn(&f.elems.fields[0], *cmp.Or(s.Items, &connectSchema{}), undeclared)
+		return
 	}
-	if m.p == len(v) {
-		return m.fail(errEnd)
+	unit, isTime := timeUnits[s.Name]
+	scale, err := strconv.Atoi(s.Parameters["scale"])
+	switch {
+	case isTime:
+		f.wire = wireType{encoding: wireTime, unit: unit, wall: true}
+	case s.Name == "io.debezium.time.Date", s.Name == "org.apache.kafka.connect.data.Date":
+		f.wire = wireType{encoding: wireDays, wall: true}
+	case s.Name == "io.debezium.time.IsoDate", s.Name == "io.debezium.time.IsoTimestamp":
+		f.wire = wireType{encoding: wirePlain, wall: true}
+	case s.Name == "org.apache.kafka.connect.data.Decimal" && err == nil:
+		f.wire = wireType{encoding: wireUnscaled, scale: scale}
+	case s.Type != "" && s.Type != "bytes":
+		f.wire = wireType{encoding: wirePlain}
+	default:
+		f.wire = undeclared
 	}
-	if v[m.p] != '"' {
-		return m.fail(fmt.Errorf("expected a quoted key, found %s", quoted(v[m.p:])))
-	}
-	end := skipString(v, m.p+1)
-	if end == 0 {
-		return m.fail(errUnclosed)
-	}
-	m.key = v[m.p+1 : end-1]
-	if m.p = skipSpace(v, end); m.p == len(v) || v[m.p] != ':' {
-		return m.fail(fmt.Errorf("expected a colon after the key %s", quoted(m.key)))
-	}
-	if m.p = skipSpace(v, m.p+1); m.p == len(v) {
-		return m.fail(errEnd)
-	}
-	return true
-}
-
-func (m *members) fail(err error) bool {
-	m.err = at(m.p, err)
-	return false
-}
-
-// onlySpace returns an error if anything but whitespace follows p.
-func onlySpace(v []byte, p int) error {
-	if p = skipSpace(v, p); p != len(v) {
-		return at(p, fmt.Errorf("unexpected text after the object: %s", quoted(v[p:])))
-	}
-	return nil
 }

@@ -35,6 +35,9 @@ type jsonDecoder struct {
 	base64Decimals bool // see decimalsField
 	connect        bool // values are as Debezium writes them; see debeziumvalue.go
 
+	omits   bool               // a value can be a placeholder; see debeziumtoast.go
+	omitted []*columnar.Buffer // the columns in which one was read as null
+
 	compared int    // the number of known keys when mismatch was computed
 	mismatch string // a warning about a column that no row has
 }
@@ -48,7 +51,7 @@ type jsonField struct {
 	col    *columnar.Buffer
 	unit   plausibleRange // of a timestamp
 	elems  *jsonDecoder   // of a list; nil before the first one
-	wire   *wireDecimal   // a decimal's encoding, if the feed's schema gives it
+	wire   wireType       // in a feed of changes
 	extra  bool           // internal field; never reported as missing
 }
 

@@ -21,6 +21,11 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 	if p >= len(v) {
 		return p, errEnd
 	}
+	if d.connect {
+		if end, err := d.connectValue(f, v, p); end > 0 || err != nil {
+			return end, err
+		}
+	}
 	switch f.typ.Kind {
 	case columnar.Int64:
 		n, end := scalar.Scan(v, p)
@@ -83,9 +88,6 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 	case columnar.List:
 		return d.list(f, v, p)
 	case columnar.JSON:
-		if v[p] == '"' && d.connect {
-			return d.quotedJSON(f, v, p)
-		}
 		if v[p] != 'n' {
 			return d.raw(f, v, p)
 		}
@@ -164,8 +166,6 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 	switch {
 	case err != nil:
 		return end, err
-	case text == nil && d.connect && f.typ.Kind == columnar.Decimal && v[p] == '{':
-		return d.variableDecimal(f, v, p)
 	case text == nil || len(text) == 0 && !f.typ.Nullable:
 		return d.null(f, v, p)
 	case len(text) == 0:
@@ -186,17 +186,12 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 			return end, nil
 		}
 	default:
-		if f.typ.Kind == columnar.Decimal && d.connect {
-			return end, d.connectDecimal(f, text)
-		}
 		if f.typ.Kind == columnar.Decimal && d.base64Decimals {
 			if err := d.unscaled.appendTo(f, text, int(f.typ.Scale)); err != errNotUnscaled {
 				return end, err
 			}
 		}
-		switch err := d.quotedNumber(f, text); err {
-		case scalar.ErrNotNumber, scalar.ErrUnit, scalar.ErrComma, scalar.ErrAmbiguous:
-		default:
+		if err := d.quotedNumber(f, text); !isNoNumber(err) {
 			return end, err
 		}
 	}
@@ -220,6 +215,11 @@ func (d *jsonDecoder) quotedNumber(f *jsonField, text []byte) error {
 		return f.appendInt(n)
 	}
 	return appendDecimal(f.col, n, text)
+}
+
+// isNoNumber reports whether quotedNumber failed on the text, and not on its value.
+func isNoNumber(err error) bool {
+	return err == scalar.ErrNotNumber || err == scalar.ErrUnit || err == scalar.ErrComma || err == scalar.ErrAmbiguous
 }
 
 // unquoted returns the text of the string at p, or of a number that represents a time or boolean,

@@ -29,7 +29,7 @@ type timeReader struct {
 	layout  string         // tried first, unless it is empty
 	local   bool           // the layout has no offset
 	epochs  bool           // every number is Unix time
-	days    bool           // small numbers are days since 1970, and no number is a yyyymmdd date
+	unix    bool           // no number is a yyyymmdd date
 	clock   calendar.Clock // the zone of times without an offset
 	warning string         // about the numbers read so far
 }
@@ -59,10 +59,8 @@ var errNoDate = errors.New("neither a date nor likely a number since 1970; set t
 // read reads a time in microseconds: by the layout, as a number in the unit, or as
 // text.
 func (r *timeReader) read(text []byte, unit columnar.Unit) (int64, error) {
-	if r.layout != "" {
-		if t, err := time.Parse(r.layout, string(text)); err == nil {
-			return r.instant(t.UnixMicro(), r.local), nil
-		}
+	if t, ok := r.byLayout(text); ok {
+		return t, nil
 	}
 	if d, end := scalar.Scan(text, 0); end == len(text) && end > 0 {
 		return r.number(d, unit)
@@ -75,6 +73,14 @@ func (r *timeReader) read(text []byte, unit columnar.Unit) (int64, error) {
 		return 0, fmt.Errorf(`%w Set time_format: "02/01/2006" or "01/02/2006", or read text and use parse_time`, err)
 	}
 	return 0, fmt.Errorf("%w; describe other notations by time_format", err)
+}
+
+func (r *timeReader) byLayout(text []byte) (micros int64, ok bool) {
+	if r.layout == "" {
+		return 0, false
+	}
+	t, err := time.Parse(r.layout, string(text))
+	return r.instant(t.UnixMicro(), r.local), err == nil
 }
 
 // instant converts t from wall-clock time in the reader's zone if local is set.
@@ -105,12 +111,8 @@ var plausible = [...]plausibleRange{
 
 // number reads a time that is a number.
 func (r *timeReader) number(d scalar.Number, unit columnar.Unit) (int64, error) {
-	if r.days && d.Plain && d.Mantissa < maxDays {
-		day, err := d.Scaled(0, false)
-		return day * microsPerDay, err
-	}
 	micros, err := d.Scaled(unitShift(unit), true)
-	if r.warning == "" && !r.epochs && !r.days && err == nil {
+	if r.warning == "" && !r.epochs && !r.unix && err == nil {
 		if date, ok := likeMinute(d); ok {
 			r.warning = fmt.Sprintf(`numbers in a column of %s are times of %d, but of %d as yyyymmddhhmm; if so, set time_format: "200601021504"`,
 				unitType(unit), yearOf(micros), yearOf(date))
@@ -119,7 +121,7 @@ func (r *timeReader) number(d scalar.Number, unit columnar.Unit) (int64, error) 
 	if r.epochs || err == nil && micros >= plausibleFrom && micros < plausibleEnd {
 		return micros, err
 	}
-	if !r.days && d.LikeDate() {
+	if !r.unix && d.LikeDate() {
 		if t, ok := scalar.Date(d.Mantissa); ok {
 			return r.instant(t, true), nil
 		}
@@ -141,10 +143,6 @@ func (r *timeReader) number(d scalar.Number, unit columnar.Unit) (int64, error) 
 		return 0, fmt.Errorf("out of range as %s, but in %d as %s: declare the column %[3]s", declared, year, likely)
 	}
 }
-
-// maxDays exceeds the days from 1970 to any date in the years 1 to 9999. As milliseconds, such
-// numbers would fall in the first hour of 1970.
-const maxDays = 2_932_897
 
 // likeSheetDay reports whether d looks like a spreadsheet date (days since 1899-12-30) in 2000 to
 // 2049. Round numbers are more likely test data.

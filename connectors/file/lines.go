@@ -33,7 +33,7 @@ func (r *reader) tryLine() bool {
 	if row == nil || r.decoder.Decode(row) != nil {
 		return false
 	}
-	r.pos.Offset = append(r.pos.Offset, r.at.line+1)
+	r.number(r.at.line + 1)
 	r.rowBytes += len(row)
 	r.takeLines(n, 1)
 	return true

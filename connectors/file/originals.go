@@ -23,7 +23,7 @@ type originals struct {
 type passage struct {
 	first, end int
 	text       []byte
-	lines      bool // each row is a terminated line; otherwise text is one row
+	lines      bool // text is consecutive terminated lines; otherwise it is one record
 }
 
 func (o *originals) reset() {
@@ -52,11 +52,12 @@ func (r *reader) Original(row int) []byte {
 		if !p.lines {
 			return p.text
 		}
+		skip := r.pos.Offset[row] - r.pos.Offset[p.first]
 		for line := range bytes.Lines(p.text) {
-			if row == p.first {
+			if skip == 0 {
 				return bytes.TrimRight(line, "\r\n")
 			}
-			row--
+			skip--
 		}
 	}
 	return nil

@@ -246,10 +246,17 @@ func (r *reader) decode(text []byte, line int64) (ok bool) {
 		r.fail(text, line, r.hint(text, err))
 		return false
 	}
-	n := len(r.pos.Offset)
-	r.originals.copy(passage{first: n, end: n + 1, text: text})
-	r.pos.Offset = append(r.pos.Offset, line)
+	first := len(r.pos.Offset)
+	r.number(line)
+	r.originals.copy(passage{first: first, end: len(r.pos.Offset), text: text})
 	return true
+}
+
+// number gives the rows that were just decoded their line. A table's change is up to two rows.
+func (r *reader) number(line int64) {
+	for rows := r.decoder.Rows(); len(r.pos.Offset) < rows; {
+		r.pos.Offset = append(r.pos.Offset, line)
+	}
 }
 
 // fail records an error row.

@@ -159,9 +159,17 @@ func (r *reader) add(rec *record.Record) {
 		r.fail(rec, err)
 		return
 	}
-	if r.changes != nil && r.decoder.Rows() == len(r.pos.Offset) {
-		return // the record changes no row
+	if r.changes == nil {
+		r.describe(rec)
+		return
 	}
+	for len(r.pos.Offset) < r.decoder.Rows() { // a change is up to two rows
+		r.describe(rec)
+	}
+}
+
+// describe adds the record's position and metadata for its next row.
+func (r *reader) describe(rec *record.Record) {
 	if r.parts != nil {
 		r.parts.add(rec)
 	}

@@ -39,6 +39,7 @@ type latest struct {
 	key      []byte
 	values   encoded // of the columns that are not in the key
 	ranks    encoded // of the order expression, if any
+	omitted  unchangedValues
 	out      tableChanges
 	traces   groupTraces
 	changed  []statestore.Changed
@@ -80,6 +81,9 @@ func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 
 // newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *latest {
 	l := &latest{eval: newEvaluator(programs), order: order, remove: remove, out: newTableChanges(schema)}
+	for _, p := range programs {
+		l.omitted.read = append(l.omitted.read, p.Columns()...)
+	}
 	for _, c := range key {
 		l.keyColumns = append(l.keyColumns, l.out.cols[c])
 	}
@@ -149,6 +153,9 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		}
 		if l.order >= 0 {
 			next.rank = l.ranks.keys.Key(i)
+		}
+		if len(b.Unchanged) > 0 && !l.completeRow(b, i, slots[j], &next, out) {
+			continue
 		}
 		if traced && l.wins(slots[j], &next) {
 			if err := l.traces.replace(b, i); err != nil {

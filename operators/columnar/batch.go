@@ -39,6 +39,11 @@ type Batch struct {
 	// followed by the new row. Nil means no retractions, and streams never have any.
 	Back []bool
 
+	// Unchanged lists the values that the updates of a table source leave out, because the table
+	// has them already. They are null in Cols. The table fills them in, so further downstream
+	// Unchanged is empty.
+	Unchanged Cells
+
 	// Keys is set by the exchange upstream of a keyed operator and nil elsewhere.
 	Keys *Keys
 

@@ -1,0 +1,99 @@
+package codec
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// maxDays exceeds the days from 1970 to any date in the years 1 to 9999. As milliseconds, such
+// numbers would fall in the first hour of 1970.
+const maxDays = 2_932_897
+
+// connectTime reads a date or a time. end is 0 for a value that is neither a number nor text.
+func (d *jsonDecoder) connectTime(f *jsonField, v []byte, p int) (end int, err error) {
+	n, end := scalar.Scan(v, p)
+	var t int64
+	if end > 0 && (d.times.layout == "" || f.wire.encoding == wireDays || f.wire.encoding == wireTime) {
+		t, err = d.connectTimeNumber(f, n)
+	} else {
+		var text []byte
+		if text, end, err = d.unquoted(f, v, p); err != nil {
+			return end, err
+		} else if len(text) == 0 {
+			return 0, nil
+		}
+		t, err = d.connectTimeText(f, text)
+	}
+	if err != nil {
+		return p, fmt.Errorf("%s is %w", quoted(bytes.Trim(v[p:end], `"`)), err)
+	}
+	f.col.AppendInt64(t)
+	return end, nil
+}
+
+func (d *jsonDecoder) connectTimeText(f *jsonField, text []byte) (int64, error) {
+	if t, ok := d.times.byLayout(text); ok {
+		return t, nil
+	}
+	if n, end := scalar.Scan(text, 0); end == len(text) {
+		return d.connectTimeNumber(f, n)
+	}
+	// time.precision.mode=isostring appends a Z to values that have no zone.
+	if f.wire.wall && (f.wire.encoding != wireUnknown || len(text) == len("2006-01-02Z")) {
+		text = bytes.TrimSuffix(text, []byte("Z"))
+	}
+	return d.times.read(text, f.typ.Unit)
+}
+
+func (d *jsonDecoder) connectTimeNumber(f *jsonField, n scalar.Number) (t int64, err error) {
+	w := &f.wire
+	if t, ok := infinity(n, w); ok {
+		return t, nil
+	}
+	switch {
+	case w.encoding == wireDays, w.mayBeDay && n.Plain && n.Mantissa < maxDays:
+		if t, err = n.Scaled(0, false); err == nil && n.Mantissa > 100_000_000 {
+			err = scalar.ErrRange
+		}
+		t *= microsPerDay
+	case w.encoding == wireTime:
+		t, err = n.Scaled(unitShift(w.unit), true)
+	default:
+		t, err = d.times.number(n, f.typ.Unit)
+	}
+	return d.times.instant(t, w.wall), err
+}
+
+// infinity recognizes the numbers that stand for PostgreSQL's infinity and -infinity.
+func infinity(n scalar.Number, w *wireType) (t int64, ok bool) {
+	m, positive := n.Mantissa, !n.Negative
+	near := func(day uint64) bool { return n.Negative && m+1 >= day && m <= day+1 } // by the connector's zone
+	switch {
+	case !n.Plain:
+		return 0, false
+	case m/1e6 == 9_223_372_036_825, m/1e6 == 9_223_372_036_832, m/1e3 == 9_223_372_036_825, m/1e3 == 9_223_372_036_832, m >= 1<<63-1 && m <= 1<<63:
+		// The constants of PostgreSQL's driver, in microseconds or milliseconds, and the ends of nanoseconds.
+	case w.encoding != wireDays && !w.mayBeDay:
+		return 0, false
+	case near(622_191_234), n.Negative && m == 2_147_472_692: // overflowed, in snapshots and in changes
+		positive = true
+	case near(625_821_272), n.Negative && m == 2_147_472_691, w.encoding == wireDays && m > 2e9:
+	default:
+		return 0, false
+	}
+	if positive {
+		return scalar.LatestTime, true
+	}
+	return scalar.EarliestTime, true
+}
+
+// timeUnits are the units of the logical types that are numbers of a time without a zone.
+var timeUnits = map[string]columnar.Unit{
+	"org.apache.kafka.connect.data.Timestamp": columnar.Millisecond,
+	"io.debezium.time.Timestamp":              columnar.Millisecond,
+	"io.debezium.time.MicroTimestamp":         columnar.Microsecond,
+	"io.debezium.time.NanoTimestamp":          columnar.Nanosecond,
+}
