@@ -27,13 +27,17 @@ func TestCreatedPipelinesRun(t *testing.T) {
 	inFolder(t, map[string]string{
 		odd: "${HOME}: #at,\"a\nb]\",in,\"it's \"\"${HOME}\"\" where x: 1\",rows\n" +
 			"03/04/2026,x,1,2.50,a\n03/04/2026,x,4,1.00,b\n03/04/2026,y,1,1.00,c\n",
-		"deep.json": `{"a.b": 7, "o": {"x y": 1.5, "at": 1767225600000}, "null": null, "<<": "x"}`,
-		"p/1.log":   "time=2026-01-01T00:00:00Z msg=\"a b\" bytes=2\n",
-		"p/2.log":   "time=2026-01-01T00:00:00Z msg=c bytes=3\n",
+		"deep.json":  `{"a.b": 7, "o": {"x y": 1.5, "at": 1767225600000}, "null": null, "<<": "x"}`,
+		"total.csv":  "k,amount\na,1\n,2\n" + strings.Repeat("a,1\n", 100) + "Total,103\n",
+		"trail.json": `{"Records": [{"eventTime": "2026-03-04T10:00:00Z", "bytes": 7}]}`,
+		"p/1.log":    "time=2026-01-01T00:00:00Z msg=\"a b\" bytes=2\n",
+		"p/2.log":    "time=2026-01-01T00:00:00Z msg=c bytes=3\n",
 	})
 	for sample, want := range map[string]string{
 		odd:                                   "Z 2 3.50 1 4 y",
 		"deep.json":                           "2026-01-01T00:01:00Z 1 7 7 1.5 1.5",
+		"total.csv":                           "set - 1 2 set a 101 101",
+		"trail.json":                          "2026-03-04T10:01:00Z 1 7",
 		"p/*.log":                             "2026-01-01T00:01:00Z 2 5",
 		examples + "/revenue/orders.csv":      "sale 2026-03-28T00:00:00Z 2026-03-29T00:00:00Z 3 1311.2",
 		examples + "/web-log/access.log":      "404 2026-03-10T08:00:00Z 2026-03-10T08:01:00Z 3 459",

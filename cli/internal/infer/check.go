@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -50,7 +52,7 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	size := 0
+	size, totals := 0, totalsFinder{Source: s}
 	s.Whole, err = readNode(ctx, s.YAML(), "UTC", func(split connectors.Split, r *connectors.Read) bool {
 		file := filepath.Base(split.ID)
 		for _, e := range r.Errors {
@@ -60,10 +62,14 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 			}
 		}
 		c.batch(r.Batch, split.Partition, file+", line", r.Batch.Pos.Offset)
+		totals.add(split.ID, r.Batch)
 		return s.Rows < checkRows
 	})
 	if err != nil {
 		return nil, err
+	}
+	if s.Whole {
+		totals.endFile()
 	}
 	return misfits, c.finish()
 }
@@ -80,17 +86,32 @@ func (s *Source) checkRecords(in *sample) error {
 	}
 	for _, r := range in.records {
 		place := fmt.Sprintf("partition %d, offset", r.Partition)
-		if err := decodeRecord(d, r); err != nil {
+		rows, err := unpack(d, r.Value)
+		if err != nil {
 			c.fail(place, r.Offset, err)
 			continue
 		}
-		c.batch(d.Flush(), r.Partition, place, []int64{r.Offset})
-		if s.Time != nil && s.Time.ofRecord {
-			s.Time.observe(r.Partition, time.UnixMilli(r.TimeMs))
+		for r.Value = range rows {
+			if err := decodeRecord(d, r); err != nil {
+				c.fail(place, r.Offset, err)
+				continue
+			}
+			c.batch(d.Flush(), r.Partition, place, []int64{r.Offset})
+			if s.Time != nil && s.Time.ofRecord {
+				s.Time.observe(r.Partition, time.UnixMilli(r.TimeMs))
+			}
 		}
 	}
 	s.Whole = in.whole
 	return c.finish()
+}
+
+// unpack returns the rows of an envelope, or else the value itself.
+func unpack(d codec.Decoder, value []byte) (iter.Seq[[]byte], error) {
+	if u, ok := d.(codec.Unpacker); ok && value != nil {
+		return u.Unpack(value)
+	}
+	return slices.Values([][]byte{value}), nil
 }
 
 func decodeRecord(d codec.Decoder, r Record) error {

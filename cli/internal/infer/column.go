@@ -128,7 +128,11 @@ func (s *Source) decoder() (codec.Decoder, error) {
 		if !set {
 			text = f.Default
 		}
-		cfg.Values[f.Name] = spec.Value{Set: set, Text: text, Bool: text == "true"}
+		v := spec.Value{Set: set, Text: text, Bool: text == "true"}
+		if set && f.Type == spec.Names {
+			v.Names = []spec.Value{{Text: text}}
+		}
+		cfg.Values[f.Name] = v
 	}
 	return format.Decoder(schema, nil, s.Key, cfg)
 }

@@ -21,15 +21,24 @@ type dialect struct {
 	delimiter rune
 	first     []string // the header, or else the first row
 	header    bool
-	rows      int // lines with as many fields as first
-	others    int // lines below the first of those that have another number
+	extra     string // the option extra_field
+	w3c       bool   // first is from the directive #Fields
+	rows      int    // lines with as many fields as first
+	others    int    // lines below the first of those that have another number
 }
 
 // sniff returns the dialect in which most lines have the same number of fields. The comma loses
 // ties, because it also occurs in numbers and text.
 func sniff(head []string) dialect {
+	if d, ok := sniffW3C(head); ok {
+		return d
+	}
+	delimiters := "\t;|,"
+	if len(head) > 0 && quotedWords.MatchString(head[0]) {
+		delimiters = " "
+	}
 	var best dialect
-	for _, delimiter := range "\t;|," {
+	for _, delimiter := range delimiters {
 		if d := tabulate(head, delimiter, 2); d.rows > best.rows || d.rows == best.rows && d.header && len(d.first) > len(best.first) {
 			best = d
 		}
@@ -38,6 +47,25 @@ func sniff(head []string) dialect {
 		return single
 	}
 	return best
+}
+
+// quotedWords matches the header of R's write.table, which separates fields with a space.
+var quotedWords = regexp.MustCompile(`^"[^"]*"( "[^"]*")+\s*$`)
+
+// sniffW3C recognizes the W3C extended log format, as IIS and CloudFront write it.
+func sniffW3C(head []string) (d dialect, ok bool) {
+	d = dialect{delimiter: ' ', header: true, w3c: true}
+	for _, line := range head {
+		if names, ok := strings.CutPrefix(line, "#Fields:"); ok {
+			d.first = strings.Fields(names)
+		} else if line[0] != '#' {
+			if strings.Contains(line, "\t") {
+				d.delimiter = '\t'
+			}
+			break
+		}
+	}
+	return d, len(d.first) > 0
 }
 
 // tabulate finds the most common number of fields, from minWidth up, and the header.
@@ -59,13 +87,34 @@ func tabulate(head []string, delimiter rune, minWidth int) dialect {
 		d.others -= titles
 	}
 	d.first, d.header = findHeader(byWidth[width][:min(d.rows, maxTitles)])
+	if !d.header && titles > 0 && width > 2 {
+		d.findShortHeader(records[titles-1], byWidth[width])
+	}
 	return d
+}
+
+// findShortHeader takes the line above the rows as their header if it lacks just one name: that of
+// R's row names, which are all different, or that of the field after a closing delimiter.
+func (d *dialect) findShortHeader(above []string, rows [][]string) {
+	if len(above) != len(rows[0])-1 || filled(above) < len(above) || !isHeader(above) {
+		return
+	}
+	firsts := map[string]bool{}
+	for _, r := range rows {
+		firsts[r[0]] = true
+	}
+	switch {
+	case !slices.ContainsFunc(rows, func(r []string) bool { return r[len(above)] != "" }):
+		d.first, d.header, d.extra = above, true, "last"
+	case len(firsts) == len(rows):
+		d.first, d.header, d.extra = above, true, "first"
+	}
 }
 
 // split cuts lines into trimmed fields.
 func split(lines []string, delimiter rune) [][]string {
 	r := csv.NewReader(strings.NewReader(strings.Join(lines, "\n")))
-	r.Comma, r.LazyQuotes, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, true, -1, delimiter != '\t'
+	r.Comma, r.LazyQuotes, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, true, -1, delimiter > ' '
 	records, _ := r.ReadAll() // with these settings no text is an error
 	for _, fields := range records {
 		for i, f := range fields {
@@ -110,6 +159,9 @@ func isHeader(fields []string) bool {
 // convincing reports whether text is a table although its name does not say so. Logs and prose
 // have commas too, and stack traces are indented with tabs.
 func (d dialect) convincing() bool {
+	if d.w3c {
+		return true
+	}
 	if filled(d.first) < 2 || d.rows < 4*d.others || logLine.MatchString(strings.Join(d.first, string(d.delimiter))) {
 		return false
 	}
@@ -131,6 +183,15 @@ func (s *Source) readCSV(in *sample, d dialect) error {
 	}
 	if d.delimiter != ',' {
 		s.options["delimiter"] = string(d.delimiter)
+	}
+	if d.w3c {
+		s.options["comment"], s.options["nulls"] = "#", "-"
+	}
+	if d.extra != "" {
+		s.options["extra_field"] = d.extra
+	}
+	if d.extra == "first" {
+		s.notef("the rows have one more field than there are names; the first is taken for a row name and skipped, see extra_field")
 	}
 	s.nameColumns(d)
 	decoder, err := s.decoder()

@@ -28,7 +28,7 @@ const (
 	maxColumns   = 1000
 )
 
-const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, and log lines with a time"
+const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, W3C logs, and log lines with a time"
 
 // Source is a guess at the source node that reads a file or a topic.
 //
@@ -46,6 +46,7 @@ type Source struct {
 	Columns     []*Column // of a log: the fields that Column.Expr extracts
 	Key         []string  // set if the source is a table
 	Time        *Time     // nil if the rows have none
+	Filter      string    // an expression that leaves out a row of totals, or ""
 	Notes       []string  // what the user should check, a sentence each
 
 	Rows, Failed int  // checked rows, and those of them that do not fit
@@ -77,7 +78,15 @@ func File(ctx context.Context, path string) (*Source, error) {
 		if best = s; in.whole || len(misfits) == 0 {
 			break
 		}
-		in.addLines(misfits)
+		if s.options["rows"] == "" {
+			in.addLines(misfits)
+			continue
+		}
+		for _, row := range misfits {
+			if isObject(string(row)) {
+				in.elements = append(in.elements, string(row))
+			}
+		}
 	}
 	return best, nil
 }
@@ -181,6 +190,9 @@ func (s *Source) readSample(in *sample) error {
 	}
 	s.findNumbers()
 	s.findTimes()
+	if d.w3c && s.Time != nil { // its standard prescribes UTC
+		s.Time.Local = false
+	}
 	if d.header && !slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Type.Kind != columnar.String }) && s.Path != "" {
 		s.notef("all columns are text, so the line taken for their names could be a row; if so, set header: false")
 	}

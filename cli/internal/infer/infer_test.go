@@ -56,7 +56,26 @@ func TestFile(t *testing.T) {
 		{"reversed.json", `{"at": "2026-01-09"} {"at": "2026-01-01"}`, "out_of_order: 8d", "not sorted"},
 		{"changes", `{"schema": {"fields": [{"field": "after", "fields": [{"field": "p", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "3"}}]}]},` +
 			`"payload": {"after": {"p": "OjQ=", "id": 1}, "op": "c"}}`, "debezium schema: p: decimal(3) id: int64 table: key: - id", "primary key"},
-		{"clock.csv", "Date,Time\n2026-03-04,10:30\n", "field: Date", "if Time is the time of day"},
+		{"clock.csv", "Date,Time\n2026-03-04,10:30\n", `parse_time(format_time(Date, "2006-01-02 ") + trim(Time), "2006-01-02 15:04")`, "joins Date and Time"},
+		{"laps.csv", "date,duration\n2026-03-04,10:30\n", "field: date", ""},
+		{"loaded.csv", "load_timestamp,timestamp\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "field: timestamp", "load_timestamp holds times too"},
+		{"batch.csv", "time,sold\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "field: sold", "time holds times too"},
+		{"r.csv", "\"a\",\"b\"\n\"1\",5,6\n\"2\",7,8\n", "extra_field: first schema: a: int64 b: int64", "row name"},
+		{"r.txt", "\"a\" \"b\"\n\"x y\" 5 6\n\"z\" NA 8\n", `delimiter: " " extra_field: first schema: a: int64|null`, "row name"},
+		{"closed.csv", "a,b\n1,2,\n1,3,\n", "extra_field: last schema: a: int64 b: int64", ""},
+		{"returns.csv", "\"a\",\"b\"\r\r\n\"x\",\"1\"\r\r\n", "a: string b: int64", ""},
+		{"iis.log", "#Software: IIS\n#Fields: date time cs-uri-query sc-status\n2026-03-04 10:00:00 - 200\n#Date: now\n2026-03-04 10:00:01 a=1,2 404\n",
+			"cs-uri-query: string|null sc-status: int64 event_time: expr:", "joins date and time"},
+		{"total.csv", "k,n\na,1.5\nb,2\nTotal,3.5\n,\n", "k: string", `line 4 of total.csv is the "Total" of the rows above it`},
+		{"oil.csv", "k,n\nShell,1\nBP,2\nTotal,7\n", "k: string", `is called "Total"`},
+		{"unlabelled.csv", "k,n\na,1\nb,2\nc,3\nd,4\n,10\n", "k: string|null", "has the sum of the rows above it"},
+		{"quoted.json", `{"id": "12", "version": "1.5", "amount": "12.5", "qty": "2", "lat": "52.52001"}`,
+			"id: string version: string amount: decimal(2) qty: int64 lat: float64", `amount has numbers in quotes, such as "12.5"`},
+		{"dollars.json", `{"price": "$1,249.50"}`, "price: string", "not plain numbers"},
+		{"trail.json", `{"Records": [{"eventTime": "2026-03-04T10:00:00Z"}], "n": 1}`, "rows: Records schema: eventTime: timestamp(ms) event_time:", "elements of Records"},
+		{"batches.json", strings.Repeat(`{"sent": "2026-03-05", "data": {"events": [{"at": "2026-03-04"}]}}`+"\n", 2),
+			"rows: data.events schema: at: timestamp(ms) envelope: sent: timestamp(ms) event_time: field: at", "elements of data.events"},
+		{"orders.json", strings.Repeat(`{"at": "2026-03-05", "lines": [{"sku": "a"}]}`+"\n", 2), "at: timestamp(ms) lines: json", ""},
 		{"java.log", "2026-03-04 10:00:00 ERROR no\n" + strings.Repeat("\tat a.b(C.java:1)\n", 30), "format: lines event_time:", "30 of 31 rows"},
 		{"prose", "one, two\nthree\nfour\n", "format: lines", "looked for JSON"},
 	} {
@@ -86,6 +105,41 @@ func TestLogs(t *testing.T) {
 		if got := s.Time.First.UTC().Format("Jan 2 15:04 ") + s.Columns[0].Name() + "=" + s.Columns[0].Values[0]; got != "Mar 4 10:00 "+field {
 			t.Errorf("%s: %s", line, got)
 		}
+	}
+}
+
+// The zone or the half of the day after a time was ignored, which put the rows hours off.
+func TestZonesAndClocks(t *testing.T) {
+	for _, c := range []struct{ name, text, want, note string }{
+		{"pg.log", "2026-08-13 01:45:10.123 PDT [41] LOG:  a\n", "08-13 08:45", "PDT in the times is read as -0700"},
+		{"autumn.log", "2026-11-01 01:10:00 PST a\n2026-11-01 01:50:00 PDT b\n", "11-01 08:50", "Philippines"},
+		{"utc.log", "2026-08-13 01:45:10 UTC a\n", "08-13 01:45", ""},
+		{"short.log", "2026-08-13 01:45:10.123 -03 [41] a\n", "08-13 04:45", ""},
+		{"java.log", "2026-08-13 01:45:10 GMT+05:30 a\n", "08-12 20:15", ""},
+		{"noon.log", "2026/08/13 01:45:10 PM CEST a\n", "08-13 11:45", "CEST"},
+		{"nepal.log", "2026-08-13 01:45:10 NPT a\n", "08-13 01:45", "followed by NPT"},
+		{"level.log", "2026-08-13 01:45:10 INFO a\n", "08-13 01:45", ""},
+		{"pg.csv", "at,n\n2026-08-13 01:45:10.123 EDT,1\n", "08-13 05:45", "EDT"},
+		{"date.json", `{"at": "Thu Aug 13 01:45:10 JST 2026"}`, "08-12 16:45", "JST"},
+		{"apart.csv", "day,n,time\n13.08.2026,1,1:45 PM\n", "08-13 13:45", "joins day and time"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s, err := guessText(t, c.name, c.text)
+			expect(t, s, err, "event_time:", c.note)
+			if s.Time == nil || s.Failed > 0 || s.Time.First.UTC().Format("01-02 15:04") != c.want {
+				t.Errorf("the time is %+v, want %s", s.Time, c.want)
+			}
+		})
+	}
+}
+
+func TestEnvelopeBeyondTheSample(t *testing.T) {
+	row := `{"at": "2026-03-04", "n": 1, "x": "` + strings.Repeat("x", 4000) + `"},`
+	rows := SampleBytes/len(row) + 10
+	s, err := guessText(t, "big.json", `{"page": {"items": [`+strings.Repeat(row+"\n", rows)+`{"at": "2026-03-05", "x": ""}]}}`)
+	expect(t, s, err, "rows: page.items schema: at: timestamp(ms) n: int64|null", "elements of page.items")
+	if s.Rows != rows+1 || s.Failed > 0 {
+		t.Errorf("%d of %d rows fail, want none of %d", s.Failed, s.Rows, rows+1)
 	}
 }
 
@@ -125,6 +179,11 @@ func TestTopic(t *testing.T) {
 	// Partitions may be any time apart.
 	s, err := Topic("t", []Record{{Value: []byte("a,1"), TimeMs: 9e6}, {Value: []byte("b,2"), Partition: 1}}, true)
 	expect(t, s, err, "column2: int64 record: {record_time: time} event_time: field: record_time out_of_order: 0s", "column names")
+
+	s, err = Topic("t", []Record{{Value: []byte(`{"records": [{"time": "2026-03-04"}, {"time": "2026-03-05"}]}`)}}, true)
+	if expect(t, s, err, "rows: records", "elements of records"); s.Rows != 2 {
+		t.Errorf("%d rows in an envelope of two", s.Rows)
+	}
 
 	key := []byte(`{"sku": "a"}`)
 	s, err = Topic("t", []Record{{Key: key, Value: []byte(`{"after": {"id": 1, "sku": "a"}, "op": "c"}`)}, {Key: key}}, true)

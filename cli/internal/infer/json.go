@@ -43,24 +43,33 @@ func (in *sample) objects() []string {
 }
 
 func (s *Source) readJSON(in *sample) error {
-	objects := in.objects()
+	var objects []string
+	if envelope, ok := in.cutEnvelope(); ok && !in.whole {
+		objects = []string{envelope}
+	} else {
+		objects = in.objects()
+	}
 	if len(objects) > 0 && isChange(objects[0]) {
 		return s.readChanges(in, objects)
 	}
 	s.Format, s.Columns = "json", flatten(objectColumns(nil, objects), len(objects))
+	if list := s.findEnvelope(in, objects); list != nil {
+		if err := s.openEnvelope(in, list, objects); err != nil {
+			return err
+		}
+	}
 	if len(s.Columns) == 0 {
 		return errNoObject
 	}
 	for _, c := range s.Columns {
-		switch {
-		case c.Type.Kind == columnar.Float64 && allIntegers(c.Values):
+		switch k := c.Type.Kind; {
+		case k == columnar.Float64 && allIntegers(c.Values):
 			c.Type.Kind = columnar.JSON // beyond int64, where a float would lose digits
-		case c.Type.Kind == columnar.Float64 && isMoney(c.Values, "."):
+		case k == columnar.Float64 && isMoney(c.Values, "."):
 			s.adopt(c, money)
-		case c.Type.Kind != columnar.JSON:
-		case len(objects) == 1 && jsonStart.MatchString(c.Values[0]):
-			s.notef("the input is one object; if the rows are the elements of %s, see millrace list unnest", c.Name())
-		case !slices.ContainsFunc(c.Values, isNested):
+		case k != columnar.String && k != columnar.JSON || slices.ContainsFunc(c.Values, isNested):
+		case s.findQuotedNumbers(c):
+		case k == columnar.JSON:
 			s.notef("%s has values of several types and is read as json; convert it with string(), int() or float()", c.Name())
 		}
 	}

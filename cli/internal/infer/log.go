@@ -46,6 +46,7 @@ var logKinds = [][]logField{
 		{"host", `:\d\d\S* (\S+)`},
 		{"message", `: (.*)`},
 	},
+	{{"level", ` (LOG|ERROR|FATAL|PANIC|WARNING|NOTICE|INFO|DEBUG|DETAIL|HINT|STATEMENT|CONTEXT):  `}}, // PostgreSQL
 	{{"level", `^([IWEF])\d{4} `}},
 	{{"level", `(?i)\b(trace|debug|info|notice|warn|warning|error|crit|critical|fatal)\b`}},
 }
@@ -92,14 +93,18 @@ func (s *Source) findStamp(head []string) []string {
 	if layout == "" {
 		return head
 	}
-	args := fmt.Sprintf("%s, %q", extraction(pattern), layout)
+	text, fullLayout := extraction(pattern), layout
+	if !calendar.HasOffset(layout) {
+		text, fullLayout = s.readZone(lines, pattern, layout)
+	}
+	args := fmt.Sprintf("%s, %q", text, fullLayout)
 	if !strings.Contains(layout, "2006") {
 		first, _ := time.Parse(layout, extract(lines, pattern)[0])
 		year := latestYear(first, time.Now())
 		args += fmt.Sprint(", ", year)
 		s.notef("the times have no year; if it is not %d, change it in event_time", year)
 	}
-	s.Time = &Time{expr: "parse_time(" + args + ")", Local: !calendar.HasOffset(layout)}
+	s.Time = &Time{expr: "parse_time(" + args + ")", Local: !calendar.HasOffset(fullLayout)}
 	return lines
 }
 

@@ -50,6 +50,42 @@ func (s *Source) findNumbers() {
 	}
 }
 
+// Words in the names of JSON members that decide whether digits in quotes are a number.
+var (
+	quantityWords = []string{"amount", "total", "price", "cost", "fee", "tax", "revenue", "balance", "qty", "quantity", "count"}
+	labelWords    = []string{"id", "key", "code", "no", "nr", "number", "version", "release", "zip", "sku", "ref"}
+)
+
+// findQuotedNumbers gives a numeric type to JSON text such as "12.50", with which APIs keep amounts
+// exact, and reports whether it has. Whole numbers in quotes are more often identifiers.
+func (s *Source) findQuotedNumbers(c *Column) bool {
+	quantity := c.Named(quantityWords...)
+	if len(c.Values) == 0 || c.Named(labelWords...) || !quantity && (allIntegers(c.Values) || c.Named(timeWords...)) {
+		return false
+	}
+	odd := slices.IndexFunc(c.Values, func(v string) bool { return !isNumber(v) })
+	if odd >= 0 {
+		if c.Type.Kind == columnar.String && (quantity || isNumber(c.Values[0])) && 2*count(c.Values, amount.MatchString) > len(c.Values) {
+			s.notef("%s is read as text, because values such as %.40q are not plain numbers; see millrace list decimal", c.Name(), c.Values[odd])
+		}
+		return false
+	}
+	scale := 0
+	for _, v := range c.Values {
+		_, fraction, _ := strings.Cut(v, ".")
+		scale = max(scale, len(fraction))
+	}
+	exact := integer
+	if scale > 0 {
+		exact = columnar.Type{Kind: columnar.Decimal, Scale: uint8(min(max(scale, 2), columnar.DecimalDigits))}
+	}
+	if !((quantity || scale <= 2) && s.adopt(c, exact) || scale > 0 && s.adopt(c, float)) {
+		return false
+	}
+	s.notef("%s has numbers in quotes, such as %.40q, and is read as %s; if they are labels, declare it string", c.Name(), c.Values[0], c.Type)
+	return true
+}
+
 // findDecimalMark returns the mark with which more columns are numbers. If the numbers allow both,
 // as 1,249 does, it follows the delimiter: semicolons are customary beside decimal commas.
 func (s *Source) findDecimalMark(columns []*Column) string {

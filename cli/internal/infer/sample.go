@@ -29,9 +29,10 @@ type sample struct {
 	path, topic string
 	encoding    string
 	records     []Record
-	named       string // the format that the files' extension announces, or ""
-	fileStarts  []int  // the index in records of each file's first line
-	whole       bool   // the input has nothing else
+	named       string   // the format that the files' extension announces, or ""
+	fileStarts  []int    // the index in records of each file's first line
+	elements    []string // rows of envelopes that an earlier guess did not fit
+	whole       bool     // the input has nothing else
 }
 
 func sampleFile(ctx context.Context, path string, lines int) (*sample, error) {

@@ -62,7 +62,6 @@ var layouts = func() []string {
 
 var (
 	zoned       = regexp.MustCompile(`(?i)\d ?(Z|UTC|GMT)$|:\d\d([.,]\d+)? ?[+-]\d\d|^\d{9,10}(\d{3})*(\.\d+)?$`)
-	timeOfDay   = regexp.MustCompile(`(?i)^\d\d?:\d\d(:[\d.,]+)?( ?[AP]M)?$`)
 	compactDate = regexp.MustCompile(`^(19|20)\d\d[01]\d[0-3]\d(\d{4}|\d{6})?$`)
 )
 
@@ -70,7 +69,8 @@ var (
 // disqualify the event time: the check reports their rows.
 func (s *Source) findTimes() {
 	var times []*Column
-	for _, c := range slices.SortedStableFunc(slices.Values(s.Columns), byPromise) {
+	candidates := s.byPromise()
+	for _, c := range candidates {
 		switch {
 		case len(c.Values) == 0 || c.Type.Kind == columnar.JSON:
 		case c.Type.Kind != columnar.Timestamp && slices.ContainsFunc(c.Values, isNumber):
@@ -82,28 +82,57 @@ func (s *Source) findTimes() {
 			times = append(times, c)
 		}
 	}
-	if len(times) == 0 {
+	for _, c := range candidates {
+		if c.Type.Kind == columnar.Timestamp {
+			s.Time = &Time{Field: c.Name(), Local: !zoned.MatchString(c.Values[0])}
+			s.addClock(c)
+			break
+		}
+		if s.findZoneNameTime(c) {
+			break
+		}
+	}
+	if s.Time == nil {
 		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && c.Named(timeWords...) }); i >= 0 {
 			s.notef("found no event time: %s has values such as %.40q; if they are times, convert them in event_time.expr", s.Columns[i].Name(), s.Columns[i].Values[0])
 		}
 		return
 	}
-	s.Time = &Time{Field: times[0].Name(), Local: !zoned.MatchString(times[0].Values[0])}
-	if len(times) > 1 {
-		s.notef("the event time is %s, but %s holds times too; see event_time.field", times[0].Name(), times[1].Name())
-	}
-	clock := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && timeOfDay.MatchString(c.Values[0]) })
-	if clock >= 0 && s.Time.Local && anyHas(times[0].Values, ":") == "" {
-		s.notef("the event time is midnight of %s; if %s is the time of day, combine them in event_time.expr", times[0].Name(), s.Columns[clock].Name())
+	if i := slices.IndexFunc(times, func(c *Column) bool { return c.Name() != s.Time.Field }); i >= 0 {
+		s.notef("the event time is %s, but %s holds times too; see event_time", s.Time.Field, times[i].Name())
 	}
 }
 
-// byPromise orders candidates for the event time: those in more rows first, then by their names.
-func byPromise(a, b *Column) int {
-	rank := func(c *Column) uint { // -1, for no such word, becomes the highest
-		return uint(slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) }))
+// otherTimeWords name a time other than when the row happened, such as when it was handled.
+var otherTimeWords = []string{
+	"load", "loaded", "ingest", "ingested", "ingestion", "etl", "import", "imported", "export", "exported", "extract", "extracted",
+	"insert", "inserted", "processed", "received", "sync", "synced", "fetched", "scraped", "updated", "modified",
+	"birth", "expires", "expiry", "due",
+}
+
+// byPromise returns the columns in their order as candidates for the event time.
+func (s *Source) byPromise() []*Column {
+	rows := 0
+	for _, c := range s.Columns {
+		rows = max(rows, len(c.Values))
 	}
-	return cmp.Or(len(b.Values)-len(a.Values), cmp.Compare(rank(a), rank(b)))
+	flaw := func(has bool) int {
+		if has {
+			return 1
+		}
+		return 0
+	}
+	ranks := map[*Column][]int{}
+	for _, c := range s.Columns {
+		sparse := 10*len(c.Values) < 9*rows
+		constant := !slices.ContainsFunc(c.Values, func(v string) bool { return v != c.Values[0] }) && s.clockOf(c) == nil
+		word := slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) })
+		if word < 0 {
+			word = len(timeWords)
+		}
+		ranks[c] = []int{flaw(sparse), flaw(constant), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), -len(c.Values), word}
+	}
+	return slices.SortedStableFunc(slices.Values(s.Columns), func(a, b *Column) int { return slices.Compare(ranks[a], ranks[b]) })
 }
 
 func isNumber(text string) bool {

@@ -26,6 +26,9 @@ func (s *Source) YAML() string {
 		if s.encoding != "" {
 			fmt.Fprintf(&b, "  encoding: %s\n", s.encoding)
 		}
+		if s.options["rows"] != "" {
+			b.WriteString("  max_line: 64MiB # the largest object around rows\n")
+		}
 		b.WriteString("  follow: false # true keeps reading as the file grows\n")
 	}
 	s.writeFormat(&b)
@@ -52,8 +55,12 @@ func (s *Source) writeFormat(b *strings.Builder) {
 	fmt.Fprintf(b, "format:\n  %s: # see: millrace list %[1]s\n", s.Format)
 	for _, name := range slices.Sorted(maps.Keys(s.options)) {
 		switch value := s.options[name]; name {
-		case "header":
+		case "header", "quotes", "extra_field":
 			fmt.Fprintf(b, "    %s: %s\n", name, value)
+		case "rows":
+			fmt.Fprintf(b, "    %s: %s # each element of this list is a row\n", name, Scalar(value))
+		case "nulls":
+			fmt.Fprintf(b, "    %s: [%q]\n", name, value)
 		case "time_format":
 			fmt.Fprintf(b, "    %s: %q # how the data would write 2 January 2006, 15:04:05\n", name, value)
 		default:

@@ -47,6 +47,9 @@ func newPlan(name string, s *infer.Source) *plan {
 	if s.Format == "lines" && len(s.Columns) > 0 {
 		p.Fields, p.Rows = s.Columns, "fields"
 	}
+	if s.Filter != "" {
+		p.Rows = "without_totals"
+	}
 	if s.Key != nil || s.Time == nil && p.By == nil && s.Rows <= maxPrinted {
 		return p
 	}
@@ -54,7 +57,7 @@ func newPlan(name string, s *infer.Source) *plan {
 		p.Window = window(s.Time.Last.Sub(s.Time.First), s.Rows)
 	}
 	p.compute("rows", "count()")
-	for _, c := range measures(s.Columns, p.By) {
+	for _, c := range measures(slices.DeleteFunc(slices.Clone(s.Columns), s.InEnvelope), p.By) {
 		functions := []string{"min", "max"}
 		if isAdditive(c) {
 			functions = []string{"sum"}
