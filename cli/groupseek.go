@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,10 @@ WHERE is one of
   2026-01-31T12:00:00Z      the first record at or after that time (RFC 3339)
   -2h30m                    the same, relative to now
 
-Without --topic it applies to every topic for which the group has committed offsets.`,
+Without --topic it applies to every topic for which the group has committed offsets.
+
+A pipeline's group has the pipeline's name, and its next run continues at the new offsets. After
+a rewind, state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 		Example: `  millrace group seek billing --to start
   millrace group seek billing --to -1h --topic orders --dry-run
   millrace group seek billing-new --to-group billing`,
@@ -55,7 +59,7 @@ Without --topic it applies to every topic for which the group has committed offs
 				return err
 			}
 			return k.app.withConnection(c, &f.remote, func(ctx context.Context, conn *client.Connection) error {
-				results, err := f.seek(ctx, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
+				results, err := f.seek(ctx, k.app.term, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
 				if len(results) > 0 {
 					err = errors.Join(err, f.print(c, results))
 				}
@@ -87,7 +91,7 @@ func (f *seekFlags) print(c *cobra.Command, results []logview.Move) error {
 }
 
 // seek finds the new offsets of the chosen partitions and commits them.
-func (f *seekFlags) seek(ctx context.Context, conn *client.Connection, reset logview.Reset, chosen kadm.TopicsSet) ([]logview.Move, error) {
+func (f *seekFlags) seek(ctx context.Context, t *terminal, conn *client.Connection, reset logview.Reset, chosen kadm.TopicsSet) ([]logview.Move, error) {
 	if err := expandPartitions(ctx, conn.Admin(), chosen); err != nil {
 		return nil, err
 	}
@@ -101,6 +105,10 @@ func (f *seekFlags) seek(ctx context.Context, conn *client.Connection, reset log
 	moves, err := v.Plan(ctx, reset)
 	if errors.Is(err, logview.ErrNoOffsets) {
 		return nil, fmt.Errorf("%w: name the topics with --topic", err)
+	}
+	if v.IsPipeline(reset.Group) && slices.ContainsFunc(moves, func(m logview.Move) bool { return m.Prior != nil && m.New < *m.Prior }) {
+		t.warn("notice", reset.Group+" is a pipeline, and will write results for these records again. If it has state, its next run needs "+
+			"--drop-state all to recompute from here, --moved-offsets accept to keep the state, or --moved-offsets undo to go back")
 	}
 	if err != nil || f.dryRun {
 		return moves, err

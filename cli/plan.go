@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
@@ -38,7 +37,7 @@ to a newer format, rebuild it from the input, or lose it, with the reason and th
 plan changes nothing. With --data the node must be stopped; with --brokers the pipeline
 can keep running.
 
-The exit status is 1 if run would refuse to start because state would be lost.`,
+The exit status is 1 if run would refuse to start because state would be lost or input is gone.`,
 		Args: exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.data == "" && f.remote.brokers == "" {
@@ -50,7 +49,7 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 			}
 			var states []engine.OperatorState
 			look := func(ctx context.Context, cluster client.Cluster) (err error) {
-				states, err = engine.PlanState(ctx, engine.Options{Graph: g, Cluster: cluster, State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: a.logger()})
+				states, err = engine.PlanState(ctx, engine.Options{Graph: g, Cluster: cluster, State: f.state.policy(), Logger: a.logger()})
 				return err
 			}
 			if f.remote.brokers != "" {
@@ -73,14 +72,6 @@ The exit status is 1 if run would refuse to start because state would be lost.`,
 	outputFlag(c, &f.output)
 	f.remote.explicitProfileFlag(c)
 	return c
-}
-
-// stateFlags selects what happens to state that a changed operator cannot read.
-type stateFlags struct{ rebuild, drop []string }
-
-func (f *stateFlags) flags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by replaying the input (a name, or all); repeatable")
-	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state to be discarded (a name, or all); repeatable")
 }
 
 // withReadOnlyLog runs do on the log in a data directory without modifying any file.

@@ -169,10 +169,11 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	began := time.Now()
 	ended := r.admin.show(g, p)
 	r.admin.setPipelineMetrics(pipemetrics.New(g, p.Stats))
-	r.announce(g)
+	announced := r.announce(g, p)
 	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
 	err = p.Run(ctx)
 	stopProgress()
+	announced()
 	ended()
 	err = errors.Join(err, p.Close())
 	stats := p.Stats()
@@ -197,24 +198,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		SessionTimeout: f.session, AtLeastOnce: f.atLeastOnce,
-		State: &engine.StatePolicy{Rebuild: f.state.rebuild, Drop: f.state.drop}, Logger: r.logger(), TracerProvider: r.tracing,
-	}
-}
-
-// announce prints what runs where and, the first time, the console's link. --quiet omits the
-// link too, except with --keep-open.
-func (r *runner) announce(g *dsl.Graph) {
-	f := r.flags
-	if !f.quiet {
-		kept := "data"
-		if f.remote.brokers != "" {
-			kept = "state"
-		}
-		r.term.notify("running", fmt.Sprintf("running %s; %s; %s in %s", g.Name, r.where, kept, f.data),
-			"pipeline", g.Name, "brokers", cmp.Or(f.remote.brokers, r.addr), "data", f.data)
-	}
-	if r.last == nil && (!f.quiet || f.keepOpen) {
-		r.admin.printLink(r.term, f.data)
+		State: f.state.policy(), Logger: r.logger(), TracerProvider: r.tracing,
 	}
 }
 

@@ -111,7 +111,7 @@ func (b *stateBackend) checkpoint(_ context.Context, t *task, e *epoch) error {
 func (b *stateBackend) checkpointPositions(t *task, e *epoch) map[int32]statestore.Position {
 	positions := map[int32]statestore.Position{}
 	for _, part := range t.state.Partitions() {
-		positions[part] = statestore.Position{Offset: b.last.changelog.ends[part], Epoch: e.number, Time: b.last.changelog.at}
+		positions[part] = statestore.Position{Offset: b.last.changelog.Ends[part], Epoch: e.number, Time: b.last.changelog.at}
 	}
 	return positions
 }

@@ -73,7 +73,7 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	}
 	p.last.unannounced = true
 	p.limits.committed(p.uncommitted.Load(), time.Since(began))
-	if p.refresh {
+	if p.refresh && len(acks.splits) > 0 {
 		p.last.refreshed = began
 	}
 	if err := p.apply(ctx, o); err != nil {

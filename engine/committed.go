@@ -88,34 +88,16 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 	return moved, nil
 }
 
-// loadOffsets sets the positions of topic splits from the group's offsets, which it returns
-// by "topic/partition".
-func (c *committedEpoch) loadOffsets(offsets map[client.TopicPartition]client.Committed, record *epochRecord) (map[string]int64, error) {
-	topics := map[client.TopicPartition]splitKey{}
+// loadOffsets sets the positions of topic splits.
+func (c *committedEpoch) loadOffsets(s *survey) {
 	for k, tp := range c.topicSplits {
-		topics[tp] = k
-	}
-	got := map[string]int64{}
-	for tp, o := range offsets {
-		got[tp.String()] = o.Offset
-		epoch, w, _ := offsetmeta.Parse(o.Metadata)
-		if err := c.checkSplitsTopic(epoch); err != nil {
-			return nil, err
-		}
-		k, ours := topics[tp]
-		if !ours {
-			continue // the pipeline no longer has this source
-		}
-		c.positions[k] = splitState{known: true, position: topicPosition(o.Offset), watermark: w}
-	}
-	for tp, k := range topics {
-		if _, committed := got[tp.String()]; !committed {
-			if at, recorded := record.position(tp); recorded {
-				c.positions[k] = at // the group's offset has expired
-			}
+		if at, ok := s.resume.at[tp]; ok {
+			c.positions[k] = at
+		} else if o, ok := s.offsets[tp]; ok { // set before the pipeline has read the partition
+			_, w, _ := offsetmeta.Parse(o.Metadata)
+			c.positions[k] = splitState{known: true, position: topicPosition(o.Offset), watermark: w}
 		}
 	}
-	return got, nil
 }
 
 // record returns the record that the next epoch writes to the splits topic.
@@ -123,13 +105,16 @@ func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, er
 	r := &epochRecord{
 		Epoch: o.epoch, Names: c.names, Dropped: c.dropped,
 		Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.fingerprints, Ledgers: c.hasLedgers,
+		Layouts: c.layoutHashes(), Changelog: c.changelog, Records: len(o.handles),
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
 	if id := c.topicIDs[c.plan.changelogTopic()]; id != "" && len(c.plan.stages) > 0 {
 		r.TopicIDs[c.plan.changelogTopic()] = id
 	}
 	for k, s := range o.positions {
-		if tp, ok := c.topicSplits[k]; ok && s.position != nil {
+		if tp, ok := c.topicSplits[k]; !ok {
+			r.Records++
+		} else if s.position != nil {
 			at, err := topicOffset(s.position)
 			if err != nil {
 				return nil, err
@@ -266,11 +251,15 @@ func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 	if last <= c.number.Load() {
 		return nil
 	}
-	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted, and positions are lost with it", c.plan.splitsTopic(), last, c.plan.graph.Name)
+	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", c.plan.splitsTopic(), last, c.plan.graph.Name)
 }
 
 // recreatedError returns a client.ErrTopicRecreated with advice.
 func (c *committedEpoch) recreatedError(format string, args ...any) error {
-	return fmt.Errorf("%w: %s; to start over, run the pipeline under another name, and delete group %s and the topics %s.* once they are no longer needed",
-		client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.graph.Name, c.plan.graph.Name)
+	return fmt.Errorf("%w: %s; %s", client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.startOver())
+}
+
+// startOver returns the advice for a pipeline that cannot continue.
+func (p *plan) startOver() string {
+	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.graph.Name)
 }

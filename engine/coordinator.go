@@ -27,6 +27,8 @@ type coordinator struct {
 	owned    bool      // the group's generation is ours and positions are loaded
 	failures int       // generations that ended without a commit in between
 	began    time.Time // start of the open epoch
+
+	outOfRange uint64 // the last epoch in which an offset was not in the log
 }
 
 // loop runs generations until the pipeline ends, is stopped, or fails permanently.
@@ -134,6 +136,9 @@ func (c *coordinator) generation() error {
 			continue
 		}
 		looked = time.Now()
+		if err := p.watchChangelog(c.ctx); err != nil {
+			return errors.Join(err, g.stop())
+		}
 		switch now, err := p.discover(c.ctx); {
 		case errors.Is(err, client.ErrTopicRecreated):
 			return errors.Join(err, g.stop())
@@ -282,15 +287,20 @@ func (c *coordinator) afterFailure(err error) error {
 	var own *nodeFailure
 	var fail *RowFailure
 	var rejected *client.RefusedRecords
-	var changed *statestore.LayoutError
+	var trimmed *changelogLoss
+	var lost *client.OffsetOutOfRangeError
 	switch {
 	case errors.Is(err, errSplitsChanged):
 		p.logger.Info("a source has new splits; reading them too")
 		return nil
 	case errors.As(err, &fail):
 		return err
-	case errors.As(err, &changed):
-		return c.afterLayoutError(changed)
+	case errors.As(err, new(*statestore.LayoutError)):
+		return err
+	case errors.As(err, &trimmed):
+		return c.afterChangelogLoss(trimmed)
+	case errors.As(err, &lost):
+		return c.afterOutOfRange(lost, err)
 	case errors.As(err, &rejected):
 		return c.afterRejection(rejected, err)
 	case errors.As(err, &poison):

@@ -56,8 +56,12 @@ func (s spying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 // holds offsets of the group, be it of a worker that another has taken over from.
 func TestOffsetsAreStable(t *testing.T) {
 	var fetches, unstable atomic.Int32
+	var fenced atomic.Bool // before that the run only checks whether it may start
 	cluster := spying{newCluster(t), func(req kmsg.Request) {
-		if f, ok := req.(*kmsg.OffsetFetchRequest); ok {
+		if _, ok := req.(*kmsg.InitProducerIDRequest); ok {
+			fenced.Store(true)
+		}
+		if f, ok := req.(*kmsg.OffsetFetchRequest); ok && fenced.Load() {
 			fetches.Add(1)
 			if !f.RequireStable {
 				unstable.Add(1)

@@ -27,10 +27,7 @@ func (j *job) workerID() string { return j.plan.graph.Name + "/" + j.options.Wor
 
 // openWriter fences all other workers and completes any transaction left open.
 func (p *Pipeline) openWriter(ctx context.Context) error {
-	if p.writer == nil {
-		p.writer = p.newWriter(p.transactionalID())
-	}
-	err := p.initWriter(ctx, p.writer)
+	err := p.initWriter(ctx, p.transactionalID())
 	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) && p.workerID() != p.transactionalID() {
 		err = p.fallBackToWorkerID(ctx, err)
 	}
@@ -45,48 +42,43 @@ func (p *Pipeline) newWriter(id string) writer {
 	if p.options.AtLeastOnce {
 		return &plainWriter{p.client.NewProducer(o), p.client, o}
 	}
-	return transaction{p.client.NewTxnProducer(client.TxnOptions{TransactionalID: id, ProducerOptions: o}), id}
+	return transaction{p.client.NewTxnProducer(client.TxnOptions{TransactionalID: id, Timeout: p.limits.timeout, ProducerOptions: o})}
 }
 
-func (p *Pipeline) initWriter(ctx context.Context, w writer) error {
-	t, ok := w.(transaction)
-	if !ok {
-		return w.init(ctx)
+// initWriter replaces the writer by one with the given transactional ID.
+func (p *Pipeline) initWriter(ctx context.Context, id string) error {
+	if p.writer != nil {
+		_ = p.writer.Close() // only discards records
 	}
-	t.SetTimeout(p.limits.timeout)
-	if err := t.init(ctx); err != nil {
+	p.writer = p.newWriter(id)
+	if err := p.writer.init(ctx); err != nil || p.options.AtLeastOnce {
 		return err
 	}
-	p.abortForeign(ctx, t.id)
+	p.abortForeign(ctx, id)
 	return nil
 }
 
 // fallBackToWorkerID serves ACLs that were written for an earlier release. The group's generation
 // still fences the other workers.
 func (p *Pipeline) fallBackToWorkerID(ctx context.Context, denied error) error {
-	w := p.newWriter(p.workerID())
-	if err := p.initWriter(ctx, w); err != nil {
-		_ = w.Close()
-		if errors.Is(err, client.ErrNotAuthorized) {
-			return denied
-		}
+	if err := p.initWriter(ctx, p.workerID()); errors.Is(err, client.ErrNotAuthorized) {
+		return denied
+	} else if err != nil {
 		return err
 	}
-	_ = p.writer.Close()
-	p.writer = w
 	missing := RightsMissing{Principal: p.options.Principal, permissions: []permission{{"write", "transactional-id", p.transactionalID()}}}
 	p.logger.Warn(fmt.Sprintf("transactional id %s is denied, so this worker uses %s, and a take-over can take a minute; an administrator can allow it with: %s",
 		p.transactionalID(), p.workerID(), missing.Commands()[0]))
 	return nil
 }
 
-// foreignTimeout bounds abortForeign, which asks every broker.
-const foreignTimeout = 2 * time.Second
+// lookUpTimeout bounds requests that the pipeline can do without.
+const lookUpTimeout = 2 * time.Second
 
 // abortForeign aborts the transactions that workers have left open under IDs of their own. That
 // only saves time: otherwise consumers and this worker's restore wait until they time out.
 func (p *Pipeline) abortForeign(ctx context.Context, own string) {
-	ctx, cancel := context.WithTimeout(ctx, foreignTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
 	open, err := p.client.OpenTransactions(ctx)
 	for _, id := range open {
@@ -131,7 +123,7 @@ func (p *Pipeline) endTransaction(ctx context.Context, inDoubt bool) (mark strin
 // abandonTransaction aborts what a worker has written that no longer runs the pipeline. It fences
 // nobody. A failure is harmless: the successor or the timeout aborts the transaction.
 func (p *Pipeline) abandonTransaction(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, foreignTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
 	var err error
 	if t, ok := p.writer.(transaction); ok {

@@ -1,7 +1,11 @@
 package engine
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/log/client"
@@ -45,3 +49,24 @@ func (p *plan) changelogSpec() client.TopicSpec {
 }
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// checkCleanupPolicy finds an internal topic whose records expire, as with a cluster's defaults. It
+// refuses a new pipeline. One that has run only gets a warning, and stops once records are missing.
+func (j *job) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool) error {
+	configs, err := j.client.TopicConfigs(ctx, topic)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return nil
+	}
+	policy := configs["cleanup.policy"]
+	if err != nil || !strings.Contains(policy, "delete") || configs["retention.ms"] == "-1" && configs["retention.bytes"] == "-1" {
+		return err
+	}
+	err = fmt.Errorf("topic %s has cleanup.policy=%s, so retention would delete the pipeline's state or positions: run `millrace config set topic/%[1]s cleanup.policy=compact`", topic, policy)
+	if !hasRun {
+		return err
+	}
+	if _, warned := j.warnedTopics.LoadOrStore(topic, true); !warned {
+		j.logger.Warn(err.Error())
+	}
+	return nil
+}

@@ -57,7 +57,6 @@ func (*memoryLog) Partitions(context.Context, string) (int32, error) { return 1,
 func (*memoryLog) Flush(context.Context) error                       { return nil }
 func (*memoryLog) Unacknowledged() int64                             { return 0 }
 func (*memoryLog) Close() error                                      { return nil }
-func (*memoryLog) Written(client.TopicPartition) int64               { return -1 }
 func (*memoryLog) end(client.TopicPartition) int64                   { return 0 }
 func (*memoryLog) init(context.Context) error                        { return nil }
 func (*memoryLog) awaitVisible(context.Context) error                { return nil }

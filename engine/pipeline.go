@@ -91,8 +91,6 @@ type Pipeline struct {
 	rebuilding []*dsl.Node // operators whose state must be rebuilt first
 	refreshes  []*refresh  // sinks that must get their whole table first
 	replaying  atomic.Pointer[replay]
-	reviewed   bool  // this run loses no state, or is allowed to
-	unreadable error // the layout error that forced a second review
 
 	// How bounded input ends; see endofinput.go.
 	ledgers          *ledgers          // of the latest generation
@@ -121,7 +119,9 @@ type job struct {
 	plan     *plan
 	logger   *slog.Logger
 	client   *client.Client
-	readOnly bool // set by PlanState: another process may be running the pipeline
+	readOnly bool // set in a preview: another process may be running the pipeline
+
+	warnedTopics *sync.Map // set of the topics whose cleanup policy was reported
 }
 
 // errStopped ends a run that was asked to end.
@@ -142,7 +142,7 @@ func Open(o Options) (*Pipeline, error) {
 func newPipeline(o Options) *Pipeline {
 	j := &job{
 		options: o, settings: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
-		client: client.New(o.Cluster, client.Options{Logger: o.Logger}),
+		client: client.New(o.Cluster, client.Options{Logger: o.Logger}), warnedTopics: &sync.Map{},
 	}
 	last := newCommittedEpoch(j.plan)
 	p := &Pipeline{
@@ -235,6 +235,13 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	err = errors.Join(err, p.release())
 	p.runReturned(p.plan.graph, err)
 	return err
+}
+
+// Status returns Stats().Status, at a fraction of the cost.
+func (p *Pipeline) Status() Status {
+	var s Stats
+	p.life.report(&s)
+	return s.Status
 }
 
 // visibleTimeout is how long the end of a run waits for its last results to be visible.

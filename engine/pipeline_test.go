@@ -236,14 +236,3 @@ func TestSinkFailsForAWhile(t *testing.T) {
 		t.Errorf("the topic differs: %d rows, want %d", len(got), len(want))
 	}
 }
-
-func TestMovedOffsetsAreRefused(t *testing.T) {
-	err := sameOffsets("g", map[string]int64{"t/0": 5, "t/1": 7}, map[string]int64{"t/0": 5, "t/1": 9})
-	var moved *OffsetsMoved
-	if !errors.As(err, &moved) {
-		t.Fatalf("got %v", err)
-	}
-	if err := sameOffsets("g", map[string]int64{"t/0": 5}, map[string]int64{"t/0": 5, "t/1": 9}); err != nil {
-		t.Error(err)
-	}
-}

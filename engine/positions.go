@@ -54,6 +54,11 @@ type epochRecord struct {
 	Views        map[string]string `json:"views,omitempty"`
 	// Ledgers is set if a sink's ledger has entries.
 	Ledgers bool `json:"ledgers,omitempty"`
+	// Layouts holds a hash of each operator's state format, by stable name.
+	Layouts   map[string]string `json:"layouts,omitempty"`
+	Changelog changelogExtent   `json:"changelog,omitzero"`
+	// Records is the least number of split and sink records that the topic holds.
+	Records int `json:"records,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
 }

@@ -107,7 +107,7 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 }
 
 func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error {
-	s.Remedy = "go back to the previous version of the file"
+	s.Remedy = p.changelog.remedy()
 	with := p.plan.keyedFrom(p.withNewTables(s.unreadable)...)
 	reads, err := p.rereads(ctx, with)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {

@@ -41,8 +41,8 @@ func (s topicSource) Splits(ctx context.Context) ([]connectors.Split, error) {
 func TestRecreatedTopic(t *testing.T) {
 	for _, test := range []struct{ name, source, deleted, want string }{
 		{"nothing", "clicks", "", ""},
-		{"the source's", "clicks", "clicks", "topic clicks was deleted and created again since epoch"},
-		{"the changelog", "clicks", "recreated.changelog", "topic recreated.changelog was deleted and created again since epoch"},
+		{"the source's", "clicks", "clicks", "topic clicks was deleted since epoch"},
+		{"the changelog", "clicks", "recreated.changelog", "topic recreated.changelog was deleted since epoch"},
 		{"the positions", "clicks", "recreated.splits", "topic recreated.splits does not hold epoch"},
 		{"all positions", "", "recreated.splits", "topic recreated.splits does not hold epoch 1"},
 	} {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -24,7 +25,7 @@ func (b *stateBackend) loadStates(ctx context.Context) error {
 	// The replay below reads at least this far.
 	var err error
 	b.last.changelog.at = time.Now()
-	if b.last.changelog.ends, err = b.changelogOffsets(ctx, client.HighWatermark); err != nil {
+	if b.last.changelog.Ends, err = b.changelogOffsets(ctx, client.HighWatermark); err != nil {
 		return err
 	}
 	from := map[client.TopicPartition]int64{}
@@ -100,6 +101,9 @@ func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[cl
 			if err != nil {
 				return err
 			}
+			if starts[tp] > max(at, b.last.changelog.start(int(part))) {
+				return fmt.Errorf("%w: %s has just lost its records before offset %d", connectors.ErrTransient, tp, starts[tp])
+			}
 			if was, ok := from[tp]; !ok || at < was {
 				from[tp] = at
 			}
@@ -139,6 +143,13 @@ func (b *stateBackend) readRetention(ctx context.Context) error {
 	return nil
 }
 
+// usable reports whether a checkpoint is old enough and new enough to continue with the changelog
+// of an epoch. It can be too new after the log was restored from a backup. An epoch that had
+// nothing to commit checkpoints under the next number.
+func (b *stateBackend) usable(pos statestore.Position, x changelogExtent, epoch uint64) bool {
+	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && pos.Fresh(time.Now(), b.tombstones) == nil
+}
+
 // restoreFrom returns the changelog offset at which a partition's restore starts. It drops a
 // checkpoint that the changelog no longer covers, and restores from the beginning.
 func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart int64) (int64, error) {
@@ -146,9 +157,9 @@ func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart
 	switch {
 	case !ok:
 		return 0, nil
-	case pos.Offset >= logStart && pos.Fresh(time.Now(), b.tombstones) == nil:
+	case pos.Offset >= logStart && pos.Offset <= b.last.changelog.Ends[partition] && b.usable(pos, b.last.changelog, b.last.number.Load()):
 		return pos.Offset, nil
 	}
-	b.logger.Info("checkpoint too old for the changelog's tail; restoring from its start", "partition", partition, "checkpoint", pos.Time)
+	b.logger.Info("the changelog does not continue the checkpoint; restoring from its start", "partition", partition, "checkpoint", pos.Time)
 	return 0, t.Wipe(partition)
 }

@@ -20,12 +20,14 @@ func TestRestoreFrom(t *testing.T) {
 		age       time.Duration
 		retention time.Duration
 		logStart  int64
+		logEnd    int64
 		want      int64
 	}{
-		{"in reach", time.Minute, tombstoneRetention, 50, 50},
-		{"behind the log's start", time.Minute, tombstoneRetention, 51, 0},
-		{"older than tombstones", tombstoneRetention, tombstoneRetention, 0, 0},
-		{"older than those of a short retention", time.Minute, time.Minute, 0, 0},
+		{"in reach", time.Minute, tombstoneRetention, 50, 50, 50},
+		{"beyond the end of a log that was restored from a backup", time.Minute, tombstoneRetention, 0, 49, 0},
+		{"behind the log's start", time.Minute, tombstoneRetention, 51, 60, 0},
+		{"older than tombstones", tombstoneRetention, tombstoneRetention, 0, 60, 0},
+		{"older than those of a short retention", time.Minute, time.Minute, 0, 60, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Pipeline: "p", Partitions: 1}, MemoryBytes: 1 << 20})
@@ -44,7 +46,7 @@ func TestRestoreFrom(t *testing.T) {
 			if err := task.Checkpoint(map[int32]statestore.Position{0: at}); err != nil {
 				t.Fatal(err)
 			}
-			p := &stateBackend{job: &job{logger: slog.New(slog.DiscardHandler)}, tombstones: test.retention}
+			p := &stateBackend{job: &job{logger: slog.New(slog.DiscardHandler)}, tombstones: test.retention, last: &committedEpoch{changelog: changelogExtent{Ends: []int64{test.logEnd}}}}
 			if from, err := p.restoreFrom(task, 0, test.logStart); err != nil || from != test.want {
 				t.Fatalf("from %d, %v, not %d", from, err, test.want)
 			}

@@ -79,26 +79,14 @@ const MaxEntries = 1 << 20
 
 // PlanState reports what a run with these options would do with each operator's existing state.
 // It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
+// It fails as Run would if input or positions are gone.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.setDefaults()
-	p := newPipeline(o)
-	p.readOnly = true
-	if _, err := p.client.DescribeTopic(ctx, p.plan.splitsTopic()); errors.Is(err, client.ErrUnknownTopic) {
-		return nil, nil // it has never run
-	} else if err != nil {
+	planner, err := newPipeline(o).preview(ctx)
+	if err != nil || planner.log.epoch.Epoch == 0 {
 		return nil, err
 	}
-	log, err := p.readSplits(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("read the splits topic: %w", err)
-	}
-	if log.epoch.Epoch == 0 {
-		return nil, nil
-	}
-	if p.last.names, err = nameNodes(o.Graph, log.epoch.Names, log.epoch.Dropped); err != nil {
-		return nil, err
-	}
-	planner := &statePlanner{p.job, p.last, log, nil}
+	planner.resume.report(planner.job)
 	all, err := planner.planAll(ctx)
 	if err == nil {
 		planner.reportUnusedPolicy(all)
@@ -110,9 +98,9 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 // It only reads.
 type statePlanner struct {
 	*job
-	last    *committedEpoch
-	log     *splitsLog
-	sources map[*dsl.Node]connectors.Source // nil if the pipeline is not open
+	last *committedEpoch
+	*survey
+	sources map[*dsl.Node]connectors.Source // empty if the pipeline is not open
 }
 
 // planAll decides the fate of all state in the changelog.
@@ -151,6 +139,8 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 		}
 		all = append(all, s)
 	}
+	all = p.planChangelogLoss(all)
+	p.planRewind(all)
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
 	if err := p.planRebuilds(ctx, all); err != nil {
 		return nil, err

@@ -3,22 +3,28 @@ package engine
 import (
 	"context"
 	"fmt"
+	"hash/fnv"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/statestore"
 )
 
 // The engine cannot tell a removed operator from one renamed without `was`, which would lose its
 // open windows. So a run that would lose state does not start until the user has decided.
 
-// StatePolicy names the operators whose state a run may replace. If the state of any other
-// operator is unusable, Run returns a *StateLossError.
+// StatePolicy says what a run may give up. If the state of an operator that it does not name is
+// unusable, Run returns a *StateLossError.
 type StatePolicy struct {
 	Drop    []string // continue without it
 	Rebuild []string // replay the input
+
+	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
+	// connectors.ErrOutOfRange.
+	AcceptGap    bool
+	MovedOffsets MovedOffsets
 }
 
 // rebuilds reports whether the policy asks to rebuild the node of this name.
@@ -36,7 +42,12 @@ const AllOperators = "all"
 type StateLossError struct {
 	Pipeline string
 	Lost     []OperatorState
+
+	cause error
 }
+
+// Unwrap returns the *OffsetsMoved behind the loss, if any.
+func (e *StateLossError) Unwrap() error { return e.cause }
 
 func (e *StateLossError) Error() string {
 	var b strings.Builder
@@ -51,40 +62,99 @@ func (e *StateLossError) Error() string {
 	return b.String()
 }
 
-// reviewState looks for state that this run would lose. That reads the whole changelog, so it
-// runs only if operators were added or removed, a fingerprint changed, an operator found its state
-// unreadable, or a rebuild was requested.
-func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
-	p.refreshes = nil
-	planner := &statePlanner{p.job, p.last, log, p.sources}
-	if log.epoch.Epoch == 0 {
-		planner.reportUnusedPolicy(nil)
-		return nil
+// preview returns a planner that changes nothing, and is safe while another process runs the pipeline.
+func (p *Pipeline) preview(ctx context.Context) (*statePlanner, error) {
+	j := *p.job
+	j.readOnly = true
+	s, err := j.survey(ctx)
+	if err != nil {
+		return nil, err
 	}
-	last := log.epoch.Names
-	if p.unreadable == nil {
-		planner.reportSources()
-		same := sameKeys(last.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) && p.last.fingerprints.equal(log.epoch.Fingerprints)
-		if last != nil && len(p.options.State.Rebuild) == 0 && same {
-			p.reviewed = true
-			return nil
+	_, err = p.last.load(s.log)
+	return &statePlanner{&j, p.last, s, p.sources}, err
+}
+
+// previewState fails as reviewState would after a take-over.
+func (p *Pipeline) previewState(ctx context.Context) error {
+	planner, err := p.preview(ctx)
+	if err != nil {
+		return err
+	}
+	if err := p.backend.closeStates(); err != nil { // an earlier attempt may have used other names
+		return err
+	}
+	_, err = p.review(ctx, planner)
+	return err
+}
+
+// review returns what the run does with the state, or a *StateLossError. It returns nothing if
+// nothing calls for reading the whole changelog.
+func (p *Pipeline) review(ctx context.Context, planner *statePlanner) (found []OperatorState, err error) {
+	if planner.log.epoch.Epoch == 0 || planner.unchanged() {
+		return nil, nil
+	}
+	if len(planner.changelog.lost) > 0 {
+		if planner.changelog.covered, err = p.checkpointsCover(ctx, planner.survey); err != nil {
+			return nil, err
 		}
 	}
-	found, err := planner.planAll(ctx)
-	if err != nil {
-		return fmt.Errorf("look for state that would be lost: %w", err)
+	found, err = planner.planAll(ctx)
+	if planner.changelog.covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds) > 0 }) {
+		// The epoch that rewrites the changelog would record old state as that of the new version.
+		planner.changelog.covered = false
+		found, err = planner.planAll(ctx)
 	}
-	planner.reportUnusedPolicy(found)
+	if err != nil {
+		return nil, fmt.Errorf("look for state that would be lost: %w", err)
+	}
 	loss := &StateLossError{Pipeline: p.plan.graph.Name}
 	for _, s := range found {
 		if s.Refused {
 			loss.Lost = append(loss.Lost, s)
 		}
 	}
-	if len(loss.Lost) > 0 {
-		return loss
+	if len(loss.Lost) == 0 {
+		return found, nil
 	}
-	p.reviewed = true
+	if len(planner.resume.rewound) > 0 {
+		loss.cause = planner.resume.moved
+	}
+	return nil, loss
+}
+
+// unchanged reports whether the last epoch shows that every operator can use its state as it is.
+func (p *statePlanner) unchanged() bool {
+	last := &p.log.epoch
+	return last.Names != nil && len(p.options.State.Rebuild) == 0 && len(p.changelog.lost) == 0 && len(p.resume.rewound) == 0 &&
+		sameKeys(last.Names.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) &&
+		maps.Equal(last.Layouts, p.last.layoutHashes()) && p.last.fingerprints.equal(last.Fingerprints)
+}
+
+func sameKeys(a, b map[string]string) bool {
+	return maps.EqualFunc(a, b, func(string, string) bool { return true })
+}
+
+// layoutHashes returns a hash of each operator's state format, by stable name.
+func (c *committedEpoch) layoutHashes() map[string]string {
+	hashes := map[string]string{}
+	for _, f := range c.plan.stages {
+		h := fnv.New64a()
+		fmt.Fprint(h, f.head.Op.StateVersion, " ", f.head.Op.StateLayout)
+		hashes[c.stableName(f.head)] = strconv.FormatUint(h.Sum64(), 16)
+	}
+	return hashes
+}
+
+// reviewState schedules the drops and rebuilds that a take-over needs. Every take-over reviews,
+// since another version of the pipeline may have run while this worker stood by.
+func (p *Pipeline) reviewState(ctx context.Context, s *survey) error {
+	planner := &statePlanner{p.job, p.last, s, p.sources}
+	planner.reportSources()
+	found, err := p.review(ctx, planner)
+	if err != nil {
+		return err
+	}
+	planner.reportUnusedPolicy(found)
 	for _, s := range found {
 		if s.dropped {
 			p.last.dropped = append(p.last.dropped, s.as)
@@ -103,23 +173,10 @@ func (p *Pipeline) reviewState(ctx context.Context, log *splitsLog) error {
 			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
 		}
 	}
-	if err := p.loadEpoch(log); err != nil {
+	if err := p.loadEpoch(s.log); err != nil {
 		return err
 	}
 	p.last.beginRefreshes(p.refreshes)
-	return nil
-}
-
-func sameKeys(a, b map[string]string) bool {
-	return maps.EqualFunc(a, b, func(string, string) bool { return true })
-}
-
-// afterLayoutError schedules a state review after an operator could not read its state.
-func (c *coordinator) afterLayoutError(changed *statestore.LayoutError) error {
-	if c.p.unreadable != nil {
-		return changed
-	}
-	c.p.unreadable, c.p.reviewed, c.owned = changed, false, false
 	return nil
 }
 

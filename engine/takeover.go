@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"sort"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -17,31 +15,17 @@ import (
 
 // takeOver makes this worker the active one and loads the last committed epoch, in this order:
 //
-//  1. check ACLs and create topics, which all later steps need;
+//  1. check all that can refuse the run, while a refusal still disturbs no running worker;
 //  2. join the group, and stand by until it assigns the pipeline to this worker;
 //  3. initialize the transactional ID, which fences the previous worker and ends its transaction;
 //  4. fetch the group's offsets, waiting for pending transactional commits;
-//  5. only then find the end of the splits topic and read up to it;
+//  5. only then find the end of the splits topic, read up to it, and review the state;
 //  6. recover staged sinks, which commit the last handle and discard the rest;
 //  7. rebuild state that a changed operator cannot read, in a separate epoch;
 //  8. replay the changelog to its end.
 func (p *Pipeline) takeOver(ctx context.Context) error {
 	p.life.attempt(StatusStarting)
-	var err error
-	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
-		return err
-	}
-	if !p.options.AtLeastOnce {
-		if err := p.client.CheckTransactions(ctx); errors.Is(err, client.ErrUnsupported) {
-			return fmt.Errorf("exactly-once results need transactions: %w; to do without, and have a crash repeat rows and count them twice, run with --at-least-once", err)
-		} else if err != nil {
-			return err
-		}
-	}
-	if err := (aclChecker{p.job}).check(ctx); err != nil {
-		return err
-	}
-	if err := p.ensureTopics(ctx); err != nil {
+	if err := p.prepare(ctx); err != nil {
 		return err
 	}
 	if err := p.joinGroup(ctx); err != nil {
@@ -52,16 +36,24 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 	if err := p.openWriter(ctx); err != nil {
 		return err
 	}
-	offsets, err := p.client.FetchOffsets(ctx, p.plan.graph.Name, true)
+	found, err := p.survey(ctx)
 	if err != nil {
-		return fmt.Errorf("read the group's offsets: %w", err)
+		return err
 	}
-	if err := p.loadPositions(ctx, offsets); err != nil {
+	if err := p.loadPositions(ctx, found); err != nil {
 		return err
 	}
 	p.uncommitted.Store(0)
 	if err := p.recoverSinks(ctx); err != nil {
 		return err
+	}
+	if found.changelog.covered {
+		if err := p.backend.loadStates(ctx); err != nil {
+			return err
+		}
+		if err := p.rewriteChangelog(ctx, &found.changelog); err != nil {
+			return err
+		}
 	}
 	if err := p.rebuild(ctx); err != nil {
 		return err
@@ -71,6 +63,35 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 		return nil
 	}
 	return p.backend.loadStates(ctx)
+}
+
+// prepare checks the cluster, the ACLs and, before the worker first joins, its version of the
+// pipeline. Joining would fence a running worker of the same name. It then creates missing topics.
+func (p *Pipeline) prepare(ctx context.Context) (err error) {
+	if p.backend.cluster, err = p.client.ClusterID(ctx); err != nil {
+		return err
+	}
+	if !p.options.AtLeastOnce {
+		if err := p.client.CheckTransactions(ctx); errors.Is(err, client.ErrUnsupported) {
+			return fmt.Errorf("exactly-once results need transactions: %w; to do without, and have a failure repeat rows and count them twice, run with --at-least-once", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	if err := (aclChecker{p.job}).check(ctx); err != nil {
+		return err
+	}
+	if p.group != nil {
+		return p.ensureTopics(ctx)
+	}
+	if err := p.previewState(ctx); err != nil {
+		return err
+	}
+	if err := p.ensureTopics(ctx); err != nil {
+		return err
+	}
+	_, err = p.discover(ctx)
+	return err
 }
 
 // ensureTopics creates missing source, sink and internal topics.
@@ -99,6 +120,11 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 	for _, n := range absent {
 		p.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
 	}
+	return p.openStores(ctx)
+}
+
+// openStores opens the state directory, which must belong to this changelog.
+func (p *Pipeline) openStores(ctx context.Context) error {
 	if len(p.plan.stages) == 0 {
 		return nil
 	}
@@ -155,24 +181,25 @@ func (p *Pipeline) joinGroup(ctx context.Context) error {
 	return err
 }
 
-// loadPositions loads the committed positions from the group's offsets and the splits topic. It
-// fails if the offsets were changed externally.
-func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPartition]client.Committed) error {
-	log, err := p.readSplits(ctx)
-	if err != nil {
-		return fmt.Errorf("read the splits topic: %w", err)
-	}
-	p.reviewed, p.rebuilding, p.last.dropped = false, nil, nil // another version may have run meanwhile
-	if err := p.loadEpoch(log); err != nil {
+// loadPositions loads the last committed epoch, once the review has passed.
+func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
+	p.rebuilding, p.refreshes, p.last.dropped = nil, nil, nil // another version may have run meanwhile
+	if err := p.loadEpoch(s.log); err != nil {
 		return err
 	}
-	if err := p.reviewState(ctx, log); err != nil {
+	if err := p.reviewState(ctx, s); err != nil {
 		return err
 	}
-	p.last.number.Store(log.epoch.Epoch)
-	p.last.mark, p.last.refreshed = offsets[p.plan.splitsPartition()].Metadata, time.Time{}
+	s.resume.report(p.job)
+	p.last.number.Store(s.log.epoch.Epoch)
+	p.last.mark, p.last.refreshed = s.offsets[p.plan.splitsPartition()].Metadata, time.Time{}
+	p.last.changelog = s.log.epoch.Changelog
+	if len(s.changelog.lost) > 0 && !s.changelog.covered {
+		p.last.changelog.Ends = nil
+		p.last.acceptChangelog(&s.changelog) // the review has dropped all state, or rebuilds it
+	}
 	clear(p.last.topicIDs)
-	maps.Copy(p.last.topicIDs, log.epoch.TopicIDs)
+	maps.Copy(p.last.topicIDs, s.log.epoch.TopicIDs)
 	if len(p.plan.stages) > 0 {
 		if err := p.last.checkTopicID(p.plan.changelogTopic(), p.backend.changelogID); err != nil {
 			return err
@@ -182,42 +209,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, offsets map[client.TopicPa
 	if err != nil {
 		return err
 	}
-	got, err := p.last.loadOffsets(offsets, &log.epoch)
-	if err != nil {
-		return err
-	}
+	p.last.loadOffsets(s)
 	p.trackPositions(splits, p.last)
-	if p.options.AtLeastOnce {
-		return nil // the offsets are not written together with the epoch record
-	}
-	return sameOffsets(p.plan.graph.Name, log.epoch.Offsets, got)
-}
-
-// OffsetsMoved is returned if the group's offsets were changed since the last epoch. State
-// reflects the epoch's offsets, so resuming elsewhere would lose or duplicate rows.
-type OffsetsMoved struct {
-	Group   string
-	Epoch   map[string]int64 // "topic/partition" as the last epoch committed them
-	Current map[string]int64
-}
-
-func (e *OffsetsMoved) Error() string {
-	var parts []string
-	for tp, want := range e.Epoch {
-		if got, ok := e.Current[tp]; ok && got != want {
-			parts = append(parts, fmt.Sprintf("%s is at %d, the last epoch committed %d", tp, got, want))
-		}
-	}
-	sort.Strings(parts)
-	return fmt.Sprintf("the offsets of group %s were moved: %s; state holds everything before the epoch's offsets: set them back, or start the pipeline under another name to replay", e.Group, strings.Join(parts, "; "))
-}
-
-// sameOffsets fails if an offset differs from the epoch's. It ignores expired offsets.
-func sameOffsets(group string, epoch, current map[string]int64) error {
-	for tp, want := range epoch {
-		if got, ok := current[tp]; ok && got != want {
-			return &OffsetsMoved{group, epoch, current}
-		}
-	}
 	return nil
 }

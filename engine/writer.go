@@ -17,8 +17,6 @@ type writer interface {
 	Unacknowledged() int64
 	Close() error
 
-	// Written returns the offset after the last acknowledged record in a partition, or -1.
-	Written(tp client.TopicPartition) int64
 	// end returns a partition's end offset after the commit, assuming a Flush and no other writer.
 	end(tp client.TopicPartition) int64
 
@@ -32,10 +30,7 @@ type writer interface {
 }
 
 // transaction is the exactly-once writer.
-type transaction struct {
-	*client.TxnProducer
-	id string
-}
+type transaction struct{ *client.TxnProducer }
 
 func (t transaction) init(ctx context.Context) error { return t.Init(ctx) }
 

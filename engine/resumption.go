@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// MovedOffsets is what a run does if the group's offsets were moved since the last epoch.
+type MovedOffsets string
+
+// The values of MovedOffsets.
+const (
+	// FollowOffsets continues at the moved offsets. After a rewind the state downstream would count
+	// rows twice, so StatePolicy.Drop must allow discarding it.
+	FollowOffsets MovedOffsets = ""
+	// AcceptOffsets continues at the moved offsets, and keeps all state and watermarks.
+	AcceptOffsets MovedOffsets = "accept"
+	// UndoOffsets continues where the last epoch ended.
+	UndoOffsets MovedOffsets = "undo"
+)
+
+// OffsetsMoved is returned, or wrapped by a *StateLossError, if a run cannot follow offsets that
+// were moved since the last epoch. State reflects the epoch's offsets.
+type OffsetsMoved struct {
+	Group   string
+	Epoch   map[string]int64 // "topic/partition" as the last epoch committed them
+	Current map[string]int64
+}
+
+func (e *OffsetsMoved) Error() string {
+	return e.describe() + "; run with --moved-offsets undo to continue after the last epoch, or with --moved-offsets accept to continue at these offsets"
+}
+
+func (e *OffsetsMoved) describe() string {
+	var parts []string
+	for _, tp := range slices.Sorted(maps.Keys(e.Epoch)) {
+		if got, ok := e.Current[tp]; ok && got != e.Epoch[tp] {
+			parts = append(parts, fmt.Sprintf("%s is at %d, the last epoch committed %d", tp, got, e.Epoch[tp]))
+		}
+	}
+	return fmt.Sprintf("the offsets of group %s were moved: %s", e.Group, firstOf(parts))
+}
+
+// firstOf joins the first few of a list, which may name hundreds of partitions.
+func firstOf(parts []string) string {
+	const shown = 8
+	if len(parts) > shown {
+		return fmt.Sprintf("%s; and %d more", strings.Join(parts[:shown], "; "), len(parts)-shown)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// resumption says where a run continues in the partitions whose offsets are not simply the group's.
+type resumption struct {
+	at      map[client.TopicPartition]splitState
+	moved   *OffsetsMoved // nil if none were
+	rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
+	gaps    []string      // the unread offsets that are gone
+}
+
+// planResumption decides where each partition continues that the last epoch has read.
+func (j *job) planResumption(s *survey) (resumption, error) {
+	r, policy := resumption{at: map[client.TopicPartition]splitState{}}, j.options.State
+	moved := &OffsetsMoved{j.plan.graph.Name, s.log.epoch.Offsets, map[string]int64{}}
+	for _, f := range j.plan.sources {
+		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.head.Source)}); ; tp.Partition++ {
+			start, exists := s.starts[tp]
+			if !exists {
+				break
+			}
+			at, recorded := s.log.epoch.position(tp)
+			if !recorded {
+				continue
+			}
+			offset := moved.Epoch[tp.String()]
+			if c, committed := s.offsets[tp]; committed {
+				_, watermark, err := offsetmeta.Parse(c.Metadata)
+				switch ours := err == nil; {
+				case ours && (j.readOnly || j.options.AtLeastOnce): // not committed at the same time as the record
+					offset, at.watermark = c.Offset, watermark
+				case c.Offset == offset:
+				case policy.MovedOffsets == UndoOffsets:
+					moved.Current[tp.String()] = c.Offset
+				case ours && policy.MovedOffsets == FollowOffsets: // no seek: another epoch's, as after a restore
+					moved.Current[tp.String()] = c.Offset
+					return r, moved
+				case c.Offset < offset && policy.MovedOffsets == FollowOffsets:
+					r.rewound, at.watermark = append(r.rewound, f.head), columnar.MinTime
+					fallthrough
+				default:
+					offset, moved.Current[tp.String()] = c.Offset, c.Offset
+				}
+			}
+			if offset < start {
+				r.gaps, offset = append(r.gaps, offsetRange(tp, offset, start)), start
+			}
+			at.position = topicPosition(offset)
+			r.at[tp] = at
+		}
+	}
+	if len(moved.Current) > 0 {
+		r.moved = moved
+	}
+	if len(r.gaps) > 0 && !policy.AcceptGap {
+		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
+			connectors.ErrOutOfRange, j.plan.graph.Name, firstOf(r.gaps))
+	}
+	return r, nil
+}
+
+// report warns about rows that the run skips or reads again.
+func (r *resumption) report(j *job) {
+	switch {
+	case r.moved == nil:
+	case j.options.State.MovedOffsets == UndoOffsets:
+		j.logger.Warn(r.moved.describe() + "; setting them back")
+	default:
+		j.logger.Warn(r.moved.describe() + "; continuing there")
+	}
+	if len(r.gaps) > 0 {
+		j.logger.Warn("continuing without unread records that are gone: " + firstOf(r.gaps))
+	}
+}
+
+// planRewind marks the state as lost that holds rows which a rewound source reads again.
+func (p *statePlanner) planRewind(all []OperatorState) {
+	fed := downstreamOf(p.plan.graph, p.resume.rewound...)
+	for i := range all {
+		s := &all[i]
+		if s.Fate == StateLost || !slices.ContainsFunc(p.plan.stages, func(f *fragment) bool { return fed[f.head] && p.last.stableName(f.head) == s.as }) {
+			continue
+		}
+		s.unreadable, s.mixed = nil, nil
+		s.Reason = "its state holds rows that would be read again, because " + p.resume.moved.describe()
+		s.Remedy = "to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
+		p.markLost(s)
+	}
+}
+
+// afterOutOfRange handles a reader whose offset is not in the log. A take-over explains a gap, skips
+// it if it may, or finds that a successor has moved on.
+func (c *coordinator) afterOutOfRange(lost *client.OffsetOutOfRangeError, err error) error {
+	next := c.p.last.number.Load() + 1
+	switch {
+	case c.p.group == nil: // a replay
+		return err
+	case c.outOfRange != next:
+		c.outOfRange, c.owned = next, false
+		return nil
+	case lost.Offset < lost.LogStart:
+		return err
+	}
+	return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
+		err, c.p.plan.graph.Name, lost.Partition.Topic, lost.Partition.Partition)
+}

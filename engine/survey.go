@@ -1,0 +1,136 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+)
+
+// survey is what a run finds in the log: the last epoch, and what has happened since to the
+// offsets and records that it relies on. A take-over and PlanState decide by the same survey.
+type survey struct {
+	log     *splitsLog
+	offsets map[client.TopicPartition]client.Committed // of the group
+	starts  map[client.TopicPartition]int64            // of the source topics and the internal ones
+
+	resume    resumption
+	changelog changelogLoss
+}
+
+// survey reads the last epoch, and fails if no run can continue from it. It changes nothing.
+//
+// Log starts are read before offsets, and offsets before the epoch, so that the progress of a
+// running pipeline never looks like a loss.
+func (j *job) survey(ctx context.Context) (*survey, error) {
+	s := &survey{log: newSplitsLog(), starts: map[client.TopicPartition]int64{}}
+	topics, err := j.surveyTopics(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	// Only a take-over may wait for pending commits: it has fenced their producer.
+	s.offsets, err = j.client.FetchOffsets(ctx, j.plan.graph.Name, !j.readOnly)
+	if err != nil && !j.mayIgnore(err) {
+		return nil, fmt.Errorf("read the group's offsets: %w", err)
+	}
+	if _, exists := topics[j.plan.splitsTopic()]; exists {
+		if s.log, err = j.readSplits(ctx); err != nil {
+			return nil, fmt.Errorf("read the splits topic: %w", err)
+		}
+	}
+	if err := j.checkTopics(ctx, s, topics); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{j.plan.splitsTopic(), j.plan.changelogTopic()} {
+		if topics[name] != nil {
+			if err := j.checkCleanupPolicy(ctx, name, s.log.epoch.Epoch > 0); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if s.resume, err = j.planResumption(s); err != nil {
+		return nil, err
+	}
+	if changelog := topics[j.plan.changelogTopic()]; changelog != nil {
+		s.changelog, err = j.findChangelogLoss(ctx, s.log.epoch.Changelog, partitionsOf(changelog), s.starts)
+	}
+	return s, err
+}
+
+// mayIgnore reports whether a survey can go on after err. A user who only plans need not have all
+// of a worker's ACLs.
+func (j *job) mayIgnore(err error) bool { return j.readOnly && errors.Is(err, client.ErrNotAuthorized) }
+
+// surveyTopics sets s.starts, and returns the existing topics that the pipeline reads. The value
+// is nil for a topic that may not be described.
+func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.Topic, error) {
+	topics := map[string]*client.Topic{}
+	for _, need := range j.plan.topicPermissions() {
+		if need.operations&client.ReadOperation == 0 {
+			continue
+		}
+		t, err := j.client.DescribeTopic(ctx, need.topic)
+		switch {
+		case errors.Is(err, client.ErrUnknownTopic):
+			continue
+		case !need.own && j.mayIgnore(err):
+			topics[need.topic] = nil
+			continue
+		case err != nil:
+			return nil, err
+		}
+		starts, err := j.client.ListOffsets(ctx, client.Earliest, partitionsOf(t)...)
+		if err != nil {
+			return nil, err
+		}
+		topics[need.topic] = t
+		maps.Copy(s.starts, starts)
+	}
+	return topics, nil
+}
+
+func partitionsOf(t *client.Topic) []client.TopicPartition {
+	all := make([]client.TopicPartition, len(t.Partitions))
+	for i := range all {
+		all[i] = client.TopicPartition{Topic: t.Name, Partition: int32(i)}
+	}
+	return all
+}
+
+// checkTopics fails if a topic is not the one that the last epoch used, or if the splits topic
+// has lost records.
+func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*client.Topic) error {
+	last, record := newCommittedEpoch(j.plan), &s.log.epoch
+	last.number.Store(record.Epoch)
+	maps.Copy(last.topicIDs, record.TopicIDs)
+	for _, need := range j.plan.topicPermissions() {
+		var err error
+		switch t, exists := topics[need.topic]; {
+		case t != nil:
+			err = last.checkTopicID(t.Name, t.ID)
+		case !exists && need.operations&client.ReadOperation != 0 && record.TopicIDs[need.topic] != "":
+			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.topic, record.Epoch, j.plan.graph.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, o := range s.offsets {
+		epoch, _, _ := offsetmeta.Parse(o.Metadata)
+		if j.readOnly && epoch > 0 {
+			epoch-- // its marker may not have reached the splits topic yet
+		}
+		if err := last.checkSplitsTopic(epoch); err != nil {
+			return err
+		}
+	}
+	if start := s.starts[j.plan.splitsPartition()]; start > 0 && (record.Epoch == 0 || len(s.log.splits)+len(s.log.sinks) < record.Records) {
+		return fmt.Errorf("%w: topic %s has lost its records before offset %d, and with them how far sources were read and sinks written; %s",
+			connectors.ErrOutOfRange, j.plan.splitsTopic(), start, j.plan.startOver())
+	}
+	return nil
+}

@@ -1,0 +1,359 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	_ "github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/log/client"
+	_ "github.com/millrace/millrace/operators/builtin"
+)
+
+// totalsFile sums the values of topic in, and writes each new total to topic out.
+const totalsFile = `pipeline: p
+options: {state_partitions: 1, epoch_max: 10ms}
+sources: {s: {topic: in, schema: {v: int64}}}
+operators: {t: {from: s, aggregate: {compute: {total: sum(v)}}}}
+sinks: {o: {from: t, topic: out}}
+`
+
+// site is a broker on which workers run versions of one pipeline.
+type site struct {
+	t      *testing.T
+	broker *kfake.Cluster
+	client *client.Client
+}
+
+func newSite(t *testing.T, opts ...kfake.Opt) *site {
+	t.Helper()
+	t.Parallel()
+	broker, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.GroupMinSessionTimeout(time.Millisecond), kfake.SeedTopics(1, "in", "out")}, opts...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(broker.Close)
+	return &site{t, broker, client.New(connect(t, broker), client.Options{})}
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) until(what string, holds func() bool) {
+	s.t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			s.t.Fatalf("still waiting for %s", what)
+		}
+	}
+}
+
+// add writes values to topic in.
+func (s *site) add(values ...int) {
+	s.t.Helper()
+	p := s.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	for _, v := range values {
+		s.must(p.Append("in", 0, time.Now().UnixMilli(), nil, fmt.Appendf(nil, `{"v":%d}`, v)))
+	}
+	s.must(p.Flush(s.t.Context()))
+}
+
+// results returns what consumers see in topic out.
+func (s *site) results() (rows []string) {
+	s.t.Helper()
+	j := &job{client: s.client, readOnly: true}
+	s.must(j.replay(s.t.Context(), map[client.TopicPartition]int64{{Topic: "out"}: 0}, func(_ client.TopicPartition, _, v []byte) error {
+		rows = append(rows, strings.TrimSpace(string(v)))
+		return nil
+	}))
+	return rows
+}
+
+// addAndExpect adds a value and checks the next result.
+func (s *site) addAndExpect(v, total int) {
+	s.t.Helper()
+	before := len(s.results())
+	s.add(v)
+	s.expect(before, total)
+}
+
+func (s *site) expect(index, total int) {
+	s.t.Helper()
+	s.until("a result", func() bool { return len(s.results()) > index })
+	if got, want := s.results()[index], fmt.Sprintf(`{"total":%d}`, total); got != want {
+		s.t.Fatalf("the next result is %s, want %s", got, want)
+	}
+}
+
+// worker is a running pipeline whose requests a test can hold up.
+type worker struct {
+	*Pipeline
+	cancel context.CancelFunc
+	wait   func() error // returns the result of Run
+
+	paused sync.RWMutex // write-locked while the worker is frozen
+	asked  atomic.Pointer[func(kmsg.Request)]
+}
+
+func (s *site) options(file string, o Options) Options {
+	s.t.Helper()
+	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
+	s.must(err)
+	g.Options.Checkpoint = time.Nanosecond // after every epoch
+	o.Graph, o.Cluster, o.Logger = g, connect(s.t, s.broker), slog.New(slog.DiscardHandler)
+	if o.StateDir == "" {
+		o.StateDir = s.t.TempDir()
+	}
+	if o.SessionTimeout == 0 {
+		o.SessionTimeout = 4 * time.Minute // longer than any test waits
+	}
+	return o
+}
+
+func (s *site) start(file string, o Options) *worker {
+	s.t.Helper()
+	w, o := &worker{}, s.options(file, o)
+	o.Cluster = spying{o.Cluster, func(req kmsg.Request) {
+		if f := w.asked.Load(); f != nil {
+			(*f)(req)
+		}
+		w.paused.RLock()
+		defer w.paused.RUnlock()
+	}}
+	var err error
+	w.Pipeline, err = Open(o)
+	s.must(err)
+	ctx, cancel := context.WithCancel(s.t.Context())
+	result := make(chan error, 1)
+	go func() { result <- errors.Join(w.Run(ctx), w.Close()) }()
+	w.cancel, w.wait = cancel, sync.OnceValue(func() error { return <-result })
+	s.t.Cleanup(func() { _ = w.stop() })
+	return w
+}
+
+func (w *worker) stop() error {
+	w.cancel()
+	return w.wait()
+}
+
+func (s *site) await(w *worker, status Status) {
+	s.t.Helper()
+	s.until(string(status), func() bool {
+		if w.Status() == StatusFailed {
+			s.t.Fatal(w.wait())
+		}
+		return w.Status() == status
+	})
+}
+
+// refused checks that PlanState and a run both refuse a file, and returns the run's error.
+func (s *site) refused(file string, o Options, want ...string) error {
+	s.t.Helper()
+	states, err := PlanState(s.t.Context(), s.options(file, o))
+	planned := fmt.Sprint(err)
+	for _, state := range states {
+		if state.Refused {
+			planned += state.Why()
+		}
+	}
+	w := s.start(file, o)
+	s.until("a refusal", func() bool { return w.Status() == StatusFailed || w.Status() == StatusRunning })
+	err = w.stop()
+	for _, text := range want {
+		if !strings.Contains(fmt.Sprint(err), text) || !strings.Contains(planned, text) {
+			s.t.Fatalf("want %q from both\nrun:  %v\nplan: %s", text, err, planned)
+		}
+	}
+	return err
+}
+
+// A second worker whose name sorted first took the pipeline from a healthy one, and after a clean
+// stop the standby waited for the session to expire.
+func TestStandbyWaitsAndTakesOver(t *testing.T) {
+	s := newSite(t)
+	b := s.start(totalsFile, Options{Worker: "b"})
+	s.addAndExpect(1, 1)
+	var fenced atomic.Bool
+	b.asked.Store(new(func(req kmsg.Request) {
+		if _, ok := req.(*kmsg.InitProducerIDRequest); ok {
+			fenced.Store(true)
+		}
+	}))
+	a := s.start(totalsFile, Options{Worker: "a"})
+	s.await(a, StatusStandby)
+	s.addAndExpect(2, 3)
+	if a.Status() != StatusStandby || fenced.Load() {
+		t.Fatalf("after a join the newcomer is %s; the active worker took over again: %v", a.Status(), fenced.Load())
+	}
+	s.must(b.stop())
+	s.addAndExpect(4, 7)
+}
+
+// A worker that woke from a pause saved its old state under the changelog's new end, so its
+// successor's changes were never replayed. It also took the successor's commit for its own.
+func TestFrozenWorkerChangesNothing(t *testing.T) {
+	for _, key := range []kmsg.Key{kmsg.Heartbeat, kmsg.TxnOffsetCommit, kmsg.EndTxn} {
+		t.Run("before "+key.Name(), func(t *testing.T) {
+			s, dir := newSite(t), t.TempDir()
+			a := s.start(totalsFile, Options{Worker: "a", StateDir: dir, SessionTimeout: time.Second})
+			s.addAndExpect(1, 1)
+			frozen := make(chan struct{})
+			freeze := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) })
+			thaw := sync.OnceFunc(a.paused.Unlock)
+			a.asked.Store(new(func(req kmsg.Request) {
+				if req.Key() == key.Int16() {
+					freeze()
+				}
+			}))
+			if key == kmsg.Heartbeat {
+				<-frozen
+			}
+			s.add(10)
+			<-frozen
+			defer thaw()
+			b := s.start(totalsFile, Options{Worker: "b"})
+			s.expect(1, 11)
+			s.addAndExpect(100, 111)
+			thaw()
+			s.await(a, StatusStandby)
+			s.addAndExpect(1000, 1111)
+			if aborts := b.Stats().Aborts; aborts > 1 { // a's return can refuse one commit
+				t.Errorf("the successor aborted %d epochs", aborts)
+			}
+			s.must(errors.Join(a.stop(), b.stop()))
+			s.start(totalsFile, Options{Worker: "a", StateDir: dir})
+			s.addAndExpect(10_000, 11_111)
+		})
+	}
+}
+
+// A new version fenced the running one, and only then found that it would lose state.
+func TestRefusedVersionDisturbsNothing(t *testing.T) {
+	s := newSite(t)
+	old := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	s.refused(strings.Replace(totalsFile, "sum(v)", "sum(v), n: count()", 1), Options{}, "--rebuild-state t")
+	s.refused(strings.NewReplacer("{t:", "{u:", "from: t", "from: u").Replace(totalsFile), Options{}, "was: t")
+	s.addAndExpect(2, 3)
+	s.must(old.stop())
+}
+
+// A worker that had run the pipeline before took it back without a review, and ignored the state
+// of a newer version.
+func TestEveryTakeOverReviews(t *testing.T) {
+	s := newSite(t)
+	old := s.start(totalsFile, Options{Worker: "b", SessionTimeout: time.Second})
+	s.addAndExpect(1, 1)
+	old.paused.Lock()
+	thaw := sync.OnceFunc(old.paused.Unlock)
+	defer thaw()
+	newer := s.start(strings.NewReplacer("operators: {", "operators: {n: {from: s, aggregate: {compute: {n: count()}}}, ",
+		"sinks: {", "sinks: {counts: {from: n, topic: counts}, ").Replace(totalsFile), Options{Worker: "a"})
+	s.addAndExpect(2, 3)
+	thaw()
+	s.await(old, StatusStandby)
+	s.must(newer.stop())
+	s.until("the old version's end", func() bool { return old.Status() == StatusFailed })
+	if loss, ok := errors.AsType[*StateLossError](old.wait()); !ok || loss.Lost[0].Operator != "n" {
+		t.Fatal(old.wait())
+	}
+}
+
+// A worker of an earlier release offers only roundrobin and has a transactional ID of its own.
+func TestBesideAnEarlierRelease(t *testing.T) {
+	s := newSite(t)
+	a := s.start(totalsFile, Options{Worker: "b"})
+	s.addAndExpect(1, 1)
+	earlier := client.New(connect(t, s.broker), client.Options{})
+	group := earlier.NewGroup(client.GroupOptions{Group: "p", Instance: "p/a", Topics: []string{"p.splits"}})
+	gen, err := group.Join(t.Context())
+	s.must(err)
+	if len(gen.Partitions) > 0 {
+		t.Fatal("the newcomer was given the pipeline")
+	}
+	s.addAndExpect(2, 3)
+	s.must(group.Leave(t.Context()))
+
+	open := earlier.NewTxnProducer(client.TxnOptions{TransactionalID: "p/a", Timeout: 10 * time.Minute})
+	defer open.Close()
+	s.must(errors.Join(open.Init(t.Context()), open.Append("out", 0, 1, nil, []byte("never committed")), open.Flush(t.Context())))
+	s.start(totalsFile, Options{Worker: "b"})
+	if err := a.wait(); !errors.Is(err, client.ErrFenced) {
+		t.Fatalf("the replaced worker ends with %v", err)
+	}
+	s.addAndExpect(4, 7)
+}
+
+func TestSessionIsDoubledWhileRefused(t *testing.T) {
+	s := newSite(t, kfake.GroupMinSessionTimeout(100*time.Second))
+	s.start(totalsFile, Options{SessionTimeout: time.Second})
+	s.addAndExpect(1, 1)
+	if err := s.start(totalsFile, Options{Worker: "b", SessionTimeout: 20 * time.Minute}).wait(); !strings.Contains(fmt.Sprint(err), "--session-timeout") {
+		t.Errorf("a session above the brokers' limit: %v", err)
+	}
+}
+
+func TestACLsOfAnEarlierRelease(t *testing.T) {
+	admin, anna := guarded(t)
+	const create = "millrace acl create --allow User:anna --operation "
+	grant(t, admin, []string{
+		create + "create,read,write --topic out --topic old.splits --topic old.changelog",
+		create + "read --group old", create + "write --transactional-id old/a",
+	})
+	src, logged := &memSource{splits: rowsFor(6, 2, 300), step: 50}, &strings.Builder{}
+	p, err := Open(Options{Graph: newTestGraph("old", src).graph, Cluster: anna, StateDir: t.TempDir(), Worker: "a", Principal: "User:anna", Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(p.Run(t.Context()), p.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(readTopic(t, admin, "out"), expected(src.splits)) || !strings.Contains(logged.String(), create+"write --transactional-id old/0") {
+		t.Errorf("the results differ, or the log lacks the command:\n%s", logged)
+	}
+}
+
+// withoutTransactions hides EndTxn from a cluster's ApiVersions.
+type withoutTransactions struct{ client.Cluster }
+
+func (c withoutTransactions) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.Cluster.Request(ctx, req)
+	if v, ok := resp.(*kmsg.ApiVersionsResponse); ok {
+		v.ApiKeys = slices.DeleteFunc(v.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.EndTxn.Int16() })
+	}
+	return resp, err
+}
+
+// A cluster without transactions was retried for ever.
+func TestClusterWithoutTransactions(t *testing.T) {
+	cluster, src := withoutTransactions{newCluster(t)}, &memSource{splits: rowsFor(6, 2, 300), step: 50}
+	run := func(atLeastOnce bool) error {
+		p, err := Open(Options{Graph: newTestGraph("plain", src).graph, Cluster: cluster, StateDir: t.TempDir(), AtLeastOnce: atLeastOnce})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return errors.Join(p.Run(t.Context()), p.Close())
+	}
+	if err := run(false); !errors.Is(err, client.ErrUnsupported) || !strings.Contains(err.Error(), "--at-least-once") {
+		t.Fatal(err)
+	}
+	if err := run(true); err != nil || !slices.Equal(readTopic(t, cluster, "out"), expected(src.splits)) {
+		t.Fatalf("the results differ, or %v", err)
+	}
+}
