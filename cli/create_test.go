@@ -76,13 +76,15 @@ func TestCreateFromATopic(t *testing.T) {
 
 func TestCreateFindsTheNumbers(t *testing.T) {
 	inFolder(t, map[string]string{
-		"m/jan.csv": "January\nk,amount\nx,1\nx,2\ny,3\n",
-		"m/feb.csv": "February\namount,note,k\n4,a,x\n5,b,y\n",
-		"trips":     "at,lat,lon,amount\n2026-01-01,52.10,13.40,7\n",
-		"app.log":   strings.Repeat("size=1\n", 300) + "size=1.5\n",
+		"m/jan.csv":  "January\nk,amount\nx,1\nx,2\ny,3\n",
+		"m/feb.csv":  "February\namount,note,k\n4,a,x\n5,b,y\n",
+		"trips":      "at,lat,lon,amount\n2026-01-01,52.10,13.40,7\n",
+		"shifts.csv": "date,time,shop\n" + strings.Repeat("2026-01-01,08:00,a\n2026-01-01,16:00,b\n", 3),
+		"app.log":    strings.Repeat("size=1\n", 300) + "size=1.5\n",
 	})
 	millrace(t, "", "create", "m/*", "--out", "-").want(t, 0, "amount: int64\n", "sum(amount)")
 	millrace(t, "", "create", "trips", "--out", "-").want(t, 0, "sum(amount)", "min(lat)")
+	millrace(t, "", "create", "shifts.csv", "--out", "-").want(t, 0, "by: [shop]")
 	millrace(t, "", "create", "app.log", "--out", "-").want(t, 0, "size: float(")
 }
 

@@ -50,8 +50,13 @@ func (s *Source) addClock(date *Column) {
 	}
 	layout := "2006-01-02 " + bestLayout(clockLayouts, clock.Values)
 	s.Time.expr = fmt.Sprintf(`parse_time(format_time(%s, "2006-01-02 ") + trim(%s), %q)`, date.Ref(), clock.Ref(), layout)
-	s.Time.Local = !calendar.HasOffset(layout)
+	s.Time.clock, s.Time.Local = clock, !calendar.HasOffset(layout)
 	s.notef("the event time joins %s and %s; if %[2]s is not the time of day, use field: %[1]s instead", date.Name(), clock.Name())
+}
+
+// InEventTime reports whether the event time is made from the column.
+func (s *Source) InEventTime(c *Column) bool {
+	return s.Time != nil && (c == s.Time.clock || c.Name() == s.Time.Field)
 }
 
 // bestLayout returns the first of the layouts that fit most of the values, or "" if none fits half.

@@ -166,6 +166,7 @@ func TestUnreadableFiles(t *testing.T) {
 		{"empty", "\n", "it is empty"},
 		{"program", "\x7fELF\x02\x01\x01\x00\x00\x00", "binary data"},
 		{"numbers.json", "[1, 2]", "must be a JSON object"},
+		{"comma.json", "{\n\"a\": 1,\n}", "line 3 is not valid JSON"},
 		{"names.csv", "a,b\n", "no rows"},
 		{"book.xlsx", "PK\x03\x04 and more", "save the workbook as CSV"},
 	} {

@@ -1,8 +1,10 @@
 package infer
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"iter"
 	"regexp"
 	"slices"
@@ -59,7 +61,7 @@ func (s *Source) readJSON(in *sample) error {
 		}
 	}
 	if len(s.Columns) == 0 {
-		return errNoObject
+		return in.whyNoObject()
 	}
 	for _, c := range s.Columns {
 		switch k := c.Type.Kind; {
@@ -75,6 +77,19 @@ func (s *Source) readJSON(in *sample) error {
 	}
 	s.findTimes()
 	return nil
+}
+
+// whyNoObject returns the syntax error of a file that was read whole, or else errNoObject.
+func (in *sample) whyNoObject() error {
+	if in.topic != "" || !in.whole {
+		return errNoObject
+	}
+	text := in.files()[0]
+	var syntax *json.SyntaxError
+	if errors.As(json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)), &syntax) {
+		return fmt.Errorf("line %d is not valid JSON: %w", 1+bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n")), syntax)
+	}
+	return errNoObject
 }
 
 // objectColumns returns a column, below path, for each member that any of the objects has.

@@ -20,7 +20,8 @@ type Time struct {
 	Disorder    time.Duration // the most that a row lags behind an earlier one of its partition
 
 	expr     string
-	ofRecord bool // Field holds the record's timestamp
+	clock    *Column // the time of day, if Field is only a date
+	ofRecord bool    // Field holds the record's timestamp
 	highest  map[int32]time.Time
 }
 

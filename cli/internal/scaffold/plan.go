@@ -43,7 +43,7 @@ type plan struct {
 type computed struct{ Name, Expr string }
 
 func newPlan(name string, s *infer.Source) *plan {
-	p := &plan{Source: s, Name: name, Rows: "input", By: grouping(s.Columns)}
+	p := &plan{Source: s, Name: name, Rows: "input", By: grouping(slices.DeleteFunc(slices.Clone(s.Columns), s.InEventTime))}
 	if s.Format == "lines" && len(s.Columns) > 0 {
 		p.Fields, p.Rows = s.Columns, "fields"
 	}
