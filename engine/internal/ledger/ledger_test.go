@@ -1,0 +1,227 @@
+package ledger
+
+import (
+	"flag"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+var firstSeed = flag.Uint64("seed", 1, "the first seed of the random tests")
+
+func onSeeds(t *testing.T, test func(*testing.T, *rand.Rand, *statestore.Task)) {
+	for seed := *firstSeed; seed < *firstSeed+50; seed++ {
+		task := newTask(t)
+		if test(t, rand.New(rand.NewPCG(seed, 0)), task); t.Failed() {
+			t.Fatalf("seed %d; run again with -seed", seed)
+		}
+	}
+}
+
+func newTask(t *testing.T) *statestore.Task {
+	store, err := statestore.Open(statestore.Options{FS: vfs.Memory(), Dir: "/state", Identity: statestore.Identity{Pipeline: "p", Partitions: 3}})
+	must(t, err)
+	t.Cleanup(func() { store.Close() })
+	task, err := store.Task([]int32{0, 1, 2})
+	must(t, err)
+	return task
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(t *testing.T, task *statestore.Task) *Book {
+	book, err := Open(task.View("ledgers"))
+	must(t, err)
+	return book
+}
+
+// commit ends an epoch and returns the number of its changelog records.
+func commit(t *testing.T, task *statestore.Task) (records int) {
+	must(t, task.Changes(func(int32, []byte, []byte) error { records++; return nil }))
+	task.Commit()
+	return records
+}
+
+type change struct {
+	key, value int64
+	back       bool
+}
+
+var schema, _ = columnar.NewSchema(
+	columnar.Column{Name: "key", Type: columnar.Type{Kind: columnar.Int64}},
+	columnar.Column{Name: "value", Type: columnar.Type{Kind: columnar.Int64}},
+)
+
+// batch returns the changes as rows whose event time is their value.
+func batch(changes ...change) *columnar.Batch {
+	keys, values := columnar.NewBuffer(schema.Columns[0].Type, 0), columnar.NewBuffer(schema.Columns[1].Type, 0)
+	b := &columnar.Batch{Schema: schema, Rows: len(changes)}
+	for _, c := range changes {
+		keys.AppendInt64(c.key)
+		values.AppendInt64(c.value)
+		b.Back, b.EventTime = append(b.Back, c.back), append(b.EventTime, c.value)
+	}
+	b.Cols = []arrow.Array{keys.Array(), values.Array()}
+	return b
+}
+
+func changesOf(b *columnar.Batch) (all []change) {
+	for i := range b.Selected() {
+		all = append(all, change{columnar.Int64s(b.Cols[0])[i], columnar.Int64s(b.Cols[1])[i], b.Back[i]})
+	}
+	return all
+}
+
+// edit changes a table at random and returns how.
+func edit(rng *rand.Rand, table map[int64]int64) (changes []change) {
+	for range rng.IntN(6) {
+		key := rng.Int64N(5)
+		if value, ok := table[key]; ok {
+			changes = append(changes, change{key, value, true})
+			delete(table, key)
+		}
+		if rng.IntN(3) > 0 {
+			table[key] = rng.Int64N(3)
+			changes = append(changes, change{key, table[key], false})
+		}
+	}
+	return changes
+}
+
+// TestTableFollowsEachClosing: after any history the sink holds the table of the last closing, and
+// the committed table once closings cease.
+func TestTableFollowsEachClosing(t *testing.T) {
+	onSeeds(t, func(t *testing.T, rng *rand.Rand, task *statestore.Task) {
+		state, sink := map[int64]int64{}, map[int64]int64{}
+		write := func(b *columnar.Batch) error {
+			for _, c := range changesOf(b) {
+				if sink[c.key] = c.value; c.back {
+					delete(sink, c.key)
+				}
+			}
+			return nil
+		}
+		push := func(l *Table, changes []change) {
+			for part := range slices.Chunk(changes, 1+rng.IntN(4)) {
+				b, err := l.Filter(batch(part...), batch(part...))
+				must(t, err)
+				must(t, write(b))
+			}
+		}
+		closing := func(changes []change) (records int) {
+			book := open(t, task)
+			l := book.Table("out", schema, []int{0})
+			book.BeginClosing()
+			push(l, changes)
+			must(t, l.Settle(write))
+			return commit(t, task)
+		}
+		for range 20 {
+			push(open(t, task).Table("out", schema, []int{0}), edit(rng, state))
+			commit(t, task)
+			if rng.IntN(4) == 0 {
+				continue // the run was stopped
+			}
+			closed := maps.Clone(state)
+			changes := edit(rng, closed)
+			if closing(changes); !maps.Equal(sink, closed) {
+				t.Fatalf("the sink holds %v, want %v", sink, closed)
+			}
+			if records := closing(changes); records > 0 || !maps.Equal(sink, closed) {
+				t.Fatalf("the same closing again wrote %d records and left %v, want none and %v", records, sink, closed)
+			}
+		}
+		book := open(t, task)
+		must(t, book.Table("out", schema, []int{0}).Settle(write))
+		if !maps.Equal(sink, state) || !book.Empty() {
+			t.Errorf("without a closing the sink holds %v, want %v; empty: %v", sink, state, book.Empty())
+		}
+	})
+}
+
+// TestStreamGetsEachRowOnce: the sink holds every row that a single run would have written, and each
+// of its other rows has been counted as outdated.
+func TestStreamGetsEachRowOnce(t *testing.T) {
+	onSeeds(t, func(t *testing.T, rng *rand.Rand, task *statestore.Task) {
+		final, sink, surplus := map[change]int{}, map[change]int{}, int64(0)
+		push := func(l *Stream, into map[change]int) {
+			var rows []change
+			for range 1 + rng.IntN(6) {
+				rows = append(rows, change{key: rng.Int64N(2), value: rng.Int64N(2)})
+				into[rows[len(rows)-1]]++
+			}
+			b, err := l.Filter(batch(rows...))
+			must(t, err)
+			for _, c := range changesOf(b) {
+				sink[c]++
+			}
+		}
+		for range 20 {
+			book := open(t, task)
+			l := book.Stream("out")
+			push(l, final)
+			commit(t, task)
+			want := maps.Clone(final)
+			book.BeginClosing()
+			push(l, want)
+			outdated, err := l.Settle()
+			must(t, err)
+			commit(t, task)
+			surplus += outdated
+			var extra int64
+			for row := range sink {
+				extra += int64(sink[row] - want[row])
+			}
+			for row := range want {
+				if sink[row] < want[row] || extra != surplus {
+					t.Fatalf("the sink holds %v, want %v and %d outdated rows", sink, want, surplus)
+				}
+			}
+		}
+	})
+}
+
+func TestStreamExpiresBehindTheWatermark(t *testing.T) {
+	task := newTask(t)
+	book := open(t, task)
+	l := book.Stream("out")
+	book.BeginClosing()
+	_, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
+	must(t, err)
+	_, err = l.Settle()
+	must(t, err)
+	commit(t, task)
+
+	l = open(t, task).Stream("out")
+	if outdated, err := l.Expire(20); outdated != 1 || err != nil {
+		t.Errorf("%d rows are outdated (%v), want the one before the watermark", outdated, err)
+	}
+	b, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
+	must(t, err)
+	if got := changesOf(b); !slices.Equal(got, []change{{1, 10, false}}) {
+		t.Errorf("the sink gets %v, want only the row that has expired", got)
+	}
+}
+
+func TestLedgersOfRemovedSinksAreDropped(t *testing.T) {
+	task := newTask(t)
+	must(t, open(t, task).Stream("old").Adopt(map[uint64]int{7: 2}))
+	commit(t, task)
+	book := open(t, task)
+	book.Stream("new")
+	if book.DropUnopened(); !book.Empty() {
+		t.Error("the ledger of the removed sink is still there")
+	}
+}
