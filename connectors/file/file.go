@@ -136,11 +136,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	return &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce, Target: filepath.Clean(in.Config.Get("path").Text),
 		Staged: func(env connectors.Env) (connectors.StagedSink, error) {
-			path, err := absolute(env.Dir, in.Config.Get("path").Text)
-			if err != nil {
-				return nil, err
-			}
-			return newSink(path, env, func() (codec.Encoder, error) { return newEncoder(env.Logger) })
+			return newSink(in.Config.Get("path").Text, env, func() (codec.Encoder, error) { return newEncoder(env.Logger) })
 		},
 	}, nil
 }

@@ -31,6 +31,7 @@ import (
 //  4. The output is open only during a call, so it can be moved or replaced at any time.
 type sink struct {
 	path       string
+	stated     string // path as the pipeline file has it
 	owner      string // the pipeline and its node
 	header     []byte // the first line of an output, with its line end; empty if the format has none
 	sides      sideFiles
@@ -65,13 +66,17 @@ const flushBytes = 256 << 10
 
 // newSink changes no file. It rejects an output with other columns, so that a pipeline does not
 // replace the running version only to stop.
-func newSink(path string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
+func newSink(stated string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
+	path, err := absolute(env.Dir, stated)
+	if err != nil {
+		return nil, err
+	}
 	e, err := newEncoder()
 	if err != nil {
 		return nil, err
 	}
 	s := &sink{
-		path: path, owner: env.Pipeline + "/" + env.Node, newEncoder: newEncoder,
+		path: path, stated: stated, owner: env.Pipeline + "/" + env.Node, newEncoder: newEncoder,
 		logger: cmp.Or(env.Logger, slog.New(slog.DiscardHandler)), buf: bufio.NewWriterSize(nil, flushBytes),
 	}
 	s.sides, s.writer = newSideFiles(path, s.owner), sinkWriter{sink: s, encoder: e}
@@ -210,7 +215,7 @@ func (s *sink) Recover(_ context.Context, last []byte) error {
 	if err := s.publish(out); err != nil {
 		return err
 	}
-	if s.seen = new(string(last)); fresh && last != nil && out.size > 0 && !s.last.isOf(out.File) {
+	if s.seen = new(string(last)); fresh && s.last.Path != "" && out.size > 0 && !s.last.isOf(out.File) {
 		s.logger.Warn("this is not the file that the pipeline wrote to last; appending to it", "file", s.path, "bytes", out.size)
 	}
 	return checkHeader(out.File, s.header)
@@ -224,7 +229,10 @@ func (s *sink) setLast(b []byte) error {
 			return fmt.Errorf("handle of %s: %w", s.path, err)
 		}
 		if h.Path != s.path {
-			return fmt.Errorf("the last epoch wrote to %s, but the path is now %s: set the path back, or give the sink another name", h.Path, s.path)
+			if err := s.leave(h); err != nil {
+				return err
+			}
+			h = handle{Number: h.Number}
 		}
 	}
 	s.last = h

@@ -95,13 +95,8 @@ func TestSinkFaults(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "out.json")
 	s := newTestSink(t, path, "json", "p")
-	for _, test := range []struct{ handle, want string }{
-		{`{"path":"/elsewhere","length":0}`, "the last epoch wrote to /elsewhere"},
-		{`x`, "handle of"},
-	} {
-		if err := s.Recover(t.Context(), []byte(test.handle)); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("handle %s: %v, want %s", test.handle, err, test.want)
-		}
+	if err := s.Recover(t.Context(), []byte("x")); err == nil || !strings.Contains(err.Error(), "handle of") {
+		t.Errorf("a handle that is none: %v", err)
 	}
 	missing := newTestSink(t, filepath.Join(dir, "no", "such", "dir"), "json", "p")
 	if err := missing.Recover(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "open the file to write") {
