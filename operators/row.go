@@ -15,14 +15,15 @@ import (
 
 // Row is the argument of a RowFunc and is valid until that returns. Input columns are
 // addressed by the index from RowPlan.Column, added columns by the index from RowPlan.Add.
-// Reading a column as the wrong type panics.
+// Reading a column as the wrong type panics. Setting one with a value that it cannot hold fails the row.
 type Row struct {
-	b     *columnar.Batch
-	i     int
-	op    *perRow
-	drop  bool
-	state []byte // the argument of SetState
-	write bool   // SetState was called
+	b      *columnar.Batch
+	i      int
+	op     *perRow
+	drop   bool
+	state  []byte // the argument of SetState
+	write  bool   // SetState was called
+	misuse error  // of the first setter that failed
 }
 
 // IsNull reports whether a column of the input is null.
@@ -100,16 +101,58 @@ func (r *Row) SetStateFloat(v float64) {
 }
 
 // SetInt sets an added int64, timestamp or decimal (unscaled) column. An unset column is null.
-func (r *Row) SetInt(added int, v int64) { r.op.set(added).AppendInt64(v) }
+func (r *Row) SetInt(added int, v int64) {
+	switch c := r.set(added, "SetInt", columnar.Int64, 1<<columnar.Timestamp|1<<columnar.Decimal); {
+	case c == nil:
+	case c.Type.Kind == columnar.Decimal && !columnar.IsDecimal(v):
+		r.failf("column %s is %s, but SetInt got more than %d digits", r.op.added[added].Name, c.Type, columnar.DecimalDigits)
+	default:
+		c.AppendInt64(v)
+	}
+}
 
 // SetFloat sets an added float64 column.
-func (r *Row) SetFloat(added int, v float64) { r.op.set(added).AppendFloat64(v) }
+func (r *Row) SetFloat(added int, v float64) {
+	if c := r.set(added, "SetFloat", columnar.Float64, 0); c != nil {
+		c.AppendFloat64(v)
+	}
+}
 
 // SetBool sets an added bool column.
-func (r *Row) SetBool(added int, v bool) { r.op.set(added).AppendBool(v) }
+func (r *Row) SetBool(added int, v bool) {
+	if c := r.set(added, "SetBool", columnar.Bool, 0); c != nil {
+		c.AppendBool(v)
+	}
+}
 
 // SetText sets an added string, bytes or json column.
-func (r *Row) SetText(added int, v string) { r.op.set(added).AppendString(v) }
+func (r *Row) SetText(added int, v string) {
+	if c := r.set(added, "SetText", columnar.String, 1<<columnar.Bytes|1<<columnar.JSON); c != nil {
+		c.AppendString(v)
+	}
+}
+
+// set returns the buffer for the row's value, discarding any value set earlier. If the column has
+// neither the setter's kind nor one in the bit set others, it fails the row and returns nil.
+func (r *Row) set(added int, setter string, kind columnar.Kind, others uint) *columnar.Buffer {
+	if uint(added) >= uint(len(r.op.cols)) {
+		r.failf("%s got the index %d, which RowPlan.Add did not return", setter, added)
+		return nil
+	}
+	c := r.op.cols[added]
+	if (1<<kind|others)>>c.Type.Kind&1 == 0 {
+		r.failf("column %s is %s, but %s sets %s", r.op.added[added].Name, c.Type, setter, kind)
+		return nil
+	}
+	c.Truncate(r.i)
+	return c
+}
+
+func (r *Row) failf(format string, args ...any) {
+	if r.misuse == nil {
+		r.misuse = fmt.Errorf(format, args...)
+	}
+}
 
 // perRow runs a RowFunc over batches.
 type perRow struct {
@@ -179,6 +222,9 @@ func (o *perRow) processRow(b *columnar.Batch, i int, out Output) error {
 	if o.err != nil {
 		return o.err
 	}
+	if err == nil {
+		err = o.row.misuse
+	}
 	if err != nil {
 		o.undo(i)
 		out.RowError(b, int32(i), err)
@@ -208,13 +254,6 @@ func (o *perRow) store(b *columnar.Batch, i int) error {
 	return o.view.Put(b.Keys.Partition[i], 0, key, o.row.state)
 }
 
-// set returns the buffer for the current row's value, discarding any value set earlier.
-func (o *perRow) set(added int) *columnar.Buffer {
-	c := o.cols[added]
-	c.Truncate(o.row.i)
-	return c
-}
-
 // undo discards the values that row i set.
 func (o *perRow) undo(i int) {
 	for _, c := range o.cols {
@@ -231,17 +270,8 @@ func (o *perRow) fill(i int) {
 		}
 		if o.added[j].Type.Nullable {
 			c.AppendNull()
-			continue
-		}
-		switch c.Type.Kind {
-		case columnar.Int64, columnar.Timestamp, columnar.Decimal:
-			c.AppendInt64(0)
-		case columnar.Float64:
-			c.AppendFloat64(0)
-		case columnar.Bool:
-			c.AppendBool(false)
-		default:
-			c.AppendBytes(nil)
+		} else {
+			c.AppendZero()
 		}
 	}
 }
