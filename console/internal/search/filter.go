@@ -2,7 +2,6 @@ package search
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"unicode/utf8"
 
@@ -15,6 +14,10 @@ import (
 
 // maxTimestampMs is the end of the year 9999.
 const maxTimestampMs = 253_402_300_799_999
+
+// maxWork bounds what a filter may do for one record, since that cannot be interrupted. It lets a
+// pattern of sixty characters search a megabyte, and the worst pattern run for about a second.
+const maxWork = 1 << 26
 
 // field is a column that a filter can read, and the way to get it from a record.
 type field struct {
@@ -42,6 +45,7 @@ type Filter struct {
 	schema  *columnar.Schema
 	fields  []field
 	buffers []*columnar.Buffer // nil for the fields that the condition does not read
+	batch   columnar.Batch
 	rows    []int32
 }
 
@@ -59,7 +63,7 @@ func NewFilter(text string) (*Filter, error) {
 	if f.schema, err = columnar.NewSchema(columns...); err != nil {
 		return nil, err
 	}
-	program, err := expr.Compile(text, f.schema, expr.Options{Want: columnar.Bool})
+	program, err := expr.Compile(text, f.schema, expr.Options{Want: columnar.Bool, MaxWork: maxWork})
 	if err != nil {
 		if e, ok := err.(*expr.Error); ok && e.Rule == "unknown-column" {
 			e.Hint = "use value.NAME for a JSON field, or key, text, headers.NAME, time, partition or offset"
@@ -67,6 +71,7 @@ func NewFilter(text string) (*Filter, error) {
 		return nil, err
 	}
 	f.eval, f.buffers = program.New(), make([]*columnar.Buffer, len(columns))
+	f.batch = columnar.Batch{Schema: f.schema, Cols: make([]arrow.Array, len(columns)), Sel: []int32{0}}
 	for _, name := range program.Columns() {
 		i := f.schema.Index(name)
 		f.buffers[i] = columnar.NewBuffer(columns[i].Type, 0)
@@ -74,9 +79,10 @@ func NewFilter(text string) (*Filter, error) {
 	return f, nil
 }
 
-// apply keeps the records that match, in place. The error is about the first record that failed.
-func (f *Filter) apply(partition int32, records []record.Record) ([]record.Record, error) {
-	batch := &columnar.Batch{Schema: f.schema, Rows: len(records), Cols: make([]arrow.Array, len(f.fields))}
+// load makes records the ones that matches refers to.
+func (f *Filter) load(partition int32, records []record.Record) {
+	batch := &f.batch
+	batch.Rows = len(records)
 	for i, field := range f.fields {
 		b := f.buffers[i]
 		if b == nil {
@@ -88,18 +94,17 @@ func (f *Filter) apply(partition int32, records []record.Record) ([]record.Recor
 		}
 		batch.Cols[i] = b.Array()
 	}
-	rows, failed, err := f.eval.Filter(batch, f.rows)
+}
+
+// matches reports whether the condition holds for the i-th record that was loaded.
+func (f *Filter) matches(i int) (bool, error) {
+	f.batch.Sel[0] = int32(i)
+	rows, failed, err := f.eval.Filter(&f.batch, f.rows)
 	if err != nil {
-		return nil, fmt.Errorf("offsets %d to %d: %w", records[0].Offset, records[len(records)-1].Offset, err)
-	}
-	if failed.Len() > 0 {
-		err = fmt.Errorf("offset %d: %w", records[failed.List[0].Row].Offset, failed.List[0].Err)
-	}
-	for i, row := range rows {
-		records[i] = records[row]
+		return false, err
 	}
 	f.rows = rows
-	return records[:len(rows)], err
+	return len(rows) > 0, failed.Get(int32(i))
 }
 
 func column(name string, kind columnar.Kind) columnar.Column {

@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,7 @@ const (
 	stallTimeout = 5 * time.Second
 	// framingBytes is about what an empty record takes in a batch.
 	framingBytes = 8
-	// chunkRecords is how many records a filter evaluates at once. It cannot be interrupted, and
-	// can build megabytes of text for each.
+	// chunkRecords is how many records are turned into columns at once for a filter.
 	chunkRecords = 16
 	// headerBytes is about the memory that even an empty header takes in a match.
 	headerBytes = 128
@@ -143,7 +143,13 @@ func (s *scan) interrupted(ctx context.Context) error {
 
 // atLimit reports whether the search must stop.
 func (s *scan) atLimit() bool {
-	s.limited = s.advanced && (s.records >= s.MaxScanned || s.bytes >= maxBytes || time.Since(s.began) >= maxDuration)
+	s.limited = s.outOfTime() || s.advanced && (s.records >= s.MaxScanned || s.bytes >= maxBytes)
+	return s.limited
+}
+
+// outOfTime is like atLimit for the time alone.
+func (s *scan) outOfTime() bool {
+	s.limited = s.limited || s.advanced && time.Since(s.began) >= maxDuration
 	return s.limited
 }
 
@@ -203,32 +209,47 @@ func (s *scan) readBatch(ctx context.Context, l *lane, batch []byte, from int64)
 			s.chunk = append(s.chunk, r)
 		}
 		if len(s.chunk) == chunkRecords {
-			if s.flush(l); s.atLimit() || ctx.Err() != nil {
+			if s.flush(ctx, l); s.atLimit() || ctx.Err() != nil {
 				return ctx.Err()
 			}
 		}
 	}
-	s.flush(l)
-	return s.reader.Err()
+	s.flush(ctx, l)
+	return cmp.Or(ctx.Err(), s.reader.Err())
 }
 
-// flush passes the records of the chunk that the filter accepts to the lane.
-func (s *scan) flush(l *lane) {
-	matches := s.chunk
+// flush passes the records of the chunk that the filter accepts to the lane. It stops at a limit or
+// when ctx ends; the window then stays incomplete.
+func (s *scan) flush(ctx context.Context, l *lane) {
+	records := s.chunk
 	s.chunk = s.chunk[:0]
-	if s.Filter != nil && len(matches) > 0 {
-		began := time.Now()
-		var err error
-		if matches, err = s.Filter.apply(l.Partition, matches); err != nil && s.filterError == "" {
-			s.filterError = fmt.Sprintf("partition %d, %v", l.Partition, err)
+	if s.Filter != nil && len(records) > 0 {
+		s.Filter.load(l.Partition, records)
+	}
+	began := time.Now()
+	for i := range records {
+		if s.Filter != nil && i > 0 && (ctx.Err() != nil || s.outOfTime()) {
+			break
 		}
+		if r := &records[i]; r.Offset < l.window.to && s.accepts(l, i, r.Offset) {
+			l.keep(Show(l.Partition, r, previewBytes))
+		}
+	}
+	if s.Filter != nil {
 		s.filtering += time.Since(began)
 	}
-	for i := range matches {
-		if matches[i].Offset < l.window.to {
-			l.keep(Show(l.Partition, &matches[i], previewBytes))
-		}
+}
+
+// accepts applies the filter, if any, to a record of the chunk, and keeps its first error.
+func (s *scan) accepts(l *lane, i int, offset int64) bool {
+	if s.Filter == nil {
+		return true
 	}
+	ok, err := s.Filter.matches(i)
+	if err != nil && s.filterError == "" {
+		s.filterError = fmt.Sprintf("partition %d, offset %d: %v", l.Partition, offset, err)
+	}
+	return ok
 }
 
 func sizeOf(r *record.Record) int {

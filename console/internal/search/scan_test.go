@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,5 +48,31 @@ func TestScanStopsWithinAFetch(t *testing.T) {
 		if err := read(ctx, &scan{Query: Query{Filter: filter}}); !errors.Is(err, context.Canceled) {
 			t.Errorf("in batches of %d, a canceled search ended with %v", perBatch, err)
 		}
+	}
+}
+
+// A filter on tiny records computed for minutes after its visitor had left, since one match can take
+// the size of the pattern times that of the text.
+func TestCostlyFilterFailsAtOnce(t *testing.T) {
+	filter, err := NewFilter(`repeat(text, 500000) matches "[0-9]{1,900}x"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &scan{Query: Query{Filter: filter}, chunk: []record.Record{{Offset: 3, Value: []byte("10")}}}
+	if s.flush(t.Context(), &lane{window: window{span: span{0, 9}}}); !strings.Contains(s.filterError, "offset 3: the expression takes too much work") {
+		t.Errorf("the error is %q", s.filterError)
+	}
+}
+
+func TestFilterStopsAfterEachRecord(t *testing.T) {
+	filter, err := NewFilter("true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	s, l := &scan{Query: Query{Filter: filter}, chunk: make([]record.Record, chunkRecords)}, &lane{limit: 100, window: window{span: span{0, 9}}}
+	if s.flush(ctx, l); len(l.window.matches) > 1 {
+		t.Errorf("%d records were filtered after the visitor left", len(l.window.matches))
 	}
 }
