@@ -6,6 +6,7 @@ import (
 	stdjson "encoding/json"
 	"fmt"
 	"math/bits"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -23,10 +24,18 @@ type jsonEncoder struct {
 }
 
 type jsonColumn struct {
-	name   string
-	at     int    // in the batch
-	before []byte // `{"ad":`, `,"ad":`, or with the brackets of nested objects `},"ad":{"id":`
+	name    string
+	at      int              // in the batch
+	before  []byte           // `{"ad":`, `,"ad":`, or with the brackets of nested objects `},"ad":{"id":`
+	objects []nullableObject // that begin with this column, outermost first
 	valueWriter
+}
+
+// nullableObject is an object that is written as null if all its members are null.
+type nullableObject struct {
+	open   int // the position of its bracket in the text before its first column
+	end    int // the index after its last column
+	closes int // how many of the brackets after that column are its own
 }
 
 func newJSONEncoder(schema *columnar.Schema) *jsonEncoder {
@@ -44,7 +53,7 @@ func (e *jsonEncoder) object(schema *columnar.Schema, entries []columnar.Entry) 
 		}
 		e.tail = append(appendString(e.tail, []byte(entry.Name)), ':')
 		if entry.Column < 0 {
-			e.object(schema, entry.Entries)
+			e.nested(schema, entry.Entries)
 			continue
 		}
 		c := schema.Columns[entry.Column]
@@ -54,19 +63,50 @@ func (e *jsonEncoder) object(schema *columnar.Schema, entries []columnar.Entry) 
 	e.tail = append(e.tail, '}')
 }
 
+// nested adds the columns of an object within the row.
+func (e *jsonEncoder) nested(schema *columnar.Schema, entries []columnar.Entry) {
+	first, open := len(e.cols), len(e.tail)
+	e.object(schema, entries)
+	if !slices.ContainsFunc(e.cols[first:], func(c jsonColumn) bool { return !c.typ.Nullable }) {
+		c := &e.cols[first]
+		c.objects = slices.Insert(c.objects, 0, nullableObject{open: open, end: len(e.cols), closes: len(e.tail)})
+	}
+}
+
 // Encode implements Encoder.
 func (e *jsonEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, error) {
-	begin := len(dst)
-	for i := range e.cols {
+	begin, closed := len(dst), 0
+	for i := 0; i < len(e.cols); i++ {
 		c := &e.cols[i]
+		if c.objects != nil {
+			if o := e.nullObject(i, b, int(row)); o != nil {
+				dst = append(append(dst, c.before[closed:o.open]...), "null"...)
+				i, closed = o.end-1, o.closes
+				continue
+			}
+		}
 		c.bind(b.Cols[c.at])
-		dst = append(dst, c.before...)
+		dst, closed = append(dst, c.before[closed:]...), 0
 		var err error
 		if dst, err = c.json(dst, int(row)); err != nil {
 			return dst[:begin], fmt.Errorf("column %s: %w", c.name, err)
 		}
 	}
-	return append(dst, e.tail...), nil
+	return append(dst, e.tail[closed:]...), nil
+}
+
+// nullObject returns the outermost null object that begins with column i, or nil.
+func (e *jsonEncoder) nullObject(i int, b *columnar.Batch, row int) *nullableObject {
+	objects, end := e.cols[i].objects, i
+	for end < objects[0].end && b.Cols[e.cols[end].at].IsNull(row) {
+		end++
+	}
+	for k := range objects {
+		if objects[k].end <= end {
+			return &objects[k]
+		}
+	}
+	return nil
 }
 
 // Header implements Encoder.

@@ -12,7 +12,7 @@ func TestJSONLists(t *testing.T) {
 	const schema = "n: int64|null, tags: [string], items: [{sku: string, size: {x: int64|null}}]"
 	for _, test := range []struct{ value, want string }{
 		{`{"n":1,"tags":["a","b"],"items":[{"sku":"x","size":{"x":2}}, {"size":null,"sku":"y","z":[]} ]}`,
-			`{"n":1,"tags":["a","b"],"items":[{"sku":"x","size":{"x":2}},{"sku":"y","size":{"x":null}}]}`},
+			`{"n":1,"tags":["a","b"],"items":[{"sku":"x","size":{"x":2}},{"sku":"y","size":null}]}`},
 		{`{"tags":[ ],"items":null}`, `{"n":null,"tags":[],"items":null}`},
 		{`{}`, `{"n":null,"tags":null,"items":null}`},
 		{`{"tags":["a",null]}`, "!field tags: element 2: null; declare it string|null"},
@@ -88,8 +88,8 @@ func randomList(rng *rand.Rand, element func() string) string {
 
 func randomItems(rng *rand.Rand) string {
 	return randomList(rng, func() string {
-		return fmt.Sprintf(`{"sku":"%d","qty":%s,"at":{"day":%s},"marks":%s}`, rng.IntN(100),
-			[]string{"null", "1", "-20"}[rng.IntN(3)], []string{"null", `"2026-01-31T00:00:00Z"`}[rng.IntN(2)],
+		return fmt.Sprintf(`{"sku":"%d","qty":%s,"at":%s,"marks":%s}`, rng.IntN(100),
+			[]string{"null", "1", "-20"}[rng.IntN(3)], []string{"null", `{"day":"2026-01-31T00:00:00Z"}`}[rng.IntN(2)],
 			randomList(rng, func() string { return fmt.Sprint(rng.IntN(1000)) }))
 	})
 }
