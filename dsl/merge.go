@@ -20,7 +20,8 @@ type merged struct {
 	table     *operators.Table
 }
 
-// merge checks that all edges into an input have the same columns.
+// merge checks that all edges into an input have the same columns, in any order. Their rows arrive
+// in the order of the first, and nullable where one is; see insertAlignments.
 func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 	var m merged
 	if len(edges) == 0 {
@@ -35,8 +36,9 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			m = one
 			continue
 		}
+		wide := widen(m.schema, one.schema)
 		switch first := edges[0]; {
-		case !one.schema.Equal(m.schema):
+		case wide == nil:
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
 				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
 			return m, false
@@ -47,10 +49,50 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			r.errorf(d.fromPos, "event-time", "%s merges rows with and without event time (%s and %s)", d.Name, first, e)
 			return m, false
 		}
+		if !one.schema.Equal(m.schema) && slices.ContainsFunc(edges, isErrors) {
+			r.errorf(d.fromPos, "schema-mismatch", "%s merges error rows with rows that differ in the order of their columns or in |null", d.Name).Hint = "use a sink for each"
+			return m, false
+		}
+		m.schema = wide
 		m.decided = m.decided && one.decided
 		m.late = m.late || one.late
 	}
 	return m, true
+}
+
+func isErrors(e Edge) bool { return e.From == nil || e.Port == errorsPort }
+
+// widen returns a, with |null added where b has it, or nil if they differ in more than that and the
+// order of their columns.
+func widen(a, b *columnar.Schema) *columnar.Schema {
+	if a.Equal(b) {
+		return a
+	}
+	if len(a.Columns) != len(b.Columns) {
+		return nil
+	}
+	columns := slices.Clone(a.Columns)
+	for i, c := range columns {
+		at, ok := b.Index(c.Name), false
+		if at >= 0 {
+			columns[i].Type, ok = widenType(c.Type, b.Columns[at].Type)
+		}
+		if !ok {
+			return nil
+		}
+	}
+	wide, _ := columnar.NewSchema(columns...) // the names are those of a
+	return wide
+}
+
+func widenType(a, b columnar.Type) (_ columnar.Type, ok bool) {
+	a.Nullable = a.Nullable || b.Nullable
+	if a.Kind != columnar.List || b.Kind != columnar.List {
+		return a, a.SameValues(b)
+	}
+	sameOrder := slices.Equal(a.Elem.Names(), b.Elem.Names())
+	a.Elem = widen(a.Elem, b.Elem)
+	return a, sameOrder && a.Elem != nil
 }
 
 // arriving describes the rows on one edge.
@@ -95,6 +137,11 @@ func (e Edge) String() string {
 	return e.From.shown() + "." + e.Port
 }
 
+func mergeable(a, b columnar.Type) bool {
+	_, ok := widenType(a, b)
+	return ok
+}
+
 // schemaDiff describes how two schemas differ.
 func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Schema) string {
 	var diffs []string
@@ -102,7 +149,7 @@ func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Sche
 		i := b.Index(c.Name)
 		if i < 0 {
 			diffs = append(diffs, fmt.Sprintf("%s is only in %s", c.Name, aName))
-		} else if o := b.Columns[i]; !o.Type.SameValues(c.Type) || o.Type.Nullable != c.Type.Nullable {
+		} else if o := b.Columns[i]; !mergeable(c.Type, o.Type) {
 			diffs = append(diffs, fmt.Sprintf("%s is %s in %s and %s in %s", c.Name, c.Type, aName, o.Type, bName))
 		}
 	}
@@ -110,9 +157,6 @@ func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Sche
 		if a.Index(c.Name) < 0 {
 			diffs = append(diffs, fmt.Sprintf("%s is only in %s", c.Name, bName))
 		}
-	}
-	if len(diffs) == 0 {
-		return fmt.Sprintf("the column order is %s in %s and %s in %s", strings.Join(a.Names(), ", "), aName, strings.Join(b.Names(), ", "), bName)
 	}
 	return strings.Join(diffs, "; ")
 }

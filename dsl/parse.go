@@ -135,6 +135,7 @@ func (r *reader) document(t *tree) {
 	}
 	r.dropUnusedTables()
 	r.insertGathers()
+	r.insertAlignments()
 	r.policies()
 	r.tests(t.get("tests"))
 	for _, d := range r.drafts {

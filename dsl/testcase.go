@@ -53,6 +53,8 @@ type TestRow struct {
 	Pos    spec.Pos
 	Named  []int      // the columns it sets, in file order; the others are null or empty
 	Values []spec.Pos // positions of their values
+
+	nullObjects map[spec.Pos]string // the names of the objects that are given as null
 }
 
 // steps are the kinds of step that a test may hold.

@@ -80,6 +80,10 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 			r.members(d, schema, columns, row, m.value, name+".")
 			continue
 		}
+		if i < 0 && m.value.shape == isNull && isObject(schema, name) {
+			r.nullObject(schema, columns, row, m.value, name)
+			continue
+		}
 		if i < 0 {
 			r.errorf(m.pos, "unknown-column", "the rows of %s have no column %q", d.Name, name).Hint = spec.DidYouMean(name, schema.Names())
 			continue
@@ -88,6 +92,22 @@ func (r *testReader) members(d *draft, schema *columnar.Schema, columns []testCo
 			r.testErrorf(m.value.pos, "%s: %s", name, err)
 		}
 		row.Named, row.Values = append(row.Named, i), append(row.Values, m.value.pos)
+	}
+}
+
+// nullObject reads the null t as the value of every member of an object.
+func (r *testReader) nullObject(schema *columnar.Schema, columns []testColumn, row *TestRow, t *tree, name string) {
+	if row.nullObjects == nil {
+		row.nullObjects = map[spec.Pos]string{}
+	}
+	row.nullObjects[t.pos] = name
+	for _, i := range schema.Find(name) {
+		if !columns[i].Type.Nullable {
+			r.testErrorf(t.pos, "%s cannot be null, because its member %s cannot", name, columns[i].Name)
+			return
+		}
+		columns[i].values.AppendNull()
+		row.Named, row.Values = append(row.Named, i), append(row.Values, t.pos)
 	}
 }
 

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/operators/columnar"
@@ -98,10 +101,14 @@ func (u *updater) change(c *ExpectedRows) error {
 func (u *updater) values(c *ExpectedRows, e, row int) error {
 	expected := c.Old.Each[e]
 	inFlow := u.text[u.offset(expected.Pos)] == '{'
+	done := map[spec.Pos]bool{} // the members of a null object share its position
 	for i, col := range expected.Named {
-		now := valueText(c.New, row, col)
-		if now == valueText(c.Old.Batch, e, col) {
+		now, at := valueText(c.New, row, col), expected.Values[i]
+		if now == valueText(c.Old.Batch, e, col) || done[at] {
 			continue
+		}
+		if object, ok := expected.nullObjects[at]; ok {
+			now, done[at] = entriesText(c.New.Schema, c.New.Cols, row, objectEntries(c.New.Schema.Entries(), object)), true
 		}
 		from := u.offset(expected.Values[i])
 		end, err := u.end(from, inFlow)
@@ -321,12 +328,59 @@ func rowText(b *columnar.Batch, row int, columns []int) string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
+// entriesText formats an object as a flow-style mapping.
+func entriesText(schema *columnar.Schema, cols []arrow.Array, row int, entries []columnar.Entry) string {
+	parts := make([]string, len(entries))
+	for i, e := range entries {
+		if parts[i] = plainText(e.Name) + ": "; e.Column < 0 {
+			parts[i] += entriesText(schema, cols, row, e.Entries)
+		} else {
+			parts[i] += cellText(schema.Columns[e.Column].Type, cols[e.Column], row)
+		}
+	}
+	return "{" + strings.Join(parts, ", ") + "}"
+}
+
+// objectEntries returns the members of the named object among entries.
+func objectEntries(entries []columnar.Entry, name string) []columnar.Entry {
+	for _, e := range entries {
+		if e.Name == name {
+			return e.Entries
+		}
+		if rest, ok := strings.CutPrefix(name, e.Name+"."); ok && e.Column < 0 {
+			return objectEntries(e.Entries, rest)
+		}
+	}
+	return nil
+}
+
 // valueText formats a value for a test.
 func valueText(b *columnar.Batch, row, col int) string {
-	typ := b.Schema.Columns[col].Type
-	value, err := codec.AppendJSON(nil, typ, b.Cols[col], row)
-	if err != nil { // NaN and the infinities
-		return b.Cols[col].ValueStr(row)
+	return cellText(b.Schema.Columns[col].Type, b.Cols[col], row)
+}
+
+// notJSONText formats a value that JSON cannot hold: NaN, an infinity, or a list with one.
+func notJSONText(typ columnar.Type, values arrow.Array, row int) string {
+	lists, ok := values.(*array.List)
+	if !ok {
+		return strings.NewReplacer("+Inf", "Infinity", "-Inf", "-Infinity").Replace(values.ValueStr(row))
+	}
+	var parts []string
+	elems := columnar.Elements(lists)
+	for i, end := lists.ValueOffsets(row); i < end; i++ {
+		if typ.Elem.Plain() {
+			parts = append(parts, cellText(typ.Elem.Columns[0].Type, elems[0], int(i)))
+		} else {
+			parts = append(parts, entriesText(typ.Elem, elems, int(i), typ.Elem.Entries()))
+		}
+	}
+	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+func cellText(typ columnar.Type, values arrow.Array, row int) string {
+	value, err := codec.AppendJSON(nil, typ, values, row)
+	if err != nil {
+		return notJSONText(typ, values, row)
 	}
 	// Escape text that would be expanded as a variable.
 	text := variableForm.ReplaceAllStringFunc(string(value), func(s string) string { return "${{" + strings.Trim(s, "${}") + "}}" })

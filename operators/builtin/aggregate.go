@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -85,7 +86,7 @@ sessions merge, the merged session's row replaces theirs.
 end of each epoch. If the input is itself a table, replaced rows are retracted from the aggregate, and a key with no
 rows left is deleted. In that case ` + "`count`" + `, ` + "`sum`" + `, ` + "`avg`" + `, ` + "`variance`" + ` and ` + "`stddev`" + ` keep a few numbers per key, while the
 other functions keep every value with its row count. Table rows have no event time, so use ` + "`max_by(x, changed_at)`" + `
-instead of ` + "`last`" + `.
+instead of ` + "`last`" + `. ` + "`collect`" + ` and ` + "`approx_count_distinct`" + ` cannot take a value back, so they refuse a table.
 `)
 	doc.WriteString(`
 Results do not depend on row order, batch boundaries or restarts, not even in the last bit of a float. A result that
@@ -159,7 +160,11 @@ func planBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, errs s
 		i := schema.Index(name.Text)
 		switch {
 		case i < 0:
-			errs = append(errs, unknownColumn(name, schema))
+			e := unknownColumn(name, schema)
+			if p, err := expr.Compile(name.Text, schema, expr.Options{}); strings.Contains(name.Text, "(") || err == nil && len(p.Columns()) > 0 {
+				e.Hint = computeFirst(name.Text)
+			}
+			errs = append(errs, e)
 		case seen[name.Text]:
 			errs = append(errs, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
 		case schema.Columns[i].Type.Nested():

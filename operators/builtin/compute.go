@@ -91,6 +91,13 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	if at < 0 {
 		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "unknown aggregate function %s", parsed.Name)
 		specErr.Hint = aggfunc.Hint(parsed.Name)
+		if inner := innerAggregate(parsed); inner != "" {
+			specErr.Msg = fmt.Sprintf("%s cannot be applied to an aggregate here", parsed.Name)
+			specErr.Hint = fmt.Sprintf("compute %s, then apply %s in an operator after this one: set: {%s: '%s'}",
+				inner, parsed.Name, e.Key, strings.Replace(e.Value.Text, inner, e.Key, 1))
+		} else if slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == parsed.Name }) && strings.Contains(e.Value.Text[len(parsed.Name)+1:], "(") {
+			specErr.Hint = "compute the aggregates here, and apply " + parsed.Name + " with set in an operator after this one"
+		}
 		return specErr
 	}
 	f := aggfunc.All[at]
@@ -134,6 +141,23 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	c.positions = c.positions || plan.Positions
 	c.notes = append(c.notes, describe(f.Name, parsed, args))
 	return nil
+}
+
+// innerAggregate returns the text of the first aggregate call among the nested arguments of a call, or "".
+func innerAggregate(outer *expr.Call) string {
+	for _, a := range outer.Args {
+		inner, err := expr.ParseCall(a.Text)
+		if err != nil {
+			continue
+		}
+		if slices.ContainsFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == inner.Name }) {
+			return a.Text
+		}
+		if text := innerAggregate(inner); text != "" {
+			return text
+		}
+	}
+	return ""
 }
 
 // arguments compiles a call's arguments. Where a condition is not true they are null and

@@ -1,15 +1,21 @@
 package builtin
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
+
+// resultBytes is about the most that an operator which repeats values puts into one batch.
+const resultBytes = 4 << 20
 
 func init() { operators.Register(unnestSpec) }
 
@@ -20,9 +26,12 @@ var unnestSpec = &operators.Spec{
 ` + "`tags: [string]`" + ` becomes a string column ` + "`tags`" + `. The other columns and the event time are copied from the input row. An
 empty or null list emits nothing.
 
+To unnest a computed list, make it a column first: ` + "`set: {word: 'split(line, \" \")'}`" + `. A ` + "`json`" + ` column gives one ` + "`json`" + ` value
+for each element of its array; any other JSON value than an array or null is a row error.
+
 Unnesting a table gives a table without a key: aggregate it, or give it a key with ` + "`table`" + `.`,
 	Fields: []spec.Field{
-		{Name: "list", Type: spec.String, Primary: true, Required: true, Doc: "the list column", Example: "items"},
+		{Name: "list", Type: spec.String, Primary: true, Required: true, Doc: "a list column, or a json column that holds arrays", Example: "items"},
 	},
 	Example: `lines:
   from: sales
@@ -36,16 +45,25 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 	schema, name := in.Inputs[0], in.Config.Get("list")
 	at := schema.Index(name.Text)
 	if at < 0 {
-		return nil, unknownColumn(name, schema)
-	}
-	list := schema.Columns[at]
-	if list.Type.Kind != columnar.List {
-		e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, not a list", name.Text, list.Type)
-		if list.Type.Kind == columnar.JSON {
-			e.Hint = "declare its element type, such as " + name.Text + ": [{sku: string, qty: int64}]"
+		e := unknownColumn(name, schema)
+		if _, err := expr.Compile(name.Text, schema, expr.Options{Want: columnar.List}); err == nil {
+			e.Hint = computeFirst(name.Text)
 		}
 		return nil, e
 	}
+	list := schema.Columns[at]
+	if !list.Type.Nested() {
+		e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, not a list", name.Text, list.Type)
+		if list.Type.Kind == columnar.String {
+			e.Hint = "make it one with split or fromJSON in a set before this operator"
+		}
+		return nil, e
+	}
+	program, err := expr.Compile(fmt.Sprintf("$env[%q]", list.Name), schema, expr.Options{Want: columnar.List})
+	if err != nil {
+		return nil, spec.Errorf(name.Pos, "expression", "%s", err)
+	}
+	elem := program.Type().Elem
 	path := list.Path()
 	if path == nil {
 		path = []string{list.Name}
@@ -57,7 +75,7 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 			columns, through[c.Name] = append(columns, c), c.Name
 			continue
 		}
-		for _, e := range list.Type.Elem.Columns {
+		for _, e := range elem.Columns {
 			member := e.Path()
 			if member == nil && e.Name != "" {
 				member = []string{e.Name}
@@ -79,14 +97,20 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 		Columns:        [][]string{{list.Name}},
 		Through:        []map[string]string{through},
 		Class:          operators.Exact,
+		MayFail:        program.MayFail(),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			with := slices.Repeat([]bool{true}, len(schema.Columns))
 			with[at] = false
-			return &unnest{schema: output, list: at, elem: list.Type.Elem, with: with}, nil
+			return &unnest{schema: output, list: at, elem: elem, with: with, eval: newEvaluator([]*expr.Program{program})}, nil
 		},
 	}, nil
+}
+
+// computeFirst is the hint for an expression in place of a column's name.
+func computeFirst(expression string) string {
+	return fmt.Sprintf("only a column can stand here; compute it in an operator before this one: set: {name: '%s'}", strings.ReplaceAll(expression, "'", "''"))
 }
 
 type unnest struct {
@@ -96,6 +120,8 @@ type unnest struct {
 	elem   *columnar.Schema
 	with   []bool // by column of the input: all but the list
 
+	eval *evaluator // of the list
+
 	rows     []int32 // by element: its input row
 	elements []int32
 	repeater columnar.Repeater
@@ -104,17 +130,43 @@ type unnest struct {
 }
 
 func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	lists := b.Cols[u.list].(*array.List)
+	computed, sel, err := u.eval.run(b, out)
+	if err != nil {
+		return err
+	}
+	lists, size := computed[0].(*array.List), 0
 	u.rows, u.elements = u.rows[:0], u.elements[:0]
-	for row := range b.Selected() {
+	for _, row := range sel {
 		if lists.IsNull(int(row)) {
 			continue
 		}
-		from, to := lists.ValueOffsets(int(row))
-		for ; from < to; from++ {
+		each := u.repeatedBytes(b, row)
+		for from, to := lists.ValueOffsets(int(row)); from < to; from++ {
 			u.rows, u.elements = append(u.rows, row), append(u.elements, int32(from))
+			if size += each; len(u.rows) < resultBatch && size < resultBytes {
+				continue
+			}
+			if err := u.emit(b, lists, out); err != nil {
+				return err
+			}
+			u.rows, u.elements, size = u.rows[:0], u.elements[:0], 0
 		}
 	}
+	return u.emit(b, lists, out)
+}
+
+// repeatedBytes returns the size of the values that each element of a row gets a copy of.
+func (u *unnest) repeatedBytes(b *columnar.Batch, row int32) (size int) {
+	for i, c := range b.Cols {
+		if u.with[i] && c != nil {
+			size += columnar.ValueBytes(c, int(row))
+		}
+	}
+	return size
+}
+
+// emit sends the elements collected so far.
+func (u *unnest) emit(b *columnar.Batch, lists *array.List, out operators.Output) error {
 	if len(u.rows) == 0 {
 		return nil
 	}

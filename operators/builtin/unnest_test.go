@@ -1,9 +1,11 @@
 package builtin
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -52,9 +54,63 @@ func TestUnnestFaults(t *testing.T) {
 	for _, c := range []struct{ list, want string }{
 		{"item", `unknown column "item"; did you mean items? [unknown-column]`},
 		{"n", `column "n" is int64, not a list [type-mismatch]`},
-		{"j", "declare its element type, such as j: [{sku: string, qty: int64}] [type-mismatch]"},
+		{"j.list", "set: {name: 'j.list'} [unknown-column]"},
 	} {
 		_, err := operatortest.Case{Spec: unnestSpec, Config: operatortest.Config{"list": c.list}, Schema: schema}.TryPlan()
 		checkFault(t, "unnest", err, c.want)
+	}
+}
+
+func TestUnnestJSON(t *testing.T) {
+	var rows []operatortest.Row
+	for i, text := range []any{`[1.50, {"b": 1, "a": 2}, null]`, `[]`, `null`, nil, `{"a": 1}`} {
+		rows = append(rows, operatortest.Row{Values: []any{i, text}})
+	}
+	operatortest.Test(t, operatortest.Case{
+		Spec: unnestSpec, Config: operatortest.Config{"list": "j"}, Schema: operatortest.Schema(t, "id: int64, j: json|null"), Rows: rows, NoEventTime: true,
+		Want: []string{"0 1.50", `0 {"b": 1, "a": 2}`, "0 null", `errors: 4 {"a": 1}: {"a": 1} is not an array (in "$env[\"j\"]" at character 5)`},
+	})
+}
+
+// batchSizes is an operators.Output that measures batches.
+type batchSizes struct {
+	operators.Output
+	rows, mostRows, mostBytes int
+}
+
+func (s *batchSizes) Emit(b *columnar.Batch) error {
+	size := 0
+	for _, c := range b.Cols {
+		for row := range b.Rows {
+			size += columnar.ValueBytes(c, row)
+		}
+	}
+	s.rows, s.mostRows, s.mostBytes = s.rows+b.Len(), max(s.mostRows, b.Rows), max(s.mostBytes, size)
+	return nil
+}
+
+// One row of 350 kB made unnest ask for 10 GB: all copies of its other columns went into one batch.
+func TestUnnestBoundsItsBatches(t *testing.T) {
+	schema := operatortest.Schema(t, "note: string, tags: [string], samples: [int64]")
+	long := strings.Repeat("x", 100_000)
+	for _, c := range []struct {
+		note, tag string
+		samples   int
+	}{{long, "", 200}, {"", long, 200}, {"", "", 3 * resultBatch}} {
+		b := &columnar.Batch{Schema: schema, Rows: 1}
+		samples := make([]any, c.samples)
+		for i := range samples {
+			samples[i] = i
+		}
+		for i, v := range []any{c.note, []any{c.tag}, samples} {
+			column := columnar.NewBuffer(schema.Columns[i].Type, 1)
+			operatortest.Append(t, column, v)
+			b.Cols = append(b.Cols, column.Array())
+		}
+		op, _ := operatortest.Case{Spec: unnestSpec, Config: operatortest.Config{"list": "samples"}, Schema: schema}.Plan(t).New()
+		var got batchSizes
+		if err := op.Process(0, b, &got); err != nil || got.rows != c.samples || got.mostRows > resultBatch || got.mostBytes > resultBytes+2*len(long) {
+			t.Errorf("%d samples: %+v, %v", c.samples, got, err)
+		}
 	}
 }

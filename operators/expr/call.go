@@ -62,7 +62,7 @@ func ParseCall(text string) (*Call, error) {
 			} else if i != end-1 {
 				return nil, &Error{From: toks[i+1].From, To: toks[end-1].To, Rule: "not-a-call",
 					Msg:  "nothing may follow the closing parenthesis of " + c.Name + "(...)",
-					Hint: "compute with the result in a map operator after this one"}
+					Hint: "compute with the result in a set operator after this one"}
 			}
 			if i > 2 {
 				add(t.From)
