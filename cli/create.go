@@ -47,8 +47,9 @@ func createCommand(a *app) *cobra.Command {
 commented pipeline that summarizes it. Beside it goes ` + schemaFile + `, from which editors
 complete and check the keys.
 
-It recognizes JSON, Debezium changes, CSV and its dialects, access logs, syslog, logfmt and
-other logs with a time in their lines. The guess comes from the first 100 000 lines or records,
+It recognizes JSON and events in a JSON envelope, Debezium changes, CSV and its dialects,
+access logs, W3C logs, syslog, logfmt and other logs with a time in their lines.
+The guess comes from the first 100 000 lines or records,
 or 8 MiB. For a file it is then checked, and corrected, on up to 2 million rows. What the
 data leaves open, such as whether the day or the month comes first, is printed for you to check.`,
 		Example: `  millrace create orders.csv
