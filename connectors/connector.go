@@ -257,6 +257,9 @@ type Read struct {
 	Complete int64
 	// AtEnd is set if the reader is known to have caught up. It drives idle detection.
 	AtEnd bool
+	// Loaded is set once the reader has passed all that the split held when it was opened; AtEnd
+	// implies it. A stream waits for it before it is joined with a table that the source feeds.
+	Loaded bool
 	// Bytes is the encoded size of the records, for statistics. If 0, the decoded size is used.
 	Bytes int
 	// Waited is how long the call waited for its first record. Statistics count the rest of the

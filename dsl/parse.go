@@ -133,6 +133,7 @@ func (r *reader) document(t *tree) {
 			r.plan(d)
 		}
 	}
+	r.readChanges()
 	r.dropUnusedTables()
 	r.insertGathers()
 	r.insertAlignments()

@@ -90,7 +90,7 @@ func (r *reader) planOperator(d *draft) {
 		in.Inputs = append(in.Inputs, m.schema)
 		in.EventTime = append(in.EventTime, m.eventTime)
 		in.Tables = append(in.Tables, m.table)
-		in.Changes = append(in.Changes, m.table != nil && r.tableSource(edges[0]) != nil)
+		r.describeChanges(&in, edges[0])
 		d.late = d.late || m.late
 		if m.table == nil {
 			timed, untimed = timed || m.eventTime, untimed || !m.eventTime
@@ -109,7 +109,6 @@ func (r *reader) planOperator(d *draft) {
 	if slices.ContainsFunc(in.Tables, isTable) && !r.takesTables(d, s, p, in.Tables) {
 		return
 	}
-	r.readChanges(d)
 	d.Table = outputTable(p, in.Tables)
 	d.HasEventTime = p.KeepsEventTime && timed && !untimed
 	d.DecidesLate = p.Timing != nil && undecided

@@ -69,7 +69,12 @@ func (g *Graph) tableKey(source *Node) []string {
 		case n.Kind == Operator && n.Name == source.Name+tableSuffix:
 			return n.Table.Key
 		case n.ReadsChanges(source):
-			return n.Op.Key[slices.Index(n.Op.Changes, true)]
+			var key []string
+			input := slices.Index(n.Op.Changes, true)
+			for _, name := range n.Op.Key[input] {
+				key = append(key, n.SourceColumn(input, name))
+			}
+			return key
 		}
 	}
 	return nil
@@ -227,9 +232,9 @@ func needTimes(g *Graph) {
 			continue
 		}
 		all := n.Op.RisingTimes || n.Op.PassesTimes() && needs[n]
-		for _, edges := range n.Inputs {
+		for i, edges := range n.Inputs {
 			for _, e := range edges {
-				needs[e.From] = needs[e.From] || all || n.ReadsChanges(e.From)
+				needs[e.From] = needs[e.From] || all || n.takesChanges(i)
 			}
 		}
 	}

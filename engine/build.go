@@ -23,6 +23,7 @@ type builder struct {
 	stages    map[*dsl.Node]*stage
 	senders   map[*dsl.Node]int // next free sender index of each stage
 	isolation map[*dsl.Node]*isolation
+	inboxes   *memoryBudget
 	closers   []func() error
 
 	sideChains []*sideChain
@@ -33,6 +34,10 @@ type builder struct {
 // makeStages creates the stages and their inboxes for the given splits.
 func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	feeding, shared := map[*dsl.Node]int{}, &memoryBudget{limit: b.p.exchangeBytes}
+	if b.inboxes = shared; shared.limit != unbounded {
+		// Queued rows are state to be, which splits do not see when they decide to read ahead.
+		shared.limit = min(shared.limit, max(1, b.p.settings.StateMemory/8))
+	}
 	for _, f := range b.p.plan.sources {
 		for _, k := range f.keyed {
 			feeding[k] += len(splits[f.head])
@@ -56,6 +61,7 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 				st.tasks[i].tables = newMinWatermark(feeding[n])
 			}
 		}
+		b.prepareLoading(n, st)
 		b.stages[n] = st
 	}
 }
@@ -79,13 +85,17 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 		s := newExchange(n, b.stages[n], b.senders[n], b.p.stats[n], b.isolation[n])
 		s.clock, s.recent, s.read = c.clock, b.p.monitor.rejected, &c.fails.read
 		b.stages[n].registerSender(n, s.sender, f)
-		if f.head.EventTime != nil && !b.p.plan.tables[f.head] {
-			s.outOfOrder = f.head.EventTime.OutOfOrder.Microseconds()
+		if n.Op.RisingTimes {
+			s.outOfOrder = b.p.plan.outOfOrder(f.head)
 		}
 		b.senders[n]++
 		c.exchanges = append(c.exchanges, s)
 		for i := range s.inputs {
 			inputs[input{n, i}] = &s.inputs[i]
+			if n.ChangeSource(i) == f.head && n.Inputs[i][0].From != f.head {
+				d := newDerivedChanges(n, i, &s.inputs[i])
+				inputs[input{n, i}], c.derived = d, append(c.derived, d)
+			}
 			for _, name := range n.LatePorts[i] {
 				s.inputs[i].late = append(s.inputs[i].late, b.port(c, portKey{n, name}))
 			}
@@ -106,7 +116,7 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 		}
 		c.nodes = append(c.nodes, node)
 		for i := range n.Inputs {
-			inputs[input{n, i}] = node.input(i)
+			inputs[input{n, i}] = newChangeVerb(node, f.head, node.input(i))
 		}
 	}
 	for _, n := range members {
@@ -254,7 +264,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 	}
 	t := &splitTask{
 		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.stats[n],
-		wakeup: b.p.wakeup, peers: peers, maxSkew: b.p.settings.MaxSkew.Microseconds(), position: append([]byte(nil), at.position...),
+		wakeup: b.p.wakeup, bounded: b.p.plan.graph.Bounded(), position: append([]byte(nil), at.position...),
 		warn: b.p.warnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
 	watermark := arrival

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/spans"
@@ -18,6 +19,8 @@ type chain struct {
 	ports     map[portKey]*port
 	nodes     []*opNode // stateless operators in topological order
 	exchanges []*exchange
+	derived   []*derivedChanges
+	loaded    bool         // see loading.go
 	fails     *failureSink // where row errors go
 	spans     *spans.Task
 	clock     *stopwatch.Task
@@ -200,11 +203,11 @@ func (c *chain) watermark(t int64) error {
 	return nil
 }
 
-// complete notifies the operators directly downstream of a source that a reading has ended.
+// complete notifies the operators that read a source's rows or changes that a reading has ended.
 func (c *chain) complete(source *dsl.Node, reading int64) error {
-	for _, out := range c.ports[portKey{source, mainPort}].outs {
-		if in, ok := out.(*exchangeInput); ok {
-			if err := in.s.broadcast(message{kind: completeKind, reading: reading}); err != nil {
+	for _, s := range c.exchanges {
+		if s.node.ReadsChanges(source) || slices.Contains(slices.Concat(s.node.Inputs...), dsl.Edge{From: source}) {
+			if err := s.broadcast(message{kind: completeKind, reading: reading}); err != nil {
 				return err
 			}
 		}
@@ -219,7 +222,7 @@ func (c *chain) barrier() error {
 	}
 	c.spans.Barrier()
 	for _, s := range c.exchanges {
-		if err := s.barrier(); err != nil {
+		if err := s.barrier(c.loaded); err != nil {
 			return err
 		}
 	}

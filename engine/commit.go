@@ -125,9 +125,6 @@ func (p *Pipeline) recordSplit(o *outcome, s splitReport, offsets map[client.Top
 	was := o.positions[s.key]
 	now := splitState{known: true, position: s.position, watermark: s.watermark}
 	o.positions[s.key] = now
-	if s.rows > 0 {
-		p.grown[s.key] = true
-	}
 	o.rows += s.rows
 	if !p.refresh && was.known && string(was.position) == string(now.position) && was.watermark == now.watermark {
 		return nil

@@ -200,7 +200,6 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 		return false, err
 	}
 	p.advanceReleased(g, acks, ended || stopping || time.Since(p.releasedAdvanced) >= advanceReleasedEvery)
-	p.releaseEndedSplits(g, acks)
 	if err := c.commitIfNeeded(e, acks); err != nil {
 		return false, err
 	}

@@ -60,7 +60,6 @@ type splitReport struct {
 	task     *splitTask
 	ended    bool // the split was read to its end
 	released bool // downstream tasks no longer wait for its watermark
-	grown    bool // it had rows in this run
 }
 
 // taskReport is a keyed task's answer to a barrier.

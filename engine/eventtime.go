@@ -92,6 +92,27 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	return out.Select(e.kept), nil
 }
 
+// first returns the event time of a read's first row that has one, or MinTime if that row
+// violates max_ahead. It reports no failure and leaves the clock as it is.
+func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *splitClock) (int64, error) {
+	if e == nil || e.node.RecordTimes {
+		return columnar.MinTime, nil
+	}
+	ignore := func(int32, error) {}
+	b, err := record.complete(rd, ignore)
+	if err != nil {
+		return 0, err
+	}
+	if e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], ignore); err != nil || len(e.timed) == 0 {
+		return columnar.MinTime, err
+	}
+	e.looked = false
+	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
+		return columnar.MinTime, err
+	}
+	return e.times[e.timed[0]], nil
+}
+
 // useRecordTimes uses record timestamps, if there are any, as event times.
 func (e *eventTime) useRecordTimes(b *columnar.Batch, rd *connectors.Read, clock *splitClock) *columnar.Batch {
 	if rd.Timestamps == nil {

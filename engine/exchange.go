@@ -198,8 +198,8 @@ func (s *exchange) watermark(t int64) error {
 	return s.broadcast(message{kind: watermarkKind, watermark: t})
 }
 
-func (s *exchange) barrier() error {
-	return s.broadcast(message{kind: barrierKind})
+func (s *exchange) barrier(loaded bool) error {
+	return s.broadcast(message{kind: barrierKind, loaded: loaded})
 }
 
 func (s *exchange) broadcast(m message) error {

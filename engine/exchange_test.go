@@ -156,7 +156,7 @@ func TestExchangeMakesTimesMonotonic(t *testing.T) {
 
 func TestExchangeBroadcastsWatermarksAndBarriers(t *testing.T) {
 	s := testExchange(2, nil)
-	noError(t, errors.Join(s.watermark(5), s.watermark(5), s.watermark(3), s.barrier(), s.watermark(7)))
+	noError(t, errors.Join(s.watermark(5), s.watermark(5), s.watermark(3), s.barrier(false), s.watermark(7)))
 	for i, task := range s.stage.tasks {
 		wantMessages(t, s, i, "watermark 5", "barrier")
 		task.inbox.release()

@@ -80,13 +80,20 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 		}
 	}
 	for source, of := range peers {
-		sources := p.plan.peerSources(source, g.groups)
+		sources := p.plan.joinedStreams(source)
 		for _, t := range g.splits {
 			if sources[t.node] {
 				of.seen = append(of.seen, &t.seen)
 			}
 		}
 	}
+	paused := p.plan.pausedFor()
+	for _, t := range g.splits {
+		for _, n := range paused[t.node] {
+			t.awaits = append(t.awaits, g.build.stages[n].lookup)
+		}
+	}
+	g.build.assignLanes(g.splits)
 	for _, f := range p.plan.stages {
 		for _, t := range g.build.stages[f.head].tasks {
 			if err := g.build.keyedTask(t, f); err != nil {

@@ -13,6 +13,7 @@ import (
 // watermark over them, and at the end of every epoch a barrier.
 type message struct {
 	kind      messageKind
+	loaded    bool         // for barrierKind; see loading.go
 	input     int          // which input of the keyed operator the rows are for
 	rows      *rowsMessage // for rowsKind
 	watermark int64        // for watermarkKind

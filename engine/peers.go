@@ -5,36 +5,15 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitPeers holds the watermarks of splits that feed a common keyed operator. Only such splits
-// wait for or follow one another in event time.
+// splitPeers holds the watermarks of the streams that a table follows; see tableSplit.
 type splitPeers struct{ seen []*atomic.Int64 }
 
-// least returns the lowest watermark of the splits that have one.
-func (p *splitPeers) least() int64 {
-	least := columnar.MaxTime
-	for _, s := range p.seen {
-		if w := s.Load(); w != columnar.MinTime {
-			least = min(least, w)
-		}
-	}
-	return least
-}
-
-// peerSources returns the sources whose watermarks the splits of a source follow. A table that
-// joins read follows only the streams of those joins: any other source of its group can be quiet
-// for months. Record times are not compared with event times.
-func (p *plan) peerSources(source *dsl.Node, groups map[*dsl.Node]*dsl.Node) map[*dsl.Node]bool {
+// joinedStreams returns the sources of the streams that are joined with a table source's changes.
+// Any other source of its group can be quiet for months.
+func (p *plan) joinedStreams(source *dsl.Node) map[*dsl.Node]bool {
 	peers := map[*dsl.Node]bool{}
-	if !p.tables[source] {
-		for _, f := range p.sources {
-			n := f.head
-			peers[n] = groups[n] == groups[source] && !p.tables[n] && n.RecordTimes == source.RecordTimes
-		}
-		return peers
-	}
 	feeds := map[*dsl.Node]bool{} // the node's rows reach such a join as a stream
 	for _, n := range slices.Backward(p.graph.Nodes) {
 		if !feeds[n] && !(n.ReadsChanges(source) && n.HasEventTime) {
@@ -48,6 +27,44 @@ func (p *plan) peerSources(source *dsl.Node, groups map[*dsl.Node]*dsl.Node) map
 		}
 	}
 	return peers
+}
+
+// ancestors returns the nodes upstream of n, along the inputs that follow accepts.
+func ancestors(n *dsl.Node, follow func(n *dsl.Node, input int) bool) map[*dsl.Node]bool {
+	found := map[*dsl.Node]bool{}
+	var visit func(*dsl.Node)
+	visit = func(n *dsl.Node) {
+		for i, edges := range n.Inputs {
+			if !follow(n, i) {
+				continue
+			}
+			for _, e := range edges {
+				if !found[e.From] {
+					found[e.From] = true
+					visit(e.From)
+				}
+			}
+		}
+	}
+	visit(n)
+	return found
+}
+
+// outOfOrder returns by how many microseconds Batch.Before trails the highest event time in the
+// rows of a fragment's head. If several sources feed it, that is the least of their settings.
+func (p *plan) outOfOrder(head *dsl.Node) int64 {
+	sources := ancestors(head, func(n *dsl.Node, input int) bool { return n.Op.PassesTimes() && !isTableInput(n, input) })
+	sources[head] = true
+	var all []int64
+	for n := range sources {
+		if n.EventTime != nil && !p.tables[n] {
+			all = append(all, n.EventTime.OutOfOrder.Microseconds())
+		}
+	}
+	if all == nil {
+		return 0
+	}
+	return slices.Min(all)
 }
 
 // groups maps each source and keyed operator to a representative of its connected component.

@@ -93,10 +93,9 @@ type Pipeline struct {
 	replaying  atomic.Pointer[replay]
 
 	// How bounded input ends; see endofinput.go.
-	ledgers          *ledgers          // of the latest generation
-	grown            map[splitKey]bool // splits that had rows since Open
-	tentative        bool              // the open epoch changes no operator's state
-	releasedAdvanced time.Time         // see advanceReleased
+	ledgers          *ledgers  // of the latest generation
+	tentative        bool      // the open epoch changes no operator's state
+	releasedAdvanced time.Time // see advanceReleased
 
 	exchangeBytes int64 // the constant, or less in a test
 
@@ -149,7 +148,7 @@ func newPipeline(o Options) *Pipeline {
 		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: newNotifier(),
 		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
 		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
-		grown: map[splitKey]bool{}, exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
+		exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
 	}
 	for _, n := range o.Graph.Nodes {
 		p.isolation[n] = &isolation{skip: map[string]error{}}

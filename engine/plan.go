@@ -42,8 +42,8 @@ func newPlan(g *dsl.Graph) *plan {
 	for _, n := range g.Nodes {
 		for i, edges := range n.Inputs {
 			for _, e := range edges {
-				if n.ReadsChanges(e.From) {
-					p.tables[e.From] = true
+				if source := n.ChangeSource(i); source != nil {
+					p.tables[source] = true
 				}
 				key := edgePort(e)
 				p.consumers[key] = append(p.consumers[key], input{n, i})

@@ -7,54 +7,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// While other splits are being read, a finished split with new rows holds windows open at its
-// watermark, since a later run may resume there. It releases them if state grows large, if the
-// pipeline has unbounded sources, or if it has not grown since the last run. A released split
-// commits the watermark of the other splits, up to which windows have closed.
-
-// underMemoryPressure reports whether finished splits should release their windows.
-func (b *stateBackend) underMemoryPressure() bool {
-	for _, k := range b.states {
-		if used, limit := k.store.MemoryBytes(); used > limit/4 {
-			return true
-		}
-	}
-	return false
-}
-
-// releaseEndedSplits lets finished splits release their windows. One split per group always keeps
-// its hold, because only the closing epoch may reach MaxTime.
-func (p *Pipeline) releaseEndedSplits(g *generation, acks *barrierAcks) {
-	pressure := p.backend.underMemoryPressure()
-	holders := map[*dsl.Node]*splitReport{} // by group, the split that keeps its hold
-	better := func(s, than *splitReport) bool {
-		switch {
-		case than == nil:
-			return true
-		case s.ended != than.ended:
-			return than.ended
-		case s.grown != than.grown:
-			return s.grown
-		}
-		return s.watermark > than.watermark
-	}
-	for i := range acks.splits {
-		s := &acks.splits[i]
-		s.grown = s.rows > 0 || p.grown[s.key]
-		if s.task.table != nil {
-			continue // table splits are always releasable
-		}
-		if group := g.groups[s.task.node]; !s.released && better(s, holders[group]) {
-			holders[group] = s
-		}
-	}
-	for i := range acks.splits {
-		s := &acks.splits[i]
-		if s.ended && holders[g.groups[s.task.node]] != s && (pressure || !s.grown) {
-			s.task.releasable.Store(true)
-		}
-	}
-}
+// A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
+// that it holds no window open, and commits the watermark of the other splits, up to which windows
+// have closed. In a bounded pipeline it keeps its hold until the closing epoch, since a later run
+// may resume there; see lane.endedTarget.
 
 // advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
 // there may be thousands.

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -22,18 +21,18 @@ import (
 // It handles barriers between reads, so an epoch holds exactly the rows before its position. A
 // barrier interrupts a blocked read; the reader then resumes at the same row.
 type splitTask struct {
-	node   *dsl.Node
-	split  connectors.Split
-	key    splitKey
-	reader connectors.Reader
-	chain  *chain
-	gate   *gate
-	clock  *splitClock
-	stats  *nodeStats
-	wakeup notifier
-	peers  *splitPeers
-	// maxSkew is the maximum lead over the slowest peer, in microseconds; 0 means no limit.
-	maxSkew int64
+	node    *dsl.Node
+	split   connectors.Split
+	key     splitKey
+	reader  connectors.Reader
+	chain   *chain
+	gate    *gate
+	clock   *splitClock
+	stats   *nodeStats
+	wakeup  notifier
+	lane    *lane
+	awaits  []*lookup   // it reads nothing before their tables are loaded
+	bounded bool        // the pipeline is
 	table   *tableSplit // nil for a stream
 	warn    func(source, text string)
 
@@ -45,7 +44,8 @@ type splitTask struct {
 	rows      int64
 	committed []byte // position to confirm to the reader, once the gate is open
 
-	readUpTo time.Time // see lag.Progress.Time
+	pending  *connectors.Read // read, but not delivered while the split is too far ahead
+	readUpTo time.Time        // see lag.Progress.Time
 
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
@@ -55,7 +55,7 @@ type splitTask struct {
 	drained    atomic.Bool  // the last read caught up
 	ended      atomic.Bool  // a bounded split was read to its end
 	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
-	seen       atomic.Int64 // watermark, for progress and skew
+	seen       atomic.Int64 // watermark, for progress and for tables that follow it
 
 	mu        sync.Mutex
 	barrier   *barrierRequest    // guarded by mu
@@ -123,28 +123,100 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		}
 		s.committed = nil
 	}
-	if s.tooFarAhead() {
-		s.chain.clock.Set(stopwatch.Idle)
-		_ = wait.For(readCtx, skewPause)
+	if !s.awaitTables(readCtx) {
 		return nil
 	}
-	rd, err := s.read(readCtx)
-	switch {
-	case errors.Is(err, io.EOF):
-		return s.end()
-	case err != nil && readCtx.Err() != nil:
-		return nil // a barrier, or the end of the generation
-	case err != nil:
-		return fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
+	if s.pending == nil {
+		rd, err := s.read(readCtx)
+		switch {
+		case errors.Is(err, io.EOF):
+			return s.end()
+		case err != nil && readCtx.Err() != nil:
+			return nil // a barrier, or the end of the generation
+		case err != nil:
+			return fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
+		}
+		s.pending = rd
+		if err := s.startWatermark(ctx, rd); err != nil {
+			return err
+		}
 	}
+	return s.deliverPending(ctx, readCtx)
+}
+
+// startWatermark gives a new split the watermark of its first row before that row is delivered,
+// so that the split can wait without holding all windows open.
+func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) error {
+	if s.lane == nil || s.table != nil || s.clock.watermark != columnar.MinTime || !hasRows(rd) {
+		return nil
+	}
+	first, err := s.event.first(ctx, s.record, rd, s.clock)
+	if err != nil {
+		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
+	}
+	s.clock.raise(subtractTime(first, s.clock.outOfOrder))
+	return s.sendWatermark()
+}
+
+func hasRows(rd *connectors.Read) bool { return rd.Batch != nil && rd.Batch.Rows > 0 }
+
+// deliverPending delivers the pending read, unless readCtx ends while the split waits its turn.
+func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
+	rd := s.pending
+	if hasRows(rd) && !s.awaitTurn(readCtx) {
+		return nil
+	}
+	s.pending = nil
 	if err := s.deliver(ctx, rd); err != nil {
 		return err
 	}
-	if drained := rd.AtEnd || rd.Batch == nil || rd.Batch.Rows == 0; drained != s.drained.Load() {
+	if hasRows(rd) {
+		s.lane.leave()
+	}
+	drained := rd.AtEnd || !hasRows(rd)
+	switch {
+	case s.clock.isIdle:
+		s.lane.update(laneIdle, s.heldAt())
+	case rd.AtEnd || drained && len(rd.Errors) == 0:
+		s.lane.update(laneQuiet, s.heldAt())
+	default:
+		s.lane.update(laneBehind, s.heldAt())
+	}
+	if !s.bounded && (rd.AtEnd || rd.Loaded) {
+		s.markLoaded()
+	}
+	if drained != s.drained.Load() {
 		s.drained.Store(drained)
 	}
 	s.wakeup.notify()
 	return nil
+}
+
+// awaitTurn blocks until the split may deliver a batch. It returns false if ctx ends first.
+func (s *splitTask) awaitTurn(ctx context.Context) bool {
+	if s.lane.enter(s.heldAt()) {
+		return true
+	}
+	s.drained.Store(true) // the epoch must not wait for its rows
+	s.wakeup.notify()
+	s.chain.clock.Set(stopwatch.Blocked)
+	if !s.lane.await(ctx) {
+		return false
+	}
+	s.chain.clock.Set(stopwatch.Busy)
+	s.drained.Store(false)
+	return true
+}
+
+// heldAt returns the watermark at which the split holds its consumers.
+func (s *splitTask) heldAt() int64 {
+	if s.table == nil {
+		return s.clock.watermark
+	}
+	if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
+		return w
+	}
+	return columnar.MinTime
 }
 
 // read calls the reader and measures the result.
@@ -167,17 +239,6 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 	return rd, nil
 }
 
-// skewPause is how long a split that is too far ahead waits before it looks again.
-const skewPause = 5 * time.Millisecond
-
-// tooFarAhead reports whether the split exceeds maxSkew, so that reading would only add state.
-func (s *splitTask) tooFarAhead() bool {
-	if s.maxSkew == 0 || s.node.Source.Whole || s.table != nil && s.table.snapshot || s.clock.watermark == columnar.MinTime {
-		return false
-	}
-	return s.clock.watermark > addTime(s.peers.least(), s.maxSkew)
-}
-
 // end stops reading a bounded split. Its watermark stays what it is; see endofinput.go.
 func (s *splitTask) end() error {
 	if s.table != nil {
@@ -188,6 +249,12 @@ func (s *splitTask) end() error {
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}
+	}
+	s.markLoaded()
+	if s.releasable.Load() || s.finalWatermark != columnar.MinTime {
+		s.lane.update(laneReleased, s.heldAt())
+	} else {
+		s.lane.update(laneEnded, s.heldAt())
 	}
 	s.ended.Store(true)
 	s.drained.Store(true)
@@ -245,7 +312,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if s.table != nil {
 			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 		}
-		if err := s.chain.push(s.node, mainPort, b); err != nil {
+		if err := s.chain.pushRead(s.node, b); err != nil {
 			return err
 		}
 	}
@@ -293,9 +360,26 @@ func (s *splitTask) idle(atEnd bool) {
 		s.table.followStreams(s.clock, now)
 		return
 	}
-	if s.clock.watermark == columnar.MinTime && atEnd {
-		s.clock.followPeers(now, s.peers.least())
+	if s.clock.isIdle && s.lane != nil {
+		s.clock.follow(now, func() int64 {
+			s.lane.update(laneIdle, s.clock.watermark)
+			return s.lane.idleTarget(now)
+		})
 	}
+}
+
+// followIfEnded advances a split that has ended if it must give up its hold.
+func (s *splitTask) followIfEnded() error {
+	if !s.ended.Load() {
+		return nil
+	}
+	target := s.lane.endedTarget()
+	if target <= s.clock.watermark {
+		return nil
+	}
+	s.clock.raise(target)
+	s.lane.update(laneEnded, target)
+	return s.chain.watermark(target)
 }
 
 func (s *splitTask) sendWatermark() error {
@@ -322,6 +406,9 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	}
 	if req.epoch.closing {
 		s.releasable.Store(true)
+		s.chain.loaded = true
+	} else if err := s.followIfEnded(); err != nil {
+		return err
 	}
 	if s.table != nil && !s.ended.Load() {
 		s.table.followStreams(s.clock, time.Now())

@@ -18,6 +18,7 @@ type stage struct {
 	owner      []int32 // task of each state partition
 	tasks      []*task
 	pools      []*batchPool // of each input
+	lookup     *lookup      // nil unless the operator is one
 }
 
 // task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.
@@ -40,6 +41,7 @@ type task struct {
 	min   *minWatermark
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables *minWatermark
+	load   loadProgress
 
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
@@ -63,6 +65,9 @@ func (t *task) run(ctx context.Context) error {
 	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
 	// not leak: every generation's ctx is canceled.
 	t.inbox.closeOn(ctx)
+	if err := t.checkLoaded(); err != nil { // its table may have no splits
+		return err
+	}
 	for {
 		t.chain.clock.Set(stopwatch.Idle)
 		sender, m, aligned, err := t.inbox.take()
@@ -79,18 +84,25 @@ func (t *task) run(ctx context.Context) error {
 	}
 }
 
-// handle processes one message. Barriers have no effect until they are aligned.
+// handle processes one message. A barrier ends the epoch only once it is aligned.
 func (t *task) handle(sender int, m message) error {
 	switch m.kind {
 	case rowsKind:
 		defer m.rows.release()
+		if err := t.checkRoom(m.input); err != nil {
+			return err
+		}
 		return t.process(m.input, m.rows.batch)
 	case watermarkKind:
 		if err := t.tablesAt(sender, m.watermark); err != nil {
 			return err
 		}
-		if t.min.set(sender, m.watermark) {
+		if t.min.set(sender, m.watermark) && !t.load.awaiting {
 			return t.advance(min(t.min.min, t.limit))
+		}
+	case barrierKind:
+		if m.loaded {
+			return t.senderLoaded(sender)
 		}
 	case completeKind:
 		if c, ok := t.op.(operators.Completer); ok {
@@ -246,6 +258,7 @@ func (t *task) report(req *barrierRequest) error {
 	if err := t.flushOperator(); err != nil {
 		return err
 	}
+	t.chain.loaded = t.load.loadedIn(req.epoch)
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}

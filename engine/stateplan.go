@@ -152,6 +152,10 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 // planOrphaned handles state without an operator. The first release did not record operators, so
 // the state may be from an older run. That only warns: an unchanged pipeline must start.
 func (p *statePlanner) planOrphaned(s *OperatorState, recorded bool) {
+	if p.joinTookOver(s.Operator) {
+		s.Fate, s.Reason, s.dropped = StateMigrated, "the join that reads this table holds it now", true
+		return
+	}
 	s.Reason = "no operator in the file uses its state"
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
 	if recorded {

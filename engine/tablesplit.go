@@ -89,7 +89,8 @@ func (t *tableSplit) outputWatermark(watermark int64) (int64, bool) {
 	return watermark, watermark != columnar.MinTime
 }
 
-// watermark is like least, but returns false if no split has one or only some are at MaxTime.
+// watermark returns the lowest watermark of the splits that have one. It returns false if none
+// has one, or only some and those are at MaxTime.
 func (p *splitPeers) watermark() (least int64, began bool) {
 	least = columnar.MaxTime
 	waits := false
@@ -104,11 +105,11 @@ func (p *splitPeers) watermark() (least int64, began bool) {
 	return least, began && !(waits && least == columnar.MaxTime)
 }
 
-// A stream-table join treats watermarks specially. It ignores senders of computed tables, whose
-// rows have no event time, and gets a separate watermark for the table changes that it reads.
+// A stream-table join treats watermarks specially. It ignores the senders of a lookup's table and
+// of any computed table, and gets a separate watermark for the table changes that it reads.
 
-// inputKinds reports whether the fragment feeds n with stream rows, table changes or both.
-func (f *fragment) inputKinds(n *dsl.Node) (stream, changes bool) {
+// inputKinds reports whether the fragment feeds n with stream rows, raw changes, a computed table.
+func (f *fragment) inputKinds(n *dsl.Node) (stream, changes, table bool) {
 	for i, edges := range n.Inputs {
 		for _, e := range edges {
 			if e.From != f.head && !slices.Contains(f.nodes, e.From) && !(slices.Contains(f.keyed, e.From) && e.From.IsLate(e.Port)) {
@@ -117,13 +118,14 @@ func (f *fragment) inputKinds(n *dsl.Node) (stream, changes bool) {
 			isChanges := i < len(n.Op.Changes) && n.Op.Changes[i]
 			changes = changes || isChanges
 			stream = stream || !isChanges && !isTable(e)
+			table = table || !isChanges && isTable(e)
 		}
 	}
-	return stream, changes
+	return stream, changes, table
 }
 
-// isTable reports whether an edge carries a computed table.
-func isTable(e dsl.Edge) bool { return e.From != nil && e.From.Table != nil }
+// isTable reports whether an edge carries a table that an operator emits.
+func isTable(e dsl.Edge) bool { return !carriesRejected(e) && e.From.Table != nil }
 
 // joinsTable reports whether a node has both a stream and a table as inputs.
 func joinsTable(n *dsl.Node) bool {
@@ -134,14 +136,16 @@ func joinsTable(n *dsl.Node) bool {
 	return tables && streams
 }
 
-// registerSender excludes a sender from the watermarks to which it does not contribute.
+// registerSender makes the tasks await a sender's loading, and excludes it from the watermarks to
+// which it does not contribute.
 func (st *stage) registerSender(n *dsl.Node, sender int, f *fragment) {
-	if !joinsTable(n) {
-		return
-	}
-	stream, changes := f.inputKinds(n)
+	stream, changes, table := f.inputKinds(n)
 	for _, t := range st.tasks {
-		if !stream && !changes {
+		t.load.expect(sender, n.Op.Lookup && (changes || table))
+		if !joinsTable(n) {
+			continue
+		}
+		if !stream && (!changes || n.Op.Lookup) {
 			t.min.each[sender] = columnar.MaxTime
 		}
 		if t.tables != nil && !changes {

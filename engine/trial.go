@@ -47,6 +47,7 @@ type Trial struct {
 	each    int        // rows per chunk; 0 means all
 	rng     *rand.Rand // nil reads chunks in order
 	chunks  int        // number supplied so far
+	loaded  bool       // the first epoch, which loads the tables, has committed
 }
 
 // Crash is a point in an epoch at which a Trial simulates a process crash.
@@ -117,7 +118,7 @@ func (t *Trial) graph(o *TrialOptions, partitions int) (*dsl.Graph, error) {
 				spread = 1 // changes older than the watermark keep their order only within a partition
 			}
 			src := newTrialSource(&n, spread)
-			src.rising = rising[original]
+			src.rising, src.whole = rising[original], original.Source.Whole
 			if t.rng != nil {
 				src.start = t.rng.IntN(spread)
 			}
@@ -194,6 +195,9 @@ var errCrash = errors.New("the trial crashes here")
 
 // epoch makes one attempt at an epoch.
 func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err error) {
+	if err := t.readWholeTables(ctx); err != nil {
+		return false, err
+	}
 	for s := nextSplit(t.g.splits, t.rng); s != nil; s = nextSplit(t.g.splits, t.rng) {
 		if at := s.reader.(*trialReader).next().reached; at != columnar.MinTime {
 			s.clock.observe([]int64{at}, []int64{0})
@@ -230,6 +234,7 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 	if err := t.r.commitIfNeeded(e, acks); err != nil {
 		return false, err
 	}
+	t.loaded = true
 	if crash == AfterCommit {
 		return true, errCrash
 	}
@@ -241,6 +246,18 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 		}
 	}
 	return true, nil
+}
+
+// readWholeTables reads an epoch's reference files before its other input, as a run does.
+func (t *Trial) readWholeTables(ctx context.Context) error {
+	for _, s := range t.g.splits {
+		for r := s.reader.(*trialReader); r.source.whole && r.next() != nil; {
+			if err := s.step(ctx, ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return t.work(everything)
 }
 
 // everything is an unlimited number of messages.
@@ -342,7 +359,16 @@ func (t *Trial) build(ctx context.Context) error {
 	if t.g, err = t.p.buildGeneration(ctx, splits); err != nil {
 		return err
 	}
+	for _, task := range t.g.tasks {
+		if !t.loaded {
+			break
+		}
+		if err := task.stopAwaiting(); err != nil {
+			return err
+		}
+	}
 	for _, s := range t.g.splits {
+		s.lane, s.awaits, s.chain.loaded = nil, nil, true // nothing waits, and an epoch reads all
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}

@@ -23,6 +23,7 @@ type trialSource struct {
 	top         int64         // the highest event time so far, over all partitions
 	partitionOf map[int64]int // the partition of each event time, if rows are spread
 	start       int           // the partition of the first row
+	whole       bool          // it stands for a table that is always read in full
 	rising      bool          // the rows reach an operator with RisingTimes
 }
 

@@ -10,9 +10,10 @@ import (
 // splitClock generates the watermark of one split: the highest event time seen, minus
 // out_of_order. It never decreases, and it sees rows before any filter does.
 //
-// An idle split would hold every window open. Excluding it from the minimum would make its next
-// rows late, so instead its watermark advances with the wall clock. Epochs commit that advance
-// with the position, so a replay after a crash starts from the same watermark.
+// An idle split would hold every window open. If it left the minimum, its next rows could be
+// accepted for windows that have closed. Instead its watermark follows the other splits (see
+// lane.idleTarget). Epochs commit that advance with the position, so a replay after a crash
+// starts from the same watermark.
 type splitClock struct {
 	outOfOrder int64 // microseconds
 	idle       time.Duration
@@ -21,9 +22,9 @@ type splitClock struct {
 	maxEvent  int64
 
 	atEndSince time.Time // zero while there is something to read
-	idleBase   int64     // the watermark when the split became idle
-	idleSince  time.Time // zero while it is not idle
-	advanced   time.Time // when the clock last advanced the watermark
+	isIdle     bool
+	sampled    time.Time // when follow took the target; zero if the split was not idle since
+	target     int64
 }
 
 func newSplitClock(outOfOrder, idle time.Duration, watermark int64) *splitClock {
@@ -44,7 +45,7 @@ func (c *splitClock) observe(eventTimes, before []int64) {
 	}
 	c.watermark, c.maxEvent = w, top
 	if len(eventTimes) > 0 {
-		c.atEndSince, c.idleSince = time.Time{}, time.Time{}
+		c.wake()
 	}
 }
 
@@ -56,41 +57,33 @@ func (c *splitClock) maxEventTime() int64 {
 	return addTime(c.watermark, c.outOfOrder)
 }
 
-// idleStep is the minimum interval between advances of an idle split: each costs a commit.
-const idleStep = time.Second
-
-// tick records whether the last read caught up, and advances an idle split.
+// tick records whether the last read caught up.
 func (c *splitClock) tick(now time.Time, atEnd bool) {
 	if !atEnd {
-		c.atEndSince, c.idleSince = time.Time{}, time.Time{}
+		c.wake()
 		return
 	}
 	if c.atEndSince.IsZero() {
 		c.atEndSince = now
 	}
-	if c.idle == 0 || c.watermark == columnar.MinTime || now.Sub(c.atEndSince) < c.idle {
-		return
-	}
-	if c.idleSince.IsZero() {
-		c.idleSince, c.idleBase, c.advanced = now, c.watermark, now
-		return
-	}
-	if now.Sub(c.advanced) < idleStep {
-		return
-	}
-	c.advanced = now
-	c.raise(c.idleBase + now.Sub(c.idleSince).Microseconds())
+	c.isIdle = c.idle > 0 && now.Sub(c.atEndSince) >= c.idle
 }
 
-// followPeers starts a split that never had a row at its peers' watermark, once it is idle.
-func (c *splitClock) followPeers(now time.Time, others int64) {
-	if c.idle == 0 || others == columnar.MaxTime || others == columnar.MinTime {
-		return
+func (c *splitClock) wake() { c.atEndSince, c.sampled, c.isIdle = time.Time{}, time.Time{}, false }
+
+// idleStep is the minimum interval between advances of an idle split: each costs a commit.
+const idleStep = 500 * time.Millisecond
+
+// follow advances an idle split to the target of one step ago. When a producer writes old rows
+// to all partitions at once, that delay keeps the first to arrive from making the others late.
+func (c *splitClock) follow(now time.Time, target func() int64) {
+	if !c.sampled.IsZero() {
+		if now.Sub(c.sampled) < idleStep {
+			return
+		}
+		c.raise(c.target)
 	}
-	if c.atEndSince.IsZero() || now.Sub(c.atEndSince) < c.idle {
-		return
-	}
-	c.raise(others)
+	c.sampled, c.target = now, target()
 }
 
 // raise moves the watermark to t if that is later.

@@ -29,38 +29,28 @@ func TestWatermarkIgnoresBatchBoundaries(t *testing.T) {
 func TestWatermarkOfIdleSplit(t *testing.T) {
 	c, disabled := newSplitClock(0, 5*time.Second, 0), newSplitClock(0, 0, 0)
 	for _, step := range []struct {
-		nowMs  int64
-		atEnd  bool
-		wantMs int64
+		nowMs        int64
+		atEnd        bool
+		target, want int64
 	}{
-		{0, true, 0},
-		{4999, true, 0},
-		{5000, true, 0}, // becomes idle
-		{5999, true, 0}, // less than idleStep
-		{7000, true, 2000},
-		{8000, false, 2000}, // a backlog restarts the idle timeout
-		{9000, true, 2000},
-		{14000, true, 2000},
-		{15000, true, 3000},
+		{0, true, 10, 0},
+		{4999, true, 10, 0},
+		{5000, true, 20, 0}, // becomes idle
+		{5499, true, 30, 0}, // less than idleStep
+		{5500, true, 40, 20},
+		{6000, false, 50, 20}, // a backlog restarts the idle timeout
+		{7000, true, 60, 20},
+		{12000, true, 70, 20},
+		{12500, true, 5, 70},
+		{13000, true, 5, 70},
 	} {
-		c.tick(time.UnixMilli(step.nowMs), step.atEnd)
-		disabled.tick(time.UnixMilli(step.nowMs), step.atEnd)
-		if c.watermark != step.wantMs*1000 || disabled.watermark != 0 {
-			t.Fatalf("%+v: watermark %d, and %d without an idle timeout", step, c.watermark, disabled.watermark)
+		now := time.UnixMilli(step.nowMs)
+		disabled.tick(now, step.atEnd)
+		if c.tick(now, step.atEnd); c.isIdle {
+			c.follow(now, func() int64 { return step.target })
 		}
-	}
-}
-
-func TestWatermarkOfEmptySplitFollowsPeers(t *testing.T) {
-	for _, test := range []struct{ seconds, peers, want int64 }{
-		{4, 700, columnar.MinTime},
-		{5, 700, 700},
-		{5, columnar.MaxTime, columnar.MinTime},
-	} {
-		c := newSplitClock(0, 5*time.Second, columnar.MinTime)
-		c.tick(time.Unix(0, 0), true)
-		if c.followPeers(time.Unix(test.seconds, 0), test.peers); c.watermark != test.want {
-			t.Errorf("%+v: watermark %d", test, c.watermark)
+		if c.watermark != step.want || disabled.isIdle {
+			t.Fatalf("%+v: watermark %d; idle without a timeout: %t", step, c.watermark, disabled.isIdle)
 		}
 	}
 }

@@ -56,6 +56,7 @@ type PlanInput struct {
 	Tables    []*Table           // per input; nil for a stream
 	Changes   []bool             // whether each input is eligible for Plan.Changes
 	Whole     []bool             // whether such an input is always read in full, and so has no versions
+	Derived   []bool             // whether stateless operators run on its changes first
 	Config    spec.Config
 }
 

@@ -208,7 +208,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	for _, c := range r.cols {
 		r.batch.Cols = append(r.batch.Cols, c.Array())
 	}
-	r.read = connectors.Read{Batch: &r.batch, Next: binary.BigEndian.AppendUint64(nil, uint64(r.row)), Waited: waited}
+	r.read = connectors.Read{Batch: &r.batch, Next: binary.BigEndian.AppendUint64(nil, uint64(r.row)), Waited: waited, Loaded: r.rows == 0}
 	return &r.read, nil
 }
 

@@ -40,6 +40,8 @@ type reader struct {
 	fetched *client.Fetched // being decoded; nil between fetches
 	records client.Records
 	next    int64
+	begun   bool  // a fetch has arrived
+	backlog int64 // the last stable offset in the first one
 	failed  error // to be returned by the next Read, after the rows before it
 
 	// The result's memory, reused from Read to Read.
@@ -78,6 +80,9 @@ func (r *reader) fill(ctx context.Context) error {
 			got, err := r.nextFetch(ctx)
 			if got == nil || err != nil {
 				return err
+			}
+			if !r.begun {
+				r.begun, r.backlog = true, got.LastStable
 			}
 			r.fetched = got
 			r.records.Reset(got)
@@ -248,6 +253,7 @@ func (r *reader) result() *connectors.Read {
 	r.out.Warning = codec.Warning(r.decoder)
 	binary.BigEndian.PutUint64(r.posBuf[:], uint64(r.next))
 	r.out.Next = r.posBuf[:]
+	r.out.Loaded = r.begun && r.next >= r.backlog
 	r.out.AtEnd = r.fetched == nil && r.cursor.AtEnd()
 	return &r.out
 }

@@ -115,6 +115,7 @@ func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Not
 		Output:         output,
 		Columns:        [][]string{columnsOf(in, programs)},
 		Through:        []map[string]string{through},
+		InPlace:        true,
 		Class:          operators.Exact,
 		MayFail:        anyMayFail(programs),
 		Notes:          notes,

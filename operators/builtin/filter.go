@@ -36,6 +36,7 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 		Output:         schema,
 		Columns:        [][]string{columnsOf(schema, []*expr.Program{p})},
 		PassesThrough:  true,
+		InPlace:        true,
 		Class:          operators.Exact,
 		MayFail:        p.MayFail(),
 		Notes:          []operators.Note{note("filter", p)},

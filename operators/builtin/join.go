@@ -49,15 +49,16 @@ the streams; a change that arrives later takes effect from that point on.
 
 Whatever the table's source contained when the pipeline first started is valid from the beginning of time, so stream
 rows older than a snapshot still match. If the source has the complete change history, use
-` + "`table: {key: id, history: true}`" + `; each change is then valid from its own time. If the table is a file, rows wait until
-it has been read, and see the new contents after it changes.
+` + "`table: {key: id, history: true}`" + `; each change is then valid from its own time. ` + "`filter`, `split`, `map`, `set`, `rename`" + ` and
+` + "`drop`" + ` between the source and the join keep these versions, provided that they keep the key. A version that is filtered
+out counts as a delete.
 
-A table that the pipeline computes (with ` + "`table`" + `, ` + "`aggregate`" + ` or any operator downstream of a source table) is not
-versioned: a row sees the table as it is on arrival. Such a table is empty until the first epoch ends, so where possible
-join with the source table directly, and filter or rename after the join.
-
-A stream without event time is joined with the latest row for each key. Its rows first wait until a source table has
-been read, unless the table has ` + "`history`" + `.
+The join is a **lookup** in the table's current rows if the table has no versions, or the stream has no event time. A file
+has none, and neither has a table that the pipeline computes, for instance with ` + "`table`" + ` or ` + "`aggregate`" + `. At every start, the
+stream waits until the table reflects all that its sources hold at that moment. Later rows see the table as it is when
+they arrive, such as a file's new contents. No row is late at a lookup unless you set a ` + "`lateness`" + ` above zero; the next
+window decides. If the stream also feeds the table, its rows wait in state, and above half of ` + "`state_memory`" + ` they stop
+waiting, with a warning.
 
 **Two tables.** The result is a table that is updated when either side changes:
 

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// currentTable holds the current rows of a computed table.
+// currentTable holds the current rows of a table. Only a computed table uses apply.
 //
 // Inserts and retractions can arrive from several tasks in any order, so a row is removed
 // only when an identical row has been retracted as often as it was inserted.
@@ -59,8 +59,6 @@ func (p *currentTable) apply(b *columnar.Batch) error {
 	}
 	return nil
 }
-
-func (p *currentTable) complete(int64) error { return nil } // only sources have snapshots
 
 func (p *currentTable) begin() { p.rows.rows = p.rows.state.At(0) }
 

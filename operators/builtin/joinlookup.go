@@ -45,8 +45,6 @@ type joinedTable interface {
 	known() int64
 	// apply applies a batch of changes.
 	apply(b *columnar.Batch) error
-	// complete ends a snapshot; see operators.Completer.
-	complete(reading int64) error
 	// begin must precede a series of calls to find.
 	begin()
 	// find returns the non-key columns of a key's row as of time t.
@@ -152,14 +150,8 @@ func hasNull(b *columnar.Batch, columns []int, row int32) bool {
 	return false
 }
 
-// Complete implements operators.Completer.
-func (j *tableJoin) Complete(reading int64) error { return j.table.complete(reading) }
-
 // TableWatermark implements operators.TableWatcher.
 func (j *tableJoin) TableWatermark(t int64, out operators.Output) error {
-	if j.rows == nil {
-		return nil
-	}
 	j.known = max(j.known, t)
 	return j.rows.Release(t, func(b *columnar.Batch) error { return j.join(b, out) })
 }
@@ -168,9 +160,6 @@ func (j *tableJoin) Watermark(t int64, _ operators.Output) error { return j.tabl
 
 // FlushEpoch implements operators.EpochFlusher.
 func (j *tableJoin) FlushEpoch(operators.Output) error {
-	if j.rows == nil {
-		return nil
-	}
 	if j.known > j.saved && j.known != columnar.MaxTime {
 		j.saved = j.known
 		if err := j.saveProgress(); err != nil {
@@ -202,15 +191,15 @@ type matches struct {
 	cols   []*columnar.Buffer
 	table  []*columnar.Buffer // the table's columns among cols, in table order
 	rows   []int32
-	timed  bool // the stream has event time; other times in its batches are not passed on
 	times  []int64
+	before []int64
 	pos    columnar.Positions
 	traces columnar.Traces
 	batch  columnar.Batch
 }
 
-func newMatches(shape *pairShape, stream int, timed bool) matches {
-	m := matches{timed: timed, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
+func newMatches(shape *pairShape, stream int) matches {
+	m := matches{batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
 	for i, c := range shape.schema.Columns {
 		col := columnar.NewBuffer(c.Type, 0)
 		m.cols, m.from = append(m.cols, col), append(m.from, shape.from[i][stream])
@@ -250,14 +239,8 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 		}
 		m.batch.Cols[i] = col.Array()
 	}
-	m.batch.Rows, m.batch.EventTime = len(m.rows), nil
-	if m.timed && b.EventTime != nil {
-		m.times = m.times[:0]
-		for _, i := range m.rows {
-			m.times = append(m.times, b.EventTime[i])
-		}
-		m.batch.EventTime = m.times
-	}
+	m.batch.Rows = len(m.rows)
+	m.batch.EventTime, m.batch.Before = timesAt(&m.times, b.EventTime, m.rows), timesAt(&m.before, b.Before, m.rows)
 	m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
 	m.batch.Traces = m.traces.Gather(b.Traces, m.rows)
 	err := out.Emit(&m.batch)
@@ -266,4 +249,16 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 		col.Reset(col.Type)
 	}
 	return err
+}
+
+// timesAt copies the times of rows into *buf and returns them, or nil if times is nil.
+func timesAt(buf *[]int64, times []int64, rows []int32) []int64 {
+	if times == nil {
+		return nil
+	}
+	*buf = (*buf)[:0]
+	for _, i := range rows {
+		*buf = append(*buf, times[i])
+	}
+	return *buf
 }

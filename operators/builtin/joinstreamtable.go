@@ -10,9 +10,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// planWithTable plans a stream-table join. A source table is joined as of each row's event
-// time, a computed table as of its arrival. Rows without event time see a source table's
-// latest rows once it has been read.
+// planWithTable plans a stream-table join. A source table with versions is joined as of each
+// row's event time. Any other table, or a stream without event time, makes it a lookup.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	stream, table := 0, 1
 	if in.Tables[0] != nil {
@@ -48,43 +47,55 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	for i := range on {
 		keys[i], columns[i] = keyColumns(on[i], in.Inputs[i])
 	}
+	timed, changes := in.EventTime[stream], in.Changes[table]
+	whole, derived := changes && in.Whole != nil && in.Whole[table], changes && in.Derived != nil && in.Derived[table]
 	plan := &operators.Plan{
 		Output: shape.schema, Class: operators.Arrival, Key: keys, Positions: true,
-		Keeps:          "the current row of each key of the table",
+		Lookup:         !timed || !changes || whole,
+		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
 		StateVersion:   1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", keyText(on[stream]), in.Inputs[table]),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 	}
-	if in.EventTime[stream] {
-		plan.Timing = pointTiming(lateness, 0)
-	}
-	if in.Changes[table] {
+	if changes {
 		plan.Changes = make([]bool, 2)
 		plan.Changes[table] = true
-		plan.Keeps = "the latest row of each key of the table; the stream's rows until the table has been read"
 	}
-	if in.EventTime[stream] && in.Changes[table] {
+	if timed && changes {
 		plan.Class = operators.Exact // package dsl lowers it for a file that is read again
+	}
+	if timed && (!plan.Lookup || lateness > 0) {
+		plan.Timing = pointTiming(lateness, 0)
+	}
+	if !plan.Lookup {
 		plan.Keeps = "the latest row of each key of the table"
 		if lateness > 0 {
 			plan.Keeps += fmt.Sprintf(", and those of the last %v", micros(lateness))
 		}
 		plan.Keeps += "; the stream's rows until the table has caught up to their time"
+	}
+	// Each join keeps the layout under which version 1 stored it. That version held a derived
+	// table's rows without times, which makes them valid since ever.
+	if timed && changes && !derived {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", keyText(on[stream]), in.Inputs[table])
 	}
+	if plan.Lookup || derived {
+		plan.StateVersion, plan.OldestState = 2, 1
+	}
 	plan.New = func() (operators.Operator, error) {
-		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], outer: kept[stream], out: newMatches(shape, stream, in.EventTime[stream])}
+		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: columns[stream], outer: kept[stream], out: newMatches(shape, stream)}
 		rows := newLatest(in.Inputs[table], columns[table], nil, -1, -1)
-		switch {
-		case !in.Changes[table]:
-			j.table = &currentTable{rows: rows}
-		case in.EventTime[stream]:
+		if !plan.Lookup {
 			j.table = &versionedTable{lateness: lateness, rows: rows}
-		default:
-			return newUntimedJoin(j, rows), nil
+			return j, nil
 		}
-		return j, nil
+		j.table = &currentTable{rows: rows}
+		lookup := &lookupJoin{tableJoin: j, timed: timed}
+		if changes {
+			lookup.source = rows
+		}
+		return lookup, nil
 	}
 	return plan, nil
 }

@@ -42,7 +42,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan := &operators.Plan{
 		Output: schema, OnlyPorts: true, Ports: map[string]*columnar.Schema{restPort: schema},
-		PassesThrough: true, Class: operators.Exact, KeepsEventTime: true,
+		PassesThrough: true, InPlace: true, Class: operators.Exact, KeepsEventTime: true,
 		KeepsTraces: true,
 	}
 	var errs spec.Errors

@@ -24,9 +24,9 @@ Changes are emitted at the end of each epoch, so a key that changed several time
 
 Within a partition, the row read last wins, and its time counts as no earlier than that of the rows before it. Across
 partitions the later time wins, then the higher partition. The time is the event time, or the record timestamp if the
-source declares none. The table therefore does not depend on how partitions interleave, and no row is late. Downstream
-of a join, rows have no partition: without event time the last to arrive wins, and ties in event time are broken
-arbitrarily but deterministically.
+source declares none. The table therefore does not depend on how partitions interleave, and no row is late. Rows keep
+their partition and offset through ` + "`dedup`" + `, ` + "`top`" + `, a trailing window and a join with a table. The results of other windows
+and of interval joins have none, so their ties in event time are broken arbitrarily but deterministically.
 
 ` + "`order`" + ` names an expression, such as a version, that takes precedence over time: a row with a lower value than the
 current row is ignored. Null is the lowest value.

@@ -82,6 +82,11 @@ func (tr *trial) start(inst *instance) {
 	if err := op.Open(ctx); err != nil {
 		tr.t.Fatalf("Open: %v", err)
 	}
+	if tr.plan.Lookup { // its sources hold nothing at the start
+		if err := op.(operators.TableLoader).TableLoaded(tr.out); err != nil {
+			tr.t.Fatalf("TableLoaded: %v", err)
+		}
+	}
 }
 
 // commit ends the epoch: it writes the changelog and commits output and positions.

@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// TestVerbsOnTableChanges: one filter or rename between a source table and a join lost the table's
+// versions, and the rows of the first epoch. Each click must meet the user of its time, unless the
+// verbs reject that version.
+func TestVerbsOnTableChanges(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	even := func(value int64) bool { return value%2 == 0 }
+	for _, test := range []struct {
+		verbs, from, sinks string
+		passes             func(value int64) bool
+	}{
+		{"a: {from: users, rename: {key: id}}; b: {from: a, map: {value: value, key: id}}", "b", "", func(int64) bool { return true }},
+		{"a: {from: users, filter: value % 2 == 0}", "a", "", even},
+		{"a: {from: users, filter: 'false'}", "a", "", func(int64) bool { return false }},
+		{"a: {from: users, split: {odd: value % 2 == 1}}", "a.rest", "odd: {from: a.odd, keep: {}}", even},
+		{"a: {from: users, set: {inverse: 1 % (1 - value % 2)}, on_error: drop}; b: {from: a, drop: [at]}", "b", "all: {from: a, keep: {}}", even},
+	} {
+		var users, clicks []memRow
+		var want []string
+		current := map[string]int64{}
+		for n := range int64(200) {
+			key := fmt.Sprint("k", rng.IntN(5))
+			if rng.IntN(3) == 0 {
+				users, current[key] = append(users, memRow{key, 1 + n, n}), 1+n
+				continue
+			}
+			clicks = append(clicks, memRow{key, n, n})
+			if user := current[key]; user != 0 && test.passes(user) {
+				want = append(want, fmt.Sprint(n, " ", user))
+			} else {
+				want = append(want, fmt.Sprint(n, " (null)"))
+			}
+		}
+		j := newMemJob(t, fmt.Sprintf(`
+sources:
+  clicks: {clicks: {}, event_time: at}
+  users: {users: {}, event_time: at, table: {key: key, history: true}}
+operators:
+  %s
+  joined: {from: {left: clicks, right: %s}, join: {on: key, keep: left, prefix: user_}}
+  short: {from: joined, map: {value: value, user: user_value}}
+sinks:
+  out: {from: short, keep: {}}
+  %s
+`, strings.ReplaceAll(test.verbs, "; ", "\n  "), test.from, test.sinks), map[string]*memSource{
+			"clicks": {step: 1 + rng.IntN(30), splits: [][]memRow{clicks}}, "users": {step: 1 + rng.IntN(10), splits: [][]memRow{users}},
+		})
+		got := j.run(0)
+		j.want(got["out"], want...)
+		for _, user := range current {
+			if name, _, _ := strings.Cut(test.sinks, ":"); name != "" && even(user) == (name == "all") && !strings.Contains(fmt.Sprint(got[name]), fmt.Sprint(" ", user, " ")) {
+				t.Errorf("%s: the table's own sink lacks the user %d: %v", test.verbs, user, got[name])
+			}
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package builtin
+
+import (
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+)
+
+// lookupJoin joins a stream with the current rows of a table, because the table has no versions
+// or the stream has no event time.
+//
+// All sources start together, so the first rows would see an empty table, or after a restart a
+// stale one. They wait in state until the table is loaded.
+type lookupJoin struct {
+	*tableJoin
+	source  *latest // nil if the table is computed
+	timed   bool    // the stream has event time
+	waiting *held.Queue
+	loaded  bool
+}
+
+func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
+	if err := j.tableJoin.Open(ctx); err != nil {
+		return err
+	}
+	j.waiting, err = held.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
+	return err
+}
+
+func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
+	switch {
+	case input != j.stream && j.source != nil:
+		return j.source.Process(0, b, out)
+	case input != j.stream:
+		return j.table.apply(b)
+	case j.loaded:
+		return j.join(b, out)
+	}
+	return j.waiting.Add(b)
+}
+
+// TableLoaded implements operators.TableLoader.
+func (j *lookupJoin) TableLoaded(out operators.Output) error {
+	j.loaded = true
+	return j.waiting.Drain(func(b *columnar.Batch) error { return j.join(b, out) })
+}
+
+// Complete implements operators.Completer.
+func (j *lookupJoin) Complete(reading int64) error { return j.source.Complete(reading) }
+
+// TableWatermark implements operators.TableWatcher.
+func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
+	if j.source == nil {
+		return nil
+	}
+	return j.source.Watermark(t, out)
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (j *lookupJoin) FlushEpoch(operators.Output) error { return j.waiting.Flush() }
