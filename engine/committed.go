@@ -67,7 +67,7 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 		moved = moved || c.stableName(f.head) != names[dsl.Operator.String()][f.head.Name].As
 	}
 	c.names = names
-	c.fingerprints = c.presentFingerprints(&log.epoch)
+	c.fingerprints = c.presentFingerprints(log)
 	c.renamed = log.epoch.Epoch > 0 && (!maps.EqualFunc(names, log.epoch.Names, maps.Equal) ||
 		len(c.dropped) > len(log.epoch.Dropped) || !c.fingerprints.equal(log.epoch.Fingerprints))
 	c.positions, c.handles = map[splitKey]splitState{}, map[string][]byte{}

@@ -106,6 +106,11 @@ func (c *coordinator) stopped() bool {
 // generation runs epochs until the end or the first failure.
 func (c *coordinator) generation() error {
 	p := c.p
+	if err := c.refreshSinks(); errors.Is(err, errStopped) {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	splits, err := p.discover(c.ctx)
 	if err != nil {
 		return err
@@ -115,11 +120,6 @@ func (c *coordinator) generation() error {
 	g, err := p.buildGeneration(c.ctx, splits)
 	if err != nil {
 		return err
-	}
-	if err := c.refreshSinks(g); errors.Is(err, errStopped) {
-		return g.stop()
-	} else if err != nil {
-		return errors.Join(err, g.stop())
 	}
 	g.run()
 	for {

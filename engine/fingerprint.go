@@ -2,6 +2,9 @@ package engine
 
 import (
 	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -10,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -22,6 +26,7 @@ import (
 type fingerprints struct {
 	Operators map[string]string       `json:"operators,omitempty"` // by stable name
 	Targets   map[string]targetRecord `json:"targets,omitempty"`   // by targetID
+	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -40,20 +45,23 @@ type targetRecord struct {
 const refreshing = "refreshing"
 
 func (f *fingerprints) equal(o *fingerprints) bool {
-	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) && slices.Equal(f.Assumed, o.Assumed)
+	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
+		maps.Equal(f.Topics, o.Topics) && slices.Equal(f.Assumed, o.Assumed)
 }
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
 // that are not in it.
-func (c *committedEpoch) presentFingerprints(last *epochRecord) *fingerprints {
-	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}}
+func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
+	last, f := &log.epoch, &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}, Topics: map[string]string{}}
 	if last.Fingerprints != nil {
+		maps.Copy(f.Topics, last.Fingerprints.Topics)
 		for id := range last.Fingerprints.Targets {
 			if !strings.HasPrefix(id, ownTarget) {
 				f.Targets[id] = targetRecord{}
 			}
 		}
 	}
+	maps.Copy(f.Topics, log.tableTopics)
 	for _, stage := range c.plan.stages {
 		n, as := stage.head, c.stableName(stage.head)
 		if len(n.TableInputs()) == 0 {
@@ -72,6 +80,26 @@ func (c *committedEpoch) presentFingerprints(last *epochRecord) *fingerprints {
 		}
 	}
 	return f
+}
+
+// tableTopicIDs returns the hex ID of each topic that a table is written to, where the cluster tells it.
+// A topic that does not exist has an ID that no other has.
+func (j *job) tableTopicIDs(ctx context.Context) (map[string]string, error) {
+	ids := map[string]string{}
+	for _, n := range j.plan.tableSinks() {
+		if n.Sink.Topic == "" {
+			continue
+		}
+		switch t, err := j.client.DescribeTopic(ctx, n.Sink.Topic); {
+		case errors.Is(err, client.ErrUnknownTopic):
+			ids[n.Sink.Topic] = "none"
+		case err != nil && !j.mayIgnore(err):
+			return nil, err
+		case err == nil && t.ID != [16]byte{}:
+			ids[t.Name] = hex.EncodeToString(t.ID[:])
+		}
+	}
+	return ids, nil
 }
 
 // assumes reports whether the node with the stable name as is older than its fingerprint, which is

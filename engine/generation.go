@@ -49,17 +49,21 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 	g := &generation{failed: make(chan struct{}), groups: p.plan.groups()}
 	p.tentative = false
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
-	g.build = &builder{
-		p: p, ctx: g.ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
-		watermarks: map[*dsl.Node][]*watermarkGauge{},
-		out:        &epochWriter{ctx: g.ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
-	}
+	g.build = p.newBuilder(g.ctx)
 	if err := g.assemble(p, splits); err != nil {
 		g.cancel(errAborted)
 		return nil, errors.Join(err, g.build.close())
 	}
 	p.generationBuilt(g)
 	return g, nil
+}
+
+func (p *Pipeline) newBuilder(ctx context.Context) *builder {
+	return &builder{
+		p: p, ctx: ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
+		watermarks: map[*dsl.Node][]*watermarkGauge{},
+		out:        &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
+	}
 }
 
 func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Split) (err error) {

@@ -114,6 +114,7 @@ type splitsLog struct {
 	sinks  map[string][]byte
 	// provisional holds the rows of the last closing epoch, by sink.
 	provisional map[string]provisionalRows
+	tableTopics map[string]string // see tableTopicIDs; not from the topic
 }
 
 func newSplitsLog() *splitsLog {

@@ -125,8 +125,9 @@ func (p *Pipeline) scanTables(ctx context.Context, graph *replayGraph) (map[*dsl
 	}
 	scans := map[*dsl.Node]*tablerows.Copy{}
 	for source, table := range graph.scans {
-		rows, err := p.backend.copyTable(ctx, table)
-		if err != nil {
+		rows := tablerows.NewCopy(table.Schema)
+		err := p.backend.scanTable(table, func(b *columnar.Batch) error { return rows.Write(b, nil) })
+		if err := errors.Join(err, rows.Committed(ctx)); err != nil {
 			return nil, err
 		}
 		scans[source] = rows

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -48,19 +46,27 @@ func (c *committedEpoch) beginRefreshes(all []*refresh) {
 // refreshEpochRows bounds an epoch of a refresh whose sink is outside the log, which counts no bytes.
 const refreshEpochRows = 1 << 18
 
-// refresher runs the refreshes in a generation whose goroutines have not started.
+// refresher runs refreshes on the coordinator's goroutine, while there is no generation.
 type refresher struct {
-	c    *coordinator
-	g    *generation
-	rows int // written in the open epoch
+	c     *coordinator
+	build *builder
+	rows  int // written in the open epoch
 }
 
 // refreshSinks runs the refreshes that are due. It returns errStopped if the run was asked to end.
-func (c *coordinator) refreshSinks(g *generation) error {
-	p, run := c.p, &refresher{c: c, g: g}
+func (c *coordinator) refreshSinks() (err error) {
+	p := c.p
+	if len(p.refreshes) == 0 {
+		return nil
+	}
+	run := &refresher{c: c, build: p.newBuilder(c.ctx)}
+	defer func() { err = errors.Join(err, run.build.close()) }()
+	p.tentative, c.began = true, time.Now()
+	if p.ledgers, err = run.build.openLedgers(); err != nil {
+		return err
+	}
 	for len(p.refreshes) > 0 {
 		r := p.refreshes[0]
-		p.tentative, c.began = true, time.Now()
 		p.logger.Info("writing a table to its sink again", "sink", r.sink.Name)
 		if err := run.write(r); err != nil {
 			return err
@@ -75,12 +81,12 @@ func (c *coordinator) refreshSinks(g *generation) error {
 		p.refreshes = p.refreshes[1:]
 		p.endIsolation()
 	}
-	p.tentative = false
+	p.finalizeStates() // undoes what the operators did when they were opened
 	return nil
 }
 
 func (run *refresher) write(r *refresh) error {
-	side, err := run.g.build.sideChain(r.sink)
+	side, err := run.build.sideChain(r.sink)
 	if err != nil {
 		return err
 	}
@@ -111,12 +117,7 @@ func (run *refresher) scan(r *refresh, push func(*columnar.Batch) error) error {
 	if r.rows != nil {
 		return r.rows.Scan(emit)
 	}
-	for _, t := range run.g.build.stages[r.table()].tasks {
-		if err := scanTable(t.node, t.op, emit); err != nil {
-			return err
-		}
-	}
-	return nil
+	return run.c.p.backend.scanTable(r.table(), emit)
 }
 
 // sweep writes the table to its topic, then a tombstone for every other key there.
@@ -154,7 +155,7 @@ func (run *refresher) wrote(rows int) error {
 
 func (run *refresher) commit() error {
 	c, p := run.c, run.c.p
-	if err := run.g.build.flushSideChains(); err != nil {
+	if err := run.build.flushSideChains(); err != nil {
 		return err
 	}
 	if _, err := p.ledgers.record(); err != nil {
@@ -233,49 +234,3 @@ func (d *keyDeleter) arrive(b *columnar.Batch) error {
 type consumerFunc func(*columnar.Batch) error
 
 func (f consumerFunc) push(b *columnar.Batch) error { return f(b) }
-
-// scannable reports whether a keyed operator can list the rows of its table.
-func scannable(n *dsl.Node) bool {
-	op, err := n.Op.New()
-	_, ok := op.(operators.TableScanner)
-	return ok && err == nil
-}
-
-// scanTable emits the rows of an open instance of n, if it can list them.
-func scanTable(n *dsl.Node, op operators.Operator, emit func(*columnar.Batch) error) error {
-	s, ok := op.(operators.TableScanner)
-	if !ok {
-		return nil
-	}
-	return guard(n, func() error { return s.ScanTable(scanOutput(emit)) })
-}
-
-// scanOutput is the operators.Output of a scan. Rows that fail in it were reported when they first did.
-type scanOutput func(*columnar.Batch) error
-
-func (o scanOutput) Emit(b *columnar.Batch) error         { return downstream(o(b)) }
-func (scanOutput) EmitTo(string, *columnar.Batch) error   { return nil }
-func (scanOutput) RowError(*columnar.Batch, int32, error) {}
-
-// copyTable returns the rows that a keyed operator has in its loaded state.
-func (b *stateBackend) copyTable(ctx context.Context, n *dsl.Node) (*tablerows.Copy, error) {
-	rows := tablerows.NewCopy(n.Schema)
-	for _, t := range b.states[n].tasks {
-		view := t.View(b.last.stableName(n))
-		if err := checkLayout(n, view); err != nil {
-			return nil, err
-		}
-		op, err := n.Op.New()
-		if err != nil {
-			return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
-		}
-		err = openKeyed(n, op, view)
-		if err == nil {
-			err = scanTable(n, op, func(b *columnar.Batch) error { return rows.Write(b, nil) })
-		}
-		if err := errors.Join(err, op.Close()); err != nil {
-			return nil, err
-		}
-	}
-	return rows, rows.Committed(ctx)
-}

@@ -49,7 +49,8 @@ func (p *statePlanner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkC
 	assumed := p.log.epoch.assumes(dsl.Sink, p.last.stableName(n), id)
 	if recorded := p.log.epoch.Fingerprints; recorded != nil {
 		was, known := recorded.Targets[id]
-		c.was, c.isNew = was, !known
+		topicID := recorded.Topics[n.Sink.Topic]
+		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.fingerprints.Topics[n.Sink.Topic]
 	} else {
 		c.was, c.isNew = c.now, !assumed
 	}
@@ -115,7 +116,7 @@ func (p *statePlanner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	default:
 		s.Refused = true
 		s.Reason += "; it cannot be rebuilt in place, because old keys can be found only in a topic that no other sink writes"
-		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to leave the old rows", newTargetFor(c.sink), s.Operator)
+		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", newTargetFor(c.sink), s.Operator)
 	}
 }
 

@@ -42,6 +42,9 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
+	if s.log.tableTopics, err = j.tableTopicIDs(ctx); err != nil {
+		return nil, err
+	}
 	if err := j.checkTopics(ctx, s, topics); err != nil {
 		return nil, err
 	}
