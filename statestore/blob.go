@@ -3,7 +3,6 @@ package statestore
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // blobWords returns the words of a row that hold refs.
@@ -36,6 +35,7 @@ func (t *Table) SetBlob(s Slot, i int, b []byte) error {
 	}
 	t.arena.drop(old)
 	t.rows[at] = t.arena.add(b)
+	t.compactScratch()
 	return t.account()
 }
 
@@ -60,12 +60,10 @@ func (t *Table) GrowBlob(s Slot, i, n int) ([]byte, error) {
 	if n > maxString {
 		return nil, fmt.Errorf("operator %s: a value of %d bytes; at most %d fit into state", t.family.view.operator, n, maxString)
 	}
-	ref := t.arena.add(t.arena.get(old))
-	rest := n - int(ref&maxString)
-	t.arena.data = slices.Grow(t.arena.data, rest)[:len(t.arena.data)+rest]
-	clear(t.arena.data[len(t.arena.data)-rest:])
+	ref, room := t.arena.alloc(n)
+	clear(room[copy(room, t.arena.get(old)):])
 	t.arena.drop(old)
-	t.rows[at] = ref + uint64(rest)
+	t.rows[at] = ref
 	return t.arena.get(t.rows[at]), t.account()
 }
 

@@ -33,9 +33,6 @@ type checkpoint struct {
 	value     []byte
 }
 
-// sliceBytes is the size of the batches in which a checkpoint is written.
-const sliceBytes = 4 << 20
-
 // Checkpoint writes all committed, dirty entries with the given positions, one per
 // partition of the task. It is called between epochs and is durable after the next
 // Store.Flush. It is BeginCheckpoint and StepCheckpoint until done.
@@ -89,8 +86,12 @@ func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 	if t.Changed() {
 		return false, errOpenEpoch
 	}
+	if err := t.store.health.failed(); err != nil && t.checkpoint != nil {
+		t.checkpoint = nil
+		return false, fmt.Errorf("checkpoint: %w", err)
+	}
 	for t.checkpoint != nil && maxBytes > 0 && !t.store.stalled() {
-		written, err := t.writeSlice(min(maxBytes, sliceBytes))
+		written, err := t.writeSlice(min(maxBytes, int(t.store.memTable/4)))
 		if err != nil {
 			t.checkpoint = nil
 			return false, fmt.Errorf("checkpoint: %w", t.store.health.fail(err))

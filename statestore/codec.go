@@ -33,6 +33,10 @@ const (
 	spaceKV     = OperatorSpaces
 	spaceTimers = OperatorSpaces + 1
 	spaceLayout = OperatorSpaces + 2
+
+	// These exist only in the changelog; see pieces.go.
+	spacePieces   = OperatorSpaces + 3
+	spaceLongKeys = OperatorSpaces + 4
 )
 
 // errRecord is wrapped by errors about malformed records in Pebble or the changelog.
@@ -81,7 +85,7 @@ func parseKey(key []byte) (recordKey, error) {
 // appendValue encodes the value of a row.
 func (t *Table) appendValue(dst []byte, row []uint64) []byte {
 	if t.family.raw {
-		return append(dst, t.arena.get(row[rowHeader])...)
+		return append(dst, t.arena.whole(row[rowHeader])...)
 	}
 	dst = append(dst, valueVersion)
 	blobs := t.blobWords(row)
@@ -114,7 +118,7 @@ func (t *Table) setValue(row []uint64, value []byte) error {
 	}
 	for i := range blobs {
 		n, size := binary.Uvarint(value)
-		if size <= 0 || n > uint64(len(value)-size)+1 {
+		if size <= 0 || n > uint64(min(len(value)-size, maxString))+1 {
 			return fmt.Errorf("%w: a byte string is truncated", errRecord)
 		}
 		value = value[size:]

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -70,7 +71,7 @@ func (h *health) background(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.lastFailure = time.Now()
-	if h.lastFailure.Sub(h.lastWarning) > warnEvery {
+	if h.lastFailure.Sub(h.lastWarning) > warnEvery && !pebble.IsCorruptionError(err) {
 		h.lastWarning = h.lastFailure
 		h.logger.Warn("state: a background write failed and is retried until it succeeds", "err", err.Error())
 	}

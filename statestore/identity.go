@@ -17,7 +17,8 @@ import (
 // unrelated files.
 var ErrIdentity = errors.New("not this pipeline's state directory")
 
-// Identity identifies the owner of a state directory. All fields must match to reopen it.
+// Identity identifies the owner of a state directory. All fields must match to reopen it,
+// except a zero ChangelogTopicID, which stands for an unknown one.
 type Identity struct {
 	ClusterID        string
 	Pipeline         string
@@ -109,6 +110,14 @@ func checkIdentity(fsys vfs.FS, dir string, want Identity) error {
 	got, err := decodeIdentity(b)
 	if err != nil {
 		return fmt.Errorf("state directory %s: %w: %s: %s; remove the directory to rebuild its state from the changelog", dir, ErrIdentity, name, err)
+	}
+	// A cluster that predates topic ids reports zero, and can be upgraded or downgraded.
+	adopt := got.ChangelogTopicID == [16]byte{} && want.ChangelogTopicID != [16]byte{}
+	if adopt || want.ChangelogTopicID == [16]byte{} {
+		got.ChangelogTopicID = want.ChangelogTopicID
+	}
+	if got == want && adopt {
+		return vfs.WriteFile(fsys, name, want.encode())
 	}
 	if got != want {
 		return fmt.Errorf("state directory %s: %w: it holds the state of %s, this is %s; give this pipeline another directory, or remove this one to rebuild the state from the changelog",

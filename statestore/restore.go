@@ -1,9 +1,11 @@
 package statestore
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/zeebo/xxh3"
@@ -15,7 +17,7 @@ func (t *Task) Load() error {
 	defer func() { t.restoring = false }()
 	for _, p := range t.partitions {
 		if err := t.loadPartition(p); err != nil {
-			return fmt.Errorf("load state partition %d: %w", p, err)
+			return fmt.Errorf("load state partition %d: %w", p, cmp.Or(t.store.health.failed(), err))
 		}
 	}
 	t.eachTable((*Table).commitArena)
@@ -46,7 +48,7 @@ func (t *Task) loadEntry(partition int32, key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	table := t.restoreTable(rec)
+	table := t.viewOf(rec).restoreTable(rec)
 	id, err := table.put(partition, rec.user)
 	if err != nil {
 		return err
@@ -77,18 +79,14 @@ func (t *Task) Restore(partition int32, key, value []byte) error {
 	}
 	t.restoring = true
 	defer func() { t.restoring = false }()
-	if value == nil {
-		t.restoreTombstone(partition, rec)
-		return nil
-	}
-	if err := t.restoreValue(partition, rec, value); err != nil {
+	if err := t.viewOf(rec).restore(partition, key, rec, value); err != nil {
 		return fmt.Errorf("restore state partition %d of operator %s: %w", partition, rec.operator, err)
 	}
 	return nil
 }
 
-func (t *Task) restoreValue(partition int32, rec recordKey, value []byte) error {
-	table := t.restoreTable(rec)
+func (v *View) restoreValue(partition int32, rec recordKey, value []byte) error {
+	table := v.restoreTable(rec)
 	id, err := table.put(partition, rec.user)
 	if err != nil {
 		return err
@@ -105,8 +103,8 @@ func (t *Task) restoreValue(partition int32, rec recordKey, value []byte) error 
 	return err
 }
 
-func (t *Task) restoreTombstone(partition int32, rec recordKey) {
-	ts := t.restoreFamily(rec)
+func (v *View) restoreTombstone(partition int32, rec recordKey) {
+	ts := v.restoreFamily(rec)
 	table := ts.by[rec.ns]
 	if table == nil {
 		return
@@ -133,12 +131,16 @@ func (t *Task) restoreTombstone(partition int32, rec recordKey) {
 	}
 }
 
-// restoreFamily returns a record's table family, which is raw until its operator opens it.
-func (t *Task) restoreFamily(rec recordKey) *Tables {
-	v := t.views[string(rec.operator)]
-	if v == nil {
-		v = t.View(string(rec.operator))
+// viewOf returns the view of a record's operator, without allocating if it exists.
+func (t *Task) viewOf(rec recordKey) *View {
+	if v := t.views[string(rec.operator)]; v != nil {
+		return v
 	}
+	return t.View(string(rec.operator))
+}
+
+// restoreFamily returns a record's table family, which is raw until its operator opens it.
+func (v *View) restoreFamily(rec recordKey) *Tables {
 	ts := v.spaces[rec.space]
 	if ts == nil {
 		ts = newTables(v, rec.space, kvLayout)
@@ -148,8 +150,8 @@ func (t *Task) restoreFamily(rec recordKey) *Tables {
 	return ts
 }
 
-func (t *Task) restoreTable(rec recordKey) *Table {
-	ts := t.restoreFamily(rec)
+func (v *View) restoreTable(rec recordKey) *Table {
+	ts := v.restoreFamily(rec)
 	if ts.last != nil && ts.last.ns == rec.ns {
 		return ts.last
 	}
@@ -168,9 +170,6 @@ func (t *Table) setRestored(id uint32, value []byte) error {
 			return err
 		}
 		return t.account()
-	}
-	if len(value) > maxString {
-		return fmt.Errorf("%w: value of %d bytes", errRecord, len(value))
 	}
 	t.row(id)[rowHeader] = t.arena.add(value)
 	return t.account()
@@ -210,6 +209,9 @@ func (t *Task) Wipe(partition int32) error {
 	}
 	t.checkpoint = nil
 	delete(t.positions, partition)
+	for _, v := range t.views {
+		maps.DeleteFunc(v.assembly.broken, func(head headKey, _ bool) bool { return head.partition == partition })
+	}
 	t.eachTable(func(table *Table) { table.forget(partition) })
 	return nil
 }

@@ -20,7 +20,7 @@ func (t *Table) alloc() (id uint32, err error) {
 		return id, nil
 	}
 	end := (uint64(t.next) + 1) * uint64(t.width)
-	if end > 1<<32-1 || len(t.arena.data) > maxArena-maxString {
+	if end > 1<<32-1 || len(t.arena.chunks) > maxChunks {
 		return 0, fmt.Errorf("operator %s: %w: more keys in one window than one task can address; raise parallelism", t.family.view.operator, ErrMemory)
 	}
 	if end > uint64(len(t.rows)) {

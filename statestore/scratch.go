@@ -26,6 +26,13 @@ func (t *Table) CopyFrom(from *Table) error {
 	entries := append(t.idx.entries[:0], from.idx.entries...)
 	t.idx = from.idx
 	t.idx.entries = entries
-	t.arena.data, t.arena.dead = append(t.arena.data[:0], from.arena.data...), from.arena.dead
+	t.arena.copyFrom(&from.arena)
 	return t.account()
+}
+
+// compactScratch removes the garbage of a Scratch view's table, which has no commit to do it.
+func (t *Table) compactScratch() {
+	if t.family.view.task.derived && t.arena.needsCompaction() {
+		t.compact()
+	}
 }

@@ -37,9 +37,9 @@ import (
 const (
 	lockFile     = "LOCK"
 	databaseDir  = "db"
-	memTableSize = 32 << 20
-	maxMemTables = 4 // beyond this, writes stall
-	cacheSize    = 8 << 20
+	memTableSize = 8 << 20
+	maxMemTables = 4       // beyond this, writes stall
+	cacheSize    = 1 << 20 // the database is only ever scanned
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
 	formatVersion = pebble.FormatValueSeparation
@@ -64,7 +64,9 @@ type Options struct {
 	// never make those of another store fail.
 	Overdraw bool
 
-	memTable uint64 // for tests; default memTableSize
+	// MemTableBytes is the size of Pebble's write buffers, which are not part of the budget;
+	// default 8 MiB. A store holds two, and up to four while the disk is behind.
+	MemTableBytes uint64
 
 	// Fatal, if not nil, is called once with the first error that stops Pebble from writing, such
 	// as a failed manifest fsync. Checkpoints and Flush then return that error.
@@ -79,6 +81,7 @@ type Store struct {
 	lock   io.Closer
 	budget *Budget
 	health *health
+	fs     vfs.FS
 	dir    string
 	total  int32 // state partitions of the pipeline
 	// memTable is the size of one Pebble memtable.
@@ -93,7 +96,7 @@ type Store struct {
 
 // Open opens or creates a store. The error wraps ErrIdentity if the directory belongs
 // to another pipeline or holds other files, and vfs.ErrLocked if a process is using it.
-// Both name a remedy.
+// Both name a remedy. A damaged database is set aside, so that tasks find no position.
 func Open(o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS()
@@ -106,9 +109,7 @@ func Open(o Options) (*Store, error) {
 	} else if o.Budget == nil {
 		o.Budget = NewBudget(cmp.Or(o.MemoryBytes, defaultMemory))
 	}
-	if o.memTable == 0 {
-		o.memTable = memTableSize
-	}
+	o.MemTableBytes = cmp.Or(o.MemTableBytes, memTableSize)
 	if n := o.Identity.Partitions; n < 1 || n > maxPartitions {
 		return nil, fmt.Errorf("options.state_partitions is %d; it must be between 1 and %d", n, maxPartitions)
 	}
@@ -122,7 +123,7 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
-	s := &Store{lock: lock, dir: o.Dir, total: o.Identity.Partitions, memTable: o.memTable, owned: map[int32]*Task{},
+	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, owned: map[int32]*Task{},
 		health: newHealth(o.Logger, o.Fatal), budget: o.Budget}
 	if err := s.open(o); err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -134,24 +135,24 @@ func (s *Store) open(o Options) error {
 	if err := checkIdentity(o.FS, o.Dir, o.Identity); err != nil {
 		return err
 	}
+	return s.openIntact(o)
+}
+
+func (s *Store) openDatabase(o Options) (err error) {
 	cache := pebble.NewCache(cacheSize)
 	defer cache.Unref() // the database keeps its own reference
-	events := pebble.EventListener{BackgroundError: s.health.background}
-	db, err := pebble.Open(path.Join(o.Dir, databaseDir), &pebble.Options{
+	events := pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted}
+	s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), &pebble.Options{
 		FS:                          backoffFS{vfs.Pebble(o.FS), s.health},
 		Cache:                       cache,
 		DisableWAL:                  true,
-		MemTableSize:                o.memTable,
+		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: maxMemTables,
 		FormatMajorVersion:          formatVersion,
 		Logger:                      s.health,
 		EventListener:               &events,
 	})
-	if err != nil {
-		return fmt.Errorf("state directory %s: open its database: %w; if it cannot be repaired, remove the directory to rebuild the state from the changelog", o.Dir, err)
-	}
-	s.db = db
-	return nil
+	return err
 }
 
 // Task returns a new task that owns the given state partitions. It fails if one is out
@@ -216,5 +217,9 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
-	return errors.Join(s.db.Close(), s.lock.Close())
+	err := s.db.Close()
+	if errors.Is(s.health.failed(), errDamaged) {
+		err = errors.Join(err, s.setAside())
+	}
+	return errors.Join(err, s.lock.Close())
 }

@@ -229,7 +229,7 @@ func TestFullStateComesBack(t *testing.T) {
 // nothing waited for it forever, and the process did not end when it was told to.
 func TestCheckpointOnADiskThatRefuses(t *testing.T) {
 	fsys := vfstest.NewMem()
-	s, err := Open(Options{FS: fsys, Dir: "/state", Identity: testIdentity, Logger: slog.New(slog.DiscardHandler), memTable: 8 << 20})
+	s, err := Open(Options{FS: fsys, Dir: "/state", Identity: testIdentity, Logger: slog.New(slog.DiscardHandler), MemTableBytes: 8 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -242,10 +242,7 @@ func (t *Table) Remove(slot Slot) error {
 	t.kill(at / t.width)
 	if t.family.view.task.derived {
 		t.release(at / t.width)
-		if t.arena.needsCompaction() {
-			t.compact()
-			t.arena.start = 0
-		}
+		t.compactScratch()
 	}
 	return nil
 }
@@ -260,7 +257,7 @@ func (t *Table) Partition(s Slot) int32 { return rowPartition(t.rows[s-rowHeader
 
 // account charges the change in the table's size to the budget.
 func (t *Table) account() error {
-	size := 8*int64(cap(t.rows)+cap(t.undo)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(cap(t.arena.data))
+	size := 8*int64(cap(t.rows)+cap(t.undo)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(t.arena.size)
 	delta := size - t.size
 	if delta == 0 {
 		return nil

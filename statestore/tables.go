@@ -54,6 +54,9 @@ func (v *View) Tables(space uint8, l Layout) (*Tables, error) {
 }
 
 func (v *View) tables(space uint8, l Layout) (*Tables, error) {
+	if len(v.assembly.broken) > 0 {
+		return nil, v.errBroken()
+	}
 	ts := v.spaces[space]
 	if ts == nil {
 		ts = newTables(v, space, l)
@@ -168,10 +171,9 @@ func (ts *Tables) detach(t *Table) {
 func (ts *Tables) recycle(t *Table) {
 	if len(ts.spare) < maxSpare {
 		t.idx.clear()
-		ts.spare = append(ts.spare, &Table{
-			rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0],
-			arena: arena{data: t.arena.data[:0]}, size: t.size,
-		})
+		spare := &Table{family: ts, rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0], arena: t.arena.emptied(), size: t.size}
+		_ = spare.account() // the next write fails if the budget is exceeded
+		ts.spare = append(ts.spare, spare)
 	} else {
 		ts.view.uncharge(t.size)
 	}
@@ -202,48 +204,36 @@ func (ts *Tables) decode(l Layout) error {
 	task := ts.view.task
 	task.restoring = true
 	defer func() { task.restoring = false }()
-	old := ts.by
-	names := ts.names
-	ts.by, ts.names, ts.last = map[int64]*Table{}, nil, nil
 	ts.raw, ts.layout = false, l
-	for _, ns := range names {
-		from := old[ns]
-		to := ts.make(ns)
-		to.onDisk = from.onDisk
-		if err := to.copyDecoded(from); err != nil {
+	if task.checkpoint != nil {
+		task.checkpoint.started = false // its slots change
+	}
+	for _, ns := range ts.names {
+		if err := ts.by[ns].decode(); err != nil {
 			return err
 		}
-		to.arena.commit()
-		ts.view.uncharge(from.size)
-		delete(old, ns)
 	}
 	return nil
 }
 
-// copyDecoded fills a table from a raw one, dead rows included.
-func (t *Table) copyDecoded(from *Table) error {
-	var buf [inlineKey]byte
-	for id := range from.next {
-		src := from.row(id)
-		if src[rowMeta] == 0 {
+// decode gives a raw table its family's layout. Rows keep their ids, so the index stays.
+func (t *Table) decode() error {
+	old, rows, width := t.drain(kvLayout.Blobs), t.rows, t.width
+	t.width = uint32(rowHeader + t.family.layout.Words)
+	t.rows = make([]uint64, len(rows)/int(width)*int(t.width))
+	for id := range t.next {
+		raw, row := rows[id*width:][:width], t.row(id)
+		copy(row, raw[:rowHeader])
+		if raw[rowMeta]&keyLenMask == longKey<<keyLenShift {
+			row[rowKey1] = t.arena.add(old.take(raw[rowKey1]))
+		}
+		if raw[rowMeta]&flagLive == 0 {
 			continue
 		}
-		id, err := t.put(rowPartition(src[rowMeta]), from.keyBytes(src, &buf))
-		if err != nil {
-			return err
-		}
-		row := t.row(id)
-		row[rowMeta] |= src[rowMeta] &^ (identMask | markMask)
-		if src[rowMeta]&flagDirty != 0 {
-			t.dirty++
-		}
-		if src[rowMeta]&flagLive == 0 {
-			continue
-		}
-		t.live++
-		if err := t.setValue(row, from.arena.get(src[rowHeader])); err != nil {
+		if err := t.setValue(row, old.take(raw[rowHeader])); err != nil {
 			return err
 		}
 	}
+	t.arena.commit()
 	return t.account()
 }

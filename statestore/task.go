@@ -92,9 +92,10 @@ func (t *Task) Operators() []string {
 // Changed reports whether the open epoch has written to or dropped any table.
 func (t *Task) Changed() bool { return len(t.touched)+len(t.dropped) > 0 }
 
-// Changes calls fn with the full value of each key changed since the last Commit or
-// Abort. A nil value is a tombstone; other values are never empty. key and value are
-// valid only during the call. Changes stops at fn's first error and returns it.
+// Changes calls fn with the changelog records of each key changed since the last Commit or
+// Abort: one with its full value, or several if it is large. No record exceeds 1 MiB, and they
+// must stay in order. A nil value is a tombstone; other values are never empty. key and value
+// are valid only during the call. Changes stops at fn's first error and returns it.
 func (t *Task) Changes(fn func(partition int32, key, value []byte) error) error {
 	for _, table := range t.dropped {
 		if err := table.eachDropped(&t.scratch, fn); err != nil {
@@ -113,17 +114,20 @@ func (t *Table) eachChanged(scratch *[]byte, fn func(partition int32, key, value
 	buf := appendNamespace(append((*scratch)[:0], t.family.prefix...), t.ns)
 	prefix := len(buf)
 	defer func() { *scratch = buf }()
-	return t.eachTouched(func(_ uint32, row []uint64, what change) error {
+	return t.eachTouched(func(_ uint32, was, row []uint64, what change) error {
 		if what == unchanged || what == vanished {
 			return nil
 		}
 		buf = t.appendKey(buf[:prefix], row)
-		end := len(buf)
+		end, wasLen := len(buf), 0
+		if was[undoMeta]&flagLive != 0 {
+			wasLen = t.valueBound(was)
+		}
 		if what == removed {
-			return fn(rowPartition(row[rowMeta]), buf, nil)
+			return writeEntry(fn, rowPartition(row[rowMeta]), buf, nil, wasLen)
 		}
 		buf = t.appendValue(buf, row)
-		return fn(rowPartition(row[rowMeta]), buf[:end:end], buf[end:])
+		return writeEntry(fn, rowPartition(row[rowMeta]), buf[:end:end], buf[end:], wasLen)
 	})
 }
 
@@ -141,12 +145,17 @@ func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value
 		}
 		buf = t.appendKey(buf[:prefix], row)
 		partition := rowPartition(row[rowMeta])
+		replaced := false
 		if recreated != nil {
-			if _, ok := recreated.lookup(partition, buf[prefix:]); ok {
-				continue
-			}
+			_, replaced = recreated.lookup(partition, buf[prefix:])
 		}
-		if err := fn(partition, buf, nil); err != nil {
+		var err error
+		if replaced {
+			err = deletePieces(fn, partition, buf, 0, t.valueBound(row))
+		} else {
+			err = writeEntry(fn, partition, buf, nil, t.valueBound(row))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -321,7 +330,7 @@ func (t *Table) eachLive(scratch *[]byte, fn func(partition int32, key, value []
 		buf = t.appendKey(buf[:prefix], row)
 		end := len(buf)
 		buf = t.appendValue(buf, row)
-		if err := fn(rowPartition(row[rowMeta]), buf[:end:end], buf[end:]); err != nil {
+		if err := writeEntry(fn, rowPartition(row[rowMeta]), buf[:end:end], buf[end:], 0); err != nil {
 			return err
 		}
 	}

@@ -50,14 +50,14 @@ const (
 )
 
 // eachTouched calls fn for every row that the epoch wrote to, in the order of first
-// writes.
-func (t *Table) eachTouched(fn func(id uint32, row []uint64, what change) error) error {
+// writes. was is its undo record.
+func (t *Table) eachTouched(fn func(id uint32, was, row []uint64, what change) error) error {
 	stride := t.undoStride()
 	for i := 0; i < len(t.undo); i += stride {
 		rec := t.undo[i : i+stride]
 		id := uint32(rec[undoID])
 		row := t.row(id)
-		if err := fn(id, row, t.compareUndo(rec, row)); err != nil {
+		if err := fn(id, rec, row, t.compareUndo(rec, row)); err != nil {
 			return err
 		}
 	}
@@ -88,7 +88,7 @@ func (t *Table) compareUndo(rec, row []uint64) change {
 // commitTouched commits the epoch's writes: it marks changed rows dirty and frees dead
 // rows that never reached the disk.
 func (t *Table) commitTouched() {
-	_ = t.eachTouched(func(id uint32, row []uint64, what change) error {
+	_ = t.eachTouched(func(id uint32, _, row []uint64, what change) error {
 		switch {
 		case what == unchanged:
 		case row[rowMeta]&(flagLive|flagDisk) == 0:
@@ -114,28 +114,6 @@ func (t *Table) clean(row []uint64) {
 		row[rowMeta] &^= flagDirty
 		t.dirty--
 	}
-}
-
-// compact rewrites the arena without its garbage. It runs between epochs, when no
-// undo record holds a ref.
-func (t *Table) compact() {
-	old := t.arena
-	t.arena = arena{data: make([]byte, 0, len(old.data)-old.dead+len(old.data)/8)}
-	for id := range t.next {
-		row := t.row(id)
-		if row[rowMeta] == 0 { // free
-			continue
-		}
-		if row[rowMeta]&keyLenMask == longKey<<keyLenShift {
-			row[rowKey1] = t.arena.add(old.get(row[rowKey1]))
-		}
-		for i, ref := range t.blobWords(row) {
-			if ref != 0 {
-				t.blobWords(row)[i] = t.arena.add(old.get(ref))
-			}
-		}
-	}
-	t.arena.commit()
 }
 
 // rollback restores every row to its state before the epoch.

@@ -27,6 +27,7 @@ type View struct {
 	share    *atomic.Int64 // size, summed over the operator's tasks
 	popped   []byte        // backs the key that PopTimer returned
 	scratch  []byte
+	assembly assembly
 }
 
 // kvLayout is one blob per key.
@@ -109,6 +110,7 @@ func (v *View) Drop(ns int64) error {
 // Clear deletes all of the operator's state in this task, including timers and the
 // layout record. Handles from Tables stay valid.
 func (v *View) Clear() {
+	v.assembly = assembly{}
 	for _, space := range v.sortedSpaces() {
 		ts := v.spaces[space]
 		for _, ns := range slices.Clone(ts.names) {

@@ -1,0 +1,81 @@
+package statestore
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// damagedDir keeps the last database that could not be read, for whoever wants to know why.
+const damagedDir = "db.damaged"
+
+// openIntact opens the database, or a new one in place of one that is damaged. It is only a cache
+// of the changelog, from whose start the tasks are then restored.
+func (s *Store) openIntact(o Options) error {
+	err := s.openDatabase(o)
+	if err == nil {
+		if err = s.verify(); err != nil {
+			_ = s.db.Close() // err says more
+		}
+	}
+	if _, missing := o.FS.Stat(path.Join(o.Dir, databaseDir)); err != nil && missing == nil && isDamage(err) {
+		cause, _, _ := strings.Cut(err.Error(), "\n")
+		o.Logger.Warn("a checkpoint is damaged; restoring the state from the changelog", "set_aside", path.Join(o.Dir, damagedDir), "cause", cause)
+		if err = s.setAside(); err == nil {
+			s.health = newHealth(o.Logger, o.Fatal)
+			err = s.openDatabase(o)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("state directory %s: open its database: %w; if it cannot be repaired, remove the directory to rebuild the state from the changelog", o.Dir, err)
+	}
+	return nil
+}
+
+// isDamage reports whether an error is about the database's content, not about access to it.
+// Pebble marks only some of those errors as corruption.
+func isDamage(err error) bool {
+	_, access := errors.AsType[*fs.PathError](err)
+	_, system := errors.AsType[syscall.Errno](err)
+	return !access && !system || errors.Is(err, fs.ErrNotExist) || pebble.IsCorruptionError(err)
+}
+
+// verify reads the whole database, which checks every block's checksum. That adds a few percent to
+// the time that loading takes, and finds damage before any task holds a part of the state.
+func (s *Store) verify() error {
+	iter, err := s.db.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	for ok := iter.First(); ok && err == nil; ok = iter.Next() {
+		_, err = iter.ValueAndErr()
+	}
+	return errors.Join(err, iter.Close(), s.health.failed())
+}
+
+func (s *Store) setAside() error {
+	aside := path.Join(s.dir, damagedDir)
+	if err := s.fs.RemoveAll(aside); err != nil {
+		return err
+	}
+	if err := s.fs.Rename(path.Join(s.dir, databaseDir), aside); err != nil {
+		return err
+	}
+	return s.fs.SyncDir(s.dir)
+}
+
+// errDamaged is wrapped by errors about damage that Pebble found while the store was open.
+var errDamaged = errors.New("a checkpoint is damaged")
+
+// corrupted stops the store. Close then sets the database aside.
+func (h *health) corrupted(info pebble.DataCorruptionInfo) {
+	err := h.fail(fmt.Errorf("%w (%s); the next start restores the state from the changelog", errDamaged, info.Path))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.notify(err)
+}
