@@ -21,7 +21,8 @@ import (
 //	suffixes   1-4 2-4 3-4   4 |
 //	prefix                     | 5-6          the window of panes 3 to 6 is 3-4 and 5-6
 //
-// Only panes are state. The merges are kept in memory and rebuilt when missing.
+// Only panes are state. The merges are kept in memory and rebuilt when missing, and of the
+// suffixes only the current one is a table.
 //
 //  1. A pane that belongs to a final window takes no more rows.
 //  2. All windows up to closed, which is also state, have been emitted. A pane is dropped
@@ -38,19 +39,20 @@ type sliding struct {
 	closed lastEmitted
 
 	scratch  *statestore.View
-	merged   *statestore.Tables // suffixes, by their first pane, and the tables below
-	suffixes []int64            // ascending
-	split    int64              // the last pane of the suffixes
-	reached  int64              // the last pane of the prefix
-	elements *slidingElements   // nil if no function keeps elements
+	merged   *statestore.Tables // the tables below
+	suffix   suffix
+	split    int64            // the last pane of the suffixes
+	reached  int64            // the last pane of the prefix
+	elements *slidingElements // nil if no function keeps elements
 	pairs    aggfunc.Merge
 	names    []int64
 }
 
-// Tables in sliding.merged that are not suffixes.
+// Tables in sliding.merged.
 const (
-	prefixTable = columnar.MinTime
-	resultTable = columnar.MinTime + 1
+	prefixTable = iota
+	suffixTable
+	resultTable
 )
 
 func (s *sliding) open(v *statestore.View) (err error) {
@@ -62,8 +64,13 @@ func (s *sliding) open(v *statestore.View) (err error) {
 	}
 	s.scratch = v.Scratch()
 	s.split, s.reached = columnar.MinTime, columnar.MinTime
-	if s.merged, err = s.scratch.Tables(rowSpace, s.compute.layout); err != nil || s.compute.elements == 0 {
+	layout := suffixLayout(s.compute.layout)
+	if s.merged, err = s.scratch.Tables(rowSpace, layout); err != nil {
 		return err
+	}
+	s.suffix = suffix{view: s.scratch, tables: s.merged, layout: layout}
+	if s.compute.elements == 0 {
+		return nil
 	}
 	s.elements, err = newSlidingElements(s.scratch, s.compute, s.accs)
 	return err
@@ -139,15 +146,13 @@ func (s *sliding) merge(label int64) (*statestore.Table, error) {
 		if err := s.flip(first, label); err != nil {
 			return nil, err
 		}
-	} else if err := s.addPanes(s.merged.At(prefixTable), s.reached, label); err != nil {
+	} else if err := s.slide(first, label); err != nil {
 		return nil, err
 	}
 	s.reached = label
 	result := s.merged.At(resultTable)
-	if i, _ := slices.BinarySearch(s.suffixes, first); i < len(s.suffixes) {
-		if err := result.CopyFrom(s.merged.At(s.suffixes[i])); err != nil {
-			return nil, err
-		}
+	if err := result.CopyFrom(s.suffix.table()); err != nil {
+		return nil, err
 	}
 	for _, more := range []*statestore.Table{s.merged.Lookup(prefixTable), s.old.rows.Lookup(label)} {
 		if more == nil {
@@ -163,26 +168,42 @@ func (s *sliding) merge(label int64) (*statestore.Table, error) {
 	return result, s.elements.count(s, label, result)
 }
 
-// flip builds new suffixes from the panes first to last, and empties the prefix.
+// flip builds a new suffix from the panes first to last, and empties the prefix.
 func (s *sliding) flip(first, last int64) error {
 	s.merged.Drop(prefixTable)
-	for _, label := range s.suffixes {
-		s.merged.Drop(label)
+	s.suffix.reset()
+	s.split = last
+	panes := s.labels(s.windows.grid.Next(first, -1), last)
+	slices.Reverse(panes)
+	return s.extendSuffix(panes)
+}
+
+// slide makes the suffix begin at the pane first, and the prefix end at last.
+func (s *sliding) slide(first, last int64) error {
+	again, err := s.suffix.dropBefore(first)
+	if err == nil {
+		err = s.extendSuffix(again)
 	}
-	s.suffixes, s.split = s.suffixes[:0], last
-	for _, pane := range slices.Backward(s.labels(s.windows.grid.Next(first, -1), last)) {
-		suffix := s.merged.At(pane)
-		if n := len(s.suffixes); n > 0 {
-			if err := suffix.CopyFrom(s.merged.At(s.suffixes[n-1])); err != nil {
-				return err
-			}
+	if err != nil {
+		return err
+	}
+	return s.addPanes(s.merged.At(prefixTable), s.reached, last)
+}
+
+// extendSuffix merges earlier panes into the suffix, newest first.
+func (s *sliding) extendSuffix(panes []int64) error {
+	for _, pane := range panes {
+		m, err := s.locate(s.suffix.table(), s.panes.rows.At(pane))
+		if err == nil {
+			err = s.suffix.save(pane, m.From.Table, m.Src, m.Dst)
 		}
-		if err := s.add(suffix, s.panes.rows.At(pane)); err != nil {
+		if err == nil {
+			err = s.compute.merge(s.accs, m)
+		}
+		if err != nil {
 			return err
 		}
-		s.suffixes = append(s.suffixes, pane)
 	}
-	slices.Reverse(s.suffixes)
 	return nil
 }
 
@@ -205,20 +226,25 @@ func (s *sliding) addPanes(into *statestore.Table, behind, upTo int64) error {
 
 // add merges one table into another, without elements.
 func (s *sliding) add(into, from *statestore.Table) error {
-	m := &s.pairs
-	m.Into.Table, m.From.Table = into, from
-	m.Src = from.Slots(m.Src[:0])
-	if err := m.Locate(); err != nil {
+	m, err := s.locate(into, from)
+	if err != nil {
 		return err
 	}
 	return s.compute.merge(s.accs, m)
+}
+
+// locate pairs each row of from with a row of into.
+func (s *sliding) locate(into, from *statestore.Table) (*aggfunc.Merge, error) {
+	m := &s.pairs
+	m.Into.Table, m.From.Table = into, from
+	m.Src = from.Slots(m.Src[:0])
+	return m, m.Locate()
 }
 
 // close drops what no later window needs.
 func (s *sliding) close(label int64) error {
 	s.closed.label = label
 	s.old.drop(label)
-	first := s.windows.first(s.windows.grid.Next(label, 1))
 	for {
 		pane, found := s.panes.rows.First()
 		if !found || s.needed(pane) {
@@ -230,10 +256,6 @@ func (s *sliding) close(label int64) error {
 			}
 		}
 		s.panes.drop(pane)
-	}
-	for len(s.suffixes) > 0 && s.suffixes[0] < first {
-		s.merged.Drop(s.suffixes[0])
-		s.suffixes = s.suffixes[1:]
 	}
 	return nil
 }
