@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 )
 
@@ -31,16 +32,47 @@ func (t *Table) LeastUnder(partition int32, prefix []byte, limit int, dst []Slot
 // FirstUnder returns the slot of the first of a partition's keys that begin with prefix. Like
 // Under it keeps the table sorted.
 func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, ok bool) {
-	chunk, i := t.seek(partition, prefix)
+	slot, ok = t.FirstFrom(partition, prefix)
+	if !ok || !t.hasPrefix(slot, prefix) {
+		return 0, false
+	}
+	return slot, true
+}
+
+// FirstFrom returns the slot of the first of a partition's keys that is not below key. Like Under
+// it keeps the table sorted.
+func (t *Table) FirstFrom(partition int32, key []byte) (slot Slot, ok bool) {
+	chunk, i := t.seek(partition, key)
 	if chunk == len(t.order.chunks) {
 		return 0, false
 	}
-	id := t.order.chunks[chunk][i]
-	var buf [inlineKey]byte
-	if row := t.row(id); rowPartition(row[rowMeta]) != partition || !bytes.HasPrefix(t.keyBytes(row, &buf), prefix) {
+	slot = t.order.chunks[chunk][i]*t.width + rowHeader
+	return slot, t.Partition(slot) == partition
+}
+
+// LastUnder is like FirstUnder for the last key.
+func (t *Table) LastUnder(partition int32, prefix []byte) (slot Slot, ok bool) {
+	if _, ok := t.FirstUnder(partition, prefix); !ok {
 		return 0, false
 	}
-	return id*t.width + rowHeader, true
+	var buf [inlineKey]byte
+	chunk, i := t.order.search(func(id uint32) int {
+		row := t.row(id)
+		key := t.keyBytes(row, &buf)
+		if cmp.Or(cmp.Compare(rowPartition(row[rowMeta]), partition), bytes.Compare(key[:min(len(key), len(prefix))], prefix)) > 0 {
+			return 1
+		}
+		return -1
+	})
+	if i == 0 {
+		chunk, i = chunk-1, len(t.order.chunks[chunk-1])
+	}
+	return t.order.chunks[chunk][i-1]*t.width + rowHeader, true
+}
+
+func (t *Table) hasPrefix(slot Slot, prefix []byte) bool {
+	var buf [inlineKey]byte
+	return bytes.HasPrefix(t.keyBytes(t.rows[slot-rowHeader:], &buf), prefix)
 }
 
 // scan walks the live keys of a partition in [from, to).

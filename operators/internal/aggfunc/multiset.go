@@ -1,7 +1,6 @@
 package aggfunc
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -197,81 +196,4 @@ func (k *tableExtreme) Emit(t *statestore.Table, slots []statestore.Slot, out *c
 			fail(i, err)
 		}
 	}
-}
-
-// tablePercentile is percentile over a table. A group's summary is the same as over a
-// stream: the values while there are few, then buckets.
-type tablePercentile struct {
-	percentile
-	Multiset
-	listed uint32 // the word with the number of values that the list was made of
-	value  [8]byte
-	under  []statestore.Slot
-}
-
-func (k *tablePercentile) Add(p *Input, arg arrow.Array) error {
-	sortKey, err := orderedFloat(arg)
-	if err != nil {
-		return err
-	}
-	k.tally.add(p, arg)
-	k.Reset()
-	for j, row := range p.Rows {
-		if arg.IsValid(int(row)) {
-			binary.BigEndian.PutUint64(k.value[:], sortKey(row))
-			k.Stage(p, j, k.value[:])
-		}
-	}
-	return k.Multiset.Apply(p)
-}
-
-func (k *tablePercentile) Finalize(g *Groups) error {
-	t := g.Table
-	hasBuckets := func(group statestore.Slot) bool {
-		return t.Words()[group+k.tally.word] > exactValues && t.Words()[group+k.listed] > exactValues
-	}
-	err := k.Changes(g, func(group statestore.Slot, value []byte, was, is uint64) error {
-		if !hasBuckets(group) {
-			return nil
-		}
-		return k.percentile.count(t, group, binary.BigEndian.Uint64(value), is-was)
-	})
-	if err != nil {
-		return err
-	}
-	for _, group := range k.Touched {
-		if !hasBuckets(group) {
-			if err := k.relist(g, group); err != nil {
-				return err
-			}
-		}
-		t.Words()[group+k.listed] = t.Words()[group+k.tally.word]
-	}
-	return nil
-}
-
-// relist rebuilds a group's list from its multiset.
-func (k *tablePercentile) relist(g *Groups, group statestore.Slot) error {
-	t, elements := g.Table, g.Elements[k.location.Element]
-	few := t.Words()[group+k.tally.word] <= exactValues
-	t.Words()[group+k.list.used] = 0
-	k.group = t.Key(k.group[:0], group)
-	n := len(k.group)
-	k.under = elements.Under(t.Partition(group), k.group, k.under[:0])
-	for _, e := range k.under {
-		k.group = elements.Key(k.group[:0], e)
-		sortKey, rows := binary.BigEndian.Uint64(k.group[n:]), elements.Words()[e]
-		if !few {
-			if err := k.percentile.count(t, group, sortKey, rows); err != nil {
-				return err
-			}
-			continue
-		}
-		for range rows {
-			if err := k.list.add(t, group, sortKey); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -19,8 +19,9 @@ var medianFunction = &Function{
 // Percentile is the percentile function.
 var Percentile = &Function{
 	Name: "percentile",
-	Doc: "the given percentile as a float64, interpolated between values; null if there are none. Exact for up to 100 values; beyond that," +
-		" at most 1 % too close to zero. `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are shorthands",
+	Doc: "the given percentile as a float64, interpolated between values; null if there are none. Exact for up to 500 distinct values, and at 0 and 100." +
+		" Beyond that, neighbouring values count as the least of them: they differ by less than 1 %, and by far less if all values lie close together." +
+		" `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are shorthands",
 	planAt: func(arg columnar.Type, percent float64) (*Plan, error) {
 		if !(percent >= 0 && percent <= 100) {
 			return nil, SecondArgError{fmt.Errorf("a percentile is from 0 to 100, not %v", percent)}
@@ -75,21 +76,17 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, err
 // on row order; this state depends only on the values.
 //
 // State: the tally and a list. Up to exactValues the list holds sort keys in any order, beyond that
-// sorted buckets. A bucket covers the sort keys that share their top bucketBits (sign, exponent and
-// seven mantissa bits), so it is less than 1 % wide and integers up to 256 each have their own.
+// a histogram.
 type percentile struct {
 	tally   tally
 	list    wordList
 	percent float64
-	sorted  []uint64
+
+	sorted          []uint64
+	into, from, sum histogram
 }
 
-const (
-	exactValues = 100
-	bucketBits  = 1 + 11 + 7
-	bucketShift = 64 - bucketBits
-	countMask   = 1<<bucketShift - 1 // the number of values, below the bucket
-)
+const exactValues = 100
 
 func (c *percentile) Add(p *Input, arg arrow.Array) error {
 	sortKey, err := orderedFloat(arg)
@@ -112,8 +109,8 @@ func (c *percentile) Add(p *Input, arg arrow.Array) error {
 // addValue adds one value.
 func (c *percentile) addValue(t *statestore.Table, s statestore.Slot, sortKey uint64) error {
 	n := t.Words()[s+c.tally.word]
-	if n == exactValues {
-		if err := c.toBuckets(t, s); err != nil {
+	if n == exactValues || n > exactValues && isEarlier(c.list.words(t, s)) {
+		if err := c.store(t, s, c.load(t, s, &c.sum)); err != nil {
 			return err
 		}
 	}
@@ -124,50 +121,65 @@ func (c *percentile) addValue(t *statestore.Table, s statestore.Slot, sortKey ui
 	return c.count(t, s, sortKey, 1)
 }
 
-// toBuckets puts the values of a group into buckets.
-func (c *percentile) toBuckets(t *statestore.Table, s statestore.Slot) error {
-	c.sort(c.list.words(t, s))
-	t.Words()[s+c.list.used] = 0
-	for _, sortKey := range c.sorted {
-		if err := c.count(t, s, sortKey, 1); err != nil {
-			return err
-		}
+// load sets h to the values of a group, in whichever form it has them.
+func (c *percentile) load(t *statestore.Table, s statestore.Slot, h *histogram) *histogram {
+	list := c.list.words(t, s)
+	if t.Words()[s+c.tally.word] > exactValues {
+		h.decode(list)
+		return h
 	}
-	return nil
-}
-
-func (c *percentile) sort(values packed) {
 	c.sorted = c.sorted[:0]
-	for i := range values.len() {
-		c.sorted = append(c.sorted, values.at(i))
+	for i := range list.len() {
+		c.sorted = append(c.sorted, list.at(i))
 	}
 	slices.Sort(c.sorted)
+	h.reset()
+	for _, sortKey := range c.sorted {
+		h.push(bucket{sortKey, 1})
+	}
+	return h
 }
 
-// count adds by, which can be negative over a table, to the bucket of a sort key.
-func (c *percentile) count(t *statestore.Table, s statestore.Slot, sortKey, by uint64) error {
-	have, bucket := c.list.words(t, s), sortKey&^countMask
-	at := have.search(bucket)
-	if at == have.len() || have.at(at)&^countMask != bucket {
-		return c.list.insert(t, s, at, bucket+by)
+func (c *percentile) store(t *statestore.Table, s statestore.Slot, h *histogram) error {
+	list, err := c.list.resize(t, s, h.words())
+	if err == nil {
+		h.encode(list)
 	}
-	b, err := t.MutBlob(s, c.list.blob)
+	return err
+}
+
+// count adds a sort key, so many times, to a stored histogram of the current version.
+func (c *percentile) count(t *statestore.Table, s statestore.Slot, sortKey, times uint64) error {
+	list := c.list.words(t, s)
+	at, found := findBucket(list, sortKey)
+	b, words := bucket{sortKey, times}, list.len()+2
+	if found {
+		b, words = b.plus(bucket{list.at(at), list.at(at + 1)}), list.len()
+	}
+	list, err := c.list.resize(t, s, words)
 	if err != nil {
 		return err
 	}
-	left := packed(b).at(at) + by
-	if packed(b).set(at, left); left == bucket {
-		c.list.remove(t, s, b, at)
+	if !found {
+		copy(list[8*(at+2):], list[8*at:])
 	}
-	return nil
+	list.set(1, max(list.at(1), sortKey))
+	list.set(at, b.least)
+	list.set(at+1, b.count)
+	if !tooFine((words-histogramHeader)/2, list.at(0)>>widestShift) {
+		return nil
+	}
+	c.sum.decode(list)
+	c.sum.coarsen()
+	return c.store(t, s, &c.sum)
 }
 
 func (c *percentile) Merge(m *Merge) error {
 	into, from := m.Into.Table, m.From.Table
 	for i, s := range m.Src {
-		d, list := m.Dst[i], c.list.words(from, s)
-		n := from.Words()[s+c.tally.word]
+		d, n := m.Dst[i], from.Words()[s+c.tally.word]
 		if n <= exactValues {
+			list := c.list.words(from, s)
 			for j := range list.len() {
 				if err := c.addValue(into, d, list.at(j)); err != nil {
 					return err
@@ -175,18 +187,11 @@ func (c *percentile) Merge(m *Merge) error {
 			}
 			continue
 		}
-		have := into.Words()[d+c.tally.word]
-		if have <= exactValues {
-			if err := c.toBuckets(into, d); err != nil {
-				return err
-			}
+		c.sum.merge(c.load(into, d, &c.into), c.load(from, s, &c.from))
+		into.Words()[d+c.tally.word] += n
+		if err := c.store(into, d, &c.sum); err != nil {
+			return err
 		}
-		for j := range list.len() {
-			if err := c.count(into, d, list.at(j), list.at(j)&countMask); err != nil {
-				return err
-			}
-		}
-		into.Words()[d+c.tally.word] = have + n
 	}
 	return nil
 }
@@ -198,34 +203,15 @@ func (c *percentile) Emit(t *statestore.Table, slots []statestore.Slot, out *col
 			out.AppendNull()
 			continue
 		}
-		list := c.list.words(t, s)
-		if n <= exactValues {
-			c.sort(list)
-		}
+		h := c.load(t, s, &c.sum)
 		rank := c.percent * float64(n-1) / 100
 		below := uint64(rank)
-		low, part := c.value(list, n, below), rank-float64(below)
+		low, part := columnar.FromOrderedFloat64(h.key(below, n)), rank-float64(below)
 		if part > 0 {
-			if high := c.value(list, n, below+1); high != low {
+			if high := columnar.FromOrderedFloat64(h.key(below+1, n)); high != low {
 				low += (high - low) * part
 			}
 		}
 		out.AppendFloat64(low)
 	}
-}
-
-// value returns the i-th smallest of n values.
-func (c *percentile) value(list packed, n, i uint64) float64 {
-	if n <= exactValues {
-		return columnar.FromOrderedFloat64(c.sorted[i])
-	}
-	at := 0
-	for ; i >= list.at(at)&countMask; at++ {
-		i -= list.at(at) & countMask
-	}
-	sortKey := list.at(at) &^ countMask
-	if sortKey>>63 == 0 { // negative: its end closer to zero is the upper one
-		sortKey |= countMask
-	}
-	return columnar.FromOrderedFloat64(sortKey)
 }

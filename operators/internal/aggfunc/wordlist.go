@@ -2,6 +2,7 @@ package aggfunc
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"sort"
 
 	"github.com/millrace/millrace/statestore"
@@ -22,47 +23,43 @@ func (l wordList) words(t *statestore.Table, s statestore.Slot) packed {
 	return packed(t.Blob(s, l.blob)[:8*t.Words()[s+l.used]])
 }
 
-// writable returns the list with capacity for one more word.
-func (l wordList) writable(t *statestore.Table, s statestore.Slot) (packed, error) {
-	used, have := int(t.Words()[s+l.used]), t.Blob(s, l.blob)
-	if 8*used < len(have) {
-		b, err := t.MutBlob(s, l.blob)
-		return packed(b), err
+// resize sets the list's length and returns it for writing. Added words are undefined.
+func (l wordList) resize(t *statestore.Table, s statestore.Slot, words int) (packed, error) {
+	var b []byte
+	var err error
+	if have := len(t.Blob(s, l.blob)); 8*words <= have {
+		b, err = t.MutBlob(s, l.blob)
+	} else {
+		b, err = t.GrowBlob(s, l.blob, 8*max(minListWords, 1<<bits.Len(uint(words-1))))
 	}
-	b, err := t.GrowBlob(s, l.blob, max(8*minListWords, 2*len(have)))
-	return packed(b), err
+	if err != nil {
+		return nil, err
+	}
+	t.Words()[s+l.used] = uint64(words)
+	return b[:8*words], nil
 }
 
 // add appends a word.
 func (l wordList) add(t *statestore.Table, s statestore.Slot, word uint64) error {
-	b, err := l.writable(t, s)
-	if err != nil {
-		return err
-	}
-	used := &t.Words()[s+l.used]
-	b.set(int(*used), word)
-	*used++
-	return nil
+	return l.insert(t, s, int(t.Words()[s+l.used]), word)
 }
 
 // insert puts a word at an index and shifts the rest.
 func (l wordList) insert(t *statestore.Table, s statestore.Slot, at int, word uint64) error {
-	b, err := l.writable(t, s)
+	b, err := l.resize(t, s, int(t.Words()[s+l.used])+1)
 	if err != nil {
 		return err
 	}
-	used := &t.Words()[s+l.used]
-	copy(b[8*(at+1):], b[8*at:8**used])
+	copy(b[8*(at+1):], b[8*at:])
 	b.set(at, word)
-	*used++
 	return nil
 }
 
-// remove takes out the word at an index; b is the list, writable.
-func (l wordList) remove(t *statestore.Table, s statestore.Slot, b packed, at int) {
+// remove takes out n words at an index; b is the list, writable.
+func (l wordList) remove(t *statestore.Table, s statestore.Slot, b packed, at, n int) {
 	used := &t.Words()[s+l.used]
-	copy(b[8*at:], b[8*(at+1):8**used])
-	*used--
+	copy(b[8*at:], b[8*(at+n):8**used])
+	*used -= uint64(n)
 }
 
 // packed is words as bytes, little endian.
