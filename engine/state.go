@@ -1,13 +1,14 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -75,8 +76,14 @@ func (b *stateBackend) openStates() error {
 }
 
 func (b *stateBackend) openState(n *dsl.Node) error {
+	dir, err := stateDir(cmp.Or(b.options.FS, vfs.OS()), b.options.StateDir, b.last.stableName(n))
+	if err != nil {
+		return err
+	}
+	// A store has up to four write buffers, which come on top of the budget.
+	memTable := min(max(b.settings.StateMemory/16/int64(max(len(b.plan.stages), 1)), 1<<20), 8<<20)
 	store, err := statestore.Open(statestore.Options{
-		FS: b.options.FS, Dir: path.Join(b.options.StateDir, b.last.stableName(n)), Logger: b.logger,
+		FS: b.options.FS, Dir: dir, Logger: b.logger, MemTableBytes: uint64(memTable),
 		Budget: b.budget, Overdraw: n == ledgerNode,
 		Identity: statestore.Identity{
 			ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
