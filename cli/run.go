@@ -166,6 +166,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	if err != nil {
 		return err
 	}
+	defer limitHeap(g.Options.StateMemory)()
 	began := time.Now()
 	ended := r.admin.show(g, p)
 	r.admin.setPipelineMetrics(pipemetrics.New(g, p.Stats))
