@@ -22,8 +22,9 @@ const (
 
 // State versions of aggregate. Add one when the encoding changes under the same layout.
 const (
-	windowsVersion = 1 // a table per window
-	panesVersion   = 2 // hopping windows use panes; per-window tables are still read
+	windowsVersion   = 1 // a table per window
+	panesVersion     = 2 // hopping windows use panes; per-window tables are still read
+	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
 )
 
 var aggregateSpec = &operators.Spec{
@@ -145,6 +146,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	plan.Warnings = append(plan.Warnings, w.fill.warnings(in.Config.Get("compute"), compute)...)
 	if w.panes > 1 {
 		plan.StateVersion, plan.OldestState = panesVersion, windowsVersion
+	}
+	if compute.hasHistograms() {
+		plan.StateVersion, plan.OldestState = histogramVersion, windowsVersion
 	}
 	if emit == onChange {
 		plan.Table = &operators.Table{Key: append(slices.Clone(key), windowStart)}

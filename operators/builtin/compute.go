@@ -46,6 +46,11 @@ type computation struct {
 	warnings  spec.Errors
 }
 
+// hasHistograms reports whether a call is a percentile.
+func (c *computation) hasHistograms() bool {
+	return slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Shared == aggfunc.SharedValues })
+}
+
 // call is one computed column.
 type call struct {
 	plan     *aggfunc.Plan

@@ -79,6 +79,9 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsTraces: true,
 		New:         func() (operators.Operator, error) { return newTotals(output, len(by), compute), nil },
 	}
+	if compute.hasHistograms() {
+		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
+	}
 	for _, p := range compute.programs {
 		plan.Notes = append(plan.Notes, note("argument", p))
 	}

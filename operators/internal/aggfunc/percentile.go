@@ -46,6 +46,9 @@ func fixedPercentile(name string, percent float64) *Function {
 	}
 }
 
+// SharedValues is the Plan.Shared of all percentiles.
+const SharedValues = "values"
+
 func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, error) {
 	if err := numeric(name, arg); err != nil {
 		return nil, err
@@ -57,7 +60,7 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, err
 		Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable},
 		Words:  2,
 		Blobs:  1,
-		Shared: "values",
+		Shared: SharedValues,
 		New: func(p Location) Accumulator {
 			c := of(p)
 			return &c
