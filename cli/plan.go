@@ -98,12 +98,14 @@ func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.
 // showPlan prints the plan. It returns an error if run would refuse to start.
 func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
-	refused := 0
+	losing, stale := 0, 0 // operators and sinks that refuse
 	for i := range states {
 		s := &states[i]
 		s.Reason, s.Remedy = g.Hide(s.Reason), g.Hide(s.Remedy)
-		if s.Refused {
-			refused++
+		if s.Refused && s.Sink {
+			stale++
+		} else if s.Refused {
+			losing++
 		}
 		name, entries := s.Operator, thousands(int64(s.Entries))
 		if s.Sink {
@@ -120,8 +122,10 @@ func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorStat
 	default:
 		err = printTable(out, wrapLastColumn(rows, a.term.outWidth()))
 	}
-	if err == nil && refused > 0 {
-		err = fmt.Errorf("run would not start: %s would lose state", plural(refused, "operator", "operators"))
+	if err == nil && losing > 0 {
+		err = fmt.Errorf("run would not start: %s would lose state", plural(losing, "operator", "operators"))
+	} else if err == nil && stale > 0 {
+		err = fmt.Errorf("run would not start: %s would be out of date", plural(stale, "sink", "sinks"))
 	}
 	return err
 }

@@ -146,6 +146,9 @@ func (p *statePlanner) planChangelogLoss(all []OperatorState) []OperatorState {
 		}
 		all[i].unreadable, all[i].mixed = f.head, nil
 		all[i].Reason = p.changelog.Error()
+		if p.last.hasLedgers { // they were in the changelog too
+			all[i].Reason += ", so results that were provisional at the end of the last run may be written again"
+		}
 	}
 	return all
 }
