@@ -57,7 +57,7 @@ func (osFS) List(dir string) ([]string, error) {
 	defer d.Close()
 	names, err := d.Readdirnames(-1)
 	sort.Strings(names)
-	return names, err
+	return WithoutLitter(names), err
 }
 
 func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }

@@ -45,7 +45,7 @@ type FS interface {
 	// MkdirAll makes a directory and its parents. The function MkdirAll of this
 	// package also makes them durable.
 	MkdirAll(dir string) error
-	// List returns the names in a directory, sorted.
+	// List returns the names in a directory, sorted and WithoutLitter.
 	List(dir string) ([]string, error)
 	// Stat follows links.
 	Stat(name string) (fs.FileInfo, error)

@@ -325,7 +325,7 @@ func (m *Mem) List(dir string) ([]string, error) {
 	if !n.isDir {
 		return nil, &fs.PathError{Op: "list", Path: dir, Err: syscall.ENOTDIR}
 	}
-	return sortedNames(n.names), nil
+	return vfs.WithoutLitter(sortedNames(n.names)), nil
 }
 
 // Stat implements FS.

@@ -197,8 +197,8 @@ func (d *Disk) finishDeletions() error {
 			}
 			left--
 		}
-		if left == 0 {
-			if err := d.o.FS.Remove(dir); err != nil {
+		if left == 0 { // apart from what a file manager has left
+			if err := d.o.FS.RemoveAll(dir); err != nil {
 				return err
 			}
 		}
