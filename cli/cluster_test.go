@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,10 +44,16 @@ func ownAddress(t *testing.T) string {
 // startMember runs a server command at addresses of its own.
 func startMember(t *testing.T, data string, args ...string) *member {
 	t.Helper()
+	m := launchMember(t, data, args...)
+	m.until(t, "listening on")
+	return m
+}
+
+// launchMember is startMember without the wait.
+func launchMember(t *testing.T, data string, args ...string) *member {
 	m := &member{data: data, addr: ownAddress(t), admin: ownAddress(t)}
 	m.args = append(args, "--data", data, "--listen", m.addr, "--admin-listen", m.admin, "--sync", "os")
 	m.background = start(t, m.args...)
-	m.until(t, "listening on")
 	return m
 }
 
@@ -89,7 +96,8 @@ func (m *member) untilPage(t *testing.T, path string, texts ...string) {
 	t.Fatalf("%s never held %q:\n%s", path, texts, page)
 }
 
-// readmeCluster runs README's commands for a cluster, with other addresses and directories.
+// readmeCluster runs README's commands for a cluster, with other addresses and directories. It
+// returns the nodes in the order of their ids.
 func readmeCluster(t *testing.T) (nodes []*member) {
 	t.Helper()
 	readme, err := os.ReadFile("../README.md")
@@ -97,18 +105,31 @@ func readmeCluster(t *testing.T) (nodes []*member) {
 	if block == nil {
 		t.Fatalf("README.md shows no cluster: %v", err)
 	}
-	for line := range strings.Lines(string(block[1])) {
-		line = regexp.MustCompile(`"\$\(millrace .*\)"`).ReplaceAllStringFunc(line, func(inner string) string {
-			return nodes[0].ask(t, "", inner[len(`"$(millrace`):len(inner)-len(`)"`)]).stdout
-		})
-		line = regexp.MustCompile(`^millrace|--(listen|data) \S+`).ReplaceAllString(line, "")
-		line = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(line, ownAddress(t))
-		if command, isNode := strings.CutSuffix(line, "&\n"); isNode {
-			nodes = append(nodes, startMember(t, t.TempDir(), strings.Fields(command)...))
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	own := map[string]string{}
+	text := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(string(block[1]), func(address string) string {
+		own[address] = cmp.Or(own[address], ownAddress(t))
+		return own[address]
+	})
+	seeds := regexp.MustCompile(`SEEDS=(\S+)`).FindStringSubmatch(text)[1]
+	text = strings.NewReplacer("$SEEDS", seeds, "node.secret", secret, "\\\n", "").Replace(text)
+	for _, line := range regexp.MustCompile(`(?m)^millrace (.*)$`).FindAllStringSubmatch(text, -1) {
+		line := regexp.MustCompile(`--(listen|admin-listen|data) \S+`).ReplaceAllString(line[1], "")
+		if command, isNode := strings.CutSuffix(line, "&"); isNode {
+			nodes = append(nodes, launchMember(t, t.TempDir(), strings.Fields(command)...))
 		} else {
+			nodes[0].until(t, "listening on")
 			nodes[0].ask(t, "", line).want(t, 0, "3 nodes are ready")
 		}
 	}
+	place := func(m *member) string {
+		m.until(t, "other nodes connect to")
+		return regexp.MustCompile(`node \d of cluster`).FindString(m.stderr.String())
+	}
+	slices.SortFunc(nodes, func(a, b *member) int { return strings.Compare(place(a), place(b)) })
 	return nodes
 }
 
@@ -124,7 +145,6 @@ func parallelCluster(t *testing.T) {
 func TestReadmeClusterLosesNodes(t *testing.T) {
 	parallelCluster(t)
 	nodes := readmeCluster(t)
-	nodes[1].until(t, "not highly available")
 	last := nodes[2]
 	last.ask(t, "", "topic create orders -p 3").want(t, 0)
 	last.ask(t, "before\n", "produce orders").want(t, 0)
@@ -180,6 +200,28 @@ func TestReadmeClusterLosesNodes(t *testing.T) {
 	last.join(t)
 	last.ask(t, "recovered\n", "produce orders").want(t, 0)
 	last.ask(t, "", "consume orders").want(t, 0, "before", "recovered")
+}
+
+// README's commands failed the second time. So did a member's whose --join came from an invite
+// that had failed for want of a majority.
+func TestClusterStartsAgain(t *testing.T) {
+	parallelCluster(t)
+	nodes := readmeCluster(t)
+	id := nodes[0].info(t).ID
+	for _, m := range nodes {
+		m.stop(t)
+	}
+	nodes[2].args = []string{"server", "--data", nodes[2].data, "--listen", nodes[2].addr, "--admin-listen", "none", "--join", ""}
+	for _, m := range nodes {
+		m.background = start(t, m.args...)
+	}
+	nodes[2].ask(t, "", "cluster wait --nodes 3 --max-wait 1m").want(t, 0, "3 nodes are ready")
+
+	stray := startMember(t, t.TempDir(), "server")
+	both := nodes[2].addr + "," + stray.addr
+	for _, command := range []string{"wait", "info"} {
+		millrace(t, "", "cluster", command, "--brokers", both).want(t, 1, "2 different clusters", id, stray.addr)
+	}
 }
 
 // TestReleasedNodeGrowsAndRetires moves everything from a directory of the first release to

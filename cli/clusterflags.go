@@ -3,6 +3,7 @@ package cli
 import (
 	"net"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -13,12 +14,16 @@ import (
 type clusterFlags struct {
 	listen, advertise, join, rack string
 	cert, key, ca                 string
+	seeds, secret                 string
+	emptyJoin                     bool // --join was given without an invitation
 }
 
 func (n *clusterFlags) flags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&n.listen, "node-listen", "", "host:port where the other nodes of a cluster connect, always over mutual TLS")
 	f.StringVar(&n.advertise, "node-advertise", "", "host:port advertised to the other nodes (default: --node-listen)")
+	f.StringVar(&n.seeds, "seeds", "", "node addresses of the cluster, separated by commas and the same on all nodes; an empty node joins them")
+	f.StringVar(&n.secret, "node-secret-file", "", "file with the secret by which nodes with --seeds recognize each other")
 	f.StringVar(&n.join, "join", "", "invitation from millrace cluster invite; ignored once the node has joined")
 	f.StringVar(&n.rack, "rack", "", "rack or zone of this node; a partition's replicas are spread over racks")
 	f.StringVar(&n.cert, "node-tls-cert", "", "PEM certificate shown to other nodes (default: one that the cluster issues)")
@@ -37,15 +42,15 @@ func (n *clusterFlags) flags(c *cobra.Command) {
 func (n *clusterFlags) check(c *cobra.Command) error {
 	given := c.Flags().Changed
 	_, _, malformed := net.SplitHostPort(n.listen)
+	n.emptyJoin = given("join") && strings.TrimSpace(n.join) == ""
 	switch {
 	case n.listen != "" && malformed != nil:
 		return usagef("--node-listen %q: write HOST:PORT, such as a.example:9190", n.listen)
-	case given("join") && strings.TrimSpace(n.join) == "":
-		// --join "$(millrace cluster invite)" after a failed invite must not found a new cluster.
-		return usagef("--join is empty: pass the invitation that millrace cluster invite prints")
+	case given("seeds") && strings.Trim(n.seeds, ", ") == "":
+		return usagef("--seeds is empty: list the node addresses of the cluster, such as a.example:9190,b.example:9190,c.example:9190")
 	case *n != (clusterFlags{}) && given("brokers"):
-		return usagef("--brokers runs the pipeline as a client, not as a node: leave out --join, --rack and the --node flags")
-	case (n.listen != "" || n.join != "") && !given("data"):
+		return usagef("--brokers runs the pipeline as a client, not as a node: leave out --seeds, --join, --rack and the --node flags")
+	case (n.listen != "" || given("join") || n.seeds != "") && !given("data"):
 		return usagef("a node of a cluster needs --data: the directory for its replicas")
 	}
 	return nil
@@ -55,5 +60,8 @@ func (n *clusterFlags) options() log.ClusterOptions {
 	return log.ClusterOptions{
 		Listen: n.listen, Advertised: n.advertise, Join: strings.TrimSpace(n.join), Rack: n.rack,
 		CertFile: n.cert, KeyFile: n.key, CAFile: n.ca,
+		Seeds: strings.FieldsFunc(n.seeds, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }), SecretFile: n.secret,
+		// --join "$(millrace cluster invite)" after a failed invite must not found a new cluster.
+		NeverFound: n.emptyJoin,
 	}
 }

@@ -72,7 +72,8 @@ func (k clusterCommands) info() *cobra.Command {
 		Use:   "info",
 		Short: "Show the nodes, their problems, features and the metadata quorum",
 		Long: `Show the nodes, their problems, features and the metadata quorum, as the first of --brokers
-that reaches a controller sees them. If none does, one answers from the last metadata that it has.`,
+that reaches a controller sees them. If none does, one answers from the last metadata that it has.
+If --brokers belong to different clusters, that is listed as a problem and the exit status is 1.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.connect(c, &r, func(ctx context.Context, ctl *clusterctl.Client) error {
@@ -80,10 +81,14 @@ that reaches a controller sees them. If none does, one answers from the last met
 				if err != nil {
 					return err
 				}
-				if output == "json" {
-					return printJSON(c.OutOrStdout(), info)
+				split := ctl.CheckOneCluster(ctx)
+				if split != nil {
+					info.Problems = append([]string{split.Error()}, info.Problems...)
 				}
-				return printCluster(c, info)
+				if output == "json" {
+					return cmp.Or(printJSON(c.OutOrStdout(), info), split)
+				}
+				return cmp.Or(printCluster(c, info), split)
 			})
 		},
 	}

@@ -26,7 +26,7 @@ func (k clusterCommands) wait() *cobra.Command {
 		Short: "Wait until every node is ready and every replica in sync",
 		Long: `Wait until every node is ready, every replica is in sync and no partition is moving. Then
 the next node can be restarted. If it gives up, the command prints what is missing and exits
-with status 1.`,
+with status 1. It does so at once if --brokers belong to different clusters.`,
 		Example: "  systemctl restart millrace && millrace cluster wait --max-wait 10m",
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -42,6 +42,9 @@ with status 1.`,
 				}
 			}
 			return k.connect(c, &r, func(ctx context.Context, ctl *clusterctl.Client) error {
+				if err := ctl.CheckOneCluster(ctx); err != nil {
+					return err
+				}
 				w := watcher{ctl: ctl, term: k.app.term}
 				s, err := w.until(ctx, func(s *clusterapi.Status) (string, error) {
 					if len(s.Nodes) < nodes {
@@ -57,6 +60,9 @@ with status 1.`,
 					return joinClauses(pending...), err
 				})
 				if err != nil {
+					return err
+				}
+				if err := ctl.CheckOneCluster(ctx); err != nil { // more brokers may answer by now
 					return err
 				}
 				_, err = fmt.Fprintf(c.OutOrStdout(), "%s ready, and all replicas are in sync\n", plural(len(s.Nodes), "node is", "nodes are"))

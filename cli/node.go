@@ -90,15 +90,15 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	}
 	failed, fail := context.WithCancelCause(context.WithoutCancel(ctx))
 	opts.Fatal = func(err error) {
-		if errors.Is(err, log.ErrNotMember) {
-			err = usageError{err}
-		}
 		fail(fmt.Errorf("the node has failed and stopped acknowledging: %w", err))
 	}
 	opts.Cluster.Waiting = adminServer.setWaiting
 	opened, err := log.Open(ctx, opts)
 	if err != nil {
 		adminServer.close()
+		if errors.Is(err, log.ErrNotMember) && n.cluster.seeds == "" {
+			err = fmt.Errorf("--join is empty, and %w: pass the invitation that millrace cluster invite prints", err)
+		}
 		if errors.Is(err, log.ErrRetired) || errors.Is(err, log.ErrNotMember) { // no restart can help
 			err = usageError{err}
 		}

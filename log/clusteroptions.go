@@ -1,14 +1,21 @@
 package log
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/log/internal/meta"
 )
+
+// The bounds of a secret. The lower one rules out guessing, the upper one a file such as /dev/zero.
+const minSecretBytes, maxSecretBytes = 32, 4096
 
 // ClusterOptions makes a node part of a cluster; see docs/cluster.md. With the zero value, a
 // member restarts at its last address, and any other node runs alone and opens no further port.
@@ -22,6 +29,15 @@ type ClusterOptions struct {
 	// Join is an invitation from Node.Invite. It needs Listen and an empty data directory, and
 	// is ignored once the directory is a member of that cluster.
 	Join string
+	// Seeds are the node addresses of two or more nodes, the same list on all. An empty node joins
+	// their cluster, and replaces the dead member that had its address. A new cluster forms only
+	// when every seed is empty. Seeds need Listen and SecretFile, and override Join.
+	Seeds []string
+	// SecretFile holds at least 32 random characters, the same on all nodes. Whoever has them can
+	// join, and so read and change all data.
+	SecretFile string
+	// NeverFound makes Open fail with ErrNotMember rather than start a node outside any cluster.
+	NeverFound bool
 	// Rack is Kafka's broker.rack: a partition's replicas are spread over racks.
 	Rack string
 	// CertFile, KeyFile and CAFile are PEM files that replace the cluster's own certificates,
@@ -66,5 +82,44 @@ func (o *ClusterOptions) check() error {
 	if (o.CertFile == "") != (o.KeyFile == "") || (o.CertFile == "") != (o.CAFile == "") {
 		faults = append(faults, errors.New("your own node certificates need all of --node-tls-cert, --node-tls-key and --node-tls-ca"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(append(faults, o.checkSeeds()...)...)
+}
+
+func (o *ClusterOptions) checkSeeds() (faults []error) {
+	for _, seed := range o.Seeds {
+		if host, _, err := splitAdvertised(seed); err != nil || net.ParseIP(host).IsUnspecified() {
+			faults = append(faults, fmt.Errorf("the seed %q is not an address that other nodes can connect to: write one such as a.example:9190", seed))
+		}
+	}
+	switch distinct := len(slices.Compact(slices.Sorted(slices.Values(o.Seeds)))); {
+	case distinct == 0 && o.SecretFile != "":
+		faults = append(faults, errors.New("--node-secret-file needs --seeds"))
+	case distinct == 1:
+		faults = append(faults, errors.New("a single seed would found another cluster if it lost its disk: give --seeds the addresses of several nodes, normally three"))
+	case distinct > 1 && (o.Listen == "" || o.SecretFile == ""):
+		faults = append(faults, errors.New("--seeds needs --node-listen and --node-secret-file"))
+	}
+	return faults
+}
+
+// readSecret returns the text of SecretFile without surrounding white space, or nil without one.
+func (o *ClusterOptions) readSecret() ([]byte, error) {
+	if o.SecretFile == "" {
+		return nil, nil
+	}
+	f, err := os.Open(o.SecretFile)
+	if err != nil {
+		return nil, fmt.Errorf("--node-secret-file: %w", err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("--node-secret-file: %w", err)
+	}
+	secret := bytes.TrimSpace(text)
+	if len(secret) < minSecretBytes || len(text) > maxSecretBytes {
+		return nil, fmt.Errorf("--node-secret-file %s must hold %d to %d random characters: write it with \"head -c 24 /dev/urandom | base64\", and copy it to all nodes",
+			o.SecretFile, minSecretBytes, maxSecretBytes)
+	}
+	return secret, nil
 }

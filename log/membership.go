@@ -20,20 +20,15 @@ import (
 // ErrRetired is returned by Open for the data directory of a node that was retired.
 var ErrRetired = join.ErrRetired
 
-// ErrNotMember means that a cluster expects one of its members at the node's address, but the
-// data directory is in no cluster. Open returns it, or Options.Fatal gets it soon afterwards.
-var ErrNotMember = errors.New("the data directory is not a member")
+// ErrNotMember is returned by Open if ClusterOptions.Seeds or NeverFound place the node in a
+// cluster, but its data directory is not a member and cannot become one.
+var ErrNotMember = join.ErrNotMember
 
 const (
 	// nodeListener names the listener for other nodes in metrics.
 	nodeListener = "NODE"
 	// quorumPause is the time between attempts to change the metadata during a start.
 	quorumPause = 200 * time.Millisecond
-	// claimWait is how long a cluster of one listens for forgotten members before it serves
-	// clients. They redial at least every 200 ms.
-	claimWait = 300 * time.Millisecond
-	// claimWindow is how long after its start they can still stop it; see membership.dialed.
-	claimWindow = 30 * time.Second
 )
 
 // Invite returns an invitation for ClusterOptions.Join. It admits one node within an hour, and
@@ -59,10 +54,9 @@ func (n *Node) Retired() <-chan struct{} { return n.membership.retired }
 
 // membership ties a Node to its cluster, and stops the Node if the cluster rejects it for good.
 type membership struct {
-	member    *join.Member  // nil on a lone node
-	sponsor   *join.Sponsor // likewise
-	retired   chan struct{}
-	accepting time.Time // since when the node listener is served
+	member  *join.Member  // nil on a lone node
+	sponsor *join.Sponsor // likewise
+	retired chan struct{}
 
 	rejectOnce sync.Once
 	mu         sync.Mutex
@@ -76,7 +70,10 @@ func (m *membership) open(ctx context.Context, n *Node, disk *storage.Options) (
 	o := join.Options{
 		FS: n.opts.FS, DataDir: n.opts.DataDir, Bind: bindNodeListener, Waiting: c.Waiting, Now: c.now, Logger: n.opts.Logger,
 		Listen: c.Listen, Advertised: c.Advertised, Invitation: c.Join, NodeID: disk.NodeID, RetryFor: c.retryFor,
-		MetadataDir: path.Join(n.opts.DataDir, metadataDir),
+		MetadataDir: path.Join(n.opts.DataDir, metadataDir), Seeds: c.Seeds, NeverFound: c.NeverFound,
+	}
+	if o.Secret, err = c.readSecret(); err != nil {
+		return err
 	}
 	if c.CertFile != "" {
 		certs, err := loadCertificates(TLSOptions{CertFile: c.CertFile, KeyFile: c.KeyFile, ClientCAFile: c.CAFile, ClientCertificates: CertificatesRequire}, o.Logger)
@@ -108,37 +105,10 @@ func (m *membership) connect(id storage.Identity, o *ClusterOptions, fatal func(
 	if m.member == nil {
 		return nil, nil
 	}
-	started := o.now()
 	return m.member.Connect(id, peer.Options{
 		Dial: o.dial, Timeout: o.timeout,
 		Rejected: func(by int32, r *peer.Rejection) { m.rejectOnce.Do(func() { m.rejected(by, r, fatal) }) },
-		Dialed:   func(from net.Addr) { m.dialed(from, o.now().Sub(started), fatal) },
 	})
-}
-
-// dialed stops a first node that has lost its directory. Its command line has no invitation, so
-// it would serve the cluster's clients as a cluster of its own. It has also lost the means to
-// authenticate the caller, so only a node that has just started and never invited believes it.
-func (m *membership) dialed(from net.Addr, uptime time.Duration, fatal func(error)) {
-	if m.member.Identity().NodeID != 0 || uptime > claimWindow {
-		return
-	}
-	m.rejectOnce.Do(func() {
-		m.stop(fmt.Errorf("a cluster's node on %s expects a member at this node address, but %w: start on the member's current directory, or with --join on an empty one, or use another --node-listen for a separate cluster",
-			from.(*net.TCPAddr).IP, ErrNotMember), fatal)
-	})
-}
-
-// awaitClaims gives members that a cluster of one has forgotten the time to stop it.
-func (m *membership) awaitClaims(ctx context.Context, q meta.Quorum) error {
-	if m.member == nil || len(q.Members) > 1 {
-		return nil
-	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(claimWait - time.Since(m.accepting)):
-	}
-	return ctx.Err()
 }
 
 // openMetadata is meta.Open. That would wait forever on a member that has moved to where the
@@ -171,7 +141,6 @@ func (m *membership) announce(ctx context.Context, metadata *meta.Meta, waiting 
 	if m.member == nil {
 		return nil
 	}
-	m.accepting = time.Now()
 	if err := m.member.Settle(ctx); err != nil {
 		return err
 	}

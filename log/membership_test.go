@@ -218,36 +218,10 @@ func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
 	atAddress := func(o *Options) { o.Cluster.Listen = address }
 	c.kill(1)
 
-	// With its old command line it once served clients as another cluster. The second start
-	// is like one on a backup from before the first invitation.
-	failed := make(chan error, 1)
-	stray := c.newMachine(atAddress, func(o *Options) {
-		o.NodeID, o.Cluster.Join, o.Fatal = 1, "", func(err error) { failed <- err }
-	})
-	for range 2 {
-		err := stray.start(within(t))
-		if err == nil { // on a busy machine the others dial late
-			c.await("the node to stop", func() bool { return len(failed) > 0 })
-			err = <-failed
-			_ = stray.close(canceled())
-		}
-		if !errors.Is(err, ErrNotMember) {
-			t.Fatal(err)
-		}
-	}
-
-	// The same callers cannot stop a node that has invited, or has run for a while.
-	var uptime atomic.Int64
-	for _, establish := range []func(*testCluster){func(s *testCluster) { s.invite() }, func(*testCluster) { uptime.Add(int64(claimWindow)) }} {
-		c.Isolate(1)
-		separate := newCluster(t, 1, atAddress, func(o *Options) {
-			o.Cluster.now = func() time.Time { return time.Now().Add(time.Duration(uptime.Load())) }
-		})
-		establish(separate)
-		c.Heal()
-		separate.awaitLog(1, "rejected a connection")
-		separate.stop(1) // reports a failure
-	}
+	// Without seeds it cannot authenticate the members that dial it. Anybody could once stop it so.
+	separate := newCluster(t, 1, atAddress)
+	separate.awaitLog(1, "serves as a separate cluster")
+	separate.stop(1) // reports a failure
 
 	c.add(atAddress, func(o *Options) { o.Cluster.Rack = "r" })
 	if n := c.node(4); n.NodeAddress() != address || n.ClusterID() != c.node(2).ClusterID() || c.image().Broker(4).Rack != "r" {

@@ -28,8 +28,8 @@ const metadataDir = "metadata"
 
 // Open creates or recovers the data directory, locks it, and returns a node ready for
 // Sessions. Call Listen or Serve to accept connections. ctx bounds only Open itself.
-// A member of a cluster waits until it reaches a majority of the voters; see
-// ClusterOptions.Waiting.
+// A member of a cluster waits until it reaches a majority of the voters, and a new node with
+// seeds until it has a cluster; see ClusterOptions.Waiting.
 //
 // It fails if the directory is locked, has a newer format, belongs to another cluster or
 // node, or contains unknown files, and with ErrMetadataDamaged if the metadata is corrupt.
@@ -118,7 +118,10 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if err := n.followMetadata(ctx); err != nil {
 		return err
 	}
-	return n.membership.awaitClaims(ctx, n.meta.Quorum())
+	if member := n.membership.member; member != nil {
+		return member.AwaitFormation(ctx, n.meta)
+	}
+	return nil
 }
 
 // fatalOnce returns a callback that reports the first disk failure to Options.Fatal.
@@ -127,7 +130,7 @@ func (n *Node) fatalOnce() func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
-			if _, ok := errors.AsType[*peer.Rejection](err); ok || errors.Is(err, ErrNotMember) {
+			if _, ok := errors.AsType[*peer.Rejection](err); ok {
 				n.opts.Logger.Error("the cluster has rejected this node: writes are no longer acknowledged", "error", err)
 			} else {
 				n.opts.Logger.Error("the node has failed: writes are no longer acknowledged; stop the process, check the disk, then restart", "error", err)
@@ -215,6 +218,9 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	n.follow.Go(func() { l.run(following) })
 	n.follow.Go(func() { l.dropOrphans(following) })
 	n.follow.Go(func() { n.view.Run(following) })
+	if member := n.membership.member; member != nil {
+		n.follow.Go(func() { member.ReplacePredecessors(following, n.meta) })
+	}
 	n.follow.Go(func() {
 		select {
 		case err := <-n.failure:

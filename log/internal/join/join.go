@@ -42,21 +42,32 @@ type response struct {
 	Members   map[int32]string `json:"members,omitempty"`
 }
 
-// join redeems the invitation, in the steps listed at Member.
+// refusal is the error of a join that the cluster has turned down or not answered.
+type refusal struct {
+	error
+	retriable bool
+}
+
+// join joins with Options.Invitation.
 func (m *Member) join(ctx context.Context) error {
-	i, err := m.checkInvitation()
+	i, err := m.checkInvitation(m.opts.Invitation)
 	if err != nil {
 		return err
 	}
 	if err := m.bind(); err != nil {
 		return err
 	}
-	key := m.state.Load().Key
-	stop, err := peer.AnswerCallBacks(m.listener, key)
+	stop, err := peer.AnswerCallBacks(m.listener, m.state.Load().Key, nil)
 	if err != nil {
 		return err
 	}
 	defer stop()
+	return m.redeem(ctx, i)
+}
+
+// redeem uses an invitation, in the steps listed at Member. The listener must answer call backs.
+func (m *Member) redeem(ctx context.Context, i invitation) error {
+	key := m.state.Load().Key
 	req := request{Secret: i.secret, Key: key.Public(), Address: m.address, NodeID: m.opts.NodeID, Features: meta.SupportedFeatures(), DryRun: true}
 	if _, err := m.ask(ctx, i, req); err != nil {
 		return err
@@ -84,15 +95,15 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.opts.Logger.Info("joined the cluster", "cluster", i.cluster.String(), "node", resp.NodeID, "nodes", len(resp.Members))
-	if len(resp.Members) == 2 {
+	if len(resp.Members) == 2 && len(m.opts.Seeds) <= 2 {
 		m.opts.Logger.Warn("two nodes keep a second copy but are not highly available, since writes can stop when either fails: add a third node")
 	}
 	return nil
 }
 
-// checkInvitation parses the invitation and checks that the options suit it.
-func (m *Member) checkInvitation() (invitation, error) {
-	i, err := parseInvitation(m.opts.Invitation)
+// checkInvitation parses an invitation and checks that the options suit it.
+func (m *Member) checkInvitation(text string) (invitation, error) {
+	i, err := parseInvitation(text)
 	switch external := i.authority == (peer.Fingerprint{}); {
 	case err != nil:
 	case m.opts.Listen == "":
@@ -116,7 +127,7 @@ func (m *Member) ask(ctx context.Context, i invitation, req request) (response, 
 		if ctx.Err() == nil {
 			err := fmt.Errorf("join the cluster at %s: %s", i.address, resp.Error)
 			if !resp.Retriable || time.Now().After(deadline) {
-				return resp, err
+				return resp, refusal{err, resp.Retriable}
 			}
 			if first {
 				m.opts.Logger.Info("cannot join the cluster yet; retrying", "address", i.address, "for", time.Until(deadline).Round(time.Second))

@@ -1,6 +1,6 @@
-// Package join makes a data directory a member of a cluster: it issues and redeems invitations,
-// and keeps the node's certificate and address across restarts. Votes and replicas are not its
-// concern; package meta assigns them to the members.
+// Package join makes a data directory a member of a cluster: it finds the cluster through seeds,
+// issues and redeems invitations, and keeps the node's certificate and address across restarts.
+// Votes and replicas are not its concern; package meta assigns them to the members.
 //
 //	member, err := join.Open(ctx, options)   // joins, if it must; nil for a lone node
 //	disk, err := storage.Open(...)           // with member.Identity()
@@ -34,6 +34,9 @@ import (
 
 const addressAdvice = "set --node-listen or --node-advertise to an address of this machine that the other nodes can reach"
 
+// ErrNotMember means that a node belongs in a cluster, but its data directory is in none.
+var ErrNotMember = errors.New("the data directory is not a member")
+
 // ErrRetired means that an operator has removed the node from its cluster.
 var ErrRetired = errors.New("this node was retired from its cluster")
 
@@ -57,6 +60,11 @@ type Options struct {
 	Advertised string
 	// Invitation is the text from Sponsor.Invite, or "". A member ignores it.
 	Invitation string
+	// Seeds are the addresses of nodes that have the same Secret. They take the Invitation's place.
+	Seeds  []string
+	Secret []byte
+	// NeverFound makes Open fail with ErrNotMember where the node would run by itself.
+	NeverFound bool
 	// NodeID is the id to ask for when joining; 0 lets the cluster choose.
 	NodeID int32
 	// External returns the operator's certificates; nil means the cluster's own authority.
@@ -82,7 +90,9 @@ type Options struct {
 type Member struct {
 	opts            Options
 	listener        *net.TCPListener
-	listen, address string // set with listener
+	listen, address string  // set with listener
+	guessed         bool    // address has the machine's name, and a seed may know better
+	seeder          *seeder // nil without seeds
 	identity        storage.Identity
 	network         *peer.Network
 	issued          atomic.Pointer[peer.Credentials] // from state.Chain
@@ -91,8 +101,8 @@ type Member struct {
 	state  atomic.Pointer[state]
 }
 
-// Open reads the directory's membership, or joins with the invitation. It returns nil for a node
-// that is in no cluster and has no node listener.
+// Open reads the directory's membership, or joins through the seeds or with the invitation. It
+// returns nil for a node that is in no cluster and has no node listener.
 func Open(ctx context.Context, o Options) (*Member, error) {
 	initialized := storage.Initialized(o.FS, o.DataDir)
 	s, err := readState(o.FS, o.DataDir)
@@ -105,15 +115,26 @@ func Open(ctx context.Context, o Options) (*Member, error) {
 	if err := m.install(s); err != nil {
 		return nil, err
 	}
+	if len(o.Seeds) > 0 {
+		if m.seeder, err = newSeeder(m, initialized); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case s.NodeID != 0:
-		err = m.checkRestart(initialized)
+		if err = m.checkRestart(initialized); err == nil && m.seeder != nil {
+			err = m.seeder.bind(ctx)
+		}
+	case m.seeder != nil:
+		err = m.seeder.find(ctx)
 	case o.Invitation != "" && initialized:
 		err = fmt.Errorf("%s already holds the data of another cluster: join with an empty data directory, or leave out --join to keep running this one", o.DataDir)
 	case o.Invitation != "":
 		err = m.join(ctx)
 	case s.Joined:
 		err = fmt.Errorf("%s has not finished joining a cluster: start it with --join again, or use an empty data directory", o.DataDir)
+	case o.NeverFound:
+		err = fmt.Errorf("%w of any cluster (%s)", ErrNotMember, o.DataDir)
 	case o.Listen != "":
 	case o.Advertised != "" || o.External != nil:
 		err = errors.New("an advertised node address and node certificates need a node listener: add --node-listen HOST:PORT")
@@ -167,6 +188,9 @@ func (m *Member) Connect(id storage.Identity, o peer.Options) (*peer.Network, er
 	o.Cluster, o.Directory, o.NodeID = id.ClusterID, id.DirectoryID, id.NodeID
 	if o.Credentials = m.opts.External; o.Credentials == nil {
 		o.Credentials = m.issued.Load
+	}
+	if m.seeder != nil {
+		o.Seed = m.seeder.seed
 	}
 	m.identity, m.network = id, peer.New(o)
 	return m.network, nil
@@ -253,12 +277,25 @@ func (m *Member) bind() (err error) {
 	bound := m.listener.Addr().(*net.TCPAddr)
 	port = strconv.Itoa(bound.Port)
 	m.listen = net.JoinHostPort(host, port)
-	if address == "" && bound.IP.IsUnspecified() {
+	switch {
+	case address != "" || !bound.IP.IsUnspecified():
+	case m.seeder != nil && s.NodeID != 0 && s.Listen == m.listen:
+		address = s.Address // as the seeds gave it
+	default:
+		m.guessed = m.seeder != nil && s.NodeID == 0
 		if host, err = os.Hostname(); err != nil {
 			return fmt.Errorf("find this machine's name: %w: set --node-advertise", err)
 		}
 	}
 	m.address = cmp.Or(address, net.JoinHostPort(host, port))
+	if m.guessed {
+		return nil
+	}
+	return m.checkCertificate()
+}
+
+// checkCertificate checks that the operator's certificate, if there is one, suits the address.
+func (m *Member) checkCertificate() error {
 	if m.opts.External != nil {
 		if err := m.opts.External().Check(m.address); err != nil {
 			return fmt.Errorf("other nodes would reject --node-tls-cert (%w): use a certificate from --node-tls-ca that names the host of %s and allows server and client authentication", err, m.address)

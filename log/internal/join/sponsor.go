@@ -28,6 +28,9 @@ type Sponsor struct {
 func (m *Member) Sponsor(metadata *meta.Meta) *Sponsor {
 	s := &Sponsor{member: m, meta: metadata}
 	m.network.HandleJoin(s.serve)
+	if m.seeder != nil {
+		m.seeder.sponsor.Store(s)
+	}
 	return s
 }
 

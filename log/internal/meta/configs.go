@@ -316,7 +316,7 @@ func (t *Topic) Ratio(key string) float64 {
 func (t *Topic) MinInSync(p *Partition) int { return t.minInSyncOf(len(p.Replicas) - len(p.Adding)) }
 
 func (t *Topic) minInSyncOf(replicas int) int {
-	if t.Internal && replicas < defaultReplicas {
+	if t.Internal && replicas < DefaultReplicas {
 		return 1 // a second node must not make groups and transactions less available
 	}
 	return min(int(t.Number("min.insync.replicas")), replicas)

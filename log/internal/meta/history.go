@@ -16,7 +16,7 @@ var errForked = errors.New(`this node and the leader of the metadata quorum have
 
 // oldCopy explains ErrOldCopy to the operator.
 func oldCopy(evidence string) error {
-	return fmt.Errorf("%w (%s): start the node on its current directory, or move this one away, join with a new invitation and remove the old node id with \"millrace cluster retire --dead\"",
+	return fmt.Errorf("%w (%s): start the node on its current directory, or move this one away and join again; without --seeds, that takes a new invitation and \"millrace cluster retire --dead\" for the old node id",
 		ErrOldCopy, evidence)
 }
 

@@ -175,6 +175,9 @@ func (im *Image) Retired(id int32) bool {
 	return ok
 }
 
+// CountRegistered returns how many nodes have registered as brokers, or were retired.
+func (im *Image) CountRegistered() int { return im.brokers.len() + im.roster.removals.len() }
+
 // NextNodeID returns an id above all that were ever used.
 func (im *Image) NextNodeID() int32 {
 	return max(highestKey(im.roster.nodes), highestKey(im.roster.removals), highestKey(im.brokers)) + 1

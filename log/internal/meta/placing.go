@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/internal/placement"
 )
 
-// defaultReplicas is the replication factor of new and internal topics, given enough nodes.
-const defaultReplicas = 3
+// DefaultReplicas is the replication factor of new and internal topics, given enough nodes.
+const DefaultReplicas = 3
 
 // placer places new partitions. It follows the load of the nodes from image to image, so that
 // creating a topic does not visit all others.
@@ -35,7 +35,7 @@ func eachAssignment(t *Topic, count func([]int32)) {
 }
 
 // DefaultReplicationFactor returns the number of replicas of a topic that asks for none.
-func DefaultReplicationFactor(im *Image) int { return min(defaultReplicas, max(len(hosts(im)), 1)) }
+func DefaultReplicationFactor(im *Image) int { return min(DefaultReplicas, max(len(hosts(im)), 1)) }
 
 // hosts returns the nodes that may get replicas.
 func hosts(im *Image) []placement.Node {
@@ -79,10 +79,10 @@ func dueMoves(im *Image) ([]Record, error) {
 		switch {
 		case !t.Internal:
 			return len(replicas)
-		case len(nodes) == 2 && len(replicas) >= defaultReplicas && slices.ContainsFunc(replicas, im.Retired):
-			return defaultReplicas // without the dead replica, one disk would commit; see minInSyncOf
+		case len(nodes) == 2 && len(replicas) >= DefaultReplicas && slices.ContainsFunc(replicas, im.Retired):
+			return DefaultReplicas // without the dead replica, one disk would commit; see minInSyncOf
 		}
-		return min(max(len(replicas), defaultReplicas), len(nodes))
+		return min(max(len(replicas), DefaultReplicas), len(nodes))
 	}
 	leaving := func(n int32) bool { b := im.Broker(n); return b == nil || b.Retiring }
 	needed := false

@@ -56,13 +56,13 @@ func (n *Network) serve(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// authenticate runs the handshakes. For a joining node it serves the one request that such a
-// node may send, and returns no Conn.
+// authenticate runs the handshakes. For a node that need not be a member it serves the one
+// request that it may send, and returns no Conn.
 func (n *Network) authenticate(ctx context.Context, raw net.Conn) (c *Conn, stream string, err error) {
 	credentials := n.opts.Credentials()
 	t := tls.Server(&socket{Conn: raw}, &tls.Config{GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
-		if n.opts.Dialed != nil && slices.Contains(h.SupportedProtos, nodeProtocol) {
-			n.opts.Dialed(raw.RemoteAddr())
+		if n.opts.Seed.wanted(h) {
+			return n.opts.Seed.serverConfig(), nil
 		}
 		if credentials == nil {
 			return nil, errNoCredentials
@@ -72,7 +72,7 @@ func (n *Network) authenticate(ctx context.Context, raw net.Conn) (c *Conn, stre
 	bounded, cancel := context.WithTimeout(ctx, n.opts.Timeout)
 	defer cancel()
 	err = exchange(bounded, raw, func() (err error) {
-		if err = t.Handshake(); err == nil && t.ConnectionState().NegotiatedProtocol != joinProtocol {
+		if err = t.Handshake(); err == nil && !slices.Contains([]string{joinProtocol, seedProtocol}, t.ConnectionState().NegotiatedProtocol) {
 			c, stream, err = n.answerHello(t, credentials)
 		}
 		return err

@@ -13,6 +13,7 @@ import (
 const (
 	nodeProtocol = "millrace-node"
 	joinProtocol = "millrace-join"
+	seedProtocol = "millrace-seed"
 )
 
 var (
@@ -21,7 +22,7 @@ var (
 	// ErrUntrusted means that the other side's certificate does not verify.
 	ErrUntrusted = errors.New("its certificate is not valid for this cluster")
 
-	errNoCredentials = errors.New("this node has neither joined a cluster nor invited a node: if it replaces a member, start it with an empty data directory and --join")
+	errNoCredentials = errors.New("this node has neither joined a cluster nor invited a node: if it replaces a member, it now serves as a separate cluster: stop it, and start it with an empty data directory and --seeds or --join")
 )
 
 // Credentials are a node's certificate and the authorities that it trusts. They are immutable.

@@ -33,9 +33,17 @@ func (n *Network) serveJoin(ctx context.Context, t *tls.Conn) error {
 	n.mu.Lock()
 	handler := n.join
 	n.mu.Unlock()
+	if t.ConnectionState().NegotiatedProtocol == seedProtocol {
+		handler = n.opts.Seed.answer
+	}
 	if handler == nil {
 		return errNoHandler
 	}
+	return serveOnce(ctx, t, handler)
+}
+
+// serveOnce answers the only request of a connection.
+func serveOnce(ctx context.Context, t *tls.Conn, handler func(context.Context, []byte) []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	c := newConn(t)
@@ -70,13 +78,19 @@ func CallJoin(ctx context.Context, address string, authority Fingerprint, extern
 				return untrusted(err)
 			}
 		}
-		c := newConn(t)
-		if err = c.WriteFrame(request); err == nil {
-			response, err = c.readFrame(nil, maxHandshakeBytes)
-		}
+		response, err = askOnce(t, request)
 		return err
 	})
 	return response, err
+}
+
+// askOnce is the other side of serveOnce.
+func askOnce(t *tls.Conn, request []byte) ([]byte, error) {
+	c := newConn(t)
+	if err := c.WriteFrame(request); err != nil {
+		return nil, err
+	}
+	return c.readFrame(nil, maxHandshakeBytes)
 }
 
 // CallBack checks that the holder of a key can be reached at address; see AnswerCallBacks.
@@ -90,16 +104,22 @@ func CallBack(ctx context.Context, address string, key ed25519.PublicKey) error 
 	return visit(ctx, address, config, callBackTimeout, func(*tls.Conn) error { return nil })
 }
 
-// AnswerCallBacks proves to everyone who connects to l that this node holds key. After stop,
-// l is still open and ready for a Network.
-func AnswerCallBacks(l *net.TCPListener, key Key) (stop func(), err error) {
-	self, err := NewAuthority(key)
+// AnswerCallBacks proves to everyone who connects to l that this node holds key, and serves
+// seed unless that is nil. After stop, l is still open and ready for a Network.
+func AnswerCallBacks(l *net.TCPListener, key Key, seed *Seed) (stop func(), err error) {
+	self, err := selfSigned(key)
 	if err != nil {
-		return nil, fmt.Errorf("create a self-signed certificate: %w", err)
+		return nil, err
 	}
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{joinProtocol}, SessionTicketsDisabled: true,
-		Certificates: []tls.Certificate{{Certificate: [][]byte{self.Certificate}, PrivateKey: key.signer()}},
+		Certificates: []tls.Certificate{self},
+		GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
+			if seed.wanted(h) {
+				return seed.serverConfig(), nil
+			}
+			return nil, nil
+		},
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var goroutines sync.WaitGroup
@@ -115,7 +135,10 @@ func AnswerCallBacks(l *net.TCPListener, key Key) (stop func(), err error) {
 			goroutines.Go(func() {
 				defer pending.remove(raw)
 				defer raw.Close()
-				_ = tls.Server(raw, config).HandshakeContext(ctx) // the other side judges it
+				t := tls.Server(&socket{Conn: raw}, config) // the other side judges the outcome
+				if t.HandshakeContext(ctx) == nil && t.ConnectionState().NegotiatedProtocol == seedProtocol {
+					_ = serveOnce(ctx, t, seed.answer)
+				}
 			})
 		}
 	})
@@ -125,6 +148,14 @@ func AnswerCallBacks(l *net.TCPListener, key Key) (stop func(), err error) {
 		goroutines.Wait()
 		_ = l.SetDeadline(time.Time{})
 	}, nil
+}
+
+func selfSigned(key Key) (tls.Certificate, error) {
+	self, err := NewAuthority(key)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("create a self-signed certificate: %w", err)
+	}
+	return tls.Certificate{Certificate: [][]byte{self.Certificate}, PrivateKey: key.signer()}, nil
 }
 
 // visit runs f on a new TLS connection and closes it.

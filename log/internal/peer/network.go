@@ -45,9 +45,8 @@ type Options struct {
 	Seeds map[int32]string
 	// Rejected is called whenever a member sends this node a final Rejection.
 	Rejected func(by int32, r *Rejection)
-	// Dialed is called whenever a caller takes this node for a fellow member. The caller is
-	// not authenticated yet, and may be anybody.
-	Dialed func(from net.Addr)
+	// Seed, if not nil, answers the nodes that have the cluster's secret.
+	Seed *Seed
 	// Timeout bounds a handshake, and the silence on a connection; 0 means 5 s.
 	Timeout time.Duration
 	// Dial opens a TCP connection to a node; nil means a net.Dialer.
