@@ -88,6 +88,9 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if n.peers, err = n.membership.connect(identity, &n.opts.Cluster, fatal); err != nil {
 		return err
 	}
+	if err := vfs.CheckCacheID(n.opts.FS, n.opts.DataDir); err != nil && n.peers != nil && policy != storage.Always {
+		n.opts.Logger.Warn("every crash of this process will count as a power cut, after which its replicas cannot lead until they have caught up", "sync", string(n.opts.Sync), "reason", err)
+	}
 	n.meta, err = n.membership.openMetadata(ctx, meta.Options{
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,

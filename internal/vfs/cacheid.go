@@ -17,4 +17,16 @@ func CacheID(fs FS, dir string) string {
 }
 
 // CacheID implements Cached.
-func (osFS) CacheID(dir string) string { return cacheID(dir) }
+func (osFS) CacheID(dir string) string {
+	id, _ := cacheID(dir)
+	return id
+}
+
+// CheckCacheID returns the reason why OS has no CacheID for dir. It returns nil if it has one,
+// and for other file systems.
+func CheckCacheID(fs FS, dir string) (err error) {
+	if _, ok := fs.(osFS); ok {
+		_, err = cacheID(dir)
+	}
+	return err
+}

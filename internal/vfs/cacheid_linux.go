@@ -11,17 +11,20 @@ import (
 
 // cacheID joins the kernel's boot id, the mount and the directory's inode. The boot id
 // alone would miss a network volume that was detached and mounted again.
-func cacheID(dir string) string {
+func cacheID(dir string) (string, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return "", fmt.Errorf("cannot read the boot id (%w): under systemd, remove ProcSubset=pid from the unit", err)
+	}
 	var st unix.Statx_t
-	if err != nil || unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_MNT_ID_UNIQUE, &st) != nil {
-		return ""
+	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_MNT_ID_UNIQUE, &st); err != nil {
+		return "", fmt.Errorf("statx %s: %w", dir, err)
 	}
 	mount := mountID(&st)
 	if mount == "" {
-		return ""
+		return "", fmt.Errorf("cannot identify the mount of %s: use ext4, XFS, or Linux 6.8 or later", dir)
 	}
-	return fmt.Sprintf("%s %s %d", bytes.TrimSpace(boot), mount, st.Ino)
+	return fmt.Sprintf("%s %s %d", bytes.TrimSpace(boot), mount, st.Ino), nil
 }
 
 // mountID names one mount of a volume, or returns "". It prefers the inode of the sysfs

@@ -2,4 +2,6 @@
 
 package vfs
 
-func cacheID(string) string { return "" }
+import "errors"
+
+func cacheID(string) (string, error) { return "", errors.New("only Linux has a boot id") }
