@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -35,13 +36,7 @@ func (r *remote) explainDenied(c *cobra.Command, err error) error {
 	if at := (*client.BrokerError)(nil); errors.As(err, &at) && strings.HasPrefix(at.Op, "create topic") {
 		operation = "create"
 	}
-	principal := "User:NAME"
-	switch s := &r.security; {
-	case s.user != "":
-		principal = "User:" + s.user
-	case s.pair == (keyPair{}):
-		principal = "User:ANONYMOUS"
-	}
+	principal := cmp.Or(r.security.principal(), "User:NAME")
 	create := "millrace acl create --allow " + shellQuote(principal) + " --operation " + operation
 	names := c.Flags().Args()
 	if resource == "cluster" {

@@ -85,7 +85,12 @@ func (r *remote) connection(ctx context.Context) (_ *client.Connection, err erro
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	conn, err := client.Connect(ctx, client.ConnectOptions{Seeds: addrs, Security: *r.credentials})
-	if err != nil {
+	switch {
+	case errors.Is(err, client.ErrCredentials):
+		return nil, err
+	case errors.Is(err, client.ErrAuthentication) && r.credentials.SASL != nil:
+		return nil, fmt.Errorf("%w (check the token or the keys: whether they have expired, and are meant for this cluster)", err)
+	case err != nil:
 		return nil, explainConnectError(r.brokers, err)
 	}
 	return conn, nil
@@ -97,7 +102,7 @@ var hints = []struct {
 	hint  string
 }{
 	{client.ErrAuthentication, "check --user and the password, in --password-file or the variable " + passwordVariable},
-	{client.ErrMechanism, "choose another with --sasl-mechanism: " + strings.Join(client.Mechanisms, ", ")},
+	{client.ErrMechanism, "choose another with --sasl-mechanism: " + strings.Join(mechanisms, ", ")},
 	{client.ErrNoAuthentication, "leave out --user, or use the port of a listener with SASL"},
 	{client.ErrOtherName, "connect to a name in the certificate, or set --tls-server-name"},
 	{client.ErrExpired, "renew the broker's certificate; if it is valid, check this machine's clock"},

@@ -66,7 +66,7 @@ func (a *admin) connect(ctx context.Context, r *remote) error {
 		return err
 	}
 	a.brokers.Store(conn)
-	a.openConsole(console.Log{Cluster: conn.Cluster(), Anonymous: r.security.user == "" && r.security.pair == keyPair{}})
+	a.openConsole(console.Log{Cluster: conn.Cluster(), Anonymous: r.security.principal() == anonymous})
 	return nil
 }
 

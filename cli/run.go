@@ -219,17 +219,12 @@ func (r *runner) dataWanted(ctx context.Context, first *dsl.Graph) bool {
 	return r.flags.remote.brokers == "" && hasTopics(ctx, cmp.Or(r.last, first), r.cluster)
 }
 
-// principal returns the engine's principal, or "" if the brokers derive it from a certificate.
+// principal returns the engine's principal, or "" if it is unknown.
 func (f *runFlags) principal() string {
-	switch s := &f.remote.security; {
-	case f.remote.brokers == "":
+	if f.remote.brokers == "" {
 		return log.EnginePrincipal
-	case s.user != "":
-		return "User:" + s.user
-	case s.pair != (keyPair{}):
-		return ""
 	}
-	return "User:ANONYMOUS"
+	return f.remote.security.principal()
 }
 
 // open opens the log and the admin server. cancel is called if the built-in log fails or retires.

@@ -8,7 +8,9 @@ import (
 )
 
 // secrets returns the paths of a client's key and password files.
-func (s *securityFlags) secrets() []string { return []string{s.pair.key, s.password.path} }
+func (s *securityFlags) secrets() []string {
+	return []string{s.pair.key, s.password.path, s.oauth.File}
+}
 
 // secrets returns the paths of a node's key and password files.
 func (n *nodeFlags) secrets() []string {

@@ -12,12 +12,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cli/internal/credentials"
 	"github.com/millrace/millrace/log/client"
 )
 
 // passwordVariable holds the password if no file is given. No flag takes a password, because
 // command lines show up in process lists and shell history.
 const passwordVariable = "MILLRACE_PASSWORD"
+
+// mechanisms lists the values of --sasl-mechanism.
+var mechanisms = slices.Concat(client.Mechanisms, []string{credentials.OAuthBearer, credentials.AWSIAM})
 
 // securityFlags configures TLS and SASL for connections to brokers.
 //
@@ -31,6 +35,7 @@ type securityFlags struct {
 	user       string
 	mechanism  string
 	password   passwordFile
+	oauth      credentials.OAuth // its Command also serves AWS_MSK_IAM
 }
 
 // keyPair is this process's own certificate and its key.
@@ -54,8 +59,13 @@ func (s *securityFlags) flagsWithoutKeyPair(c *cobra.Command) {
 	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the CAs for broker certificates (default: the system's)")
 	f.StringVar(&s.serverName, "tls-server-name", "", "name to verify in broker certificates, if it differs from --brokers")
 	f.StringVar(&s.user, "user", "", "user to authenticate as")
-	f.StringVar(&s.mechanism, "sasl-mechanism", "", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default: "+client.DefaultMechanism+" with --user)")
+	f.StringVar(&s.mechanism, "sasl-mechanism", "", "one of "+strings.Join(mechanisms, ", ")+" (default: "+client.DefaultMechanism+" with --user)")
 	s.password.flag(c, "--user")
+	f.StringVar(&s.oauth.File, "token-file", "", "file with an OAUTHBEARER token; read again for every connection")
+	f.StringVar(&s.oauth.URL, "token-url", "", "OAuth endpoint that issues tokens for --user and its password (client credentials)")
+	f.StringVar(&s.oauth.Scope, "token-scope", "", "scopes to request from --token-url, separated by spaces")
+	f.StringVar(&s.oauth.Extensions, "sasl-extensions", "", "OAUTHBEARER extensions (key=value,...)")
+	f.StringVar(&s.oauth.Command, "credentials-command", "", "shell command that prints an OAUTHBEARER token, or AWS_MSK_IAM keys as JSON")
 }
 
 // security reads the files that the flags name.
@@ -68,8 +78,32 @@ func (s *securityFlags) security(stdin io.Reader) (client.Security, error) {
 	if err := errors.Join(err, passwordErr); err != nil {
 		return client.Security{}, usageError{err}
 	}
+	switch strings.ToUpper(s.mechanism) {
+	case credentials.OAuthBearer:
+		oauth := s.oauth
+		oauth.ClientID, oauth.Secret = sec.User, sec.Password
+		sec.SASL = oauth.Mechanism()
+	case credentials.AWSIAM:
+		if sec.SASL, err = credentials.AWS(s.oauth.Command); err != nil {
+			return client.Security{}, usageError{err}
+		}
+	}
 	return sec, nil
 }
+
+// principal returns the user as ACLs name it, or "" if the brokers derive it from a certificate,
+// a token or a key.
+func (s *securityFlags) principal() string {
+	switch {
+	case s.user != "" && s.oauth.URL == "":
+		return "User:" + s.user
+	case s.pair != (keyPair{}) || s.mechanism != "":
+		return ""
+	}
+	return anonymous
+}
+
+const anonymous = "User:ANONYMOUS"
 
 // withoutPassword checks the flags and reads the TLS files.
 func (s *securityFlags) withoutPassword() (client.Security, error) {
@@ -80,13 +114,30 @@ func (s *securityFlags) withoutPassword() (client.Security, error) {
 		errs = append(errs, err)
 		sec.TLS = config
 	}
-	if s.mechanism != "" && !slices.Contains(client.Mechanisms, strings.ToUpper(s.mechanism)) {
-		errs = append(errs, fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(client.Mechanisms, ", ")))
+	return sec, errors.Join(append(errs, s.checkSASL())...)
+}
+
+// checkSASL checks that the flags fit the mechanism.
+func (s *securityFlags) checkSASL() error {
+	mechanism, oauth := strings.ToUpper(s.mechanism), s.oauth
+	switch {
+	case mechanism != "" && !slices.Contains(mechanisms, mechanism):
+		return fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(mechanisms, ", "))
+	case mechanism == credentials.OAuthBearer && (s.user != "" || s.password.path == ""):
+		oauth.ClientID = s.user
+		return oauth.Check()
+	case mechanism != credentials.OAuthBearer && oauth != credentials.OAuth{Command: oauth.Command}:
+		return errors.New("--token-file, --token-url, --token-scope and --sasl-extensions need --sasl-mechanism OAUTHBEARER")
+	case mechanism == credentials.AWSIAM && (s.user != "" || s.password.path != ""):
+		return errors.New("AWS_MSK_IAM takes its keys from the environment or --credentials-command: leave out --user and --password-file")
+	case mechanism == credentials.AWSIAM:
+		return nil
+	case s.user == "" && (mechanism != "" || s.password.path != ""):
+		return errors.New("--sasl-mechanism and --password-file need --user")
+	case oauth.Command != "":
+		return errors.New("--credentials-command needs --sasl-mechanism OAUTHBEARER or AWS_MSK_IAM")
 	}
-	if s.user == "" && (s.mechanism != "" || s.password.path != "") {
-		errs = append(errs, errors.New("--sasl-mechanism and --password-file need --user"))
-	}
-	return sec, errors.Join(errs...)
+	return nil
 }
 
 func (s *securityFlags) tlsConfig() (*tls.Config, error) {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -64,6 +65,11 @@ func (e *StateLossError) Error() string {
 
 // preview returns a planner that changes nothing, and is safe while another process runs the pipeline.
 func (p *Pipeline) preview(ctx context.Context) (*statePlanner, error) {
+	if p.sinks == nil { // the pipeline is not open
+		if err := p.checkStagedSinks(); err != nil {
+			return nil, err
+		}
+	}
 	j := *p.job
 	j.readOnly = true
 	s, err := j.survey(ctx)
@@ -72,6 +78,15 @@ func (p *Pipeline) preview(ctx context.Context) (*statePlanner, error) {
 	}
 	_, err = p.last.load(s.log)
 	return &statePlanner{&j, p.last, s, p.sources}, err
+}
+
+// checkStagedSinks fails as Open would if a staged sink refuses its target, such as a file with
+// other columns. As on a standby, the sink changes nothing before its first Recover.
+func (j *job) checkStagedSinks() error {
+	staged := *j.plan.graph
+	staged.Nodes = slices.DeleteFunc(slices.Clone(staged.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Staged == nil })
+	sinks, err := openSinks(&staged, j.env)
+	return errors.Join(err, closeSinks(sinks))
 }
 
 // previewState fails as reviewState would after a take-over.

@@ -18,6 +18,7 @@ var Layers = []Placement{
 	{"cli", 90},
 	{"cli/internal/scaffold", 86},
 	{"cli/internal/infer", 85},
+	{"cli/internal/credentials", 85},
 	{"cli/internal/findings", 85},
 	{"cli/internal/manual", 85},
 	{"cli/internal/clusterctl", 85},

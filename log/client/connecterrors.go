@@ -24,6 +24,8 @@ import (
 var (
 	// ErrAuthentication: the broker rejected the user name or password.
 	ErrAuthentication = errors.New("the broker refuses the user or the password")
+	// ErrCredentials: Security.SASL failed before it sent anything.
+	ErrCredentials = errors.New("no credentials")
 	// ErrMechanism: the listener does not offer the SASL mechanism.
 	ErrMechanism = errors.New("the broker's listener does not offer this SASL mechanism")
 	// ErrNoAuthentication: credentials were given, but the listener does not use SASL.
@@ -86,6 +88,9 @@ func (p *progress) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ tim
 
 // explain wraps a connection error in its likely cause and reports whether it is permanent.
 func (p *progress) explain(err error, s *Security) (explained error, permanent bool) {
+	if errors.Is(err, ErrCredentials) {
+		return err, true
+	}
 	cause := p.diagnose(err, s)
 	if cause == nil {
 		return err, false
@@ -164,7 +169,7 @@ func (p *progress) diagnoseDisconnect(s *Security) error {
 		return ErrHungUpOnTLS
 	case s.TLS == nil && !p.answered.Load():
 		return ErrHungUpOnPlaintext
-	case s.User == "" && p.answered.Load():
+	case s.User == "" && s.SASL == nil && p.answered.Load():
 		return ErrHungUpOnNobody
 	}
 	return ErrHungUp

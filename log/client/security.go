@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -28,6 +29,9 @@ type Security struct {
 	Mechanism string
 	// User and Password are the SASL credentials. Neither appears in errors.
 	User, Password string
+	// SASL, if not nil, authenticates instead of the three fields above. franz-go's packages
+	// sasl/oauth and sasl/aws provide OAUTHBEARER and AWS_MSK_IAM.
+	SASL sasl.Mechanism
 }
 
 // options returns the kgo options for s.
@@ -35,6 +39,9 @@ func (s *Security) options() ([]kgo.Opt, error) {
 	var opts []kgo.Opt
 	if s.TLS != nil {
 		opts = append(opts, kgo.DialTLSConfig(s.TLS))
+	}
+	if s.SASL != nil {
+		return append(opts, kgo.SASL(ownMechanism{s.SASL})), nil
 	}
 	if s.User == "" {
 		if s.Mechanism != "" || s.Password != "" {
@@ -62,4 +69,15 @@ func (s *Security) mechanism() (sasl.Mechanism, error) {
 		return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism(), nil
 	}
 	return nil, fmt.Errorf("SASL mechanism %q is not known: use one of %s", s.Mechanism, strings.Join(Mechanisms, ", "))
+}
+
+// ownMechanism tells a failure to get credentials from one of the network.
+type ownMechanism struct{ sasl.Mechanism }
+
+func (m ownMechanism) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	session, first, err := m.Mechanism.Authenticate(ctx, host)
+	if err != nil {
+		err = fmt.Errorf("%w for %s: %w", ErrCredentials, m.Name(), err)
+	}
+	return session, first, err
 }

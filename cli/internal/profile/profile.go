@@ -29,8 +29,11 @@ type Profile map[string]string
 
 // Flags lists the flags that a profile can hold, and files those whose values are paths.
 var (
-	Flags = []string{"brokers", "tls", "tls-ca", "tls-server-name", "tls-cert", "tls-key", "user", "sasl-mechanism", "password-file"}
-	files = []string{"tls-ca", "tls-cert", "tls-key", "password-file"}
+	Flags = []string{
+		"brokers", "tls", "tls-ca", "tls-server-name", "tls-cert", "tls-key", "user", "sasl-mechanism", "password-file",
+		"token-file", "token-url", "token-scope", "sasl-extensions", "credentials-command",
+	}
+	files = []string{"tls-ca", "tls-cert", "tls-key", "password-file", "token-file"}
 )
 
 // Store is a directory of profiles:
