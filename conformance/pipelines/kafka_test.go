@@ -24,6 +24,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"RecreatedTopic", recreatedTopic},
 		{"RefusedRows", refusedRows},
 		{"RightsOfAUser", rightsOfAUser},
+		{"Standbys", standbys},
 		{"KilledProcesses", killedProcesses},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, k) })

@@ -117,10 +117,10 @@ func TestRefusedTuning(t *testing.T) {
 		})
 		c, ctx := newTestClient(cluster), testContext(t)
 		compact := map[string]string{"cleanup.policy": "compact"}
-		if err := c.EnsureTopics(ctx, TopicSpec{Name: "tuned", Configs: compact, Tuning: map[string]string{"segment.bytes": "16777216"}}); err != nil {
+		if err := c.EnsureTopics(ctx, TopicSpec{Name: "tuned", Configs: compact, Tuning: map[string]string{"segment.bytes": "16777216", "delete.retention.ms": "5000"}}); err != nil {
 			t.Fatalf("%v: %v", cause.Message, err)
 		}
-		if configs, err := c.TopicConfigs(ctx, "tuned"); err != nil || configs["cleanup.policy"] != "compact" {
+		if configs, err := c.TopicConfigs(ctx, "tuned"); err != nil || configs["cleanup.policy"] != "compact" || configs["delete.retention.ms"] != "5000" {
 			t.Errorf("%v: configs %v, %v", cause.Message, configs, err)
 		}
 		err := c.EnsureTopics(ctx, TopicSpec{Name: "needed", Configs: map[string]string{"segment.bytes": "16777216"}})
