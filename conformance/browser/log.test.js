@@ -140,7 +140,7 @@ async function resetting(page) {
   await page.goto(`${node.url}/#/groups/spend`);
   await page.getByRole("heading", { name: "spend" }).waitFor();
   await press(page, "Reset offsets…");
-  await sees(page, "an exactly-once pipeline refuses to start");
+  await sees(page, "with state refuses to start");
 }
 
 /** @param {Page} page */

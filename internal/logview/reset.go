@@ -163,7 +163,7 @@ func (v *View) emptyGroup(ctx context.Context, name string) (Group, error) {
 	case err != nil || len(g.Members) == 0:
 		return g, err
 	case v.IsPipeline(name):
-		return g, explain(ErrActive, "group %s has members (it is %s): stop the pipeline %[1]s, and wait until its session has expired", name, g.State)
+		return g, explain(ErrActive, "group %s has members (it is %s): stop the pipeline %[1]s; after a kill, wait until its session has expired", name, g.State)
 	}
 	return g, explain(ErrActive, "group %s has members (it is %s): stop its consumers first", name, g.State)
 }

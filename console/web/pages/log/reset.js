@@ -11,8 +11,8 @@ import { targetFields } from "./target.js";
 /** @typedef {{topic: string, partition: number, prior: Numeric | null, new: Numeric}} Move */
 
 const PIPELINE_WARNING =
-  "These are a pipeline's positions. If you move them, an exactly-once pipeline refuses to start until they are " +
-  "set back. To replay its input, run it under another name";
+  "These are a pipeline's positions: its next run skips records or reads them again. After a rewind, a pipeline " +
+  "with state refuses to start without --drop-state or --moved-offsets";
 
 /** @type {import("../../ui/table.js").Column<Move>[]} */
 const COLUMNS = [
