@@ -1,0 +1,33 @@
+// Package lifecycle holds the property test of a pipeline's whole life. It has no code of its own.
+//
+// A seed draws a scenario: a pipeline composed of all verbs, its input, and a history of arrivals,
+// runs, stops, crashes, frozen workers, deleted state directories and edits. The test plays the
+// history on the real engine, connectors and log, in virtual time, and compares the sinks with a
+// naive model that sees all input at once. These laws must hold:
+//
+//  1. Pieces equal the whole. Runs over growing input leave every table as one run would, and write
+//     every row of a stream that one run would. Late rows are counted, and so are the provisional
+//     rows that a stream cannot take back.
+//  2. An edit behind a table equals a fresh start, or is refused with a remedy that works. An edit
+//     to a stream applies to later rows and keeps state. A plan agrees with the run, and a refused
+//     version does not disturb the running one.
+//  3. A neutral step changes nothing, not even the order of rows with equal times.
+//  4. A replaced worker changes no state, checkpoint, file or topic.
+//  5. What is missing is noticed, and the message names the way on.
+//
+// Streams are compared by their rows and tables by their last values. Where a result depends on
+// the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
+//
+//	go test ./engine/internal/lifecycle -seeds 5000 -timeout 1h
+//	go test ./engine/internal/lifecycle -seed 17 -seeds 1 -v
+//
+// A failure prints its seed and the smallest scenario found that fails in the same way. A seed
+// fixes the scenario but not the order of goroutines, so a rare failure may need -count.
+//
+// To extend the test, start at:
+//
+//	an operator   verbs in draw_test.go; its model implements verb
+//	a connector   source_test.go, sink_test.go
+//	an event      history_test.go, drawHistory in draw_test.go
+//	a law         check_test.go
+package lifecycle

@@ -1,0 +1,121 @@
+package lifecycle
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
+)
+
+// remedyRounds is how often a remedy may lead to another refusal.
+const remedyRounds = 3
+
+// edit changes the pipeline file; the nodes and sinks with its number say how. If the new version
+// is refused, the user does what the refusal says.
+type edit int
+
+func (edit) String() string { return "the file is edited" }
+
+func (e edit) play(w *world) {
+	// The model must know which rows are later than an edit to a stream, and a rebuild needs the
+	// reference files that the pipeline has read.
+	ofStream := w.editsStream(e)
+	hasReference := slices.ContainsFunc(w.pipeline.sources, source.isReferenceFile)
+	w.played--
+	wake{}.play(w) // or it would return with the old file
+	w.refillReferenceFiles()
+	if w.active != nil || w.behind && (ofStream || hasReference) {
+		w.catchUp()
+	}
+	w.played++
+
+	w.policy, w.behind = engine.StatePolicy{}, true
+	for round := 0; ; round++ {
+		plan := w.plan()
+		for _, s := range plan {
+			if ofStream && s.Fate != engine.StateKept {
+				violated("an edit to a stream does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
+			}
+		}
+		refused := slices.DeleteFunc(plan, func(s engine.OperatorState) bool { return !s.Refused })
+		if len(refused) == 0 {
+			break
+		}
+		if round == remedyRounds {
+			violated("a remedy does not work", "with %+v, %s is still refused: %s", w.policy, refused[0].Operator, refused[0].Why())
+		}
+		w.expectRefusal(refused)
+		w.followRemedies(refused)
+	}
+	w.stop()
+	if hasReference {
+		w.catchUp()
+	}
+}
+
+func (s scenario) editsStream(e edit) bool {
+	m := s.model(1)
+	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool { return n.edit == int(e) && !m[n.inputs[0][0]].table })
+}
+
+func (w *world) plan() []engine.OperatorState {
+	plan, err := engine.PlanState(w.ctx, w.options())
+	if err != nil {
+		violated("a plan fails", "%v", err)
+	}
+	return plan
+}
+
+// expectRefusal starts the new version beside the old one, if that is running, and under its name.
+func (w *world) expectRefusal(planned []engine.OperatorState) {
+	old := w.active
+	var since time.Time
+	if old != nil {
+		since = old.pipeline.Stats().StatusSince
+	}
+	err := w.tryRun(&machine{w.here.worker, vfstest.NewMem()})
+	reasons := func(states []engine.OperatorState) (all []string) {
+		for _, s := range states {
+			all = append(all, s.Operator+": "+s.Why())
+		}
+		return all
+	}
+	if refusal, ok := errors.AsType[*engine.StateLossError](err); !ok || !slices.Equal(reasons(refusal.Lost), reasons(planned)) {
+		violated("plan and run disagree", "the plan refuses\n%s\nand the run returned: %v", lines(reasons(planned)), err)
+	}
+	if old != nil {
+		old.settle()
+		if now := old.pipeline.Stats(); !now.StatusSince.Equal(since) {
+			violated("a refused version disturbs the running one", "it is now %v: %s", now.Status, now.Cause)
+		}
+	}
+}
+
+var (
+	rebuildFlag = regexp.MustCompile(`--rebuild-state ([\w.]+)`)
+	dropFlag    = regexp.MustCompile(`--drop-state ([\w.]+)`)
+)
+
+// followRemedies takes the advice that loses nothing. It drops only the state of removed operators.
+func (w *world) followRemedies(refused []engine.OperatorState) {
+	graph := must(w.current().parse())
+	for _, s := range refused {
+		rebuild, drop := rebuildFlag.FindStringSubmatch(s.Remedy), dropFlag.FindStringSubmatch(s.Remedy)
+		move := strings.HasPrefix(s.Remedy, "give it a new ")
+		if move {
+			w.moved = append(w.moved, s.Operator)
+		}
+		switch {
+		case rebuild != nil:
+			w.policy.Rebuild = append(w.policy.Rebuild, rebuild[1])
+		case drop != nil && !move && !hasNode(graph, s.Operator):
+			w.policy.Drop = append(w.policy.Drop, drop[1])
+		case !move:
+			violated("a refusal has no remedy", "%s: %s", s.Operator, s.Why())
+		}
+	}
+}

@@ -1,0 +1,251 @@
+package lifecycle
+
+import (
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing/synctest"
+	"time"
+
+	"github.com/millrace/millrace/internal/vfs/vfstest"
+)
+
+// An event is something that happens to a pipeline. Every event can follow every other one.
+type event interface {
+	fmt.Stringer
+	play(*world)
+}
+
+type history []event
+
+func (h history) pieces() (all []arrive) {
+	for _, e := range h {
+		if a, ok := e.(arrive); ok {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+func (h history) version() (v version) {
+	for _, e := range h {
+		if e, ok := e.(edit); ok {
+			v = append(v, int(e))
+		}
+	}
+	return v
+}
+
+// piecesBefore returns the number of arrivals before an edit, or -1 if it has not been made.
+func (h history) piecesBefore(number int) int {
+	for i, e := range h {
+		if e, ok := e.(edit); ok && int(e) == number {
+			return len(h[:i].pieces())
+		}
+	}
+	return -1
+}
+
+// arrive adds a piece of input.
+type arrive []record
+
+func (a arrive) String() string {
+	s := "input arrives"
+	for _, r := range a {
+		s += "\n     " + r.String()
+	}
+	return s
+}
+
+func (a arrive) of(source string) (records []record) {
+	for _, r := range a {
+		if r.source == source {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
+func (a arrive) play(w *world) {
+	w.behind = true
+	// A quiet table counts as caught up, so its changes must not arrive after the rows that need them.
+	for _, tables := range []bool{true, false} {
+		for _, s := range w.pipeline.sources {
+			if records := a.of(s.name); records != nil && s.table == tables {
+				s.deliver(w, records)
+				if s.history {
+					time.Sleep(300 * time.Millisecond)
+				}
+			}
+		}
+	}
+}
+
+// run processes all input. An endless pipeline keeps running afterwards.
+type run struct{}
+
+func (run) String() string { return "a worker catches up" }
+func (run) play(w *world)  { w.catchUp() }
+
+// interrupt lets a worker run up to a step of its link, or until it has nothing to do. It returns
+// nil if the run has ended by then.
+func (w *world) interrupt(step int) *worker {
+	if w.active == nil {
+		w.active = w.newWorker(w.here)
+		w.active.link.holdAt(step)
+		w.active.start()
+	} else {
+		w.active.link.holdAt(step)
+	}
+	k := w.start()
+	if k.settle(); k.ended() {
+		w.catchUp()
+		return nil
+	}
+	k.link.hold()
+	synctest.Wait()
+	w.behind = true
+	return k
+}
+
+// stop is SIGTERM.
+type stop struct{ step int }
+
+func (s stop) String() string { return fmt.Sprintf("the worker is stopped at step %d", s.step) }
+
+func (s stop) play(w *world) {
+	w.interrupt(s.step)
+	w.stop()
+}
+
+// crash is kill -9, or a power cut for the worker's state directory.
+type crash struct {
+	step     int
+	powerCut bool
+}
+
+func (c crash) String() string {
+	if c.powerCut {
+		return fmt.Sprintf("the worker loses power at step %d", c.step)
+	}
+	return fmt.Sprintf("the worker is killed at step %d", c.step)
+}
+
+// play lets the worker end, and then takes back what it did to its files meanwhile.
+func (c crash) play(w *world) {
+	k := w.interrupt(c.step)
+	if k == nil {
+		return
+	}
+	disk, files := k.machine.disk.KillClone(), w.outputFiles()
+	if c.powerCut {
+		disk = k.machine.disk.CrashClone(rand.New(rand.NewPCG(uint64(c.step), 0)))
+	}
+	k.kill()
+	w.active, w.crashed, k.machine.disk = nil, true, disk
+	for path := range w.outputFiles() {
+		if _, ok := files[path]; !ok {
+			check(os.Remove(path))
+		}
+	}
+	for path, content := range files {
+		check(os.MkdirAll(filepath.Dir(path), 0o755))
+		check(os.WriteFile(path, []byte(content), 0o644))
+	}
+}
+
+// outputFiles returns the contents of the sinks' files, and of all files beside them.
+func (w *world) outputFiles() map[string]string {
+	files := map[string]string{}
+	check(filepath.WalkDir(filepath.Join(w.dir, outputDir), func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			files[path] = string(must(os.ReadFile(path)))
+		}
+		return err
+	}))
+	return files
+}
+
+// wipe deletes the state directory.
+type wipe struct{}
+
+func (wipe) String() string { return "the worker is stopped, and its state directory deleted" }
+
+func (wipe) play(w *world) {
+	w.stop()
+	w.here.disk = vfstest.NewMem()
+}
+
+// freeze suspends the worker until wake. Its successors run on the other machine.
+type freeze struct {
+	step     int
+	sameName bool
+}
+
+func (f freeze) String() string {
+	successor := "another"
+	if f.sameName {
+		successor = "the same"
+	}
+	return fmt.Sprintf("the worker freezes at step %d; its successor has %s name", f.step, successor)
+}
+
+func (f freeze) play(w *world) {
+	wake{}.play(w)
+	if w.frozen = w.interrupt(f.step); w.frozen == nil {
+		return
+	}
+	w.active, w.crashed = nil, true
+	w.here, w.elsewhere = w.elsewhere, w.here
+	if w.here.worker = w.elsewhere.worker; !f.sameName {
+		w.here.worker = fmt.Sprint("w", w.played)
+	}
+}
+
+// wake resumes the frozen worker once its successor has caught up. Then the successor stops, so
+// that the pipeline continues with whatever the woken worker holds in memory or has left on disk.
+type wake struct{}
+
+func (wake) String() string { return "a successor catches up, and the frozen worker wakes" }
+
+func (wake) play(w *world) {
+	k := w.frozen
+	if k == nil {
+		return
+	}
+	w.catchUp()
+	before := w.allMessages()
+	w.frozen = nil
+	k.link.release()
+	select {
+	case <-k.done:
+	case <-time.After(sessionTimeout):
+	}
+	for name, messages := range w.allMessages() {
+		if !slices.Equal(messages, before[name]) {
+			violated("a replaced worker changes a sink", "%s held\n%s\nand holds\n%s", name, lines(before[name]), lines(messages))
+		}
+	}
+	w.stop()
+	w.here, w.elsewhere = w.elsewhere, w.here
+	if !k.ended() {
+		w.active = k
+		w.catchUp()
+	}
+}
+
+// allMessages returns the sorted messages of each sink.
+func (w *world) allMessages() map[string][]string {
+	all := map[string][]string{}
+	for _, s := range w.current().sinks {
+		all[s.name] = nil
+		for _, m := range s.messages(w) {
+			all[s.name] = append(all[s.name], m.key+" "+string(m.value))
+		}
+		slices.Sort(all[s.name])
+	}
+	return all
+}

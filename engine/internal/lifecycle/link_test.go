@@ -1,0 +1,129 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+var errCut = errors.New("the process was killed")
+
+// A link connects a worker to the log. It can hold all traffic from a chosen step on, which is how
+// the log sees a frozen process. A step is a request that writes, or the response to one.
+type link struct {
+	log client.Cluster
+
+	mu       sync.Mutex
+	steps    int           // left before it holds; 0 if it is not counting
+	holding  chan struct{} // closed while it holds
+	released chan struct{} // nil unless it holds
+	dead     bool
+}
+
+func newLink(log client.Cluster) *link { return &link{log: log, holding: make(chan struct{})} }
+
+// holdAt makes the link hold at that step from now.
+func (l *link) holdAt(step int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.steps = step
+}
+
+// hold makes the link hold now.
+func (l *link) hold() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.holdLocked()
+}
+
+func (l *link) holdLocked() {
+	if l.steps = 0; l.released == nil {
+		l.released = make(chan struct{})
+		close(l.holding)
+	}
+}
+
+// held returns a channel that is closed once the link holds.
+func (l *link) held() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.holding
+}
+
+func (l *link) release() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.steps = 0; l.released != nil {
+		close(l.released)
+		l.released, l.holding = nil, make(chan struct{})
+	}
+}
+
+// cut fails all traffic from now on, including what is being held.
+func (l *link) cut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dead = true
+}
+
+// pass lets one request or response through.
+func (l *link) pass(isStep bool) error {
+	l.mu.Lock()
+	if isStep && l.steps > 0 {
+		if l.steps--; l.steps == 0 {
+			l.holdLocked()
+		}
+	}
+	released := l.released
+	l.mu.Unlock()
+	if released != nil {
+		<-released
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dead {
+		return errCut
+	}
+	return nil
+}
+
+func (l *link) forward(ctx context.Context, to kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
+	writes := false
+	switch req.(type) {
+	case *kmsg.InitProducerIDRequest, *kmsg.ProduceRequest, *kmsg.TxnOffsetCommitRequest, *kmsg.EndTxnRequest:
+		writes = true
+	case *kmsg.FetchRequest:
+		time.Sleep(rand.N(3 * time.Millisecond)) // so that sources interleave in different ways
+	}
+	if err := l.pass(writes); err != nil {
+		return nil, err
+	}
+	resp, err := to.Request(ctx, req)
+	if err := l.pass(writes); err != nil {
+		return nil, err
+	}
+	return resp, err
+}
+
+// Request implements client.Cluster.
+func (l *link) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return l.forward(ctx, l.log, req)
+}
+
+// Broker implements client.Cluster.
+func (l *link) Broker(id int32) kmsg.Requestor { return brokerLink{l, l.log.Broker(id)} }
+
+type brokerLink struct {
+	link   *link
+	broker kmsg.Requestor
+}
+
+func (b brokerLink) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return b.link.forward(ctx, b.broker, req)
+}

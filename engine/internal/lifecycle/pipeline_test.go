@@ -1,0 +1,148 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// A pipeline holds every version of a pipeline file. Edits are numbered from 1, and each node
+// names the edit that changes it, so that shrinking can remove nodes and edits independently.
+type pipeline struct {
+	endless                bool // it follows topics and files; otherwise each run ends by itself
+	tied                   bool // it may have ties that the model cannot break; see compareWithPlain
+	tasks, statePartitions int
+	sources                []source
+	nodes                  []node // each after its inputs
+	sinks                  []sink
+}
+
+// A node is an operator. While its verb is nil, its readers read its first input instead.
+type node struct {
+	name    string
+	inputs  [][]string // for each input of the verb, the ports that it merges
+	verb    verb
+	neutral bool
+
+	edit   int  // 0 if it never changes
+	edited verb // its verb after that edit
+}
+
+// A version lists the edits that have been made.
+type version []int
+
+func (v version) has(edit int) bool { return slices.Contains(v, edit) }
+
+func (n node) verbIn(v version) verb {
+	if v.has(n.edit) {
+		return n.edited
+	}
+	return n.verb
+}
+
+// owner returns the name of the node that has a port.
+func owner(port string) string {
+	name, _, _ := strings.Cut(port, ".")
+	return name
+}
+
+func (p pipeline) clone() pipeline {
+	p.sources, p.nodes, p.sinks = slices.Clone(p.sources), slices.Clone(p.nodes), slices.Clone(p.sinks)
+	for i := range p.nodes {
+		p.nodes[i].inputs = slices.Clone(p.nodes[i].inputs)
+		for j, ports := range p.nodes[i].inputs {
+			p.nodes[i].inputs[j] = slices.Clone(ports)
+		}
+	}
+	return p
+}
+
+func (p pipeline) source(name string) source {
+	return p.sources[slices.IndexFunc(p.sources, func(s source) bool { return s.name == name })]
+}
+
+func (p pipeline) sink(name string) *sink {
+	return &p.sinks[slices.IndexFunc(p.sinks, func(s sink) bool { return s.name == name })]
+}
+
+// edges returns a pointer to every name in a `from`.
+func (p *pipeline) edges() (all []*string) {
+	for _, n := range p.nodes {
+		for _, ports := range n.inputs {
+			for i := range ports {
+				all = append(all, &ports[i])
+			}
+		}
+	}
+	for i := range p.sinks {
+		all = append(all, &p.sinks[i].from)
+	}
+	return all
+}
+
+func (p *pipeline) isRead(name string) bool {
+	return slices.ContainsFunc(p.edges(), func(from *string) bool { return owner(*from) == name })
+}
+
+// bypass returns the pipeline without node i. Its readers read port instead.
+func (p pipeline) bypass(i int, port string) pipeline {
+	p = p.clone()
+	for _, from := range p.edges() {
+		if owner(*from) == p.nodes[i].name {
+			*from = port
+		}
+	}
+	p.nodes = slices.Delete(p.nodes, i, i+1)
+	return p
+}
+
+// in returns the pipeline as one version has it.
+func (p pipeline) in(v version) pipeline {
+	p = p.clone()
+	for i := len(p.nodes) - 1; i >= 0; i-- {
+		if p.nodes[i].verb = p.nodes[i].verbIn(v); p.nodes[i].verb == nil {
+			p = p.bypass(i, p.nodes[i].inputs[0][0])
+		}
+	}
+	p.sinks = slices.DeleteFunc(p.sinks, func(s sink) bool { return s.addedBy != 0 && !v.has(s.addedBy) })
+	for i, s := range p.sinks {
+		if v.has(s.movedBy) {
+			p.sinks[i].target += "-moved"
+		}
+	}
+	return p
+}
+
+// String returns the pipeline file of the first version.
+func (p pipeline) String() string {
+	var sources, operators, sinks string
+	for _, s := range p.sources {
+		source, operator := s.yaml(p.endless)
+		sources, operators = sources+source, operators+operator
+	}
+	for _, n := range p.nodes {
+		from := flow(n.inputs[0])
+		if len(n.inputs) == 2 {
+			from = fmt.Sprintf("{left: %s, right: %s}", n.inputs[left][0], n.inputs[right][0])
+		}
+		operators += fmt.Sprintf("  %s: {from: %s, %v}\n", n.name, from, n.verb)
+	}
+	for _, s := range p.sinks {
+		sinks += s.yaml()
+	}
+	if operators != "" {
+		operators = "operators:\n" + operators
+	}
+	return fmt.Sprintf("pipeline: p\noptions: {state_partitions: %d, checkpoint: 2s}\nsources:\n%s%ssinks:\n%s",
+		p.statePartitions, sources, operators, sinks)
+}
+
+func (p pipeline) parse() (*dsl.Graph, error) {
+	return dsl.Parse("p.yaml", []byte(p.String()), dsl.Catalog{})
+}
+
+func hasNode(g *dsl.Graph, name string) bool {
+	return slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Name == name })
+}

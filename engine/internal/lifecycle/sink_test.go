@@ -1,0 +1,124 @@
+package lifecycle
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// outputDir holds the files of sinks.
+const outputDir = "out"
+
+type sink struct {
+	name, from string
+	connector  string // "file", "topic" or "stdout"
+	target     string
+	// addedBy and movedBy are the edits that add the sink and give it a new target; 0 if none does.
+	addedBy, movedBy int
+}
+
+func (s sink) yaml() string {
+	target := s.target
+	switch s.connector {
+	case "file":
+		target = outputDir + "/" + target
+	case "stdout":
+		target = "{}, format: json"
+	}
+	return fmt.Sprintf("  %s: {from: %s, %s: %s}\n", s.name, s.from, s.connector, target)
+}
+
+// A message is a record of a topic, or a line of a file.
+type message struct {
+	key   string
+	value []byte // nil for a tombstone
+}
+
+// messages returns what a reader of committed data finds in the sink's target.
+func (s sink) messages(w *world) (all []message) {
+	var content []byte
+	switch s.connector {
+	case "topic":
+		return w.readTopic(s.target)
+	case "stdout":
+		content = []byte(w.stdout.String())
+	case "file":
+		var err error
+		if content, err = os.ReadFile(filepath.Join(w.dir, outputDir, s.target)); !errors.Is(err, os.ErrNotExist) {
+			check(err)
+		}
+	}
+	for line := range bytes.Lines(content) {
+		all = append(all, message{value: line})
+	}
+	return all
+}
+
+// rows returns the rows of a stream, or the last row of each key of a table.
+func (s sink) rows(w *world, r relation) (rows []values) {
+	last := map[string]values{}
+	for _, m := range s.messages(w) {
+		var v values
+		decoder := json.NewDecoder(bytes.NewReader(m.value))
+		decoder.UseNumber()
+		if m.value != nil && decoder.Decode(&v) != nil {
+			violated("a sink is damaged", "%s holds %q", s.name, m.value)
+		}
+		if s.connector != "topic" {
+			m.key = v.format(r.key)
+		}
+		switch {
+		case !r.table:
+			rows = append(rows, v)
+		case v == nil || v["change"] == "delete":
+			delete(last, m.key)
+		default:
+			last[m.key] = v
+		}
+	}
+	for _, v := range last {
+		rows = append(rows, v)
+	}
+	return rows
+}
+
+func (w *world) readTopic(name string) (all []message) {
+	fetcher := w.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
+	defer fetcher.Close()
+	for partition, end := range w.offsets(name, client.LastStable) {
+		if end == 0 {
+			continue
+		}
+		cursor := fetcher.Open(partition, 0)
+		for cursor.Position() < end {
+			_, fetched, err := fetcher.Next(w.ctx)
+			check(err)
+			var records client.Records
+			for records.Reset(fetched); records.Next(); {
+				all = append(all, message{fmt.Sprintf("%d/%s", partition.Partition, records.Key), bytes.Clone(records.Value)})
+			}
+			check(records.Err())
+		}
+		cursor.Close()
+	}
+	return all
+}
+
+// offsets returns an offset for each partition of a topic, or none if it does not exist.
+func (w *world) offsets(topic string, at client.OffsetSpec) map[client.TopicPartition]int64 {
+	described, err := w.client.DescribeTopic(w.ctx, topic)
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return nil
+	}
+	check(err)
+	var partitions []client.TopicPartition
+	for i := range described.Partitions {
+		partitions = append(partitions, client.TopicPartition{Topic: topic, Partition: int32(i)})
+	}
+	return must(w.client.ListOffsets(w.ctx, at, partitions...))
+}

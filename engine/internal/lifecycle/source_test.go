@@ -1,0 +1,235 @@
+package lifecycle
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// A source is a stream of events or, keyed by k, a table. A table in a file is a reference file,
+// which each arrival replaces.
+type source struct {
+	name       string
+	connector  string // "file", "topic" or "generate"
+	splits     int
+	outOfOrder int64
+	table      bool
+	history    bool // of a table in a topic
+}
+
+var (
+	eventColumns = []column{{"id", number}, {"k", text}, {"g", text}, {"v", number}, {"xs", list}, {"at", instant}}
+	tableColumns = []column{{"g", text}, {"v", number}, {"at", instant}, {"k", text}}
+)
+
+// firstTime is about the event time of the first rows. It leaves room for rows that are out of order.
+const firstTime = 3600 * second
+
+// generatedCount is the number of rows of a generate source.
+const generatedCount = 6
+
+// A record is one row of input.
+type record struct {
+	source  string
+	split   int
+	time    int64
+	values  values
+	deletes bool // the row of its key
+}
+
+func (r record) String() string {
+	if r.deletes {
+		return fmt.Sprintf("%s/%d deletes %v at %s", r.source, r.split, r.values["k"], timestamp(r.time))
+	}
+	return fmt.Sprintf("%s/%d %s", r.source, r.split, r.json())
+}
+
+func (r record) json() []byte { return must(json.Marshal(r.values)) }
+
+func (s source) isReferenceFile() bool { return s.table && s.connector == "file" }
+
+// yaml returns the source's line, and that of an operator if it needs one.
+//
+// Windows of an endless pipeline close only when later rows arrive. So its history ends with a row
+// from the far future in every split (see lastRows), and a filter hides those rows.
+func (s source) yaml(endless bool) (source, operator string) {
+	name, keys := s.name, "topic: "+s.name
+	if s.connector == "file" {
+		keys = fmt.Sprintf("file: {path: '%s-*.json', follow: %t}", s.name, endless && !s.table)
+	}
+	eventTime := fmt.Sprintf("event_time: {field: at, out_of_order: %s, idle: never}", duration(s.outOfOrder))
+	switch {
+	case s.connector == "generate":
+		fields := fmt.Sprintf("{name: id, kind: sequence}, {name: k, kind: choice, values: [a]}, {name: at, kind: time, start: '%s', step: 1s}", timestamp(firstTime))
+		return fmt.Sprintf("  %s: {generate: {rows: %d, fields: [%s]}, %s}\n", name, generatedCount, fields, eventTime), ""
+	case s.isReferenceFile():
+		keys += ", schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k}"
+	case s.table:
+		keys += fmt.Sprintf(", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k, history: %t}", s.history)
+	default:
+		keys += ", schema: {id: int64, k: string, g: string|null, v: int64|null, xs: [int64], at: timestamp}, " + eventTime
+		if endless {
+			name, operator = s.name+"_all", fmt.Sprintf("  %s: {from: %[1]s_all, filter: id > 0}\n", s.name)
+		}
+	}
+	return fmt.Sprintf("  %s: {format: json, %s}\n", name, keys), operator
+}
+
+// lastRows returns the rows that close every window of an endless pipeline.
+func (p pipeline) lastRows() (rows arrive) {
+	const farFuture = 12 * 3600 * second
+	for _, s := range p.sources {
+		for split := 0; split < s.splits && !s.table; split++ {
+			id := -1 - len(rows) // a file is known by its content, so no two may be equal
+			rows = append(rows, record{source: s.name, split: split, time: farFuture, values: values{"id": id, "k": "", "at": timestamp(farFuture)}})
+		}
+	}
+	return rows
+}
+
+func (p pipeline) generatedRows() (rows arrive) {
+	for _, s := range p.sources {
+		for i := int64(0); i < generatedCount && s.connector == "generate"; i++ {
+			t := firstTime + i*second
+			rows = append(rows, record{source: s.name, time: t, values: values{"id": i, "k": "a", "at": timestamp(t)}})
+		}
+	}
+	return rows
+}
+
+// read is the model of a source.
+func (s source) read(sc scenario, past history) relation {
+	var r relation
+	if s.table {
+		r = s.tableAt(past, 1<<62)
+		r.versioned = s.connector == "topic"
+		if s.history {
+			r.asOf = func(t int64) relation { return s.tableAt(past, t) }
+		}
+	} else {
+		r = s.events(sc.pipeline, past)
+	}
+	r.grows = slices.ContainsFunc(sc.history.pieces()[1:], func(a arrive) bool { return a.of(s.name) != nil })
+	return r
+}
+
+func (s source) events(p pipeline, past history) relation {
+	out := relation{columns: eventColumns}
+	if s.connector == "generate" {
+		out.columns = []column{{"id", number}, {"k", text}, {"at", instant}}
+	}
+	latest, offsets := slices.Repeat([]int64{never}, s.splits), make([]int, s.splits)
+	watermark := func(t int64) int64 { return max(t, never+s.outOfOrder) - s.outOfOrder }
+	// At the end of a run, a file's watermark may follow those of other files.
+	others := slices.Repeat([]int64{never}, s.splits)
+	for piece, a := range past.pieces() {
+		if piece == 0 {
+			a = slices.Concat(a, p.generatedRows())
+		}
+		for _, r := range a.of(s.name) {
+			before := watermark(latest[r.split])
+			latest[r.split] = max(latest[r.split], r.time)
+			offsets[r.split]++
+			out.rows = append(out.rows, row{
+				values: r.values, time: r.time, place: place{s.name, r.split, offsets[r.split]}, piece: piece,
+				undecided: true, watermark: before, watermarkAtMost: max(before, others[r.split]), latest: latest[r.split],
+			})
+		}
+		for _, r := range a {
+			for split := range others {
+				if from := p.source(r.source); !p.endless && !from.table && (r.source != s.name || r.split != split) {
+					others[split] = max(others[split], r.time-from.outOfOrder)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// tableAt returns the table after its changes up to time t. A key stays in one split.
+func (s source) tableAt(past history, t int64) relation {
+	out := relation{columns: tableColumns, table: true, key: []string{"k"}, lineage: lineage{keyed: true}}
+	for _, a := range past.pieces() {
+		for _, r := range a.of(s.name) {
+			if r.time > t {
+				continue
+			}
+			out.rows = slices.DeleteFunc(out.rows, func(o row) bool { return o.values["k"] == r.values["k"] })
+			if !r.deletes {
+				out.rows = append(out.rows, row{values: r.values})
+			}
+		}
+	}
+	if s.isReferenceFile() && len(out.rows) == 0 {
+		panic(undetermined("a reference file is empty"))
+	}
+	return out
+}
+
+func (s source) path(w *world, split int) string {
+	return filepath.Join(w.dir, fmt.Sprintf("%s-%d.json", s.name, split))
+}
+
+// create makes an empty source. A run that ends by itself finds further files as they get rows.
+func (s source) create(w *world) {
+	switch {
+	case s.connector == "topic":
+		check(w.client.CreateTopics(w.ctx, client.TopicSpec{Name: s.name, Partitions: int32(s.splits)}))
+	case w.pipeline.endless:
+		s.createFiles(w, s.splits-1)
+	default:
+		s.createFiles(w, 0)
+	}
+}
+
+func (s source) createFiles(w *world, lastSplit int) {
+	for split := range lastSplit + 1 {
+		appendTo(s.path(w, split), nil)
+	}
+}
+
+// deliver adds the records of the arrival that is being played.
+func (s source) deliver(w *world, records []record) {
+	switch {
+	case s.connector == "topic":
+		for _, r := range records {
+			value := r.json()
+			if r.deletes {
+				value = nil
+			}
+			at := origin.UnixMilli() + r.time/1000
+			check(w.producer.Append(s.name, int32(r.split), at, []byte(r.values["k"].(string)), value))
+		}
+		check(w.producer.Flush(w.ctx))
+	case s.table:
+		var lines []byte
+		for _, r := range s.tableAt(w.past(), 1<<62).rows {
+			lines = append(append(lines, record{values: r.values}.json()...), '\n')
+		}
+		s.replaceFile(w, lines)
+	default:
+		for _, r := range records {
+			s.createFiles(w, r.split)
+			appendTo(s.path(w, r.split), append(r.json(), '\n'))
+		}
+	}
+}
+
+func (s source) replaceFile(w *world, content []byte) {
+	draft := filepath.Join(w.dir, "draft")
+	check(os.WriteFile(draft, content, 0o644))
+	time.Sleep(time.Millisecond) // so that no two versions have one modification time
+	check(os.Chtimes(draft, time.Now(), time.Now()))
+	check(os.Rename(draft, s.path(w, 0)))
+}
+
+func appendTo(path string, content []byte) {
+	f := must(os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
+	must(f.Write(content))
+	check(f.Close())
+}

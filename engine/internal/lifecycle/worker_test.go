@@ -1,0 +1,127 @@
+package lifecycle
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/log"
+)
+
+const (
+	sessionTimeout = 6 * time.Second
+	// quietTime is longer than an idle worker takes to notice a changed reference file.
+	quietTime = 2500 * time.Millisecond
+	// stallTime is longer than any timeout that a worker may have to wait for.
+	stallTime = 3 * time.Minute
+)
+
+// A worker is one process that runs the pipeline.
+type worker struct {
+	machine  *machine
+	endless  bool
+	link     *link
+	logged   syncBuffer
+	pipeline *engine.Pipeline
+
+	cancel context.CancelFunc
+	done   chan struct{}
+	err    error // set before done is closed
+}
+
+// newWorker opens the current version of the pipeline on a machine.
+func (w *world) newWorker(m *machine) *worker {
+	k := &worker{machine: m, endless: w.pipeline.endless, link: newLink(w.log.Session(log.SessionOptions{})), done: make(chan struct{})}
+	o := w.options()
+	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
+	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	var err error
+	if k.pipeline, err = engine.Open(o); err != nil {
+		violated("a run fails", "it cannot be opened: %v", err)
+	}
+	w.workers = append(w.workers, k)
+	return k
+}
+
+func (w *world) options() engine.Options {
+	policy := w.policy
+	return engine.Options{
+		Graph: must(w.current().parse()), Cluster: w.client.Cluster(), Dir: w.dir, Stdout: &w.stdout, State: &policy,
+		Parallelism: w.pipeline.tasks, SessionTimeout: sessionTimeout, Logger: slog.New(slog.DiscardHandler),
+	}
+}
+
+func (k *worker) start() {
+	var ctx context.Context
+	ctx, k.cancel = context.WithCancel(context.Background())
+	go func() {
+		defer close(k.done)
+		k.err = k.pipeline.Run(ctx)
+		if err := k.pipeline.Close(); k.err == nil {
+			k.err = err
+		}
+	}()
+}
+
+func (k *worker) ended() bool {
+	select {
+	case <-k.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// settle waits until the worker has ended, has been held by its link, or runs and commits nothing more.
+func (k *worker) settle() {
+	var commits int64
+	for began := time.Now(); time.Since(began) < stallTime; {
+		select {
+		case <-k.done:
+			return
+		case <-k.link.held():
+			return
+		case <-time.After(quietTime):
+		}
+		now := k.pipeline.Stats()
+		if now.Status == engine.StatusRunning && time.Since(now.StatusSince) >= quietTime && now.Commits == commits && k.endless {
+			return
+		}
+		commits = now.Commits
+	}
+	violated("a run stalls", "worker %s is %v", k.machine.worker, k.pipeline.Stats().Status)
+}
+
+func (k *worker) stop() error {
+	k.cancel()
+	k.link.release()
+	<-k.done
+	return k.err
+}
+
+// kill ends the worker, and lets none of its requests reach the log any more.
+func (k *worker) kill() {
+	k.link.cut()
+	k.stop()
+}
+
+// A syncBuffer is a buffer for concurrent use.
+type syncBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *syncBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *syncBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
