@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/internal/calendar"
 )
 
 // Release builds set these with -ldflags "-X .../cli.version=v1.2.3". A build by
@@ -19,6 +21,9 @@ type versionInfo struct {
 	Program  string `json:"program,omitempty"` // the main module, if Millrace is a dependency
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
+
+	Zones    string `json:"time_zones,omitempty"`     // the release of the IANA database
+	ZonesDir string `json:"time_zones_dir,omitempty"` // unless they are built in
 }
 
 func buildVersion() versionInfo {
@@ -66,6 +71,12 @@ func (v versionInfo) String() string {
 	if v.Program != "" {
 		text += " in " + v.Program
 	}
+	if v.Zones != "" {
+		text += ", time zones " + v.Zones
+	}
+	if v.ZonesDir != "" {
+		text += " from " + v.ZonesDir
+	}
 	return text
 }
 
@@ -77,10 +88,14 @@ func (a *app) versionCommand() *cobra.Command {
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			v := buildVersion()
+			var err error
+			if v.Zones, v.ZonesDir, err = calendar.ZonesVersion(); err != nil {
+				return err
+			}
 			if output == "json" {
 				return printJSON(c.OutOrStdout(), v)
 			}
-			_, err := fmt.Fprintln(c.OutOrStdout(), v)
+			_, err = fmt.Fprintln(c.OutOrStdout(), v)
 			return err
 		},
 	}

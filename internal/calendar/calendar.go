@@ -3,7 +3,7 @@
 // at which a clock in UTC reads the same.
 //
 // The data of time zones is part of the program, so a pipeline gives the same results on
-// every machine.
+// every machine, unless ZonesVariable names other data.
 package calendar
 
 // Lengths in microseconds.

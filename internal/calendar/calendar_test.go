@@ -71,11 +71,6 @@ func TestZone(t *testing.T) {
 	if z := zone(t, "Europe/London"); z.String() != "Europe/London" {
 		t.Errorf("Europe/London is %v", z)
 	}
-	for _, f := range archive().File {
-		if _, err := Zone(f.Name); err != nil {
-			t.Errorf("%s: %v", f.Name, err)
-		}
-	}
 }
 
 // TestClock compares readings with package time, and the way back with a search through

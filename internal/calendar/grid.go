@@ -11,7 +11,7 @@ import (
 // Grid cuts time into intervals of one period that follow each other. Elapsed time is
 // counted from 1970-01-01T00:00:00Z. Days, months and years begin at midnight of the
 // zone and are counted from 1970-01-01, weeks begin on Mondays; an offset moves all
-// beginnings by wall time.
+// beginnings by wall time. Periods of wall time are counted like days.
 //
 // An interval is named by its label: what the clock reads at its end. New data for the
 // zone can move the end of an interval, and the label stays. Where the clock skips the
@@ -23,8 +23,8 @@ type Grid struct {
 	zone *time.Location
 	name string
 
-	// One of these is set: microseconds of elapsed time, or the calendar's days or months.
-	step, days, months int64
+	// One of these is set: microseconds of elapsed time, of wall time, or months.
+	step, wall, months int64
 
 	phase int64 // where counting begins, in the same unit, from 1970-01-01
 	shift int64 // wall time from midnight to the beginning of a day or month
@@ -62,10 +62,10 @@ func NewGrid(period, offset Period, zone *time.Location) (*Grid, error) {
 			g.phase = FloorMod(g.shift+monday*Day, g.step)
 		}
 		g.name, offset = length.String(), Period{g.phase, Elapsed}
-	case Days:
-		g.days, g.name = length.Count, period.String()
+	case Days, Wall:
+		g.wall, g.name = length.shortest(), period.String()
 		if period.Unit == Weeks {
-			g.phase = monday
+			g.phase = monday * Day
 		}
 	case Months:
 		g.months, g.name = length.Count, length.String()
@@ -98,12 +98,12 @@ func (g *Grid) Longest() int64 {
 	if g.step > 0 {
 		return g.step
 	}
-	return (g.days + g.months*31 + 2) * Day
+	return g.wall + (g.months*31+2)*Day
 }
 
 // Whole reports whether all boundaries are multiples of unit, which divides a second.
 func (g *Grid) Whole(unit int64) bool {
-	return g.shift%unit == 0 && (g.step == 0 || g.step%unit == 0 && g.phase%unit == 0)
+	return g.shift%unit == 0 && g.wall%unit == 0 && (g.step == 0 || g.step%unit == 0 && g.phase%unit == 0)
 }
 
 // At returns the interval that holds t, clamped to the range of int64. Its end is monotonic in
@@ -200,8 +200,8 @@ func (g *Grid) Next(label, n int64) int64 {
 
 // label returns the wall time at which the n-th calendar interval begins.
 func (g *Grid) label(n int64) int64 {
-	if g.days > 0 {
-		return (n*g.days+g.phase)*Day + g.shift
+	if g.wall > 0 {
+		return n*g.wall + g.phase + g.shift
 	}
 	m := n*g.months + g.phase
 	return DayNumber(1970+FloorDiv(m, 12), FloorMod(m, 12)+1, 1)*Day + g.shift
@@ -209,10 +209,9 @@ func (g *Grid) label(n int64) int64 {
 
 // index is the inverse of label; between two labels, that of the earlier.
 func (g *Grid) index(wall int64) int64 {
-	day := FloorDiv(wall-g.shift, Day)
-	if g.days > 0 {
-		return FloorDiv(day-g.phase, g.days)
+	if g.wall > 0 {
+		return FloorDiv(wall-g.shift-g.phase, g.wall)
 	}
-	year, month, _ := Date(day)
+	year, month, _ := Date(FloorDiv(wall-g.shift, Day))
 	return FloorDiv((year-1970)*12+month-1-g.phase, g.months)
 }

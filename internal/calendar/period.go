@@ -15,7 +15,8 @@ type Unit string
 
 // The units of periods. The length of the calendar's depends on the date and the zone.
 const (
-	Elapsed Unit = "us" // microseconds, whatever the clock reads
+	Elapsed Unit = "us"   // microseconds, whatever the clock reads
+	Wall    Unit = "wall" // microseconds as the zone's clock counts them; no text is read as such
 	Days    Unit = "d"
 	Weeks   Unit = "w"
 	Months  Unit = "mo"
@@ -64,7 +65,7 @@ func ParsePeriod(text string) (Period, error) {
 
 func (p Period) String() string {
 	switch {
-	case p.Unit == Elapsed:
+	case p.Unit == Elapsed, p.Unit == Wall:
 		return (time.Duration(p.Count) * time.Microsecond).String()
 	case p.Unit == Months && p.Count%12 == 0:
 		p = Period{p.Count / 12, Years}

@@ -2,8 +2,12 @@ package calendar
 
 import (
 	"archive/zip"
+	"bytes"
 	_ "embed"
-	"io"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -11,61 +15,111 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// zoneinfo is the IANA Time Zone Database as Go distributes it.
+// ZonesVariable is the environment variable that names a directory of zone data, such as
+// /usr/share/zoneinfo, to use instead of the built-in data.
+const ZonesVariable = "MILLRACE_ZONEINFO"
+
+// zoneinfo is the IANA Time Zone Database, packed from the directory that ZonesVariable names.
 //
-//go:generate cp $GOROOT/lib/time/zoneinfo.zip .
+//go:generate go run pack.go
 //go:embed zoneinfo.zip
 var zoneinfo string
 
-var archive = sync.OnceValue(func() *zip.Reader {
-	r, err := zip.NewReader(strings.NewReader(zoneinfo), int64(len(zoneinfo)))
-	if err != nil {
-		panic("calendar: the embedded time zones: " + err.Error())
+// database is a release of the IANA Time Zone Database.
+type database struct {
+	files   fs.FS
+	names   []string // of the zones
+	version string   // such as 2026f
+}
+
+// zones is the database of this process. It is chosen once, so all operators agree.
+var zones = sync.OnceValues(func() (*database, error) { return openDatabase(os.Getenv(ZonesVariable)) })
+
+// openDatabase opens a directory of zone files, or for "" the built-in data.
+func openDatabase(dir string) (*database, error) {
+	db := &database{files: os.DirFS(dir), version: "of an unknown release"}
+	var err error
+	if dir == "" {
+		if db.files, err = zip.NewReader(strings.NewReader(zoneinfo), int64(len(zoneinfo))); err != nil {
+			panic("calendar: the embedded time zones: " + err.Error())
+		}
 	}
-	return r
-})
+	if db.names, err = ZoneNames(db.files); err != nil || !slices.Contains(db.names, "Europe/London") {
+		return nil, fmt.Errorf("%s names %s, which holds no time zones; it needs a directory such as /usr/share/zoneinfo", ZonesVariable, dir)
+	}
+	for _, name := range []string{"tzdata.zi", "+VERSION"} { // on Linux, and on macOS
+		if text, err := fs.ReadFile(db.files, name); err == nil {
+			line, _, _ := strings.Cut(string(text), "\n")
+			db.version = strings.TrimPrefix(line, "# version ")
+		}
+	}
+	return db, nil
+}
+
+// ZoneNames lists the zones in a directory of zone files. Other files there have a dot or begin
+// in lower case.
+func ZoneNames(files fs.FS) (names []string, err error) {
+	err = fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && path[0] >= 'A' && path[0] <= 'Z' && !strings.Contains(path, ".") {
+			names = append(names, path)
+		}
+		return err
+	})
+	return names, err
+}
+
+// ZonesVersion returns the release of the zone data in use, such as 2026f, and their directory
+// unless they are built in.
+func ZonesVersion() (version, dir string, err error) {
+	db, err := zones()
+	if err != nil {
+		return "", "", err
+	}
+	return db.version, os.Getenv(ZonesVariable), nil
+}
 
 // Zone finds a time zone by its name in the IANA database. Every name of UTC gives
 // time.UTC. A *spec.Error without a place names the nearest zone.
 func Zone(name string) (*time.Location, error) {
-	for _, f := range archive().File {
-		if f.Name != name {
-			continue
-		}
-		r, err := f.Open()
-		if err != nil {
-			return nil, err
-		}
-		defer r.Close()
-		data, err := io.ReadAll(r)
-		if err != nil {
-			return nil, err
-		}
-		zone, err := time.LoadLocationFromTZData(name, data)
-		if err == nil && strings.HasSuffix(string(data), "\nUTC0\n") {
-			zone = time.UTC
-		}
-		return zone, err
+	db, err := zones()
+	if err != nil {
+		return nil, spec.Errorf(spec.Pos{}, "unknown-zone", "%s", err)
 	}
-	e := spec.Errorf(spec.Pos{}, "unknown-zone", "unknown time zone %q", name)
-	e.Hint = nearestZone(name)
-	return nil, e
+	return db.zone(name)
 }
 
-// nearestZone returns a hint for an unknown name: a typo, or a city without its continent.
+func (db *database) zone(name string) (*time.Location, error) {
+	if !slices.Contains(db.names, name) {
+		e := spec.Errorf(spec.Pos{}, "unknown-zone", "unknown time zone %q", name)
+		e.Hint = db.nearest(name)
+		return nil, e
+	}
+	data, err := fs.ReadFile(db.files, name)
+	if err != nil {
+		return nil, fmt.Errorf("read time zone: %w", err)
+	}
+	zone, err := time.LoadLocationFromTZData(name, data)
+	if err != nil {
+		return nil, fmt.Errorf("read time zone %s: %w", name, err)
+	}
+	if bytes.HasSuffix(data, []byte("\nUTC0\n")) {
+		zone = time.UTC
+	}
+	return zone, nil
+}
+
+// nearest returns a hint for an unknown name: a typo, or a city without its continent.
 // Abbreviations such as PST resemble others that mean something else.
-func nearestZone(name string) string {
-	var names []string
+func (db *database) nearest(name string) string {
 	meant := ""
-	for _, f := range archive().File {
-		city := f.Name[strings.LastIndexByte(f.Name, '/')+1:]
-		if strings.EqualFold(f.Name, name) || meant == "" && strings.EqualFold(city, strings.ReplaceAll(name, " ", "_")) {
-			meant = f.Name
+	for _, known := range db.names {
+		city := known[strings.LastIndexByte(known, '/')+1:]
+		if strings.EqualFold(known, name) || meant == "" && strings.EqualFold(city, strings.ReplaceAll(name, " ", "_")) {
+			meant = known
 		}
-		names = append(names, f.Name)
 	}
 	if meant == "" && len(name) > len("AEST") {
-		meant = spec.Nearest(name, names)
+		meant = spec.Nearest(name, db.names)
 	}
 	if meant != "" {
 		return "did you mean " + meant + "?"

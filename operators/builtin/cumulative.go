@@ -46,7 +46,8 @@ func (c *cumulative) next() (label int64, found bool) {
 	if !open || found && c.windows.grid.At(pane-1).Label < whole {
 		return pane, found
 	}
-	return c.windows.at(c.reached[whole].label).Label, true
+	// New zone data can end the window before the last step that was emitted.
+	return min(c.windows.at(c.reached[whole].label).Label, c.windows.grid.End(whole)), true
 }
 
 // advance emits the steps that are final at a watermark.

@@ -33,7 +33,7 @@ var windowFields = []spec.Field{
 	{Name: "tumbling", Type: spec.Period, Doc: "consecutive windows of this length: a fixed duration such as `90s` or `1h`, or calendar days (`1d`), weeks from Monday (`1w`), months (`1mo`) or years (`1y`) in the time zone", Example: "1m"},
 	{Name: "hopping", Type: spec.Mapping, Doc: "overlapping windows; a row counts in every window that contains it", Fields: []spec.Field{
 		{Name: "size", Type: spec.Period, Required: true, Doc: "length of a window, a multiple of slide", Example: "10m"},
-		{Name: "slide", Type: spec.Period, Required: true, Doc: "distance between the starts of windows", Example: "1m"},
+		{Name: "slide", Type: spec.Period, Required: true, Doc: "distance between the starts of windows; by the local clock if the size is in days or weeks", Example: "1m"},
 	}},
 	{Name: "cumulative", Type: spec.Mapping, Doc: "growing windows: each step emits one row per key, covering everything since the window's start", Fields: []spec.Field{
 		{Name: "size", Type: spec.Period, Required: true, Doc: "length of a whole window", Example: "1d"},
@@ -70,7 +70,8 @@ func planWindows(v spec.Value) (windows, error) {
 	}
 	var w windows
 	offset, zone := v.Sub.Get("offset"), v.Sub.Get("zone").Zone
-	if w.grid, err = calendar.NewGrid(period(slide), period(offset), zone); err != nil {
+	pane := paneOf(size, slide, zone)
+	if w.grid, err = calendar.NewGrid(pane, period(offset), zone); err != nil {
 		at := slide.Pos
 		if offset.Set && slide.Int > 0 {
 			at = offset.Pos
@@ -117,6 +118,9 @@ func windowWarnings(v spec.Value) (found spec.Errors) {
 	zone := v.Sub.Get("zone")
 	switch kind {
 	case "hopping":
+		if paneOf(length.Sub.Get("size"), length.Sub.Get("slide"), zone.Zone).Unit == calendar.Wall {
+			return nil
+		}
 		length = length.Sub.Get("slide")
 	case "cumulative":
 		length = length.Sub.Get("size")
@@ -136,9 +140,22 @@ func period(v spec.Value) calendar.Period {
 	return calendar.Period{Count: v.Int, Unit: calendar.Unit(v.Unit)}
 }
 
+// paneOf returns the length of a pane. Local days slide by the local clock, so that a day is always
+// the same number of panes.
+func paneOf(size, slide spec.Value, zone *time.Location) calendar.Period {
+	pane := period(slide)
+	if pane.Unit == calendar.Elapsed && period(size).In(zone).Unit == calendar.Days {
+		pane.Unit = calendar.Wall
+	}
+	return pane
+}
+
 // ratio returns how many times slide goes into size.
 func ratio(size, slide spec.Value, zone *time.Location) (int64, error) {
-	whole, part := period(size).In(zone), period(slide).In(zone)
+	whole, part := period(size).In(zone), paneOf(size, slide, zone).In(zone)
+	if part.Unit == calendar.Wall {
+		whole = calendar.Period{Count: whole.Count * calendar.Day, Unit: calendar.Wall}
+	}
 	switch {
 	case whole.Unit != part.Unit:
 		e := spec.Errorf(slide.Pos, "window", "size (%s) is not a fixed multiple of slide (%s) in %s", period(size), period(slide), zone)

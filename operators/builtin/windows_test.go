@@ -40,7 +40,8 @@ func TestWindowLayout(t *testing.T) {
 		{window: operatortest.Config{"tumbling": "24h", "zone": "Europe/Berlin"}, want: "tumbling 24h0m0s", warns: "hours are the same in every zone; write 1d for days in Europe/Berlin [window-zone]"},
 		{window: operatortest.Config{"tumbling": "7d"}, want: "tumbling 168h0m0s", warns: "7d begins on Thursdays; for weeks write 1w [window-week]"},
 		{window: operatortest.Config{"tumbling": "7d", "offset": "3d"}, want: "tumbling 168h0m0s offset 72h0m0s"},
-		{window: operatortest.Config{"hopping": hopping("1d", "1h"), "zone": "Europe/Berlin"}, want: "size (1d) is not a fixed multiple of slide (1h0m0s) in Europe/Berlin; give both in hours, in days or in months [window]"},
+		{window: operatortest.Config{"hopping": hopping("1d", "1h"), "zone": "Europe/Berlin"}, want: "hopping 1d by 1h0m0s zone Europe/Berlin"},
+		{window: operatortest.Config{"hopping": hopping("48h", "1d"), "zone": "Europe/Berlin"}, want: "size (48h0m0s) is not a fixed multiple of slide (1d) in Europe/Berlin; give both in hours, in days or in months [window]"},
 		{window: operatortest.Config{"hopping": hopping("1mo", "1d")}, want: "size (1mo) is not a fixed multiple of slide (1d) in UTC"},
 		{window: operatortest.Config{"hopping": hopping("10m", "4m")}, want: "size (10m0s) must be a multiple of slide (4m0s) [window]"},
 		{window: operatortest.Config{"hopping": hopping("1y", "5us")}, want: "is not a fixed multiple"},
@@ -80,6 +81,7 @@ func TestFirstEnd(t *testing.T) {
 	for _, window := range []operatortest.Config{
 		{"tumbling": "1us"}, {"tumbling": "1m"}, {"hopping": operatortest.Config{"size": "28us", "slide": "7us"}},
 		{"tumbling": "1mo", "zone": "America/Sao_Paulo"}, {"hopping": operatortest.Config{"size": "1w", "slide": "1d"}, "zone": "Asia/Beirut"},
+		{"hopping": operatortest.Config{"size": "1d", "slide": "20m"}, "zone": "Europe/Berlin"},
 	} {
 		plan, err := planned(t, window)
 		if err != nil {
