@@ -130,6 +130,11 @@ func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets 
 		c.Rows += b.Rows
 		return
 	}
+	latest := columnar.MinTime
+	if at, ok := c.Time.highest[partition]; ok {
+		latest = at.UnixMicro()
+	}
+	c.eventTime.Follow(latest)
 	times, errs, err := c.eventTime.Run(b)
 	for i := range b.Rows {
 		if err != nil || errs.Get(int32(i)) != nil || times.IsNull(i) {

@@ -5,11 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // deletedMark is the field by which a flattened change marks a delete.
@@ -26,19 +23,23 @@ func unwrap(value string) (payload, schema string) {
 func isChange(object string) bool {
 	payload, _ := unwrap(object)
 	m := maps.Collect(members(payload))
-	return m[deletedMark] != "" || slices.Contains([]string{`"c"`, `"r"`, `"u"`, `"d"`}, m["op"]) && m["after"]+m["before"] != ""
+	return m[deletedMark] != "" || slices.Contains([]string{`"c"`, `"r"`, `"u"`, `"d"`}, m["op"]) &&
+		(isObject(m["after"]) || isObject(m["before"]) || m["after"] != "" && isObject(m["source"]))
 }
 
 // readChanges guesses the table whose changes Debezium has written.
-func (s *Source) readChanges(in *sample, changes []string) error {
+func (s *Source) readChanges(in *sample, objects []string) error {
 	var rows []string
-	for _, change := range changes {
+	var withRow changes
+	for _, change := range objects {
 		payload, _ := unwrap(change)
 		switch m := maps.Collect(members(payload)); {
 		case strings.Trim(m[deletedMark], `"`) == "false":
-			rows = append(rows, payload)
+			rows, withRow = append(rows, payload), append(withRow, change)
 		case isObject(m["after"]):
-			rows = append(rows, m["after"])
+			rows, withRow = append(rows, m["after"]), append(withRow, change)
+		case m[deletedMark] == "" && strings.HasPrefix(m["after"], `"`):
+			return errors.New("its Debezium changes hold MongoDB's documents as text; flatten them with the transformation ExtractNewDocumentState")
 		}
 	}
 	s.Format = "debezium"
@@ -46,42 +47,24 @@ func (s *Source) readChanges(in *sample, changes []string) error {
 	if len(s.Columns) == 0 {
 		return errors.New("its Debezium changes only delete rows, so they do not show the table's columns")
 	}
-	_, schema := unwrap(changes[0])
+	_, schema := unwrap(withRow[len(withRow)-1])
 	var declared connectField
 	_ = json.Unmarshal([]byte(schema), &declared) // a feed without a schema declares no fields
 	for _, c := range s.Columns {
-		s.typeChanged(c, declared.field(c.Name()))
+		s.typeChanged(withRow, c, declared.field(c.Name()))
 	}
 	s.findKey(in)
 	return nil
 }
 
-var shortBase64 = regexp.MustCompile(`^[A-Za-z0-9+/]{2,11}={1,2}$`)
-
-// typeChanged refines the type of a column of changes by the feed's schema, or else by its values.
-func (s *Source) typeChanged(c *Column, f connectField) {
-	switch {
-	case strings.HasSuffix(f.Name, ".Decimal"):
-		if typ, err := columnar.ParseType("decimal(" + f.Parameters.Scale + ")"); err == nil {
-			c.Type = typ
-		}
-	case strings.HasSuffix(f.Name, "Timestamp"), strings.HasSuffix(f.Name, ".Date"):
-		c.Type.Kind = columnar.Timestamp
-	case f.Field == "" && 2*count(c.Values, shortBase64.MatchString) > len(c.Values):
-		s.notef("%s looks like a decimal in Base64, whose scale only the database knows; if so, declare it, as in decimal(2)", c.Name())
-	default:
-		s.findUnixTime(c)
-	}
-	c.Type.Nullable = c.Type.Nullable || f.Optional
-}
-
 // findKey takes the table's key from a record's key, or else guesses it.
 func (s *Source) findKey(in *sample) {
 	key, _ := unwrap(string(in.records[0].Key))
-	for name := range members(key) {
-		if s.column(name) != nil {
-			s.Key = append(s.Key, name)
+	for _, c := range objectColumns(nil, []string{key}) {
+		if s.column(c.Name()) == nil { // added by topic routing
+			s.Columns = append(s.Columns, c)
 		}
+		s.Key = append(s.Key, c.Name())
 	}
 	if s.Key == nil {
 		s.Key = []string{cmp.Or(s.column("id"), s.Columns[0]).Name()}
@@ -99,10 +82,14 @@ func (s *Source) column(name string) *Column {
 // connectField is a node of a Kafka Connect schema.
 type connectField struct {
 	Field      string
+	Type       string
 	Name       string // the logical type
 	Optional   bool
-	Parameters struct{ Scale string }
-	Fields     []connectField
+	Parameters struct {
+		Scale     string
+		Precision string `json:"connect.decimal.precision"`
+	}
+	Fields []connectField
 }
 
 // field returns the declaration of a column of the table, or the zero field.

@@ -53,7 +53,8 @@ var logKinds = [][]logField{
 
 // readLog finds the time and the fields in the first lines of text.
 func (s *Source) readLog(in *sample) {
-	head, all := s.findStamp(in.head()), in.lines(SampleRecords)
+	all := in.lines(SampleRecords)
+	head := s.findStamp(in.head(), all)
 	if s.Time == nil {
 		s.notef("each line is read as plain text; %s", lookedFor)
 	}
@@ -72,8 +73,8 @@ func (s *Source) readLog(in *sample) {
 }
 
 // findStamp sets the event time if a fifth of the unindented lines have one; the rest can be stack
-// traces. It returns the lines with a time, or else all.
-func (s *Source) findStamp(head []string) []string {
+// traces. It returns the lines of head with a time, or else head.
+func (s *Source) findStamp(head, all []string) []string {
 	unindented := count(head, func(line string) bool { return line[0] != ' ' && line[0] != '\t' })
 	lines, most, layout, pattern := head, unindented/5, "", ""
 	for _, stamp := range stamps {
@@ -99,22 +100,10 @@ func (s *Source) findStamp(head []string) []string {
 	}
 	args := fmt.Sprintf("%s, %q", text, fullLayout)
 	if !strings.Contains(layout, "2006") {
-		first, _ := time.Parse(layout, extract(lines, pattern)[0])
-		year := latestYear(first, time.Now())
-		args += fmt.Sprint(", ", year)
-		s.notef("the times have no year; if it is not %d, change it in event_time", year)
+		args += ", " + s.dateYearless(extract(all, pattern), layout, time.Now())
 	}
 	s.Time = &Time{expr: "parse_time(" + args + ")", Local: !calendar.HasOffset(fullLayout)}
 	return lines
-}
-
-// latestYear returns the last year in which the month and day of at have begun in some zone.
-func latestYear(at, now time.Time) int {
-	for year := now.Year(); ; year-- {
-		if t := at.AddDate(year, 0, 0); t.Day() == at.Day() && t.Before(now.Add(day)) {
-			return year
-		}
-	}
 }
 
 var logfmtPair = regexp.MustCompile(`(?:^| )([a-zA-Z_]\w{0,63})=(?:"(?:[^"\\]|\\.)*"|\S*)`)

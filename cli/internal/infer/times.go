@@ -152,7 +152,7 @@ func (s *Source) findUnixTime(c *Column) {
 	} else if !compactDate.MatchString(first) {
 		return
 	} else if minutes := "200601021504"; len(first) == len(minutes) {
-		if layout = cmp.Or(layout, minutes); layout != minutes || s.Format == "debezium" {
+		if layout = cmp.Or(layout, minutes); layout != minutes {
 			return
 		}
 	}
