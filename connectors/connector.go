@@ -332,8 +332,8 @@ type SinkInput struct {
 
 // SinkPlan is a validated sink. Exactly one of Log, Staged and AfterCommit is set.
 type SinkPlan struct {
-	Guarantee Guarantee
-	Topic     string // of a log sink, for explain and for creating the topic
+	Guarantee Guarantee // with AfterCommit, the zero value means AtMostOnce
+	Topic     string    // of a log sink, for explain and for creating the topic
 	// Target tells the place that another sink writes to from other places of its verb, as a file's
 	// path does, without a server's address or a secret. A table is written whole to a new target.
 	// If it is empty, the sink's name stands for its target.
@@ -387,7 +387,9 @@ type StagedWriter interface {
 type AfterCommitSink interface {
 	// Write keeps a copy of the rows, encoded.
 	Write(b *columnar.Batch, rowError func(row int32, err error)) error
-	// Committed delivers what was written since the last Committed or Aborted.
+	// Committed delivers what was written since the last Committed or Aborted. After ErrTransient
+	// or a network error it must keep the rows that it has not delivered: the engine calls it again
+	// until it succeeds, and the pipeline waits. Any other error ends the run.
 	Committed(ctx context.Context) error
 	// Aborted discards those rows.
 	Aborted()

@@ -105,7 +105,7 @@ func (r *reader) planOperator(d *draft) {
 		r.reportPlanError(d, err)
 		return
 	}
-	d.Op, d.Schema = p, p.Output
+	d.Op, d.Schema, p.Class = p, p.Output, derivedClass(p)
 	if slices.ContainsFunc(in.Tables, isTable) && !r.takesTables(d, s, p, in.Tables) {
 		return
 	}
@@ -186,7 +186,19 @@ func (r *reader) planSink(d *draft) {
 		r.reportPlanError(d, err)
 		return
 	}
+	if p.AfterCommit != nil && p.Guarantee == connectors.ExactlyOnce { // the zero value, which it cannot keep
+		p.Guarantee = connectors.AtMostOnce
+	}
 	d.Sink, d.Schema, d.HasEventTime, d.Table = p, m.schema, m.eventTime, m.table
+}
+
+// derivedClass returns an operator's class. Exact is the zero value, so it may have been left out:
+// a keyed operator that does not use event time sees rows in the order of their arrival.
+func derivedClass(p *operators.Plan) operators.Class {
+	if p.Class == operators.Exact && !p.SetClass && p.Key != nil && p.Timing == nil {
+		return operators.Arrival
+	}
+	return p.Class
 }
 
 // reportPlanError records the errors of a verb's Plan. Those without a position get the verb's.

@@ -24,7 +24,7 @@ const (
 	Exact Class = iota
 	// Convergent: the last value of each key is the same.
 	Convergent
-	// Arrival: depends on the order of arrival, or is not declared.
+	// Arrival: depends on the order of arrival, or may; see Plan.Class.
 	Arrival
 )
 
@@ -90,7 +90,11 @@ type Plan struct {
 	// OnlyPorts declares that the main port emits nothing, so no node may read it.
 	OnlyPorts bool
 
-	Class   Class
+	// Class is the operator's class. Its zero value means Exact only for a stateless operator, one
+	// with Timing, or if SetClass is true; any other is taken to be Arrival.
+	Class    Class
+	SetClass bool
+
 	MayFail bool   // whether Process may report row errors
 	Keeps   string // for explain: what input is retained, and for how long
 	Notes   []Note // for explain: one per expression

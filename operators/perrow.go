@@ -154,7 +154,7 @@ func (p *RowPlan) plan(name string, fn RowFunc) (*Plan, error) {
 		plan.StateLayout = p.layout(name)
 	}
 	if p.SetClass {
-		plan.Class = p.Class
+		plan.Class, plan.SetClass = p.Class, true
 	}
 	return plan, nil
 }

@@ -63,7 +63,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Changes[table] = true
 	}
 	if timed && changes {
-		plan.Class = operators.Exact // package dsl lowers it for a file that is read again
+		plan.Class, plan.SetClass = operators.Exact, true // package dsl lowers it for a file that is read again
 	}
 	if timed && (!plan.Lookup || lateness > 0) {
 		plan.Timing = pointTiming(lateness, 0)
