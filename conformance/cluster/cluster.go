@@ -95,6 +95,20 @@ func (c *Cluster) Join() *Node {
 	return n
 }
 
+// AddSeeds gives every node the addresses of all as seeds, from its next start on.
+func (c *Cluster) AddSeeds() {
+	c.t.Helper()
+	secret := filepath.Join(c.dir, "node.secret")
+	c.must(os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600))
+	var seeds []string
+	for _, n := range c.Nodes() {
+		seeds = append(seeds, n.peerAddr)
+	}
+	for _, n := range c.Nodes() {
+		n.Flags = append(n.Flags, "--seeds", strings.Join(seeds, ","), "--node-secret-file", secret)
+	}
+}
+
 // Nodes returns all nodes, running or not, in the order in which they were added.
 func (c *Cluster) Nodes() []*Node {
 	c.mu.Lock()

@@ -93,6 +93,13 @@ func (n *Node) Join() {
 	n.awaitMember()
 }
 
+// JoinSeeds starts a node that has seeds but no data, and waits until it serves clients.
+func (n *Node) JoinSeeds() {
+	n.c.t.Helper()
+	n.Start()
+	n.awaitMember()
+}
+
 func (n *Node) awaitMember() {
 	n.c.t.Helper()
 	n.c.Await(n.name+" to join", func() error {

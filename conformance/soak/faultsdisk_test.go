@@ -81,8 +81,8 @@ func fullDisk(tr *trial, n *cluster.Node) {
 	free()
 }
 
-// wipedDisk restarts a node with its old command line and no data (etcd 10254). It must be refused, even
-// if it is the first node, which has no --join and would found another cluster at its old address.
+// wipedDisk restarts a node with its old command line and no data (etcd 10254). With an invitation it
+// must be refused. With seeds it must replace itself, even if it is the first node.
 func wipedDisk(tr *trial) {
 	first, joined := tr.Nodes()[0], tr.Nodes()[1]
 	tr.fault("kill and wipe %v", joined)
@@ -91,11 +91,18 @@ func wipedDisk(tr *trial) {
 	tr.expectRefusal(joined, "invitation")
 	tr.replace(joined)
 
+	tr.AddSeeds()
+	tr.fault("restart %v with seeds", joined)
+	joined.Stop()
+	joined.Start()
+	tr.awaitRecovery()
+
 	tr.fault("kill and wipe %v", first)
+	old := first.ID()
 	first.Kill()
 	first.Wipe()
-	tr.expectRefusal(first, "expects a member")
-	tr.replace(first)
+	first.JoinSeeds()
+	tr.awaitRetired(old)
 }
 
 // oldCopy restores a backup, with which the node has forgotten votes and records (etcd 13509).
