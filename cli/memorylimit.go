@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. With the
-// program's code that makes the 128 MiB of docs/state.md.
-const heapAllowance = 80 << 20
+// heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. The rest of
+// the 128 MiB in docs/state.md is for the program's code, and for overshooting the soft limit.
+const heapAllowance = 56 << 20
 
 // heapTarget is the soft memory limit for the pipelines that run in this process.
 var heapTarget struct {
@@ -67,5 +67,5 @@ func heapLimit(stateBytes, liveBytes int64) int64 {
 	if stateBytes == 0 {
 		return math.MaxInt64
 	}
-	return max(stateBytes+stateBytes/2+heapAllowance, liveBytes+liveBytes/5+32<<20)
+	return max(stateBytes+stateBytes/2+heapAllowance, liveBytes+liveBytes/8+32<<20)
 }
