@@ -1,6 +1,9 @@
 package aggfunc
 
-import "slices"
+import (
+	"math/bits"
+	"slices"
+)
 
 // histogram summarizes the sort keys of floats. A bucket holds the keys that are equal without
 // their lowest shift bits. The shift is the smallest that leaves at most maxBuckets, so few distinct
@@ -138,13 +141,13 @@ func (h *histogram) key(i, n uint64) uint64 {
 // findBucket returns the index in a current list at which a key's bucket is or belongs.
 func findBucket(list packed, key uint64) (at int, found bool) {
 	shift := list.at(0) >> widestShift
-	low, high := histogramHeader/2, list.len()/2
-	for low < high {
-		if middle := (low + high) / 2; list.at(2*middle)>>shift < key>>shift {
-			low = middle + 1
-		} else {
-			high = middle
-		}
+	edge := key >> shift << shift
+	// The loop has no branch that depends on a key, since half of those would be mispredicted.
+	below := histogramHeader/2 - 1 // the last bucket before the edge; at first the header
+	for n := list.len()/2 - below; n > 1; n -= n / 2 {
+		_, less := bits.Sub64(list.at(2*(below+n/2)), edge, 0)
+		below += n / 2 & -int(less)
 	}
-	return 2 * low, 2*low < list.len() && list.at(2*low)>>shift == key>>shift
+	at = 2 * (below + 1)
+	return at, at < list.len() && list.at(at)>>shift == key>>shift
 }
