@@ -12,8 +12,9 @@ type tally struct {
 	// its input and written provisional rows.
 	runs []int
 	// forgotAt is the event at which the changelog lost the record of provisional rows; 0 if none.
-	forgotAt int
-	crashed  bool // a worker crashed or froze, so its counters prove nothing
+	forgotAt    int
+	interrupted bool // a worker was stopped, crashed or froze in the middle of a run
+	crashed     bool // a worker crashed or froze, and may not have counted its last commit
 }
 
 func (w *world) noteRun() {
@@ -111,15 +112,16 @@ func (w *world) checkCounts() {
 			outdated[n.Name] += n.Outdated
 		}
 	}
-	if w.crashed || w.forgotAt > 0 || aborts > 0 {
-		return // counts were lost, or rows were read again
-	}
 	m, wantLate := w.model(w.played), 0
 	for _, r := range m {
 		wantLate += r.late
 	}
-	if late != int64(wantLate) {
+	// A row that is read again counts again.
+	if late < int64(wantLate) || late > int64(wantLate) && !w.interrupted && aborts == 0 {
 		violated("late rows are miscounted", "the runs counted %d instead of %d", late, wantLate)
+	}
+	if w.crashed || w.forgotAt > 0 {
+		return
 	}
 	for name, got := range w.results(m) {
 		r := m[w.pipeline.sink(name).from]

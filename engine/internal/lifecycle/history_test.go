@@ -76,8 +76,8 @@ func (a arrive) play(w *world) {
 		for _, s := range w.pipeline.sources {
 			if records := a.of(s.name); records != nil && s.table == tables {
 				s.deliver(w, records)
-				if s.history {
-					time.Sleep(300 * time.Millisecond)
+				if s.history && w.active != nil {
+					w.active.settle()
 				}
 			}
 		}
@@ -107,7 +107,7 @@ func (w *world) interrupt(step int) *worker {
 	}
 	k.link.hold()
 	synctest.Wait()
-	w.behind = true
+	w.behind, w.interrupted = true, true
 	return k
 }
 

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"flag"
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -20,6 +21,8 @@ var (
 )
 
 func TestLaws(t *testing.T) {
+	was := debug.SetGCPercent(400) // every run allocates the buffers of its stores
+	t.Cleanup(func() { debug.SetGCPercent(was) })
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
@@ -41,7 +44,7 @@ func TestLaws(t *testing.T) {
 
 func TestEveryVerbIsDrawn(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(200) {
+	for seed := range uint64(100) {
 		p := draw(seed).pipeline.in(nil)
 		for _, s := range p.sources {
 			drawn["source "+s.connector] = true

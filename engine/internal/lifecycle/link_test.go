@@ -15,7 +15,8 @@ import (
 var errCut = errors.New("the process was killed")
 
 // A link connects a worker to the log. It can hold all traffic from a chosen step on, which is how
-// the log sees a frozen process. A step is a request that writes, or the response to one.
+// the log sees a frozen process. A step is a request that writes, the response to one, or a batch
+// at a pausing operator.
 type link struct {
 	log client.Cluster
 
@@ -72,7 +73,7 @@ func (l *link) cut() {
 	l.dead = true
 }
 
-// pass lets one request or response through.
+// pass waits while the link holds, and fails if it is cut.
 func (l *link) pass(isStep bool) error {
 	l.mu.Lock()
 	if isStep && l.steps > 0 {

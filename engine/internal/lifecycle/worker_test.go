@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/engine"
@@ -24,6 +25,7 @@ type worker struct {
 	machine  *machine
 	endless  bool
 	link     *link
+	batches  atomic.Int64 // that have passed a pausing operator
 	logged   syncBuffer
 	pipeline *engine.Pipeline
 
@@ -38,6 +40,7 @@ func (w *world) newWorker(m *machine) *worker {
 	o := w.options()
 	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
 	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	addPauses(o.Graph, k)
 	var err error
 	if k.pipeline, err = engine.Open(o); err != nil {
 		violated("a run fails", "it cannot be opened: %v", err)
@@ -75,9 +78,9 @@ func (k *worker) ended() bool {
 	}
 }
 
-// settle waits until the worker has ended, has been held by its link, or runs and commits nothing more.
+// settle waits until the worker has ended, has been held by its link, or runs without progress.
 func (k *worker) settle() {
-	var commits int64
+	var progress int64
 	for began := time.Now(); time.Since(began) < stallTime; {
 		select {
 		case <-k.done:
@@ -86,11 +89,11 @@ func (k *worker) settle() {
 			return
 		case <-time.After(quietTime):
 		}
-		now := k.pipeline.Stats()
-		if now.Status == engine.StatusRunning && time.Since(now.StatusSince) >= quietTime && now.Commits == commits && k.endless {
+		stats, before := k.pipeline.Stats(), progress
+		progress = stats.Commits + k.batches.Load()
+		if k.endless && progress == before && stats.Status == engine.StatusRunning && time.Since(stats.StatusSince) >= quietTime {
 			return
 		}
-		commits = now.Commits
 	}
 	violated("a run stalls", "worker %s is %v", k.machine.worker, k.pipeline.Stats().Status)
 }

@@ -179,7 +179,7 @@ func (w *world) stop() {
 	if k == nil {
 		return
 	}
-	w.active = nil
+	w.active, w.interrupted = nil, w.interrupted || w.behind
 	if err := k.stop(); err != nil {
 		violated("a run fails", "worker %s returned: %v", k.machine.worker, err)
 	}
