@@ -19,7 +19,7 @@ func TestParseCall(t *testing.T) {
 		{`sum(x,)`, `at character 7: an argument of sum is missing here [syntax]`},
 		{`sum(,x)`, `at character 5: an argument of sum is missing here [syntax]`},
 		{`sum(x`, `at character 4: this parenthesis is not closed [syntax]`},
-		{`sum(x) + 1`, `at character 8: nothing may follow the closing parenthesis of sum(...); compute with the result in a map operator after this one [not-a-call]`},
+		{`sum(x) + 1`, `at character 8: nothing may follow the closing parenthesis of sum(...); compute with the result in a set operator after this one [not-a-call]`},
 		{`count() where a > 1 `, `count@0 [] where a > 1@14`},
 		{`sum(x) where`, `at character 8: a condition is missing after where [syntax]`},
 		{`sum`, `at character 1: an aggregate call such as sum(price) or count() is expected here [not-a-call]`},

@@ -21,7 +21,7 @@ type checker struct {
 
 	closures []*closure        // around the current node, innermost last
 	uses     map[ast.Node]bool // see usesElement
-	// loose counts the closures and literals around the current node. Inside one, JSON needs no
+	// loose counts the array functions and literals around the current node. Inside one, JSON needs no
 	// conversion, and the branches of a choice may differ in kind.
 	loose int
 

@@ -37,6 +37,10 @@ func (c *checker) checkCall(cl *call) (node, *Error) {
 	if !ok {
 		return nil, c.unknownFunction(cl)
 	}
+	if b.Category == "arrays" {
+		c.loose++
+		defer func() { c.loose-- }()
+	}
 	if b.special != nil {
 		return b.special(c, cl)
 	}

@@ -103,9 +103,11 @@ func (c *checker) checkRange(at span, lo, hi node) (_ node, err *Error) {
 	}, lo, hi), nil
 }
 
-// need checks that n has kind k, or makes an untyped n check it for each row.
+// need checks that n has kind k, or makes JSON or an untyped n check it for each row.
 func (c *checker) need(n node, k kind, what string) (node, *Error) {
-	n = c.narrow(n, k)
+	if got := n.info().t.kind; got == kAny || got == kJSON {
+		n = c.convert(n, plain(k))
+	}
 	if i := n.info(); i.t.kind != k {
 		return nil, c.errorf(i, "type-mismatch", castHint(i.t.kind, k), "%s must be %s, got %s", what, k, i.t.kind)
 	}

@@ -97,7 +97,12 @@ func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
 			args[i] = c.convert(a, untyped)
 		}
 	}
-	return c.withUntyped(spanOf(n), func(c *checker, args []node) (node, *Error) { return c.strictBinary(n, args[0], args[1]) }, args...)
+	at := spanOf(n)
+	out, err := c.withUntyped(at, func(c *checker, args []node) (node, *Error) { return c.strictBinary(n, args[0], args[1]) }, args...)
+	if searches := textOperators[n.Operator] != nil || n.Operator == "matches"; err == nil && searches && len(c.closures) > 0 {
+		out = newCoalesce(out, newConstant(typ{kind: kBool}, at.from, at.to, boolValue(false)), at.from, at.to) // a missing member has no text
+	}
+	return out, err
 }
 
 // strictBinary types the operators that are null if an operand is.

@@ -26,6 +26,18 @@ type outerValue struct {
 	slot int
 }
 
+// outerVariable reads an outerValue. If that has failed, its slot holds the fault, which counts only
+// where the value is used.
+type outerVariable struct{ variable }
+
+func (n *outerVariable) row(e *Eval, _ int32) (value, *Fault) {
+	v := e.rowVars[n.slot]
+	if fault, ok := v.x.(*Fault); ok {
+		return nullValue, fault
+	}
+	return v, nil
+}
+
 // visitor reduces a list to a result. each returns the closure's tagged value for an element.
 type visitor func(e *Eval, elems []value, each func(i int) (value, bool)) (value, error)
 
@@ -44,8 +56,8 @@ func (c *checker) checkClosure(list node, n ast.Node, condition bool) (*closure,
 		f.elem = untyped
 	}
 	c.slots += 2
-	c.closures, c.loose = append(c.closures, f), c.loose+1
-	defer func() { c.closures, c.loose = c.closures[:len(c.closures)-1], c.loose-1 }()
+	c.closures = append(c.closures, f)
+	defer func() { c.closures = c.closures[:len(c.closures)-1] }()
 	if p, ok := n.(*ast.PredicateNode); ok {
 		n = p.Node
 	}
@@ -85,6 +97,8 @@ func (c *checker) hoist(n ast.Node) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	_, isColumn := x.(*column)
+	needed := isColumn || !x.info().opaque // not what is looked up in an array, which is like an element
 	if x.info().t.kind == kJSON {
 		x = c.convert(x, untyped)
 	} else if _, ok := x.(*constant); ok {
@@ -93,10 +107,12 @@ func (c *checker) hoist(n ast.Node) (node, *Error) {
 	slot, s := c.slots, shapeOf(x)
 	c.slots++
 	closures[0].outer = append(closures[0].outer, outerValue{x, slot})
-	if f := closures[len(closures)-1]; f.condition {
+	if f := closures[len(closures)-1]; f.condition && needed {
 		f.needs, s.null = append(f.needs, slot), false
 	}
-	return newVariable(s, slot, x.info().from, x.info().to), nil
+	v := &outerVariable{*newVariable(s, slot, x.info().from, x.info().to)}
+	v.fails = x.info().fails
+	return v, nil
 }
 
 // usesElement reports whether a part of a closure can depend on an element.
@@ -163,7 +179,7 @@ func (n *closureCall) row(e *Eval, i int32) (value, *Fault) {
 	}
 	for _, o := range n.outer {
 		if e.rowVars[o.slot], fault = o.row(e, i); fault != nil {
-			return nullValue, fault
+			e.rowVars[o.slot], fault = value{x: fault}, nil
 		}
 	}
 	for _, slot := range n.needs {

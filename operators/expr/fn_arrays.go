@@ -68,9 +68,6 @@ func (c *checker) checkKinds(cl *call, required int, kinds ...kind) ([]node, *Er
 		if kinds[i] == kList {
 			args[i], err = c.needList(args[i], cl.name)
 		} else if kinds[i] != kAny {
-			if args[i].info().t.kind == kJSON {
-				args[i] = c.convert(args[i], untyped)
-			}
 			args[i], err = c.need(args[i], kinds[i], fmt.Sprintf("argument %d of %s", i+1, cl.name))
 		}
 	}
