@@ -191,6 +191,7 @@ type matches struct {
 	cols   []*columnar.Buffer
 	table  []*columnar.Buffer // the table's columns among cols, in table order
 	rows   []int32
+	bytes  int // of their matches
 	times  []int64
 	before []int64
 	pos    columnar.Positions
@@ -212,12 +213,12 @@ func newMatches(shape *pairShape, stream int) matches {
 
 // add appends a row of b and its match.
 func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, out operators.Output) error {
-	if len(m.rows) == resultBatch {
+	if len(m.rows) == resultBatch || m.bytes >= resultBytes {
 		if err := m.flush(b, out); err != nil {
 			return err
 		}
 	}
-	m.rows = append(m.rows, row)
+	m.rows, m.bytes = append(m.rows, row), m.bytes+len(partner)
 	if met {
 		return columnar.DecodeKey(partner, m.table)
 	}
@@ -244,7 +245,7 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 	m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
 	m.batch.Traces = m.traces.Gather(b.Traces, m.rows)
 	err := out.Emit(&m.batch)
-	m.rows = m.rows[:0]
+	m.rows, m.bytes = m.rows[:0], 0
 	for _, col := range m.table {
 		col.Reset(col.Type)
 	}

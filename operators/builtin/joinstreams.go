@@ -188,8 +188,11 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 		panes = [2]*held.Pane{other, own}
 	}
 	all := p.rows
-	for from := 0; from < len(all[0]); from += resultBatch { // one row may have any number of matches
-		to := min(from+resultBatch, len(all[0]))
+	for from, to := 0, 0; from < len(all[0]); from = to { // one row may have any number of matches
+		to = min(from+resultBatch, len(all[0]))
+		for to-from > 1 && paneBytes(panes[0], all[0][from:to])+paneBytes(panes[1], all[1][from:to]) > resultBytes {
+			to = from + (to-from)/2
+		}
 		p.rows = [2][]int32{all[0][from:to], all[1][from:to]}
 		p.times = p.times[:0]
 		for i, l := range p.rows[0] {
@@ -202,6 +205,14 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 	}
 	p.rows = [2][]int32{all[0][:0], all[1][:0]}
 	return nil
+}
+
+// paneBytes returns the size of a copy of some rows.
+func paneBytes(p *held.Pane, rows []int32) (size int) {
+	for _, c := range p.Cols {
+		size += c.BytesOf(rows)
+	}
+	return size
 }
 
 // pickTraces gives each pair the trace context of its later traced row; the left one wins a tie.

@@ -240,6 +240,7 @@ func (j *tablesJoin) yields(many, single []byte) bool {
 // pair adds a row to the result. One of many and single can be nil.
 func (j *tablesJoin) pair(many, single []byte, retract bool) error {
 	j.out.begin(retract)
+	j.out.bytes += len(many) + len(single)
 	switch {
 	case single == nil:
 		return j.unmatched(j.many, many)

@@ -14,6 +14,7 @@ type tableChanges struct {
 	cols    []*columnar.Buffer
 	arrs    []arrow.Array
 	retract []bool
+	bytes   int // of the rows, counted by an operator that repeats values
 	traces  columnar.Traces
 	trace   []byte // the trace context of the rows that are added next
 }
@@ -28,7 +29,7 @@ func newTableChanges(schema *columnar.Schema) tableChanges {
 
 // reserve flushes if needed, so that the next n rows end up in one batch.
 func (c *tableChanges) reserve(n int, out operators.Output) error {
-	if len(c.retract)+n <= resultBatch {
+	if len(c.retract)+n <= resultBatch && c.bytes < resultBytes {
 		return nil
 	}
 	return c.flush(out)
@@ -61,7 +62,7 @@ func (c *tableChanges) flush(out operators.Output) error {
 	}
 	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract, Traces: c.traces.OrNil()}
 	err := out.Emit(b)
-	c.retract = c.retract[:0]
+	c.retract, c.bytes = c.retract[:0], 0
 	c.traces.Reset()
 	for _, col := range c.cols {
 		col.Reset(col.Type)

@@ -30,3 +30,20 @@ func rangeBytes(a arrow.Array, from, to int) int {
 	}
 	return size
 }
+
+// BytesOf is the sum of ValueBytes over some rows of a buffer, which may repeat.
+func (b *Buffer) BytesOf(rows []int32) int {
+	size := 8 * len(rows)
+	switch b.Type.Kind {
+	case String, Bytes, JSON:
+		for _, i := range rows {
+			size += int(b.Off[i+1] - b.Off[i])
+		}
+	case List:
+		lists := b.Array()
+		for _, i := range rows {
+			size += ValueBytes(lists, int(i)) - 8
+		}
+	}
+	return size
+}
