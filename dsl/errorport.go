@@ -10,12 +10,13 @@ import "github.com/millrace/millrace/operators/columnar"
 //	split   string|null         its split, for a topic "topic/partition"
 //	offset  int64|null          its position in the split
 //	time    timestamp(us)|null  the row's event time, else its record's timestamp
-//	key     bytes|null          the record's key, if the row did not decode
-//	raw     bytes|null          the record's bytes, if the row did not decode
+//	key     bytes|null          the record's key
+//	raw     bytes|null          the record's bytes
 //	row     json|null           the row as it reached the node, if it had decoded
 //
 // source, split and offset are null after a keyed operator, where a row has no
-// single origin. row holds the columns that the pipeline reads.
+// single origin. key and raw are null where the record is not known. row holds the columns that the
+// pipeline reads.
 var ErrorSchema = errorSchema()
 
 // errorColumns are the columns of ErrorSchema with their documentation.
@@ -30,8 +31,8 @@ var errorColumns = []struct {
 	{"split", columnar.Type{Kind: columnar.String, Nullable: true}, "The source split; for a topic, `topic/partition`."},
 	{"offset", columnar.Type{Kind: columnar.Int64, Nullable: true}, "The row's position in the split; for a file, the line number."},
 	{"time", columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond, Nullable: true}, "The row's event time, or the time of its record if it has none."},
-	{"key", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The record's key, if the row did not decode."},
-	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The record's bytes, if the row did not decode."},
+	{"key", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The key of a topic's record; null where `raw` is."},
+	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The whole record as it was read, whichever node the row failed at; null if the row has no single record, or that [cannot be read again](#errors)."},
 	{"row", columnar.Type{Kind: columnar.JSON, Nullable: true}, "The row as it reached the node, if it had decoded; it has the columns that the pipeline reads."},
 }
 

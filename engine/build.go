@@ -25,6 +25,7 @@ type builder struct {
 	isolation map[*dsl.Node]*isolation
 	inboxes   *memoryBudget
 	closers   []func() error
+	readers   findingReaders
 
 	sideChains []*sideChain
 
@@ -76,7 +77,8 @@ func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
 		recent: b.p.monitor.rejected,
 	}}
 	c.spans = b.p.spans.NewTask()
-	c.fails.spans = c.spans
+	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
+	b.closers = append(b.closers, c.fails.originals.close)
 	b.measure(c, f.head)
 	g.clock = c.clock
 	inputs := map[input]consumer{}
@@ -257,6 +259,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, s.ID, err)
 	}
 	b.closers = append(b.closers, reader.Close)
+	b.readers.add(n.Name, s, reader)
 	g := &gate{ctx: b.ctx}
 	c, err := b.chain(f, g)
 	if err != nil {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -52,6 +53,7 @@ func newTestChain(op *forward) *testChain {
 	c.fails = &failureSink{
 		routes: map[*dsl.Node]*port{n: errorPort}, stats: map[*dsl.Node]*nodeStats{n: stats},
 		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: newRejectedRows(&dsl.Graph{}, nil),
+		originals: newOriginals(context.Background(), &findingReaders{}),
 	}
 	main := &port{stats: &portStats{}, outs: []consumer{&c.exchanges[0].inputs[0], &c.exchanges[1].inputs[0]}}
 	c.op = &opNode{node: n, op: op, stats: stats, timer: c.clock.Timer(&stats.time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,16 +23,17 @@ import (
 // routed rows to dsl.ErrorSchema and buffers them until flush, because a row can fail in the
 // middle of another node's call. Failures should be rare, so it is not optimized.
 type failureSink struct {
-	routes map[*dsl.Node]*port // each node's error port or the pipeline's
-	stats  map[*dsl.Node]*nodeStats
-	rows   map[*dsl.Node]*errorRows
-	spans  *spans.Task
-	hide   func(string) string // dsl.Graph.Hide
-	recent *rejectedRows
-	read   liveRead
-	order  []*dsl.Node // nodes with rows waiting, in order of their first failure
-	depth  int         // of the error rows that flush is pushing; 0 outside of it
-	err    error       // the first failure of a node whose policy is to fail
+	routes    map[*dsl.Node]*port // each node's error port or the pipeline's
+	stats     map[*dsl.Node]*nodeStats
+	rows      map[*dsl.Node]*errorRows
+	spans     *spans.Task
+	hide      func(string) string // dsl.Graph.Hide
+	recent    *rejectedRows
+	read      liveRead
+	originals *originals
+	order     []*dsl.Node // nodes with rows waiting, in order of their first failure
+	depth     int         // of the error rows that flush is pushing; 0 outside of it
+	err       error       // the first failure of a node whose policy is to fail
 }
 
 // RowFailure is what Run returns when a row fails at a node whose policy is
@@ -90,13 +92,26 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 		} else {
 			r.cols[5].AppendNull()
 		}
-		r.cols[6].AppendNull()
-		r.cols[7].AppendNull()
-		r.cols[8].AppendBytes(rowJSON(b, row))
+		key, value := s.originals.record(&s.read, b.Pos, row)
+		appendOrNull(r.cols[6], key)
+		appendOrNull(r.cols[7], value)
+		r.cols[8].AppendBytes(rowJSON(s.withoutUnread(node, b, row), row))
 	})
 	if healthy {
 		s.recent.failed(node, b, row, &s.read, cause, s.err != nil)
 	}
+}
+
+// withoutUnread returns b without the columns that are null in a row only because nothing reads them.
+func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32) *columnar.Batch {
+	unread, c := s.recent.unusedAt(node), *b
+	c.Cols = slices.Clone(b.Cols)
+	for i, column := range b.Schema.Columns {
+		if unread[column.Name] && c.Cols[i] != nil && c.Cols[i].IsNull(int(row)) {
+			c.Cols[i] = nil
+		}
+	}
+	return &c
 }
 
 // undecoded records a source record that failed to decode.
@@ -179,6 +194,21 @@ func (s *failureSink) flush() error {
 // errorPartBytes is the size to which each field of an oversized error row is truncated.
 const errorPartBytes = 4 << 10
 
+// withoutRow returns the given rows of a dsl.ErrorSchema batch, with a null row wherever raw holds
+// the record.
+func withoutRow(b *columnar.Batch, rows []int32) *columnar.Batch {
+	c, row := b.Select(rows), columnar.NewBuffer(dsl.ErrorSchema.Columns[8].Type, b.Rows)
+	for i := range b.Rows {
+		if b.Cols[7].IsNull(i) {
+			row.AppendFrom(b.Cols[8], i)
+		} else {
+			row.AppendNull()
+		}
+	}
+	c.Cols = append(slices.Clone(b.Cols[:8]), row.Array())
+	return c
+}
+
 // shortErrors returns the given rows of a dsl.ErrorSchema batch with truncated fields.
 func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 	r := newErrorRows()
@@ -248,7 +278,7 @@ func appendOrNull(c *columnar.Buffer, v []byte) {
 	c.AppendBytes(v)
 }
 
-// rowJSON encodes a row as a JSON object, omitting columns that an exchange pruned. Bytes become
+// rowJSON encodes a row as a JSON object, omitting columns that are nil. Bytes become
 // base64, timestamps RFC 3339, and non-finite floats strings.
 func rowJSON(b *columnar.Batch, row int32) []byte {
 	return appendObject(nil, b, row, b.Schema.Entries())

@@ -96,6 +96,11 @@ func newRejectedRows(g *dsl.Graph, unused preview.Unused) *rejectedRows {
 	return &rejectedRows{graph: g, unused: unused, lists: map[rejectedKind]*rejectedList{}}
 }
 
+// unusedAt returns the columns of a node's inputs and output that nothing reads.
+func (r *rejectedRows) unusedAt(n *dsl.Node) preview.Columns {
+	return r.unused.On(append(slices.Concat(n.Inputs...), dsl.Edge{From: n})...)
+}
+
 // late records late rows of b.
 func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32, read *liveRead) {
 	l, admitted := r.admit(rejectedKind{n, true}, len(rows))
@@ -135,9 +140,8 @@ func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
 	defer r.mu.Unlock()
 	l := r.lists[k]
 	if l == nil {
-		edges := append(slices.Concat(k.node.Inputs...), dsl.Edge{From: k.node})
 		l = &rejectedList{
-			render: preview.Renderer{Hide: r.graph.Hide, Unused: r.unused.On(edges...)},
+			render: preview.Renderer{Hide: r.graph.Hide, Unused: r.unusedAt(k.node)},
 			limit:  recent.Limit{Burst: rejectedKept, PerSecond: rejectedRate},
 		}
 		r.lists[k] = l
@@ -191,27 +195,4 @@ func (r *rejectedRows) topicOf(source string) string {
 func (r *RejectedRow) repeats(o *RejectedRow) bool {
 	return r.Offset == o.Offset && r.Split == o.Split && r.Source == o.Source &&
 		bytes.Equal(r.Row, o.Row) && bytes.Equal(r.Record, o.Record)
-}
-
-// liveRead is the read whose rows are passing through a chain. It is zero between reads, and in
-// the chain of a keyed operator.
-type liveRead struct {
-	reader connectors.OriginalReader
-	pos    *columnar.Positions
-}
-
-// original returns the record behind row i of p, or nil if it is not certain which one that is.
-func (r *liveRead) original(p *columnar.Positions, i int32) []byte {
-	switch {
-	case r.pos == nil:
-		return nil
-	case r.pos == p:
-		return r.reader.Original(int(i))
-	}
-	// An operator has moved the rows. Records on one line of a file share their offset.
-	row := slices.Index(r.pos.Offset, p.Offset[i])
-	if row < 0 || slices.Contains(r.pos.Offset[row+1:], p.Offset[i]) {
-		return nil
-	}
-	return r.reader.Original(row)
 }

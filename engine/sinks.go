@@ -240,21 +240,26 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 	s.out.appended = 0
 }
 
-// writeErrors writes error rows. It truncates those that are too large for the topic.
+// writeErrors writes error rows. One that is too large for the topic first loses its row, which the
+// record makes up for, and is then truncated.
 func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) error {
-	var large []int32
-	err := s.log.Write(b, s.out, func(row int32, err error) {
-		if errors.Is(err, client.ErrRecordTooLarge) {
-			large = append(large, row)
-			return
+	for _, shrink := range []func(*columnar.Batch, []int32) *columnar.Batch{withoutRow, shortErrors} {
+		var large []int32
+		err := s.log.Write(b, s.out, func(row int32, err error) {
+			if errors.Is(err, client.ErrRecordTooLarge) {
+				large = append(large, row)
+				return
+			}
+			rowError(row, err)
+		})
+		if err != nil || large == nil {
+			return err
 		}
-		rowError(row, err)
-	})
-	if err != nil || large == nil {
-		return err
+		slices.Sort(large)
+		b = shrink(b, large)
+		rowError = func(row int32, err error) { s.fails.row(s.node, b, row, err) }
 	}
-	short := shortErrors(b, large)
-	return s.log.Write(short, s.out, func(row int32, err error) { s.fails.row(s.node, short, row, err) })
+	return s.log.Write(b, s.out, rowError)
 }
 
 // gate holds back a chain's output until the previous epoch has committed. The chain can keep

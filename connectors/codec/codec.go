@@ -32,6 +32,9 @@ type Format struct {
 	NewChanges func(schema *columnar.Schema, want, key []string, cfg spec.Config) (ChangeDecoder, error)
 	// NewEncoder returns an encoder for schema. It is nil for read-only formats.
 	NewEncoder func(schema *columnar.Schema, cfg spec.Config) (Encoder, error)
+	// NewRecordEncoder, if set, replaces NewEncoder for the values of records. beside names the columns
+	// that their keys and headers hold.
+	NewRecordEncoder func(schema *columnar.Schema, beside []string, cfg spec.Config) (Encoder, error)
 }
 
 // Decoder returns a decoder for a source. key is nil unless the source is a table.
@@ -54,6 +57,17 @@ func (f *Format) Encoders(schema *columnar.Schema, cfg spec.Config) (func(*slog.
 		}
 		return e, err
 	}, err
+}
+
+// RecordEncoders is Encoders for the values of records; see NewRecordEncoder.
+func (f *Format) RecordEncoders(schema *columnar.Schema, beside []string, cfg spec.Config) (func(*slog.Logger) (Encoder, error), error) {
+	if f.NewRecordEncoder == nil {
+		return f.Encoders(schema, cfg)
+	}
+	values := Format{NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
+		return f.NewRecordEncoder(schema, beside, cfg)
+	}}
+	return values.Encoders(schema, cfg)
 }
 
 // warningEncoder is an Encoder that can notice output which is probably unintended.

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -15,20 +16,41 @@ func init() {
 		Name:    "lines",
 		Summary: "Text as it is, one row per record or line.",
 		Doc: "The one column, `line: string` unless `schema` gives it another name, is the text without its line end (LF or CR LF). " +
-			"Text that is not UTF-8 is an error row. Only rows of one string column can be written.",
+			"Text that is not UTF-8 is an error row. Only rows of one string column can be written. A topic also takes one `bytes` column, which " +
+			"becomes the value unchanged, and beside that column those that `key` and `headers` read.",
 		Schema: lineSchema,
 		NewDecoder: func(schema *columnar.Schema, want []string, _ spec.Config) (Decoder, error) {
 			return &lineDecoder{columns: *newColumns(schema, want)}, nil
 		},
 		NewEncoder: func(schema *columnar.Schema, cfg spec.Config) (Encoder, error) {
 			if len(schema.Columns) != 1 || schema.Columns[0].Type.Kind != columnar.String {
-				e := spec.Errorf(cfg.Pos, "schema-mismatch", "format lines writes one column of type string, but the rows are %s", schema)
-				e.Hint = "use a map to make one, or another format"
-				return nil, e
+				return nil, notOneColumn(schema, cfg, "")
 			}
-			return &lineEncoder{newValueWriter(schema.Columns[0].Type)}, nil
+			return &lineEncoder{valueWriter: newValueWriter(schema.Columns[0].Type)}, nil
 		},
+		NewRecordEncoder: newLineValueEncoder,
 	})
+}
+
+// newLineValueEncoder writes the one column that the rest of the record does not hold.
+func newLineValueEncoder(schema *columnar.Schema, beside []string, cfg spec.Config) (Encoder, error) {
+	names := schema.Names()
+	if len(names) > 1 {
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(beside, name) })
+	}
+	if len(names) == 1 {
+		at := schema.Index(names[0])
+		if t := schema.Columns[at].Type; t.Kind == columnar.String || t.Kind == columnar.Bytes {
+			return &lineEncoder{valueWriter: newValueWriter(t), column: at}, nil
+		}
+	}
+	return nil, notOneColumn(schema, cfg, " or bytes, beside those of key and headers")
+}
+
+func notOneColumn(schema *columnar.Schema, cfg spec.Config, alternatives string) error {
+	e := spec.Errorf(cfg.Pos, "schema-mismatch", "format lines writes one column of type string%s, but the rows are %s", alternatives, schema)
+	e.Hint = "use a map to make one, or another format"
+	return e
 }
 
 func lineSchema(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {
@@ -70,18 +92,21 @@ func trimEnd(line []byte) []byte {
 	return line
 }
 
-type lineEncoder struct{ valueWriter }
+type lineEncoder struct {
+	valueWriter
+	column int
+}
 
 // Encode implements Encoder. A null is an empty line; line ends within the text
-// become spaces, since a row is one line.
+// become spaces, since a row is one line. Bytes stay as they are.
 func (e *lineEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, error) {
-	e.bind(b.Cols[0])
+	e.bind(b.Cols[e.column])
 	if e.null(int(row)) {
 		return dst, nil
 	}
 	begin := len(dst)
 	dst = append(dst, e.bytes(int(row))...)
-	for i := begin; i < len(dst); i++ {
+	for i := begin; i < len(dst) && e.typ.Kind == columnar.String; i++ {
 		if dst[i] == '\n' || dst[i] == '\r' {
 			dst[i] = ' '
 		}

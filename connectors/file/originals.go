@@ -6,13 +6,13 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// originalBytes limits the text that is copied for one Read: a full batch of 2 KiB rows.
+// originalBytes is the copied text at which a Read ends: a full batch of 2 KiB rows.
 const originalBytes = 8 << 20
 
 // originals keeps the text of the rows of one Read.
 //
-// The file cannot be asked again, because it may be compressed or rewritten, and the read buffer
-// is reused within a Read. Consecutive one-line rows are kept as one passage, which is split into
+// To ask the file again is slow if it is compressed, and fails if it is rewritten or a pipe. The read
+// buffer is reused within a Read. Consecutive one-line rows are kept as one passage, which is split into
 // lines only when a row is asked for.
 type originals struct {
 	passages []passage
@@ -34,9 +34,12 @@ func (o *originals) reset() {
 // borrow keeps a passage whose text does not change before the next Read.
 func (o *originals) borrow(p passage) { o.passages = append(o.passages, p) }
 
-// copy keeps a copy of a passage, if there is room.
+// full reports whether the Read should end.
+func (o *originals) full() bool { return len(o.copied) >= originalBytes }
+
+// copy keeps a copy of a passage.
 func (o *originals) copy(p passage) {
-	if n := len(o.copied); p.first < p.end && n+len(p.text) <= originalBytes {
+	if n := len(o.copied); p.first < p.end {
 		o.copied = append(o.copied, p.text...)
 		p.text = o.copied[n:]
 		o.borrow(p)

@@ -53,12 +53,58 @@ func TestOriginals(t *testing.T) {
 	}
 }
 
-func TestOriginalsBeyondTheLimitAreMissing(t *testing.T) {
-	var r reader
-	for i, text := range []string{"a", strings.Repeat("b", originalBytes), "c"} {
-		r.originals.copy(passage{first: i, end: i + 1, text: []byte(text)})
+// Dead letters lacked their record if it lay beyond the first megabytes of a batch, or if the row
+// failed after its Read had ended.
+func TestEveryRecordCanBeFound(t *testing.T) {
+	for name, c := range map[string]struct{ rows, pad int }{"many rows": {3 * batchRows, 1}, "large rows": {100, originalBytes / 40}} {
+		t.Run(name, func(t *testing.T) {
+			line := func(n int64) string { return fmt.Sprintf(`{"n":%d,"s":"%s"}`, n, strings.Repeat("x", c.pad)) }
+			var text strings.Builder
+			for n := range int64(c.rows) {
+				text.WriteString(line(n+1) + "\n")
+			}
+			dir := t.TempDir()
+			put(t, dir, "a", text.String())
+			s := newTestSource(t, dir, "a", "json", numbered(t), false, 1<<20)
+			defer s.Close()
+			splits, err := s.Splits(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			r, err := s.Open(t.Context(), splits[0], nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.Close()
+			for read := 0; read < c.rows; {
+				rd, err := r.Read(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if read += rd.Batch.Rows; string(r.(connectors.OriginalReader).Original(rd.Batch.Rows-1)) != line(int64(read)) {
+					t.Errorf("the original of line %d is missing", read)
+				}
+			}
+			f := r.(connectors.FindingReader).NewFinder()
+			defer f.Close()
+			for _, n := range []int64{2, 2, 3, int64(c.rows), int64(c.rows / 2), 1, int64(c.rows) + 1} {
+				if _, got, ok := f.Find(t.Context(), n, false); ok != (n <= int64(c.rows)) || ok && string(got) != line(n) {
+					t.Errorf("line %d is %.30q, %v", n, got, ok)
+				}
+			}
+		})
 	}
-	if a, b, c := r.Original(0), r.Original(1), r.Original(2); string(a) != "a" || b != nil || string(c) != "c" {
-		t.Errorf("got %q, %d bytes and %q", a, len(b), c)
+}
+
+// After a rotation a line number can name two records.
+func TestAmbiguousLinesAreNotFound(t *testing.T) {
+	b := bookmarks{rotated: true, list: []bookmark{{first: 1, last: 9}, {first: 1, last: 4, file: 1}}}
+	for _, c := range []struct {
+		line         int64
+		recent, want bool
+	}{{3, true, false}, {7, true, true}, {7, false, false}} {
+		if _, ok := b.find(c.line, c.recent); ok != c.want {
+			t.Errorf("%+v: found is %v", c, ok)
+		}
 	}
 }

@@ -24,6 +24,7 @@ type reader struct {
 	parts      parts
 	history    history
 	originals  originals
+	bookmarks  bookmarks
 
 	singleLine bool      // the last row was one line, so the next one may be too
 	headRead   bool      // the header has been read
@@ -37,6 +38,7 @@ type reader struct {
 	rowBytes int // of the rows and errors in the current Read
 	result   connectors.Read
 	reported []byte // the last position returned
+	before   []byte // the position at which the current Read began
 }
 
 // batchRows limits the rows of one Read.
@@ -157,7 +159,7 @@ func (r *reader) claim() {
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
 	r.originals.reset()
-	for r.found() < batchRows {
+	for r.found() < batchRows && !r.originals.full() {
 		if r.singleLine && r.tryLines() {
 			break
 		}
@@ -191,6 +193,8 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		}
 	}
 	r.reported = append(r.reported[:0], next...)
+	r.bookmark()
+	r.before = append(r.before[:0], next...)
 	r.claim()
 	b := r.decoder.Flush()
 	b.Pos = &r.pos

@@ -274,7 +274,7 @@ func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (co
 		return nil, fmt.Errorf("file %s: %w", split.ID, err)
 	}
 	path := s.names.pathOf(split.ID)
-	r := &reader{source: s, path: path, parts: newParts(s.record, path), history: earlier}
+	r := &reader{source: s, path: path, parts: newParts(s.record, path), history: earlier, before: slices.Clone(pos)}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
 	if err := r.start(at); err != nil {
 		return nil, errors.Join(explain(path, err), r.Close())

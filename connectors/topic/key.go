@@ -19,7 +19,7 @@ type keyEncoder struct {
 }
 
 func newKeyEncoder(schema *columnar.Schema, names []string) *keyEncoder {
-	k := &keyEncoder{}
+	k := &keyEncoder{buf: []byte{}} // an empty key is not a missing one
 	for _, n := range names {
 		i := schema.Index(n)
 		if i < 0 {

@@ -21,11 +21,11 @@ type sink struct {
 	headers       *headerEncoder
 	traces        traceEncoder
 
-	value []byte // reused
+	value []byte // reused; never nil, which would make an empty value a tombstone
 }
 
 func newSink(topic string, e codec.Encoder, headers []headerProgram, kept *retention) *sink {
-	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), retention: kept}
+	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), retention: kept, value: []byte{}}
 }
 
 // Write implements connectors.LogSink.

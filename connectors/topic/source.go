@@ -20,14 +20,15 @@ import (
 // source reads one topic. Its readers share a fetcher, so that one request per
 // broker serves all partitions.
 type source struct {
-	node    string
-	topic   string
-	start   start
-	decoder func() (codec.Decoder, error)
-	parts   []string // record metadata to read
-	table   bool     // a record without a value deletes a row
-	client  *client.Client
-	fetcher *client.Fetcher
+	node      string
+	topic     string
+	start     start
+	decoder   func() (codec.Decoder, error)
+	parts     []string // record metadata to read
+	table     bool     // a record without a value deletes a row
+	client    *client.Client
+	fetcher   *client.Fetcher
+	refetcher *refetcher
 	// batchRows is the maximum number of rows per Read; see readRows.
 	batchRows  int
 	partitions atomic.Int32
@@ -51,10 +52,12 @@ const (
 )
 
 func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoder func() (codec.Decoder, error)) *source {
-	c := client.New(Cluster(env), client.Options{Logger: env.Logger})
+	connect := func() *client.Client { return client.New(Cluster(env), client.Options{Logger: env.Logger}) }
+	c := connect()
 	return &source{
 		node: node, topic: topic, start: start, decoder: decoder, parts: env.Record(), client: c, batchRows: batchRows,
-		fetcher: c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
+		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
+		refetcher: &refetcher{connect: connect},
 	}
 }
 
@@ -84,7 +87,11 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if err != nil {
 		return nil, err
 	}
-	return s.read(split, offset, math.MaxInt64)
+	r, err := s.read(split, offset, math.MaxInt64)
+	if err != nil {
+		return nil, err
+	}
+	return findingReader{r.(*reader), s.refetcher}, nil
 }
 
 // read returns a reader of the offsets [offset, until).
@@ -159,4 +166,4 @@ func (s start) spec() client.OffsetSpec {
 }
 
 // Close implements connectors.Source. Readers are closed with it.
-func (s *source) Close() error { return s.fetcher.Close() }
+func (s *source) Close() error { return errors.Join(s.fetcher.Close(), s.refetcher.close()) }

@@ -156,15 +156,15 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if fault != nil {
 		return nil, fault
 	}
-	newEncoder, err := f.Encoders(in.Schema, in.Format.Config)
-	if err != nil {
-		return nil, err
-	}
 	keys := make([]string, len(in.Key))
 	for i, k := range in.Key {
 		keys[i] = k.Text
 	}
 	headers, err := planHeaders(in.Config.Values["headers"].Map, in.Schema)
+	if err != nil {
+		return nil, err
+	}
+	newEncoder, err := f.RecordEncoders(in.Schema, besideValue(keys, headers), in.Format.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -188,6 +188,15 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			return s, nil
 		},
 	}, nil
+}
+
+// besideValue lists the columns that a record holds in its key or headers.
+func besideValue(keys []string, headers []headerProgram) []string {
+	columns := slices.Clone(keys)
+	for _, h := range headers {
+		columns = append(columns, h.program.Columns()...)
+	}
+	return columns
 }
 
 func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, *spec.Error) {

@@ -29,7 +29,7 @@ later of their event times.
 
 The output has the left columns, then the right columns except those in ` + "`on`" + `, with ` + "`prefix`" + ` added to their names. ` + "`keep`" + `
 makes it an outer join: an unmatched row is emitted with nulls for the other side once no match can arrive any more, so
-later than a pair would be.
+later than a pair would be. It keeps its own event time.
 
 Late rows go to ` + "`<node>.left_late`" + ` and ` + "`<node>.right_late`" + `. Both inputs stay in memory for as long as a match can
 arrive, with only the columns that are needed downstream.
