@@ -33,7 +33,8 @@ ExtractNewDocumentState. A record without a value (a tombstone) deletes the row 
 | boolean, tinyint(1) | ` + "`bool`" + ` | the same |
 
 **Times.** A date is midnight in ` + "`zone`" + `, and a time stamp without a zone is local time there. Set ` + "`zone: UTC`" + ` in the format if such columns hold UTC.
-Without a schema every number counts as one of the two, unless ` + "`time_format: epoch`" + ` says that they are Unix time. PostgreSQL's ` + "`infinity`" + ` is the last
+Without a schema every number counts as one of the two, also with ` + "`time_format: epoch`" + `, which only says that no number
+outside ` + "`dates`" + ` is in days or in another unit than its column's. PostgreSQL's ` + "`infinity`" + ` is the last
 microsecond of the year 9999, and ` + "`-infinity`" + ` the first of the year 1.
 
 **Keys.** The table's key must have the fields of the records' keys. That includes ` + "`__dbz__physicalTableIdentifier`" + `, which topic routing adds when it
@@ -94,7 +95,7 @@ func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Co
 	if err != nil {
 		return nil, err
 	}
-	times.unix = true
+	times.connect = true
 	like := &jsonDecoder{connect: true, times: times, base64Decimals: cfg.Values[connectDecimalsField.Name].Text != "number"}
 	return buildDebeziumDecoder(schema, want, key, dates, like)
 }

@@ -161,10 +161,10 @@ func (d *debeziumDecoder) undeclared(column string) wireType {
 	switch {
 	case slices.Contains(d.dates, column):
 		return wireType{encoding: wireDays, wall: true}
-	case d.row.times.epochs || eventPath(column) != nil:
+	case eventPath(column) != nil:
 		return wireType{}
 	}
-	return wireType{wall: true, mayBeDay: d.dates == nil}
+	return wireType{wall: true, mayBeDay: d.dates == nil && !d.row.times.epochs}
 }
 
 // learn sets the encoding of a field, and of its elements, by s or else to undeclared.

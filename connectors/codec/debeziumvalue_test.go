@@ -70,6 +70,7 @@ func TestDebeziumValues(t *testing.T) {
 		{"timestamp", millis, `1000`, `"1970-01-01T05:00:01Z"`},
 		{"timestamp", micros, `1000000`, `"1970-01-01T05:00:01Z"`},
 		{"timestamp", millis, `1209600000`, `"1970-01-15T05:00:00Z"`},
+		{"timestamp", "", `1209600000`, "!set time_format: epoch, and list the table's dates in dates"},
 		{"timestamp", `"type":"int64"`, `1772359200000`, `"2026-03-01T10:00:00Z"`},
 		{"timestamp", logical("string", "io.debezium.time.IsoTimestamp"), `"2026-03-01T10:00:00Z"`, `"2026-03-01T15:00:00Z"`},
 		{"timestamp", logical("string", "io.debezium.time.ZonedTimestamp"), `"2026-03-01T10:00:00Z"`, `"2026-03-01T10:00:00Z"`},
@@ -125,7 +126,7 @@ func TestDebeziumTimeOptions(t *testing.T) {
 	}{
 		{"dates", spec.Value{Set: true}, `1000`, `"1970-01-01T05:00:01Z"`},
 		{"dates", spec.Value{Set: true, Names: []spec.Value{{Text: "v"}}}, `1000`, `"1972-09-27T04:00:00Z"`},
-		{"time_format", spec.Value{Text: "epoch"}, `1209600000`, `"1970-01-15T00:00:00Z"`},
+		{"time_format", spec.Value{Text: "epoch"}, `1209600000`, `"1970-01-15T05:00:00Z"`},
 		{"time_format", spec.Value{Text: "02.01.2006"}, `"01.03.2026"`, `"2026-03-01T05:00:00Z"`},
 	} {
 		if got := valueInFeed(t, "timestamp", "", test.value, map[string]spec.Value{test.option: test.is}); got != test.want {

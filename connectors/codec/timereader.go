@@ -29,7 +29,7 @@ type timeReader struct {
 	layout  string         // tried first, unless it is empty
 	local   bool           // the layout has no offset
 	epochs  bool           // every number is Unix time
-	unix    bool           // no number is a yyyymmdd date
+	connect bool           // the numbers are Debezium's, so none is a yyyymmdd date
 	clock   calendar.Clock // the zone of times without an offset
 	warning string         // about the numbers read so far
 }
@@ -112,7 +112,7 @@ var plausible = [...]plausibleRange{
 // number reads a time that is a number.
 func (r *timeReader) number(d scalar.Number, unit columnar.Unit) (int64, error) {
 	micros, err := d.Scaled(unitShift(unit), true)
-	if r.warning == "" && !r.epochs && !r.unix && err == nil {
+	if r.warning == "" && !r.epochs && !r.connect && err == nil {
 		if date, ok := likeMinute(d); ok {
 			r.warning = fmt.Sprintf(`numbers in a column of %s are times of %d, but of %d as yyyymmddhhmm; if so, set time_format: "200601021504"`,
 				unitType(unit), yearOf(micros), yearOf(date))
@@ -121,7 +121,7 @@ func (r *timeReader) number(d scalar.Number, unit columnar.Unit) (int64, error) 
 	if r.epochs || err == nil && micros >= plausibleFrom && micros < plausibleEnd {
 		return micros, err
 	}
-	if !r.unix && d.LikeDate() {
+	if !r.connect && d.LikeDate() {
 		if t, ok := scalar.Date(d.Mantissa); ok {
 			return r.instant(t, true), nil
 		}
@@ -138,7 +138,11 @@ func (r *timeReader) number(d scalar.Number, unit columnar.Unit) (int64, error) 
 		r.warning = fmt.Sprintf("numbers in a column of %s are times of 1970, but of %d as %s", declared, year, likely)
 		return micros, nil
 	case err == nil && micros < plausibleFrom:
-		return 0, fmt.Errorf("a time of January 1970 as %s, but of %d as %s: declare the column %[3]s, or set time_format: epoch if 1970 is right", declared, year, likely)
+		advice := "set time_format: epoch"
+		if r.connect {
+			advice += ", and list the table's dates in dates,"
+		}
+		return 0, fmt.Errorf("a time of January 1970 as %s, but of %d as %s: declare the column %[3]s, or %s if 1970 is right", declared, year, likely, advice)
 	default:
 		return 0, fmt.Errorf("out of range as %s, but in %d as %s: declare the column %[3]s", declared, year, likely)
 	}
