@@ -56,7 +56,7 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 			st.tasks = append(st.tasks, &task{
 				node: n, index: i, inbox: newInbox(feeding[n], shared), min: newMinWatermark(feeding[n]),
 				view: state.tasks[i].View(b.p.last.stableName(n)), state: state.tasks[i],
-				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
+				closed: columnar.MinTime, limit: columnar.MaxTime, memory: b.p.backend.memory, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
 			})
 			if n.Op.Changes != nil {
 				st.tasks[i].tables = newMinWatermark(feeding[n])
@@ -292,7 +292,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 		t.event = &eventTime{node: n}
 	}
 	t.seen.Store(watermark)
-	t.releasable.Store(!b.p.plan.graph.Bounded() || t.table != nil)
+	t.releasable.Store(b.p.plan.releasesAtEnd(n))
 	return t, nil
 }
 

@@ -64,3 +64,33 @@ sinks:
 		}
 	}
 }
+
+// TestTableHistoryGrows: clicks beyond the end of the table's file were joined for good, so they
+// never met the changes that the next run found.
+func TestTableHistoryGrows(t *testing.T) {
+	const yaml = `
+sources:
+  clicks: {clicks: {}, event_time: at}
+  users: {users: {}, event_time: at, table: {key: key, history: true}}
+operators:
+  joined: {from: {left: clicks, right: users}, join: {on: key, prefix: user_}}
+  short: {from: joined, map: {value: value, user: user_value}}
+sinks:
+  out: {from: short, keep: {}}
+`
+	clicks := &memSource{step: 1000, splits: [][]memRow{{{"a", 1, 20}, {"a", 2, 40}, {"a", 3, 60}}}}
+	users := &memSource{step: 1, splits: [][]memRow{{{"a", 7, 10}, {"b", 8, 30}}}}
+	j := newMemJob(t, yaml, map[string]*memSource{"clicks": clicks, "users": users})
+	j.want(j.run(0)["out"], "1 7", "2 7", "3 7")
+	users.splits[0] = append(users.splits[0], memRow{"a", 9, 50})
+	j.want(j.run(0)["out"], "3 9")
+
+	// Too many rows to wait.
+	const many = 2 * maxAfterTable
+	for n := range int64(many) {
+		clicks.splits[0] = append(clicks.splits[0], memRow{"b", n, 100 + n})
+	}
+	j.want(j.run(0)["out"], lookedUp(0, many, 8)...)
+	users.splits[0] = append(users.splits[0], memRow{"b", 10, 70})
+	j.want(j.run(0)["out"])
+}

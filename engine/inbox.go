@@ -27,6 +27,7 @@ const (
 	watermarkKind
 	barrierKind
 	completeKind // all rows of a reading have been sent
+	endedKind    // the sender, a table split, has ended but keeps its watermark
 )
 
 // rowsMessage carries rows that the exchange copied out of a batch. The receiver

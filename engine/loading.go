@@ -36,14 +36,13 @@ type loadProgress struct {
 type lookup struct {
 	loaded chan struct{} // closed once the table is loaded
 	once   sync.Once
-	memory func() (used, limit int64)
 	warned sync.Once
 	logger *slog.Logger
 }
 
 // emitsByWatermark reports whether an operator can hold results back until the end of time.
 func emitsByWatermark(n *dsl.Node) bool {
-	return n.Kind == dsl.Operator && n.Op.Timing != nil && !joinsTable(n)
+	return n.Kind == dsl.Operator && n.Op.Timing != nil && !n.Op.Lookup
 }
 
 // isTableInput reports whether an input of a join carries its table.
@@ -54,7 +53,7 @@ func isTableInput(n *dsl.Node, input int) bool {
 // prepareLoading sets up the tasks of an operator, before their senders are registered.
 func (b *builder) prepareLoading(n *dsl.Node, st *stage) {
 	if n.Op.Lookup {
-		st.lookup = &lookup{loaded: make(chan struct{}), memory: b.p.backend.memory, logger: b.p.logger}
+		st.lookup = &lookup{loaded: make(chan struct{}), logger: b.p.logger}
 	}
 	for _, t := range st.tasks {
 		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.p.plan.graph.Bounded() && emitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
@@ -98,7 +97,7 @@ func (t *task) checkRoom(input int) error {
 		return nil
 	}
 	l := t.load.lookup
-	if used, limit := l.memory(); used <= limit/2 {
+	if used, limit := t.memory(); used <= limit/2 {
 		return nil
 	}
 	l.warned.Do(func() {

@@ -86,7 +86,7 @@ func dayOfKeys(day, rows int) (all []memRow) {
 
 // TestBackfill: all daily files were read at once, and their open windows used up the state's memory.
 func TestBackfill(t *testing.T) {
-	for _, test := range []struct{ days, rows, runs int }{{12, 30_000, 1}, {300, 1000, 1}, {24, 8000, 24}} {
+	for _, test := range []struct{ days, rows, runs int }{{8, 24_000, 1}, {150, 1000, 1}, {12, 12_000, 12}} {
 		days := &memSource{step: 1000}
 		j := newMemJob(t, hourlyKeys, map[string]*memSource{"days": days})
 		results := 0

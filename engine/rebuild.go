@@ -167,7 +167,7 @@ func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed
 	}
 	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
 	arrival, reached := p.last.initialWatermark(n, listed), p.last.sourceWatermark(n, listed[n])
-	releases := n.Source.Bounded && (p.plan.tables[n] || !p.plan.graph.Bounded()) // see endofinput.go
+	releases := n.Source.Bounded && p.plan.releasesAtEnd(n)
 	for i, s := range splits {
 		key := splitKey{n.Name, s.ID}
 		at := p.last.positions[key]

@@ -250,8 +250,13 @@ func (s *splitTask) end() error {
 			return err
 		}
 	}
+	if s.table != nil && !s.releasable.Load() {
+		if err := s.endTable(); err != nil {
+			return err
+		}
+	}
 	s.markLoaded()
-	if s.releasable.Load() || s.finalWatermark != columnar.MinTime {
+	if s.releasable.Load() || s.table != nil || s.finalWatermark != columnar.MinTime {
 		s.lane.update(laneReleased, s.heldAt())
 	} else {
 		s.lane.update(laneEnded, s.heldAt())

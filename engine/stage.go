@@ -40,8 +40,11 @@ type task struct {
 	state *statestore.Task
 	min   *minWatermark
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
-	tables *minWatermark
-	load   loadProgress
+	tables     *minWatermark
+	ended      []int // senders of table changes that have ended; see tableSplit
+	afterTable int   // stream rows that wait for them
+	load       loadProgress
+	memory     func() (used, limit int64)
 
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
@@ -92,6 +95,9 @@ func (t *task) handle(sender int, m message) error {
 		if err := t.checkRoom(m.input); err != nil {
 			return err
 		}
+		if err := t.checkEndedTables(m.input, m.rows.batch); err != nil {
+			return err
+		}
 		return t.process(m.input, m.rows.batch)
 	case watermarkKind:
 		if err := t.tablesAt(sender, m.watermark); err != nil {
@@ -104,6 +110,8 @@ func (t *task) handle(sender int, m message) error {
 		if m.loaded {
 			return t.senderLoaded(sender)
 		}
+	case endedKind:
+		t.ended = append(t.ended, sender)
 	case completeKind:
 		if c, ok := t.op.(operators.Completer); ok {
 			return guard(t.node, func() error { return c.Complete(m.reading) })

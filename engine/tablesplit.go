@@ -20,6 +20,9 @@ import (
 //  4. Unless the table has its history, no watermark is sent before the initial snapshot is read.
 //     Snapshot rows are valid from the beginning of time: their times, and the watermarks
 //     committed meanwhile, are shifted below operators.SinceEver.
+//  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later
+//     stream rows wait for the closing epoch, so their results are provisional. A task stops
+//     waiting beyond maxAfterTable such rows, or a quarter of the state's budget.
 type tableSplit struct {
 	streams      *splitPeers
 	snapshot     bool // the initial snapshot is being read
@@ -160,6 +163,47 @@ func (t *task) tablesAt(sender int, w int64) error {
 		return nil
 	}
 	return t.advanceTables(t.tables.min)
+}
+
+// endTable announces that a table split has ended but keeps its watermark.
+func (s *splitTask) endTable() error {
+	if err := s.sendWatermark(); err != nil {
+		return err
+	}
+	for _, e := range s.chain.exchanges {
+		if e.node.ReadsChanges(s.node) && !e.node.Op.Lookup {
+			if err := e.broadcast(message{kind: endedKind}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// maxAfterTable bounds the rows that wait for a table that has ended. Each costs many times a
+// lookup, and a table that was last changed long ago would make all of a stream wait.
+const maxAfterTable = 30_000
+
+// checkEndedTables stops waiting for the table splits that have ended, if b makes that too costly.
+func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
+	if len(t.ended) == 0 || isTableInput(t.node, input) {
+		return nil
+	}
+	for _, at := range b.EventTime {
+		if at >= t.tables.min {
+			t.afterTable++
+		}
+	}
+	if used, limit := t.memory(); used <= limit/4 && t.afterTable <= maxAfterTable {
+		return nil
+	}
+	for _, sender := range t.ended {
+		if err := t.handle(sender, message{kind: watermarkKind, watermark: columnar.MaxTime}); err != nil {
+			return err
+		}
+	}
+	t.ended = nil
+	return nil
 }
 
 func (t *task) advanceTables(w int64) error {

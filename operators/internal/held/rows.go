@@ -198,7 +198,7 @@ func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, err
 		}
 		r.state.tables.Drop(p.start)
 		r.free(p)
-		r.panes = slices.Delete(r.panes, 0, 1)
+		r.panes[0], r.panes = nil, r.panes[1:]
 	}
 	r.released = max(r.released, t)
 	return nil
