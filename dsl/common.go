@@ -88,7 +88,7 @@ var eventTimeFields = []spec.Field{
 	{Name: "out_of_order", Type: spec.Duration, Default: "0s", Example: "5s",
 		Doc: "How far the watermark trails the highest event time seen. A row that lags further may be late."},
 	{Name: "idle", Type: spec.Duration, Default: "30s", Min: "1s", Values: []string{never},
-		Doc: "How long a fully read partition must be silent before its watermark advances with the wall clock, so that it does not hold windows open. `never` disables this."},
+		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the active partitions, or the wall clock if there are none. `never` disables this."},
 	{Name: "max_ahead", Type: spec.Duration, Default: unlimited, Values: []string{unlimited},
 		Doc: "How far a row's event time may be ahead of its log timestamp. A row further ahead fails instead of closing every window up to that time. " +
 			"Other sources have no log timestamp. There, a row that is more than this ahead of all earlier rows fails if its time is in the future, or if one of the next 1000 rows jumps back by more than this (after a real gap in the data, none does)."},
@@ -113,5 +113,5 @@ var optionFields = []spec.Field{
 	{Name: "state_memory", Type: spec.Size, Default: "256MiB", Min: "1MiB",
 		Doc: "The memory limit for live state."},
 	{Name: "max_skew", Type: spec.Duration, Default: unlimited, Min: "1s", Values: []string{unlimited},
-		Doc: "How far a source partition may run ahead of the slowest one in event time before it is paused, so that a backfill keeps few windows open."},
+		Doc: "How far a source partition may run ahead of the slowest one in event time before it is paused. Without a limit, it is paused only when state grows."},
 }

@@ -147,7 +147,7 @@ type EventTime struct {
 	// without being late.
 	OutOfOrder time.Duration
 	// Idle is how long a split must have been at its end before its watermark
-	// advances with the clock; 0 is `never`.
+	// follows the other splits or the clock; 0 is `never`.
 	Idle time.Duration
 	// MaxAhead is how far event time may lie after the record's own log timestamp
 	// before the row is an error; 0 means no limit.

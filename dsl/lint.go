@@ -109,7 +109,7 @@ func (l *linter) eventTime(n *Node) {
 			"set event_time.out_of_order, to 0s if the rows are sorted"
 	}
 	if !et.IdleStated && !n.Source.Bounded {
-		l.warn(et.Pos, "idle", "%s does not set idle, so the watermark of a partition that is silent for %s advances with the wall clock", n.Name, spec.DurationText(et.Idle)).Hint =
+		l.warn(et.Pos, "idle", "%s does not set idle, so a partition that is silent for %s stops holding windows open", n.Name, spec.DurationText(et.Idle)).Hint =
 			"set event_time.idle to a duration or to never"
 	}
 }
