@@ -51,7 +51,8 @@ Whatever the table's source contained when the pipeline first started is valid f
 rows older than a snapshot still match. If the source has the complete change history, use
 ` + "`table: {key: id, history: true}`" + `; each change is then valid from its own time. ` + "`filter`, `split`, `map`, `set`, `rename`" + ` and
 ` + "`drop`" + ` between the source and the join keep these versions, provided that they keep the key. A version that is filtered
-out counts as a delete.
+out counts as a delete. If all input is bounded, results after the table's last change are provisional, like open
+windows, unless a task has more than 30 000 of them or state takes a quarter of ` + "`state_memory`" + `.
 
 The join is a **lookup** in the table's current rows if the table has no versions, or the stream has no event time. A file
 has none, and neither has a table that the pipeline computes, for instance with ` + "`table`" + ` or ` + "`aggregate`" + `. At every start, the
