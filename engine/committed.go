@@ -11,7 +11,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -89,13 +88,10 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 }
 
 // loadOffsets sets the positions of topic splits.
-func (c *committedEpoch) loadOffsets(s *survey) {
+func (c *committedEpoch) loadOffsets(r *resumption) {
 	for k, tp := range c.topicSplits {
-		if at, ok := s.resume.at[tp]; ok {
+		if at, ok := r.at[tp]; ok {
 			c.positions[k] = at
-		} else if o, ok := s.offsets[tp]; ok { // set before the pipeline has read the partition
-			_, w, _ := offsetmeta.Parse(o.Metadata)
-			c.positions[k] = splitState{known: true, position: topicPosition(o.Offset), watermark: w}
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (c *coordinator) takeOver() error {
 			}
 			continue
 		}
-		if !retriable(err) && !lostGroup(err) && !errors.Is(err, client.ErrFenced) {
+		if !retriable(err) && !lostGroup(err) && !errors.Is(err, client.ErrFenced) && !c.replacedMeanwhile() {
 			return fmt.Errorf("take over: %w", err)
 		}
 		c.failures++
@@ -79,6 +79,18 @@ func (c *coordinator) takeOver() error {
 			return err
 		}
 	}
+}
+
+// replacedMeanwhile reports whether the worker has lost the pipeline during a take-over. What looked
+// inconsistent was then perhaps its successor's progress.
+func (c *coordinator) replacedMeanwhile() bool {
+	if c.p.member == nil {
+		return false
+	}
+	ctx, cancel := c.untilStopped()
+	defer cancel()
+	tenure, err := c.p.group.acquire(ctx, nil)
+	return errors.Is(err, errReplaced) || err == nil && tenure != c.p.member
 }
 
 // untilStopped returns a context that is canceled when the run is asked to stop.
@@ -274,8 +286,12 @@ func (c *coordinator) afterFailure(err error) error {
 	} else if !resolved {
 		c.owned = false
 	}
-	// The group has moved on, and with it a successor may have: the failure says nothing.
 	regrouped := lostGroup(err) || tenure.ended() && (errors.As(err, new(memberLost)) || errors.Is(err, client.ErrFenced))
+	if !regrouped && tenure.ended() && !c.owned && p.group != nil && !c.stopped() {
+		// A successor may be the cause, as by writing to a sink's file. If not, it fails likewise.
+		p.logger.Warn("an epoch failed after this worker had lost the pipeline", "cause", err)
+		return nil
+	}
 	if c.stopped() && regrouped {
 		return errStopped // the next worker repeats the epoch
 	}

@@ -175,18 +175,27 @@ func (l *splitsLog) applySplit(rest string, value []byte) error {
 }
 
 // startOf returns the position at which to open a split, or nil for the source's configured
-// start. That applies only to new pipelines: a partition added later is read from its log start.
+// start. That applies only to new pipelines: a partition added later is read from offset 0.
 func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
 	at := p.last.positions[key]
 	tp, isTopic := p.last.topicSplits[key]
-	if at.known || !isTopic || !p.last.hasRead(source) {
+	if at.known || at.position != nil || !isTopic || !p.last.hasRead(source) {
 		return at.position, nil
 	}
 	starts, err := p.client.ListOffsets(ctx, client.Earliest, tp)
-	if err != nil {
-		return nil, err
+	if err == nil && starts[tp] > 0 {
+		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
 	}
-	return topicPosition(starts[tp]), nil
+	return topicPosition(0), err
+}
+
+// knows reports whether an epoch has committed a partition, with or without an offset.
+func (l *splitsLog) knows(tp client.TopicPartition) bool {
+	_, known := l.epoch.Offsets[tp.String()]
+	for k := range l.splits {
+		known = known || k.split == tp.String()
+	}
+	return known
 }
 
 // readSplits replays the splits topic up to its current end.

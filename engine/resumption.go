@@ -58,68 +58,83 @@ func firstOf(parts []string) string {
 	return strings.Join(parts, "; ")
 }
 
-// resumption says where a run continues in the partitions whose offsets are not simply the group's.
+// resumption says where a run continues in the partitions of its source topics.
 type resumption struct {
 	at      map[client.TopicPartition]splitState
-	moved   *OffsetsMoved // nil if none were
+	moved   *OffsetsMoved // Current holds only the offsets that were moved
 	rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
 	gaps    []string      // the unread offsets that are gone
 }
 
-// planResumption decides where each partition continues that the last epoch has read.
+// planResumption decides where each partition of the source topics continues.
 func (j *job) planResumption(s *survey) (resumption, error) {
-	r, policy := resumption{at: map[client.TopicPartition]splitState{}}, j.options.State
-	moved := &OffsetsMoved{j.plan.graph.Name, s.log.epoch.Offsets, map[string]int64{}}
+	r := resumption{at: map[client.TopicPartition]splitState{}, moved: &OffsetsMoved{j.plan.graph.Name, s.log.epoch.Offsets, map[string]int64{}}}
 	for _, f := range j.plan.sources {
 		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.head.Source)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
 			if !exists {
 				break
 			}
-			at, recorded := s.log.epoch.position(tp)
-			if !recorded {
-				continue
+			offset, at, err := r.resume(j, s, f.head, tp)
+			if err != nil {
+				return r, err
 			}
-			offset := moved.Epoch[tp.String()]
-			if c, committed := s.offsets[tp]; committed {
-				_, watermark, err := offsetmeta.Parse(c.Metadata)
-				switch ours := err == nil; {
-				case ours && (j.readOnly || j.options.AtLeastOnce): // not committed at the same time as the record
-					offset, at.watermark = c.Offset, watermark
-				case c.Offset == offset:
-				case policy.MovedOffsets == UndoOffsets:
-					moved.Current[tp.String()] = c.Offset
-				case ours && policy.MovedOffsets == FollowOffsets: // no seek: another epoch's, as after a restore
-					moved.Current[tp.String()] = c.Offset
-					return r, moved
-				case c.Offset < offset && policy.MovedOffsets == FollowOffsets:
-					r.rewound, at.watermark = append(r.rewound, f.head), columnar.MinTime
-					fallthrough
-				default:
-					offset, moved.Current[tp.String()] = c.Offset, c.Offset
-				}
+			if offset == sourceDecides {
+				continue
 			}
 			if offset < start {
 				r.gaps, offset = append(r.gaps, offsetRange(tp, offset, start)), start
 			}
-			at.position = topicPosition(offset)
-			r.at[tp] = at
+			if at.known || offset > 0 {
+				at.position = topicPosition(offset)
+				r.at[tp] = at
+			}
 		}
 	}
-	if len(moved.Current) > 0 {
-		r.moved = moved
-	}
-	if len(r.gaps) > 0 && !policy.AcceptGap {
+	if len(r.gaps) > 0 && !j.options.State.AcceptGap {
 		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
 			connectors.ErrOutOfRange, j.plan.graph.Name, firstOf(r.gaps))
 	}
 	return r, nil
 }
 
+// sourceDecides stands for the offset of a partition that begins at its source's configured start.
+const sourceDecides = -1
+
+// resume returns the offset at which a partition should continue, and the rest of its state.
+func (r *resumption) resume(j *job, s *survey, source *dsl.Node, tp client.TopicPartition) (int64, splitState, error) {
+	at, recorded := s.log.epoch.position(tp)
+	last := s.log.epoch.Offsets[tp.String()]
+	group, committed := s.offsets[tp]
+	_, watermark, foreign := offsetmeta.Parse(group.Metadata)
+	switch {
+	case !recorded && !committed && !s.log.knows(tp) && s.log.knows(client.TopicPartition{Topic: tp.Topic}):
+		return 0, splitState{watermark: columnar.MinTime}, nil // it was added since
+	case !recorded && !committed:
+		return sourceDecides, at, nil
+	case !recorded, committed && foreign == nil && (j.readOnly || j.options.AtLeastOnce):
+		at.watermark = watermark // the offset need not be of the record's epoch
+		return group.Offset, at, nil
+	case !committed || group.Offset == last:
+		return last, at, nil
+	}
+	r.moved.Current[tp.String()] = group.Offset
+	switch policy := j.options.State.MovedOffsets; {
+	case policy == UndoOffsets:
+		return last, at, nil
+	case policy == AcceptOffsets:
+	case foreign == nil: // no seek, but another epoch's offset, as after a restore
+		return 0, at, r.moved
+	case group.Offset < last:
+		r.rewound, at.watermark = append(r.rewound, source), columnar.MinTime
+	}
+	return group.Offset, at, nil
+}
+
 // report warns about rows that the run skips or reads again.
 func (r *resumption) report(j *job) {
 	switch {
-	case r.moved == nil:
+	case len(r.moved.Current) == 0:
 	case j.options.State.MovedOffsets == UndoOffsets:
 		j.logger.Warn(r.moved.describe() + "; setting them back")
 	default:

@@ -12,11 +12,13 @@ import (
 )
 
 // trim deletes all records of a topic's first partition, as retention does.
-func (s *site) trim(topic string) {
+func (s *site) trim(topic string) { s.trimPartition(topic, 0) }
+
+func (s *site) trimPartition(topic string, partition int32) {
 	s.t.Helper()
 	s.setPolicy(topic, "delete")
 	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: -1}}}}
 	resp, err := req.RequestWith(s.t.Context(), s.client.Cluster())
 	s.must(err)
 	if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
@@ -78,6 +80,20 @@ func TestGapInTheInput(t *testing.T) {
 	if err := s.refused(totalsFile, Options{}, "offsets 2 to 2 of in/0", "--accept-gap"); !errors.Is(err, connectors.ErrOutOfRange) {
 		t.Error(err)
 	}
+	s.resumes(Options{State: &StatePolicy{AcceptGap: true}}, 1011)
+}
+
+// A partition that was added, written and trimmed while the pipeline was stopped began at its log start.
+func TestGapInAnAddedPartition(t *testing.T) {
+	s := stoppedAt11(t, Options{})
+	grow := kmsg.NewPtrCreatePartitionsRequest()
+	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "in", Count: 2}}
+	_, err := grow.RequestWith(t.Context(), s.client.Cluster())
+	s.must(err)
+	s.addTo(1, 100)
+	s.trimPartition("in", 1)
+	s.refused(totalsFile, Options{}, "offsets 0 to 0 of in/1", "--accept-gap")
+	s.addTo(1, 1000)
 	s.resumes(Options{State: &StatePolicy{AcceptGap: true}}, 1011)
 }
 

@@ -209,7 +209,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
 	if err != nil {
 		return err
 	}
-	p.last.loadOffsets(s)
+	p.last.loadOffsets(&s.resume)
 	p.trackPositions(splits, p.last)
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
@@ -64,12 +65,14 @@ func (s *site) until(what string, holds func() bool) {
 }
 
 // add writes values to topic in.
-func (s *site) add(values ...int) {
+func (s *site) add(values ...int) { s.addTo(0, values...) }
+
+func (s *site) addTo(partition int32, values ...int) {
 	s.t.Helper()
 	p := s.client.NewProducer(client.ProducerOptions{})
 	defer p.Close()
 	for _, v := range values {
-		s.must(p.Append("in", 0, time.Now().UnixMilli(), nil, fmt.Appendf(nil, `{"v":%d}`, v)))
+		s.must(p.Append("in", partition, time.Now().UnixMilli(), nil, fmt.Appendf(nil, `{"v":%d}`, v)))
 	}
 	s.must(p.Flush(s.t.Context()))
 }
@@ -111,6 +114,22 @@ type worker struct {
 	asked  atomic.Pointer[func(kmsg.Request)]
 }
 
+// intercepted also shows the requests to single brokers.
+type intercepted struct{ spying }
+
+func (c intercepted) Broker(id int32) kmsg.Requestor {
+	return spying{oneBroker{c.Cluster, id}, c.asked}
+}
+
+type oneBroker struct {
+	client.Cluster
+	id int32
+}
+
+func (b oneBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return b.Broker(b.id).Request(ctx, req)
+}
+
 func (s *site) options(file string, o Options) Options {
 	s.t.Helper()
 	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
@@ -129,13 +148,13 @@ func (s *site) options(file string, o Options) Options {
 func (s *site) start(file string, o Options) *worker {
 	s.t.Helper()
 	w, o := &worker{}, s.options(file, o)
-	o.Cluster = spying{o.Cluster, func(req kmsg.Request) {
+	o.Cluster = intercepted{spying{o.Cluster, func(req kmsg.Request) {
 		if f := w.asked.Load(); f != nil {
 			(*f)(req)
 		}
 		w.paused.RLock()
 		defer w.paused.RUnlock()
-	}}
+	}}}
 	var err error
 	w.Pipeline, err = Open(o)
 	s.must(err)
@@ -208,9 +227,13 @@ func TestStandbyWaitsAndTakesOver(t *testing.T) {
 // A worker that woke from a pause saved its old state under the changelog's new end, so its
 // successor's changes were never replayed. It also took the successor's commit for its own.
 func TestFrozenWorkerChangesNothing(t *testing.T) {
-	for _, key := range []kmsg.Key{kmsg.Heartbeat, kmsg.TxnOffsetCommit, kmsg.EndTxn} {
-		t.Run("before "+key.Name(), func(t *testing.T) {
-			s, dir := newSite(t), t.TempDir()
+	for i, key := range slices.Repeat([]kmsg.Key{kmsg.Heartbeat, kmsg.TxnOffsetCommit, kmsg.EndTxn}, 2) {
+		protocol, versions := 2, kversion.Stable()
+		if i >= 3 { // there every abort initializes the transactional ID
+			protocol, versions = 1, kversion.V3_8_0()
+		}
+		t.Run(fmt.Sprintf("before %s, protocol %d", key.Name(), protocol), func(t *testing.T) {
+			s, dir := newSite(t, kfake.MaxVersions(versions)), t.TempDir()
 			a := s.start(totalsFile, Options{Worker: "a", StateDir: dir, SessionTimeout: time.Second})
 			s.addAndExpect(1, 1)
 			frozen := make(chan struct{})
@@ -241,6 +264,33 @@ func TestFrozenWorkerChangesNothing(t *testing.T) {
 			s.addAndExpect(10_000, 11_111)
 		})
 	}
+}
+
+// A worker that froze in the middle of its take-over finds offsets and an epoch that do not match.
+func TestFrozenDuringATakeOver(t *testing.T) {
+	s := stoppedAt11(t, Options{})
+	b := s.start(totalsFile, Options{Worker: "b"})
+	s.await(b, StatusRunning)
+	a := s.start(totalsFile, Options{Worker: "a", SessionTimeout: time.Second})
+	s.await(a, StatusStandby)
+	frozen := make(chan struct{})
+	freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
+	var fetched atomic.Bool
+	a.asked.Store(new(func(req kmsg.Request) {
+		if req.Key() == kmsg.OffsetFetch.Int16() {
+			fetched.Store(true)
+		} else if fetched.Load() && req.Key() == kmsg.ListOffsets.Int16() {
+			freeze()
+		}
+	}))
+	s.must(b.stop())
+	<-frozen
+	defer thaw()
+	s.start(totalsFile, Options{Worker: "b"})
+	s.addAndExpect(100, 111)
+	thaw()
+	s.await(a, StatusStandby)
+	s.addAndExpect(1000, 1111)
 }
 
 // A new version fenced the running one, and only then found that it would lose state.
