@@ -3,6 +3,7 @@ package builtin
 import (
 	"bytes"
 
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -23,7 +24,7 @@ func (p *currentTable) open(v *statestore.View) error {
 
 func (p *currentTable) known() int64 { return columnar.MaxTime }
 
-func (p *currentTable) apply(b *columnar.Batch) error {
+func (p *currentTable) apply(b *columnar.Batch, _ operators.Output) error {
 	l := p.rows
 	p.begin()
 	l.values.of(b, l.others)

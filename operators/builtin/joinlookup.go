@@ -43,8 +43,8 @@ type joinedTable interface {
 	open(v *statestore.View) error
 	// known returns the table's initial watermark.
 	known() int64
-	// apply applies a batch of changes.
-	apply(b *columnar.Batch) error
+	// apply applies a batch of changes, and reports those that fail to out.
+	apply(b *columnar.Batch, out operators.Output) error
 	// begin must precede a series of calls to find.
 	begin()
 	// find returns the non-key columns of a key's row as of time t.
@@ -87,7 +87,7 @@ func (j *tableJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *tableJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	if input != j.stream {
-		return j.table.apply(b)
+		return j.table.apply(b, out)
 	}
 	if j.known == columnar.MaxTime {
 		return j.join(b, out)

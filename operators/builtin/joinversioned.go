@@ -87,10 +87,7 @@ func (p *versionedTable) index(c change, key []byte) {
 	p.queue.push(c)
 }
 
-func (p *versionedTable) apply(b *columnar.Batch) error {
-	if b.Pos.Reading != 0 {
-		return p.rows.Process(0, b, nil)
-	}
+func (p *versionedTable) apply(b *columnar.Batch, out operators.Output) error {
 	p.begin()
 	p.now, p.ahead = p.now[:0], p.ahead[:0]
 	for i := range b.Selected() {
@@ -101,18 +98,18 @@ func (p *versionedTable) apply(b *columnar.Batch) error {
 		}
 	}
 	if len(p.now) > 0 {
-		if err := p.rows.Process(0, b.Select(p.now), nil); err != nil {
+		if err := p.rows.Process(0, b.Select(p.now), out); err != nil {
 			return err
 		}
 	}
 	if len(p.ahead) == 0 {
 		return nil
 	}
-	return p.keep(b.Select(p.ahead))
+	return p.keep(b.Select(p.ahead), out)
 }
 
 // keep stores changes after the horizon.
-func (p *versionedTable) keep(b *columnar.Batch) error {
+func (p *versionedTable) keep(b *columnar.Batch, out operators.Output) error {
 	p.keys.Reset()
 	origin := columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
 	var order [changeOrder]byte
@@ -132,6 +129,15 @@ func (p *versionedTable) keep(b *columnar.Batch) error {
 		kind := &p.later.Words()[slot]
 		if *kind = holdsRow; b.Back != nil && b.Back[i] {
 			*kind, row = isDeleted, nil
+		} else if len(b.Unchanged) > 0 {
+			previous, found := p.lastRead(b.Keys.Partition[i], b.Keys.Key(i))
+			if row, err = p.rows.omitted.complete(b, i, p.rows.others, row, previous, found); err != nil {
+				out.RowError(b, i, err)
+				if err := p.later.Remove(slot); err != nil {
+					return err
+				}
+				continue
+			}
 		}
 		if err := p.later.SetBlob(slot, 0, row); err != nil {
 			return err
@@ -141,8 +147,15 @@ func (p *versionedTable) keep(b *columnar.Batch) error {
 	return nil
 }
 
-// complete applies a snapshot. Snapshots have no event time and take effect immediately.
-func (p *versionedTable) complete(reading int64) error { return p.rows.Complete(reading) }
+// lastRead returns the row that a key's next change replaces in the database.
+func (p *versionedTable) lastRead(partition int32, key []byte) ([]byte, bool) {
+	list := p.by[string(key)]
+	if len(list) == 0 {
+		return p.rows.find(partition, key)
+	}
+	slot := slices.MaxFunc(list, func(a, b change) int { return cmp.Compare(a.offset, b.offset) }).slot
+	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
+}
 
 func (p *versionedTable) find(partition int32, key []byte, t int64) ([]byte, bool) {
 	list := p.by[string(key)]

@@ -32,7 +32,7 @@ func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output)
 	case input != j.stream && j.source != nil:
 		return j.source.Process(0, b, out)
 	case input != j.stream:
-		return j.table.apply(b)
+		return j.table.apply(b, out)
 	case j.loaded:
 		return j.join(b, out)
 	}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+const toastedPipeline = `
+pipeline: shop
+sources:
+  articles:
+    file: articles.jsonl
+    format: debezium
+    schema: {id: int64, tags: [string], status: string, at: timestamp}
+    table: {key: id%s}
+    event_time: at
+  visits: {file: visits.jsonl, format: json, schema: {article: int64, seen: timestamp}%s}
+operators:
+  renamed: {from: articles, rename: {tags: labels}}
+  joined: {from: {left: visits, right: %s}, join: {on: {left: article, right: id}}}
+sinks:
+  table: {from: articles, file: table.jsonl, format: json}
+  pairs: {from: joined, file: pairs.jsonl, format: json}
+  failed: {from: errors, file: failed.jsonl, format: json}
+`
+
+// An update of another column turned a large array into Debezium's placeholder, and failed for
+// large text. Every reader of the table has to keep the value, also from an earlier run.
+func TestUpdatesKeepUnchangedValues(t *testing.T) {
+	change := func(before string, id int, tags, status string, minute int) string {
+		return fmt.Sprintf(`{"before":%s,"after":{"id":%d,"tags":[%q],"status":%q,"at":"2026-01-01T00:0%d:00Z"},"op":"u"}`+"\n", before, id, tags, status, minute)
+	}
+	const unchanged = "__debezium_unavailable_value"
+	for _, c := range []struct{ name, history, eventTime, table string }{
+		{"latest rows", "", "", "articles"},
+		{"as of the visit", "", ", event_time: seen", "articles"},
+		{"with history", ", history: true", ", event_time: seen", "articles"},
+		{"renamed", ", history: true", ", event_time: seen", "renamed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			articles := change("null", 1, "old", "draft", 0) + change("null", 1, "large", "draft", 1) + change("null", 1, unchanged, "ready", 2) + change("null", 5, "moves", "draft", 2)
+			inFolder(t, map[string]string{"p.yaml": fmt.Sprintf(toastedPipeline, c.history, c.eventTime, c.table), "articles.jsonl": articles, "visits.jsonl": ""})
+			run := func() {
+				t.Helper()
+				millrace(t, "", "run", "p.yaml", "--data", "data", "--listen", "none", "--sync", "os").want(t, 0)
+			}
+			run()
+			for name, text := range map[string]string{
+				"articles.jsonl": articles + change(`{"id":5}`, 6, "moves", "draft", 3) + change("null", 1, unchanged, "live", 3) + change("null", 2, unchanged, "new", 4),
+				"visits.jsonl":   `{"article":1,"seen":"2026-01-01T00:09:00Z"}` + "\n" + `{"article":5,"seen":"2026-01-01T00:09:00Z"}` + "\n",
+			} {
+				if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			run()
+			for _, want := range []struct {
+				file, text string
+				times      int
+			}{
+				{"table", `["large"],"status":"live"`, 1}, {"table", `"delete","id":5`, 1}, {"table", `"id":2`, 0},
+				{"pairs", `["large"],"status":"live"`, 1}, {"pairs", "\n", 1},
+				{"failed", "the table has no earlier row", 2}, // the table's and the join's
+			} {
+				if text, _ := os.ReadFile(want.file + ".jsonl"); strings.Count(string(text), want.text) != want.times {
+					t.Errorf("%s should have %q %d times:\n%s", want.file, want.text, want.times, text)
+				}
+			}
+		})
+	}
+}
