@@ -497,7 +497,7 @@ func (r *cleanRun) survives(clone *vfstest.Mem) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ok := segment.ParseName(name); !ok && !slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile}, name) {
+		if _, _, ok := segment.ParseName(name); !ok && !slices.Contains([]string{epochsFile, startFile, checkpointFile, cleanerFile, horizonFile}, name) {
 			return fmt.Errorf("%s was left", name)
 		}
 	}
