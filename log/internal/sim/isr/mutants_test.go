@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -50,10 +51,14 @@ var mutations = []mutation{
 	{"a move waits for its new replicas", "meta/reassign.go", "_, adding, removing := r.Reassignment()",
 		"@; if BROKEN && len(without(adding, r.Adding...)) == 0 { adding, removing = nil, nil }"},
 	{"draining ends with the process", "meta/brokers.go", "b.Retiring = false,", "b.Retiring = BROKEN && old != nil && old.Draining,"},
+	{"old metadata removes no directory", "replica/role.go", "b == nil || b.Epoch != self.Epoch", "(@) && !BROKEN"},
+}
+
+// restoreMutations break the rules that matter only once a disk is restored.
+var restoreMutations = []mutation{
 	{"a follower keeps committed records", "replication/follower.go", "!a.Compacted &&", "@ !BROKEN &&"},
 	{"a disputed leader is deposed", "meta/isr.go", "r.LeaderEpoch == d.LeaderEpoch", "@ && !BROKEN"},
 	{"a leader gives way to a longer log", "replication/isr.go", "f.Offset <= l.end ||", "@ BROKEN ||"},
-	{"old metadata removes no directory", "replica/role.go", "b == nil || b.Epoch != self.Epoch", "(@) && !BROKEN"},
 }
 
 // A simulation that passes proves little unless it fails when a rule is missing. This builds
@@ -66,13 +71,18 @@ func TestMutantsAreFound(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", writeOverlay(t), "-o", program).CombinedOutput(); err != nil {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
-	for i, m := range mutations {
-		if i > 0 && mutations[i-1].rule == m.rule {
+	all := slices.Concat(mutations, restoreMutations)
+	for i, m := range all {
+		if i > 0 && all[i-1].rule == m.rule {
 			continue
 		}
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			run := exec.Command(program, "-test.run", "TestRestoredDiskLosesNothing|TestNothingCommittedIsLost")
+			test := "TestNothingCommittedIsLost"
+			if slices.Contains(restoreMutations, m) {
+				test = "TestRestoredDiskLosesNothing"
+			}
+			run := exec.Command(program, "-test.run", test)
 			run.Env = append(os.Environ(), "BROKEN_RULE="+m.rule)
 			out, _ := run.CombinedOutput()
 			finding := regexp.MustCompile(`seed \d+: .*`).Find(out)
@@ -94,7 +104,7 @@ func writeOverlay(t *testing.T) string {
 	root, err := filepath.Abs("../..")
 	must(err)
 	sources := map[string]string{}
-	for _, m := range mutations {
+	for _, m := range slices.Concat(mutations, restoreMutations) {
 		path := filepath.Join(root, m.file)
 		if sources[path] == "" {
 			text, err := os.ReadFile(path)
