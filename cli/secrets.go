@@ -14,7 +14,7 @@ func (s *securityFlags) secrets() []string {
 
 // secrets returns the paths of a node's key and password files.
 func (n *nodeFlags) secrets() []string {
-	return []string{n.listen.pair.key, n.cluster.key, n.first.password.path}
+	return []string{n.listen.pair.key, n.cluster.key, n.cluster.secret, n.first.password.path}
 }
 
 // warnExposed warns about each file that other local users can read. It does not fail: keys
