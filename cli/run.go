@@ -162,6 +162,7 @@ func (r *runner) once(ctx context.Context, g *dsl.Graph) error {
 
 // execute runs one pipeline until it ends or ctx does, and prints its summary.
 func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
+	g = r.graphForState(ctx, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
 	if err != nil {
 		return err

@@ -125,9 +125,11 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 		return fmt.Errorf("as %s the pipeline would start without the state and positions of %s: restore the name, or run it again to confirm", next.Name, g.Name)
 	}
 	// A failed plan decides nothing: the engine checks again before it reads a row.
-	states, _ := engine.PlanState(ctx, engine.Options{
+	o := engine.Options{
 		Graph: next, Cluster: w.cluster, State: &engine.StatePolicy{Rebuild: w.flags.state.rebuild}, Logger: slog.New(slog.DiscardHandler),
-	})
+	}
+	o.Graph, _ = floatListState(ctx, o)
+	states, _ := engine.PlanState(ctx, o)
 	lost := slices.DeleteFunc(states, func(s engine.OperatorState) bool { return !s.Refused })
 	if len(lost) == 0 {
 		return nil

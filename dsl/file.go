@@ -26,6 +26,8 @@ type file struct {
 	secrets []*tree // the values of secret fields
 	errs    spec.Errors
 	count   int // errors found, including those beyond maxErrors
+
+	floatLists bool // see Graph.WithFloatLists
 }
 
 func newFile(name string, text []byte, getenv func(string) (string, bool)) *file {

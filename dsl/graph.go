@@ -33,6 +33,8 @@ type Graph struct {
 
 	hidden   redactor            // see Hide
 	excerpts map[spec.Pos]string // see YAML
+
+	withFloatLists func() (*Graph, error) // parses the file again; see WithFloatLists
 }
 
 // Kind is a node's role in the graph.

@@ -53,6 +53,15 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 // errors at once as spec.Errors. Nodes downstream of an invalid one are not checked, since
 // their input schema is unknown.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
+	g, err := parse(name, text, catalog, false)
+	if err == nil {
+		text := slices.Clone(text)
+		g.withFloatLists = func() (*Graph, error) { return parse(name, text, catalog, true) }
+	}
+	return g, err
+}
+
+func parse(name string, text []byte, catalog Catalog, floatLists bool) (*Graph, error) {
 	catalog = catalog.orDefault()
 	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
 		text = decoded // strip a byte order mark and convert UTF-16
@@ -65,6 +74,7 @@ func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
 	}
+	r.floatLists = floatLists
 	t := parseTree(r.file, text)
 	if t != nil {
 		r.document(t)

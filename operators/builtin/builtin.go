@@ -22,7 +22,7 @@ import (
 // compile compiles an expression that starts at rune offset from in v. Errors carry the
 // file position.
 func compile(v spec.Value, text string, from int, schema *columnar.Schema, want columnar.Kind) (*expr.Program, error) {
-	p, err := expr.Compile(text, schema, expr.Options{Deterministic: true, Want: want, Zone: v.Zone})
+	p, err := expr.Compile(text, schema, expr.Options{Deterministic: true, Want: want, Zone: v.Zone, FloatLists: v.FloatLists})
 	if err != nil {
 		return nil, withPosition(v, from, err)
 	}

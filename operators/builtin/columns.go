@@ -52,7 +52,7 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 			notes = append(notes, operators.Note{Text: e.Key + ": " + name, Mode: string(expr.Columns)})
 			continue
 		}
-		p, err := expr.Compile(e.Value.Text, schema, expr.Options{Deterministic: true, Zone: e.Value.Zone})
+		p, err := expr.Compile(e.Value.Text, schema, expr.Options{Deterministic: true, Zone: e.Value.Zone, FloatLists: e.Value.FloatLists})
 		if err != nil {
 			if specErr := (*expr.Error)(nil); explain != nil && errors.As(err, &specErr) {
 				explain(e.Value.Text, specErr)

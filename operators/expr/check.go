@@ -75,6 +75,12 @@ func (c *checker) checkChain(n ast.Node) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.opts.FloatLists && c.loose == 0 && out.info().t.kind.isDecimal() {
+		switch out.(type) {
+		case *rowCall, *closureCall:
+			out = c.as(kFloat, out)
+		}
+	}
 	return c.fold(out)
 }
 

@@ -46,6 +46,9 @@ type Options struct {
 	// that would exceed it fails. A unit is about a byte that a function reads or writes, and a regular
 	// expression takes the size of its program for each byte. Such a program runs in Rows mode.
 	MaxWork int64
+	// FloatLists makes a decimal that comes out of a list a float64, as it was in the second release.
+	// It is for pipelines whose state has that type.
+	FloatLists bool
 
 	noFold bool // in tests: leave operations on constants to the evaluation
 }

@@ -90,6 +90,9 @@ type Value struct {
 	Sub      *Config        // Mapping
 	List     []Config       // List
 
+	// FloatLists is the expr.Options.FloatLists to compile an Expr with.
+	FloatLists bool
+
 	// Locate maps a rune offset in Text to a position in the file; it knows about YAML's
 	// quoting and block scalars. Nil where Text does not come from a file.
 	Locate func(runeOffset int) Pos
