@@ -220,3 +220,29 @@ func keepDigits(r rune) rune {
 	}
 	return r
 }
+
+// TestLatestRowBehindLookup: as without the join, a partition's last row wins even if it is older.
+func TestLatestRowBehindLookup(t *testing.T) {
+	const second = 1_000_000
+	for _, eventTime := range []string{"", ", event_time: {field: at, out_of_order: 1m}"} {
+		j := newMemJob(t, `
+sources:
+  scans: {scans: {}`+eventTime+`}
+  depots: {depots: {}, table: key}
+operators:
+  known: {from: depots, aggregate: {by: [key], compute: {n: count()}}}
+  named: {from: {left: scans, right: known}, join: {on: key}}
+  latest: {from: named, table: n}
+  values: {from: latest, map: {n: n, value: value}}
+sinks:
+  out: {from: values, keep: {}}
+`, map[string]*memSource{
+			"scans":  {step: 10, splits: [][]memRow{{{"k1", 5, 50 * second}, {"k2", 9, 40 * second}, {"k3", 7, 30 * second}, {"k4", 3, 20 * second}}}},
+			"depots": {step: 10, splits: [][]memRow{memRows(0, 10)}},
+		})
+		got := j.run(0)["out"]
+		if !slices.Contains(got, "set 1 3") {
+			t.Errorf("%q: the table's changes are %q, want the row with the value 3", eventTime, got)
+		}
+	}
+}
