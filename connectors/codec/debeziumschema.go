@@ -192,4 +192,12 @@ func (d *jsonDecoder) learn(f *jsonField, s connectSchema, undeclared wireType) 
 	default:
 		f.wire = undeclared
 	}
+	switch { // the numbers that the layout's fast path can take as they are
+	case f.wire.encoding == wireDays, f.wire.wall && d.times.zoned:
+		f.unit = plausibleRange{}
+	case isTime:
+		f.unit = plausible[unit]
+	default:
+		f.unit = plausible[f.typ.Unit]
+	}
 }

@@ -45,7 +45,7 @@ func (d *jsonDecoder) connectTimeText(f *jsonField, text []byte) (int64, error) 
 	if f.wire.wall && (f.wire.encoding != wireUnknown || len(text) == len("2006-01-02Z")) {
 		text = bytes.TrimSuffix(text, []byte("Z"))
 	}
-	return d.times.read(text, f.typ.Unit)
+	return d.times.text(text)
 }
 
 func (d *jsonDecoder) connectTimeNumber(f *jsonField, n scalar.Number) (t int64, err error) {

@@ -146,7 +146,7 @@ func (d *jsonDecoder) opOf(field int, c byte) layoutOp {
 		return opValue
 	}
 	switch kind := d.fields[field].typ.Kind; {
-	case d.connect && (kind == columnar.String || kind == columnar.Timestamp): // see connectValue
+	case d.connect && kind == columnar.String: // see connectValue
 	case c == '"' && kind == columnar.String:
 		return opString
 	case c-'0' <= 9 && kind == columnar.Int64:

@@ -30,13 +30,15 @@ type timeReader struct {
 	local   bool           // the layout has no offset
 	epochs  bool           // every number is Unix time
 	connect bool           // the numbers are Debezium's, so none is a yyyymmdd date
+	zoned   bool           // the clock is not UTC's
 	clock   calendar.Clock // the zone of times without an offset
 	warning string         // about the numbers read so far
 }
 
 func newTimeReader(cfg spec.Config) (timeReader, error) {
 	v := cfg.Values[timeFormatField.Name]
-	r := timeReader{epochs: v.Text == epochs, clock: calendar.NewClock(cfg.Values[zoneField.Name].Zone)}
+	zone := cfg.Values[zoneField.Name].Zone
+	r := timeReader{epochs: v.Text == epochs, zoned: zone != nil && zone != time.UTC, clock: calendar.NewClock(zone)}
 	if v.Text == "" || r.epochs {
 		return r, nil
 	}
@@ -65,6 +67,11 @@ func (r *timeReader) read(text []byte, unit columnar.Unit) (int64, error) {
 	if d, end := scalar.Scan(text, 0); end == len(text) && end > 0 {
 		return r.number(d, unit)
 	}
+	return r.text(text)
+}
+
+// text reads a time in one of the default notations.
+func (r *timeReader) text(text []byte) (int64, error) {
 	t, local, err := scalar.Time(text)
 	switch err {
 	case nil:

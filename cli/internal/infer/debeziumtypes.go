@@ -118,6 +118,10 @@ func (s *Source) typeDecimal(all changes, c *Column, f connectField) {
 		s.notef("%s is read as decimal(%d), which fits the sample, but the database allows more digits; float64 would round them, string keep them", c.Name(), scale)
 		return
 	}
-	c.Type.Kind = columnar.Float64
-	s.notef("%s is read as float64, because its values have too many digits for a decimal; string would keep them all", c.Name())
+	if all.adopt(c, float) {
+		s.notef("%s is read as float64, because its values have too many digits for a decimal; string would keep them all", c.Name())
+		return
+	}
+	c.Type.Kind = columnar.String
+	s.notef("%s is read as text, because no type of numbers holds its values", c.Name())
 }
