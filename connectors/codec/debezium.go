@@ -44,7 +44,8 @@ merges tables: declare it as a ` + "`string`" + `. A table without a primary key
 whole event is read: ` + "`__op`" + `, and ` + "`__source_ts_ms: timestamp(ms)`" + `, the time of the change in the database, which is the right ` + "`event_time`" + `.
 
 **Large values.** PostgreSQL leaves a large value out of an update that does not change it, and the table keeps the value that it has. If it has none,
-because the update changed the primary key or the topic has lost the earlier record to compaction or retention, the update is an error row.
+the update is an error row: when it changes the primary key, when compaction or retention has removed the earlier record, or when a restarted
+connector repeats it after the row's delete.
 ` + "`REPLICA IDENTITY FULL`" + ` avoids that. Leave ` + "`unavailable.value.placeholder`" + ` at its default.
 
 **What a connector loses by default** cannot be seen in its feed:
