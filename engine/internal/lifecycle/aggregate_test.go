@@ -43,6 +43,9 @@ func (c computed) over(group []row) any {
 	if c.function == "count" {
 		return int64(len(rows))
 	}
+	if slices.ContainsFunc(rows, func(r row) bool { _, ok := r.values[c.argument].(int64); return !ok }) {
+		panic(undetermined("the model aggregates only numbers"))
+	}
 	if slices.Contains(orderedFunctions, c.function) {
 		rows = sorted(rows, byTime)
 	}

@@ -67,7 +67,7 @@ func (w *world) checkSinks() {
 		most, what := want, "table"
 		if !r.table {
 			what = "stream"
-			if !w.pipeline.endless {
+			if !w.pipelineAfter(0).follows() {
 				most = w.withProvisionalRows(s.from)
 			}
 		}

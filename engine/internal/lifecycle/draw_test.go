@@ -19,7 +19,7 @@ type drawer struct {
 
 func draw(seed uint64) scenario {
 	for d := (&drawer{Rand: rand.New(rand.NewPCG(seed, 0))}); ; d = (&drawer{Rand: d.Rand}) {
-		d.pipeline = pipeline{endless: d.oneIn(3), tasks: 1 + d.IntN(2), statePartitions: 1 + d.IntN(3)}
+		d.pipeline = pipeline{endless: d.IntN(5) < 2, tasks: 1 + d.IntN(3), statePartitions: 1 + d.IntN(3)}
 		d.pipeline.tied = !d.pipeline.endless && d.oneIn(8)
 		d.drawSources()
 		d.drawHistory()
@@ -68,9 +68,10 @@ func (d *drawer) some(from []string, least, most int) (picked []string) {
 func (d *drawer) seconds(from ...int64) int64 { return pick(d, from...) * second }
 
 func (d *drawer) drawSources() {
+	topics := d.pipeline.endless && !d.oneIn(3)
 	for i := range 1 + d.IntN(3) {
 		s := source{name: fmt.Sprint("s", i+1), connector: "file", splits: pick(d, 1, 1, 2, 3), table: d.oneIn(5) || i > 0 && d.oneIn(3)}
-		if d.pipeline.endless && !d.oneIn(4) {
+		if topics && !d.oneIn(5) {
 			s.connector, s.history = "topic", s.table && d.oneIn(2)
 		}
 		switch {
@@ -99,21 +100,25 @@ func (d *drawer) drawHistory() {
 	if d.oneIn(2) {
 		d.drawInterlude()
 	}
+	if d.pipeline.endless && !slices.ContainsFunc(d.pipeline.sources, func(s source) bool { return s.connector == "topic" }) && !d.oneIn(3) {
+		d.history = slices.Insert(d.history, 1+d.IntN(len(d.history)), history{run{}, follow{}}...)
+	}
 }
+
+func (d *drawer) step() int { return 1 + d.IntN(pick(d, 8, 16, 40)) }
 
 // drawInterlude draws what happens between two arrivals.
 func (d *drawer) drawInterlude() {
-	step := func() int { return 1 + d.IntN(pick(d, 8, 24)) }
 	d.history = append(d.history, pick(d, []history{
 		{run{}}, {run{}}, {run{}}, {run{}},
-		{stop{step()}},
-		{run{}, stop{step()}},
+		{stop{d.step()}},
+		{run{}, stop{d.step()}},
 		{run{}, wipe{}},
-		{crash{step(), d.oneIn(2)}},
-		{crash{step(), d.oneIn(2)}, run{}},
-		{crash{step(), false}, wipe{}, crash{step(), d.oneIn(2)}},
-		{freeze{step(), d.oneIn(2)}},
-		{freeze{step(), d.oneIn(2)}, wake{}},
+		{crash{d.step(), d.oneIn(2)}},
+		{crash{d.step(), d.oneIn(2)}, run{}},
+		{crash{d.step(), false}, wipe{}, crash{d.step(), d.oneIn(2)}},
+		{freeze{d.step(), d.oneIn(2)}},
+		{freeze{d.step(), d.oneIn(2)}, wake{}},
 	}...)...)
 }
 

@@ -8,8 +8,8 @@ import (
 // drawEdits adds edits to the history. They are all behind tables or all to streams, because a
 // rebuild would apply an edit to a stream to earlier rows too.
 func (d *drawer) drawEdits() {
-	kinds := []func(int){d.insertStreamStep, d.changeStreamStep}
-	if !d.oneIn(4) {
+	kinds, behindTables := []func(int){d.insertStreamStep, d.changeStreamStep, d.renameNode}, !d.oneIn(4)
+	if behindTables {
 		kinds = []func(int){d.insertTableStep, d.changeTableStep, d.changeTableStep, d.removeTableStep, d.addTableSink, d.moveTableSink}
 	}
 	for i := range pick(d, 0, 1, 1, 2) {
@@ -18,6 +18,8 @@ func (d *drawer) drawEdits() {
 		d.history = slices.Insert(slices.Clone(before), at, pick(d, history{edit(number)}, history{run{}, edit(number)})...)
 		if !d.tryEdits(number, kinds) {
 			d.history = before
+		} else if behindTables && d.oneIn(4) {
+			d.tryUndo(edit(number))
 		}
 	}
 }
@@ -29,6 +31,21 @@ func (d *drawer) tryEdits(number int, kinds []func(number int)) bool {
 			panic(undetermined("a later node does not fit the edit"))
 		}
 	})
+}
+
+// tryUndo goes back on an edit, perhaps after a crash in the middle of what it has begun.
+func (d *drawer) tryUndo(e edit) {
+	before := d.history
+	made := slices.IndexFunc(before, func(o event) bool { number, _ := o.(edit); return number == e })
+	d.history = slices.Insert(slices.Clone(before), made+1+d.IntN(len(before)-made), pick[event](d, run{}, crash{step: d.step()}), event(e))
+	if d.validate() != nil {
+		d.history = before
+	}
+}
+
+func (d *drawer) renameNode(number int) {
+	n, _ := d.drawStep(d.oneIn(2))
+	n.renamedBy = number
 }
 
 // tables returns the ports of the tables that a sink can read.
@@ -49,7 +66,7 @@ func (d *drawer) insertTableStep(number int)  { d.insertStep(number, true, "filt
 func (d *drawer) drawStep(table bool) (*node, string) {
 	var all []*node
 	for i, n := range d.pipeline.nodes {
-		if n.edit == 0 && d.ports[n.inputs[0][0]].table == table {
+		if n.edit == 0 && n.renamedBy == 0 && d.ports[n.inputs[0][0]].table == table {
 			all = append(all, &d.pipeline.nodes[i])
 		}
 	}

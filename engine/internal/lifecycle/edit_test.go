@@ -14,8 +14,8 @@ import (
 // remedyRounds is how often a remedy may lead to another refusal.
 const remedyRounds = 3
 
-// edit changes the pipeline file; the nodes and sinks with its number say how. If the new version
-// is refused, the user does what the refusal says.
+// edit changes the pipeline file; the nodes and sinks with its number say how. The same number
+// again undoes it. If the new version is refused, the user does what the refusal says.
 type edit int
 
 func (edit) String() string { return "the file is edited" }
@@ -23,12 +23,12 @@ func (edit) String() string { return "the file is edited" }
 func (e edit) play(w *world) {
 	// The model must know which rows are later than an edit to a stream, and a rebuild needs the
 	// reference files that the pipeline has read.
-	ofStream := w.editsStream(e)
+	keepsState := w.keepsState(e)
 	hasReference := slices.ContainsFunc(w.pipeline.sources, source.isReferenceFile)
 	w.played--
 	wake{}.play(w) // or it would return with the old file
 	w.refillReferenceFiles()
-	if w.active != nil || w.behind && (ofStream || hasReference) {
+	if w.active != nil || w.behind && (keepsState || hasReference) {
 		w.catchUp()
 	}
 	w.played++
@@ -37,8 +37,8 @@ func (e edit) play(w *world) {
 	for round := 0; ; round++ {
 		plan := w.plan()
 		for _, s := range plan {
-			if ofStream && s.Fate != engine.StateKept {
-				violated("an edit to a stream does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
+			if keepsState && s.Fate != engine.StateKept {
+				violated("an edit does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
 			}
 		}
 		refused := slices.DeleteFunc(plan, func(s engine.OperatorState) bool { return !s.Refused })
@@ -57,9 +57,12 @@ func (e edit) play(w *world) {
 	}
 }
 
-func (s scenario) editsStream(e edit) bool {
+// keepsState reports whether an edit changes a stream or a node's name.
+func (s scenario) keepsState(e edit) bool {
 	m := s.model(1)
-	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool { return n.edit == int(e) && !m[n.inputs[0][0]].table })
+	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
+		return n.edit == int(e) && !m[n.inputs[0][0]].table || n.renamedBy == int(e)
+	})
 }
 
 func (w *world) plan() []engine.OperatorState {
@@ -107,7 +110,7 @@ func (w *world) followRemedies(refused []engine.OperatorState) {
 		rebuild, drop := rebuildFlag.FindStringSubmatch(s.Remedy), dropFlag.FindStringSubmatch(s.Remedy)
 		move := strings.HasPrefix(s.Remedy, "give it a new ")
 		if move {
-			w.moved = append(w.moved, s.Operator)
+			w.moved[s.Operator]++
 		}
 		switch {
 		case rebuild != nil:
@@ -118,4 +121,15 @@ func (w *world) followRemedies(refused []engine.OperatorState) {
 			violated("a refusal has no remedy", "%s: %s", s.Operator, s.Why())
 		}
 	}
+}
+
+// follow edits a pipeline that has ended by itself so far, so that it follows its files.
+type follow struct{}
+
+func (follow) String() string { return "the file is edited" }
+
+func (follow) play(w *world) {
+	w.played--
+	wake{}.play(w)
+	w.played++
 }

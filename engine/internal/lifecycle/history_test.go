@@ -32,7 +32,10 @@ func (h history) pieces() (all []arrive) {
 
 func (h history) version() (v version) {
 	for _, e := range h {
-		if e, ok := e.(edit); ok {
+		switch e, ok := e.(edit); {
+		case ok && v.has(int(e)):
+			v = slices.DeleteFunc(v, func(made int) bool { return made == int(e) })
+		case ok:
 			v = append(v, int(e))
 		}
 	}

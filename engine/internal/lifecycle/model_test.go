@@ -15,12 +15,12 @@ type scenario struct {
 
 func (s scenario) String() string {
 	var b strings.Builder
-	file := s.pipeline.in(nil).String()
-	fmt.Fprintf(&b, "%s# tasks per operator: %d\n\n", file, s.pipeline.tasks)
+	file := s.pipelineAfter(0).String()
+	fmt.Fprintf(&b, "%s# tasks per operator: up to %d\n\n", file, s.pipeline.tasks)
 	for i, e := range s.history {
 		fmt.Fprintf(&b, "%d. %v\n", i+1, e)
 		was := strings.Split(file, "\n")
-		file = s.pipeline.in(s.history[:i+1].version()).String()
+		file = s.pipelineAfter(i + 1).String()
 		now := strings.Split(file, "\n")
 		for _, line := range without(was, now...) {
 			fmt.Fprintf(&b, "   -%s\n", line)
@@ -30,6 +30,13 @@ func (s scenario) String() string {
 		}
 	}
 	return b.String()
+}
+
+// pipelineAfter returns the pipeline as its file is after some events.
+func (s scenario) pipelineAfter(events int) pipeline {
+	p := s.pipeline.in(s.history[:events].version())
+	p.bounded = slices.ContainsFunc(s.history[events:], func(e event) bool { _, ok := e.(follow); return ok })
+	return p
 }
 
 // A model holds what one run over all input gives at each port.
@@ -121,7 +128,7 @@ func (s scenario) validate() error {
 func (s scenario) parses() error {
 	for i, e := range s.history {
 		if _, edits := e.(edit); edits || i == 0 {
-			if _, err := s.pipeline.in(s.history[:i+1].version()).parse(); err != nil {
+			if _, err := s.pipelineAfter(i + 1).parse(); err != nil {
 				return err
 			}
 		}
@@ -139,6 +146,10 @@ func (s scenario) determined() error {
 				s.checkEdit(int(e), s.model(i), s.model(i+1))
 			case emptyReference:
 				s.model(i).at(string(e))
+			case follow:
+				if !slices.ContainsFunc(s.pipeline.sources, func(src source) bool { return !src.table }) {
+					panic(undetermined("no file can be followed"))
+				}
 			case retentionGap:
 				s.model(i).at(string(e))
 			case crash, freeze, changelogLoss:

@@ -12,6 +12,7 @@ import (
 // names the edit that changes it, so that shrinking can remove nodes and edits independently.
 type pipeline struct {
 	endless                bool // it follows topics and files; otherwise each run ends by itself
+	bounded                bool // it is endless, but does not follow its files yet
 	tied                   bool // it may have ties that the model cannot break; see compareWithPlain
 	tasks, statePartitions int
 	sources                []source
@@ -28,6 +29,9 @@ type node struct {
 
 	edit   int  // 0 if it never changes
 	edited verb // its verb after that edit
+
+	renamedBy int // 0 if it keeps its name
+	was       string
 }
 
 // A version lists the edits that have been made.
@@ -47,6 +51,9 @@ func owner(port string) string {
 	name, _, _ := strings.Cut(port, ".")
 	return name
 }
+
+// follows reports whether a run continues until it is stopped.
+func (p pipeline) follows() bool { return p.endless && !p.bounded }
 
 func (p pipeline) clone() pipeline {
 	p.sources, p.nodes, p.sinks = slices.Clone(p.sources), slices.Clone(p.nodes), slices.Clone(p.sinks)
@@ -98,12 +105,27 @@ func (p pipeline) bypass(i int, port string) pipeline {
 	return p
 }
 
+func (p *pipeline) rename(i int, name string) {
+	n := &p.nodes[i]
+	for _, from := range p.edges() {
+		if owner(*from) == n.name {
+			*from = name + strings.TrimPrefix(*from, n.name)
+		}
+	}
+	n.name, n.was = name, n.name
+}
+
 // in returns the pipeline as one version has it.
 func (p pipeline) in(v version) pipeline {
 	p = p.clone()
 	for i := len(p.nodes) - 1; i >= 0; i-- {
 		if p.nodes[i].verb = p.nodes[i].verbIn(v); p.nodes[i].verb == nil {
 			p = p.bypass(i, p.nodes[i].inputs[0][0])
+		}
+	}
+	for i, n := range p.nodes {
+		if v.has(n.renamedBy) {
+			p.rename(i, "new_"+n.name)
 		}
 	}
 	p.sinks = slices.DeleteFunc(p.sinks, func(s sink) bool { return s.addedBy != 0 && !v.has(s.addedBy) })
@@ -115,17 +137,20 @@ func (p pipeline) in(v version) pipeline {
 	return p
 }
 
-// String returns the pipeline file of the first version.
+// String returns the pipeline file. It needs a pipeline from in.
 func (p pipeline) String() string {
 	var sources, operators, sinks string
 	for _, s := range p.sources {
-		source, operator := s.yaml(p.endless)
+		source, operator := s.yaml(p)
 		sources, operators = sources+source, operators+operator
 	}
 	for _, n := range p.nodes {
 		from := flow(n.inputs[0])
 		if len(n.inputs) == 2 {
 			from = fmt.Sprintf("{left: %s, right: %s}", n.inputs[left][0], n.inputs[right][0])
+		}
+		if n.was != "" {
+			from += ", was: " + n.was
 		}
 		operators += fmt.Sprintf("  %s: {from: %s, %v}\n", n.name, from, n.verb)
 	}

@@ -98,8 +98,11 @@ type values map[string]any
 type undetermined string
 
 func (v values) get(name string) any {
-	if _, ok := v[name].(guess); ok {
+	switch v[name].(type) {
+	case guess:
 		panic(undetermined("column " + name + " depends on the order of arrival"))
+	case float64:
+		panic(undetermined("the model does not compute with floats"))
 	}
 	return v[name]
 }

@@ -57,10 +57,10 @@ func (s source) isReferenceFile() bool { return s.table && s.connector == "file"
 //
 // Windows of an endless pipeline close only when later rows arrive. So its history ends with a row
 // from the far future in every split (see lastRows), and a filter hides those rows.
-func (s source) yaml(endless bool) (source, operator string) {
+func (s source) yaml(p pipeline) (source, operator string) {
 	name, keys := s.name, "topic: "+s.name
 	if s.connector == "file" {
-		keys = fmt.Sprintf("file: {path: '%s-*.json', follow: %t}", s.name, endless && !s.table)
+		keys = fmt.Sprintf("file: {path: '%s-*.json', follow: %t}", s.name, p.follows() && !s.table)
 	}
 	eventTime := fmt.Sprintf("event_time: {field: at, out_of_order: %s, idle: never}", duration(s.outOfOrder))
 	switch {
@@ -73,7 +73,7 @@ func (s source) yaml(endless bool) (source, operator string) {
 		keys += fmt.Sprintf(", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k, history: %t}", s.history)
 	default:
 		keys += ", schema: {id: int64, k: string, g: string|null, v: int64|null, xs: [int64], at: timestamp}, " + eventTime
-		if endless {
+		if p.endless {
 			name, operator = s.name+"_all", fmt.Sprintf("  %s: {from: %[1]s_all, filter: id > 0}\n", s.name)
 		}
 	}
@@ -112,7 +112,7 @@ func (s source) read(sc scenario, past history) relation {
 			r.asOf = func(t int64) relation { return s.tableAt(past, t) }
 		}
 	} else {
-		r = s.events(sc.pipeline, past)
+		r = s.events(sc.pipelineAfter(0), past)
 	}
 	r.grows = slices.ContainsFunc(sc.history.pieces()[1:], func(a arrive) bool { return a.of(s.name) != nil })
 	return r
@@ -142,7 +142,7 @@ func (s source) events(p pipeline, past history) relation {
 		}
 		for _, r := range a {
 			for split := range others {
-				if from := p.source(r.source); !p.endless && !from.table && (r.source != s.name || r.split != split) {
+				if from := p.source(r.source); !p.follows() && !from.table && (r.source != s.name || r.split != split) {
 					others[split] = max(others[split], r.time-from.outOfOrder)
 				}
 			}

@@ -36,8 +36,8 @@ type worker struct {
 
 // newWorker opens the current version of the pipeline on a machine.
 func (w *world) newWorker(m *machine) *worker {
-	k := &worker{machine: m, endless: w.pipeline.endless, link: newLink(w.log.Session(log.SessionOptions{})), done: make(chan struct{})}
 	o := w.options()
+	k := &worker{machine: m, endless: !o.Graph.Bounded(), link: newLink(w.log.Session(log.SessionOptions{})), done: make(chan struct{})}
 	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
 	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	addPauses(o.Graph, k)
@@ -53,7 +53,7 @@ func (w *world) options() engine.Options {
 	policy := w.policy
 	return engine.Options{
 		Graph: must(w.current().parse()), Cluster: w.client.Cluster(), Dir: w.dir, Stdout: &w.stdout, State: &policy,
-		Parallelism: w.pipeline.tasks, SessionTimeout: sessionTimeout, Logger: slog.New(slog.DiscardHandler),
+		Parallelism: 1 + (len(w.workers)+1)%w.pipeline.tasks, SessionTimeout: sessionTimeout, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 

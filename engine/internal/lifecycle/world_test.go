@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -34,7 +36,7 @@ type world struct {
 
 	// What refusals have asked for: flags, and new targets for these sinks.
 	policy engine.StatePolicy
-	moved  []string
+	moved  map[string]int
 
 	emptied []source // reference files that are empty now
 
@@ -92,7 +94,7 @@ func inWorld(t *testing.T, s scenario, do func(*world)) (found *violation) {
 			if found, _ = r.(*violation); found != nil {
 				found.detail = fmt.Sprintf("after event %d, %s\n%s", w.played, found.detail, w.warnings())
 			} else if r != nil {
-				panic(r)
+				found = newViolation("the test panics", "%v\n%s", r, debug.Stack())
 			}
 		}()
 		do(w)
@@ -102,13 +104,13 @@ func inWorld(t *testing.T, s scenario, do func(*world)) (found *violation) {
 
 func newWorld(t *testing.T, s scenario) *world {
 	w := &world{
-		scenario: s, ctx: t.Context(), dir: t.TempDir(),
+		scenario: s, ctx: t.Context(), dir: t.TempDir(), moved: map[string]int{},
 		here: &machine{"a", vfstest.NewMem()}, elsewhere: &machine{"b", vfstest.NewMem()},
 	}
 	check(os.Mkdir(filepath.Join(w.dir, outputDir), 0o755))
 	w.log = must(log.Open(w.ctx, log.Options{
 		DataDir: "log", FS: vfstest.NewMem(), Sync: log.SyncOS, Logger: slog.New(slog.DiscardHandler),
-		DefaultPartitions: int32(s.pipeline.tasks), Groups: log.GroupOptions{InitialDelay: -1},
+		DefaultPartitions: int32(min(2, s.pipeline.tasks)), Groups: log.GroupOptions{InitialDelay: -1},
 	}))
 	w.client = client.New(w.log.Session(log.SessionOptions{}), client.Options{})
 	w.producer = w.client.NewProducer(client.ProducerOptions{})
@@ -137,9 +139,9 @@ func (w *world) past() history { return w.history[:w.played] }
 
 // current returns the pipeline as its file is now.
 func (w *world) current() pipeline {
-	p := w.pipeline.in(w.past().version())
-	for _, name := range w.moved {
-		p.sink(name).target += "-new"
+	p := w.pipelineAfter(w.played)
+	for i, s := range p.sinks {
+		p.sinks[i].target += strings.Repeat("-new", w.moved[s.name])
 	}
 	return p
 }
