@@ -206,7 +206,7 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	p := c.p
 	stopping, ended := c.stopped(), g.ended()
 	e := newEpoch(p.last.number.Load() + 1)
-	e.began = c.began
+	e.began, e.stopping = c.began, stopping
 	acks, err := g.barrier(e)
 	if err != nil {
 		return false, err

@@ -18,7 +18,8 @@ type epoch struct {
 	began   time.Time
 	decided chan struct{} // closed once the epoch has committed
 
-	closing bool // see endofinput.go
+	closing  bool // see endofinput.go
+	stopping bool // the run was asked to end, and does after this epoch
 }
 
 func newEpoch(number uint64) *epoch {

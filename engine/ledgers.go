@@ -107,7 +107,7 @@ func (l *ledgers) settle(e *epoch) error {
 			return err
 		}
 	}
-	if !e.closing && time.Since(l.expired) < expireEvery {
+	if !e.closing && !e.stopping && time.Since(l.expired) < expireEvery {
 		return nil
 	}
 	l.expired = time.Now()
