@@ -110,9 +110,10 @@ func (f *Follower) Receive(a Answer) (do Action, ok bool) {
 	return do, true
 }
 
-// mustKeep reports whether the committed records that an answer would remove still count.
+// mustKeep reports whether the committed records that an answer would remove still count. An
+// empty log has no epoch, but its offsets must not be given out again either.
 func (f *Follower) mustKeep(a *Answer) bool {
-	return !a.Compacted && f.fetch.LastEpoch >= f.uncleanEpoch
+	return !a.Compacted && max(f.fetch.LastEpoch, 0) >= f.uncleanEpoch
 }
 
 // HighWatermark returns the offset below which the log is known to be committed. It falls

@@ -55,6 +55,15 @@ func TestFollowerGivesWayOnlyToALaterUncleanElection(t *testing.T) {
 	}
 }
 
+func TestEmptiedFollowerKeepsItsOffsets(t *testing.T) {
+	f := NewFollower(&memLog{epochs: []int32{1, 1, 1}, start: 3}, 0, 3)
+	f.Follow(4, 9, 0)
+	f.Fetch(1)
+	if do, _ := f.Receive(Answer{ID: 1, Verdict: Restart, LogEnd: 2}); !do.Dispute || do.RestartAt >= 0 {
+		t.Errorf("%+v", do)
+	}
+}
+
 func TestFollowerIgnoresStaleAnswers(t *testing.T) {
 	for name, meanwhile := range map[string]func(*Follower, *memLog){
 		"a newer fetch":    func(f *Follower, _ *memLog) { f.Retry(); f.Fetch(2) },
