@@ -49,7 +49,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 			}
 			var states []engine.OperatorState
 			look := func(ctx context.Context, cluster client.Cluster) (err error) {
-				o := engine.Options{Graph: g, Cluster: cluster, State: f.state.policy(), Logger: a.logger()}
+				o := engine.Options{Graph: g, Cluster: cluster, State: f.state.policy(), AtLeastOnce: f.state.atLeastOnce, Logger: a.logger()}
 				o.Graph = a.graphForState(ctx, o)
 				states, err = engine.PlanState(ctx, o)
 				return err

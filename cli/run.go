@@ -27,7 +27,6 @@ type runFlags struct {
 	parallelism int
 	epoch       time.Duration
 	session     time.Duration
-	atLeastOnce bool
 	quiet       bool
 	watch       bool
 	keepOpen    bool
@@ -77,7 +76,6 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "use these brokers (host:port,...) instead of the built-in log")
 	flags.StringVar(&f.worker, "worker", "0", "name of this worker within the pipeline")
 	durationVar(flags, &f.session, "session-timeout", engine.DefaultSessionTimeout, "how long a worker may be silent before a standby takes over; doubled while the brokers refuse it")
-	flags.BoolVar(&f.atLeastOnce, "at-least-once", false, "run without transactions, for clusters that lack them: a failure can repeat rows and count them twice")
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	durationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
@@ -199,7 +197,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	return engine.Options{
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
-		SessionTimeout: f.session, AtLeastOnce: f.atLeastOnce,
+		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
 		State: f.state.policy(), Logger: r.logger(), TracerProvider: r.tracing,
 	}
 }

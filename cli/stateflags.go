@@ -8,17 +8,19 @@ import (
 	"github.com/millrace/millrace/engine"
 )
 
-// stateFlags says what a run may give up after the file, the offsets or the topics have changed.
+// stateFlags says what a run may give up to go on: state, input or transactions.
 type stateFlags struct {
 	rebuild, drop []string
 	acceptGap     bool
 	moved         movedOffsets
+	atLeastOnce   bool
 }
 
 func (f *stateFlags) flags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by replaying the input (a name, or all); repeatable")
 	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state to be discarded (a name, or all); repeatable")
 	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records")
+	flags.BoolVar(&f.atLeastOnce, "at-least-once", false, "run without transactions, for clusters that lack them: a failure can repeat rows and count them twice")
 	flags.Var(&f.moved, "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
 }
 
