@@ -11,7 +11,7 @@ import (
 func (r *reader) tryLines() (full bool) {
 	first, from := len(r.pos.Offset), r.took
 	for !full && r.tryLine() {
-		full = r.found() >= batchRows
+		full = r.found() >= batchRows>>r.shrink
 	}
 	p := passage{first: first, end: len(r.pos.Offset), text: r.buf[from:r.took], lines: true}
 	if full {

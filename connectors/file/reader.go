@@ -159,7 +159,7 @@ func (r *reader) claim() {
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
 	r.originals.reset()
-	for r.found() < batchRows && !r.originals.full() {
+	for r.found() < batchRows>>r.shrink && !r.originals.full() {
 		if r.singleLine && r.tryLines() {
 			break
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/text/encoding"
@@ -42,6 +43,8 @@ type source struct {
 	pattern bool
 	logger  *slog.Logger
 	record  []string // the metadata columns to produce
+
+	splits atomic.Int64 // the number that Splits listed last
 
 	// choosing makes checking that a file is unclaimed and claiming it atomic.
 	choosing sync.Mutex
@@ -112,6 +115,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	} else if err := s.present(); err != nil {
 		return nil, err
 	}
+	s.splits.Store(int64(len(paths)))
 	splits := make([]connectors.Split, len(paths))
 	for i, p := range paths {
 		splits[i] = connectors.Split{ID: s.names.idOf(p), Partition: int32(i)}
@@ -276,6 +280,7 @@ func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (co
 	path := s.names.pathOf(split.ID)
 	r := &reader{source: s, path: path, parts: newParts(s.record, path), history: earlier, before: slices.Clone(pos)}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
+	r.shrink = shrinkFor(s.splits.Load())
 	if err := r.start(at); err != nil {
 		return nil, errors.Join(explain(path, err), r.Close())
 	}

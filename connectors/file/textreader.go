@@ -3,6 +3,7 @@ package file
 import (
 	"errors"
 	"io"
+	"math/bits"
 	"os"
 	"slices"
 	"unicode/utf8"
@@ -15,6 +16,8 @@ import (
 // UTF-8 content is read straight into buf. Other content is decoded in pieces, and only piece
 // boundaries have known offsets, so a position is a boundary plus a count of decoded bytes.
 type textReader struct {
+	shrink uint // see shrinkFor
+
 	in *input
 	at position // the position of buf[took]; here adds the identity
 
@@ -37,9 +40,13 @@ type piece struct{ content, text int64 } // lengths
 // chunkBytes is the size of one read of the file.
 const chunkBytes = 256 << 10
 
+// shrinkFor returns how often the chunks and batches of a source's readers are halved. All its files
+// are open at once, and each holds a chunk and a batch, which outgrow state_memory's margin beyond 32 files.
+func shrinkFor(splits int64) uint { return min(uint(bits.Len64(uint64(max(splits-1, 0)/32))), 4) }
+
 // begin switches to another file. The caller must call seek once the form is known.
 func (t *textReader) begin(in *input, at position) {
-	*t = textReader{in: in, at: at, buf: t.buf[:0], mtime: in.info.ModTime().UnixMicro()}
+	*t = textReader{shrink: t.shrink, in: in, at: at, buf: t.buf[:0], mtime: in.info.ModTime().UnixMicro()}
 }
 
 // seek goes to a position in the file.
@@ -91,9 +98,9 @@ func (t *textReader) fill() (bool, error) {
 	t.took = 0
 	n := len(t.buf)
 	if t.in.form.decoder != nil {
-		return t.decode(max(chunkBytes, n))
+		return t.decode(max(chunkBytes>>t.shrink, n))
 	}
-	size := n + max(chunkBytes, n)
+	size := n + max(chunkBytes>>t.shrink, n)
 	t.buf = slices.Grow(t.buf, size-n)[:size]
 	got, err := t.read(t.buf[n:])
 	t.buf = t.buf[:n+got]
