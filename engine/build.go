@@ -59,7 +59,7 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 				closed: columnar.MinTime, limit: columnar.MaxTime, memory: b.p.backend.memory, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
 			})
 			if n.Op.Changes != nil {
-				st.tasks[i].tables = newMinWatermark(feeding[n])
+				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
 			}
 		}
 		b.prepareLoading(n, st)

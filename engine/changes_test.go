@@ -91,6 +91,12 @@ sinks:
 		clicks.splits[0] = append(clicks.splits[0], memRow{"b", n, 100 + n})
 	}
 	j.want(j.run(0)["out"], lookedUp(0, many, 8)...)
+	if strings.Contains(j.log.String(), "lack them") {
+		t.Errorf("a warning although no change was too late: %s", &j.log)
+	}
 	users.splits[0] = append(users.splits[0], memRow{"b", 10, 70})
 	j.want(j.run(0)["out"])
+	if !strings.Contains(j.log.String(), "the rows that joined has joined up to then lack them") {
+		t.Errorf("no warning of the change that came too late: %s", &j.log)
+	}
 }

@@ -40,11 +40,12 @@ type task struct {
 	state *statestore.Task
 	min   *minWatermark
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
-	tables     *minWatermark
-	ended      []int // senders of table changes that have ended; see tableSplit
-	afterTable int   // stream rows that wait for them
-	load       loadProgress
-	memory     func() (used, limit int64)
+	tables      *minWatermark
+	ended       []int // senders of table changes that have ended; see tableSplit
+	afterTable  int   // stream rows that wait for them
+	lateChanges lateChanges
+	load        loadProgress
+	memory      func() (used, limit int64)
 
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
@@ -95,6 +96,7 @@ func (t *task) handle(sender int, m message) error {
 		if err := t.checkRoom(m.input); err != nil {
 			return err
 		}
+		t.lateChanges.check(t.node, m.input, m.rows.batch)
 		if err := t.checkEndedTables(m.input, m.rows.batch); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -204,6 +205,31 @@ func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
 	}
 	t.ended = nil
 	return nil
+}
+
+// lateChanges notices changes that come after a join has stopped waiting for their table in an earlier run.
+type lateChanges struct {
+	until int64                     // the stream rows before it have their final results
+	warn  func(source, text string) // nil if no change can be too late
+}
+
+func (b *builder) lateChanges(n *dsl.Node) lateChanges {
+	until, known := b.p.last.emitted[b.p.last.stableName(n)]
+	if !known || n.Op.Lookup || !b.p.plan.graph.Bounded() {
+		return lateChanges{}
+	}
+	return lateChanges{until, b.p.warnOnce}
+}
+
+func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {
+	if j.warn == nil || n.ChangeSource(input) == nil {
+		return
+	}
+	if slices.ContainsFunc(b.EventTime, func(at int64) bool { return at >= operators.SinceEver && at < j.until }) {
+		j.warn(n.ChangeSource(input).Name, fmt.Sprintf("it has new changes from before %s, and the rows that %s has joined up to then lack them; "+
+			"append to a table before its stream, or run all input again with a new --data", calendarTime(j.until).Format(time.RFC3339), n.Name))
+		j.warn = nil
+	}
 }
 
 func (t *task) advanceTables(w int64) error {
