@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 // A drawer draws a scenario: first the sources and the history, then one operator after another.
@@ -152,11 +153,12 @@ func (d *drawer) drawPiece(sources []source, least int) (piece arrive) {
 
 // readable returns the ports that an operator can read.
 func (d *drawer) readable() []string {
-	return slices.DeleteFunc(sortedKeys(d.ports), func(port string) bool { return d.ports[port].columns == nil || isLate(port) })
+	return slices.DeleteFunc(sortedKeys(d.ports), func(port string) bool { return d.ports[port].columns == nil || isRejects(port) })
 }
 
-func isLate(port string) bool {
-	return slices.Contains([]string{".late", ".left_late", ".right_late"}, port[len(owner(port)):])
+// isRejects reports whether a port has late or failed rows, which only sinks read.
+func isRejects(port string) bool {
+	return slices.Contains([]string{".late", ".left_late", ".right_late", ".errors"}, port[len(owner(port)):])
 }
 
 // drawPort prefers ports that nothing reads yet, which makes pipelines deep.
@@ -228,8 +230,8 @@ func (d *drawer) drawSinks() {
 	for _, port := range sortedKeys(d.ports) {
 		r := d.ports[port]
 		wanted := !read.isRead(owner(port)) || d.oneIn(5)
-		if isLate(port) {
-			wanted = len(r.rows) > 0 && d.oneIn(2)
+		if isRejects(port) {
+			wanted = len(r.rows) > 0 && d.oneIn(2) || strings.HasSuffix(port, ".errors")
 		}
 		if wanted && r.columns != nil && (!r.table || r.key != nil) {
 			d.addSink(port)
@@ -251,9 +253,9 @@ func (d *drawer) drawStdout() {
 	d.try(d.IntN(2), func() { d.pipeline.sinks[d.IntN(len(d.pipeline.sinks))].connector = "stdout" })
 }
 
-// drawEdge returns the name of a port in some `from`, other than a late port.
+// drawEdge returns the name of a port in some `from`, except those of late or failed rows.
 func (d *drawer) drawEdge() *string {
-	return pick(d, slices.DeleteFunc(d.pipeline.edges(), func(from *string) bool { return isLate(*from) })...)
+	return pick(d, slices.DeleteFunc(d.pipeline.edges(), func(from *string) bool { return isRejects(*from) })...)
 }
 
 // insert puts a node on an edge.

@@ -45,6 +45,9 @@ func (d *drawer) tryUndo(e edit) {
 
 func (d *drawer) renameNode(number int) {
 	n, _ := d.drawStep(d.oneIn(2))
+	if _, fails := n.verb.(remainder); fails {
+		panic(undetermined("error rows name their node, so provisional ones would be written again"))
+	}
 	n.renamedBy = number
 }
 
@@ -54,7 +57,7 @@ func (d *drawer) tables() []string {
 }
 
 func (d *drawer) insertStep(number int, table bool, verbs ...string) {
-	edge := pick(d, slices.DeleteFunc(d.pipeline.edges(), func(from *string) bool { return isLate(*from) || d.ports[*from].table != table })...)
+	edge := pick(d, slices.DeleteFunc(d.pipeline.edges(), func(from *string) bool { return isRejects(*from) || d.ports[*from].table != table })...)
 	n := d.newNode(pick(d, verbs...), *edge)
 	d.insert(edge, node{edit: number, edited: n.verb})
 }

@@ -18,7 +18,7 @@ var verbs = map[string]struct {
 	"join":      {8, verbDrawer.join},
 	"map":       {1, verbDrawer.mapping},
 	"rename":    {1, func(d verbDrawer) verb { return rename{pick(d.drawer, d.in.names()...), d.node + "x"} }},
-	"set":       {2, verbDrawer.set},
+	"set":       {3, verbDrawer.set},
 	"split":     {1, func(d verbDrawer) verb { return split{d.condition(), d.condition()} }},
 	"table":     {3, verbDrawer.table},
 	"top":       {3, verbDrawer.top},
@@ -59,6 +59,9 @@ func (d verbDrawer) condition() expr {
 }
 
 func (d verbDrawer) set() verb {
+	if d.oneIn(3) {
+		return remainder{d.node + "x", d.column(number), !d.in.table}
+	}
 	name := pick(d.drawer, append(without(d.in.names(number), d.in.key...), d.node+"x")...)
 	return set{name, expr{d.column(number), pick(d.drawer, "+", "%"), 2 + d.Int64N(3)}}
 }
@@ -80,6 +83,9 @@ func (d verbDrawer) gather() verb {
 
 func (d verbDrawer) dedup() verb {
 	d.require(!d.in.table)
+	if d.oneIn(5) {
+		return firstToArrive{d.keyColumns(1)}
+	}
 	return dedup{d.keyColumns(1), d.seconds(1, 4, 12), d.lateness()}
 }
 

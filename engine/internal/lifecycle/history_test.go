@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing/synctest"
 	"time"
 
@@ -246,7 +247,7 @@ func (w *world) allMessages() map[string][]string {
 	for _, s := range w.current().sinks {
 		all[s.name] = nil
 		for _, m := range s.messages(w) {
-			all[s.name] = append(all[s.name], m.key+" "+string(m.value))
+			all[s.name] = append(all[s.name], m.key+" "+strings.TrimSpace(string(m.value)))
 		}
 		slices.Sort(all[s.name])
 	}

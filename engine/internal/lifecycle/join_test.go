@@ -140,11 +140,7 @@ func (j join) lookUp(out *relation, stream, table relation) {
 			out.rows = append(out.rows, l)
 		}
 	}
-	for i := len(stream.columns); i < len(out.columns) && !exact; i++ {
-		c := &out.columns[i]
-		c.kind = guessed
-		for _, r := range out.rows {
-			r.values[c.name] = guess{r.values[c.name]}
-		}
+	if !exact {
+		out.guess(out.names()[len(stream.columns):])
 	}
 }

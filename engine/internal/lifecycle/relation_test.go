@@ -46,10 +46,12 @@ type lineage struct {
 	grows bool // rows arrive after the first start
 	waits bool // an operator holds rows until the watermark passes them
 	keyed bool // an operator has state
+
+	guessedTimes bool // event times depend on the order of arrival
 }
 
 func (l lineage) and(o lineage) lineage {
-	return lineage{l.grows || o.grows, l.waits || o.waits, l.keyed || o.keyed}
+	return lineage{l.grows || o.grows, l.waits || o.waits, l.keyed || o.keyed, l.guessedTimes || o.guessedTimes}
 }
 
 type column struct {
@@ -140,6 +142,16 @@ func (r relation) column(name string) column {
 	return r.columns[slices.IndexFunc(r.columns, func(c column) bool { return c.name == name })]
 }
 
+// guess turns the values of some columns into guesses. No other relation may share the rows.
+func (r *relation) guess(names []string) {
+	for _, name := range names {
+		r.columns[slices.Index(r.names(), name)].kind = guessed
+		for _, x := range r.rows {
+			x.values[name] = guess{x.values[name]}
+		}
+	}
+}
+
 // emptied returns the output of a stateless operator over r, before it has any rows.
 func (r relation) emptied() relation {
 	return relation{columns: slices.Clone(r.columns), table: r.table, key: r.key, lineage: r.lineage}
@@ -198,6 +210,9 @@ func compareNumbers(a, b any) int {
 // admit returns the rows of in that are not late, and adds the others to a port of r. A row is late
 // once the watermark has reached deadline(its time).
 func (r *relation) admit(in relation, port string, deadline func(t int64) int64) []row {
+	if in.guessedTimes {
+		panic(undetermined("event times depend on the order of arrival"))
+	}
 	var timely []row
 	late := in.emptied()
 	for _, x := range in.rows {

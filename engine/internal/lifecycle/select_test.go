@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -27,6 +28,26 @@ func (d dedup) apply(in ...relation) relation {
 			}
 		}
 	}
+	return out
+}
+
+// A firstToArrive is a dedup that passes one row of each key, whichever it meets first.
+type firstToArrive struct{ by []string }
+
+func (f firstToArrive) String() string {
+	return fmt.Sprintf("dedup: {by: %s, within: 1h, emit: on_arrival}", flow(f.by))
+}
+
+func (f firstToArrive) apply(in ...relation) relation {
+	if in[0].waits {
+		panic(undetermined("every run can meet another provisional row first"))
+	}
+	out := in[0].keyedOutput()
+	for _, group := range groups(out.admit(in[0], "late", pointDeadline(0)), f.by) {
+		out.rows = append(out.rows, row{values: maps.Clone(group[0].values)})
+	}
+	out.guess(without(out.names(), f.by...))
+	out.guessedTimes = true
 	return out
 }
 

@@ -137,6 +137,40 @@ func (s set) apply(in ...relation) relation {
 	return eachRow(in[0], columns, key, func(r row) []row { return []row{r.with(s.column, s.value.eval(r))} })
 }
 
+// A remainder is a set that fails on rows whose divisor is 0.
+type remainder struct {
+	column, divisor string
+	routes          bool // failed rows go to the errors port; otherwise they are dropped
+}
+
+func (m remainder) String() string {
+	action := "drop"
+	if m.routes {
+		action = "route"
+	}
+	return fmt.Sprintf("set: {%s: '17 %% %s'}, on_error: %s", m.column, m.divisor, action)
+}
+
+func (m remainder) apply(in ...relation) relation {
+	fails := func(r row) bool { return r.values.get(m.divisor) == int64(0) }
+	out := eachRow(in[0], append(slices.Clone(in[0].columns), column{m.column, number}), in[0].key, func(r row) []row {
+		divisor, ok := r.values.get(m.divisor).(int64)
+		switch {
+		case fails(r):
+			return nil
+		case !ok:
+			return []row{r.with(m.column, nil)}
+		}
+		return []row{r.with(m.column, 17%divisor)}
+	})
+	if m.routes {
+		failed := where(in[0], fails)
+		failed.columns = []column{{"row", guessed}} // error rows are only counted
+		out.ports = map[string]relation{"errors": failed}
+	}
+	return out
+}
+
 // A mapping is a map that copies columns.
 type mapping struct{ columns []string }
 
