@@ -24,10 +24,17 @@
 // A failure prints its seed and the smallest scenario found that fails in the same way. A seed
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
 //
-// To extend the test, start at:
+// The model gives up where the manual allows several results, and such a scenario is not drawn.
+// Nor are idle partitions, floats and decimals, or state that exceeds its budget.
 //
-//	an operator   verbs in draw_test.go; its model implements verb
-//	a connector   source_test.go, sink_test.go
-//	an event      history_test.go, drawHistory in draw_test.go
-//	a law         check_test.go
+// The files, without their suffix _test.go:
+//
+//	scenario, pipeline, history                   what a seed draws
+//	draw, drawhistory, drawverb, drawedit         how; a new operator gets an entry in drawverb
+//	model, relation                               how the model evaluates a pipeline
+//	stateless, aggregate, select, join            the model of each operator
+//	source, sink                                  connectors: their model, and their real input and output
+//	world, worker, link, pause                    the real engine and log, and the means to interrupt them
+//	check, edit, neutral, replace, loss           laws 1 to 5, with their events
+//	shrink                                        smaller scenarios
 package lifecycle

@@ -38,7 +38,7 @@ func (d *drawer) tryUndo(e edit) {
 	before := d.history
 	made := slices.IndexFunc(before, func(o event) bool { number, _ := o.(edit); return number == e })
 	d.history = slices.Insert(slices.Clone(before), made+1+d.IntN(len(before)-made), pick[event](d, run{}, crash{step: d.step()}), event(e))
-	if d.validate() != nil {
+	if !d.isValid() {
 		d.history = before
 	}
 }

@@ -25,14 +25,13 @@ func (e edit) play(w *world) {
 	// reference files that the pipeline has read.
 	keepsState := w.keepsState(e)
 	hasReference := slices.ContainsFunc(w.pipeline.sources, source.isReferenceFile)
-	w.played--
-	wake{}.play(w) // or it would return with the old file
-	w.refillReferenceFiles()
-	if w.active != nil || w.behind && (keepsState || hasReference) {
-		w.catchUp()
-	}
-	w.played++
-
+	w.withOldFile(func() {
+		wake{}.play(w) // or it would return with the old file
+		w.refillReferenceFiles()
+		if w.active != nil || w.behind && (keepsState || hasReference) {
+			w.catchUp()
+		}
+	})
 	w.policy, w.behind = engine.StatePolicy{}, true
 	for round := 0; ; round++ {
 		plan := w.plan()
@@ -55,6 +54,13 @@ func (e edit) play(w *world) {
 	if hasReference {
 		w.catchUp()
 	}
+}
+
+// withOldFile calls do as if the event that is being played had not begun.
+func (w *world) withOldFile(do func()) {
+	w.played--
+	do()
+	w.played++
 }
 
 // keepsState reports whether an edit changes a stream or a node's name.
@@ -128,8 +134,4 @@ type follow struct{}
 
 func (follow) String() string { return "the file is edited" }
 
-func (follow) play(w *world) {
-	w.played--
-	wake{}.play(w)
-	w.played++
-}
+func (follow) play(w *world) { w.withOldFile(func() { wake{}.play(w) }) }

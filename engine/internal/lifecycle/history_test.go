@@ -7,14 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing/synctest"
-	"time"
 
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
-// An event is something that happens to a pipeline. Every event can follow every other one.
+// An event is something that happens to a pipeline. Shrinking removes events, so none may depend
+// on the one before it.
 type event interface {
 	fmt.Stringer
 	play(*world)
@@ -181,75 +180,4 @@ func (wipe) String() string { return "the worker is stopped, and its state direc
 func (wipe) play(w *world) {
 	w.stop()
 	w.here.disk = vfstest.NewMem()
-}
-
-// freeze suspends the worker until wake. Its successors run on the other machine.
-type freeze struct {
-	step     int
-	sameName bool
-}
-
-func (f freeze) String() string {
-	successor := "another"
-	if f.sameName {
-		successor = "the same"
-	}
-	return fmt.Sprintf("the worker freezes at step %d; its successor has %s name", f.step, successor)
-}
-
-func (f freeze) play(w *world) {
-	wake{}.play(w)
-	if w.frozen = w.interrupt(f.step); w.frozen == nil {
-		return
-	}
-	w.active, w.crashed = nil, true
-	w.here, w.elsewhere = w.elsewhere, w.here
-	if w.here.worker = w.elsewhere.worker; !f.sameName {
-		w.here.worker = fmt.Sprint("w", w.played)
-	}
-}
-
-// wake resumes the frozen worker once its successor has caught up. Then the successor stops, so
-// that the pipeline continues with whatever the woken worker holds in memory or has left on disk.
-type wake struct{}
-
-func (wake) String() string { return "a successor catches up, and the frozen worker wakes" }
-
-func (wake) play(w *world) {
-	k := w.frozen
-	if k == nil {
-		return
-	}
-	w.catchUp()
-	before := w.allMessages()
-	w.frozen = nil
-	k.link.release()
-	select {
-	case <-k.done:
-	case <-time.After(sessionTimeout):
-	}
-	for name, messages := range w.allMessages() {
-		if !slices.Equal(messages, before[name]) {
-			violated("a replaced worker changes a sink", "%s held\n%s\nand holds\n%s", name, lines(before[name]), lines(messages))
-		}
-	}
-	w.stop()
-	w.here, w.elsewhere = w.elsewhere, w.here
-	if !k.ended() {
-		w.active = k
-		w.catchUp()
-	}
-}
-
-// allMessages returns the sorted messages of each sink.
-func (w *world) allMessages() map[string][]string {
-	all := map[string][]string{}
-	for _, s := range w.current().sinks {
-		all[s.name] = nil
-		for _, m := range s.messages(w) {
-			all[s.name] = append(all[s.name], m.key+" "+strings.TrimSpace(string(m.value)))
-		}
-		slices.Sort(all[s.name])
-	}
-	return all
 }

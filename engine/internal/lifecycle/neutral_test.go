@@ -25,7 +25,10 @@ func (s scenario) isNeutral() bool {
 	if s.plain().parses() != nil {
 		return false
 	}
-	with, without := s.model(1), s.plain().model(1)
+	var with, without model
+	if determined(func() { with, without = s.model(1), s.plain().model(1) }) != nil {
+		return false
+	}
 	return !slices.ContainsFunc(s.pipeline.sinks, func(k sink) bool { return !slices.Equal(with[k.from].columns, without[k.from].columns) })
 }
 

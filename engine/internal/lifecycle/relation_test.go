@@ -96,9 +96,6 @@ type place struct {
 // values maps column names to values; nil is null.
 type values map[string]any
 
-// undetermined is the panic by which the model gives up a scenario that has several right results.
-type undetermined string
-
 func (v values) get(name string) any {
 	switch v[name].(type) {
 	case guess:

@@ -35,7 +35,7 @@ func shrink(t *testing.T, s scenario, v *violation) (scenario, *violation) {
 			if i >= len(candidates) {
 				break
 			}
-			if candidates[i].validate() == nil && fails(candidates[i]) {
+			if candidates[i].isValid() && fails(candidates[i]) {
 				shrunk = true
 			} else {
 				i++
