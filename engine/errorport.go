@@ -209,6 +209,19 @@ func withoutRow(b *columnar.Batch, rows []int32) *columnar.Batch {
 	return c
 }
 
+// withoutRecords returns a dsl.ErrorSchema batch with null in key and raw. An operator that has held
+// a row finds its record only for a while, so they differ when a later run repeats the failure.
+func withoutRecords(b *columnar.Batch) *columnar.Batch {
+	nulls := columnar.NewBuffer(dsl.ErrorSchema.Columns[7].Type, b.Rows)
+	for range b.Rows {
+		nulls.AppendNull()
+	}
+	c := *b
+	c.Cols = slices.Clone(b.Cols)
+	c.Cols[6], c.Cols[7] = nulls.Array(), nulls.Array()
+	return &c
+}
+
 // shortErrors returns the given rows of a dsl.ErrorSchema batch with truncated fields.
 func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 	r := newErrorRows()

@@ -185,6 +185,12 @@ func (s *sinkInput) push(b *columnar.Batch) error {
 // missing returns the rows of b that the sink must write: not those that it got in a closing.
 func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 	switch {
+	case s.streamLedger != nil && b.Schema == dsl.ErrorSchema:
+		fresh, err := s.streamLedger.Filter(withoutRecords(b))
+		if err != nil {
+			return nil, err
+		}
+		return b.Select(slices.Collect(fresh.Selected())), nil
 	case s.streamLedger != nil:
 		return s.streamLedger.Filter(b)
 	case s.tableLedger != nil:

@@ -1,0 +1,35 @@
+package lifecycle
+
+import "testing"
+
+// Faults that few seeds find are kept as shrunk scenarios, since a seed means something else after
+// every change to the draw.
+func TestRegressions(t *testing.T) {
+	click := func(id, seconds, v int64) arrive {
+		at := firstTime + seconds*second
+		return arrive{{source: "s", time: at, values: values{"id": id, "k": "a", "v": v, "at": timestamp(at)}}}
+	}
+	chain := func(endless bool, port string, first, second verb) pipeline {
+		return pipeline{
+			endless: endless, tasks: 1, statePartitions: 1,
+			sources: []source{{name: "s", connector: "file", splits: 1}},
+			nodes:   []node{{name: "n1", inputs: [][]string{{"s"}}, verb: first}, {name: "n2", inputs: [][]string{{"n1"}}, verb: second}},
+			sinks:   []sink{{name: "out", from: port, connector: "topic", target: "out"}},
+		}
+	}
+	sessions := aggregate{compute: []computed{{name: "n", function: "count"}}, window: window{kind: "session", size: 8 * second}}
+	for name, s := range map[string]scenario{
+		"the second run wrote a provisional error row again, without its record": {
+			chain(false, "n2.errors", dedup{by: []string{"id"}, within: second}, remainder{"x", "v", true}),
+			history{click(1, 0, 0), run{}, arrive{}},
+		},
+		"the summary of a stopped run left out an outdated row": {
+			chain(true, "n2", sessions, filter{}),
+			history{click(1, 0, 0), run{}, follow{}, click(2, 5, 0), run{}},
+		},
+	} {
+		if v := play(t, s); v != nil {
+			t.Errorf("%s: %s\n\n%v\n%s", name, v.symptom, s, v.detail)
+		}
+	}
+}
