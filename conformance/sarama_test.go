@@ -95,6 +95,7 @@ func (s *saramaScenario) topics(t *testing.T) {
 	if listed, err := s.adm.ListTopics(); err != nil || listed[s.topic].NumPartitions != 4 {
 		t.Errorf("listed %+v, %v", listed[s.topic], err)
 	}
+	//lint:ignore SA1019 Existing programs use this call.
 	entries, err := s.adm.DescribeConfig(sarama.ConfigResource{Type: sarama.TopicResource, Name: s.topic, ConfigNames: []string{"retention.ms"}})
 	if err != nil || len(entries) != 1 || entries[0].Value != retention || entries[0].Source != sarama.SourceTopic {
 		t.Errorf("configs %+v, %v", entries, err)
