@@ -162,3 +162,42 @@ sinks:
 	j.wantTable("sizes", 1, "220,2")
 	j.do("run", version).want(t, exitOK, "0 out", "0 epochs")
 }
+
+// TestDroppedStateKeepsItsTables: after --drop-state, a join had no table until its file changed, and an
+// aggregate retracted rows that it had never counted.
+func TestDroppedStateKeepsItsTables(t *testing.T) {
+	j := newEditedJob(t, someSales...)
+	j.write("shops.csv", "shop,city", "a,Oslo", "b,Rome")
+	version := func(bound string) string {
+		return strings.ReplaceAll(`  shops: {file: DIR/shops.csv, format: csv, schema: {shop: string, city: string}, table: shop}
+`+totals+`  known: {from: shops, filter: city != "BOUND"}
+  placed: {from: {left: sales, right: known}, join: {on: shop}}
+  cities: {from: placed, aggregate: {by: [city], compute: {total: sum(amount)}}}
+  large: {from: totals, filter: total > BOUND}
+  sum: {from: large, aggregate: {compute: {total: sum(total)}}}
+sinks:
+  cities: {from: cities, file: DIR/cities, format: csv}
+  sum: {from: sum, file: DIR/sum, format: csv}
+`, "BOUND", bound)
+	}
+	j.do("run", version("100")).want(t, exitOK)
+	j.write("sales.csv", append(slices.Clone(someSales), "b,1,2026-01-01 12:00")...)
+	j.do("run", version("10"), "--drop-state", "placed", "--drop-state", "sum").want(t, exitOK)
+	j.wantTable("cities", 1, "Oslo,20", "Rome,201")
+	j.wantTable("sum", 0, "221")
+}
+
+// TestEditedDeleteCanBeRebuilt: --rebuild-state said that it was not needed.
+func TestEditedDeleteCanBeRebuilt(t *testing.T) {
+	j := newEditedJob(t, someSales...)
+	version := func(bound, file string) string {
+		return "operators:\n  latest: {from: sales, table: {key: shop, delete: amount < " + bound + "}}\n" +
+			"  slim: {from: latest, map: {shop: shop}}\nsinks:\n  out: {from: slim, format: csv, file: DIR/" + file + "}\n"
+	}
+	j.do("run", version("1", "out")).want(t, exitOK)
+	j.do("run", version("100", "out")).want(t, exitOK)
+	j.do("plan", version("100", "out")).want(t, exitOK, "its expressions have changed", "--rebuild-state latest")
+	j.do("run", version("100", "new"), "--rebuild-state", "latest").want(t, exitOK)
+	j.wantTable("new", 1, "b")
+	j.do("run", version("100", "new"), "--rebuild-state", "latest").want(t, exitOK, "it is not needed")
+}

@@ -27,6 +27,8 @@ type fingerprints struct {
 	Operators map[string]string       `json:"operators,omitempty"` // by stable name
 	Targets   map[string]targetRecord `json:"targets,omitempty"`   // by targetID
 	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
+	// Expressions holds the ownExpressions that each table of a stream was built with, by stable name.
+	Expressions map[string]string `json:"expressions,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -46,29 +48,31 @@ const refreshing = "refreshing"
 
 func (f *fingerprints) equal(o *fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
-		maps.Equal(f.Topics, o.Topics) && slices.Equal(f.Assumed, o.Assumed)
+		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && slices.Equal(f.Assumed, o.Assumed)
 }
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
 // that are not in it.
 func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
-	last, f := &log.epoch, &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}, Topics: map[string]string{}}
-	if last.Fingerprints != nil {
-		maps.Copy(f.Topics, last.Fingerprints.Topics)
-		for id := range last.Fingerprints.Targets {
-			if !strings.HasPrefix(id, ownTarget) {
-				f.Targets[id] = targetRecord{}
-			}
+	last, was := &log.epoch, cmp.Or(log.epoch.Fingerprints, &fingerprints{})
+	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}, Topics: map[string]string{}, Expressions: map[string]string{}}
+	for id := range was.Targets {
+		if !strings.HasPrefix(id, ownTarget) {
+			f.Targets[id] = targetRecord{}
 		}
 	}
+	maps.Copy(f.Topics, was.Topics)
 	maps.Copy(f.Topics, log.tableTopics)
 	for _, stage := range c.plan.stages {
 		n, as := stage.head, c.stableName(stage.head)
+		if n.Table != nil && !readsOnlyTables(n) {
+			f.Expressions[as] = cmp.Or(was.Expressions[as], c.plan.ownExpressions(n))
+		}
 		if len(n.TableInputs()) == 0 {
 			continue
 		}
 		f.Operators[as] = c.operatorFingerprint(n)
-		if last.assumes(dsl.Operator, as, as) {
+		if readsOnlyTables(n) && last.assumes(dsl.Operator, as, as) {
 			f.Assumed = append(f.Assumed, as)
 		}
 	}
@@ -130,6 +134,12 @@ func (c *committedEpoch) operatorFingerprint(n *dsl.Node) string {
 			describeNotes(w, n.Op.Notes, c.plan.graph.Zone.String())
 		}
 	})
+}
+
+// ownExpressions returns a hash of an operator's expressions. Its state stays readable if one changes
+// that its layout does not cover, such as a table's `delete`.
+func (p *plan) ownExpressions(n *dsl.Node) string {
+	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.graph.Zone.String()) })
 }
 
 // targetRecord returns the record of a table's sink that is up to date.

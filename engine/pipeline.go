@@ -89,6 +89,7 @@ type Pipeline struct {
 
 	// Review and rebuild of state after the pipeline file has changed.
 	rebuilding []*dsl.Node // operators whose state must be rebuilt first
+	reloading  []*dsl.Node // operators that must load their tables first
 	refreshes  []*refresh  // sinks that must get their whole table first
 	replaying  atomic.Pointer[replay]
 

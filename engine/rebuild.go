@@ -36,17 +36,19 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 			operators = append(operators, r.table()) // only for its rows; its state stays
 		}
 	}
-	if len(operators) == 0 {
+	reloaded := slices.DeleteFunc(p.reloading, func(n *dsl.Node) bool { return slices.Contains(operators, n) })
+	p.rebuilding, p.reloading = append(p.rebuilding, reloaded...), nil
+	if len(operators)+len(reloaded) == 0 {
 		return nil
 	}
 	var names []string
-	for _, n := range operators {
+	for _, n := range slices.Concat(operators, reloaded) {
 		names = append(names, n.Name)
 	}
 	p.logger.Info("reading the input again to rebuild state", "operators", names)
 	p.life.set(StatusRebuilding, "")
 	began := time.Now()
-	r, err := p.openReplay(ctx, newReplayGraph(p.plan.graph, operators))
+	r, err := p.openReplay(ctx, newReplayGraph(p.plan.graph, operators, reloaded))
 	if err != nil {
 		return err
 	}
@@ -97,6 +99,9 @@ func (p *Pipeline) openReplay(ctx context.Context, graph *replayGraph) (*replay,
 		if rows := scans[f.head]; rows != nil {
 			r.sources[f.head] = rows
 			r.splits[f.head], err = rows.Splits(ctx)
+			for _, s := range r.splits[f.head] {
+				r.ends[splitKey{f.head.Name, s.ID}] = splitState{watermark: columnar.MinTime}
+			}
 		} else {
 			err = r.addSource(ctx, p, f.head, splits)
 		}
@@ -125,12 +130,14 @@ func (p *Pipeline) scanTables(ctx context.Context, graph *replayGraph) (map[*dsl
 	}
 	scans := map[*dsl.Node]*tablerows.Copy{}
 	for source, table := range graph.scans {
-		rows := tablerows.NewCopy(table.Schema)
+		rows := tablerows.NewCopy(source.Schema)
+		if scans[source] = rows; table == nil {
+			continue
+		}
 		err := p.backend.scanTable(table, func(b *columnar.Batch) error { return rows.Write(b, nil) })
 		if err := errors.Join(err, rows.Committed(ctx)); err != nil {
 			return nil, err
 		}
-		scans[source] = rows
 	}
 	return scans, nil
 }
@@ -334,6 +341,9 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 	for _, n := range p.rebuilding {
 		p.last.upstreamHashes[p.last.stableName(n)] = upstreamHash(p.plan.graph, n)
 		p.last.fingerprints.confirm(p.last.stableName(n))
+		if _, recorded := p.last.fingerprints.Expressions[p.last.stableName(n)]; recorded {
+			p.last.fingerprints.Expressions[p.last.stableName(n)] = p.plan.ownExpressions(n)
+		}
 	}
 	return p.commit(ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0))
 }

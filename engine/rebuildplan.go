@@ -80,9 +80,9 @@ func (p *statePlanner) planRebuilds(ctx context.Context, all []OperatorState) er
 		if err := p.planRebuild(ctx, s); err != nil {
 			return err
 		}
-		if s.Fate == StateLost {
-			s.rebuilds = p.emptiedWith(s.unreadable)
-		}
+	}
+	if err := p.planReloads(ctx, all); err != nil {
+		return err
 	}
 	for i := range all {
 		for _, n := range all[i].rebuilds {
@@ -109,9 +109,9 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error {
 	s.Remedy = p.changelog.remedy()
 	with := p.plan.keyedFrom(p.withNewTables(s.unreadable)...)
-	reads, err := p.rereads(ctx, with)
+	reads, err := p.rereads(ctx, with, nil)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
-		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(sink)))
+		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, p.newTargetFor(sink)))
 	}
 	var cannot notRebuildable
 	if errors.As(err, &cannot) && s.mixed != nil {
@@ -160,16 +160,6 @@ func (p *plan) keyedFrom(from ...*dsl.Node) []*dsl.Node {
 	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
 }
 
-// emptiedWith returns the operators that hold rows of a table whose state is dropped. Nothing would
-// retract those rows, so they are rebuilt from the empty table, if that needs no input.
-func (p *statePlanner) emptiedWith(dropped *dsl.Node) []*dsl.Node {
-	readers := p.plan.keyedFrom(dropped)[1:]
-	if dropped.Table == nil || p.options.AtLeastOnce || len(newReplayGraph(p.plan.graph, readers).sources()) > 0 {
-		return nil
-	}
-	return readers
-}
-
 // unreplaceableSink returns a sink that would refuse to start if the operators were rebuilt, or nil.
 func (p *statePlanner) unreplaceableSink(operators []*dsl.Node) *dsl.Node {
 	for _, n := range p.plan.tableSinks() {
@@ -208,13 +198,13 @@ type notRebuildable string
 
 func (i notRebuildable) Error() string { return string(i) }
 
-// rereads returns the input needed to rebuild operators.
-func (p *statePlanner) rereads(ctx context.Context, operators []*dsl.Node) ([]Reread, error) {
+// rereads returns the input needed to rebuild operators and to reload others.
+func (p *statePlanner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) ([]Reread, error) {
 	if p.options.AtLeastOnce {
 		return nil, notRebuildable("the pipeline has no transactions")
 	}
 	var all []Reread
-	for _, n := range newReplayGraph(p.plan.graph, operators).sources() {
+	for _, n := range newReplayGraph(p.plan.graph, operators, reloaded).sources() {
 		r, err := p.reread(ctx, n)
 		if err != nil {
 			return nil, err

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/log/client"
 )
 
 // sinkChange is what has happened to the sink of a table since the last epoch.
@@ -24,6 +26,12 @@ func (p *statePlanner) planSinks(ctx context.Context, operators []OperatorState)
 	var all []OperatorState
 	for _, n := range p.plan.tableSinks() {
 		c := p.sinkChange(n, operators)
+		if p.log.epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && keyed(c.table) && scannable(c.table) {
+			var err error
+			if c.isNew, err = p.neverWritten(ctx, n.Sink.Topic); err != nil {
+				return nil, err
+			}
+		}
 		if !keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.existed(c.table) && p.hadInput(c.table)) {
 			continue
 		}
@@ -43,6 +51,31 @@ func (p *statePlanner) planSinks(ctx context.Context, operators []OperatorState)
 	return all, nil
 }
 
+// neverWritten reports whether a topic has never had a record. That shows a new target where the last
+// epoch has recorded none.
+func (j *job) neverWritten(ctx context.Context, topic string) (bool, error) {
+	t, err := j.client.DescribeTopic(ctx, topic)
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return true, nil
+	}
+	var ends map[client.TopicPartition]int64
+	if err == nil {
+		ends, err = j.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(t)...)
+	}
+	if j.mayIgnore(err) {
+		return false, nil
+	}
+	return err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }), err
+}
+
+// reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
+func (p *statePlanner) reportAssumptions() {
+	if p.log.epoch.Fingerprints == nil && len(p.last.fingerprints.Assumed) > 0 && len(p.options.State.Rebuild) == 0 {
+		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit behind a table; " +
+			"if you have ever made one, now included, run once with --rebuild-state all")
+	}
+}
+
 func (p *statePlanner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange {
 	id := p.last.targetID(n)
 	c := &sinkChange{sink: n, table: pathTo(n.Inputs[0][0]).origin, now: p.last.targetRecord(n)}
@@ -55,9 +88,8 @@ func (p *statePlanner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkC
 		c.was, c.isNew = c.now, !assumed
 	}
 	for _, s := range operators {
-		follows := slices.Contains(s.rebuilds, c.table)
-		c.lost = c.lost || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.existed(c.table) || follows)
-		c.rebuilt = c.rebuilt || s.Fate != StateLost && follows
+		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.existed(c.table))
+		c.rebuilt = c.rebuilt || slices.Contains(s.rebuilds, c.table)
 	}
 	c.lost = c.lost && !c.rebuilt
 	c.unchecked = assumed && p.refreshRequested(c)
@@ -116,13 +148,16 @@ func (p *statePlanner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	default:
 		s.Refused = true
 		s.Reason += "; it cannot be rebuilt in place, because old keys can be found only in a topic that no other sink writes"
-		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", newTargetFor(c.sink), s.Operator)
+		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", p.newTargetFor(c.sink), s.Operator)
 	}
 }
 
-func newTargetFor(sink *dsl.Node) string {
-	if target(sink) == "" {
+func (p *statePlanner) newTargetFor(sink *dsl.Node) string {
+	switch {
+	case target(sink) == "":
 		return "a new name"
+	case p.log.epoch.Fingerprints == nil: // the last epoch knew sinks only by name
+		return "a new name and a new " + sink.Verb
 	}
 	return "a new " + sink.Verb
 }
@@ -134,7 +169,7 @@ func (p *statePlanner) planReplay(ctx context.Context, s *OperatorState, c *sink
 		return nil
 	}
 	s.Reason += fmt.Sprintf("; %s does not keep all of its rows", c.table.Name)
-	reads, err := p.rereads(ctx, []*dsl.Node{c.table})
+	reads, err := p.rereads(ctx, []*dsl.Node{c.table}, nil)
 	cannot, impossible := errors.AsType[notRebuildable](err)
 	if impossible {
 		s.Reason += ", and they cannot be computed again, because " + string(cannot)

@@ -2,9 +2,11 @@ package engine
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // replayGraph is the graph that computes the state of some operators again.
@@ -14,30 +16,35 @@ import (
 // and the way to the table may have been edited. So where a table's state stays and can be scanned,
 // the scan takes the place of everything upstream.
 type replayGraph struct {
-	nodes  []*dsl.Node
-	copies map[*dsl.Node]*dsl.Node // of the operators that read only tables
-	scans  map[*dsl.Node]*dsl.Node // by source, the operator whose rows it emits
+	nodes     []*dsl.Node
+	operators []*dsl.Node             // of the pipeline, whose state is computed
+	copies    map[*dsl.Node]*dsl.Node // of the operators that read only tables
+	scans     map[*dsl.Node]*dsl.Node // by source, the operator whose rows it emits; nil for an empty stream
 }
 
-func newReplayGraph(g *dsl.Graph, operators []*dsl.Node) *replayGraph {
-	r := &replayGraph{nodes: slices.Clone(g.Nodes), copies: map[*dsl.Node]*dsl.Node{}, scans: map[*dsl.Node]*dsl.Node{}}
+// newReplayGraph returns the graph that rebuilds some operators, and reloads others: their streams are empty.
+func newReplayGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *replayGraph {
+	r := &replayGraph{
+		nodes: slices.Clone(g.Nodes), operators: slices.Concat(rebuilt, reloaded),
+		copies: map[*dsl.Node]*dsl.Node{}, scans: map[*dsl.Node]*dsl.Node{},
+	}
 	var fromInput, wanted []*dsl.Node
-	for _, n := range operators {
-		if !readsOnlyTables(n) {
+	for _, n := range r.operators {
+		if slices.Contains(rebuilt, n) && !readsOnlyTables(n) {
 			fromInput = append(fromInput, n)
 			continue
 		}
-		for _, edges := range n.Inputs {
-			if table := pathTo(edges[0]).origin; !slices.Contains(operators, table) && !scannable(table) {
-				fromInput = append(fromInput, table)
+		for _, table := range n.TableInputs() {
+			if origin := pathTo(dsl.Edge{From: table}).origin; keyed(origin) && !slices.Contains(r.operators, origin) && !scannable(origin) {
+				fromInput = append(fromInput, origin)
 			}
 		}
 	}
 	fromInput = upstreamOf(g, fromInput)
 	for _, n := range g.Nodes {
-		if slices.Contains(operators, n) {
+		if slices.Contains(r.operators, n) {
 			if !slices.Contains(fromInput, n) {
-				r.copyOperator(n, operators)
+				r.copyOperator(n)
 			}
 			wanted = append(wanted, r.node(n))
 		}
@@ -56,27 +63,41 @@ func (r *replayGraph) node(n *dsl.Node) *dsl.Node {
 
 // sources returns the sources of the pipeline that are read again.
 func (r *replayGraph) sources() []*dsl.Node {
-	return slices.DeleteFunc(slices.Clone(r.nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Source || r.scans[n] != nil })
+	return slices.DeleteFunc(slices.Clone(r.nodes), func(n *dsl.Node) bool {
+		_, added := r.scans[n]
+		return n.Kind != dsl.Source || added
+	})
 }
 
-// copyOperator adds a copy of n with private paths from its tables, or from their scans.
-func (r *replayGraph) copyOperator(n *dsl.Node, operators []*dsl.Node) {
+// copyOperator adds a copy of n that reads only its tables.
+func (r *replayGraph) copyOperator(n *dsl.Node) {
 	var inputs []dsl.Edge
-	for _, edges := range n.Inputs {
-		path := pathTo(edges[0])
-		from := r.node(path.origin)
-		if !slices.Contains(operators, path.origin) && scannable(path.origin) {
-			from = r.addScan(path.origin)
+	for i, edges := range n.Inputs {
+		switch e := edges[0]; {
+		case n.ChangeSource(i) == nil && !slices.Contains(n.TableInputs(), e.From):
+			inputs = append(inputs, dsl.Edge{From: r.addSource(n.Name+"."+strconv.Itoa(i), e.Schema(), nil)})
+		case keyed(pathTo(e).origin):
+			inputs = append(inputs, r.copyPath(pathTo(e)))
+		default:
+			inputs = append(inputs, e)
 		}
-		e := dsl.Edge{From: from, Port: path.edges[0].Port}
-		for _, next := range path.edges[1:] {
-			if !next.From.Op.Regroups {
-				e = dsl.Edge{From: r.addCopy(next.From, e), Port: next.Port}
-			}
-		}
-		inputs = append(inputs, e)
 	}
 	r.copies[n] = r.addCopy(n, inputs...)
+}
+
+// copyPath adds a private path from a table, or from its scan, and returns its end.
+func (r *replayGraph) copyPath(path tablePath) dsl.Edge {
+	from := r.node(path.origin)
+	if !slices.Contains(r.operators, path.origin) && scannable(path.origin) {
+		from = r.scanOf(path.origin)
+	}
+	e := dsl.Edge{From: from, Port: path.edges[0].Port}
+	for _, next := range path.edges[1:] {
+		if !next.From.Op.Regroups {
+			e = dsl.Edge{From: r.addCopy(next.From, e), Port: next.Port}
+		}
+	}
+	return e
 }
 
 func (r *replayGraph) addCopy(n *dsl.Node, inputs ...dsl.Edge) *dsl.Node {
@@ -92,16 +113,19 @@ func (r *replayGraph) addCopy(n *dsl.Node, inputs ...dsl.Edge) *dsl.Node {
 	return &c
 }
 
-func (r *replayGraph) addScan(table *dsl.Node) *dsl.Node {
+func (r *replayGraph) scanOf(table *dsl.Node) *dsl.Node {
 	for source, scanned := range r.scans {
 		if scanned == table {
 			return source
 		}
 	}
-	source := &dsl.Node{
-		Name: table.Name, Kind: dsl.Source, Verb: table.Verb, Pos: table.Pos, Schema: table.Schema, Table: table.Table,
-		Source: &connectors.SourcePlan{Schema: table.Schema, Bounded: true},
-	}
+	source := r.addSource(table.Name, table.Schema, table)
+	source.Table = table.Table
+	return source
+}
+
+func (r *replayGraph) addSource(name string, schema *columnar.Schema, table *dsl.Node) *dsl.Node {
+	source := &dsl.Node{Name: name, Kind: dsl.Source, Schema: schema, Source: &connectors.SourcePlan{Schema: schema, Bounded: true}}
 	r.nodes, r.scans[source] = append(r.nodes, source), table
 	return source
 }

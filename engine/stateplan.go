@@ -52,6 +52,7 @@ type OperatorState struct {
 	unreadable *dsl.Node
 	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it
 	refresh    *refresh    // of a sink
+	reloads    []*dsl.Node // see reload.go
 	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
 }
 
@@ -90,6 +91,7 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	all, err := planner.planAll(ctx)
 	if err == nil {
 		planner.reportUnusedPolicy(all)
+		planner.reportAssumptions()
 	}
 	return all, err
 }

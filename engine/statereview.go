@@ -114,7 +114,7 @@ func (p *Pipeline) review(ctx context.Context, planner *statePlanner) (found []O
 		}
 	}
 	found, err = planner.planAll(ctx)
-	if planner.changelog.covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds) > 0 }) {
+	if planner.changelog.covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 }) {
 		// The epoch that rewrites the changelog would record old state as that of the new version.
 		planner.changelog.covered = false
 		found, err = planner.planAll(ctx)
@@ -170,6 +170,7 @@ func (p *Pipeline) reviewState(ctx context.Context, s *survey) error {
 		return err
 	}
 	planner.reportUnusedPolicy(found)
+	planner.reportAssumptions()
 	for _, s := range found {
 		if s.dropped {
 			p.last.dropped = append(p.last.dropped, s.as)
@@ -178,6 +179,9 @@ func (p *Pipeline) reviewState(ctx context.Context, s *survey) error {
 			if !slices.Contains(p.rebuilding, n) {
 				p.rebuilding = append(p.rebuilding, n)
 			}
+		}
+		if s.reloads != nil {
+			p.reloading = s.reloads
 		}
 		if s.refresh != nil {
 			p.refreshes = append(p.refreshes, s.refresh)

@@ -183,7 +183,7 @@ func (p *Pipeline) joinGroup(ctx context.Context) error {
 
 // loadPositions loads the last committed epoch, once the review has passed.
 func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
-	p.rebuilding, p.refreshes, p.last.dropped = nil, nil, nil // another version may have run meanwhile
+	p.rebuilding, p.reloading, p.refreshes, p.last.dropped = nil, nil, nil, nil // another version may have run meanwhile
 	if err := p.loadEpoch(s.log); err != nil {
 		return err
 	}
