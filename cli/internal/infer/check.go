@@ -57,6 +57,7 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 		file := filepath.Base(split.ID)
 		for _, e := range r.Errors {
 			c.fail(file+", line", e.Offset, e.Err)
+			totals.reject(file, e.Offset, e.Raw)
 			if size += len(e.Raw); len(misfits) < maxMisfits && size < SampleBytes {
 				misfits = append(misfits, bytes.Clone(e.Raw))
 			}
@@ -68,9 +69,7 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Whole {
-		totals.endFile()
-	}
+	totals.finish()
 	return misfits, c.finish()
 }
 

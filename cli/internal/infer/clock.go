@@ -12,46 +12,102 @@ import (
 )
 
 // clockLayouts are the ways to write a time of day in a column of its own.
-var clockLayouts = []string{
-	"15:04:05", "15:04", "15:04:05Z07:00", "3:04:05 PM", "3:04 PM", "3:04PM", "3:04:05 pm", "3:04 pm", "3:04pm", "15.04.05",
+var clockLayouts = func() (all []string) {
+	for _, clock := range []string{"15:04:05", "15:04", "3:04:05 PM", "3:04 PM", "3:04:05PM", "3:04PM", "3:04:05 pm", "3:04 pm", "3:04pm", "15.04.05"} {
+		all = append(all, clock, clock+"Z07:00", clock+" Z07:00", clock+"-0700", clock+" -0700")
+	}
+	return all
+}()
+
+// compactClocks are the layouts of those times of day that look like any other number.
+var compactClocks = []string{"150405", "1504"}
+
+var (
+	clockWords    = []string{"time", "clock", "hour", "hhmm", "hhmmss", "zeit", "uhrzeit", "heure", "hora"}
+	durationWords = []string{"duration", "elapsed", "taken", "spent", "length", "total", "response", "wait", "ms", "seconds", "minutes"}
+
+	midnight  = regexp.MustCompile(`^\d{8}$|^[^:]*[-/. ][^:]*[-/. ][^:]*$|[T ]0?0:00(:00(\.0+)?)?(Z| ?[+-][\d:]+)?$`)
+	likeClock = regexp.MustCompile(`(?i)^ *\d\d?([:h]\d\d| ?[ap]m\b)`)
+)
+
+// clock is a column that seems to hold the time of day.
+type clock struct {
+	*Column
+	layout string // "" if none fits
+	zones  namedZones
 }
 
-var midnight = regexp.MustCompile(`^[^:]*$|[T ]0?0:00(:00(\.0+)?)?$`)
-
 // clockOf returns the column that would hold the time of day if date is a column of dates, or nil.
-// It is next to the dates or is named so, since a duration looks the same.
-func (s *Source) clockOf(date *Column) *Column {
+// It can be read only if it is next to the dates or is named so, since a duration looks the same.
+func (s *Source) clockOf(date *Column) *clock {
 	at := slices.Index(s.Columns, date)
-	var named *Column
+	var found *clock
 	for i, c := range s.Columns {
-		next := i == at+1
-		if c == date || c.Type.Kind != columnar.String || len(c.Values) == 0 || !next && !c.Named("time", "clock", "hour", "zeit", "uhrzeit", "heure", "hora") {
+		if c == date || c.Type.Kind == columnar.Timestamp || len(c.Values) == 0 || c.Named(durationWords...) {
 			continue
 		}
-		if c.Named("duration", "elapsed", "taken", "spent", "length", "total") || bestLayout(clockLayouts, c.Values[:min(len(c.Values), 5)]) == "" {
+		next, named := i == at+1, c.Named(clockWords...)
+		if !likeClock.MatchString(c.Values[0]) && !next && !named {
 			continue
 		}
-		if next || named == nil {
-			named = c
+		k := &clock{Column: c}
+		if next || named {
+			k.findLayout(named)
+		}
+		switch {
+		case k.layout != "" && (next || found == nil || found.layout == ""):
+			found = k
+		case found == nil && (likeClock.MatchString(c.Values[0]) || named && strings.ContainsAny(c.Values[0], "0123456789")):
+			found = k
 		}
 	}
-	if named == nil || count(date.Values, midnight.MatchString) < len(date.Values) {
+	if found == nil || count(date.Values, midnight.MatchString) < len(date.Values) {
 		return nil
 	}
-	return named
+	return found
+}
+
+// findLayout sets the layout and the zones. Bare digits count only in a column that is named like
+// a time, and only if all of them fit.
+func (k *clock) findLayout(named bool) {
+	if k.Type.Kind != columnar.String && k.Type.Kind != columnar.Int64 {
+		return
+	}
+	for _, layout := range compactClocks {
+		if named && !slices.ContainsFunc(k.Values, func(v string) bool { return !fitsLayout(layout, v) }) {
+			k.layout = layout
+			return
+		}
+	}
+	values := k.Values
+	if z, ok := findZones(values); ok {
+		k.zones, values = z, z.replace(values)
+	}
+	if bestLayout(clockLayouts, values[:min(len(values), 5)]) != "" {
+		k.layout = bestLayout(clockLayouts, values)
+	}
 }
 
 // addClock adds the time of day to an event time that is only a date. It joins them as text, since
 // adding hours to midnight is wrong on the days when clocks change.
 func (s *Source) addClock(date *Column) {
-	clock := s.clockOf(date)
-	if clock == nil || !s.Time.Local {
+	k := s.clockOf(date)
+	if k == nil {
 		return
 	}
-	layout := "2006-01-02 " + bestLayout(clockLayouts, clock.Values)
-	s.Time.expr = fmt.Sprintf(`parse_time(format_time(%s, "2006-01-02 ") + trim(%s), %q)`, date.Ref(), clock.Ref(), layout)
-	s.Time.clock, s.Time.Local = clock, !calendar.HasOffset(layout)
-	s.notef("the event time joins %s and %s; if %[2]s is not the time of day, use field: %[1]s instead", date.Name(), clock.Name())
+	if k.layout == "" || !s.Time.Local {
+		s.notef("the event time is the midnight of %s; if %s, with values such as %.40q, is the time of day, join them in event_time.expr; see millrace list parse_time",
+			date.Name(), k.Name(), k.Values[0])
+		return
+	}
+	text := s.withOffsets("trim("+k.Ref()+")", k.zones)
+	if k.Type.Kind == columnar.Int64 {
+		text = "string(" + k.Ref() + ")"
+	}
+	layout := "2006-01-02 " + k.layout
+	s.Time.expr = fmt.Sprintf(`parse_time(format_time(%s, "2006-01-02 ") + %s, %q)`, date.Ref(), text, layout)
+	s.Time.clock, s.Time.Local = k.Column, !calendar.HasOffset(layout)
+	s.notef("the event time joins %s and %s; if %[2]s is not the time of day, use field: %[1]s instead", date.Name(), k.Name())
 }
 
 // InEventTime reports whether the event time is made from the column.
@@ -64,13 +120,15 @@ func bestLayout(layouts, values []string) (best string) {
 	values = values[:min(len(values), literalLines)]
 	most := len(values) / 2
 	for _, layout := range layouts {
-		fit := count(values, func(v string) bool {
-			_, err := time.Parse(layout, strings.TrimSpace(v))
-			return err == nil
-		})
+		fit := count(values, func(v string) bool { return fitsLayout(layout, v) })
 		if fit > most {
 			best, most = layout, fit
 		}
 	}
 	return best
+}
+
+func fitsLayout(layout, value string) bool {
+	_, err := time.Parse(layout, strings.TrimSpace(value))
+	return err == nil
 }

@@ -46,7 +46,7 @@ type Source struct {
 	Columns     []*Column // of a log: the fields that Column.Expr extracts
 	Key         []string  // set if the source is a table
 	Time        *Time     // nil if the rows have none
-	Filter      string    // an expression that leaves out a row of totals, or ""
+	Filter      string    // an expression that leaves out rows of totals, or ""
 	Notes       []string  // what the user should check, a sentence each
 
 	Rows, Failed int  // checked rows, and those of them that do not fit

@@ -18,6 +18,7 @@ var stamps = []struct{ pattern, layout string }{
 	{`\[(\d\d/\w{3}/\d{4}:[\d:]{8} [+-]\d{4})\]`, accessLayout},
 	{`^(?:<\d+>)?(\w{3} [ \d]?\d [\d:]{8})`, time.Stamp},        // syslog
 	{`^\[(\w{3} \w{3} [ \d]\d [\d:.]{8,} \d{4})\]`, time.ANSIC}, // Apache's error log
+	{`^(\w{3} \w{3} [ \d]?\d [\d:]{8} \d{4})`, time.ANSIC},      // ctime(3)
 	{`^[IWEF](\d{4} [\d:]{8}\.\d+)`, "0102 15:04:05"},           // klog
 	{`(\d{4}-\d\d-\d\dT[\d:.,]{8,}(?:Z|[+-]\d\d:\d\d))`, time.RFC3339},
 	{`(\d{4}-\d\d-\d\dT[\d:.,]{8,}[+-]\d{4})`, "2006-01-02T15:04:05-0700"},
@@ -25,8 +26,13 @@ var stamps = []struct{ pattern, layout string }{
 	{`(\d{4}-\d\d-\d\d [\d:.,]{8,}(?:Z|[+-]\d\d:\d\d))`, "2006-01-02 15:04:05Z07:00"},
 	{`(\d{4}-\d\d-\d\d [\d:.,]{8,} [+-]\d{4})`, "2006-01-02 15:04:05 -0700"},
 	{`(\d{4}-\d\d-\d\d [\d:]{8}(?:[.,]\d+)?)`, time.DateTime},
-	{`(\d{4}/\d\d/\d\d [\d:]{8}(?:\.\d+)?)`, "2006/01/02 15:04:05"},   // Go, and nginx's error log
-	{`(\d\d \w{3} \d{4} [\d:]{8}(?:\.\d+)?)`, "02 Jan 2006 15:04:05"}, // Redis
+	{`(\d{4}/\d\d/\d\d [\d:]{8}(?:\.\d+)?)`, "2006/01/02 15:04:05"},     // Go, and nginx's error log
+	{`(\d\d \w{3} \d{4} [\d:]{8}(?:\.\d+)?)`, "02 Jan 2006 15:04:05"},   // Redis
+	{`(\w{3} \w{3} [ \d]?\d [\d:]{8} [A-Z]{3,5} \d{4})`, time.UnixDate}, // date(1), and Java's Date
+	{`(\w{3} \w{3} [ \d]?\d [\d:]{8} [AP]M [A-Z]{3,5} \d{4})`, "Mon Jan _2 3:04:05 PM MST 2006"},
+	{`(\w{3} \w{3} [ \d]?\d [\d:]{8} [+-]\d{4} \d{4})`, "Mon Jan _2 15:04:05 -0700 2006"},
+	{`(\w{3} \w{3} [ \d]?\d [\d:]{8} [+-]\d\d \d{4})`, "Mon Jan _2 15:04:05 -07 2006"},
+	{`(\w{3}, \d\d? \w{3} \d{4} [\d:]{8})`, "Mon, 2 Jan 2006 15:04:05"}, // date -R
 }
 
 // logField is a part of a line: the first group of pattern.
@@ -95,7 +101,10 @@ func (s *Source) findStamp(head, all []string) []string {
 		return head
 	}
 	text, fullLayout := extraction(pattern), layout
-	if !calendar.HasOffset(layout) {
+	switch {
+	case strings.Contains(layout, "MST"):
+		text, fullLayout = s.readInnerZone(extract(all, pattern), text, layout)
+	case !calendar.HasOffset(layout):
 		text, fullLayout = s.readZone(lines, pattern, layout)
 	}
 	args := fmt.Sprintf("%s, %q", text, fullLayout)

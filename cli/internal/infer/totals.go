@@ -1,10 +1,13 @@
 package infer
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -13,73 +16,183 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var totalLabel = regexp.MustCompile(`(?i)^ *((grand|overall|sub) ?)?(totals?|totale|totaal|sum|summe|suma|somme|gesamt(summe|ergebnis)?|insgesamt|итого|合計|合计|总计)[ :]*$`)
+const totalWord = `((grand|overall|sub)[ -]?)?(totals?|totale|totaal|sum|summe|suma|somme|zwischensumme|sous-total|gesamt(summe|ergebnis)?|insgesamt|итого|合計|合计|总计|小計|小计)`
 
-// totalsFinder looks for the row of totals with which a spreadsheet's table ends. Read as a row, it
-// doubles every sum.
+var (
+	totalLabel    = regexp.MustCompile(`(?i)^ *` + totalWord + `[ :]*$`)
+	groupLabel    = regexp.MustCompile(`(?i)^ *` + totalWord + `([ :]|$)| ` + totalWord + `[ :]*$`) // also "East Total"
+	subtotalLabel = regexp.MustCompile(`(?i)sub[ -]?total|zwischensumme|sous-total|小計|小计`)
+)
+
+// maxLabels limits the labels that a filter lists.
+const maxLabels = 100
+
+// label is a text with which rows call themselves totals.
+type label struct {
+	column *Column
+	text   string
+	where  string    // its first row
+	wrong  bool      // one of its rows is not the sum of rows above it
+	sums   []float64 // those of the current file at its latest row
+}
+
+// totalsFinder looks for the rows of totals and subtotals in a spreadsheet's table. Read as rows,
+// they multiply every sum. They are left out only if both their label and their numbers say that
+// they hold totals: Total is also a company.
 type totalsFinder struct {
 	*Source
-	found bool
+	labels  []*label
+	doubt   string // a note on the first row that may hold totals and is not left out
+	misfit  string // a note on the first row of totals that does not decode
+	scanned int    // rows of all files
 
 	// Of the current file.
-	file       string
-	rows       int
-	sums, last []float64 // by column
-	line       int64     // of the last row
-	labelled   *Column   // the column in which that row calls itself a total, or nil
-	label      string
+	file        string
+	rows        int
+	sums, last  []float64 // by column; sums omits the totals
+	closed      []float64 // sums at the latest total
+	line        int64     // of the last row
+	lastLabel   *label    // of the last row, or nil
+	lastIsTotal bool      // the last row is the sum of all above it
 }
 
 func (t *totalsFinder) add(file string, b *columnar.Batch) {
-	if t.Format != "csv" || t.found {
+	if t.Format != "csv" {
 		return
 	}
 	if file != t.file {
 		t.endFile()
-		t.file, t.rows, t.sums, t.last = file, 0, make([]float64, len(b.Cols)), make([]float64, len(b.Cols))
+		t.file, t.rows, t.closed, t.sums, t.last = file, 0, nil, make([]float64, len(b.Cols)), make([]float64, len(b.Cols))
+		for _, l := range t.labels {
+			l.sums = nil
+		}
 	}
 	for row := range b.Rows {
 		if isEmptyRow(b, row) {
 			continue
 		}
-		t.rows, t.line, t.labelled = t.rows+1, b.Pos.Offset[row], nil
-		mayBeLast := row >= b.Rows-maxTitles // only empty rows follow the last
+		t.rows, t.scanned, t.line, t.lastLabel = t.rows+1, t.scanned+1, b.Pos.Offset[row], nil
 		for i, c := range b.Cols {
 			t.last[i] = numberAt(c, row)
-			t.sums[i] += t.last[i]
-			if text, ok := c.(*array.String); ok && mayBeLast && t.labelled == nil && totalLabel.MatchString(text.Value(row)) {
-				t.labelled, t.label = t.Columns[i], strings.Clone(text.Value(row))
+		}
+		t.lastIsTotal = t.addsUp(nil)
+		addsUp := t.lastIsTotal || t.addsUp(t.closed)
+		// Matching every cell of a large file would take too long. Only empty rows follow the last.
+		if addsUp || t.scanned <= literalLines || row >= b.Rows-maxTitles {
+			t.lastLabel = t.labelOf(b, row)
+		}
+		if l := t.lastLabel; l != nil {
+			addsUp = addsUp || t.addsUp(l.sums)
+			l.wrong = l.wrong || !addsUp
+			if addsUp || subtotalLabel.MatchString(l.text) {
+				t.closed = slices.Clone(t.sums)
+				l.sums = t.closed
+				continue
 			}
+		}
+		for i, n := range t.last {
+			t.sums[i] += n
 		}
 	}
 }
 
-// endFile judges the last row of the current file. It is left out only if both its label and its
-// numbers say that it holds totals: Total is also a company.
-func (t *totalsFinder) endFile() {
-	if t.found || t.rows < 3 {
-		return
-	}
-	addsUp := false
+// addsUp reports whether the last row has, in some column, the sum of the rows since the sums were
+// those given. nil is the start of the file.
+func (t *totalsFinder) addsUp(since []float64) bool {
 	for i, last := range t.last {
-		addsUp = addsUp || last != 0 && math.Abs(t.sums[i]-2*last) <= 1e-9*math.Abs(last)
-	}
-	where := fmt.Sprintf("line %d of %s", t.line, filepath.Base(t.file))
-	switch {
-	case t.labelled != nil && addsUp:
-		t.Filter = fmt.Sprintf("%s != %q", t.labelled.Ref(), t.label)
-		if t.labelled.Type.Nullable {
-			t.Filter = fmt.Sprintf(`(%s ?? "") != %q`, t.labelled.Ref(), t.label)
+		sum := t.sums[i]
+		if since != nil {
+			sum -= since[i]
 		}
-		t.notef("%s is the %q of the rows above it, so a filter leaves it out", where, t.label)
-	case t.labelled != nil:
-		t.notef("the last row, %s, is called %q; if it holds totals, filter it out", where, t.label)
-	case addsUp && t.rows > 4:
-		t.notef("the last row, %s, has the sum of the rows above it; if it holds totals, filter it out", where)
-	default:
+		if last != 0 && math.Abs(sum-last) <= 1e-9*math.Abs(last) {
+			return true
+		}
+	}
+	return false
+}
+
+// labelOf returns the label with which a row calls itself a total, or nil.
+func (t *totalsFinder) labelOf(b *columnar.Batch, row int) *label {
+	for i, c := range b.Cols {
+		cells, ok := c.(*array.String)
+		if !ok || !groupLabel.MatchString(cells.Value(row)) {
+			continue
+		}
+		column, text := t.Columns[i], cells.Value(row)
+		if at := slices.IndexFunc(t.labels, func(l *label) bool { return l.column == column && l.text == text }); at >= 0 {
+			return t.labels[at]
+		}
+		if len(t.labels) == maxLabels {
+			t.doubtf("more than %d labels look like those of totals, such as %.40q in %s; if they are, filter out the rest", maxLabels, text, t.where())
+			return nil
+		}
+		t.labels = append(t.labels, &label{column: column, text: strings.Clone(text), where: t.where()})
+		return t.labels[len(t.labels)-1]
+	}
+	return nil
+}
+
+// reject looks at a row that does not decode, as when its label is in a column of dates.
+func (t *totalsFinder) reject(file string, line int64, raw []byte) {
+	if t.Format != "csv" || t.misfit != "" {
 		return
 	}
-	t.found = true
+	for _, fields := range split([]string{string(raw)}, []rune(cmp.Or(t.options["delimiter"], ","))[0]) {
+		if i := slices.IndexFunc(fields, totalLabel.MatchString); i >= 0 {
+			t.misfit = fmt.Sprintf("line %d of %s is called %q and does not fit the schema, so it goes to errors and is in no sum; if it holds totals, that is right",
+				line, file, fields[i])
+		}
+	}
+}
+
+func (t *totalsFinder) where() string {
+	return fmt.Sprintf("line %d of %s", t.line, filepath.Base(t.file))
+}
+
+func (t *totalsFinder) doubtf(format string, args ...any) {
+	if t.doubt == "" {
+		t.doubt = fmt.Sprintf(format, args...)
+	}
+}
+
+// endFile judges the last row of the current file.
+func (t *totalsFinder) endFile() {
+	switch l := t.lastLabel; {
+	case l != nil && l.wrong && t.rows > 2 && totalLabel.MatchString(l.text):
+		t.doubtf("the last row, %s, is called %q; if it holds totals, filter it out", t.where(), l.text)
+	case l == nil && t.lastIsTotal && t.rows > 4:
+		t.doubtf("the last row, %s, has the sum of the rows above it; if it holds totals, filter it out", t.where())
+	}
+}
+
+// finish sets the source's filter and adds the notes.
+func (t *totalsFinder) finish() {
+	if t.Whole {
+		t.endFile()
+	}
+	var conditions []string
+	for _, l := range t.labels {
+		if l.wrong && subtotalLabel.MatchString(l.text) {
+			t.doubtf("rows such as %s are called %q, but not all are sums of the rows above them; if they hold totals, filter them out", l.where, l.text)
+		}
+		if l.wrong || t.scanned < 3 {
+			continue
+		}
+		cell := l.column.Ref()
+		if l.column.Type.Nullable {
+			cell = "(" + cell + ` ?? "")`
+		}
+		conditions = append(conditions, cell+" != "+strings.ReplaceAll(strconv.Quote(l.text), "${", `\u0024{`))
+		if len(conditions) <= 3 {
+			t.notef("%s is the %q of the rows above it, so a filter leaves out rows with that label", l.where, l.text)
+		}
+	}
+	t.Filter = strings.Join(conditions, " && ")
+	for _, note := range []string{t.doubt, t.misfit} {
+		if note != "" {
+			t.notef("%s", note)
+		}
+	}
 }
 
 func isEmptyRow(b *columnar.Batch, row int) bool {

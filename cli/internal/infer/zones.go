@@ -60,6 +60,15 @@ func findZones(times []string) (z namedZones, ok bool) {
 	return z, 2*named > len(times)
 }
 
+// replace returns times with offsets in place of the abbreviations.
+func (z namedZones) replace(times []string) (replaced []string) {
+	replacer := strings.NewReplacer(z.replacements...)
+	for _, t := range times {
+		replaced = append(replaced, replacer.Replace(t))
+	}
+	return replaced
+}
+
 // withOffsets returns an expression that replaces the abbreviations in text, and notes how.
 func (s *Source) withOffsets(text string, z namedZones) string {
 	for pair := range slices.Chunk(z.replacements, 2) {
@@ -98,11 +107,7 @@ func (s *Source) findZoneNameTime(c *Column) bool {
 	if !ok {
 		return false
 	}
-	replacer := strings.NewReplacer(z.replacements...)
-	var times []string
-	for _, v := range c.Values {
-		times = append(times, replacer.Replace(v))
-	}
+	times := z.replace(c.Values)
 	layout := bestLayout(offsetLayouts, times)
 	if layout == "" {
 		return false
@@ -153,4 +158,15 @@ func (s *Source) readZone(lines []string, pattern, layout string) (text, fullLay
 		s.notef("the times are followed by %s and are read as UTC; if that is their zone, set zone", m[1])
 	}
 	return extraction(pattern), layout
+}
+
+// readInnerZone is readZone for times that name their zone before the year. text extracts them.
+func (s *Source) readInnerZone(times []string, text, layout string) (withZone, fullLayout string) {
+	if z, ok := findZones(times); ok {
+		return s.withOffsets(text, z), strings.Replace(layout, "MST", "-0700", 1)
+	}
+	words := strings.Fields(times[0])
+	name := words[len(words)-2]
+	s.notef("the times name the zone %s and are read as UTC; set zone", name)
+	return fmt.Sprintf(`replace(%s, %q, "")`, text, " "+name), strings.Replace(layout, " MST", "", 1)
 }

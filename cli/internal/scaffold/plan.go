@@ -57,7 +57,7 @@ func newPlan(name string, s *infer.Source) *plan {
 		p.Window = window(s.Time.Last.Sub(s.Time.First), s.Rows)
 	}
 	p.compute("rows", "count()")
-	for _, c := range measures(slices.DeleteFunc(slices.Clone(s.Columns), s.InEnvelope), p.By) {
+	for _, c := range measures(slices.DeleteFunc(slices.Clone(s.Columns), func(c *infer.Column) bool { return s.InEnvelope(c) || s.InEventTime(c) }), p.By) {
 		functions := []string{"min", "max"}
 		if isAdditive(c) {
 			functions = []string{"sum"}
