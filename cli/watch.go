@@ -128,7 +128,7 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 	o := engine.Options{
 		Graph: next, Cluster: w.cluster, State: &engine.StatePolicy{Rebuild: w.flags.state.rebuild}, Logger: slog.New(slog.DiscardHandler),
 	}
-	o.Graph, _ = floatListState(ctx, o)
+	o.Graph, _ = legacyGraph(ctx, o)
 	states, _ := engine.PlanState(ctx, o)
 	lost := slices.DeleteFunc(states, func(s engine.OperatorState) bool { return !s.Refused })
 	if len(lost) == 0 {

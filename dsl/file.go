@@ -27,7 +27,7 @@ type file struct {
 	errs    spec.Errors
 	count   int // errors found, including those beyond maxErrors
 
-	floatLists bool // see Graph.WithFloatLists
+	legacy Legacy // see Graph.WithLegacy
 }
 
 func newFile(name string, text []byte, getenv func(string) (string, bool)) *file {

@@ -34,7 +34,7 @@ type Graph struct {
 	hidden   redactor            // see Hide
 	excerpts map[spec.Pos]string // see YAML
 
-	withFloatLists func() (*Graph, error) // parses the file again; see WithFloatLists
+	withLegacy func(Legacy) (*Graph, error) // parses the file again; see WithLegacy
 }
 
 // Kind is a node's role in the graph.

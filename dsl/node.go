@@ -292,4 +292,5 @@ func (r *reader) readFormat(d *draft, v verb) {
 		return
 	}
 	d.Format = connectors.Format{Name: name, Config: r.config(format.Fields, at, pos, "format."+name)}
+	r.legacy.applyToFormat(d.Node)
 }

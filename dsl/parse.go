@@ -53,15 +53,15 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 // errors at once as spec.Errors. Nodes downstream of an invalid one are not checked, since
 // their input schema is unknown.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
-	g, err := parse(name, text, catalog, false)
+	g, err := parse(name, text, catalog, Legacy{})
 	if err == nil {
 		text := slices.Clone(text)
-		g.withFloatLists = func() (*Graph, error) { return parse(name, text, catalog, true) }
+		g.withLegacy = func(rules Legacy) (*Graph, error) { return parse(name, text, catalog, rules) }
 	}
 	return g, err
 }
 
-func parse(name string, text []byte, catalog Catalog, floatLists bool) (*Graph, error) {
+func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, error) {
 	catalog = catalog.orDefault()
 	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
 		text = decoded // strip a byte order mark and convert UTF-16
@@ -74,7 +74,7 @@ func parse(name string, text []byte, catalog Catalog, floatLists bool) (*Graph, 
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
 	}
-	r.floatLists = floatLists
+	r.legacy = legacy
 	t := parseTree(r.file, text)
 	if t != nil {
 		r.document(t)
@@ -157,6 +157,7 @@ func (r *reader) document(t *tree) {
 		prune(r.graph)
 		needPositions(r.graph)
 		needTimes(r.graph)
+		nameKeyZones(r.graph)
 	}
 }
 

@@ -40,7 +40,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 		v = anyValue(t)
 		v.Secret = field.Secret
 	case spec.Expr: // read above
-		v.Zone, v.FloatLists = f.zone, f.floatLists
+		v.Zone, v.FloatLists = f.zone, f.legacy.FloatLists
 	default:
 		f.scalarValue(field, t, what, &v)
 	}
@@ -197,7 +197,7 @@ func (f *file) userMap(field spec.Field, t *tree, what string) []spec.Entry {
 			f.isSingle(m.value, what+"."+m.key)
 		}
 		v := m.value.value(typ)
-		v.Zone, v.FloatLists = f.zone, f.floatLists
+		v.Zone, v.FloatLists = f.zone, f.legacy.FloatLists
 		entries = append(entries, spec.Entry{Key: m.key, Pos: m.pos, Value: v})
 	}
 	return entries

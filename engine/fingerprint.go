@@ -29,6 +29,8 @@ type fingerprints struct {
 	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
 	// Expressions holds the ownExpressions that each table of a stream was built with, by stable name.
 	Expressions map[string]string `json:"expressions,omitempty"`
+	// Formats holds the sourceFormats that each state was built with.
+	Formats map[string]string `json:"formats,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -48,14 +50,16 @@ const refreshing = "refreshing"
 
 func (f *fingerprints) equal(o *fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
-		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && slices.Equal(f.Assumed, o.Assumed)
+		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
+		slices.Equal(f.Assumed, o.Assumed)
 }
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
 // that are not in it.
 func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
 	last, was := &log.epoch, cmp.Or(log.epoch.Fingerprints, &fingerprints{})
-	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}, Topics: map[string]string{}, Expressions: map[string]string{}}
+	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]targetRecord{}, Topics: map[string]string{},
+		Expressions: map[string]string{}, Formats: map[string]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = targetRecord{}
@@ -65,6 +69,7 @@ func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
 	maps.Copy(f.Topics, log.tableTopics)
 	for _, stage := range c.plan.stages {
 		n, as := stage.head, c.stableName(stage.head)
+		maps.Copy(f.Formats, c.formatsOfState(n, last))
 		if n.Table != nil && !readsOnlyTables(n) {
 			f.Expressions[as] = cmp.Or(was.Expressions[as], c.plan.ownExpressions(n))
 		}

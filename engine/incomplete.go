@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -161,6 +162,13 @@ func (p *statePlanner) doubt(n *dsl.Node) string {
 		return "upstream expressions have changed, so its state mixes rows of both versions"
 	} else if made := p.last.fingerprints.Expressions[as]; made != "" && made != p.plan.ownExpressions(n) {
 		return "its expressions have changed, so its state mixes rows of both versions"
+	} else if p.formatChanged(n) {
+		return "a source's format or zone has changed, so its state mixes rows of both versions"
 	}
 	return ""
+}
+
+// formatChanged reports whether a source is no longer read as it was for an operator's state.
+func (p *statePlanner) formatChanged(n *dsl.Node) bool {
+	return !maps.Equal(p.last.formatsOfState(n, &p.log.epoch), p.last.sourceFormats(n, dsl.Legacy{}))
 }

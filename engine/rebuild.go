@@ -341,6 +341,7 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 	for _, n := range p.rebuilding {
 		p.last.upstreamHashes[p.last.stableName(n)] = upstreamHash(p.plan.graph, n)
 		p.last.fingerprints.confirm(p.last.stableName(n))
+		maps.Copy(p.last.fingerprints.Formats, p.last.sourceFormats(n, dsl.Legacy{}))
 		if _, recorded := p.last.fingerprints.Expressions[p.last.stableName(n)]; recorded {
 			p.last.fingerprints.Expressions[p.last.stableName(n)] = p.plan.ownExpressions(n)
 		}

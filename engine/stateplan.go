@@ -137,6 +137,7 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 			p.planExisting(&s, n, state.layout, was, last != nil)
 			if doubt := p.doubt(n); s.unreadable == nil && doubt != "" {
 				s.mixed, s.Reason = n, doubt
+				s.warn = s.warn || p.log.epoch.Fingerprints == nil && p.formatChanged(n) // by the upgrade, not by the user
 			}
 		}
 		all = append(all, s)

@@ -1,0 +1,84 @@
+package dsl
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Legacy selects rules of the second release, which the state that it wrote can depend on.
+type Legacy struct {
+	// FloatLists makes a decimal that an expression takes from a list a float64.
+	FloatLists bool
+	// DebeziumUTC makes UTC the default zone of the format debezium, instead of the pipeline's.
+	DebeziumUTC bool
+}
+
+// WithLegacy returns the same pipeline under older rules, or nil if they change the state layout
+// of no operator.
+func (g *Graph) WithLegacy(rules Legacy) *Graph {
+	if g.withLegacy == nil {
+		return nil
+	}
+	old, err := g.withLegacy(rules)
+	sameState := func(a, b *Node) bool { return a.Op == nil || b.Op == nil || a.Op.StateLayout == b.Op.StateLayout }
+	if err != nil || slices.EqualFunc(g.Nodes, old.Nodes, sameState) {
+		return nil
+	}
+	return old
+}
+
+const debeziumFormat = "debezium"
+
+// FormatZone returns the zone in which a source reads times that have none. It is UTC if the source
+// has no such setting or no times.
+func (n *Node) FormatZone(rules Legacy) *time.Location {
+	v := n.Format.Config.Values["zone"]
+	if v.Zone == nil || !hasTimes(n.Source.Schema) || rules.defaultsToUTC(n) {
+		return time.UTC
+	}
+	return v.Zone
+}
+
+func hasTimes(s *columnar.Schema) bool {
+	return slices.ContainsFunc(s.Columns, func(c columnar.Column) bool {
+		return c.Type.Kind == columnar.Timestamp || c.Type.Kind == columnar.List && hasTimes(c.Type.Elem)
+	})
+}
+
+func (rules Legacy) defaultsToUTC(n *Node) bool {
+	return rules.DebeziumUTC && n.Format.Name == debeziumFormat && !n.Format.Config.Values["zone"].Set
+}
+
+// applyToFormat sets the defaults that a format had under the rules.
+func (rules Legacy) applyToFormat(n *Node) {
+	if v, ok := n.Format.Config.Values["zone"]; ok && rules.defaultsToUTC(n) {
+		v.Zone = time.UTC
+		n.Format.Config.Values["zone"] = v
+	}
+}
+
+// nameKeyZones adds the zone to the state layout of operators that store a database's table by a
+// key with a time. In another zone, updates and deletes would miss their rows. UTC goes unnamed,
+// as in the second release.
+func nameKeyZones(g *Graph) {
+	for _, source := range g.Nodes {
+		if source.Kind != Source || source.Format.Name != debeziumFormat {
+			continue
+		}
+		isTime := func(name string) bool {
+			i := source.Schema.Index(name)
+			return i >= 0 && source.Schema.Columns[i].Type.Kind == columnar.Timestamp
+		}
+		zone := source.FormatZone(Legacy{}).String()
+		if zone == "UTC" || !slices.ContainsFunc(g.tableKey(source), isTime) {
+			continue
+		}
+		for _, n := range g.Nodes {
+			if n.Kind == Operator && (n.Name == source.Name+tableSuffix || n.ReadsChanges(source)) {
+				n.Op.StateLayout += ", keys in " + zone
+			}
+		}
+	}
+}

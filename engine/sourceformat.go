@@ -1,0 +1,47 @@
+package engine
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// State stays readable when a source's format or zone changes, but then mixes rows that were read in
+// two ways. Epochs record how each state's rows were read, to show when a rebuild would help.
+
+// sourceFormats returns a hash of the format of each source upstream of a keyed operator, by the
+// stable names of both.
+func (c *committedEpoch) sourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
+	formats := map[string]string{}
+	if readsOnlyTables(n) { // it follows them
+		return formats
+	}
+	for _, source := range upstreamOf(c.plan.graph, []*dsl.Node{n}) {
+		if source.Kind != dsl.Source {
+			continue
+		}
+		formats[c.stableName(n)+" "+c.stableName(source)] = digest(func(w io.Writer) {
+			fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(rules))
+			describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
+		})
+	}
+	return formats
+}
+
+// formatsOfState returns the sourceFormats that an operator's state was built with. The second
+// release recorded none, and is taken to have run the same file.
+func (c *committedEpoch) formatsOfState(n *dsl.Node, last *epochRecord) map[string]string {
+	if last.Fingerprints == nil {
+		as := c.stableName(n)
+		return c.sourceFormats(n, dsl.Legacy{DebeziumUTC: last.assumes(dsl.Operator, as, as)})
+	}
+	formats := c.sourceFormats(n, dsl.Legacy{})
+	for id := range formats {
+		if recorded := last.Fingerprints.Formats[id]; recorded != "" {
+			formats[id] = recorded
+		}
+	}
+	return formats
+}
