@@ -16,6 +16,10 @@ var (
 	foreignElement = regexp.MustCompile(`yyyy|YYYY|uuuu|MMMM|MMM|MON|EEEE|EEE|SSS|XXX|HH24|HH12|yy|YY|MM|MI|dd|DD|HH|hh|mm|ss|SS`)
 	// foreignLetters matches elements of one letter, as in PHP's Y-m-d.
 	foreignLetters = regexp.MustCompile(`\b[YyMmdHis][-/:.][YyMmdHis]\b`)
+	// label matches a word that names the Go element after it, as in yyyy=2006.
+	label = regexp.MustCompile(`(^|[^%A-Za-z])[A-Za-z]+=(\d|_2|Jan|Mon)`)
+	// firstOfMonth matches a month with a fixed day, which Go would read as the month.
+	firstOfMonth = regexp.MustCompile(`(MM|%m)[-/.]?01|mm[-/.]01`)
 )
 
 var goElements = map[string]string{
@@ -31,15 +35,19 @@ var goElements = map[string]string{
 const layoutHint = `a Go layout spells out the moment Jan 2 15:04:05 2006, as in "2006-01-02 15:04:05"`
 
 // ForeignLayout reports whether a time layout has elements of strftime, Java or SQL, and returns
-// advice on how to write it for Go.
+// advice on how to write it for Go. A word is only text if it labels a Go element, or if the layout
+// also has the element that it would stand for.
 func ForeignLayout(layout string) (hint string, foreign bool) {
+	layout = label.ReplaceAllString(layout, "${1}=${2}")
 	exact := !foreignLetters.MatchString(layout) // the translation means the same
 	foreign = !exact
+	own := firstOfMonth.ReplaceAllString(layout, " ")
 	translate := func(element string) string {
-		foreign, exact = true, exact && goElements[element] != ""
+		exact = exact && goElements[element] != ""
 		if element == "mm" && !strings.ContainsAny(layout, "Hh:") { // a spreadsheet's month
 			element = "MM"
 		}
+		foreign = foreign || goElements[element] == "" || !strings.Contains(own, goElements[element])
 		return goElements[element]
 	}
 	translated := foreignPart.ReplaceAllStringFunc(layout, func(part string) string {

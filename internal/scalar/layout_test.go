@@ -20,6 +20,8 @@ func TestForeignLayouts(t *testing.T) {
 		"%Y-%m-01":                  "keep fixed text apart",
 		"yyyy-MM-01":                "keep fixed text apart",
 		"Y-m-01":                    "keep fixed text apart",
+		"2006-MM-01":                "keep fixed text apart",
+		"yyyy=2006/mm=MM":           "keep fixed text apart",
 		"2006-MM-dd":                "keep fixed text apart",
 		"%Y week %V":                "a Go layout spells out",
 		"M/d/yyyy":                  "a Go layout spells out",
@@ -31,6 +33,7 @@ func TestForeignLayouts(t *testing.T) {
 	for _, layout := range []string{
 		time.Layout, time.ANSIC, time.UnixDate, time.RFC850, time.RFC1123Z, time.RFC3339Nano, time.Kitchen, time.StampMicro,
 		"Mon", "20060102T150405Z", "15h04m05s", "summary of 2 January, 3 p.m.", "year=2006/month=01", "100% at 15:04",
+		"yyyy=2006/mm=01/dd=02", "yyyy=2006/MM=01/dd=02/hh=15/mm=04", "yyyy2006_mm01_dd02", "2006-01-02 (YYYY-MM-DD)",
 	} {
 		if hint, foreign := ForeignLayout(layout); foreign {
 			t.Errorf("%s is refused: %s", layout, hint)
