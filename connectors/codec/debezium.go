@@ -33,6 +33,7 @@ ExtractNewDocumentState. A record without a value (a tombstone) deletes the row 
 | boolean, tinyint(1) | ` + "`bool`" + ` | the same |
 
 **Times.** A date is midnight in ` + "`zone`" + `, and a time stamp without a zone is local time there. Set ` + "`zone: UTC`" + ` in the format if such columns hold UTC.
+In the table's key, a time that the zone's clocks skip is an error row, because it would collide with a later one.
 Without a schema every number counts as one of the two, also with ` + "`time_format: epoch`" + `, which only says that no number
 outside ` + "`dates`" + ` is in days or in another unit than its column's. PostgreSQL's ` + "`infinity`" + ` is the last
 microsecond of the year 9999, and ` + "`-infinity`" + ` the first of the year 1.

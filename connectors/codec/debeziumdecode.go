@@ -93,7 +93,11 @@ func buildDebeziumDecoder(schema *columnar.Schema, want, key, dates []string, li
 		if err != nil {
 			return nil
 		}
-		return like.over(c)
+		sub := like.over(c)
+		for i := range sub.fields {
+			sub.fields[i].inKey = slices.Contains(key, sub.fields[i].name)
+		}
+		return sub
 	}
 	same := func(*columnar.Column) {}
 	d.row = part(func(i int) bool { return i < len(schema.Columns) && !isEvent[i] }, same)

@@ -3,6 +3,9 @@ package codec
 import (
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // TestDebeziumRecordKeys: a tombstone's key was read without its schema and deleted another row, and
@@ -51,6 +54,44 @@ func TestDebeziumRecordKeys(t *testing.T) {
 		}
 		if got := strings.Join(changesOf(d), ", "); got != test.want || Warning(d) != "" {
 			t.Errorf("%s: %s with the warning %q, want %s", test.name, got, Warning(d), test.want)
+		}
+	}
+}
+
+// TestDebeziumKeyInAGap: on the day that clocks go forward, 02:30 and 03:30 were the same key.
+func TestDebeziumKeyInAGap(t *testing.T) {
+	for _, test := range []struct {
+		zone, row string
+		refused   bool
+	}{
+		{"Europe/Berlin", `{"at":1774751400000}`, true},
+		{"Europe/Berlin", `{"at":"2026-03-29T02:30:00"}`, true},
+		{"Europe/Berlin", `{"op":"d","before":{"at":1774751400000},"after":null}`, true},
+		{"Europe/Berlin", `{"at":"2026-03-29T02:30:00Z"}`, false},
+		{"Europe/Berlin", `{"other":1774751400000,"at":1774755000000}`, false},
+		{"UTC", `{"at":1774751400000}`, false},
+		{"America/Sao_Paulo", `{"at":17839}`, false}, // a day that began at 01:00
+		{"America/Sao_Paulo", `{"at":"2018-11-04"}`, false},
+		{"America/Sao_Paulo", `{"at":"2018-11-04T00:00:00"}`, true},
+		{"Pacific/Apia", `{"at":"2011-12-30"}`, true}, // a day that was left out
+	} {
+		zone, err := calendar.Zone(test.zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg := spec.Config{Values: map[string]spec.Value{"zone": {Zone: zone}}}
+		d, err := newDebeziumDecoder(schemaOf(t, "at: timestamp(ms), other: timestamp(ms)|null"), nil, []string{"at"}, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, row := range []string{`{"at":1767225600000}`, `{"at":"2026-01-01T00:00:00"}`} {
+			if err := d.Decode([]byte(row)); err != nil { // the next row can take its layout
+				t.Fatal(err)
+			}
+			err := d.Decode([]byte(test.row))
+			if (err != nil) != test.refused || err != nil && !strings.Contains(err.Error(), "zone: UTC") {
+				t.Errorf("%s in %s: %v", test.row, test.zone, err)
+			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/millrace/millrace/internal/scalar"
@@ -16,6 +17,7 @@ const maxDays = 2_932_897
 func (d *jsonDecoder) connectTime(f *jsonField, v []byte, p int) (end int, err error) {
 	n, end := scalar.Scan(v, p)
 	var t int64
+	d.times.skipped = 0
 	if end > 0 && (d.times.layout == "" || f.wire.encoding == wireDays || f.wire.encoding == wireTime) {
 		t, err = d.connectTimeNumber(f, n)
 	} else {
@@ -27,11 +29,24 @@ func (d *jsonDecoder) connectTime(f *jsonField, v []byte, p int) (end int, err e
 		}
 		t, err = d.connectTimeText(f, text)
 	}
+	if err == nil && f.inKey && d.times.skipped != 0 && !d.isExistingDay(f, n, v[p:end]) {
+		err = errSkippedKey
+	}
 	if err != nil {
 		return p, fmt.Errorf("%s is %w", quoted(bytes.Trim(v[p:end], `"`)), err)
 	}
 	f.col.AppendInt64(t)
 	return end, nil
+}
+
+// errSkippedKey is for a time that, moved past its gap, would be the key of another row.
+var errSkippedKey = errors.New("a time that the zone's clocks skip, so it cannot be a key; set format: {debezium: {zone: UTC}}")
+
+// isExistingDay reports whether the value just read is a date of which the clocks skip only the start.
+func (d *jsonDecoder) isExistingDay(f *jsonField, n scalar.Number, value []byte) bool {
+	isDate := f.wire.encoding == wireDays || f.wire.mayBeDay && value[0] != '"' && n.Plain && n.Mantissa < maxDays ||
+		value[0] == '"' && len(value) <= len(`"2006-01-02Z"`)
+	return isDate && d.times.skipped < microsPerDay
 }
 
 func (d *jsonDecoder) connectTimeText(f *jsonField, text []byte) (int64, error) {

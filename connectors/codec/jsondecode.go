@@ -52,6 +52,7 @@ type jsonField struct {
 	unit   plausibleRange // of a timestamp
 	elems  *jsonDecoder   // of a list; nil before the first one
 	wire   wireType       // in a feed of changes
+	inKey  bool           // of the table in a feed of changes
 	extra  bool           // internal field; never reported as missing
 }
 

@@ -32,6 +32,7 @@ type timeReader struct {
 	connect bool           // the numbers are Debezium's, so none is a yyyymmdd date
 	zoned   bool           // the clock is not UTC's
 	clock   calendar.Clock // the zone of times without an offset
+	skipped int64          // how far instant last moved a time of Debezium's out of a gap in the zone
 	warning string         // about the numbers read so far
 }
 
@@ -92,10 +93,14 @@ func (r *timeReader) byLayout(text []byte) (micros int64, ok bool) {
 
 // instant converts t from wall-clock time in the reader's zone if local is set.
 func (r *timeReader) instant(t int64, local bool) int64 {
-	if local {
-		return r.clock.Instant(t)
+	if !local {
+		return t
 	}
-	return t
+	at := r.clock.Instant(t)
+	if r.connect {
+		r.skipped = r.clock.Read(at) - t
+	}
+	return at
 }
 
 // Numbers that fall in the years 1971 to 2099 are accepted without further checks.
