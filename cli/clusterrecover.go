@@ -23,7 +23,10 @@ and bars every node that is not kept.
 
 Stop all nodes. If several survive, run --dry-run on each, recover the one with the highest term
 and index, and name the others with --keep. The command shows what may be missing and asks for
-the cluster's id.`,
+the cluster's id.
+
+If a node has served on an old copy of its directory, recover the node whose records you want,
+whatever its term, and keep no other.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {

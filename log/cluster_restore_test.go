@@ -1,6 +1,7 @@
 package log
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -92,5 +93,40 @@ func TestFollowerKeepsWhatItsLeaderLacks(t *testing.T) {
 	}
 	if names, _ := c.disk(3).List("data/quarantine"); len(names) > 0 {
 		t.Errorf("node 3 has set aside %v", names)
+	}
+}
+
+// An unclean election among all nodes would take the log that node 2 has written last.
+func TestRecoveryKeepsWhatTheLeaderLacked(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	c := newCopyingCluster(t)
+	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1")
+	p.commit("old", 10)
+	old := p.content(2)
+	p.commit("new", 10)
+	c.await("the follower's high watermark", func() bool { return p.log(3).Replica().HighWatermark() == 2 })
+	kept := p.content(3)
+	c.stop(3)
+	c.stop(2)
+	p.setBack(2, old)
+	c.start(2)
+	p.commit("in its place", 20)
+	c.start(3)
+	c.awaitPartitions("the partition to stop", func(t *meta.Topic, p *meta.Partition) bool { return t.Name != "a" || p.Leader == -1 })
+	c.awaitLog(3, "millrace cluster recover")
+
+	c.kill(3)
+	c.crash(1, 2)
+	if _, err := recoverQuorum(c.machines[3].opts.DataDir, meta.RecoverOptions{FS: c.disk(3)}); err != nil {
+		t.Fatal(err)
+	}
+	c.start(3)
+	req := &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 60_000}
+	mustSettle(c, func() int16 { return ask[*kmsg.ElectLeadersResponse](dial(t, c.addr(3)), 2, req).ErrorCode })
+	c.await("both records", func() bool { return p.led().HighWatermark() == 2 })
+	if !bytes.Equal(p.content(3), kept) {
+		t.Error("node 3 has other records than before")
 	}
 }
