@@ -43,16 +43,13 @@ func (c computed) over(group []row) any {
 	if c.function == "count" {
 		return int64(len(rows))
 	}
-	if slices.ContainsFunc(rows, func(r row) bool { _, ok := r.values[c.argument].(int64); return !ok }) {
-		panic(undetermined("the model aggregates only numbers"))
-	}
 	if slices.Contains(orderedFunctions, c.function) {
 		rows = sorted(rows, byTime)
 	}
 	var all []any
 	var sum int64
 	for _, r := range rows {
-		all, sum = append(all, r.values[c.argument]), sum+r.values[c.argument].(int64)
+		all, sum = append(all, r.values[c.argument]), sum+asNumber(r.values[c.argument])
 	}
 	switch {
 	case c.function == "count_distinct":

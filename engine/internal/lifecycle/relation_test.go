@@ -193,13 +193,22 @@ func sorted(rows []row, compare func(a, b row) int) []row {
 
 func byTime(a, b row) int { return cmp.Compare(a.time, b.time) }
 
+// asNumber gives up on other values, which an edit can put into a column.
+func asNumber(v any) int64 {
+	n, ok := v.(int64)
+	if !ok {
+		panic(undetermined("the model computes only with integers"))
+	}
+	return n
+}
+
 // compareNumbers puts null first.
 func compareNumbers(a, b any) int {
 	orLeast := func(v any) int64 {
 		if v == nil {
 			return math.MinInt64
 		}
-		return v.(int64)
+		return asNumber(v)
 	}
 	return cmp.Compare(orLeast(a), orLeast(b))
 }

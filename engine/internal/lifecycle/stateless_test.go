@@ -43,7 +43,7 @@ func (e expr) eval(r row) any {
 	case e.operation == "==":
 		return v == e.constant
 	}
-	a, b := v.(int64), e.constant.(int64)
+	a, b := asNumber(v), e.constant.(int64)
 	return map[string]any{">": a > b, "<=": a <= b, "+": a + b, "%": a % max(b, 1)}[e.operation]
 }
 
