@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -20,7 +21,7 @@ type changelogExtent struct {
 	// Starts are the log start offsets, by partition, when all state was last written; nil means 0.
 	Starts []int64 `json:"starts,omitempty"`
 	// Ends are the end offsets. An epoch record has those of the epoch before, since it is written
-	// before its own are known.
+	// before its own are known; those are in its mark.
 	Ends []int64 `json:"ends,omitempty"`
 	// Renewed is the last epoch that replaced lost records. Older checkpoints may not match them.
 	Renewed uint64 `json:"renewed,omitempty"`
@@ -33,6 +34,33 @@ func (x *changelogExtent) start(partition int) int64 {
 		return 0
 	}
 	return x.Starts[partition]
+}
+
+// writtenSince returns the ends of the partitions that have grown. They leave out the commit marker,
+// which a reader of the group's offsets may not find yet.
+func (x *changelogExtent) writtenSince(before changelogExtent) map[int]int64 {
+	ends := map[int]int64{}
+	for i, end := range x.Ends {
+		if end > before.Ends[i] {
+			ends[i] = end - 1
+		}
+	}
+	return ends
+}
+
+// changelogExtent returns the extent of the last epoch, from its record and its mark.
+func (s *survey) changelogExtent(mark string) changelogExtent {
+	x := s.log.epoch.Changelog
+	if epoch, _, _ := offsetmeta.Parse(mark); epoch != s.log.epoch.Epoch {
+		return x
+	}
+	x.Ends = slices.Clone(x.Ends)
+	for i, end := range offsetmeta.Ends(mark) {
+		if i < len(x.Ends) {
+			x.Ends[i] = max(x.Ends[i], end)
+		}
+	}
+	return x
 }
 
 // changelogOffsets looks up an offset in each partition of the changelog.

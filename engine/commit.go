@@ -60,9 +60,10 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 		return fmt.Errorf("commit epoch %d: %w", e.number, err)
 	}
 	o.changelog = p.extendChangelog(began)
+	o.mark = offsetmeta.WithEnds(o.mark, o.changelog.writtenSince(p.last.changelog))
 	// The splits topic's offset is unused. Commit its end so that tools show no lag.
 	home := offsets[p.plan.splitsPartition()]
-	home.Offset = p.writer.end(p.plan.splitsPartition())
+	home.Offset, home.Metadata = p.writer.end(p.plan.splitsPartition()), o.mark
 	offsets[p.plan.splitsPartition()] = home
 	if err := p.writer.commit(ctx, p.member.meta(), offsets); err != nil {
 		var doubt inDoubtError

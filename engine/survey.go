@@ -59,7 +59,7 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 		return nil, err
 	}
 	if changelog := topics[j.plan.changelogTopic()]; changelog != nil {
-		s.changelog, err = j.findChangelogLoss(ctx, s.log.epoch.Changelog, partitionsOf(changelog), s.starts)
+		s.changelog, err = j.findChangelogLoss(ctx, s.changelogExtent(s.offsets[j.plan.splitsPartition()].Metadata), partitionsOf(changelog), s.starts)
 	}
 	return s, err
 }

@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -183,4 +185,36 @@ func TestSplitsTopicLosesRecords(t *testing.T) {
 	s := stoppedAt11(t, Options{})
 	s.trim("p.splits")
 	s.refused(totalsFile, Options{}, "p.splits", "under another name")
+}
+
+// shortChangelog is a cluster whose changelog lacks its last record and commit marker.
+type shortChangelog struct{ client.Cluster }
+
+func (c shortChangelog) Broker(id int32) kmsg.Requestor { return shortBroker{c.Cluster.Broker(id)} }
+
+type shortBroker struct{ kmsg.Requestor }
+
+func (b shortBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := b.Requestor.Request(ctx, req)
+	if offsets, ok := resp.(*kmsg.ListOffsetsResponse); ok && err == nil {
+		for _, topic := range offsets.Topics {
+			for i := range topic.Partitions {
+				if topic.Topic == "p.changelog" {
+					topic.Partitions[i].Offset = max(topic.Partitions[i].Offset-2, 0)
+				}
+			}
+		}
+	}
+	return resp, err
+}
+
+// An unclean election that took only the last epoch's records went unnoticed, and the total fell back.
+func TestChangelogLosesItsLastEpoch(t *testing.T) {
+	s := stoppedAt11(t, Options{})
+	o := s.options(totalsFile, Options{})
+	o.Cluster = shortChangelog{o.Cluster}
+	states, err := PlanState(t.Context(), o)
+	if err != nil || len(states) == 0 || !states[0].Refused || !strings.Contains(states[0].Reason, "the changelog has lost records") {
+		t.Errorf("planned %+v, %v; want a refusal", states, err)
+	}
 }

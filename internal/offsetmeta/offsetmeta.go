@@ -3,7 +3,10 @@ package offsetmeta
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strings"
 )
 
 // NoWatermark is the watermark before the first row. It equals columnar.MinTime.
@@ -19,6 +22,34 @@ func Format(epoch uint64, watermark int64) string {
 
 // Mark returns the metadata for an epoch that names the attempt which commits it.
 func Mark(epoch, attempt uint64) string { return fmt.Sprintf("v1 %d by %016x", epoch, attempt) }
+
+// endsMaxBytes keeps a mark well below the 4096 bytes that brokers allow by default. It holds 200
+// partitions or more.
+const endsMaxBytes = 3000
+
+// WithEnds adds to a Mark how far the epoch has written in partitions of the changelog, as far as they fit.
+func WithEnds(mark string, ends map[int]int64) string {
+	text := []byte(mark)
+	for _, partition := range slices.Sorted(maps.Keys(ends)) {
+		if len(text) < endsMaxBytes {
+			text = fmt.Appendf(text, " %d:%d", partition, ends[partition])
+		}
+	}
+	return string(text)
+}
+
+// Ends reverses WithEnds.
+func Ends(mark string) map[int]int64 {
+	ends := map[int]int64{}
+	for field := range strings.FieldsSeq(mark) {
+		var partition uint16
+		var end int64
+		if _, err := fmt.Sscanf(field, "%d:%d", &partition, &end); err == nil {
+			ends[int(partition)] = end
+		}
+	}
+	return ends
+}
 
 // Parse reverses Format, and reads the epoch of a Mark. Foreign metadata yields epoch 0 and NoWatermark.
 func Parse(s string) (epoch uint64, watermark int64, err error) {
