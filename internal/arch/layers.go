@@ -57,7 +57,6 @@ var Layers = []Placement{
 	{"operators/internal/held", 30},
 	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},
-	{"operators/internal/testseed", 5},
 
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
@@ -106,6 +105,7 @@ var Layers = []Placement{
 	{"operators/spec", 10},
 	{"log/record", 10},
 	{"internal/*", 10},
+	{"internal/testseed", 5},
 }
 
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.

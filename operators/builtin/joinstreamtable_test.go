@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -87,7 +87,7 @@ func TestJoinWithTableFaults(t *testing.T) {
 // TestJoinWithTableAgainstNaiveModel compares with a loop over all changes for each row.
 func TestJoinWithTableAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Rounds() {
+	for range testseed.Size(8, 20) {
 		c := clicksAndUsers(t)
 		c.OutOfOrder = []int64{0, 500_000}[rng.IntN(2)]
 		lateness := []int64{0, 700_000, 3_000_000}[rng.IntN(3)]

@@ -8,11 +8,11 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
-	"github.com/millrace/millrace/operators/internal/testseed"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/statestore"
 )
@@ -84,7 +84,7 @@ func TestTrailingFaults(t *testing.T) {
 // time gives over the rows that its own window has.
 func TestTrailingAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Rounds() {
+	for range testseed.Size(8, 20) {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
 		size, limit := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)], 1+rng.IntN(50)
 		window := operatortest.Config{"lateness": fmt.Sprintf("%dus", lateness)}

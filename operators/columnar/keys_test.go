@@ -15,7 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal"
 
-	"github.com/millrace/millrace/operators/internal/testseed"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")

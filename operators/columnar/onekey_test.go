@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/operators/internal/testseed"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestOneKeyIsTheSameKey: the short way for one column gives what the general way,

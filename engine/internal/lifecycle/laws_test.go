@@ -8,27 +8,24 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators"
 
 	// The command registers every verb that ships.
 	_ "github.com/millrace/millrace/cli"
 )
 
-var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seeds     = flag.Uint64("seeds", 60, "the number of seeds")
-	shrinking = flag.Bool("shrink", true, "shrink a scenario that fails")
-)
+var shrinking = flag.Bool("shrink", true, "shrink a scenario that fails")
 
 func TestLaws(t *testing.T) {
 	was := debug.SetGCPercent(400) // every run allocates the buffers of its stores
 	t.Cleanup(func() { debug.SetGCPercent(was) })
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := range testseed.Range(testseed.Size(60, 600)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			s := draw(seed)
 			if err := s.parses(); err != nil {
-				t.Fatalf("a valid pipeline is refused; repeat with -seed %d -seeds 1\n\n%v\n%v", seed, s, err)
+				t.Fatalf("a valid pipeline is refused; repeat with -seed %d\n\n%v\n%v", seed, s, err)
 			}
 			v := play(t, s)
 			if v == nil {
@@ -37,7 +34,7 @@ func TestLaws(t *testing.T) {
 			if *shrinking {
 				s, v = shrink(t, s, v)
 			}
-			t.Errorf("%s; repeat with -seed %d -seeds 1\n\n%v\n%s", v.symptom, seed, s, v.detail)
+			t.Errorf("%s; repeat with -seed %d\n\n%v\n%s", v.symptom, seed, s, v.detail)
 		})
 	}
 }
