@@ -64,10 +64,10 @@ func certificate(t *testing.T, path string) *x509.Certificate {
 	return cert
 }
 
-// TestWalkThrough is that of docs/security.md: from nothing to a listener with TLS
+// TestWalkThrough is that of docs/guide/security.md: from nothing to a listener with TLS
 // and a user who may do something, with the commands as they stand there.
 func TestWalkThrough(t *testing.T) {
-	page, err := os.ReadFile("../docs/security.md")
+	page, err := os.ReadFile("../docs/guide/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func walkThrough(t *testing.T, page string) map[string]string {
 	t.Helper()
 	_, section, ok := strings.Cut(page, "## From nothing to an encrypted listener")
 	if !ok {
-		t.Fatal("docs/security.md has no walk-through")
+		t.Fatal("docs/guide/security.md has no walk-through")
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	section = strings.ReplaceAll(section, "\\\n", " ")

@@ -15,9 +15,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated pages")
 
-// TestDocs: docs/cli.md matches the commands' help texts.
+// TestDocs: docs/reference/cli.md matches the commands' help texts.
 func TestDocs(t *testing.T) {
-	const file = "../docs/cli.md"
+	const file = "../docs/reference/cli.md"
 	var b bytes.Buffer
 	b.WriteString("# The command line\n\n<!-- Generated from the commands: go test ./cli -run TestDocs -update -->\n\n" +
 		"Exit status 0 means success, 1 means failure, and 2 means that the input was invalid and nothing was\n" +
@@ -25,7 +25,7 @@ func TestDocs(t *testing.T) {
 		"prints a script that completes commands, flags, topics, groups and settings.\n")
 	root := (&app{}).root()
 	root.SetContext(context.Background())
-	b.WriteString("\n## Connecting\n\nEvery command that connects to brokers takes these flags. A [profile](terminal.md#profiles) can keep them.\n")
+	b.WriteString("\n## Connecting\n\nEvery command that connects to brokers takes these flags. A [profile](../guide/terminal.md#profiles) can keep them.\n")
 	connecting := &cobra.Command{}
 	new(remote).flags(connecting)
 	writeFlags(&b, connecting, nil)

@@ -34,7 +34,7 @@ func wantsJSONLogs(args []string) bool {
 }
 
 // notify prints a message at any verbosity. The event and attrs, which are slog's key-value pairs,
-// appear only in JSON. Scripts rely on them; docs/terminal.md lists them.
+// appear only in JSON. Scripts rely on them; docs/guide/terminal.md lists them.
 func (t *terminal) notify(event, text string, attrs ...any) {
 	t.writeErr(t.message(slog.LevelInfo, event, text, attrs...))
 }

@@ -22,9 +22,9 @@ import (
 // catalog is what the command line offers.
 var catalog = dsl.Catalog{Getenv: func(string) (string, bool) { return "", false }}
 
-// docs/pipelines.md is what the declarations say now.
+// docs/reference/pipelines.md is what the declarations say now.
 func TestDocsAreCurrent(t *testing.T) {
-	const path = "../docs/pipelines.md"
+	const path = "../docs/reference/pipelines.md"
 	text := dsl.Docs(catalog)
 	if flag.Lookup("update").Value.String() == "true" {
 		if err := os.WriteFile(path, text, 0o644); err != nil {

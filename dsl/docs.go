@@ -16,7 +16,7 @@ import (
 var introduction string
 
 // Docs returns the Markdown manual for a catalog: the guide in intro.md, then a generated reference
-// of every key, verb, format and rule. docs/pipelines.md is its output for the built-in verbs.
+// of every key, verb, format and rule. docs/reference/pipelines.md is its output for the built-in verbs.
 func Docs(catalog Catalog) []byte {
 	w := docWriter{catalog: catalog.orDefault()}
 	w.b.WriteString(introduction)

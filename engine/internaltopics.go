@@ -27,7 +27,7 @@ const splitsTombstones = time.Hour
 // splitsDirtyRatio is low enough to compact every closed segment despite an hour of markers.
 const splitsDirtyRatio = "0.1"
 
-// splitsSpec returns the settings of the splits topic. docs/kafka.md repeats them.
+// splitsSpec returns the settings of the splits topic. docs/guide/kafka.md repeats them.
 func (p *plan) splitsSpec() client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.splitsTopic(), Partitions: 1,

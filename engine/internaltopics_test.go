@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// TestInternalTopics: the pipeline's own topics have the settings that docs/kafka.md gives to
+// TestInternalTopics: the pipeline's own topics have the settings that docs/guide/kafka.md gives to
 // those who create them by hand. They used to have the cluster's segments of 1 GiB, which
 // compaction leaves alone until they are full: after a few days every start read all of it.
 func TestInternalTopics(t *testing.T) {
@@ -22,7 +22,7 @@ func TestInternalTopics(t *testing.T) {
 	if err := p.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../docs/kafka.md")
+	page, err := os.ReadFile("../docs/guide/kafka.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,14 +44,14 @@ func TestInternalTopics(t *testing.T) {
 		for _, m := range regexp.MustCompile(`-c (\S+)=(\S+)`).FindAllStringSubmatch(command, -1) {
 			documented[m[1]] = m[2]
 			if !strings.Contains(string(page), "`"+m[1]+"="+m[2]+"`") {
-				t.Errorf("docs/kafka.md: the table of topics lacks `%s=%s` of %s", m[1], m[2], spec.Name)
+				t.Errorf("docs/guide/kafka.md: the table of topics lacks `%s=%s` of %s", m[1], m[2], spec.Name)
 			}
 		}
 		if !maps.Equal(documented, want) {
-			t.Errorf("docs/kafka.md creates %s with %v, the engine with %v", spec.Name, documented, want)
+			t.Errorf("docs/guide/kafka.md creates %s with %v, the engine with %v", spec.Name, documented, want)
 		}
 		if spec.Name == p.plan.splitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
-			t.Errorf("docs/kafka.md: %q", command)
+			t.Errorf("docs/guide/kafka.md: %q", command)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func pages(t *testing.T) map[string]string {
 			return err
 		case d.IsDir() && path != ".." && (strings.HasPrefix(d.Name(), ".") || slices.Contains([]string{"node_modules", "testdata"}, d.Name())):
 			return fs.SkipDir
-		case d.IsDir() || filepath.Ext(path) != ".md" || path == "../dsl/intro.md": // it is a part of docs/pipelines.md
+		case d.IsDir() || filepath.Ext(path) != ".md" || path == "../dsl/intro.md": // it is a part of docs/reference/pipelines.md
 			return nil
 		}
 		text, err := os.ReadFile(path)

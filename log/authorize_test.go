@@ -427,7 +427,7 @@ func TestDenialsAreLogged(t *testing.T) {
 	}
 }
 
-// TestClientsWithFewRights: real clients with the least rights that docs/security.md
+// TestClientsWithFewRights: real clients with the least rights that docs/guide/security.md
 // promises to be enough, and the errors that they see without.
 func TestClientsWithFewRights(t *testing.T) {
 	n, addr := newNode(t, authorized)

@@ -17,7 +17,7 @@ import (
 // The bounds of a secret. The lower one rules out guessing, the upper one a file such as /dev/zero.
 const minSecretBytes, maxSecretBytes = 32, 4096
 
-// ClusterOptions makes a node part of a cluster; see docs/cluster.md. With the zero value, a
+// ClusterOptions makes a node part of a cluster; see docs/guide/cluster.md. With the zero value, a
 // member restarts at its last address, and any other node runs alone and opens no further port.
 type ClusterOptions struct {
 	// Listen is the host:port of the listener for other nodes, which always uses mutual TLS.

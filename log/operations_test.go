@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/log/internal/metrics"
 )
 
-const operationsPage = "../docs/operations.md"
+const operationsPage = "../docs/guide/monitoring.md"
 
-// metricsTable is the table of all metrics, for docs/operations.md.
+// metricsTable is the table of all metrics, for docs/guide/monitoring.md.
 func metricsTable() string {
 	var b strings.Builder
 	b.WriteString("| metric | labels | kind | what it is |\n|---|---|---|---|\n")
@@ -28,7 +28,7 @@ func metricsTable() string {
 	return b.String()
 }
 
-// TestOperationsPage holds the table in docs/operations.md true to the collector.
+// TestOperationsPage holds the table in docs/guide/monitoring.md true to the collector.
 func TestOperationsPage(t *testing.T) {
 	page, err := os.ReadFile(operationsPage)
 	if err != nil {

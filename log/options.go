@@ -30,7 +30,7 @@ const (
 	SyncOS Sync = "os"
 )
 
-// Journal determines which writes use the journal under SyncAlways; see docs/durability.md.
+// Journal determines which writes use the journal under SyncAlways; see docs/internals/durability.md.
 type Journal string
 
 // The journal modes, all equally durable. The zero value means JournalAuto.

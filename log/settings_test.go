@@ -137,7 +137,7 @@ func TestSettingsHold(t *testing.T) {
 	}
 }
 
-// settingsTable is the table of all settings, for docs/operations.md.
+// settingsTable is the table of all settings, for docs/guide/monitoring.md.
 func settingsTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | what it is |\n|---|---|---|\n")
@@ -147,7 +147,7 @@ func settingsTable() string {
 	return b.String()
 }
 
-// TestSettingsPage holds the table in docs/operations.md true to the settings.
+// TestSettingsPage holds the table in docs/guide/monitoring.md true to the settings.
 func TestSettingsPage(t *testing.T) {
 	const begin, end = "<!-- settings: go test ./log -run TestSettingsPage -update-metrics -->\n", "<!-- end of settings -->"
 	page, err := os.ReadFile(operationsPage)

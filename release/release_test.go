@@ -51,7 +51,7 @@ func TestArchive(t *testing.T) {
 	}
 
 	// The man pages have every command and flag of the reference.
-	for _, section := range strings.Split(read(t, repository, "docs/cli.md"), "\n## millrace ")[1:] {
+	for _, section := range strings.Split(read(t, repository, "docs/reference/cli.md"), "\n## millrace ")[1:] {
 		command, _, _ := strings.Cut(section, "\n")
 		page := read(t, dir, "man/man1/millrace-"+strings.ReplaceAll(command, " ", "-")+".1")
 		for _, row := range strings.Split(section, "\n| `--")[1:] {

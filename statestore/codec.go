@@ -16,7 +16,7 @@ import (
 // partition, and an operator's window within it, are each one range. Each partition also has
 // one record, keyed by the partition and a zero byte, with the position of its last checkpoint.
 //
-// docs/state.md describes both; testdata/golden.txt holds them.
+// docs/internals/state.md describes both; testdata/golden.txt holds them.
 
 const (
 	keyVersion   = 1

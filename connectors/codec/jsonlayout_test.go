@@ -51,7 +51,7 @@ func TestSkippedBooleansMatchTheGenericPath(t *testing.T) {
 	}
 }
 
-// event is about 200 bytes with 8 fields, as in the benchmarks of docs/performance.md.
+// event is about 200 bytes with 8 fields, as in the benchmarks of docs/reference/performance.md.
 func event(rng *rand.Rand) []byte {
 	return fmt.Appendf(nil, `{"auction":%d,"bidder":%d,"price":%d,"channel":"%s","url":"https://www.nexmark.com/item.htm?query=%d","dateTime":%d,"extra":"%s","flag":true}`,
 		1000+rng.IntN(100), 2000+rng.IntN(1000), rng.IntN(10_000_000), []string{"apple", "google", "baidu", "channel-9"}[rng.IntN(4)],

@@ -1,7 +1,7 @@
 // Package expr compiles the expressions of a pipeline and evaluates them over batches.
 //
 // The syntax and parser are expr-lang's. The types and semantics are described in
-// docs/expressions.md: int64 and float64 compare exactly, `/` is float division, overflow
+// docs/reference/expressions.md: int64 and float64 compare exactly, `/` is float division, overflow
 // and bad casts are row errors, null propagates except through `== nil` and `!= nil`, and
 // and/or/not are three-valued.
 //

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-const referencePath = "../../docs/expressions.md"
+const referencePath = "../../docs/reference/expressions.md"
 
 // TestExamples evaluates every example of the documentation, once folded at
 // compile time and once by the evaluation, as columns and row by row.
@@ -41,7 +41,7 @@ func evaluateOne(t *testing.T, text string, opts Options) string {
 	return results(t, p, e, b, p.Mode())[1]
 }
 
-// TestReference checks that docs/expressions.md lists the functions and operators
+// TestReference checks that docs/reference/expressions.md lists the functions and operators
 // as they are; -update rewrites its tables.
 func TestReference(t *testing.T) {
 	raw, err := os.ReadFile(referencePath)

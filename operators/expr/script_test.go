@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata and docs/expressions.md")
+var update = flag.Bool("update", false, "rewrite testdata and docs/reference/expressions.md")
 
 // script runs a file of testdata: a line that starts in the first column is an
 // input, the indented line below it what run makes of it. "# " begins a remark and

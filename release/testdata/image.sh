@@ -13,7 +13,7 @@ prints "$id" $podman pull --quiet "oci-archive:$(echo dist/*.image.tar)"
 # A pipeline without --data needs /tmp.
 prints guitars $run -v /tmp/pipeline.example.yaml:/pipeline.yaml:ro "$image" run /pipeline.yaml
 
-# The server of docs/install.md writes to a new volume, and not as root.
+# The server of docs/guide/install.md writes to a new volume, and not as root.
 $run -v millrace:/data "$image" cert init
 $run --name node -v millrace:/data "$image" server --data /data --listen 0.0.0.0:9092 --advertise localhost:9092 --insecure \
   --admin-listen 0.0.0.0:9644 --admin-insecure --admin-tls-cert certs/server.pem --admin-tls-key certs/server.key 2>node.log &

@@ -13,10 +13,10 @@ import (
 )
 
 func TestDocsAreCurrent(t *testing.T) {
-	golden(t, "../../../docs/protocol.md", protocolDocs())
+	golden(t, "../../../docs/reference/kafka-protocol.md", protocolDocs())
 }
 
-// protocolDocs is docs/protocol.md: what is served, from the handlers that serve it.
+// protocolDocs is docs/reference/kafka-protocol.md: what is served, from the handlers that serve it.
 func protocolDocs() string {
 	var b strings.Builder
 	b.WriteString(docsIntro)
@@ -126,7 +126,7 @@ const docsLimitsIntro = `
 ## Limits
 
 Over one of these limits a request waits, or the node closes the connection and logs why.
-[Connection limits](operations.md#connection-limits) are configurable.
+[Connection limits](../guide/monitoring.md#connection-limits) are configurable.
 
 | What | Limit |
 |---|---|

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/server"
 )
 
-// TestIdleConnectionsTakeLittle: docs/running.md says what an open connection takes. It
+// TestIdleConnectionsTakeLittle: docs/guide/server.md says what an open connection takes. It
 // took 30 KB, most of it for requests that it did not have.
 func TestIdleConnectionsTakeLittle(t *testing.T) {
 	if raceDetector {

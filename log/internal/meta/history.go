@@ -13,12 +13,12 @@ var ErrOldCopy = errors.New("the data directory is an old copy")
 // which has formed a majority with nodes that had no evidence against it.
 var errForked = errors.New(`this node and the leader of the metadata quorum have committed different changes, so some node has run on an old copy of its data directory. ` +
 	`Nothing was deleted here. To continue with this node's data, stop all nodes and run "millrace cluster recover" on it, which loses what the others have written since the copy started. ` +
-	`Continuing with the others' data loses the acknowledged records and changes that only this node has. See "An old copy has served" in docs/cluster.md`)
+	`Continuing with the others' data loses the acknowledged records and changes that only this node has. See "An old copy has served" in docs/guide/cluster.md`)
 
 // oldCopy explains ErrOldCopy to the operator.
 func oldCopy(evidence string) error {
 	return fmt.Errorf("%w (%s): start the node on its current directory, or move this one away and join again; without --seeds, that takes a new invitation and \"millrace cluster retire --dead\" for the old node id. "+
-		"If the copy has served clients, first see \"An old copy has served\" in docs/cluster.md",
+		"If the copy has served clients, first see \"An old copy has served\" in docs/guide/cluster.md",
 		ErrOldCopy, evidence)
 }
 

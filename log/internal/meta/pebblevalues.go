@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Encodings of PebbleLog's values before framing. See docs/metadata-log.md.
+// Encodings of PebbleLog's values before framing. See docs/internals/metadata-log.md.
 
 func entryKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{keyEntry}, index)

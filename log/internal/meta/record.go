@@ -24,7 +24,7 @@ const (
 )
 
 // RecordType identifies a kind of record. Numbers are never reused;
-// docs/metadata-log.md lists them with their layouts.
+// docs/internals/metadata-log.md lists them with their layouts.
 type RecordType uint16
 
 // Record is one metadata change. It is immutable once proposed or decoded, because

@@ -7,7 +7,7 @@
 //	network.Start(membership)
 //	response, err := network.Call(ctx, 2, "heartbeat", request)
 //
-// It never retries a message. docs/node-protocol.md describes the wire format.
+// It never retries a message. docs/internals/node-protocol.md describes the wire format.
 package peer
 
 import (

@@ -139,7 +139,7 @@ func (r *reporter) reportDisputes(ctx context.Context, disputes []meta.Dispute) 
 	r.disputed.log(r.m.o.Logger.Error, "a leader lacks committed records, probably because its node runs on an old copy of its data directory. "+
 		`This node keeps them and has that leader deposed. If a partition is left without one, keep them by stopping all nodes and running "millrace cluster recover" on this one, `+
 		`which loses what was written since the copy started. "millrace cluster elect --unclean" can keep those writes instead, and then deletes the records kept here. `+
-		`See "An old copy has served" in docs/cluster.md`)
+		`See "An old copy has served" in docs/guide/cluster.md`)
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
 	if _, err := meta.Ask[any](ctx, r.m.o.Meta, meta.DisputeLeaders{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch, Disputes: slices.Clone(disputes)}); err != nil {

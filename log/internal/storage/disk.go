@@ -12,7 +12,7 @@
 //	data, err := l.Read(t.BaseOffset, 1<<20, l.Durable())
 //	err = disk.Close(brokerEpoch)
 //
-// The formats are described in docs/storage-format.md.
+// The formats are described in docs/internals/storage-format.md.
 package storage
 
 import (

@@ -22,7 +22,7 @@ const (
 
 // Journaling starts when a round has journalFrom fully staged logs and continues while
 // rounds have journalStay. A record costs about one segment sync (see
-// docs/durability.md), so it wins from two logs, but a marginal gain is not worth the
+// docs/internals/durability.md), so it wins from two logs, but a marginal gain is not worth the
 // files. The thresholds differ because journaled rounds are shorter and so collect fewer
 // logs.
 const (

@@ -2,7 +2,7 @@
 // batches, their indexes, the checkpoint, and the checksummed frame around every small
 // file. It has no locks or goroutines and knows nothing of logs or disks.
 //
-// docs/storage-format.md describes the formats.
+// docs/internals/storage-format.md describes the formats.
 package segment
 
 import (
