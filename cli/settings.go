@@ -22,7 +22,7 @@ type settingFlags struct {
 func (s *settingFlags) add(c *cobra.Command) {
 	s.flags = c.Flags()
 	s.flags.StringArrayVarP(&s.given, "config", "c", nil,
-		"Kafka broker config as KEY=VALUE, such as group.max.size=100 (see docs/guide/monitoring.md); repeatable")
+		"Kafka broker config as KEY=VALUE, such as group.max.size=100 (see docs/reference/settings.md); repeatable")
 	_ = c.RegisterFlagCompletionFunc("config", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		var keys []string
 		for _, s := range log.Settings() {
@@ -119,7 +119,7 @@ func setting(o *log.Options, key, value string) error {
 		if near := spec.Nearest(key, slices.Concat(keys, sortedKeys(flagOnlySettings))); near != "" {
 			return fmt.Errorf("--config %w; did you mean %s?", err, near)
 		}
-		return fmt.Errorf("--config %w: see docs/guide/monitoring.md for a list", err)
+		return fmt.Errorf("--config %w: see docs/reference/settings.md for a list", err)
 	}
 	if err != nil {
 		return fmt.Errorf("--config %w", err)

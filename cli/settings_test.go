@@ -30,7 +30,7 @@ func TestSettingsThatCannotBeSayWhatToWrite(t *testing.T) {
 		{"--config listeners=PLAINTEXT://:9092", "use --listen"},
 		{"--config log.retention.ms=1000", "millrace config set broker log.retention.ms=1000"},
 		{"--config log.retention.hours=1", "millrace config set broker log.retention.ms=MILLISECONDS"},
-		{"--config zookeeper.connect=a", "see docs/guide/monitoring.md"},
+		{"--config zookeeper.connect=a", "see docs/reference/settings.md"},
 		{"--offsets-retention 0", "use a positive duration"},
 	} {
 		args := append([]string{"server", "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none"}, strings.Fields(c.args)...)

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/log/internal/metrics"
 )
 
-// Metrics returns a Prometheus collector of the metrics in docs/guide/monitoring.md. Offsets and
+// Metrics returns a Prometheus collector of the metrics in docs/reference/metrics.md. Offsets and
 // lag use kafka_exporter's names, and replication the JMX exporter's, so Kafka dashboards
 // work. It may be collected concurrently, even while the node closes.
 func (n *Node) Metrics() prometheus.Collector { return &collector{n} }

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/log/internal/metrics"
 )
 
-const operationsPage = "../docs/guide/monitoring.md"
+const metricsPage = "../docs/reference/metrics.md"
 
-// metricsTable is the table of all metrics, for docs/guide/monitoring.md.
+// metricsTable is the table of all metrics, for docs/reference/metrics.md.
 func metricsTable() string {
 	var b strings.Builder
 	b.WriteString("| metric | labels | kind | what it is |\n|---|---|---|---|\n")
@@ -28,9 +28,9 @@ func metricsTable() string {
 	return b.String()
 }
 
-// TestOperationsPage holds the table in docs/guide/monitoring.md true to the collector.
+// TestOperationsPage holds the table in docs/reference/metrics.md true to the collector.
 func TestOperationsPage(t *testing.T) {
-	page, err := os.ReadFile(operationsPage)
+	page, err := os.ReadFile(metricsPage)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,15 +38,15 @@ func TestOperationsPage(t *testing.T) {
 	head, rest, ok2 := strings.Cut(rest, "-->\n")
 	_, after, ok3 := strings.Cut(rest, "<!-- end of metrics -->")
 	if !ok || !ok2 || !ok3 {
-		t.Fatalf("%s has lost the marks around its table", operationsPage)
+		t.Fatalf("%s has lost the marks around its table", metricsPage)
 	}
 	want := before + "<!-- metrics" + head + "-->\n" + metricsTable() + "<!-- end of metrics -->" + after
 	if *updateMetrics {
-		if err := os.WriteFile(operationsPage, []byte(want), 0o644); err != nil {
+		if err := os.WriteFile(metricsPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Errorf("the table in %s is not current: go test ./log -run TestOperationsPage -update-metrics", operationsPage)
+		t.Errorf("the table in %s is not current: go test ./log -run TestOperationsPage -update-metrics", metricsPage)
 	}
 }
 
@@ -68,11 +68,13 @@ func TestMetricsThatAreNamedExist(t *testing.T) {
 			}
 		}
 	}
-	page, err := os.ReadFile(operationsPage)
-	if err != nil {
-		t.Fatal(err)
+	for _, path := range []string{metricsPage, settingsPage, "../docs/guide/monitoring.md"} {
+		page, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check(path, string(page))
 	}
-	check(operationsPage, string(page))
 	var rules struct {
 		Groups []struct {
 			Name  string

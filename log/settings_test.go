@@ -137,7 +137,9 @@ func TestSettingsHold(t *testing.T) {
 	}
 }
 
-// settingsTable is the table of all settings, for docs/guide/monitoring.md.
+const settingsPage = "../docs/reference/settings.md"
+
+// settingsTable is the table of all settings, for docs/reference/settings.md.
 func settingsTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | what it is |\n|---|---|---|\n")
@@ -147,24 +149,24 @@ func settingsTable() string {
 	return b.String()
 }
 
-// TestSettingsPage holds the table in docs/guide/monitoring.md true to the settings.
+// TestSettingsPage holds the table in docs/reference/settings.md true to the settings.
 func TestSettingsPage(t *testing.T) {
 	const begin, end = "<!-- settings: go test ./log -run TestSettingsPage -update-metrics -->\n", "<!-- end of settings -->"
-	page, err := os.ReadFile(operationsPage)
+	page, err := os.ReadFile(settingsPage)
 	if err != nil {
 		t.Fatal(err)
 	}
 	before, rest, ok := strings.Cut(string(page), begin)
 	_, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		t.Fatalf("%s has lost the marks around its settings", operationsPage)
+		t.Fatalf("%s has lost the marks around its settings", settingsPage)
 	}
 	want := before + begin + settingsTable() + end + after
 	if *updateMetrics {
-		if err := os.WriteFile(operationsPage, []byte(want), 0o644); err != nil {
+		if err := os.WriteFile(settingsPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Errorf("the settings in %s are not current: go test ./log -run TestSettingsPage -update-metrics", operationsPage)
+		t.Errorf("the settings in %s are not current: go test ./log -run TestSettingsPage -update-metrics", settingsPage)
 	}
 }

@@ -56,7 +56,7 @@ func TestScrape(t *testing.T) {
 }
 
 func TestManualIsCurrent(t *testing.T) {
-	const path = "../../../docs/guide/monitoring.md"
+	const path = "../../../docs/reference/metrics.md"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -126,7 +126,7 @@ const docsLimitsIntro = `
 ## Limits
 
 Over one of these limits a request waits, or the node closes the connection and logs why.
-[Connection limits](../guide/monitoring.md#connection-limits) are configurable.
+[Connection limits](settings.md#connection-limits) are configurable.
 
 | What | Limit |
 |---|---|
