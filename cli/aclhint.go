@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -37,7 +37,7 @@ func (r *remote) explainDenied(c *cobra.Command, err error) error {
 		operation = "create"
 	}
 	principal := cmp.Or(r.security.principal(), "User:NAME")
-	create := "millrace acl create --allow " + shellQuote(principal) + " --operation " + operation
+	create := "millrace acl create --allow " + shell.Quote(principal) + " --operation " + operation
 	names := c.Flags().Args()
 	if resource == "cluster" {
 		create, names = create+" --cluster", nil
@@ -46,17 +46,7 @@ func (r *remote) explainDenied(c *cobra.Command, err error) error {
 		if c.Name() == "trim" { // TOPIC:PARTITION,...
 			name, _, _ = strings.Cut(name, ":")
 		}
-		create += " --" + resource + " " + shellQuote(name)
+		create += " --" + resource + " " + shell.Quote(name)
 	}
 	return fmt.Errorf("%w; an administrator can grant access with\n  %s", err, create)
-}
-
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:@=-]+$`)
-
-// shellQuote quotes s for a shell if necessary.
-func shellQuote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

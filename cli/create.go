@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
@@ -147,7 +148,7 @@ func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, e
 func guessFile(ctx context.Context, path string) (*infer.Source, error) {
 	switch matches, _ := filepath.Glob(path); {
 	case isFolder(path):
-		return nil, usagef("%s is a folder; name a file in it, or a pattern such as %s", path, shellQuote(filepath.Join(path, "*")))
+		return nil, usagef("%s is a folder; name a file in it, or a pattern such as %s", path, shell.Quote(filepath.Join(path, "*")))
 	case len(matches) == 0 && strings.Contains(path, "*"):
 		return nil, usagef("no file matches the pattern %s", path)
 	case len(matches) == 0 || matches[0] == path: // not a pattern
@@ -252,7 +253,7 @@ func (cr *creator) writeSchema(path string) error {
 		return err
 	}
 	if old, _ := os.ReadFile(path); !bytes.Equal(old, schema) {
-		cr.app.term.warn("notice", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shellQuote(path)))
+		cr.app.term.warn("notice", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shell.Quote(path)))
 	}
 	return nil
 }
@@ -279,7 +280,7 @@ func (cr *creator) nextCommand(path string) string {
 	if strings.HasPrefix(path, "-") {
 		path = "./" + path
 	}
-	return strings.Join(append([]string{"millrace run", shellQuote(path)}, cr.cluster...), " ")
+	return strings.Join(append([]string{"millrace run", shell.Quote(path)}, cr.cluster...), " ")
 }
 
 // flagsForRun returns the flags that are set and that run has too.
@@ -287,7 +288,7 @@ func (cr *creator) flagsForRun(c *cobra.Command) (words []string) {
 	run := cr.app.runCommand().Flags()
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if run.Lookup(f.Name) != nil {
-			words = append(words, "--"+f.Name+"="+shellQuote(f.Value.String()))
+			words = append(words, "--"+f.Name+"="+shell.Quote(f.Value.String()))
 		}
 	})
 	return words

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/cli/internal/profile"
+	"github.com/millrace/millrace/internal/shell"
 )
 
 func (r *remote) profileFlag(c *cobra.Command, usage string) {
@@ -101,7 +102,7 @@ func warnOtherCluster(t *terminal, r *remote) {
 	}
 	flag := "--profile " + choice.Name
 	if choice.Name == "" {
-		flag = "--brokers " + shellQuote(choice.Flags["brokers"])
+		flag = "--brokers " + shell.Quote(choice.Flags["brokers"])
 	}
 	t.warn("notice", fmt.Sprintf("this run uses the built-in log, while commands such as produce use %s; to run there, add %s", choice.Origin, flag))
 }
