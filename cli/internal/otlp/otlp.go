@@ -42,7 +42,7 @@ func Start(ctx context.Context, version string, logger *slog.Logger) (provider t
 	}
 	p, err := newProvider(ctx, version, logger)
 	if err != nil {
-		logger.Warn("traces are not exported", "cause", err)
+		logger.Warn("traces are not exported", "error", err)
 	}
 	if p == nil {
 		return nil, func() {}

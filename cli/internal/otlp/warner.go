@@ -25,7 +25,7 @@ type warner struct {
 func (w *warner) Handle(err error) {
 	if w.due() {
 		cause, _, _ := strings.Cut(err.Error(), "body: ") // a response can be huge, or echo credentials
-		w.logger.Warn("could not export traces; check the collector and the OTEL_* variables", "cause", strings.TrimRight(cause, " (:"))
+		w.logger.Warn("could not export traces; check the collector and the OTEL_* variables", "error", strings.TrimRight(cause, " (:"))
 	}
 }
 
