@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,11 +28,14 @@ const (
 	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
 )
 
+//go:embed aggregate.md
+var aggregateDoc string
+
 var aggregateSpec = &operators.Spec{
 	Name:    "aggregate",
 	Summary: "Computes one row per key and event-time window, or a table with one row per key.",
 	Tables:  true,
-	Doc:     aggregateDoc(),
+	Doc:     withFunctions(aggregateDoc),
 	Fields: []spec.Field{
 		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[ad]"},
 		{Name: "window", Type: spec.Mapping, Fields: windowFields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
@@ -49,51 +53,15 @@ var aggregateSpec = &operators.Spec{
 	Plan: planAggregate,
 }
 
-func aggregateDoc() string {
-	var doc strings.Builder
-	doc.WriteString(`Groups the rows of each window by the ` + "`by`" + ` columns and emits one row per group: the ` + "`by`" + ` columns, ` + "`window_start`" + `
-(inclusive), ` + "`window_end`" + ` (exclusive) and the ` + "`compute`" + ` columns. Its event time is the last microsecond of the window.
-Null and NaN are ordinary key values; -0 equals 0.
-
-Fixed-length windows (` + "`90s`" + `, ` + "`1h`" + `) start at multiples of their length (or slide) since 1970-01-01T00:00:00Z. Days,
-weeks, months and years follow local time in ` + "`zone`" + `, so a day with a daylight saving change has 23 or 25 hours. If the
-change skips a window's start, the window starts right after the gap; if the start occurs twice, the first occurrence
-counts.
-
-A window is final once the watermark reaches its end plus ` + "`lateness`" + `. Each task then emits its results in key order. A
-row goes to the ` + "`late`" + ` port if the first window that contains it is already final. An empty window emits nothing unless
-` + "`fill`" + ` is set.
-
-Functions:
-
-`)
+// withFunctions fills the list of aggregate functions into the reference text.
+func withFunctions(doc string) string {
+	var list strings.Builder
 	for _, f := range aggfunc.All {
 		if f.Doc != "" {
-			fmt.Fprintf(&doc, "- `%s(%s)`: %s.\n", f.Name, f.Params(), f.Doc)
+			fmt.Fprintf(&list, "- `%s(%s)`: %s.\n", f.Name, f.Params(), f.Doc)
 		}
 	}
-	doc.WriteString(`
-Add a condition to any function to aggregate only the matching rows: ` + "`count() where status >= 500`" + `. The arguments are
-not evaluated for other rows.
-`)
-	doc.WriteString(trailingDoc)
-	doc.WriteString(`
-**Early results.** With ` + "`emit: on_change`" + ` the result is a table, keyed by the ` + "`by`" + ` columns and ` + "`window_start`" + `, that
-includes open windows. Its ` + "`final`" + ` column is true once a row can no longer change; final rows stay in the table. When
-sessions merge, the merged session's row replaces theirs.
-`)
-	doc.WriteString(`
-**Without a window** the result is a table with one row per key, covering all rows so far. Changes are emitted at the
-end of each epoch. If the input is itself a table, replaced rows are retracted from the aggregate, and a key with no
-rows left is deleted. In that case ` + "`count`" + `, ` + "`sum`" + `, ` + "`avg`" + `, ` + "`variance`" + ` and ` + "`stddev`" + ` keep a few numbers per key, while the
-other functions keep every value with its row count. Table rows have no event time, so use ` + "`max_by(x, changed_at)`" + `
-instead of ` + "`last`" + `. ` + "`collect`" + ` and ` + "`approx_count_distinct`" + ` cannot take a value back, so they refuse a table.
-`)
-	doc.WriteString(`
-Results do not depend on row order, batch boundaries or restarts, not even in the last bit of a float. A result that
-cannot be computed, such as a sum that overflows int64, goes to the ` + "`errors`" + ` port with its key and window.
-`)
-	return doc.String()
+	return strings.Replace(doc, "<!-- functions -->\n", list.String(), 1)
 }
 
 func planAggregate(in operators.PlanInput) (*operators.Plan, error) {

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"strings"
@@ -24,18 +25,13 @@ const (
 var latenessField = spec.Field{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
 	Doc: "how far behind the watermark a row may arrive, in event time; buffered rows wait this much longer"}
 
+//go:embed dedup.md
+var dedupDoc string
+
 var dedupSpec = &operators.Spec{
 	Name:    "dedup",
 	Summary: "Drops duplicate rows.",
-	Doc: `A row passes unless a row with the same ` + "`by`" + ` values passed during the preceding ` + "`within`" + `. Event time decides: of two
-duplicates the earlier one passes, whichever arrives first. Ties are broken by source, partition and offset. Null is an
-ordinary value.
-
-Rows are buffered until the watermark minus ` + "`lateness`" + ` has passed them, then emitted in event-time order for each key. A
-row that arrives after that goes to the ` + "`late`" + ` port. With ` + "`emit: on_arrival`" + ` nothing is buffered: the first row to
-arrive passes and suppresses duplicates up to ` + "`within`" + ` before and after it.
-
-Buffered rows are kept in state, with only the columns that are needed downstream.`,
+	Doc:     dedupDoc,
 	Fields: []spec.Field{
 		{Name: "by", Type: spec.Names, Required: true, Doc: "the columns that identify duplicates", Example: "[shop, sold_at]"},
 		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a row suppresses its duplicates, in event time", Example: "1h"},

@@ -1,6 +1,8 @@
 package builtin
 
 import (
+	_ "embed"
+
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -9,11 +11,13 @@ import (
 
 func init() { operators.Register(filterSpec) }
 
+//go:embed filter.md
+var filterDoc string
+
 var filterSpec = &operators.Spec{
 	Name:    "filter",
 	Summary: "Keeps the rows for which an expression is true.",
-	Doc: `A row is dropped if the expression is false or null. If the expression fails (division by zero, overflow), the row goes
-to the ` + "`errors`" + ` port.`,
+	Doc:     filterDoc,
 	Fields: []spec.Field{
 		{Name: "where", Type: spec.Expr, Primary: true, Required: true, Doc: "a boolean expression over the columns", Example: `kind == "click" and price != nil`},
 	},

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"errors"
 
 	"github.com/millrace/millrace/operators"
@@ -10,12 +11,13 @@ import (
 
 func init() { operators.Register(gatherSpec) }
 
+//go:embed gather.md
+var gatherDoc string
+
 var gatherSpec = &operators.Spec{
 	Name:    "gather",
 	Summary: "Repartitions a table by its key and consolidates each key's changes.",
-	Doc: `After a join of two tables, a key's old and new row can come from different tasks in any order, so a sink could delete
-what it has just written. Millrace therefore inserts a ` + "`gather`" + ` before every sink of such a table; you do not need to
-write one. It keeps no state between epochs.`,
+	Doc:     gatherDoc,
 	Example: `changes: {from: orders_with_user, gather: {}}
 `,
 	Tables: true,

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"fmt"
 	"slices"
 	"time"
@@ -20,61 +21,14 @@ const (
 	keepFull  = "full"
 )
 
+//go:embed join.md
+var joinDoc string
+
 var joinSpec = &operators.Spec{
 	Name:    "join",
 	Summary: "Joins two streams within a time interval, a stream with a table, or two tables.",
-	Doc: `**Two streams** (interval join). Each left row is paired with every right row that has the same ` + "`on`" + ` values and an event
-time ` + "`within`" + ` the given interval. Null matches nothing. A pair is emitted as soon as both rows have arrived, with the
-later of their event times.
-
-The output has the left columns, then the right columns except those in ` + "`on`" + `, with ` + "`prefix`" + ` added to their names. ` + "`keep`" + `
-makes it an outer join: an unmatched row is emitted with nulls for the other side once no match can arrive any more, so
-later than a pair would be. It keeps its own event time.
-
-Late rows go to ` + "`<node>.left_late`" + ` and ` + "`<node>.right_late`" + `. Both inputs stay in memory for as long as a match can
-arrive, with only the columns that are needed downstream.
-
-**A stream and a table** (temporal join). Each stream row is joined with the table's row for its key as of the stream
-row's event time:
-
-` + "```yaml" + `
-clicks_of_users:
-  from: {left: clicks, right: users}        # users is a source with table: {key: id}
-  join: {on: {left: user, right: id}, keep: left, prefix: user_}
-` + "```" + `
-
-` + "`on`" + ` must name the table's key, ` + "`within`" + ` is not allowed, and ` + "`keep`" + ` can name only the stream's side. A row waits until
-the table has caught up to its event time. A table partition that has been idle for a second counts as caught up with
-the streams; a change that arrives later takes effect from that point on.
-
-Whatever the table's source contained when the pipeline first started is valid from the beginning of time, so stream
-rows older than a snapshot still match. If the source has the complete change history, use
-` + "`table: {key: id, history: true}`" + `; each change is then valid from its own time. ` + "`filter`, `split`, `map`, `set`, `rename`" + ` and
-` + "`drop`" + ` between the source and the join keep these versions, provided that they keep the key. A version that is filtered
-out counts as a delete. If all input is bounded, results after the table's last change are provisional, like open
-windows, unless a task has more than 30 000 of them or state takes a quarter of ` + "`state_memory`" + `.
-
-The join is a **lookup** in the table's current rows if the table has no versions, or the stream has no event time. A file
-has none, and neither has a table that the pipeline computes, for instance with ` + "`table`" + ` or ` + "`aggregate`" + `. At every start, the
-stream waits until the table reflects all that its sources hold at that moment. Later rows see the table as it is when
-they arrive, such as a file's new contents. No row is late at a lookup unless you set a ` + "`lateness`" + ` above zero; the next
-window decides. If the stream also feeds the table, its rows wait in state, and above half of ` + "`state_memory`" + ` they stop
-waiting, with a warning.
-
-**Two tables.** The result is a table that is updated when either side changes:
-
-` + "```yaml" + `
-orders_with_user:
-  from: {left: orders, right: users}        # both are tables
-  join: {on: {left: user, right: id}, keep: left}
-` + "```" + `
-
-One table must be matched by its key (here ` + "`users`" + ` by ` + "`id`" + `). The result has the other table's key, and ` + "`keep`" + ` can retain
-that table's unmatched rows. ` + "`within`" + ` is not allowed. Both tables are held in memory.
-
-If both are matched by their keys, ` + "`keep: full`" + ` gives one row for each key in either table. Null is then an ordinary
-key, because the result cannot have two rows for it.`,
-	Inputs: []string{"left", "right"},
+	Doc:     joinDoc,
+	Inputs:  []string{"left", "right"},
 	Fields: []spec.Field{
 		{Name: "on", Type: spec.Mapping, Required: true, Scalar: "columns", Doc: "the columns that must be equal", Example: "{left: id, right: order_id}", Fields: []spec.Field{
 			{Name: "columns", Type: spec.Names, Doc: "columns that have the same name on both sides", Example: "[user]"},

@@ -1,18 +1,21 @@
 package builtin
 
 import (
+	_ "embed"
+
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 func init() { operators.Register(mapSpec) }
 
+//go:embed map.md
+var mapDoc string
+
 var mapSpec = &operators.Spec{
 	Name:    "map",
 	Summary: "Replaces all columns with the results of expressions.",
-	Doc: `Each entry is an output column's name and its expression. The output has only these columns, in this order; use ` + "`set`" + ` to
-keep the others. An entry such as ` + "`ad: ad`" + ` passes a column through at no cost. A row always keeps its event time. If an
-expression fails, the whole row goes to the ` + "`errors`" + ` port.`,
+	Doc:     mapDoc,
 	Fields: []spec.Field{
 		{Name: "columns", Type: spec.ExprMap, Primary: true, Required: true, Doc: "column name: expression", Example: `{ad: ad, spend: price / 1e6}`},
 	},

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"fmt"
 	"slices"
 
@@ -11,12 +12,13 @@ import (
 
 func init() { operators.Register(setSpec) }
 
+//go:embed set.md
+var setDoc string
+
 var setSpec = &operators.Spec{
 	Name:    "set",
 	Summary: "Adds or replaces columns and keeps all others.",
-	Doc: `Each entry is a column's name and its expression. An existing column is replaced in place; a new one is appended. All
-expressions see the input row, so one entry cannot read another's result. A row keeps its event time even if the
-event-time column is replaced. If an expression fails, the whole row goes to the ` + "`errors`" + ` port.`,
+	Doc:     setDoc,
 	Fields: []spec.Field{
 		{Name: "columns", Type: spec.ExprMap, Primary: true, Required: true, Doc: "column name: expression", Example: `{amount: price * quantity}`},
 	},

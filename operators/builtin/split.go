@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"regexp"
 	"slices"
 
@@ -17,12 +18,13 @@ const restPort = "rest"
 
 var portName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_-]*$`)
 
+//go:embed split.md
+var splitDoc string
+
 var splitSpec = &operators.Spec{
 	Name:    "split",
 	Summary: "Routes rows to ports by condition.",
-	Doc: `Each entry is a port name and a condition. A row goes to the first port whose condition is true, or to ` + "`<node>.rest`" + ` if
-none is. Other nodes read a port with ` + "`from: <node>.<name>`" + `; rows on an unread port are dropped. If a condition fails
-before one has matched, the row goes to the ` + "`errors`" + ` port.`,
+	Doc:     splitDoc,
 	Fields: []spec.Field{
 		{Name: "ports", Type: spec.ExprMap, Primary: true, Required: true, Doc: "port: condition", Example: `{large: amount >= 1000, small: amount < 10}`},
 	},

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"fmt"
 	"strings"
 
@@ -15,27 +16,13 @@ func init() { operators.Register(tableSpec) }
 // tableStateVersion increases when the encoding changes under the same layout.
 const tableStateVersion = 1
 
+//go:embed table.md
+var tableDoc string
+
 var tableSpec = &operators.Spec{
 	Name:    "table",
 	Summary: "Keeps the latest row per key, as a table.",
-	Doc: `A stream is a sequence of events; a table has one current row per key. A sink that supports upserts, such as a topic,
-mirrors the table. Any other sink receives each change as a row whose first column, ` + "`change`" + `, is ` + "`set`" + ` or ` + "`delete`" + `.
-Changes are emitted at the end of each epoch, so a key that changed several times in the epoch is emitted once.
-
-Within a partition, the row read last wins, and its time counts as no earlier than that of the rows before it. Across
-partitions the later time wins, then the higher partition. The time is the event time, or the record timestamp if the
-source declares none. The table therefore does not depend on how partitions interleave, and no row is late. Rows keep
-their partition and offset through ` + "`dedup`" + `, ` + "`top`" + `, a trailing window and a join with a table. The results of other windows
-and of interval joins have none, so their ties in event time are broken arbitrarily but deterministically.
-
-` + "`order`" + ` names an expression, such as a version, that takes precedence over time: a row with a lower value than the
-current row is ignored. Null is the lowest value.
-
-Table rows have no event time; each is valid until it is replaced.
-
-If the input is already a table, ` + "`table`" + ` re-keys it. Among rows with the same new key, the one with the greatest ` + "`order`" + `
-wins, and the next takes over when it is deleted. Without ` + "`order`" + `, or on a tie, the choice is arbitrary but
-deterministic.`,
+	Doc:     tableDoc,
 	Fields: []spec.Field{
 		{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "the columns that identify a row", Example: "device"},
 		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over time", Example: "version"},

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,20 +21,14 @@ func init() { operators.Register(topSpec) }
 // rankColumn is the column that top adds.
 const rankColumn = "rank"
 
+//go:embed top.md
+var topDoc string
+
 var topSpec = &operators.Spec{
 	Name:    "top",
 	Summary: "Keeps the top N rows of each key, per window or over all rows as a table.",
 	Tables:  true,
-	Doc: `When a window is final, the first ` + "`rows`" + ` rows of each key are emitted with an added ` + "`rank`" + ` column, starting at 1. Their
-event time is the last microsecond of the window. ` + "`order`" + ` is an expression or a list of expressions, like SQL's
-` + "`ORDER BY`" + `; append ` + "`desc`" + ` to put the highest value first. Nulls come last, and NaN is greater than every number. Ties
-are broken by source, partition and offset.
-
-A row that arrives after its window is final goes to the ` + "`late`" + ` port.
-
-Without ` + "`window`" + ` the result is a table, keyed by the ` + "`by`" + ` columns and ` + "`rank`" + `, covering all rows so far. Changes are
-emitted at the end of each epoch, and ties are broken by the rows' values. If the input is itself a table, the next row
-moves up when a ranked row is retracted.`,
+	Doc:     topDoc,
 	Fields: []spec.Field{
 		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows to keep per key", Example: "3"},
 		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[city]"},

@@ -23,18 +23,6 @@ var trailingFields = []spec.Field{
 	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
 }
 
-const trailingDoc = `
-**Trailing windows.** ` + "`{last: 10m}`" + ` and ` + "`{last_rows: 100}`" + ` work like SQL's ` + "`OVER`" + `: every row is emitted with all its
-columns, plus the ` + "`compute`" + ` columns over the rows of its key up to and including itself. Rows with the same event time
-are ordered by source, partition and offset. A row exactly ` + "`last`" + ` older is excluded. Rows are buffered until the
-watermark minus ` + "`lateness`" + ` has passed them, then emitted in event-time order for each key.
-
-The cost per row does not grow with the window: each function merges about three partial aggregates, in a few hundred
-nanoseconds. Functions that keep lists are slower: ` + "`median`" + ` and ` + "`percentile`" + ` over more than 100 values take tens of
-microseconds, and ` + "`collect`" + ` builds its list for every row. Each row in a window takes about 150 bytes of state and
-memory. ` + "`last_rows`" + ` never expires a key, so use ` + "`last`" + ` if keys come and go.
-`
-
 // isTrailing reports whether a `window` mapping describes a trailing window.
 func isTrailing(window spec.Value) bool {
 	return window.Sub.Get(lastTime).Set || window.Sub.Get(lastRows).Set

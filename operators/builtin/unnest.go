@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,17 +20,13 @@ const resultBytes = 4 << 20
 
 func init() { operators.Register(unnestSpec) }
 
+//go:embed unnest.md
+var unnestDoc string
+
 var unnestSpec = &operators.Spec{
 	Name:    "unnest",
 	Summary: "Emits one row for each element of a list.",
-	Doc: `The element replaces the list: ` + "`items: [{sku: string, price: float64}]`" + ` becomes ` + "`items.sku`" + ` and ` + "`items.price`" + `, and
-` + "`tags: [string]`" + ` becomes a string column ` + "`tags`" + `. The other columns and the event time are copied from the input row. An
-empty or null list emits nothing.
-
-To unnest a computed list, make it a column first: ` + "`set: {word: 'split(line, \" \")'}`" + `. A ` + "`json`" + ` column gives one ` + "`json`" + ` value
-for each element of its array; any other JSON value than an array or null is a row error.
-
-Unnesting a table gives a table without a key: aggregate it, or give it a key with ` + "`table`" + `.`,
+	Doc:     unnestDoc,
 	Fields: []spec.Field{
 		{Name: "list", Type: spec.String, Primary: true, Required: true, Doc: "a list column, or a json column that holds arrays", Example: "items"},
 	},
