@@ -32,6 +32,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/pebblefs"
 )
 
 const (
@@ -143,7 +144,7 @@ func (s *Store) openDatabase(o Options) (err error) {
 	defer cache.Unref() // the database keeps its own reference
 	events := pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted}
 	s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), &pebble.Options{
-		FS:                          backoffFS{vfs.Pebble(o.FS), s.health},
+		FS:                          backoffFS{pebblefs.New(o.FS), s.health},
 		Cache:                       cache,
 		DisableWAL:                  true,
 		MemTableSize:                o.MemTableBytes,

@@ -100,6 +100,7 @@ var Layers = []Placement{
 
 	// Leaves.
 	{"internal/fielddoc", 11},
+	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},
 	{"operators/columnar", 10},
 	{"operators/spec", 10},
@@ -110,7 +111,7 @@ var Layers = []Placement{
 
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.
 var Importers = map[string][]string{
-	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta", "internal/vfs"},
+	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta", "internal/vfs/pebblefs"},
 	"gopkg.in/yaml.v3":                         {"dsl"},
 	"github.com/twmb/franz-go/pkg/kgo":         {"log/client"},
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli"},

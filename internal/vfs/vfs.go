@@ -2,7 +2,7 @@
 // so that tests can crash between any two calls.
 //
 // OS is the real file system, Memory and Scratch keep changes in memory, and package vfstest
-// has a simulated disk. Pebble adapts any of them for Pebble.
+// has a simulated disk. Package pebblefs adapts any of them for Pebble.
 //
 //	fsys := vfs.OS()
 //	if err := vfs.MkdirAll(fsys, dir); err != nil { … }     // durable

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -341,7 +342,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 // meddle changes a database behind everybody's back.
 func meddle(t *testing.T, disk *vfstest.Mem, change func(*pebble.Batch)) {
 	t.Helper()
-	o, release := pebbleOptions(vfs.Pebble(disk), &pebbleLogger{logger: quiet})
+	o, release := pebbleOptions(pebblefs.New(disk), &pebbleLogger{logger: quiet})
 	defer release()
 	db, err := pebble.Open(metaDir, o)
 	if err != nil {

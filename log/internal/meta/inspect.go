@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -183,7 +184,7 @@ func (in *inspection) open(names []string) (*pebble.DB, *pebbleLogger, error) {
 
 func (in *inspection) openHiding(prefix string) (*pebble.DB, *pebbleLogger, error) {
 	logger := &pebbleLogger{logger: slog.New(slog.DiscardHandler)}
-	o, release := pebbleOptions(readOnlyFS{vfs.Pebble(in.fsys), prefix}, logger)
+	o, release := pebbleOptions(readOnlyFS{pebblefs.New(in.fsys), prefix}, logger)
 	defer release()
 	o.ReadOnly = true
 	db, err := openPebble(in.dir, o)

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/wal"
-	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/pebblefs"
 )
 
 // Parts of Pebble's file names.
@@ -98,7 +98,7 @@ func (in *inspection) table(name string) (err error) {
 			err = &fileError{file: name, cause: err}
 		}
 	}()
-	f, err := vfs.Pebble(in.fsys).Open(in.dir + "/" + name)
+	f, err := pebblefs.New(in.fsys).Open(in.dir + "/" + name)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (in *inspection) blame(names []string, cause error) error {
 			return &fileError{marker[i:], at, fmt.Errorf("%w: no record of the database's files can be read from there on", cause)}
 		}
 	}
-	logs, err := wal.Scan(wal.Dir{FS: vfs.Pebble(in.fsys), Dirname: in.dir})
+	logs, err := wal.Scan(wal.Dir{FS: pebblefs.New(in.fsys), Dirname: in.dir})
 	if err != nil {
 		return cause
 	}
@@ -164,7 +164,7 @@ func (in *inspection) blame(names []string, cause error) error {
 
 // manifest reads a manifest up to its last valid record. ended is false if garbage follows.
 func (in *inspection) manifest(name string) (at int64, ended bool) {
-	f, err := vfs.Pebble(in.fsys).Open(in.dir + "/" + name)
+	f, err := pebblefs.New(in.fsys).Open(in.dir + "/" + name)
 	if err != nil {
 		return 0, !errors.Is(err, fs.ErrNotExist)
 	}

@@ -7,8 +7,9 @@ import (
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
-	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -67,7 +68,7 @@ func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger)
 		return nil, fmt.Errorf("create metadata log: %w", err)
 	}
 	failed := &pebbleLogger{logger: logger}
-	files := &retryFS{FS: vfs.Pebble(fsys), logger: logger}
+	files := &retryFS{FS: pebblefs.New(fsys), logger: logger}
 	o, release := pebbleOptions(files, failed)
 	defer release()
 	db, err := openPebble(dir, o)
@@ -89,7 +90,7 @@ func openPebbleLog(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger)
 }
 
 // pebbleOptions returns the options for every open, and a function that releases their cache.
-func pebbleOptions(fsys pebblefs.FS, logger *pebbleLogger) (o *pebble.Options, release func()) {
+func pebbleOptions(fsys pebblevfs.FS, logger *pebbleLogger) (o *pebble.Options, release func()) {
 	cache := pebble.NewCache(1 << 20)
 	return &pebble.Options{
 		FS: fsys, Cache: cache, MemTableSize: 4 << 20, Logger: logger,

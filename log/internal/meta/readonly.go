@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // readOnlyFS fails every write, to enforce the promise of Pebble's read-only mode. It
 // takes no lock: the caller holds the data directory's.
 type readOnlyFS struct {
-	pebblefs.FS
+	pebblevfs.FS
 	hidden string // List omits names with this prefix; "" hides none
 }
 
@@ -32,15 +32,15 @@ func (f readOnlyFS) List(dir string) ([]string, error) {
 
 func (f readOnlyFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
-func (f readOnlyFS) Create(name string, _ pebblefs.DiskWriteCategory) (pebblefs.File, error) {
+func (f readOnlyFS) Create(name string, _ pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
 	return nil, errReadOnly("create", name)
 }
 
-func (f readOnlyFS) OpenReadWrite(name string, _ pebblefs.DiskWriteCategory, _ ...pebblefs.OpenOption) (pebblefs.File, error) {
+func (f readOnlyFS) OpenReadWrite(name string, _ pebblevfs.DiskWriteCategory, _ ...pebblevfs.OpenOption) (pebblevfs.File, error) {
 	return nil, errReadOnly("open for writing", name)
 }
 
-func (f readOnlyFS) ReuseForWrite(name, _ string, _ pebblefs.DiskWriteCategory) (pebblefs.File, error) {
+func (f readOnlyFS) ReuseForWrite(name, _ string, _ pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
 	return nil, errReadOnly("reuse", name)
 }
 
@@ -51,6 +51,6 @@ func (f readOnlyFS) RemoveAll(name string) error { return errReadOnly("remove", 
 
 func (f readOnlyFS) MkdirAll(name string, _ os.FileMode) error { return errReadOnly("mkdir", name) }
 
-func (f readOnlyFS) Unwrap() pebblefs.FS { return nil }
+func (f readOnlyFS) Unwrap() pebblevfs.FS { return nil }
 
-var _ pebblefs.FS = readOnlyFS{}
+var _ pebblevfs.FS = readOnlyFS{}

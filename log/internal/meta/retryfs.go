@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -20,7 +20,7 @@ import (
 // In a cluster it also waits for disk space. Pebble cannot continue after a failed write, but a
 // blocked one only takes the node out of the quorum until it returns. A sync is never retried.
 type retryFS struct {
-	pebblefs.FS
+	pebblevfs.FS
 	logger *slog.Logger
 	opened atomic.Bool
 
@@ -37,7 +37,7 @@ const (
 	retryLogInterval = 10 * time.Second
 )
 
-func (p *retryFS) retry(open func() (pebblefs.File, error)) (pebblefs.File, error) {
+func (p *retryFS) retry(open func() (pebblevfs.File, error)) (pebblevfs.File, error) {
 	logged := time.Now()
 	for {
 		f, err := open()
@@ -52,10 +52,10 @@ func (p *retryFS) retry(open func() (pebblefs.File, error)) (pebblefs.File, erro
 	}
 }
 
-func (p *retryFS) Create(name string, c pebblefs.DiskWriteCategory) (pebblefs.File, error) {
-	var f pebblefs.File
+func (p *retryFS) Create(name string, c pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
+	var f pebblevfs.File
 	if err := p.withSpace(func() (err error) {
-		f, err = p.retry(func() (pebblefs.File, error) { return p.FS.Create(name, c) })
+		f, err = p.retry(func() (pebblevfs.File, error) { return p.FS.Create(name, c) })
 		return err
 	}); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func diskFull(err error) bool {
 
 // retryFile is a file whose writes wait for space.
 type retryFile struct {
-	pebblefs.File
+	pebblevfs.File
 	fs *retryFS
 }
 
@@ -95,26 +95,26 @@ func (f retryFile) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-func (p *retryFS) Open(name string, opts ...pebblefs.OpenOption) (pebblefs.File, error) {
-	return p.retry(func() (pebblefs.File, error) { return p.FS.Open(name, opts...) })
+func (p *retryFS) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
+	return p.retry(func() (pebblevfs.File, error) { return p.FS.Open(name, opts...) })
 }
 
-func (p *retryFS) OpenReadWrite(name string, c pebblefs.DiskWriteCategory, opts ...pebblefs.OpenOption) (pebblefs.File, error) {
-	return p.retry(func() (pebblefs.File, error) { return p.FS.OpenReadWrite(name, c, opts...) })
+func (p *retryFS) OpenReadWrite(name string, c pebblevfs.DiskWriteCategory, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
+	return p.retry(func() (pebblevfs.File, error) { return p.FS.OpenReadWrite(name, c, opts...) })
 }
 
-func (p *retryFS) OpenDir(name string) (pebblefs.File, error) {
-	return p.retry(func() (pebblefs.File, error) { return p.FS.OpenDir(name) })
+func (p *retryFS) OpenDir(name string) (pebblevfs.File, error) {
+	return p.retry(func() (pebblevfs.File, error) { return p.FS.OpenDir(name) })
 }
 
 // ReuseForWrite creates a new file, which Pebble's contract allows and which can be retried.
-func (p *retryFS) ReuseForWrite(oldname, newname string, c pebblefs.DiskWriteCategory) (pebblefs.File, error) {
+func (p *retryFS) ReuseForWrite(oldname, newname string, c pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
 	// Removing syncs the directory, which takes a file descriptor.
-	if _, err := p.retry(func() (pebblefs.File, error) { return nil, p.FS.Remove(oldname) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if _, err := p.retry(func() (pebblevfs.File, error) { return nil, p.FS.Remove(oldname) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	return p.Create(newname, c)
 }
 
 // Unwrap is part of Pebble's FS.
-func (p *retryFS) Unwrap() pebblefs.FS { return p.FS }
+func (p *retryFS) Unwrap() pebblevfs.FS { return p.FS }

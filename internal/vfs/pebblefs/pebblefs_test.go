@@ -1,4 +1,4 @@
-package vfstest
+package pebblefs
 
 import (
 	"encoding/binary"
@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
 type quiet struct{}
@@ -17,15 +18,23 @@ func (quiet) Infof(string, ...any)              {}
 func (quiet) Errorf(string, ...any)             {}
 func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func openPebble(t *testing.T, fsys vfs.FS, dir string) *pebble.DB {
 	t.Helper()
-	db, err := pebble.Open(dir, &pebble.Options{FS: vfs.Pebble(fsys), Logger: quiet{}, MemTableSize: 64 << 10})
+	db, err := pebble.Open(dir, &pebble.Options{FS: New(fsys), Logger: quiet{}, MemTableSize: 64 << 10})
 	must(t, err)
 	return db
 }
 
 func TestPebbleKeepsItsData(t *testing.T) {
-	both(t, func(t *testing.T, fsys vfs.FS, dir string) {
+	for dir, fsys := range map[string]vfs.FS{t.TempDir(): vfs.OS(), "/data": vfstest.NewMem()} {
+		must(t, vfs.MkdirAll(fsys, dir))
 		db := openPebble(t, fsys, dir+"/db")
 		for i := range 2000 {
 			must(t, db.Set(fmt.Appendf(nil, "key-%05d", i), make([]byte, 100), pebble.NoSync))
@@ -45,7 +54,7 @@ func TestPebbleKeepsItsData(t *testing.T) {
 			}
 			must(t, db.Close())
 		}
-	})
+	}
 }
 
 // TestPebbleCrashLosesNothingSynced cuts power at random calls while Pebble
@@ -53,7 +62,7 @@ func TestPebbleKeepsItsData(t *testing.T) {
 func TestPebbleCrashLosesNothingSynced(t *testing.T) {
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 3))
-		m := NewMem()
+		m := vfstest.NewMem()
 		must(t, vfs.MkdirAll(m, "/data"))
 		db := openPebble(t, m, "/data/db")
 		next := uint64(0)

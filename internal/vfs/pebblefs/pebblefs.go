@@ -1,4 +1,5 @@
-package vfs
+// Package pebblefs adapts a vfs.FS for Pebble, so that a simulated disk sees all of its writes.
+package pebblefs
 
 import (
 	"errors"
@@ -8,10 +9,11 @@ import (
 	"path/filepath"
 
 	pebble "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/vfs"
 )
 
-// Pebble adapts a file system for Pebble, so that a simulated disk sees all of its writes. For
-// OS it returns Pebble's own, which preallocates and prefetches.
+// New adapts fsys. For vfs.OS it returns Pebble's own, which preallocates and prefetches.
 //
 // The adapter does not write at offsets (Pebble does that only in its cache of
 // remote objects, which Millrace does not use) and does not recycle files.
@@ -21,14 +23,14 @@ import (
 // changed (its markers are made before the old ones are removed, with one sync of
 // the directory after both). The adapter keeps it on any FS: it syncs the directory
 // with the first sync of a new file, and before it removes or renames one.
-func Pebble(fsys FS) pebble.FS {
-	if _, ok := fsys.(osFS); ok {
+func New(fsys vfs.FS) pebble.FS {
+	if fsys == vfs.OS() {
 		return pebble.Default
 	}
 	return pebbleFS{fsys}
 }
 
-type pebbleFS struct{ fsys FS }
+type pebbleFS struct{ fsys vfs.FS }
 
 // Create removes an existing file first: Pebble wants a new inode, so that other
 // links to the old one keep their contents.
@@ -133,7 +135,7 @@ func (p pebbleFS) GetDiskUsage(name string) (pebble.DiskUsage, error) {
 
 func (p pebbleFS) Unwrap() pebble.FS { return nil }
 
-func (p pebbleFS) wrap(f File, err error) (pebble.File, error) {
+func (p pebbleFS) wrap(f vfs.File, err error) (pebble.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -142,8 +144,8 @@ func (p pebbleFS) wrap(f File, err error) (pebble.File, error) {
 
 // pebbleFile adds a read position and the hints, which it ignores.
 type pebbleFile struct {
-	File
-	fsys  FS
+	vfs.File
+	fsys  vfs.FS
 	pos   int64
 	fresh bool // made by this handle and not yet synced
 }
@@ -187,7 +189,7 @@ func (f *pebbleFile) Fd() uintptr { return pebble.InvalidFd }
 
 // pebbleDir is an open directory: all that Pebble does with one is to sync it.
 type pebbleDir struct {
-	fsys FS
+	fsys vfs.FS
 	name string
 }
 
