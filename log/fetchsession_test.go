@@ -2,7 +2,6 @@ package log
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -242,9 +241,7 @@ func TestFetchSessionGivesEachItsShare(t *testing.T) {
 // TestFetchSessionSeesEverything: whatever is written, wanted and forgotten, the client
 // of a session knows after each answer what one without would know.
 func TestFetchSessionSeesEverything(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seeded(t)
 	_, addr := newNode(t)
 	const topics, partitions = 3, 5
 	var names []string

@@ -1,13 +1,13 @@
 package acl
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 var (
@@ -185,8 +185,6 @@ func TestPolicyCheck(t *testing.T) {
 	}
 }
 
-var seed = flag.Uint64("seed", uint64(time.Now().UnixNano()), "seed of the random tests")
-
 // naive is the authorizer as the rules are told: entry by entry.
 func naive(entries []Entry, s Subject, op Operation, kind ResourceType, name string) bool {
 	allowed := false
@@ -229,8 +227,7 @@ func randomName(r *rand.Rand) string {
 }
 
 func TestAuthorizerAgainstModel(t *testing.T) {
-	t.Logf("seed %d (-seed)", *seed)
-	r := rand.New(rand.NewPCG(*seed, 1))
+	r := rand.New(rand.NewPCG(testseed.Get(t), 1))
 	a := NewAuthorizer(Policy{})
 	allowed := 0
 	for range 2000 {
@@ -281,8 +278,7 @@ func naiveOnAny(entries []Entry, s Subject, op Operation, kind ResourceType) boo
 }
 
 func TestAllowedOnAnyAgainstModel(t *testing.T) {
-	t.Logf("seed %d (-seed)", *seed)
-	r := rand.New(rand.NewPCG(*seed, 2))
+	r := rand.New(rand.NewPCG(testseed.Get(t), 2))
 	a, answers := NewAuthorizer(Policy{}), map[bool]int{}
 	for range 20_000 {
 		entries := make([]Entry, r.IntN(8))

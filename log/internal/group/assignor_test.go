@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // assigning is a group that an assignor works for.
@@ -154,12 +156,8 @@ func TestRangeGivesTheSameNumbersOfEachTopic(t *testing.T) {
 // TestRandomAssignments changes groups at random. The result is whole (which run
 // checks), as even as can be, and moves no more than it must.
 func TestRandomAssignments(t *testing.T) {
-	first, last := uint64(1), uint64(150)
-	if *seedFlag != 0 {
-		first, last = *seedFlag, *seedFlag
-	}
-	for seed := first; seed <= last; seed++ {
-		t.Run(fmt.Sprintf("group.seed=%d", seed), func(t *testing.T) {
+	for seed := range testseed.Range(150) {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 7))
 			alike := seed%2 == 0
 			a := newAssigning()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
 )
@@ -15,11 +16,7 @@ import (
 // TestRandomOffsetsCompacted: what compaction leaves of a log of offsets, in and out
 // of transactions, replays to the same offsets.
 func TestRandomOffsetsCompacted(t *testing.T) {
-	first, last := uint64(1), uint64(40)
-	if *seedFlag != 0 {
-		first, last = *seedFlag, *seedFlag
-	}
-	for seed := first; seed <= last; seed++ {
+	for seed := range testseed.Range(40) {
 		r := newRandom(seed)
 		for range 300 {
 			r.step()
@@ -28,7 +25,7 @@ func TestRandomOffsetsCompacted(t *testing.T) {
 		whole := dumpLog(records)
 		for range 5 {
 			if compacted := dumpLog(compact(r.rng, records)); compacted != whole {
-				t.Fatalf("seed %d: the whole log gives\n%s\na compacted one\n%s\nagain with -group.seed %d", seed, whole, compacted, seed)
+				t.Fatalf("seed %d: the whole log gives\n%s\na compacted one\n%s\nagain with -seed %d", seed, whole, compacted, seed)
 			}
 		}
 	}

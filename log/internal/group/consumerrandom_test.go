@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/coord/coordtest"
 )
@@ -23,11 +24,7 @@ import (
 // been at replays to the same groups as the whole one, which are those of the coordinator
 // that wrote it.
 func TestRandomConsumers(t *testing.T) {
-	first, last := uint64(1), uint64(40)
-	if *seedFlag != 0 {
-		first, last = *seedFlag, *seedFlag
-	}
-	for seed := first; seed <= last; seed++ {
+	for seed := range testseed.Range(40) {
 		w := newSimulation(seed)
 		for range 900 {
 			w.disturb()
@@ -41,7 +38,7 @@ func TestRandomConsumers(t *testing.T) {
 			w.checkCompaction()
 		}
 		if w.failure != "" {
-			t.Fatalf("seed %d: %s\nagain with -group.seed %d", seed, w.failure, seed)
+			t.Fatalf("seed %d: %s\nagain with -seed %d", seed, w.failure, seed)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -10,25 +9,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/coord/coordtest"
 )
-
-var seedFlag = flag.Uint64("group.seed", 0, "run random operations of this seed only")
 
 // TestRandomOffsets commits, reads and deletes offsets at random, in and out of
 // transactions, through crashes and failed appends, and compares every answer with a
 // model that reads the whole log from the start each time.
 func TestRandomOffsets(t *testing.T) {
-	first, last := uint64(1), uint64(60)
-	if *seedFlag != 0 {
-		first, last = *seedFlag, *seedFlag
-	}
-	for seed := first; seed <= last; seed++ {
+	for seed := range testseed.Range(60) {
 		r := newRandom(seed)
 		for i := range 400 {
 			if r.step(); r.failure != "" {
-				t.Fatalf("seed %d, step %d: %s\nagain with -group.seed %d", seed, i, r.failure, seed)
+				t.Fatalf("seed %d, step %d: %s\nagain with -seed %d", seed, i, r.failure, seed)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -17,8 +18,7 @@ import (
 // turn. What was acknowledged is there, what a reader saw is there, a re-created
 // topic has another id and another directory, and leader epochs have risen.
 func TestTopicsAcrossCrashes(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	for cut := int64(1); ; cut += 1 + cut/25 {
 		var gone atomic.Bool // what is acknowledged from here on may be lost
 		var left atomic.Pointer[vfstest.Mem]

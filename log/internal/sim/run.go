@@ -1,32 +1,22 @@
 package sim
 
 import (
-	"cmp"
-	"flag"
 	"strings"
 	"testing"
 	"testing/cryptotest"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
-var (
-	oneSeed  = flag.Uint64("seed", 0, "run the simulation of this seed only")
-	allSeeds = flag.Int("seeds", 0, "run this many seeds of each simulation")
-)
-
-// Run plays a scenario for each seed from 1 to seeds, unless a flag says otherwise. A
-// failure prints the seed and the end of the trace.
+// Run plays a scenario for each seed from 1 to seeds, unless -seed or -seeds choose others.
+// A failure prints the seed and the end of the trace.
 func Run(t *testing.T, seeds int, o Options, scenario func(*Sim)) {
 	t.Helper()
-	first, last := uint64(1), uint64(cmp.Or(*allSeeds, seeds))
-	if *oneSeed != 0 {
-		first, last = *oneSeed, *oneSeed
-	}
-	for seed := first; seed <= last; seed++ {
+	for seed := range testseed.Range(seeds) {
 		if s, err := play(t, seed, o, scenario); err != nil {
 			t.Fatalf("seed %d: %v\nagain with: go test -run '^%s$' -seed %d\n%s", seed, err, t.Name(), seed, strings.Join(s.lines, "\n"))
 		}
 	}
-	t.Logf("seeds %d to %d", first, last)
 }
 
 // Repeatable plays one seed twice and fails unless both traces are the same.

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,33 +10,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/coord/coordtest"
 	"github.com/millrace/millrace/log/internal/core"
 )
 
-var seedFlag = flag.Uint64("txn.seed", 0, "run random operations of this seed only")
-
 // TestRandomOperations throws requests, lost appends, crashes, late markers and time at
 // a core, and holds what it says and writes against the rules that every reader of the
 // log depends on.
 func TestRandomOperations(t *testing.T) {
-	seeds := []uint64{*seedFlag}
-	if *seedFlag == 0 {
-		seeds = nil
-		for s := uint64(1); s <= 40; s++ {
-			seeds = append(seeds, s)
-		}
-	}
-	for _, seed := range seeds {
+	for seed := range testseed.Range(40) {
 		r := newRandom(seed)
 		for i := range 600 {
 			if r.step(); r.failure != "" {
-				t.Fatalf("seed %d, step %d: %s\nagain with -txn.seed %d", seed, i, r.failure, seed)
+				t.Fatalf("seed %d, step %d: %s\nagain with -seed %d", seed, i, r.failure, seed)
 			}
 		}
 		if r.drain(); r.failure != "" {
-			t.Fatalf("seed %d, at the end: %s\nagain with -txn.seed %d", seed, r.failure, seed)
+			t.Fatalf("seed %d, at the end: %s\nagain with -seed %d", seed, r.failure, seed)
 		}
 	}
 }
