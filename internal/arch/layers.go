@@ -87,6 +87,7 @@ var Layers = []Placement{
 	{"log/internal/peer/peertest", 22},
 	{"log/internal/peer", 21},
 	{"log/internal/wire", 20},
+	{"log/internal/wire/wiretest", 20},
 	{"log/internal/core", 20},
 	{"log/internal/plain", 20},
 	{"log/internal/replication", 20},

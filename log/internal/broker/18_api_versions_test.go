@@ -9,23 +9,24 @@ import (
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
-func askApiVersions(w *rawClient, version int16) *kmsg.ApiVersionsResponse {
+func askApiVersions(w *wiretest.Client, version int16) *kmsg.ApiVersionsResponse {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "wire", "1.0"
 	req.NodeID = -1
-	return ask[*kmsg.ApiVersionsResponse](w, req)
+	return wiretest.Ask[*kmsg.ApiVersionsResponse](w, req)
 }
 
 // A client that speaks a newer ApiVersions than we do is answered in the oldest
 // form with error 35 and our range, and asks again in a version of it.
 func TestApiVersionsFallsBackToVersion0(t *testing.T) {
 	_, addr := testBroker(t, server.Limits{})
-	w := dial(t, addr)
+	w := wiretest.Dial(t, addr)
 	// Version 99's request cannot be known: any bytes may follow.
-	w.send([]byte{0, 0, 0, 20, 0, 18, 0, 99, 0, 0, 0, 42, 0, 2, 'm', 'e', 9, 9, 9, 9, 9, 9, 9, 9})
-	correlation, rest := w.receive()
+	w.Send([]byte{0, 0, 0, 20, 0, 18, 0, 99, 0, 0, 0, 42, 0, 2, 'm', 'e', 9, 9, 9, 9, 9, 9, 9, 9})
+	correlation, rest := w.Receive()
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if err := resp.ReadFrom(rest); err != nil || correlation != 42 {
 		t.Fatalf("answer %d is not of version 0: %v", correlation, err)
@@ -43,7 +44,7 @@ func TestApiVersionsFallsBackToVersion0(t *testing.T) {
 // client cannot know before it has the answer. (ask checks it.)
 func TestApiVersionsInEveryVersion(t *testing.T) {
 	_, addr := testBroker(t, server.Limits{})
-	w := dial(t, addr)
+	w := wiretest.Dial(t, addr)
 	for v := range int16(6) {
 		resp := askApiVersions(w, v)
 		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(handlers()) {
@@ -86,7 +87,7 @@ func TestApiVersionsOfAnotherCluster(t *testing.T) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 5, "wire", "1.0"
 	req.ClusterID, req.NodeID = new("another"), 1
-	if resp := ask[*kmsg.ApiVersionsResponse](dial(t, addr), req); resp.ErrorCode != kerr.RebootstrapRequired.Code {
+	if resp := wiretest.Ask[*kmsg.ApiVersionsResponse](wiretest.Dial(t, addr), req); resp.ErrorCode != kerr.RebootstrapRequired.Code {
 		t.Fatalf("error %d", resp.ErrorCode)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // serveSASL serves a broker on one more listener, with PLAIN and users anna and bob, whose
@@ -42,33 +43,21 @@ func serveSASL(t *testing.T, b *Broker, listener *server.Listener) string {
 
 var plainOnly = &server.Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain}}
 
-// logIn authenticates by PLAIN and returns the error code.
-func logIn(w *rawClient, user, password string) int16 {
-	w.t.Helper()
-	handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
-	handshake.Version, handshake.Mechanism = 1, "PLAIN"
-	if resp := ask[*kmsg.SASLHandshakeResponse](w, handshake); resp.ErrorCode != 0 {
-		return resp.ErrorCode
-	}
-	token.Version, token.SASLAuthBytes = 2, []byte("\x00"+user+"\x00"+password)
-	return ask[*kmsg.SASLAuthenticateResponse](w, token).ErrorCode
-}
-
 // TestDeletedUsersAreNotServed: the user of an open connection is looked up again when
 // the metadata has changed, and only then.
 func TestDeletedUsersAreNotServed(t *testing.T) {
 	b, _ := testBroker(t, server.Limits{})
-	w := dial(t, serveSASL(t, b, plainOnly))
-	if code := logIn(w, "bob", "bob"); code != 0 {
+	w := wiretest.Dial(t, serveSASL(t, b, plainOnly))
+	if code := w.LogIn("bob", "bob"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
-	ask[*kmsg.MetadataResponse](w, kmsg.NewPtrMetadataRequest())
+	wiretest.Ask[*kmsg.MetadataResponse](w, kmsg.NewPtrMetadataRequest())
 	err := b.opts.Meta.Propose(t.Context(), &meta.ScramCredential{User: "bob", Mechanism: sasl.ScramSHA256, Remove: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.send(frameOf(kmsg.NewPtrMetadataRequest(), 1))
-	w.closed()
+	w.Send(wiretest.Frame(kmsg.NewPtrMetadataRequest(), 1))
+	w.AwaitClose()
 }
 
 // TestDeletedUsersAreCutOff: after a user was deleted, the user's
@@ -83,30 +72,30 @@ func TestDeletedUsersAreCutOff(t *testing.T) {
 		return result{}, ctx.Err()
 	}})
 	addr := serveSASL(t, b, plainOnly)
-	asks, silent, anna := dial(t, addr), dial(t, addr), dial(t, addr)
-	for w, user := range map[*rawClient]string{asks: "bob", silent: "bob", anna: "anna"} {
-		if code := logIn(w, user, user); code != 0 {
+	asks, silent, anna := wiretest.Dial(t, addr), wiretest.Dial(t, addr), wiretest.Dial(t, addr)
+	for w, user := range map[*wiretest.Client]string{asks: "bob", silent: "bob", anna: "anna"} {
+		if code := w.LogIn(user, user); code != 0 {
 			t.Fatalf("%s: error %d", user, code)
 		}
 	}
-	asks.send(frameOf(heartbeatRequest(), 1))
+	asks.Send(wiretest.Frame(heartbeatRequest(), 1))
 	<-waiting
 	err := b.opts.Meta.Propose(t.Context(), &meta.ScramCredential{User: "bob", Mechanism: sasl.ScramSHA256, Remove: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-ended
-	asks.closed()
-	silent.closed()
-	ask[*kmsg.MetadataResponse](anna, kmsg.NewPtrMetadataRequest())
+	asks.AwaitClose()
+	silent.AwaitClose()
+	wiretest.Ask[*kmsg.MetadataResponse](anna, kmsg.NewPtrMetadataRequest())
 }
 
 // TestUsersWhoAreCreatedAgain: whoever knows an old password is to be gone once the user is
 // deleted and created again, also if both happen before anybody looks.
 func TestUsersWhoAreCreatedAgain(t *testing.T) {
 	b, _ := testBroker(t, server.Limits{})
-	w := dial(t, serveSASL(t, b, plainOnly))
-	if code := logIn(w, "bob", "bob"); code != 0 {
+	w := wiretest.Dial(t, serveSASL(t, b, plainOnly))
+	if code := w.LogIn("bob", "bob"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
 	created := b.image().ScramCredential("bob", sasl.ScramSHA256)
@@ -114,6 +103,6 @@ func TestUsersWhoAreCreatedAgain(t *testing.T) {
 	if err := b.opts.Meta.Propose(t.Context(), gone, created); err != nil {
 		t.Fatal(err)
 	}
-	w.send(frameOf(kmsg.NewPtrMetadataRequest(), 1))
-	w.closed()
+	w.Send(wiretest.Frame(kmsg.NewPtrMetadataRequest(), 1))
+	w.AwaitClose()
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // What a request costs on its way from the socket to its handler and back: one at a
@@ -35,7 +36,7 @@ func BenchmarkConnection(b *testing.B) {
 			rp.Records = make([]byte, shape.bytes)
 			rt.Partitions = append(rt.Partitions, rp)
 			req.Topics = append(req.Topics, rt)
-			frame := frameOf(req, 1)
+			frame := wiretest.Frame(req, 1)
 			answered := make(chan struct{}, shape.underWay)
 			go func() {
 				defer close(answered)

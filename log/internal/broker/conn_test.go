@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 func produceRequest() *kmsg.ProduceRequest {
@@ -43,11 +44,11 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 		}}, nil
 	}}
 	_, addr := testBroker(t, server.Limits{}, handle)
-	w := dial(t, addr)
+	w := wiretest.Dial(t, addr)
 	for i := range int32(3) {
-		w.send(frameOf(produceRequest(), i))
+		w.Send(wiretest.Frame(produceRequest(), i))
 	}
-	w.send(frameOf(kmsg.NewPtrApiVersionsRequest(), 3))
+	w.Send(wiretest.Frame(kmsg.NewPtrApiVersionsRequest(), 3))
 	for i := range 3 {
 		if got := <-started; got != i {
 			t.Fatalf("request %d was handled as number %d", got, i)
@@ -57,7 +58,7 @@ func TestPipelinedProducesAreHandledAheadAndAnsweredInOrder(t *testing.T) {
 	close(commit[1])
 	close(commit[0]) // the first is committed last
 	for i := range int32(4) {
-		if got, _ := w.receive(); got != i {
+		if got, _ := w.Receive(); got != i {
 			t.Fatalf("answer %d came as number %d", got, i)
 		}
 	}
@@ -69,13 +70,13 @@ func TestAPanickingHandlerClosesItsConnectionOnly(t *testing.T) {
 		return result{later: func(context.Context) kmsg.Response { panic("another") }}, nil
 	}}
 	_, addr := testBroker(t, server.Limits{}, now, later)
-	other := dial(t, addr)
+	other := wiretest.Dial(t, addr)
 	for _, req := range []kmsg.Request{heartbeatRequest(), produceRequest()} {
-		w := dial(t, addr)
-		w.send(frameOf(req, 1))
-		w.closed()
+		w := wiretest.Dial(t, addr)
+		w.Send(wiretest.Frame(req, 1))
+		w.AwaitClose()
 	}
-	ask[*kmsg.ApiVersionsResponse](other, kmsg.NewPtrApiVersionsRequest())
+	wiretest.Ask[*kmsg.ApiVersionsResponse](other, kmsg.NewPtrApiVersionsRequest())
 }
 
 // A member's JoinGroup may wait for minutes. When the client is gone nobody wants
@@ -89,8 +90,8 @@ func TestAWaitingHandlerEndsWhenThePeerIsGone(t *testing.T) {
 		return result{}, ctx.Err()
 	}}
 	_, addr := testBroker(t, server.Limits{}, handle)
-	w := dial(t, addr)
-	w.send(frameOf(heartbeatRequest(), 1))
+	w := wiretest.Dial(t, addr)
+	w.Send(wiretest.Frame(heartbeatRequest(), 1))
 	<-waiting
 	_ = w.Close()
 	if err := <-ended; err == nil {
@@ -109,9 +110,9 @@ func TestRequestsThatWereReadAreHandledAfterThePeerCloses(t *testing.T) {
 		return result{}, nil
 	}}
 	_, addr := testBroker(t, server.Limits{}, handle)
-	w := dial(t, addr)
+	w := wiretest.Dial(t, addr)
 	for i := range int32(5) {
-		w.send(frameOf(produceRequest(), i))
+		w.Send(wiretest.Frame(produceRequest(), i))
 	}
 	_ = w.Close()
 	close(first)
@@ -132,21 +133,21 @@ func TestDrainAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 		}}, nil
 	}}
 	b, addr := testBroker(t, server.Limits{}, handle)
-	idle := dial(t, addr)
-	w := dial(t, addr)
-	w.send(frameOf(produceRequest(), 4))
+	idle := wiretest.Dial(t, addr)
+	w := wiretest.Dial(t, addr)
+	w.Send(wiretest.Frame(produceRequest(), 4))
 	<-handling
 	drained := make(chan struct{})
 	go func() {
 		b.Drain(context.Background())
 		close(drained)
 	}()
-	idle.closed()
+	idle.AwaitClose()
 	close(commit)
-	if got, _ := w.receive(); got != 4 {
+	if got, _ := w.Receive(); got != 4 {
 		t.Fatalf("answer %d", got)
 	}
-	w.closed()
+	w.AwaitClose()
 	<-drained
 	if _, err := b.Do(t.Context(), &server.Caller{}, kmsg.NewPtrApiVersionsRequest()); err != server.ErrClosed {
 		t.Fatalf("a drained broker answers: %v", err)
@@ -171,9 +172,9 @@ func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 		return result{}, ctx.Err()
 	}}
 	b, addr := testBroker(t, server.Limits{}, first, waits)
-	w := dial(t, addr)
-	w.send(frameOf(produceRequest(), 1))
-	w.send(frameOf(heartbeatRequest(), 2))
+	w := wiretest.Dial(t, addr)
+	w.Send(wiretest.Frame(produceRequest(), 1))
+	w.Send(wiretest.Frame(heartbeatRequest(), 2))
 	<-joining
 	drained := make(chan struct{})
 	go func() {
@@ -182,19 +183,19 @@ func TestDrainAnswersWhatCameBeforeARequestThatWaits(t *testing.T) {
 	}()
 	<-b.server.Closing()
 	close(commit)
-	if got, _ := w.receive(); got != 1 {
+	if got, _ := w.Receive(); got != 1 {
 		t.Fatalf("answer %d", got)
 	}
-	w.closed()
+	w.AwaitClose()
 	<-drained
 }
 
 func TestConnectionsAreCounted(t *testing.T) {
 	_, addr := testBroker(t, server.Limits{Connections: 2})
-	first, second := dial(t, addr), dial(t, addr)
-	ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest())
-	ask[*kmsg.ApiVersionsResponse](second, kmsg.NewPtrApiVersionsRequest())
-	dial(t, addr).closed()
+	first, second := wiretest.Dial(t, addr), wiretest.Dial(t, addr)
+	wiretest.Ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest())
+	wiretest.Ask[*kmsg.ApiVersionsResponse](second, kmsg.NewPtrApiVersionsRequest())
+	wiretest.Dial(t, addr).AwaitClose()
 }
 
 // What a broker must not do with any of these is answer, hang or end.
@@ -206,7 +207,7 @@ func TestBadFramesCloseTheConnection(t *testing.T) {
 		b = binary.BigEndian.AppendUint16(b, uint16(version))
 		return binary.BigEndian.AppendUint32(b, 1)
 	}
-	good := frameOf(heartbeatRequest(), 1)
+	good := wiretest.Frame(heartbeatRequest(), 1)
 	cases := map[string][]byte{
 		"an unknown key":               head(20, 999, 0),
 		"a key that is not served":     head(20, 4, 0),
@@ -228,9 +229,9 @@ func TestBadFramesCloseTheConnection(t *testing.T) {
 	}
 	for name, b := range cases {
 		t.Run(name, func(t *testing.T) {
-			w := dial(t, addr)
-			w.send(b)
-			w.closed()
+			w := wiretest.Dial(t, addr)
+			w.Send(b)
+			w.AwaitClose()
 		})
 	}
 	alive(t, addr)
@@ -251,8 +252,8 @@ func TestStrictOverwritesBuffersThatWereHandled(t *testing.T) {
 	rp.Records = []byte("records")
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
-	w := dial(t, addr)
-	ask[*kmsg.ProduceResponse](w, req)
+	w := wiretest.Dial(t, addr)
+	wiretest.Ask[*kmsg.ProduceResponse](w, req)
 	b.Drain(t.Context()) // the connection's goroutines have ended
 	if got := string(<-kept); got == "records" {
 		t.Fatal("the handler's bytes are whole after it has returned")
@@ -263,12 +264,12 @@ func TestStrictOverwritesBuffersThatWereHandled(t *testing.T) {
 // others need.
 func TestASilentSenderDoesNotKeepOthersOut(t *testing.T) {
 	_, addr := testBroker(t, server.Limits{RequestBytes: 100 << 20, ChunkTimeout: 20 * time.Millisecond})
-	silent := dial(t, addr)
+	silent := wiretest.Dial(t, addr)
 	head := binary.BigEndian.AppendUint32(nil, 100<<20)
 	head = append(head, 0, wire.KeyProduce, 0, 9, 0, 0, 0, 1)
-	silent.send(head) // all of the budget
+	silent.Send(head) // all of the budget
 	alive(t, addr)
-	silent.closed()
+	silent.AwaitClose()
 }
 
 // What alone decodes to more than there is for all is refused, not waited for.
@@ -277,8 +278,8 @@ func TestARequestBeyondTheDecodeBudgetIsRefused(t *testing.T) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 9
 	req.Topics = make([]kmsg.MetadataRequestTopic, 2000)
-	w := dial(t, addr)
-	w.send(frameOf(req, 1))
-	w.closed()
+	w := wiretest.Dial(t, addr)
+	w.Send(wiretest.Frame(req, 1))
+	w.AwaitClose()
 	alive(t, addr)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // A member that subscribed to 4057 topics had its connection closed at every full
@@ -22,7 +23,7 @@ func TestTenThousandTopicsInEveryRequest(t *testing.T) {
 		if !lengthen(reflect.ValueOf(req).Elem(), 10_000) || h.key == wire.KeyProduce {
 			continue
 		}
-		body := frameOf(req, 1)[12:] // after the prefix
+		body := wiretest.Frame(req, 1)[12:] // after the prefix
 		w, err := wire.Prefix{Key: h.key, Version: req.GetVersion()}.Walk(body)
 		if err != nil {
 			t.Fatalf("%s: %v", kmsg.NameForKey(h.key), err)

@@ -1,12 +1,10 @@
 package broker
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,37 +13,8 @@ import (
 
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
-
-// lines is a log that a test reads.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-// with are the lines that hold a text.
-func (l *lines) with(text string) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var found []string
-	for line := range strings.Lines(l.b.String()) {
-		if strings.Contains(line, text) {
-			found = append(found, strings.TrimSpace(line))
-		}
-	}
-	return found
-}
-
-// logger writes to the lines.
-func (l *lines) logger(level slog.Level) *slog.Logger {
-	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: level}))
-}
 
 // TestErrorsAreLogged gets an error over a connection and reads the line.
 func TestErrorsAreLogged(t *testing.T) {
@@ -62,20 +31,20 @@ func TestErrorsAreLogged(t *testing.T) {
 		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return result{now: resp}, nil
 	}}
-	var log lines
-	b, addr := testBrokerLogging(t, log.logger(slog.LevelInfo), server.Limits{}, refuse, expected)
-	w := dial(t, addr)
+	var log wiretest.Log
+	b, addr := testBrokerLogging(t, log.Logger(slog.LevelInfo), server.Limits{}, refuse, expected)
+	w := wiretest.Dial(t, addr)
 	for range 3 {
 		req := kmsg.NewPtrProduceRequest()
 		req.Version, req.Acks = 9, 1
-		ask[*kmsg.ProduceResponse](w, req)
+		wiretest.Ask[*kmsg.ProduceResponse](w, req)
 		fetch := kmsg.NewPtrFetchRequest()
 		fetch.Version = 11
-		ask[*kmsg.FetchResponse](w, fetch)
+		wiretest.Ask[*kmsg.FetchResponse](w, fetch)
 	}
 	// The line is written after the answer has left: the next answer is behind it.
-	ask[*kmsg.ApiVersionsResponse](w, kmsg.NewPtrApiVersionsRequest())
-	got := log.with("request refused")
+	wiretest.Ask[*kmsg.ApiVersionsResponse](w, kmsg.NewPtrApiVersionsRequest())
+	got := log.With("request refused")
 	if len(got) != 1 {
 		t.Fatalf("%d lines: %q", len(got), got)
 	}

@@ -2,10 +2,8 @@ package broker
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"flag"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -18,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/server"
-	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // testBroker is a broker with metadata but without partitions and coordinators:
@@ -88,87 +86,12 @@ type stub struct {
 	handle func(context.Context, *call, kmsg.Request) (result, error)
 }
 
-// rawClient is a client that sends bytes as it likes.
-type rawClient struct {
-	t testing.TB
-	net.Conn
-}
-
-func dial(t testing.TB, addr string) *rawClient {
-	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(30 * time.Second)) // a broken broker must not hang the test
-	return &rawClient{t, nc}
-}
-
-// frameOf is a request as a client would send it.
-func frameOf(req kmsg.Request, correlation int32) []byte {
-	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire")).AppendRequest(nil, req, correlation)
-}
-
-func (w *rawClient) send(b []byte) {
-	w.t.Helper()
-	if _, err := w.Write(b); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// receive reads one response's frame: the correlation id and what follows it.
-func (w *rawClient) receive() (correlation int32, rest []byte) {
-	w.t.Helper()
-	var head [8]byte
-	if _, err := io.ReadFull(w, head[:]); err != nil {
-		w.t.Fatal(err)
-	}
-	rest = make([]byte, binary.BigEndian.Uint32(head[:])-4)
-	if _, err := io.ReadFull(w, rest); err != nil {
-		w.t.Fatal(err)
-	}
-	return int32(binary.BigEndian.Uint32(head[4:])), rest
-}
-
-// ask sends a request and decodes the response.
-func ask[R kmsg.Response](w *rawClient, req kmsg.Request) R {
-	w.t.Helper()
-	w.send(frameOf(req, 7))
-	correlation, rest := w.receive()
-	if correlation != 7 {
-		w.t.Fatalf("the response is for request %d", correlation)
-	}
-	resp := req.ResponseKind()
-	if resp.IsFlexible() && resp.Key() != wire.KeyApiVersions {
-		if rest[0] != 0 {
-			w.t.Fatalf("the header of a flexible response begins with %x", rest[0])
-		}
-		rest = rest[1:]
-	}
-	if err := resp.ReadFrom(rest); err != nil {
-		w.t.Fatal(err)
-	}
-	return resp.(R)
-}
-
-// closed waits for the broker to close the connection and fails if it sends
-// something instead.
-func (w *rawClient) closed() {
-	w.t.Helper()
-	n, err := w.Read(make([]byte, 1))
-	var timeout net.Error
-	if n != 0 || errors.As(err, &timeout) && timeout.Timeout() {
-		w.t.Fatalf("the connection is open: read %d bytes, %v", n, err)
-	}
-}
-
 // alive proves that the broker still answers.
 func alive(t testing.TB, addr string) {
 	t.Helper()
-	w := dial(t, addr)
+	w := wiretest.Dial(t, addr)
 	req := kmsg.NewPtrApiVersionsRequest()
-	if resp := ask[*kmsg.ApiVersionsResponse](w, req); resp.ErrorCode != 0 {
+	if resp := wiretest.Ask[*kmsg.ApiVersionsResponse](w, req); resp.ErrorCode != 0 {
 		t.Fatalf("ApiVersions: error %d", resp.ErrorCode)
 	}
 	_ = w.Close()

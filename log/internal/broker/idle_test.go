@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // TestIdleConnectionsTakeLittle: docs/guide/server.md says what an open connection takes. It
@@ -27,10 +28,10 @@ func TestIdleConnectionsTakeLittle(t *testing.T) {
 		return s[0].Value.Uint64() + s[1].Value.Uint64()
 	}
 	before := used()
-	open := make([]*rawClient, connections)
+	open := make([]*wiretest.Client, connections)
 	for i := range open {
-		open[i] = dial(t, addr)
-		ask[*kmsg.ApiVersionsResponse](open[i], kmsg.NewPtrApiVersionsRequest())
+		open[i] = wiretest.Dial(t, addr)
+		wiretest.Ask[*kmsg.ApiVersionsResponse](open[i], kmsg.NewPtrApiVersionsRequest())
 	}
 	each := int(used()-before) / connections
 	t.Logf("%d bytes a connection", each)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // produceOf is a Produce whose frame has about so many bytes.
@@ -76,7 +77,7 @@ func flood(t *testing.T, b *Broker, rng *rand.Rand) {
 	over := make(chan struct{})
 	var liars sync.WaitGroup
 	honest, finished := 0, make(chan int, 1000)
-	frame := frameOf(produceOf(3<<20), 1)
+	frame := wiretest.Frame(produceOf(3<<20), 1)
 	for range 20 + rng.IntN(60) {
 		client, _ := serveOne(b)
 		size := 1 + rng.IntN(3<<20)
@@ -96,7 +97,7 @@ func flood(t *testing.T, b *Broker, rng *rand.Rand) {
 			continue
 		}
 		honest++
-		own, pace := frameOf(produceOf(min(size, 1<<20)), 1), 64<<10+rng.IntN(10<<20)
+		own, pace := wiretest.Frame(produceOf(min(size, 1<<20)), 1), 64<<10+rng.IntN(10<<20)
 		go func() {
 			if err := sendAt(client, own, pace); err == nil && takeAnswer(client) == nil {
 				finished <- len(own)
@@ -110,7 +111,7 @@ func flood(t *testing.T, b *Broker, rng *rand.Rand) {
 	small, _ := serveOne(b)
 	for range 2000 {
 		began := time.Now()
-		if _, err := small.Write(frameOf(produceOf(100), 1)); err != nil {
+		if _, err := small.Write(wiretest.Frame(produceOf(100), 1)); err != nil {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
 		if err := takeAnswer(small); err != nil {

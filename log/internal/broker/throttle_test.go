@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/log/internal/quota"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // setQuota sets a quota of every client.
@@ -107,11 +108,11 @@ func TestThrottledConnectionsAreNotRead(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := cloneBroker(original)
 			client, served := serveOne(b)
-			w := &rawClient{t, client}
+			w := &wiretest.Client{T: t, Conn: client}
 			began := time.Now()
 			go func() {
 				for range 3 {
-					_, _ = w.Write(frameOf(produceAcks(acks), 7))
+					_, _ = w.Write(wiretest.Frame(produceAcks(acks), 7))
 				}
 			}()
 			// The first request owes 2 s, each later one the 12 s that it is worth.
@@ -119,7 +120,7 @@ func TestThrottledConnectionsAreNotRead(t *testing.T) {
 				if acks == 0 {
 					break
 				}
-				_, rest := w.receive()
+				_, rest := w.Receive()
 				resp := produceAcks(acks).ResponseKind().(*kmsg.ProduceResponse)
 				if err := resp.ReadFrom(rest[1:]); err != nil {
 					t.Fatal(err)
@@ -158,14 +159,14 @@ func TestThrottledClientsHoldLittle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := cloneBroker(original)
 		client, served := serveOne(b)
-		w := &rawClient{t, client}
+		w := &wiretest.Client{T: t, Conn: client}
 		go func() { _, _ = io.Copy(io.Discard, w) }()
-		w.send(frameOf(produceAcks(1), 0))
+		w.Send(wiretest.Frame(produceAcks(1), 0))
 		synctest.Wait() // it is throttled
 		var sent atomic.Int32
 		go func() {
 			for range 30 {
-				if _, err := w.Write(frameOf(produceAcks(1), 1)); err != nil {
+				if _, err := w.Write(wiretest.Frame(produceAcks(1), 1)); err != nil {
 					return
 				}
 				sent.Add(1)
@@ -211,8 +212,8 @@ func TestThrottledConnectionsHoldNothing(t *testing.T) {
 		rt.Partitions = append(rt.Partitions, rp)
 		large.Topics = append(large.Topics, rt)
 		go func() {
-			_, _ = client.Write(frameOf(produceAcks(1), 0))
-			_, _ = client.Write(frameOf(large, 1))
+			_, _ = client.Write(wiretest.Frame(produceAcks(1), 0))
+			_, _ = client.Write(wiretest.Frame(large, 1))
 		}()
 		synctest.Wait()
 		close(first)
@@ -235,9 +236,9 @@ func TestThrottledConnectionsNoticeTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := cloneBroker(original)
 		client, served := serveOne(b)
-		w := &rawClient{t, client}
-		w.send(frameOf(produceAcks(1), 1))
-		w.receive()
+		w := &wiretest.Client{T: t, Conn: client}
+		w.Send(wiretest.Frame(produceAcks(1), 1))
+		w.Receive()
 		left := time.Now()
 		_ = client.Close()
 		<-served
@@ -256,12 +257,12 @@ func TestThrottledConnectionsAreNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := cloneBroker(original)
 		client, served := serveOne(b)
-		w := &rawClient{t, client}
-		w.send(frameOf(produceAcks(1), 1))
-		w.receive()
+		w := &wiretest.Client{T: t, Conn: client}
+		w.Send(wiretest.Frame(produceAcks(1), 1))
+		w.Receive()
 		time.Sleep(quota.MaxThrottle)
-		w.send(frameOf(produceAcks(1), 1))
-		w.receive()
+		w.Send(wiretest.Frame(produceAcks(1), 1))
+		w.Receive()
 		_ = client.Close()
 		<-served
 	})
@@ -325,14 +326,14 @@ func TestRequestTimeIsCharged(t *testing.T) {
 // TestConnectionsPerAddress opens one connection more than an address may have.
 func TestConnectionsPerAddress(t *testing.T) {
 	b, addr := testBroker(t, server.Limits{ConnectionsPerAddress: 2})
-	first, second := dial(t, addr), dial(t, addr)
-	ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest())
-	ask[*kmsg.ApiVersionsResponse](second, kmsg.NewPtrApiVersionsRequest())
-	dial(t, addr).closed()
+	first, second := wiretest.Dial(t, addr), wiretest.Dial(t, addr)
+	wiretest.Ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest())
+	wiretest.Ask[*kmsg.ApiVersionsResponse](second, kmsg.NewPtrApiVersionsRequest())
+	wiretest.Dial(t, addr).AwaitClose()
 	_ = first.Close()
 	for { // until the broker has noticed
-		w := dial(t, addr)
-		w.Write(frameOf(kmsg.NewPtrApiVersionsRequest(), 1))
+		w := wiretest.Dial(t, addr)
+		w.Write(wiretest.Frame(kmsg.NewPtrApiVersionsRequest(), 1))
 		if _, err := io.ReadFull(w, make([]byte, 8)); err == nil {
 			break
 		}
@@ -347,9 +348,9 @@ func TestConnectionsPerAddress(t *testing.T) {
 func TestConnectionRate(t *testing.T) {
 	b, addr := testBroker(t, server.Limits{})
 	setQuota(t, b, quota.ConnectionCreationRate, 0)
-	w := dial(t, addr)
-	w.send(frameOf(kmsg.NewPtrApiVersionsRequest(), 1))
-	w.closed()
+	w := wiretest.Dial(t, addr)
+	w.Send(wiretest.Frame(kmsg.NewPtrApiVersionsRequest(), 1))
+	w.AwaitClose()
 	if l := b.Stats().Listeners[0]; l.OverRate != 1 || l.Accepted != 0 {
 		t.Errorf("%+v", l)
 	}

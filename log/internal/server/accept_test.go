@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // starvedListener is a listener of a process that is out of files for some time.
@@ -48,8 +50,8 @@ func TestAcceptingWaitsForFiles(t *testing.T) {
 		l.next <- nc
 		served := make(chan error)
 		go func() { served <- s.Serve(l, &Listener{Name: "TEST"}) }()
-		w := &rawClient{t, client}
-		ask[*kmsg.ApiVersionsResponse](w, kmsg.NewPtrApiVersionsRequest())
+		w := &wiretest.Client{T: t, Conn: client}
+		wiretest.Ask[*kmsg.ApiVersionsResponse](w, kmsg.NewPtrApiVersionsRequest())
 		close(l.next)
 		if err := <-served; err != nil {
 			t.Error(err)

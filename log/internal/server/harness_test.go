@@ -1,15 +1,10 @@
 package server
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -107,100 +102,6 @@ func listen(t *testing.T, s *Server, listener *Listener) string {
 		}
 	})
 	return l.Addr().String()
-}
-
-// rawClient is a client that sends bytes as it likes.
-type rawClient struct {
-	t testing.TB
-	net.Conn
-}
-
-func dial(t testing.TB, addr string) *rawClient {
-	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(30 * time.Second)) // a broken broker must not hang the test
-	return &rawClient{t, nc}
-}
-
-// frameOf is a request as a client would send it.
-func frameOf(req kmsg.Request, correlation int32) []byte {
-	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire")).AppendRequest(nil, req, correlation)
-}
-
-func (w *rawClient) send(b []byte) {
-	w.t.Helper()
-	if _, err := w.Write(b); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// receive reads one response's frame: the correlation id and what follows it.
-func (w *rawClient) receive() (correlation int32, rest []byte) {
-	w.t.Helper()
-	var head [8]byte
-	if _, err := io.ReadFull(w, head[:]); err != nil {
-		w.t.Fatal(err)
-	}
-	rest = make([]byte, binary.BigEndian.Uint32(head[:])-4)
-	if _, err := io.ReadFull(w, rest); err != nil {
-		w.t.Fatal(err)
-	}
-	return int32(binary.BigEndian.Uint32(head[4:])), rest
-}
-
-// ask sends a request and decodes the response.
-func ask[R kmsg.Response](w *rawClient, req kmsg.Request) R {
-	w.t.Helper()
-	w.send(frameOf(req, 7))
-	correlation, rest := w.receive()
-	if correlation != 7 {
-		w.t.Fatalf("the response is for request %d", correlation)
-	}
-	resp := req.ResponseKind()
-	if resp.IsFlexible() && resp.Key() != wire.KeyApiVersions {
-		if rest[0] != 0 {
-			w.t.Fatalf("the header of a flexible response begins with %x", rest[0])
-		}
-		rest = rest[1:]
-	}
-	if err := resp.ReadFrom(rest); err != nil {
-		w.t.Fatal(err)
-	}
-	return resp.(R)
-}
-
-// lines is a log that a test reads.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-// with are the lines that hold a text.
-func (l *lines) with(text string) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var found []string
-	for line := range strings.Lines(l.b.String()) {
-		if strings.Contains(line, text) {
-			found = append(found, strings.TrimSpace(line))
-		}
-	}
-	return found
-}
-
-// logger writes to the lines.
-func (l *lines) logger(level slog.Level) *slog.Logger {
-	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: level}))
 }
 
 func seeded(t testing.TB) *rand.Rand { return rand.New(rand.NewPCG(testseed.Get(t), 0)) }

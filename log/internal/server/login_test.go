@@ -13,21 +13,10 @@ import (
 
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/wire"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 var plainOnly = &Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain}}
-
-// logIn authenticates by PLAIN and returns the error code.
-func logIn(w *rawClient, user, password string) int16 {
-	w.t.Helper()
-	handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
-	handshake.Version, handshake.Mechanism = 1, "PLAIN"
-	if resp := ask[*kmsg.SASLHandshakeResponse](w, handshake); resp.ErrorCode != 0 {
-		return resp.ErrorCode
-	}
-	token.Version, token.SASLAuthBytes = 2, []byte("\x00"+user+"\x00"+password)
-	return ask[*kmsg.SASLAuthenticateResponse](w, token).ErrorCode
-}
 
 // TestUnauthenticatedBudget: connections that announce 64 KiB each and send nothing
 // more hold a budget of their own. An authenticated client continues as if they were not there,
@@ -35,14 +24,14 @@ func logIn(w *rawClient, user, password string) int16 {
 func TestUnauthenticatedBudget(t *testing.T) {
 	s := testServer(t, Limits{AuthBytes: 256 << 10, RequestBytes: 1 << 20, ProduceBytes: 1 << 20})
 	addr := listen(t, s, plainOnly)
-	authenticated := dial(t, addr)
-	if code := logIn(authenticated, "anna", "anna"); code != 0 {
+	authenticated := wiretest.Dial(t, addr)
+	if code := authenticated.LogIn("anna", "anna"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
 	for range 50 {
-		w := dial(t, addr)
+		w := wiretest.Dial(t, addr)
 		head := binary.BigEndian.AppendUint32(nil, maxUnauthenticatedBytes)
-		w.send(append(head, 0, 36, 0, 2, 0, 0, 0, 7))
+		w.Send(append(head, 0, 36, 0, 2, 0, 0, 0, 7))
 	}
 	for s.authMemory.budget("").Waiting == 0 { // until all of it is taken
 		if t.Context().Err() != nil {
@@ -55,7 +44,7 @@ func TestUnauthenticatedBudget(t *testing.T) {
 	if used := s.authMemory.budget("").Used; used > 256<<10 {
 		t.Errorf("unauthenticated clients hold %d bytes", used)
 	}
-	ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
+	wiretest.Ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
 }
 
 // TestAuthTimeout: one deadline covers the whole login: a client that
@@ -63,8 +52,8 @@ func TestUnauthenticatedBudget(t *testing.T) {
 func TestAuthTimeout(t *testing.T) {
 	s := testServer(t, Limits{AuthTimeout: 100 * time.Millisecond})
 	addr := listen(t, s, plainOnly)
-	asking, dripping := dial(t, addr), dial(t, addr)
-	frame := frameOf(kmsg.NewPtrApiVersionsRequest(), 1)
+	asking, dripping := wiretest.Dial(t, addr), wiretest.Dial(t, addr)
+	frame := wiretest.Frame(kmsg.NewPtrApiVersionsRequest(), 1)
 	for i := 0; ; i++ {
 		if _, err := dripping.Write(frame[i%len(frame) : i%len(frame)+1]); err != nil {
 			break
@@ -185,11 +174,11 @@ func TestFailuresTakeTime(t *testing.T) {
 // keys, and the connection ends.
 func FuzzUnauthenticated(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 20})
-	f.Add(frameOf(kmsg.NewPtrApiVersionsRequest(), 1))
+	f.Add(wiretest.Frame(kmsg.NewPtrApiVersionsRequest(), 1))
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Mechanism = "PLAIN"
-	f.Add(append(frameOf(handshake, 1), 0, 0, 0, 3, 0, 'a', 0))
-	f.Add(append(frameOf(handshake, 1), frameOf(kmsg.NewPtrMetadataRequest(), 2)...))
+	f.Add(append(wiretest.Frame(handshake, 1), 0, 0, 0, 3, 0, 'a', 0))
+	f.Add(append(wiretest.Frame(handshake, 1), wiretest.Frame(kmsg.NewPtrMetadataRequest(), 2)...))
 	s := testServer(f, Limits{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := wire.Prefix{}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // TestAFloodLocksNoClientOut: eight addresses opened all the connections that a
@@ -18,8 +20,8 @@ import (
 func TestAFloodLocksNoClientOut(t *testing.T) {
 	s := testServer(t, Limits{Connections: 64})
 	addr := listen(t, s, plainOnly)
-	authenticated := dial(t, addr)
-	if code := logIn(authenticated, "anna", "anna"); code != 0 {
+	authenticated := wiretest.Dial(t, addr)
+	if code := authenticated.LogIn("anna", "anna"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
 	for range 16 {
@@ -32,12 +34,12 @@ func TestAFloodLocksNoClientOut(t *testing.T) {
 			t.Cleanup(func() { _ = nc.Close() })
 		}
 	}
-	late := dial(t, addr)
-	if code := logIn(late, "bob", "bob"); code != 0 {
+	late := wiretest.Dial(t, addr)
+	if code := late.LogIn("bob", "bob"); code != 0 {
 		t.Fatalf("error %d", code)
 	}
-	ask[*kmsg.MetadataResponse](late, kmsg.NewPtrMetadataRequest())
-	ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
+	wiretest.Ask[*kmsg.MetadataResponse](late, kmsg.NewPtrMetadataRequest())
+	wiretest.Ask[*kmsg.MetadataResponse](authenticated, kmsg.NewPtrMetadataRequest())
 }
 
 // TestSlots opens connections at given times and checks which one a newcomer evicts.
@@ -141,18 +143,18 @@ func TestSlots(t *testing.T) {
 // TestAFloodIsLoggedOnce: the operator learns of a flood, its source and its size, in
 // one line and not in thousands.
 func TestAFloodIsLoggedOnce(t *testing.T) {
-	var written lines
-	s := testServerLogging(t, written.logger(slog.LevelInfo), Limits{Unauthenticated: 2})
+	var written wiretest.Log
+	s := testServerLogging(t, written.Logger(slog.LevelInfo), Limits{Unauthenticated: 2})
 	addr := listen(t, s, plainOnly)
 	for range 20 {
-		dial(t, addr)
+		wiretest.Dial(t, addr)
 	}
 	for l := s.listeners.get(plainOnly.Name); l.tooManyUnauthenticated.Load()+l.evicted.Load() < 18; {
 		if time.Sleep(time.Millisecond); t.Context().Err() != nil {
 			t.Fatal("nobody is turned away")
 		}
 	}
-	said := written.with("too many unauthenticated connections")
+	said := written.With("too many unauthenticated connections")
 	if len(said) != 1 || !strings.Contains(said[0], "listener=SASL limit=2") || !strings.Contains(said[0], "most_from=127.0.0.1 count=2") {
 		t.Errorf("%d lines: %q", len(said), said)
 	}

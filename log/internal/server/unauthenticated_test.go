@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/sasl"
+	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
 
 // TestUnauthenticatedClientsDecodeOnTheirOwn: clients that were not authenticated asked ApiVersions
@@ -21,12 +22,12 @@ import (
 // everybody's memory, so ten such connections made all others wait.
 func TestUnauthenticatedClientsDecodeOnTheirOwn(t *testing.T) {
 	s := testServer(t, Limits{})
-	w := dial(t, listen(t, s, plainOnly))
+	w := wiretest.Dial(t, listen(t, s, plainOnly))
 	all, err := s.DecodeMemory.reserve(t.Context(), s.opts.Limits.DecodeBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if code := logIn(w, "anna", "anna"); code != 0 {
+	if code := w.LogIn("anna", "anna"); code != 0 {
 		t.Errorf("a client comes in only when others leave it memory: error %d", code)
 	}
 	all.Release()
@@ -34,7 +35,7 @@ func TestUnauthenticatedClientsDecodeOnTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask[*kmsg.MetadataResponse](w, kmsg.NewPtrMetadataRequest())
+	wiretest.Ask[*kmsg.MetadataResponse](w, kmsg.NewPtrMetadataRequest())
 	all.Release()
 }
 
@@ -50,7 +51,7 @@ func TestLargeTokensKeepNobodyWaiting(t *testing.T) {
 		}
 		defer all.Release()
 	}
-	if code := logIn(dial(t, listen(t, s, plainOnly)), "anna", "anna"); code != 0 {
+	if code := wiretest.Dial(t, listen(t, s, plainOnly)).LogIn("anna", "anna"); code != 0 {
 		t.Errorf("error %d", code)
 	}
 }
@@ -65,10 +66,10 @@ func TestUnauthenticatedClientsHoldOneAnswer(t *testing.T) {
 		defer close(served)
 		s.newConn(nc, plainOnly).serve()
 	}()
-	w := &rawClient{t, client}
+	w := &wiretest.Client{T: t, Conn: client}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName = 3, strings.Repeat("x", 60_000)
-	w.send(frameOf(req, 1))
+	w.Send(wiretest.Frame(req, 1))
 	if _, err := io.ReadFull(w, make([]byte, 1)); err != nil { // the answer is on its way
 		t.Fatal(err)
 	}
@@ -84,14 +85,14 @@ func TestUnauthenticatedClientsHoldOneAnswer(t *testing.T) {
 // the rest.
 func TestLoginErrorPrecedesPipelinedRequests(t *testing.T) {
 	s := testServer(t, Limits{})
-	w := dial(t, listen(t, s, plainOnly))
+	w := wiretest.Dial(t, listen(t, s, plainOnly))
 	handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 	handshake.Version, handshake.Mechanism = 1, "PLAIN"
 	token.Version, token.SASLAuthBytes = 1, []byte("\x00anna\x00wrong")
-	frames := append(frameOf(handshake, 1), frameOf(token, 2)...)
-	w.send(append(frames, frameOf(kmsg.NewPtrMetadataRequest(), 3)...))
-	w.receive()
-	_, rest := w.receive()
+	frames := append(wiretest.Frame(handshake, 1), wiretest.Frame(token, 2)...)
+	w.Send(append(frames, wiretest.Frame(kmsg.NewPtrMetadataRequest(), 3)...))
+	w.Receive()
+	_, rest := w.Receive()
 	resp := token.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	if err := resp.ReadFrom(rest); err != nil || resp.ErrorCode != kerr.SaslAuthenticationFailed.Code {
 		t.Errorf("error %d, %v", resp.ErrorCode, err)
@@ -126,23 +127,23 @@ func TestInconclusiveLogins(t *testing.T) {
 // it came, ten times a second: a gigabyte in half an hour from somebody without a
 // password.
 func TestUnauthenticatedClientsWriteShortLines(t *testing.T) {
-	var written lines
-	s := testServerLogging(t, written.logger(slog.LevelInfo), Limits{})
+	var written wiretest.Log
+	s := testServerLogging(t, written.Logger(slog.LevelInfo), Limits{})
 	listener := &Listener{Name: "SASL", Mechanisms: []sasl.Mechanism{sasl.Plain, sasl.ScramSHA256}}
 	addr := listen(t, s, listener)
 	long := strings.Repeat("u", 60_000)
 	for mechanism, bytes := range map[string]string{"PLAIN": "\x00" + long + "\x00x", "SCRAM-SHA-256": long + ",,n=x,r=y"} {
-		w := dial(t, addr)
+		w := wiretest.Dial(t, addr)
 		handshake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 		handshake.Version, handshake.Mechanism = 1, mechanism
-		ask[*kmsg.SASLHandshakeResponse](w, handshake)
+		wiretest.Ask[*kmsg.SASLHandshakeResponse](w, handshake)
 		token.Version, token.SASLAuthBytes = 1, []byte(bytes)
-		resp := ask[*kmsg.SASLAuthenticateResponse](w, token)
+		resp := wiretest.Ask[*kmsg.SASLAuthenticateResponse](w, token)
 		if resp.ErrorCode != kerr.SaslAuthenticationFailed.Code || resp.ErrorMessage == nil || len(*resp.ErrorMessage) > 500 {
 			t.Errorf("%s: error %d, with a text of %d bytes", mechanism, resp.ErrorCode, len(*resp.ErrorMessage))
 		}
 	}
-	failed := written.with("authentication failed")
+	failed := written.With("authentication failed")
 	if len(failed) != 2 {
 		t.Errorf("%d lines, not 2", len(failed))
 	}
