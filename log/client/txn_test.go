@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // eachVersion runs a test under both transaction protocols, wherever there is a
@@ -149,8 +151,7 @@ func TestTransactionsThroughFaults(t *testing.T) {
 		c, ctx := newTestClient(flaky), testContext(t)
 		p := newTxn(t, c, "txn")
 		group, at := GroupMeta{Group: "g", Generation: -1}, TopicPartition{"in", 0}
-		const total = 300
-		unknown := 0
+		total, unknown := testseed.Size(100, 300), 0
 		for next := 0; next < total; {
 			end := min(next+1+rng.IntN(20), total)
 			err := writeEpoch(ctx, p, group, at, next, end, rng)

@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestQuickAgreesWithCareful walks random records, whole and damaged, with and
 // without the quick way: the same records, and the same fault.
 func TestQuickAgreesWithCareful(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
-	for range 600 {
+	for range testseed.Size(120, 600) {
 		var b Builder
 		for range 1 + rng.IntN(20) {
 			b.Append(rng.Int64N(1<<rng.IntN(40)+1), randomField(rng), randomField(rng), randomKVs(rng))

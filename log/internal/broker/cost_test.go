@@ -57,8 +57,9 @@ func lengthen(v reflect.Value, n int) (any bool) {
 			return false
 		}
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
+		lengthen(v.Index(0), 1)
 		for i := range n {
-			lengthen(v.Index(i), 1)
+			v.Index(i).Set(v.Index(0))
 		}
 		return true
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/server"
 )
@@ -27,6 +29,7 @@ func fullFetch(partitions int) (*kmsg.FetchRequest, *kmsg.FetchResponse) {
 	req.Version, req.SessionEpoch, resp.Version = 12, 0, 12
 	rt, pt := kmsg.NewFetchRequestTopic(), kmsg.NewFetchResponseTopic()
 	rt.Topic, pt.Topic = "t", "t"
+	rt.Partitions, pt.Partitions = slices.Grow(rt.Partitions, partitions), slices.Grow(pt.Partitions, partitions)
 	for p := range partitions {
 		rp := kmsg.NewFetchRequestTopicPartition()
 		rp.Partition = int32(p)
@@ -215,11 +218,12 @@ func TestFetchSessionsFromHandToHand(t *testing.T) {
 	b, _ := testBroker(t, server.Limits{})
 	s := &b.fetchSessions
 	id := s.open(sessionCall(b, "User:a"), 1)
+	last := int32(testseed.Size(200, 1000))
 	var wg sync.WaitGroup
 	var failed atomic.Bool
 	for first := range int32(2) {
 		wg.Go(func() {
-			for epoch := 1 + first; epoch <= 1000 && !failed.Load(); {
+			for epoch := 1 + first; epoch <= last && !failed.Load(); {
 				c, req := sessionCall(b, "User:a"), kmsg.NewPtrFetchRequest()
 				req.Version, req.SessionID, req.SessionEpoch = 12, id, epoch
 				resp, err := fetch(t.Context(), c, req)

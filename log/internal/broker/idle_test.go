@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
@@ -17,7 +18,7 @@ func TestIdleConnectionsTakeLittle(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector takes memory of its own")
 	}
-	const connections = 1000
+	connections := testseed.Size(400, 1000)
 	_, addr := testBroker(t, server.Limits{})
 	used := func() uint64 {
 		for range 8 { // each collection halves stacks that are too large

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
 	"github.com/millrace/millrace/log/internal/wire/wiretest"
@@ -68,7 +69,7 @@ func TestSlowClientsHoldNobodyUp(t *testing.T) {
 	rng := seeded(t)
 	original, _ := testBroker(t, server.Limits{RequestBytes: 4500 << 10, ProduceBytes: 4 << 20, DecodeBytes: 256 << 10}, answering)
 	original.opts.Strict = false // it would write all of it once more
-	for range 5 {
+	for range testseed.Size(1, 5) {
 		synctest.Test(t, func(t *testing.T) { flood(t, cloneBroker(original), rand.New(rand.NewPCG(rng.Uint64(), 0))) })
 	}
 }

@@ -346,6 +346,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 // TestConnectionRate uses up what an address may connect in a while: the next
 // connection is not served, and closed.
 func TestConnectionRate(t *testing.T) {
+	t.Parallel()
 	b, addr := testBroker(t, server.Limits{})
 	setQuota(t, b, quota.ConnectionCreationRate, 0)
 	w := wiretest.Dial(t, addr)

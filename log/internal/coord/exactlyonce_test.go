@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
@@ -28,7 +29,7 @@ const (
 )
 
 func TestExactlyOnce(t *testing.T) {
-	sim.Run(t, 200, sim.Options{Safety: 30 * time.Second, Liveness: 90 * time.Second}, newPipeline)
+	sim.Run(t, testseed.Size(40, 200), sim.Options{Safety: 30 * time.Second, Liveness: 90 * time.Second}, newPipeline)
 }
 
 func TestExactlyOnceIsRepeatable(t *testing.T) {

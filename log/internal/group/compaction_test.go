@@ -16,7 +16,7 @@ import (
 // TestRandomOffsetsCompacted: what compaction leaves of a log of offsets, in and out
 // of transactions, replays to the same offsets.
 func TestRandomOffsetsCompacted(t *testing.T) {
-	for seed := range testseed.Range(40) {
+	for seed := range testseed.Range(testseed.Size(10, 40)) {
 		r := newRandom(seed)
 		for range 300 {
 			r.step()

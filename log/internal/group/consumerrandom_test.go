@@ -24,7 +24,7 @@ import (
 // been at replays to the same groups as the whole one, which are those of the coordinator
 // that wrote it.
 func TestRandomConsumers(t *testing.T) {
-	for seed := range testseed.Range(40) {
+	for seed := range testseed.Range(testseed.Size(8, 40)) {
 		w := newSimulation(seed)
 		for range 900 {
 			w.disturb()

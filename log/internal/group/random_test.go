@@ -18,7 +18,7 @@ import (
 // transactions, through crashes and failed appends, and compares every answer with a
 // model that reads the whole log from the start each time.
 func TestRandomOffsets(t *testing.T) {
-	for seed := range testseed.Range(60) {
+	for seed := range testseed.Range(testseed.Size(15, 60)) {
 		r := newRandom(seed)
 		for i := range 400 {
 			if r.step(); r.failure != "" {

@@ -19,7 +19,7 @@ import (
 // topic has another id and another directory, and leader epochs have risen.
 func TestTopicsAcrossCrashes(t *testing.T) {
 	seed := testseed.Get(t)
-	for cut := int64(1); ; cut += 1 + cut/25 {
+	for cut := int64(1); ; cut += 1 + cut/int64(testseed.Size(2, 25)) {
 		var gone atomic.Bool // what is acknowledged from here on may be lost
 		var left atomic.Pointer[vfstest.Mem]
 		rng := rand.New(rand.NewPCG(seed, uint64(cut)))

@@ -11,12 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func TestPartitionsFollowTheMetadata(t *testing.T) {
@@ -331,17 +332,17 @@ func TestRetention(t *testing.T) {
 			t.Errorf("by size the log starts at %d of %d", start, p.LogEnd())
 		}
 		if _, err := n.meta.AlterConfigs(t.Context(), meta.AlterConfigs{Topics: []meta.ConfigChanges{{Topic: meta.TopicRef{Name: "a"},
-			Changes: []meta.ConfigChange{{Key: "retention.ms", Value: "3600000"}, {Op: meta.ConfigDelete, Key: "retention.bytes"}}}}}); err != nil {
+			Changes: []meta.ConfigChange{{Key: "retention.ms", Value: "600000"}, {Op: meta.ConfigDelete, Key: "retention.bytes"}}}}}); err != nil {
 			t.Fatal(err)
 		}
 		write(p)
-		time.Sleep(50 * time.Minute)
+		time.Sleep(8 * time.Minute)
 		if p.LogStart() != start {
-			t.Errorf("within its hour the log moved from %d to %d", start, p.LogStart())
+			t.Errorf("within its ten minutes the log moved from %d to %d", start, p.LogStart())
 		}
-		time.Sleep(15 * time.Minute)
+		time.Sleep(4 * time.Minute)
 		if p.LogStart() <= start+15 {
-			t.Errorf("after an hour the log starts at %d of %d", p.LogStart(), p.LogEnd())
+			t.Errorf("after ten minutes the log starts at %d of %d", p.LogStart(), p.LogEnd())
 		}
 		if forever.LogStart() != 0 {
 			t.Errorf("a compacted topic lost what is below %d", forever.LogStart())

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // 300 connections of one address tried a thousand passwords a second.
@@ -32,7 +34,7 @@ func TestGuessesOfAnAddressAreSlowedDown(t *testing.T) {
 	if wait := g.wait("guesser", now.Add(2*time.Minute)); wait != 0 {
 		t.Errorf("it is never forgiven: %v", wait)
 	}
-	for i := range 2 * maxTrackedSubnets {
+	for i := range maxTrackedSubnets + testseed.Size(100, maxTrackedSubnets) {
 		g.failed(fmt.Sprint(i), now)
 	}
 	if len(g.clearAt) > maxTrackedSubnets {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func TestMemoryServesInOrderOfArrival(t *testing.T) {
@@ -128,7 +130,7 @@ func TestMemoryReserveUpTo(t *testing.T) {
 // take it bit by bit, and all come to an end. None of a single client's is cut for it.
 func TestMemoryFinishesWhatArrives(t *testing.T) {
 	rng := seeded(t)
-	for range 50 {
+	for range testseed.Size(8, 50) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newMemory(1000, 24*time.Hour)
 			var ended atomic.Int64

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -344,7 +345,7 @@ func (w *world) allEqual() bool {
 }
 
 func TestCluster(t *testing.T) {
-	sim.Run(t, 200, sim.Options{}, newWorld)
+	sim.Run(t, testseed.Size(10, 200), sim.Options{}, newWorld)
 }
 
 func TestClusterRepeats(t *testing.T) {

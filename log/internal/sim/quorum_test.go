@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/sim"
@@ -193,7 +194,7 @@ func (w *quorumWorld) leads(h *quorumHost, im *meta.Image) {
 }
 
 func TestQuorum(t *testing.T) {
-	seeds, events := 40, map[string]int{}
+	seeds, events := testseed.Size(2, 40), map[string]int{}
 	if testing.Short() {
 		seeds = 1
 	}

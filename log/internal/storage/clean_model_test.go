@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
@@ -417,7 +418,7 @@ func (r *cleanRun) outdate() {
 // after a restart every producer continues where it stopped.
 func TestCleanAgainstAModel(t *testing.T) {
 	rng := randomSource(t)
-	for range 8 {
+	for range testseed.Size(2, 8) {
 		r := newCleanRun(t, rng)
 		for range 130 {
 			r.step()

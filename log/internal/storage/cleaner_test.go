@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -118,7 +119,8 @@ func TestCleanerKeepsToItsRate(t *testing.T) {
 // TestCleanBesideReadersAndWriters: whoever reads while segments are replaced sees
 // offsets rise, values of a key never go back, and nothing that is not there.
 func TestCleanBesideReadersAndWriters(t *testing.T) {
-	const total, keys = 3000, 20
+	const keys = 20
+	total := testseed.Size(600, 3000)
 	n := openDisk(t, vfstest.NewMem(), func(o *Options) { o.MaxOpenSegments = 2 })
 	l := openTestLog(t, n, Config{SegmentBytes: 2000, IndexInterval: 200})
 	stop := make(chan struct{})

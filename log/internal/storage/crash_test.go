@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -40,9 +41,9 @@ func TestCrashAtEveryCall(t *testing.T) {
 	}{{Always, JournalAuto}, {Always, JournalOn}, {OS, JournalAuto}} {
 		t.Run(c.policy.String()+"/"+journalNames[c.journal], func(t *testing.T) {
 			rng := randomSource(t)
-			for range 2 {
+			for range testseed.Size(1, 2) {
 				w := &crashWorkload{t: t, rng: rng, fs: vfstest.NewMem(), policy: c.policy, journal: c.journal, truncating: math.MaxInt64}
-				w.run(60)
+				w.run(testseed.Size(40, 60))
 			}
 		})
 	}

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"math"
@@ -13,14 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
-var everyCut = flag.Bool("every-cut", false, "crash tests look at every cut, not at some drawn by the seed")
-
-// sampleCut draws whether a cut is looked at.
-func sampleCut(rng *rand.Rand, of int) bool { return *everyCut || rng.IntN(of) == 0 }
+// sampleCut draws whether a cut is looked at: one of so many, or at full size four times as often.
+func sampleCut(rng *rand.Rand, of int) bool { return rng.IntN(of) < testseed.Size(1, 4) }
 
 // TestJournalCrashAtEveryCall cuts the power and kills the process before calls that
 // change the disk, while several logs are appended to, rolled, truncated, reset,
@@ -34,9 +32,9 @@ func TestJournalCrashAtEveryCall(t *testing.T) {
 	for _, mode := range []JournalMode{JournalAuto, JournalOff, JournalOn} {
 		t.Run(journalNames[mode], func(t *testing.T) {
 			rng := randomSource(t)
-			for range 2 {
+			for range testseed.Size(1, 2) {
 				w := &journalWorkload{t: t, rng: rng, fs: vfstest.NewMem(), mode: mode}
-				w.run(60)
+				w.run(testseed.Size(30, 60))
 			}
 		})
 	}

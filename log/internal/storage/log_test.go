@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
@@ -327,7 +328,7 @@ func TestReadersWhileEverythingMoves(t *testing.T) {
 			}
 		})
 	}
-	batches := int32(2000)
+	batches := int32(testseed.Size(500, 2000))
 	if testing.Short() {
 		batches = 500
 	}

@@ -9,14 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
 
-const (
-	mixedLogs = 4
-	mixedRuns = 3
-)
+const mixedLogs = 4
 
 // TestMixed does everything at once that others look at one by one: several logs of
 // a disk with a small journal are appended to in bursts, small and large, with and
@@ -30,7 +28,7 @@ const (
 //  4. A log's start never goes back, and a log that was made again begins empty.
 func TestMixed(t *testing.T) {
 	rng := randomSource(t)
-	for range mixedRuns {
+	for range testseed.Size(1, 3) {
 		w := &mixedRun{t: t, rng: rng, fs: vfstest.NewMem(), now: time.Now()}
 		w.mode = JournalMode(rng.IntN(3))
 		w.start(0)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -35,7 +36,7 @@ func TestFollowerAgainstItsLeader(t *testing.T) {
 			}
 			w.leader = openTestLog(t, enabledDisk(t, vfstest.NewMem(), w.options), followerConfig)
 			w.start(vfstest.NewMem())
-			steps := 300
+			steps := testseed.Size(80, 300)
 			if testing.Short() {
 				steps = 60
 			}

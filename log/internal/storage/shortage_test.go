@@ -183,7 +183,7 @@ func TestShortagesPass(t *testing.T) {
 		{"write without memory", vfstest.OpWrite, syscall.ENOMEM},
 		{"write a part", vfstest.OpWrite, &vfstest.PartialWrite{N: 20, Err: syscall.EFBIG}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		runInFakeTime(t, c.name, func(t *testing.T) {
 			m := vfstest.NewMem()
 			n := openDisk(t, m)
 			l := openTestLog(t, n, Config{SegmentBytes: 200})
@@ -281,4 +281,8 @@ func TestASmallVolumeIsToldAtTheStart(t *testing.T) {
 	if out := n.logs.String(); strings.Count(out, "level=ERROR") != 1 || !strings.Contains(out, "clients cannot write") && !strings.Contains(out, "disk is full") {
 		t.Fatalf("it says %q", out)
 	}
+}
+
+func runInFakeTime(t *testing.T, name string, f func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -100,7 +101,7 @@ func TestVerifyDirFindsEveryFlippedBit(t *testing.T) {
 		if info.Size() == 0 {
 			continue
 		}
-		for range 6 {
+		for range testseed.Size(2, 6) {
 			clone := m.CrashClone(rng)
 			at := rng.IntN(int(info.Size()))
 			if strings.HasSuffix(file, segment.LogSuffix) && at%70 < 16 {

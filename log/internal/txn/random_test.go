@@ -20,7 +20,7 @@ import (
 // a core, and holds what it says and writes against the rules that every reader of the
 // log depends on.
 func TestRandomOperations(t *testing.T) {
-	for seed := range testseed.Range(40) {
+	for seed := range testseed.Range(testseed.Size(8, 40)) {
 		r := newRandom(seed)
 		for i := range 600 {
 			if r.step(); r.failure != "" {

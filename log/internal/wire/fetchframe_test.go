@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestFetchFrames: for every version, the pieces are together what kmsg would have
@@ -13,9 +15,9 @@ import (
 func TestFetchFrames(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	var kept []byte
-	spliced := 0
+	spliced, each := 0, testseed.Size(60, 200)
 	for version := int16(4); version <= 18; version++ {
-		for range 200 {
+		for range each {
 			resp := randomFetch(rng, version)
 			want := appendResponse(nil, 77, resp)
 			frame, buf := Encode(kept, 77, resp, nil)
@@ -31,8 +33,8 @@ func TestFetchFrames(t *testing.T) {
 			}
 		}
 	}
-	if spliced < 1000 {
-		t.Errorf("only %d of 3000 frames were in pieces", spliced)
+	if spliced < 5*each {
+		t.Errorf("only %d of %d frames were in pieces", spliced, 15*each)
 	}
 }
 

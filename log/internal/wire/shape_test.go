@@ -99,7 +99,7 @@ func TestShapeWalksWhatKmsgEncodes(t *testing.T) {
 	rng := seeded(t)
 	eachVersion(t, func(t *testing.T, key, version int16) {
 		s := shapeOf(key, version)
-		for range 30 {
+		for range testseed.Size(4, 30) {
 			body := randomRequest(rng, key, version).AppendTo(nil)
 			w, err := s.walk(body)
 			cost := w.Cost
@@ -198,6 +198,9 @@ func TestWorstFrameStaysWithinItsReservation(t *testing.T) {
 	}
 	const size = 32 << 10
 	eachVersion(t, func(t *testing.T, key, version int16) {
+		if !testseed.Full() && version != kmsg.RequestForKey(key).MaxVersion() {
+			return
+		}
 		accepted := 0
 		for name, body := range worstBodies(key, version, size) {
 			w, err := shapeOf(key, version).walk(body)

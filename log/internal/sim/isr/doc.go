@@ -5,6 +5,6 @@
 // ordered log that nodes apply late; package sim's own tests run raft. That leaves a history
 // cheap enough to play thousands.
 //
-//	go test ./log/internal/sim/isr -seeds 100000    # more histories
-//	go test ./log/internal/sim/isr -run Mutants -v  # which check notices each broken rule
+//	go test ./log/internal/sim/isr -seeds 100000                # more histories
+//	TEST_FULL=1 go test ./log/internal/sim/isr -run Mutants -v  # which check notices each broken rule
 package isr

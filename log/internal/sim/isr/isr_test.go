@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/sim"
 )
@@ -26,7 +27,7 @@ func chaos(s *sim.Sim) {
 	unleash(newCluster(s, with))
 }
 
-func TestNothingCommittedIsLost(t *testing.T) { sim.Run(t, 2000, phases, chaos) }
+func TestNothingCommittedIsLost(t *testing.T) { sim.Run(t, testseed.Size(40, 2000), phases, chaos) }
 
 func TestHistoriesRepeat(t *testing.T) { sim.Repeatable(t, 7, phases, chaos) }
 
@@ -45,7 +46,7 @@ func TestFailover(t *testing.T) {
 		{"power cut", 10 * time.Second, (*broker).cutPower},
 	} {
 		t.Run(fault.name, func(t *testing.T) {
-			sim.Run(t, 30, phases, func(s *sim.Sim) {
+			sim.Run(t, testseed.Size(3, 30), phases, func(s *sim.Sim) {
 				c := newCluster(s, settings{policy: "always", timing: meta.Timing{}.WithDefaults(), maxLag: 10 * time.Second, latency: 5 * time.Millisecond})
 				s.After(s.Between(10*time.Second, 11*time.Second), func() { failLeader(c, fault.inject, fault.within) })
 			})

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // A mutation replaces a piece of a file under log/internal. In the replacement, @ stands for
@@ -64,11 +66,12 @@ var restoreMutations = []mutation{
 // A simulation that passes proves little unless it fails when a rule is missing. This builds
 // the simulation once with all mutations, and runs it with one rule broken at a time.
 func TestMutantsAreFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles the log")
+	overlay := writeOverlay(t) // always, to find the mutations that no longer fit the code
+	if testing.Short() || !testseed.Full() {
+		t.Skip("compiles the log: run it with TEST_FULL=1")
 	}
 	program := filepath.Join(t.TempDir(), "mutants.test")
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", writeOverlay(t), "-o", program).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
 	all := slices.Concat(mutations, restoreMutations)

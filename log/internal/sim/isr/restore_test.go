@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/sim"
 )
@@ -12,7 +13,7 @@ import (
 // All nodes crash, and one returns on a snapshot of its disk. The quorum would normally refuse it,
 // but here it is accepted and may be elected. Nothing committed is lost all the same.
 func TestRestoredDiskLosesNothing(t *testing.T) {
-	sim.Run(t, 200, phases, func(s *sim.Sim) {
+	sim.Run(t, testseed.Size(20, 200), phases, func(s *sim.Sim) {
 		// A leader that has taken acks=1 writes does not give way by itself. It is deposed, which
 		// takes a follower that has saved its high watermark.
 		saved := s.Chance(0.5)
