@@ -21,6 +21,7 @@ func TestListByName(t *testing.T) {
 		millrace(t, "", strings.Fields(args)...).want(t, 0, want...)
 	}
 	millrace(t, "", "list", "agregate").want(t, 2, "did you mean aggregate?")
+	millrace(t, "", "list", "gather").want(t, 2) // only the planner uses it
 	for _, p := range manual.Pages() {
 		if p.Example == "" && p.Name != "now" {
 			t.Errorf("the %s %s has no example", p.Kind, p.Name)

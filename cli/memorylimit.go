@@ -10,7 +10,7 @@ import (
 )
 
 // heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. The rest of
-// the 128 MiB in docs/internals/state.md is for the program's code, and for overshooting the soft limit.
+// the 128 MiB in docs/guide/workers.md is for the program's code, and for overshooting the soft limit.
 const heapAllowance = 56 << 20
 
 // heapTarget is the soft memory limit for the pipelines that run in this process.

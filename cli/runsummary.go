@@ -93,7 +93,7 @@ func printSummary(t *terminal, g *dsl.Graph, s engine.Stats, took time.Duration,
 			fmt.Fprintf(w, "last error at %s, row %s: %s\n", n.Name, n.LastErrorPosition, g.Hide(n.LastError))
 		}
 		if n.Outdated > 0 {
-			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/reference/pipelines.md\n",
+			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/guide/pipelines.md\n",
 				n.Name, quantity(n.Outdated, "row"))
 		}
 	}

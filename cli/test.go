@@ -80,7 +80,7 @@ func (a *app) test(ctx context.Context, args []string, f *testFlags) error {
 		case err != nil:
 			return err
 		case len(g.Tests) == 0:
-			fmt.Fprintf(a.term, "%s has no tests; see %s\n", path, "https://github.com/millrace/millrace/blob/main/docs/reference/pipelines.md#tests")
+			fmt.Fprintf(a.term, "%s has no tests; see %s\n", path, "https://github.com/millrace/millrace/blob/main/docs/guide/testing.md")
 		}
 		for i := range g.Tests {
 			if err := a.testOne(ctx, g, &g.Tests[i], r); err != nil {

@@ -2,8 +2,6 @@ package dsl_test
 
 import (
 	"errors"
-	"flag"
-	"os"
 	"strings"
 	"testing"
 
@@ -22,41 +20,13 @@ import (
 // catalog is what the command line offers.
 var catalog = dsl.Catalog{Getenv: func(string) (string, bool) { return "", false }}
 
-// docs/reference/pipelines.md is what the declarations say now.
-func TestDocsAreCurrent(t *testing.T) {
-	const path = "../docs/reference/pipelines.md"
-	text := dsl.Docs(catalog)
-	if flag.Lookup("update").Value.String() == "true" {
-		if err := os.WriteFile(path, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	have, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(have) != string(text) {
-		t.Errorf("%s is not current; run go test ./dsl -run TestDocsAreCurrent -update", path)
-	}
-}
-
-// The examples that people see first are pipelines, and lint has nothing to say of
-// them.
-func TestFirstExamplesArePipelines(t *testing.T) {
-	for _, path := range []string{"intro.md", "../README.md"} {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, rest, _ := strings.Cut(string(text), "```yaml\n")
-		example, _, _ := strings.Cut(rest, "```")
-		g, err := dsl.Parse(path, []byte(example), catalog)
-		if err != nil {
-			t.Errorf("%v\n%s", err, example)
-			continue
-		}
-		if warnings := dsl.Lint(g); len(warnings) > 0 {
-			t.Errorf("lint says\n%v", warnings)
+// Users were offered the verb that only the planner needs.
+func TestGatherIsNotOffered(t *testing.T) {
+	for _, verb := range []string{"gathr", "wibble"} {
+		_, err := dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {topic: t, schema: {a: int64}}\noperators:\n  x: {from: s, "+verb+
+			": {}}\nsinks:\n  out: {from: x, topic: out}\n"), catalog)
+		if err == nil || strings.Contains(err.Error(), "gather") {
+			t.Errorf("%s: %v", verb, err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ var topFields = []spec.Field{
 	{Name: "on_error", Type: spec.Mapping, Scalar: "action", Fields: policyFields,
 		Doc: "The default error policy for all nodes. If omitted, a failed row goes to the error port if a sink reads that port; otherwise the pipeline stops."},
 	{Name: "options", Type: spec.Mapping, Fields: optionFields, Doc: "Runtime settings."},
-	{Name: "tests", Type: spec.Any, Doc: "Examples of input and expected output, which `millrace test` runs: see [tests](#tests)."},
+	{Name: "tests", Type: spec.Any, Doc: "Examples of input and expected output, which `millrace test` runs: see [tests](../guide/testing.md)."},
 }
 
 // commonField is a key shared by all nodes of the given kinds.

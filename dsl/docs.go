@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -15,13 +16,13 @@ import (
 //go:embed intro.md
 var introduction string
 
-// Docs returns the Markdown manual for a catalog: the guide in intro.md, then a generated reference
-// of every key, verb, format and rule. docs/reference/pipelines.md is its output for the built-in verbs.
+// Docs returns the Markdown manual for a catalog: the syntax and types in intro.md, then every key,
+// verb, format and rule. A test splits its output for the built-in verbs into pages of docs/reference.
 func Docs(catalog Catalog) []byte {
 	w := docWriter{catalog: catalog.orDefault()}
 	w.b.WriteString(introduction)
 	w.add("\n## Top-level keys\n\n")
-	w.fields("", topFields)
+	w.fields(topFields)
 	w.common()
 	w.errorPort()
 	w.section("Sources", Source)
@@ -40,21 +41,21 @@ type docWriter struct {
 
 func (w *docWriter) add(format string, args ...any) { fmt.Fprintf(&w.b, format, args...) }
 
-// fields writes a table of fields, followed by a table for each nested mapping.
-func (w *docWriter) fields(prefix string, fields []spec.Field) {
-	if len(fields) == 0 {
-		w.add("It has no fields.\n")
-		return
+// fields writes a table of fields, those of nested mappings included.
+func (w *docWriter) fields(fields []spec.Field) {
+	if len(fields) > 0 {
+		w.add("| key | type | default | |\n|---|---|---|---|\n")
+		w.rows("", fields)
 	}
-	w.add("| key | type | default | |\n|---|---|---|---|\n")
+}
+
+func (w *docWriter) rows(prefix string, fields []spec.Field) {
 	for _, f := range fields {
-		w.add("| `%s%s` | %s | %s | %s |\n", prefix, f.Name, fielddoc.Type(f), fielddoc.Default(f), cell(fielddoc.Text(f)))
-	}
-	for _, f := range fields {
-		if len(f.Fields) > 0 {
-			w.add("\n`%s%s`:\n\n", prefix, f.Name)
-			w.fields(prefix+f.Name+".", f.Fields)
+		if !strings.ContainsAny(f.Example, `{" `) {
+			f.Example = "" // one word says no more than the type
 		}
+		w.add("| `%s%s` | %s | %s | %s |\n", prefix, f.Name, fielddoc.Type(f), fielddoc.Default(f), cell(fielddoc.Text(f)))
+		w.rows(prefix+f.Name+".", f.Fields)
 	}
 }
 
@@ -77,9 +78,7 @@ func (w *docWriter) common() {
 		w.add("| `%s` | %s | %s | %s |\n", c.Name, strings.Join(on, ", "), fielddoc.Default(c.Field), cell(fielddoc.Text(c.Field)))
 	}
 	w.add("\n### event_time\n\n")
-	w.fields("", eventTimeFields)
-	w.add("\n### on_error\n\n")
-	w.fields("", policyFields)
+	w.fields(eventTimeFields)
 }
 
 func (w *docWriter) errorPort() {
@@ -92,7 +91,7 @@ func (w *docWriter) errorPort() {
 // section writes all verbs of a kind.
 func (w *docWriter) section(title string, k Kind) {
 	w.add("\n## %s\n", title)
-	for _, name := range w.catalog.verbs(k) {
+	for _, name := range w.catalog.offered(k) {
 		v, _ := w.catalog.verb(k, name)
 		w.add("\n### %s\n\n%s\n\n", name, v.summary)
 		if v.doc != "" {
@@ -106,9 +105,9 @@ func (w *docWriter) section(title string, k Kind) {
 			w.add(".\n\n")
 		}
 		if takesUserMap(v.fields) {
-			w.add("The verb takes a mapping: %s Example: `%s: %s`.\n", v.fields[0].Doc+".", name, v.fields[0].Example)
+			w.add("The verb takes a mapping: %s.\n", v.fields[0].Doc)
 		} else {
-			w.fields("", v.fields)
+			w.fields(v.fields)
 		}
 		w.parts(v.record)
 		if v.example != "" {
@@ -134,12 +133,14 @@ func (w *docWriter) parts(parts []connectors.Part) {
 
 func (w *docWriter) formats() {
 	w.add("\n## Formats\n")
-	for _, f := range w.catalog.Formats {
+	for i, f := range w.catalog.Formats {
 		w.add("\n### %s\n\n%s\n\n", f.Name, f.Summary)
 		if f.Doc != "" {
 			w.add("%s\n\n", strings.TrimSpace(f.Doc))
 		}
-		w.fields("", f.Fields)
+		if i == 0 || !reflect.DeepEqual(f.Fields, w.catalog.Formats[i-1].Fields) { // not an alias
+			w.fields(f.Fields)
+		}
 	}
 }
 

@@ -32,7 +32,7 @@ var errorColumns = []struct {
 	{"offset", columnar.Type{Kind: columnar.Int64, Nullable: true}, "The row's position in the split; for a file, the line number."},
 	{"time", columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond, Nullable: true}, "The row's event time, or the time of its record if it has none."},
 	{"key", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The key of a topic's record; null where `raw` is."},
-	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The whole record as it was read, whichever node the row failed at; null if the row has no single record, or that [cannot be read again](#errors)."},
+	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The whole record as it was read, whichever node the row failed at; null if the row has no single record, or that [cannot be read again](../guide/pipelines.md#errors)."},
 	{"row", columnar.Type{Kind: columnar.JSON, Nullable: true}, "The row as it reached the node, if it had decoded; it has the columns that the pipeline reads."},
 }
 

@@ -16,7 +16,7 @@ import (
 var conversionFunctions = []builtin{
 	{
 		Function: Function{Name: "int", Category: "conversion",
-			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, and a timestamp or duration becomes microseconds. A string or JSON value must be a whole number, in any notation that [`csv`](pipelines.md#csv) reads.",
+			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, and a timestamp or duration becomes microseconds. A string or JSON value must be a whole number, in any notation that [`csv`](formats.md#csv) reads.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not an integer; a number beyond int64; NaN",
 			Examples: []Example{{`int("42")`, "42"}, {"int(-1.9)", "-1"}, {"int(true)", "1"}, {`int(fromJSON("{\"a\": 9007199254740993}").a)`, "9007199254740993"}}},
@@ -36,7 +36,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "float", Category: "conversion",
-			Doc:      "Converts to the nearest float64. A string or JSON value must be a number, in any notation that [`csv`](pipelines.md#csv) reads, or `NaN` or `Infinity`.",
+			Doc:      "Converts to the nearest float64. A string or JSON value must be a number, in any notation that [`csv`](formats.md#csv) reads, or `NaN` or `Infinity`.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not a number, or beyond float64",
 			Examples: []Example{{`float("1.5")`, "1.5"}, {"float(3)", "3.0"}}},
@@ -89,7 +89,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "timestamp", Category: "conversion",
-			Doc:    "Converts a string or JSON value as [a column](pipelines.md#json) of type `timestamp` reads it. A time without an offset is local time in the zone. For other layouts use `parse_time`; for numbers other than milliseconds from 1977 to 2099, `from_unix`.",
+			Doc:    "Converts a string or JSON value as [a column](formats.md#json) of type `timestamp` reads it. A time without an offset is local time in the zone. For other layouts use `parse_time`; for numbers other than milliseconds from 1977 to 2099, `from_unix`.",
 			Nulls:  "null in, null out; JSON null is null",
 			Errors: "text that is not a time with the year first",
 			Examples: []Example{{`timestamp("2026-01-02T03:04:05+01:00")`, `timestamp("2026-01-02T02:04:05Z")`},

@@ -17,7 +17,7 @@ var decimalFunctions = []builtin{
 	{
 		Function: Function{Name: "decimal", Category: "conversion",
 			Doc: "Converts to a decimal with `digits` decimal places, rounding halves away from zero. A string or JSON value must be a number, " +
-				"in any notation that [`csv`](pipelines.md#csv) reads. A float64 is rounded as it prints.",
+				"in any notation that [`csv`](formats.md#csv) reads. A float64 is rounded as it prints.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not a number; more than 18 digits in all; NaN",
 			Examples: []Example{{`decimal("12.345", 2)`, "decimal(12.35, 2)"}, {"string(decimal(7, 2))", `"7.00"`}}},

@@ -55,7 +55,9 @@ func Pages() []Page {
 		all = append(all, p)
 	}
 	for _, s := range operators.Default.List() {
-		all = append(all, verb(Entry{"operator", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, nil))
+		if s.Name != fielddoc.Gather {
+			all = append(all, verb(Entry{"operator", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, nil))
+		}
 	}
 	for _, s := range connectors.Default.Sinks() {
 		all = append(all, verb(Entry{"sink", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, s.Formats))
