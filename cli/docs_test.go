@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,15 +22,31 @@ func TestDocs(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString("# The command line\n\n<!-- Generated from the commands: go test ./cli -run TestDocs -update -->\n\n" +
 		"Exit status 0 means success, 1 means failure, and 2 means that the input was invalid and nothing was\n" +
-		"done. Commands that print lists take `-o json`. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
+		"done. `--output` (`-o`) takes `text`, the default, or `json`, and `--yes` (`-y`) skips the request for\n" +
+		"confirmation. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
 		"prints a script that completes commands, flags, topics, groups and settings.\n")
 	root := (&app{}).root()
 	root.SetContext(context.Background())
-	b.WriteString("\n## Connecting\n\nEvery command that connects to brokers takes these flags. A [profile](../guide/terminal.md#profiles) can keep them.\n")
 	connecting := &cobra.Command{}
 	new(remote).flags(connecting)
-	writeFlags(&b, connecting, nil)
-	writeCommands(&b, root, connecting.Flags())
+	connection := flagRows(connecting)
+	rowsOf := func(path ...string) []string {
+		c, _, err := root.Find(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return flagRows(c)
+	}
+	run := rowsOf("run")
+	node := slices.DeleteFunc(rowsOf("server"), func(row string) bool { return !slices.Contains(run, row) })
+	b.WriteString("\n## Connecting\n\nA [profile](../guide/terminal.md#profiles) can keep these flags.\n" + flagTable(connection))
+	b.WriteString("\n## Node flags\n\nThey configure the log of `server` and `run`.\n" + flagTable(node))
+	writeCommands(&b, root, []sharedFlags{
+		{"[node flags](#node-flags)", node},
+		{"[connection flags](#connecting)", connection},
+		{"`--output`", rowsOf("version")},
+		{"`--yes`", slices.DeleteFunc(rowsOf("cluster", "invite"), func(row string) bool { return slices.Contains(connection, row) })},
+	})
 	if *update {
 		if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
@@ -44,22 +61,31 @@ func TestDocs(t *testing.T) {
 	}
 }
 
+// sharedFlags are described once, and only named by the commands that take them.
+type sharedFlags struct {
+	name string
+	rows []string
+}
+
 // writeCommands writes a section for each command that does something.
-func writeCommands(b *bytes.Buffer, c *cobra.Command, connecting *pflag.FlagSet) {
+func writeCommands(b *bytes.Buffer, c *cobra.Command, shared []sharedFlags) {
 	if c.Runnable() && !c.HasAvailableSubCommands() {
 		about := c.Long
 		if about == "" {
 			about = c.Short + "."
 		}
-		fmt.Fprintf(b, "\n## %s\n\n```\n%s\n```\n\n%s\n", c.CommandPath(), c.UseLine(), asMarkdown(about))
+		if use := strings.TrimSuffix(c.UseLine(), " [flags]"); use != c.CommandPath() {
+			about = "`" + use + "`\n\n" + about
+		}
+		fmt.Fprintf(b, "\n## %s\n\n%s\n", c.CommandPath(), asMarkdown(about))
 		if c.Example != "" {
 			fmt.Fprintf(b, "\n```\n%s\n```\n", strings.TrimRight(c.Example, "\n"))
 		}
-		writeFlags(b, c, connecting)
+		writeFlags(b, flagRows(c), shared)
 	}
 	for _, child := range c.Commands() {
 		if child.IsAvailableCommand() && child.Name() != "completion" && child.Name() != "help" {
-			writeCommands(b, child, connecting)
+			writeCommands(b, child, shared)
 		}
 	}
 }
@@ -87,33 +113,43 @@ func asMarkdown(text string) string {
 	return strings.Join(out, "\n")
 }
 
-// writeFlags writes a table of a command's flags. Those that connect it to brokers
-// are the same for all, and only named.
-func writeFlags(b *bytes.Buffer, c *cobra.Command, connecting *pflag.FlagSet) {
-	heading := "\n| Flag | Default | |\n|---|---|---|\n"
-	asEverywhere := false
+// writeFlags writes the table of a command's own flags, and names the shared ones.
+func writeFlags(b *bytes.Buffer, rows []string, shared []sharedFlags) {
+	var names []string
+	own := rows
+	for _, s := range shared {
+		others := func(rows []string) []string {
+			return slices.DeleteFunc(slices.Clone(rows), func(row string) bool { return slices.Contains(s.rows, row) })
+		}
+		// A command may describe some of the shared flags in its own words.
+		if taken := len(rows) - len(others(rows)); 2*taken > len(s.rows) {
+			own, names = others(own), append(names, s.name)
+		}
+	}
+	if len(own) > 0 {
+		b.WriteString(flagTable(own))
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(b, "\nAlso: %s.\n", strings.Join(names, ", "))
+	}
+}
+
+func flagTable(rows []string) string { return "\n| Flag | |\n|---|---|\n" + strings.Join(rows, "") }
+
+// flagRows returns a row of a table for each flag of a command.
+func flagRows(c *cobra.Command) (rows []string) {
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
 		}
-		if connecting != nil {
-			if same := connecting.Lookup(f.Name); same != nil && same.Usage == f.Usage {
-				asEverywhere = true
-				return
-			}
-		}
-		name := "`--" + f.Name + "`"
+		name, usage := "`--"+f.Name+"`", strings.ReplaceAll(f.Usage, "|", "\\|")
 		if f.Shorthand != "" {
 			name += ", `-" + f.Shorthand + "`"
 		}
-		value := ""
-		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "false" && f.DefValue != "0" {
-			value = "`" + f.DefValue + "`"
+		if !slices.Contains([]string{"", "[]", "false", "0", "0s"}, f.DefValue) {
+			usage += " (default: `" + strings.Trim(f.DefValue, "[]") + "`)"
 		}
-		fmt.Fprintf(b, "%s| %s | %s | %s |\n", heading, name, value, strings.ReplaceAll(f.Usage, "|", "\\|"))
-		heading = ""
+		rows = append(rows, fmt.Sprintf("| %s | %s |\n", name, usage))
 	})
-	if asEverywhere {
-		b.WriteString("\nIt also takes the [connection flags](#connecting).\n")
-	}
+	return rows
 }

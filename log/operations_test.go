@@ -16,14 +16,21 @@ import (
 const metricsPage = "../docs/reference/metrics.md"
 
 // metricsTable is the table of all metrics, for docs/reference/metrics.md.
-func metricsTable() string {
+func metricsTable(t *testing.T) string {
 	var b strings.Builder
-	b.WriteString("| metric | labels | kind | what it is |\n|---|---|---|---|\n")
+	b.WriteString("| metric | what it is |\n|---|---|\n")
 	all := slices.Clone(families)
 	slices.SortStableFunc(all, func(x, y *metrics.Family) int { return strings.Compare(x.Name, y.Name) })
 	for _, f := range all {
-		labels := strings.Join(f.Labels, ", ")
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, labels, f.Kind, f.Help)
+		name := strings.TrimSuffix(f.Name+"{"+strings.Join(f.Labels, ",")+"}", "{}")
+		switch kind := fmt.Sprint(f.Kind); {
+		case kind == "histogram":
+			fmt.Fprintf(&b, "| `%s` | Histogram. %s |\n", name, f.Help)
+		case (kind == "counter") == strings.HasSuffix(f.Name, "_total"):
+			fmt.Fprintf(&b, "| `%s` | %s |\n", name, f.Help)
+		default:
+			t.Errorf("%s is a %s, but the page says that counters end in _total", f.Name, kind)
+		}
 	}
 	return b.String()
 }
@@ -40,7 +47,7 @@ func TestOperationsPage(t *testing.T) {
 	if !ok || !ok2 || !ok3 {
 		t.Fatalf("%s has lost the marks around its table", metricsPage)
 	}
-	want := before + "<!-- metrics" + head + "-->\n" + metricsTable() + "<!-- end of metrics -->" + after
+	want := before + "<!-- metrics" + head + "-->\n" + metricsTable(t) + "<!-- end of metrics -->" + after
 	if *updateMetrics {
 		if err := os.WriteFile(metricsPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

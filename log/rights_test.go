@@ -35,7 +35,7 @@ func onCluster(op acl.Operation) right { return right{op, acl.Cluster, acl.Clust
 type need []right
 
 // requirement is what a request takes in all. The table below is what Kafka's brokers
-// check; docs/guide/security.md shows it, and TestRights holds every row against a node.
+// check; docs/reference/permissions.md shows it, and TestRights holds every row against a node.
 type requirement struct {
 	key   int16
 	what  string // the case, if the key has several
@@ -217,9 +217,9 @@ func TestEveryKeyHasRights(t *testing.T) {
 	}
 }
 
-// TestRightsAreDocumented holds the table of docs/guide/security.md against this one.
+// TestRightsAreDocumented holds the table of docs/reference/permissions.md against this one.
 func TestRightsAreDocumented(t *testing.T) {
-	const file, begin, end = "../docs/guide/security.md", "<!-- rights -->\n", "<!-- /rights -->\n"
+	const file, begin, end = "../docs/reference/permissions.md", "<!-- rights -->\n", "<!-- /rights -->\n"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -243,41 +243,27 @@ func TestRightsAreDocumented(t *testing.T) {
 
 func rightsTable() string {
 	var b strings.Builder
-	b.WriteString("| key | request | needs | without it |\n|--:|---|---|---|\n")
+	b.WriteString("| request | needs |\n|---|---|\n")
 	for _, q := range requirements {
-		what, without := kmsg.NameForKey(q.key), q.omitted
+		what := kmsg.NameForKey(q.key)
 		if q.what != "" {
 			what += ": " + q.what
 		}
-		var needs, denials []string
+		var needs []string
 		for _, n := range q.needs {
 			var alternatives []string
 			for _, a := range n {
 				alternatives = append(alternatives, fmt.Sprintf("%s on %s", a.op, a.kind))
 			}
 			needs = append(needs, strings.Join(alternatives, " or "))
-			denial := q.denial
-			if denial == nil {
-				denial = denialOf(n[0].kind)
-			}
-			denials = append(denials, denial.Message)
 		}
-		if without == "" {
-			without = strings.Join(compact(denials), ", ")
+		need := strings.Join(needs, ", and ")
+		if q.omitted != "" {
+			need += "; otherwise " + q.omitted
+		} else if q.denial != nil && q.denial != denialOf(q.needs[0][0].kind) {
+			need += "; otherwise " + q.denial.Message
 		}
-		fmt.Fprintf(&b, "| %d | %s | %s | %s |\n", q.key, what, strings.Join(needs, ", and "), without)
+		fmt.Fprintf(&b, "| %s | %s |\n", what, need)
 	}
 	return b.String()
-}
-
-func compact(list []string) []string {
-	var once []string
-	seen := map[string]bool{}
-	for _, s := range list {
-		if !seen[s] {
-			once = append(once, s)
-		}
-		seen[s] = true
-	}
-	return once
 }

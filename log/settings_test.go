@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/vfs/vfstest"
+	"github.com/millrace/millrace/log/internal/meta"
 )
 
 // others are values of all settings that are not their defaults.
@@ -139,13 +140,23 @@ func TestSettingsHold(t *testing.T) {
 
 const settingsPage = "../docs/reference/settings.md"
 
-// settingsTable is the table of all settings, for docs/reference/settings.md.
+// settingsTable has the node settings and the topic configs, for docs/reference/settings.md.
 func settingsTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | what it is |\n|---|---|---|\n")
 	for _, s := range settings {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Key, s.Default, s.Effect)
 	}
+	b.WriteString("\n## Topic configs\n\n| config | default | what it is |\n|---|---|---|\n")
+	var ignored []string
+	for _, c := range meta.TopicConfigs() {
+		if c.Effect == "" {
+			ignored = append(ignored, c.Key)
+		} else {
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Key, c.Default, c.Effect)
+		}
+	}
+	fmt.Fprintf(&b, "\nThe other topic configs of Kafka 4 are stored and have no effect: `%s`.\n", strings.Join(ignored, "`, `"))
 	return b.String()
 }
 

@@ -3,9 +3,11 @@ package expr
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/fielddoc"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -74,9 +76,9 @@ func replaceSection(t *testing.T, doc, name, content string) string {
 
 func operatorTable() string {
 	var b strings.Builder
-	b.WriteString("| operator | meaning | null | a row fails on | example |\n|---|---|---|---|---|\n")
+	b.WriteString("| operator | meaning | example |\n|---|---|---|\n")
 	for _, op := range Operators() {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", codes(names(op.Name)...), inCell(op.Doc), inCell(op.Nulls), inCell(op.Errors), examples(op))
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", codes(names(op.Name)...), meaning(op), example(op))
 	}
 	return b.String()
 }
@@ -95,19 +97,47 @@ func functionTables() string {
 	for _, f := range Functions() {
 		if f.Category != category {
 			category = f.Category
-			fmt.Fprintf(&b, "\n### %s\n\n| function | meaning | null | a row fails on | example |\n|---|---|---|---|---|\n", strings.ToUpper(category[:1])+category[1:])
+			fmt.Fprintf(&b, "\n### %s\n\n| function | meaning | example |\n|---|---|---|\n", strings.ToUpper(category[:1])+category[1:])
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", codes(f.Signatures...), inCell(f.Doc), inCell(f.Nulls), inCell(f.Errors), examples(f))
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", codes(signatures(f)...), meaning(f), example(f))
 	}
 	return strings.TrimPrefix(b.String(), "\n") + "\n"
 }
 
-func examples(f Function) string {
-	var out []string
-	for _, ex := range f.Examples {
-		out = append(out, fmt.Sprintf("`%s` = `%s`", inCell(ex.Expr), inCell(ex.Result)))
+// signatures returns a function's signatures. One that only adds a last argument to another
+// replaces it, with that argument in brackets.
+func signatures(f Function) []string {
+	var merged []string
+	for _, s := range f.Signatures {
+		call, result, _ := strings.Cut(s, ")")
+		comma := strings.LastIndex(call, ", ")
+		if i := slices.Index(merged, call[:max(comma, 0)]+")"+result); i >= 0 {
+			merged[i] = call[:comma] + "[" + call[comma:] + "])" + result
+		} else {
+			merged = append(merged, s)
+		}
 	}
-	return strings.Join(out, "<br>")
+	return merged
+}
+
+// meaning describes a function, without what the page says once for all of them.
+func meaning(f Function) string {
+	text := strings.TrimSuffix(f.Doc, inClosure)
+	if nulls := strings.TrimPrefix(strings.TrimPrefix(f.Nulls, "null in, null out"), "; "); nulls != "" {
+		text += " " + fielddoc.Sentence(nulls)
+	}
+	if f.Errors != "" && !strings.HasPrefix(f.Errors, "JSON that is not an array") {
+		text += " Fails on " + f.Errors + "."
+	}
+	return inCell(text)
+}
+
+// example returns the first example; millrace list shows all.
+func example(f Function) string {
+	if len(f.Examples) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("`%s` = `%s`", inCell(f.Examples[0].Expr), inCell(f.Examples[0].Result))
 }
 
 // codes returns code, one line for each text.

@@ -66,9 +66,13 @@ func TestManualIsCurrent(t *testing.T) {
 		t.Fatalf("%s has lost the marks around its table", path)
 	}
 	var table strings.Builder
-	table.WriteString("| metric | labels | kind | what it is |\n|---|---|---|---|\n")
+	table.WriteString("| metric | what it is |\n|---|---|\n")
 	for _, f := range families {
-		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", f.name, strings.Join(f.labels, ", "), f.kind, f.help)
+		help := f.help // the linter of the scrape checks that counters, and only they, end in _total
+		if fmt.Sprint(f.kind) == "histogram" {
+			help = "Histogram. " + help
+		}
+		fmt.Fprintf(&table, "| `%s{%s}` | %s |\n", f.name, strings.Join(f.labels, ","), help)
 	}
 	compare(t, path, string(page[:at[2]])+table.String()+string(page[at[3]:]))
 }

@@ -21,44 +21,31 @@ func protocolDocs() string {
 	var b strings.Builder
 	b.WriteString(docsIntro)
 	b.WriteString("\n## Keys and versions\n\n")
-	b.WriteString("| Key | Name | Advertised | Served | Flexible from |\n|--:|---|---|---|--:|\n")
+	b.WriteString("| Key | Name | Versions |\n|--:|---|---|\n")
 	for _, h := range handlers() {
 		r := h.levels[len(h.levels)-1]
-		fmt.Fprintf(&b, "| %d | %s | %d-%d | %d-%d | %s |\n", h.key, kmsg.NameForKey(h.key), r.min, r.max, max(r.min, h.served), r.max, flexibleFrom(h.key))
-	}
-	b.WriteString("\n## What each version brought\n")
-	for _, h := range handlers() {
-		fmt.Fprintf(&b, "\n### %s (%d)\n\n", kmsg.NameForKey(h.key), h.key)
-		for _, c := range h.changes {
-			fmt.Fprintf(&b, "- v%d: %s\n", c.version, c.text)
+		fmt.Fprintf(&b, "| %d | %s | %d-%d", h.key, kmsg.NameForKey(h.key), max(r.min, h.served), r.max)
+		if h.served > r.min {
+			b.WriteString("; " + h.changes[0].text)
 		}
+		b.WriteString(" |\n")
 	}
 	b.WriteString(docsDeviations)
 	for _, h := range handlers() {
-		for _, d := range h.deviations {
-			fmt.Fprintf(&b, "- **%s**: %s\n", kmsg.NameForKey(h.key), d)
+		if len(h.deviations) > 0 {
+			fmt.Fprintf(&b, "\n### %s\n\n- %s\n", kmsg.NameForKey(h.key), strings.Join(h.deviations, "\n- "))
 		}
 	}
 	b.WriteString(docsLimits())
 	return b.String()
 }
 
-func flexibleFrom(key int16) string {
-	req := kmsg.RequestForKey(key)
-	for v := range req.MaxVersion() + 1 {
-		if req.SetVersion(v); req.IsFlexible() {
-			return fmt.Sprint(v)
-		}
-	}
-	return "never"
-}
-
-const docsIntro = `# The wire protocol
+const docsIntro = `# The Kafka protocol
 
 <!-- Generated from the handlers in log/internal/broker: go test ./log/internal/broker -run TestDocs -update -->
 
-A Millrace node speaks Apache Kafka's protocol, as brokers of version 4 do. Below is
-what it serves. The ranges depend only on the cluster's finalized feature level
+A Millrace node speaks Apache Kafka's protocol, as brokers of version 4 do.
+The ranges of versions depend only on the cluster's finalized feature level
 (` + "`millrace.version`" + `), so every node of a cluster gives the same answer; this is level 2.
 
 ApiVersions also carries the finalized features ` + "`transaction.version=2`" + ` (KIP-890) and
@@ -79,9 +66,9 @@ const docsDeviations = `
   advertised address is set.
 - Requests that brokers send to each other are not served, except AddPartitionsToTxn of
   versions 4 and 5, which takes the right to act on the cluster.
-- A refused request has Kafka's error code for its version: what a version does not know
-  yet is told as what was nearest then (PRODUCER_FENCED as INVALID_PRODUCER_EPOCH,
-  TRANSACTION_ABORTABLE as INVALID_TXN_STATE, KAFKA_STORAGE_ERROR as
+- A refused request has Kafka's error code for its version: a code that the version does not
+  know is replaced by the nearest one (PRODUCER_FENCED by INVALID_PRODUCER_EPOCH,
+  TRANSACTION_ABORTABLE by INVALID_TXN_STATE, KAFKA_STORAGE_ERROR by
   NOT_LEADER_OR_FOLLOWER). Messages beside the codes are Millrace's own.
 `
 
@@ -139,9 +126,7 @@ above. Memory for a request above 256 KiB is reserved as its bytes arrive. When 
 too little, each client (user, address and client id) has an equal share, and the node
 closes connections that are too slow, one after the other; its log names them.
 
-A request is walked before it is decoded, so what decoding will allocate and how many
-answers it wants is known and paid for first. Records are not decoded: a Produce costs
-little more than itself. An ordinary request can name about 40 000 things (topics,
-partitions, groups), and each can name 10 000: a heartbeat of as many topics, the creation of
-as many, or their configs. With synonyms or documentation configs are described of 5 000.
+A node [reserves memory for decoding](../adr/0001-requests-are-walked-before-they-are-decoded.md) first.
+So an ordinary request can name about 40 000 topics, partitions or groups, and every
+request at least 10 000; DescribeConfigs with synonyms or documentation can name 5 000.
 `
