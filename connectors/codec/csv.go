@@ -1,6 +1,7 @@
 package codec
 
 import (
+	_ "embed"
 	"strings"
 	"unicode/utf8"
 
@@ -62,43 +63,8 @@ func init() {
 	})
 }
 
-const csvDoc = `A file begins with a line of column names unless ` + "`header: false`" + `. The columns of the schema are found by name in any order,
-ignoring case, spaces and punctuation: ` + "`order_id`" + ` is also ` + "`Order ID`" + `. Members of objects have names such as ` + "`customer.id`" + `, and a list is its JSON text. If a name repeats, the first column wins. Other columns are skipped.
-Titles and blank lines above that line are skipped, as are repeated headers in concatenated files. A file that
-lacks a column of the schema is refused. Records of a topic have no such line; there, and without a header, the fields are the schema's
-columns in order.
-
-A field in double quotes can hold delimiters, line ends and doubled quotes; a quote within a field that does not begin with one is text. A
-blank line is not a row, except in a file of one column that can be null: there it is a null. Nor is a line of delimiters alone, unless every
-column can be empty. A row that does not fit is an error row, and an unclosed quote affects only its own line.
-
-Values are read as programs, databases and spreadsheets write them:
-
-| type | such as |
-|---|---|
-| numbers | ` + "`5`, `007`, `+5`, `.5`, `1e3`, `1,249.50`, `1 249`, and in accounting style `(5)` and `5-` for -5" + ` |
-| ` + "`bool`" + ` | ` + "`true`, `t`, `yes`, `y`, `on`, `1`" + ` and their opposites, in upper or lower case |
-| ` + "`timestamp`" + ` | as in ` + "[`json`](#json)" + ` |
-| ` + "`bytes`" + ` | Base64, or hexadecimal digits after ` + "`\\x`" + ` |
-
-An empty field is null if the column can be null, except that ` + "`\"\"`" + ` is the empty text. In columns of other types than text so are
-` + "`NULL`, `NA`, `N/A`, `None`, `NaN` and `\\N`" + `. Amounts such as ` + "`5.00 EUR`" + ` are not numbers: declare the column as ` + "`string`" + ` and take the number
-out, for instance with ` + "`float(replace(amount, \" EUR\", \"\"))`" + `.
-
-A spreadsheet takes text that begins with ` + "`=`, `+`, `-`, `@`" + `, a tab or a line end for a formula: ` + "`=1+1`" + ` shows as 2, and ` + "`+49 30 1234`" + ` as
-an error. If people open the file, set ` + "`formulas: escape`" + `, which writes ` + "`\"'=1+1\"`" + `; if programs read it, ` + "`formulas: keep`" + `. Columns of
-numbers are never escaped.
-
-` + "```yaml" + `
-orders:
-  file: orders.csv
-  format: {csv: {decimal: ",", nulls: [NA, "-"], time_format: "02.01.2006"}}
-  schema: {id: string, amount: float64|null, day: timestamp}
-` + "```" + `
-
-` + "```yaml" + `
-report: {from: totals, file: totals.csv, format: {csv: {formulas: escape}}}
-` + "```"
+//go:embed csv.md
+var csvDoc string
 
 // The values of the option extra_field.
 const (

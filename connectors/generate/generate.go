@@ -6,6 +6,7 @@ package generate
 
 import (
 	"context"
+	_ "embed"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -19,16 +20,14 @@ import (
 
 func init() { connectors.RegisterSource(Spec) }
 
+//go:embed source.md
+var sourceDoc string
+
 // Spec declares the source.
 var Spec = &connectors.SourceSpec{
 	Name:    "generate",
 	Summary: "Generates deterministic synthetic rows.",
-	Doc: `Each field under ` + "`fields`" + ` is one column. ` + "`rows`" + ` bounds the source; without it the source never ends.
-With several ` + "`splits`" + ` each generates its share of the rows, as partitions of a topic would hold them.
-
-A field of kind ` + "`time`" + ` starts at ` + "`start`" + ` and moves on by ` + "`step`" + ` per row of the whole source. ` + "`jitter`" + `
-sets each row back by up to that much at random, and a share ` + "`late`" + ` of the rows by ` + "`late_by`" + ` on top: rows that
-come out of order and rows that come too late.`,
+	Doc:     sourceDoc,
 	Fields: []spec.Field{
 		{Name: "rows", Type: spec.Int, Min: "0", Doc: "how many rows to generate over all splits; 0 or absent: no end"},
 		{Name: "splits", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Doc: "the number of splits"},

@@ -3,6 +3,7 @@ package stdout
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"strings"
 
@@ -15,15 +16,14 @@ import (
 
 func init() { connectors.RegisterSink(Spec) }
 
+//go:embed sink.md
+var sinkDoc string
+
 // Spec declares the sink.
 var Spec = &connectors.SinkSpec{
 	Name:    "stdout",
 	Summary: "Prints rows once their epoch has committed.",
-	Doc: `Without a format rows are an aligned table: a heading, then a line per row. The rows of an epoch are ordered by event time and
-then by their group or key. With ` + "`format: json`" + `, ` + "`csv`" + ` or
-another text format they are what a file of that format would hold.
-
-A crash between the commit and the print loses the last epoch's rows: a terminal takes no part in a transaction. Send rows to a topic or a file if that matters.`,
+	Doc:     sinkDoc,
 	Formats: []string{"json", "csv", "lines"},
 	Fields: []spec.Field{
 		{Name: "prefix", Type: spec.String, Primary: true, Doc: "text before every line, to tell several sinks apart"},

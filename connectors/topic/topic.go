@@ -7,6 +7,7 @@ package topic
 //lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
 
 import (
+	_ "embed"
 	"slices"
 	"sync"
 	"time"
@@ -44,16 +45,14 @@ var readFormats = append(slices.Clone(formats), "debezium")
 // nameField is the topic's name, the same for source and sink.
 var nameField = spec.Field{Name: "name", Type: spec.String, Primary: true, Required: true, Doc: "the topic"}
 
+//go:embed source.md
+var sourceDoc string
+
 // SourceSpec declares the source.
 var SourceSpec = &connectors.SourceSpec{
 	Name:    "topic",
 	Summary: "Reads a topic of the log.",
-	Doc: `Partitions are read in parallel, each in order. Only committed records are read. The pipeline keeps its own
-positions, in the consumer group named after it; ` + "`start`" + ` says where it begins the first time. Partitions that are added to the topic later
-are found within half a minute and read from their start. If retention has removed what comes next, the pipeline stops and names the range that is lost.
-
-The value of a record is one row in ` + "`format`" + `. A record without a value (a tombstone) is an error row, unless the source
-is a ` + "`table`" + `: then it deletes the row of its key. The changes of a database's table are read with ` + "`format: debezium`" + `.`,
+	Doc:     sourceDoc,
 	Fields: []spec.Field{
 		nameField,
 		{Name: "start", Type: spec.String, Default: "earliest", Example: "2026-01-01T00:00:00Z",
@@ -78,25 +77,14 @@ const (
 	eventTime   = "event_time"
 )
 
+//go:embed sink.md
+var sinkDoc string
+
 // SinkSpec declares the sink.
 var SinkSpec = &connectors.SinkSpec{
 	Name:    "topic",
 	Summary: "Writes rows to a topic of the log, exactly once.",
-	Doc: `Rows are records of the same transaction that commits the pipeline's positions: a reader with
-` + "`isolation.level=read_committed`" + ` sees each row once.
-
-With ` + "`key`" + `, rows of equal keys go to the same partition, the one that Kafka's default partitioner (murmur2) chooses for the
-record's key. The record's key is the text itself if ` + "`key`" + ` is one column of type string or bytes, the value as JSON if it is one
-column of another type, and a JSON array of the values if it names several. A row whose only key column is null has no key.
-Rows without a key go to one partition after the other, a batch at a time.
-
-For a table, each record holds the latest row of a table key, and a record without a value (a tombstone) says that the row
-is gone. So the topic, which is created with ` + "`cleanup.policy=compact`" + `, holds the table. There a null as the only key is ` + "`[null]`" + `.
-
-A row that the topic rejects fails, and ` + "`on_error`" + ` decides about it: one that is larger than ` + "`max.message.bytes`" + `, that has
-no key although the topic is compacted, or whose timestamp is out of the topic's bounds.
-
-A record's timestamp is the time of writing, so that the topic keeps each row for its whole retention, however old the events are.`,
+	Doc:     sinkDoc,
 	Fields: []spec.Field{
 		nameField,
 		{Name: "timestamp", Type: spec.Enum, Values: []string{writtenTime, eventTime}, Default: writtenTime,
