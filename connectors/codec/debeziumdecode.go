@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -264,7 +265,7 @@ func (d *debeziumDecoder) scanEvent(v []byte, p int) (e envelope, err error) {
 			}
 			hasColumn = hasColumn || d.schema.Index(name) >= 0
 		}
-		if m.p, err = skipValue(v, from); err != nil {
+		if m.p, err = jsonscan.SkipValue(v, from); err != nil {
 			return e, at(m.p, err)
 		}
 		if string(m.key) == "op" {
@@ -352,7 +353,7 @@ func (d *debeziumDecoder) readRow(v []byte, p int) error {
 func hasDeletedMark(v []byte, p int) bool {
 	m := members{v: v, p: p}
 	for m.next() {
-		end, err := skipValue(v, m.p)
+		end, err := jsonscan.SkipValue(v, m.p)
 		if err != nil {
 			return false
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -29,7 +30,7 @@ func (k *recordKey) set(raw []byte) (changed bool) {
 		return false
 	}
 	v, p, changed, err := k.payload(raw)
-	if end, _ := skipValue(v, p); err == nil && end != len(v) && k.forget() {
+	if end, _ := jsonscan.SkipValue(v, p); err == nil && end != len(v) && k.forget() {
 		v, p, changed, err = k.payload(raw)
 	}
 	if err == nil && literal(v, p, "null") != len(v) {
@@ -66,7 +67,7 @@ func (k *recordKey) eachName(visit func(name []byte)) bool {
 	m := members{v: k.v, p: k.p}
 	for m.err == nil && m.next() {
 		visit(m.key)
-		m.p, m.err = skipValue(k.v, m.p)
+		m.p, m.err = jsonscan.SkipValue(k.v, m.p)
 	}
 	return m.err == nil
 }

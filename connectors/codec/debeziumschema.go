@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -19,7 +20,7 @@ type wrapped struct {
 
 func unwrap(v []byte) (wrapped, error) {
 	w := wrapped{}
-	m := members{v: v, p: skipSpace(v, 0)}
+	m := members{v: v, p: jsonscan.SkipSpace(v, 0)}
 	if m.p == len(v) || v[m.p] != '{' {
 		return w, nil
 	}
@@ -34,7 +35,7 @@ func unwrap(v []byte) (wrapped, error) {
 			return wrapped{}, nil
 		}
 		var err error
-		if m.p, err = skipValue(v, from); err != nil {
+		if m.p, err = jsonscan.SkipValue(v, from); err != nil {
 			return w, at(m.p, err)
 		}
 		if w.last {
@@ -63,7 +64,7 @@ func (u *unwrapper) payload(text []byte) (v []byte, p int, changed bool, err err
 	text = trimTrailingSpace(text)
 	if last := len(text) - 1; len(u.head) > 0 && last > len(u.head) && text[last] == '}' && bytes.HasPrefix(text, u.head) {
 		if v = trimTrailingSpace(text[:last]); len(v) > len(u.head) {
-			return v, skipSpace(v, len(u.head)), false, nil
+			return v, jsonscan.SkipSpace(v, len(u.head)), false, nil
 		}
 	}
 	w, err := unwrap(text)
@@ -72,7 +73,7 @@ func (u *unwrapper) payload(text []byte) (v []byte, p int, changed bool, err err
 	}
 	u.forget()
 	if w.payload == 0 {
-		if p = skipSpace(text, 0); p == len(text) {
+		if p = jsonscan.SkipSpace(text, 0); p == len(text) {
 			return nil, 0, false, errors.New("the value is empty, not a JSON object")
 		}
 		return text, p, u.adopt(nil), nil

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+
+	"github.com/millrace/millrace/internal/jsonscan"
 )
 
 // PostgreSQL stores large values apart from their rows (TOAST), and leaves them out of an update that
@@ -38,7 +40,7 @@ func placeholderAt(v []byte, p int) int {
 		for ; i < len(form) && end < len(v) && v[end] == form[i]; i++ {
 			inString = isString || inString != (form[i] == '"')
 			if end++; !inString && i+1 < len(form) {
-				end = skipSpace(v, end)
+				end = jsonscan.SkipSpace(v, end)
 			}
 		}
 		if i == len(form) {

@@ -5,6 +5,7 @@ import (
 	stdjson "encoding/json"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -74,7 +75,7 @@ func (d *jsonDecoder) connectNumber(f *jsonField, text []byte) error {
 		}
 		return fmt.Errorf("%s is %w", quoted(text), errNotUnscaled)
 	case guessed && f.typ.Kind == columnar.Decimal:
-		if skipDigits(text, 0) == len(text) {
+		if jsonscan.SkipDigits(text, 0) == len(text) {
 			w.digits = true
 		} else {
 			w.letters = true
@@ -122,7 +123,7 @@ func (d *jsonDecoder) variableDecimal(f *jsonField, v []byte, p int) (int, error
 	scale, value := int64(maxScale+1), []byte(nil)
 	m := members{v: v, p: p}
 	for m.next() {
-		end, err := skipValue(v, m.p)
+		end, err := jsonscan.SkipValue(v, m.p)
 		if err != nil {
 			return end, err
 		}
@@ -147,7 +148,7 @@ func (d *jsonDecoder) variableDecimal(f *jsonField, v []byte, p int) (int, error
 
 // quotedJSON reads a document embedded in a string, which is how JSON columns arrive.
 func (d *jsonDecoder) quotedJSON(f *jsonField, v []byte, p int) (int, error) {
-	text, end, err := unescape(d.scratch[:0], v, p+1)
+	text, end, err := jsonscan.Unescape(d.scratch[:0], v, p+1)
 	d.scratch = text
 	switch {
 	case err != nil:

@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -59,14 +59,5 @@ func rowsOf(b *columnar.Batch) []string {
 	return rows
 }
 
-var seedFlag = flag.Uint64("seed", 0, "seed of random tests; 0 draws one")
-
 // random is a generator whose seed is in the log of a failing test.
-func random(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("seed %d (run with -seed %d to repeat)", seed, seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
+func random(t *testing.T) *rand.Rand { return rand.New(rand.NewPCG(testseed.Get(t), 0)) }

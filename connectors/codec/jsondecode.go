@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -133,7 +134,7 @@ func (d *jsonDecoder) Decode(value []byte) error {
 
 // walk is the slow path: it reads an object of any layout and learns that layout.
 func (d *jsonDecoder) walk(v []byte) error {
-	p := skipSpace(v, 0)
+	p := jsonscan.SkipSpace(v, 0)
 	if p == len(v) {
 		return errors.New("the value is empty, not a JSON object")
 	}
@@ -159,7 +160,7 @@ func (d *jsonDecoder) walk(v []byte) error {
 func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from int, err error) {
 	o := &d.objects[object]
 	o.turn = 0
-	p = skipSpace(v, p+1)
+	p = jsonscan.SkipSpace(v, p+1)
 	for first := true; ; first = false {
 		if p < len(v) && v[p] == '}' && first {
 			break
@@ -170,7 +171,7 @@ func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from i
 		}
 		p = next
 		if p == len(v) {
-			return 0, 0, at(p, errEnd)
+			return 0, 0, at(p, jsonscan.ErrEnd)
 		}
 		if field < skipped {
 			p, between, err = d.member(^field, v, p, between)
@@ -184,9 +185,9 @@ func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from i
 			}
 			between = p
 		}
-		p = skipSpace(v, p)
+		p = jsonscan.SkipSpace(v, p)
 		if p == len(v) {
-			return 0, 0, at(p, errEnd)
+			return 0, 0, at(p, jsonscan.ErrEnd)
 		}
 		if v[p] == '}' {
 			break
@@ -194,7 +195,7 @@ func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from i
 		if v[p] != ',' {
 			return 0, 0, at(p, fmt.Errorf("expected , or } after a value, found %s", quoted(v[p:])))
 		}
-		p = skipSpace(v, p+1)
+		p = jsonscan.SkipSpace(v, p+1)
 	}
 	return p + 1, between, nil
 }
@@ -216,16 +217,16 @@ var errArray = errors.New("an array, not a JSON object: one row is one object, s
 // key reads a key with its colon and finds its field. next is the value's index.
 func (d *jsonDecoder) key(o *jsonObject, v []byte, p int) (field, next int, err error) {
 	if p >= len(v) {
-		return 0, p, errEnd
+		return 0, p, jsonscan.ErrEnd
 	}
 	if v[p] != '"' {
 		return 0, p, fmt.Errorf("expected a quoted key, found %s", quoted(v[p:]))
 	}
 	var name []byte
-	if end, ok := plainString(v, p+1); ok {
+	if end, ok := jsonscan.PlainString(v, p+1); ok {
 		name, p = v[p+1:end], end+1
 	} else {
-		d.scratch, p, err = unescape(d.scratch[:0], v, p+1)
+		d.scratch, p, err = jsonscan.Unescape(d.scratch[:0], v, p+1)
 		if err != nil {
 			return 0, p, err
 		}
@@ -245,10 +246,10 @@ func (d *jsonDecoder) key(o *jsonObject, v []byte, p int) (field, next int, err 
 			*seen = d.row
 		}
 	}
-	if p = skipSpace(v, p); p == len(v) || v[p] != ':' {
+	if p = jsonscan.SkipSpace(v, p); p == len(v) || v[p] != ':' {
 		return 0, p, fmt.Errorf("expected a colon after the key %s", quoted(name))
 	}
-	return field, skipSpace(v, p+1), nil
+	return field, jsonscan.SkipSpace(v, p+1), nil
 }
 
 // lookUp returns a key's field. Most rows have their keys in the same order with few omissions, so

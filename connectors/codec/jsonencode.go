@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	stdjson "encoding/json"
 	"fmt"
-	"math/bits"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -13,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -226,30 +226,13 @@ func appendRaw(dst, raw []byte) []byte {
 func appendString(dst, s []byte) []byte {
 	dst = append(dst, '"')
 	for {
-		n := plainPrefix(s)
+		n := jsonscan.PlainPrefix(s)
 		dst = append(dst, s[:n]...)
 		if s = s[n:]; len(s) == 0 {
 			return append(dst, '"')
 		}
 		dst, s = appendSpecial(dst, s)
 	}
-}
-
-// plainPrefix returns the number of leading ASCII bytes that need no escape.
-func plainPrefix(s []byte) int {
-	p := 0
-	for ; p+8 <= len(s); p += 8 {
-		x := word(s, p)
-		if hit := zeroes(x^quote) | zeroes(x^slash) | below32(x) | x&tops; hit != 0 {
-			return p + bits.TrailingZeros64(hit)/8
-		}
-	}
-	for ; p < len(s); p++ {
-		if c := s[p]; c == '"' || c == '\\' || c < 0x20 || c >= 0x80 {
-			return p
-		}
-	}
-	return p
 }
 
 // appendSpecial appends the first character of s, which is not plain.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -58,7 +59,7 @@ func (e *envelopeDecoder) Line([]byte) (row []byte) { return nil }
 // Unpack implements Unpacker.
 func (e *envelopeDecoder) Unpack(value []byte) (iter.Seq[[]byte], error) {
 	e.elements, e.outer = e.elements[:0], e.outer[:0]
-	end, err := e.search(value, skipSpace(value, 0), e.path, e.shared != nil)
+	end, err := e.search(value, jsonscan.SkipSpace(value, 0), e.path, e.shared != nil)
 	if err == nil {
 		err = onlySpace(value, end)
 	}
@@ -96,7 +97,7 @@ func (e *envelopeDecoder) search(v []byte, p int, path []string, keep bool) (end
 			e.outer, separator = append(append(e.outer, separator...), v[p:value]...), ","
 		}
 		if found || string(name) != path[0] {
-			if next, err = skipValue(v, value); err != nil {
+			if next, err = jsonscan.SkipValue(v, value); err != nil {
 				return 0, at(value, err)
 			}
 			if keep {
@@ -128,14 +129,14 @@ func (e *envelopeDecoder) memberName(v []byte, p int) (name []byte, value int, e
 	if v[p] != '"' {
 		return nil, 0, at(p, fmt.Errorf("expected a quoted key, found %s", quoted(v[p:])))
 	}
-	if e.scratch, p, err = unescape(e.scratch[:0], v, p+1); err != nil {
+	if e.scratch, p, err = jsonscan.Unescape(e.scratch[:0], v, p+1); err != nil {
 		return nil, 0, at(p, err)
 	}
-	if p = skipSpace(v, p); p == len(v) || v[p] != ':' {
+	if p = jsonscan.SkipSpace(v, p); p == len(v) || v[p] != ':' {
 		return nil, 0, at(p, errors.New("expected : after a key"))
 	}
-	if p = skipSpace(v, p+1); p == len(v) {
-		return nil, 0, at(p, errEnd)
+	if p = jsonscan.SkipSpace(v, p+1); p == len(v) {
+		return nil, 0, at(p, jsonscan.ErrEnd)
 	}
 	return e.scratch, p, nil
 }
@@ -149,7 +150,7 @@ func (e *envelopeDecoder) collect(v []byte, p int) (end int, err error) {
 		return 0, fmt.Errorf("field %s: %s is not a list", strings.Join(e.path, "."), quoted(valueAt(v, p)))
 	}
 	return eachItem(v, p, ']', func(p int) (int, error) {
-		next, err := skipValue(v, p)
+		next, err := jsonscan.SkipValue(v, p)
 		if err != nil {
 			return 0, at(p, err)
 		}
@@ -167,7 +168,7 @@ func (e *envelopeDecoder) complete(element []byte) []byte {
 		return element
 	}
 	e.row = append(append(e.row[:0], `{"`+EnvelopeColumn+`":`...), e.outer...)
-	if element[skipSpace(element, 1)] != '}' {
+	if element[jsonscan.SkipSpace(element, 1)] != '}' {
 		e.row = append(e.row, ',')
 	}
 	e.row = append(e.row, element[1:]...)
@@ -177,22 +178,22 @@ func (e *envelopeDecoder) complete(element []byte) []byte {
 // eachItem calls read at each member or element of the object or list that opens at p, and returns
 // the index after it. read returns the index after its item.
 func eachItem(v []byte, p int, closing byte, read func(p int) (int, error)) (end int, err error) {
-	if p = skipSpace(v, p+1); p < len(v) && v[p] == closing {
+	if p = jsonscan.SkipSpace(v, p+1); p < len(v) && v[p] == closing {
 		return p + 1, nil
 	}
 	for p < len(v) {
 		if p, err = read(p); err != nil {
 			return 0, err
 		}
-		switch p = skipSpace(v, p); {
+		switch p = jsonscan.SkipSpace(v, p); {
 		case p == len(v):
 		case v[p] == closing:
 			return p + 1, nil
 		case v[p] == ',':
-			p = skipSpace(v, p+1)
+			p = jsonscan.SkipSpace(v, p+1)
 		default:
 			return 0, at(p, fmt.Errorf("expected , or %c after a value, found %s", closing, quoted(v[p:])))
 		}
 	}
-	return 0, at(p, errEnd)
+	return 0, at(p, jsonscan.ErrEnd)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -31,7 +32,7 @@ func TestUnpack(t *testing.T) {
 		{"n: int64", "r", `{"r": {}}`, "is not a list"},
 		{"n: int64", "r", `[]`, "expected an object with the member r"},
 		{"n: int64", "r", `{"r": [{"n": 1} {"n": 2}]}`, "expected , or ]"},
-		{"n: int64", "r", `{"r": [{"n": 1}]`, errEnd.Error()},
+		{"n: int64", "r", `{"r": [{"n": 1}]`, jsonscan.ErrEnd.Error()},
 		{"n: int64", "r", `{"r": [` + strings.Repeat("0,", maxEnvelopeRows) + "0]}", "more than 1000000 rows"},
 		{withEnvelope, "r", `{"id": "` + strings.Repeat("x", 1<<16) + `", "r": [` + strings.Repeat("{},", 1<<10) + "{}]}", "declare fewer of its members"},
 	} {

@@ -2,6 +2,8 @@ package codec
 
 import (
 	"bytes"
+
+	"github.com/millrace/millrace/internal/jsonscan"
 )
 
 // A JSON file holds single-line or multi-line objects, concatenated or in arrays. Each object is a
@@ -53,7 +55,9 @@ func (d *jsonDecoder) Next(text []byte, _ int, whole bool) (row []byte, n int) {
 }
 
 // endsInBracket reports whether text is just an opening bracket and whitespace.
-func endsInBracket(text []byte) bool { return text[0] == '[' && skipSpace(text, 1) == len(text) }
+func endsInBracket(text []byte) bool {
+	return text[0] == '[' && jsonscan.SkipSpace(text, 1) == len(text)
+}
 
 // skipBetween skips the separators between objects. It stops at an array of non-objects.
 func skipBetween(text []byte, p int) int {
@@ -61,7 +65,7 @@ func skipBetween(text []byte, p int) int {
 		switch c := text[p]; {
 		case isBetween(c):
 		case c == '[':
-			if next := skipSpace(text, p+1); next == len(text) || text[next] != '{' && text[next] != ']' && text[next] != '[' {
+			if next := jsonscan.SkipSpace(text, p+1); next == len(text) || text[next] != '{' && text[next] != ']' && text[next] != '[' {
 				return p
 			}
 		default:
@@ -82,15 +86,15 @@ func isBetween(c byte) bool {
 // objectEnd finds the end of the first object in text. A newline in a string, or an object where
 // none is allowed, means that the line was truncated and the next one starts a new row.
 func objectEnd(text []byte) (end int, found rowFound) {
-	var objects [maxDepth / 64]uint64 // a bit per level: an object, not an array
-	depth, last := 0, byte(0)         // last is the last non-space byte
+	var objects [jsonscan.MaxDepth / 64]uint64 // a bit per level: an object, not an array
+	depth, last := 0, byte(0)                  // last is the last non-space byte
 	for p := 0; p < len(text); p++ {
 		c := text[p]
 		switch c {
 		case ' ', '\t', '\r', '\n':
 			continue
 		case '"':
-			next := skipString(text, p+1)
+			next := jsonscan.SkipString(text, p+1)
 			if next == 0 {
 				next = len(text)
 			}
@@ -100,7 +104,7 @@ func objectEnd(text []byte) (end int, found rowFound) {
 			p = next - 1
 		case '{', '[':
 			inObject := depth > 0 && objects[(depth-1)/64]>>((depth-1)%64)&1 == 1
-			if depth == maxDepth || c == '{' && depth > 0 && last != ':' && last != '[' && (last != ',' || inObject) {
+			if depth == jsonscan.MaxDepth || c == '{' && depth > 0 && last != ':' && last != '[' && (last != ',' || inObject) {
 				return 0, rowBroken
 			}
 			objects[depth/64] &^= 1 << (depth % 64)

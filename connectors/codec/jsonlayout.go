@@ -2,8 +2,8 @@ package codec
 
 import (
 	"bytes"
-	"math/bits"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -74,14 +74,14 @@ func newMatcher(text []byte) matcher {
 	m := matcher{text: text, size: len(text), need: max(len(text), 8), headMask: ^uint64(0)}
 	var first [8]byte
 	copy(first[:], text)
-	m.head = word(first[:], 0)
+	m.head = jsonscan.Word(first[:], 0)
 	if m.size < 8 {
 		m.headMask = 1<<(8*m.size) - 1
 	}
 	m.last, m.lastMask = m.head, m.headMask
 	if m.size > 8 {
 		m.lastAt = m.size - 8
-		m.last, m.lastMask = word(text, m.lastAt), ^uint64(0)
+		m.last, m.lastMask = jsonscan.Word(text, m.lastAt), ^uint64(0)
 	}
 	m.long = m.size > 16
 	return m
@@ -97,7 +97,7 @@ func (m *matcher) at(v []byte, p int) bool {
 
 // wordsAt compares the two words. Unlike at, it is small enough to be inlined.
 func (m *matcher) wordsAt(v []byte, p int) bool {
-	return (word(v, p)^m.head)&m.headMask|(word(v, p+m.lastAt)^m.last)&m.lastMask == 0
+	return (jsonscan.Word(v, p)^m.head)&m.headMask|(jsonscan.Word(v, p+m.lastAt)^m.last)&m.lastMask == 0
 }
 
 func (l *layout) forget() {
@@ -176,7 +176,7 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 		}
 		switch part.op {
 		case opInt:
-			n, end := shortDigits(v, p)
+			n, end := jsonscan.ShortDigits(v, p)
 			f := &d.fields[part.field]
 			if end == 0 {
 				break
@@ -185,7 +185,7 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 			p = end
 			continue
 		case opTime:
-			n, end := shortDigits(v, p)
+			n, end := jsonscan.ShortDigits(v, p)
 			f := &d.fields[part.field]
 			if end == 0 || n < f.unit.from || n >= f.unit.end {
 				break
@@ -206,7 +206,7 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 			if v[p] != '"' {
 				break
 			}
-			if end, ok := plainString(v, p+1); ok {
+			if end, ok := jsonscan.PlainString(v, p+1); ok {
 				d.fields[part.field].col.AppendBytes(v[p+1 : end])
 				p = end + 1
 				continue
@@ -215,7 +215,7 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 			if v[p] != '"' {
 				break
 			}
-			if p = skipString(v, p+1); p == 0 {
+			if p = jsonscan.SkipString(v, p+1); p == 0 {
 				return -1
 			}
 			continue
@@ -229,7 +229,7 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 				continue
 			}
 		case opSkipDigits:
-			if end := skipDigits(v, p); end > p {
+			if end := jsonscan.SkipDigits(v, p); end > p {
 				p = end
 				continue
 			}
@@ -248,37 +248,10 @@ func (d *jsonDecoder) fastPath(v []byte, p int) int {
 	return p + len(d.layout.tail)
 }
 
-// shortDigits reads an unsigned integer of 1 to 18 digits; otherwise end is 0. The caller matches
-// what follows against the layout, which rules out a fraction.
-//
-// The digit count is unpredictable, so up to eight digits are converted without branching.
-func shortDigits(v []byte, p int) (n int64, end int) {
-	if p+8 > len(v) || v[p] == '0' {
-		return fewDigits(v, p, 0, p)
-	}
-	x := word(v, p) ^ ones*'0'
-	count := leadingDigits(x)
-	if count < 8 {
-		if count == 0 {
-			return 0, 0
-		}
-		return eightDigits(x << (64 - 8*count)), p + count
-	}
-	n = eightDigits(x)
-	if p+16 > len(v) {
-		return fewDigits(v, p+8, n, p)
-	}
-	x = word(v, p+8) ^ ones*'0'
-	if count = leadingDigits(x); count == 8 {
-		return fewDigits(v, p+8, n, p)
-	}
-	return n*tens[count] + eightDigits(x<<(64-8*count)), p + 8 + count
-}
-
 // shortDecimal reads an unscaled decimal with exactly scale fraction digits; otherwise end is 0. As
-// with shortDigits, the layout checks what follows.
+// with jsonscan.ShortDigits, the layout checks what follows.
 func shortDecimal(v []byte, p, scale int) (units int64, end int) {
-	units, end = shortDigits(v, p)
+	units, end = jsonscan.ShortDigits(v, p)
 	if scale == 0 {
 		return units, end
 	}
@@ -293,46 +266,4 @@ func shortDecimal(v []byte, p, scale int) (units int64, end int) {
 		units = units*10 + int64(c-'0')
 	}
 	return units, last + 1
-}
-
-var tens = [8]int64{1, 10, 100, 1000, 10_000, 100_000, 1_000_000, 10_000_000}
-
-// fewDigits continues shortDigits byte by byte. n is the value of v[start:p].
-func fewDigits(v []byte, p int, n int64, start int) (int64, int) {
-	for p < len(v) && v[p]-'0' <= 9 {
-		n = n*10 + int64(v[p]-'0') // may wrap; then there are too many digits
-		p++
-	}
-	if digits := p - start; digits == 0 || digits > 18 || v[start] == '0' && digits > 1 {
-		return 0, 0
-	}
-	return n, p
-}
-
-// skipDigits returns the index after digits, p if there are none.
-func skipDigits(v []byte, p int) int {
-	for p+8 <= len(v) {
-		count := leadingDigits(word(v, p) ^ ones*'0')
-		p += count
-		if count < 8 {
-			return p
-		}
-	}
-	for p < len(v) && v[p]-'0' <= 9 {
-		p++
-	}
-	return p
-}
-
-// leadingDigits counts the digits in x from the lowest byte up; each byte was XORed with '0'.
-// Adding 0x76 sets the top bit of bytes above 9, and carries only affect later bytes.
-func leadingDigits(x uint64) int {
-	return bits.TrailingZeros64((x+ones*0x76|x)&tops) / 8
-}
-
-// eightDigits converts eight digits to a number by combining them into pairs, then fours.
-func eightDigits(x uint64) int64 {
-	x = x*10 + x>>8
-	const low = 0x000000ff000000ff
-	return int64(((x&low)*(100+1000000<<32) + (x>>16&low)*(1+10000<<32)) >> 32)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -33,7 +34,7 @@ func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (int, error) {
 
 // array reads the elements of the array at p and returns the index after it.
 func (d *jsonDecoder) array(v []byte, p int) (int, error) {
-	if p = skipSpace(v, p+1); p < len(v) && v[p] == ']' {
+	if p = jsonscan.SkipSpace(v, p+1); p < len(v) && v[p] == ']' {
 		return p + 1, nil
 	}
 	for n := 1; ; n++ {
@@ -42,8 +43,8 @@ func (d *jsonDecoder) array(v []byte, p int) (int, error) {
 			return p, fmt.Errorf("element %d: %w", n, err)
 		}
 		d.rows++
-		if p = skipSpace(v, end); p == len(v) {
-			return p, errEnd
+		if p = jsonscan.SkipSpace(v, end); p == len(v) {
+			return p, jsonscan.ErrEnd
 		}
 		if v[p] == ']' {
 			return p + 1, nil
@@ -51,7 +52,7 @@ func (d *jsonDecoder) array(v []byte, p int) (int, error) {
 		if v[p] != ',' {
 			return p, fmt.Errorf("expected , or ] after an element, found %s", quoted(v[p:]))
 		}
-		p = skipSpace(v, p+1)
+		p = jsonscan.SkipSpace(v, p+1)
 	}
 }
 
@@ -61,7 +62,7 @@ func (d *jsonDecoder) element(v []byte, p int) (int, error) {
 		return d.value(0, v, p)
 	}
 	if p == len(v) {
-		return p, errEnd
+		return p, jsonscan.ErrEnd
 	}
 	if d.layout.known {
 		if end := d.fastPath(v, p); end > 0 {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -15,11 +16,11 @@ import (
 // it.
 func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 	if field == skipped {
-		return skipValue(v, p)
+		return jsonscan.SkipValue(v, p)
 	}
 	f := &d.fields[field]
 	if p >= len(v) {
-		return p, errEnd
+		return p, jsonscan.ErrEnd
 	}
 	if d.connect {
 		if end, err := d.connectValue(f, v, p); end > 0 || err != nil {
@@ -40,7 +41,7 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 		if v[p] != '"' {
 			break
 		}
-		if end, ok := plainString(v, p+1); ok {
+		if end, ok := jsonscan.PlainString(v, p+1); ok {
 			f.col.AppendBytes(v[p+1 : end])
 			return end + 1, nil
 		}
@@ -142,10 +143,10 @@ func article(k columnar.Kind) string {
 	return "a " + k.String()
 }
 
-// escaped reads a string that plainString rejected.
+// escaped reads a string that jsonscan.PlainString rejected.
 func (d *jsonDecoder) escaped(f *jsonField, v []byte, p int) (int, error) {
 	var err error
-	if d.scratch, p, err = unescape(d.scratch[:0], v, p); err != nil {
+	if d.scratch, p, err = jsonscan.Unescape(d.scratch[:0], v, p); err != nil {
 		return p, err
 	}
 	f.col.AppendBytes(d.scratch)
@@ -154,7 +155,7 @@ func (d *jsonDecoder) escaped(f *jsonField, v []byte, p int) (int, error) {
 
 // valueAt returns the text of the value at p alone, for a message.
 func valueAt(v []byte, p int) []byte {
-	if end, err := skipValue(v, p); err == nil {
+	if end, err := jsonscan.SkipValue(v, p); err == nil {
 		return v[p:end]
 	}
 	return v[p:]
@@ -231,10 +232,10 @@ func (d *jsonDecoder) unquoted(f *jsonField, v []byte, p int) (text []byte, end 
 		}
 		return v[p:end], end, nil
 	}
-	if end, ok := plainString(v, p+1); ok {
+	if end, ok := jsonscan.PlainString(v, p+1); ok {
 		return v[p+1 : end], end + 1, nil
 	}
-	d.scratch, end, err = unescape(d.scratch[:0], v, p+1)
+	d.scratch, end, err = jsonscan.Unescape(d.scratch[:0], v, p+1)
 	return d.scratch, end, err
 }
 
@@ -243,7 +244,7 @@ var errBase64 = errors.New("not Base64")
 func (d *jsonDecoder) base64(f *jsonField, v []byte, p int) (int, error) {
 	text, end := d.scratch[:0], 0
 	var err error
-	if text, end, err = unescape(text, v, p); err != nil {
+	if text, end, err = jsonscan.Unescape(text, v, p); err != nil {
 		return end, err
 	}
 	d.scratch = text
@@ -260,7 +261,7 @@ var errBadJSON = errors.New("the value is not valid JSON")
 
 // raw keeps the text of a value.
 func (d *jsonDecoder) raw(f *jsonField, v []byte, p int) (int, error) {
-	end, err := skipValue(v, p)
+	end, err := jsonscan.SkipValue(v, p)
 	if err != nil {
 		return end, err
 	}
@@ -268,7 +269,7 @@ func (d *jsonDecoder) raw(f *jsonField, v []byte, p int) (int, error) {
 		return p, errBadJSON
 	}
 	if !utf8.Valid(v[p:end]) {
-		return p, errUTF8
+		return p, jsonscan.ErrUTF8
 	}
 	f.col.AppendBytes(v[p:end])
 	return end, nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -72,7 +73,7 @@ func (d *lineDecoder) Decode(value []byte) error {
 	d.begin()
 	value = trimEnd(value)
 	if !utf8.Valid(value) {
-		return errUTF8
+		return jsonscan.ErrUTF8
 	}
 	if d.cols[0] != nil {
 		d.cols[0].AppendBytes(value)

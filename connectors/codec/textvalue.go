@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -62,7 +63,7 @@ func (r *textValues) append(col *columnar.Buffer, text []byte, isQuoted bool) er
 func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 	switch col.Type.Kind {
 	case columnar.Int64:
-		if n, end := shortDigits(text, 0); end == len(text) {
+		if n, end := jsonscan.ShortDigits(text, 0); end == len(text) {
 			col.AppendInt64(n)
 			return true
 		}
@@ -87,7 +88,7 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 		}
 	case columnar.Timestamp:
 		unit := &plausible[col.Type.Unit]
-		if n, end := shortDigits(text, 0); end == len(text) && n >= unit.from && n < unit.end && r.times.layout == "" {
+		if n, end := jsonscan.ShortDigits(text, 0); end == len(text) && n >= unit.from && n < unit.end && r.times.layout == "" {
 			col.AppendInt64(n * unit.scale)
 			return true
 		}

@@ -1,4 +1,10 @@
-package codec
+// Package jsonscan finds the ends of JSON values in raw text, without decoding or allocating.
+// Every function takes the text and an index, and returns an index:
+//
+//	end, err := jsonscan.SkipValue(text, jsonscan.SkipSpace(text, 0))
+//
+// It checks only what it needs to find an end, so it does not validate a document.
+package jsonscan
 
 import (
 	"bytes"
@@ -18,25 +24,33 @@ const (
 	slash = ones * '\\'
 )
 
-func zeroes(x uint64) uint64      { return (x - ones) & ^x & tops }
-func below32(x uint64) uint64     { return (x - ones*0x20) & ^x & tops }
-func word(v []byte, p int) uint64 { return binary.LittleEndian.Uint64(v[p:]) }
+func zeroes(x uint64) uint64  { return (x - ones) & ^x & tops }
+func below32(x uint64) uint64 { return (x - ones*0x20) & ^x & tops }
 
+// Word returns the eight bytes at p, the first one lowest.
+func Word(v []byte, p int) uint64 { return binary.LittleEndian.Uint64(v[p:]) }
+
+// Errors that callers also find by themselves.
 var (
-	errUnclosed = errors.New("a string is not closed")
-	errControl  = errors.New("a control character in a string must be escaped")
-	errUTF8     = errors.New("a string is not UTF-8")
-	errEscape   = errors.New("invalid escape sequence")
-	errDepth    = errors.New("nested too deeply")
-	errEnd      = errors.New("the document ends too early")
+	ErrUnclosed = errors.New("a string is not closed")
+	ErrUTF8     = errors.New("a string is not UTF-8")
+	ErrEnd      = errors.New("the document ends too early")
 )
 
-// plainString finds the end of the string whose contents start at p. ok is false if it has escapes,
-// control characters or invalid UTF-8, or is unterminated; unescape handles those.
-func plainString(v []byte, p int) (end int, ok bool) {
+var (
+	errControl  = errors.New("a control character in a string must be escaped")
+	errEscape   = errors.New("invalid escape sequence")
+	errDepth    = errors.New("nested too deeply")
+	errNoValue  = errors.New("expected a value")
+	errBrackets = errors.New("brackets do not match")
+)
+
+// PlainString finds the end of the string whose contents start at p. ok is false if it has escapes,
+// control characters or invalid UTF-8, or is unterminated; Unescape handles those.
+func PlainString(v []byte, p int) (end int, ok bool) {
 	start, high := p, uint64(0)
 	for ; p+8 <= len(v); p += 8 {
-		x := word(v, p)
+		x := Word(v, p)
 		if hit := zeroes(x^quote) | zeroes(x^slash) | below32(x); hit != 0 {
 			n := bits.TrailingZeros64(hit) / 8
 			high |= x & tops & (1<<(8*n) - 1)
@@ -58,9 +72,26 @@ func plainString(v []byte, p int) (end int, ok bool) {
 	return p, false
 }
 
-// skipString returns the index after the string whose contents start at p, or 0 if it is
+// PlainPrefix returns the number of leading ASCII bytes that need no escape.
+func PlainPrefix(s []byte) int {
+	p := 0
+	for ; p+8 <= len(s); p += 8 {
+		x := Word(s, p)
+		if hit := zeroes(x^quote) | zeroes(x^slash) | below32(x) | x&tops; hit != 0 {
+			return p + bits.TrailingZeros64(hit)/8
+		}
+	}
+	for ; p < len(s); p++ {
+		if c := s[p]; c == '"' || c == '\\' || c < 0x20 || c >= 0x80 {
+			return p
+		}
+	}
+	return p
+}
+
+// SkipString returns the index after the string whose contents start at p, or 0 if it is
 // unterminated. It only looks for an unescaped quote and does not validate the contents.
-func skipString(v []byte, p int) int {
+func SkipString(v []byte, p int) int {
 	for start := p; ; p++ {
 		if p = nextQuote(v, p); p == len(v) {
 			return 0
@@ -75,7 +106,7 @@ func skipString(v []byte, p int) int {
 // inline and calls IndexByte for long ones.
 func nextQuote(v []byte, p int) int {
 	for short := min(p+32, len(v)-8); p <= short; p += 8 {
-		if hit := zeroes(word(v, p) ^ quote); hit != 0 {
+		if hit := zeroes(Word(v, p) ^ quote); hit != 0 {
 			return p + bits.TrailingZeros64(hit)/8
 		}
 	}
@@ -94,9 +125,9 @@ func escaped(v []byte, start, p int) bool {
 	return n%2 == 1
 }
 
-// unescape appends the string whose first byte is at p and returns the index
+// Unescape appends the string whose first byte is at p and returns the index
 // after its end. Lone surrogates become U+FFFD, as in every other decoder.
-func unescape(dst, v []byte, p int) ([]byte, int, error) {
+func Unescape(dst, v []byte, p int) ([]byte, int, error) {
 	for p < len(v) {
 		switch c := v[p]; {
 		case c == '"':
@@ -114,19 +145,19 @@ func unescape(dst, v []byte, p int) ([]byte, int, error) {
 		default:
 			r, n := utf8.DecodeRune(v[p:])
 			if r == utf8.RuneError && n == 1 {
-				return dst, p, errUTF8
+				return dst, p, ErrUTF8
 			}
 			dst = append(dst, v[p:p+n]...)
 			p += n
 		}
 	}
-	return dst, p, errUnclosed
+	return dst, p, ErrUnclosed
 }
 
 // escape reads what follows a backslash.
 func escape(dst, v []byte, p int) ([]byte, int, error) {
 	if p >= len(v) {
-		return dst, p, errUnclosed
+		return dst, p, ErrUnclosed
 	}
 	switch c := v[p]; c {
 	case '"', '\\', '/':
@@ -183,27 +214,28 @@ func hex4(v []byte, p int) (rune, bool) {
 	return r, true
 }
 
-func skipSpace(v []byte, p int) int {
+// SkipSpace returns the index after the whitespace at p.
+func SkipSpace(v []byte, p int) int {
 	for p < len(v) && (v[p] == ' ' || v[p] == '\n' || v[p] == '\t' || v[p] == '\r') {
 		p++
 	}
 	return p
 }
 
-// maxDepth limits the nesting of skipped values.
-const maxDepth = 1024
+// MaxDepth limits the nesting of skipped values.
+const MaxDepth = 1024
 
-// skipValue returns the index after the value at p. It only checks that quotes and brackets match.
-func skipValue(v []byte, p int) (int, error) {
+// SkipValue returns the index after the value at p. It only checks that quotes and brackets match.
+func SkipValue(v []byte, p int) (int, error) {
 	if p >= len(v) {
-		return p, errEnd
+		return p, ErrEnd
 	}
 	switch v[p] {
 	case '"':
-		if end := skipString(v, p+1); end > 0 {
+		if end := SkipString(v, p+1); end > 0 {
 			return end, nil
 		}
-		return p, errUnclosed
+		return p, ErrUnclosed
 	case '{', '[':
 		return skipNested(v, p)
 	}
@@ -223,20 +255,18 @@ func skipValue(v []byte, p int) (int, error) {
 	return p, nil
 }
 
-var errNoValue = errors.New("expected a value")
-
 func skipNested(v []byte, p int) (int, error) {
-	var objects [maxDepth / 64]uint64 // a bit per level: an object, not an array
+	var objects [MaxDepth / 64]uint64 // a bit per level: an object, not an array
 	depth := 0
 	for p < len(v) {
 		switch c := v[p]; c {
 		case '"':
-			if p = skipString(v, p+1); p == 0 {
-				return len(v), errUnclosed
+			if p = SkipString(v, p+1); p == 0 {
+				return len(v), ErrUnclosed
 			}
 			continue
 		case '{', '[':
-			if depth == maxDepth {
+			if depth == MaxDepth {
 				return p, errDepth
 			}
 			objects[depth/64] &^= 1 << (depth % 64)
@@ -255,7 +285,5 @@ func skipNested(v []byte, p int) (int, error) {
 		}
 		p++
 	}
-	return p, errEnd
+	return p, ErrEnd
 }
-
-var errBrackets = errors.New("brackets do not match")

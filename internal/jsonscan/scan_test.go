@@ -1,10 +1,12 @@
-package codec
+package jsonscan
 
 import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestSkipString compares with the plain way: a character at a time.
@@ -20,7 +22,7 @@ func TestSkipString(t *testing.T) {
 		}
 		return 0
 	}
-	rng := random(t)
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20_000 {
 		var b strings.Builder
 		b.WriteByte('"')
@@ -32,7 +34,7 @@ func TestSkipString(t *testing.T) {
 		}
 		b.WriteString(strings.Repeat(",", rng.IntN(20)))
 		v := b.String()
-		if got, want := skipString([]byte(v), 1), plain(v, 1); got != want {
+		if got, want := SkipString([]byte(v), 1), plain(v, 1); got != want {
 			t.Fatalf("%q ends at %d, want %d", v, got, want)
 		}
 	}
@@ -41,15 +43,15 @@ func TestSkipString(t *testing.T) {
 // TestDigits: numbers of every length, at every distance from the end of the
 // value, against strconv.
 func TestDigits(t *testing.T) {
-	rng := random(t)
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range 20_000 {
 		text := randomNumber(rng)
 		digits := len(text) - len(strings.TrimLeft(text, "0123456789"))
 		v := []byte("x" + text + strings.Repeat(",", rng.IntN(20)))
-		if got := skipDigits(v, 1); got != 1+digits {
+		if got := SkipDigits(v, 1); got != 1+digits {
 			t.Fatalf("%q: digits end at %d, want %d", v, got, 1+digits)
 		}
-		n, end := shortDigits(v, 1)
+		n, end := ShortDigits(v, 1)
 		if digits == 0 || digits > 18 || digits > 1 && text[0] == '0' {
 			if end != 0 {
 				t.Fatalf("%q is %d up to %d, want nothing", v, n, end)
