@@ -1,4 +1,4 @@
-// Package jsonscan finds the ends of JSON values in raw text, without decoding or allocating.
+// Package jsonscan finds the ends of JSON values in raw text, without decoding them.
 // Every function takes the text and an index, and returns an index:
 //
 //	end, err := jsonscan.SkipValue(text, jsonscan.SkipSpace(text, 0))
@@ -134,7 +134,7 @@ func Unescape(dst, v []byte, p int) ([]byte, int, error) {
 			return dst, p + 1, nil
 		case c == '\\':
 			var err error
-			if dst, p, err = escape(dst, v, p+1); err != nil {
+			if dst, p, err = Escape(dst, v, p+1); err != nil {
 				return dst, p, err
 			}
 		case c < 0x20:
@@ -154,8 +154,9 @@ func Unescape(dst, v []byte, p int) ([]byte, int, error) {
 	return dst, p, ErrUnclosed
 }
 
-// escape reads what follows a backslash.
-func escape(dst, v []byte, p int) ([]byte, int, error) {
+// Escape appends the character whose escape sequence continues at p, after its backslash, and
+// returns the index after the sequence.
+func Escape(dst, v []byte, p int) ([]byte, int, error) {
 	if p >= len(v) {
 		return dst, p, ErrUnclosed
 	}
@@ -226,7 +227,10 @@ func SkipSpace(v []byte, p int) int {
 const MaxDepth = 1024
 
 // SkipValue returns the index after the value at p. It only checks that quotes and brackets match.
-func SkipValue(v []byte, p int) (int, error) {
+func SkipValue(v []byte, p int) (int, error) { return SkipDeepValue(v, p, MaxDepth) }
+
+// SkipDeepValue is like SkipValue, with another limit than MaxDepth.
+func SkipDeepValue(v []byte, p, maxDepth int) (int, error) {
 	if p >= len(v) {
 		return p, ErrEnd
 	}
@@ -237,7 +241,7 @@ func SkipValue(v []byte, p int) (int, error) {
 		}
 		return p, ErrUnclosed
 	case '{', '[':
-		return skipNested(v, p)
+		return skipNested(v, p, maxDepth)
 	}
 	start := p
 	for p < len(v) {
@@ -255,9 +259,8 @@ func SkipValue(v []byte, p int) (int, error) {
 	return p, nil
 }
 
-func skipNested(v []byte, p int) (int, error) {
-	var objects [MaxDepth / 64]uint64 // a bit per level: an object, not an array
-	depth := 0
+func skipNested(v []byte, p, maxDepth int) (int, error) {
+	open := make([]byte, 0, 128) // the brackets around p
 	for p < len(v) {
 		switch c := v[p]; c {
 		case '"':
@@ -266,20 +269,15 @@ func skipNested(v []byte, p int) (int, error) {
 			}
 			continue
 		case '{', '[':
-			if depth == MaxDepth {
+			if len(open) == maxDepth {
 				return p, errDepth
 			}
-			objects[depth/64] &^= 1 << (depth % 64)
-			if c == '{' {
-				objects[depth/64] |= 1 << (depth % 64)
-			}
-			depth++
+			open = append(open, c)
 		case '}', ']':
-			depth--
-			if (objects[depth/64]>>(depth%64)&1 == 1) != (c == '}') {
+			if (open[len(open)-1] == '{') != (c == '}') {
 				return p, errBrackets
 			}
-			if depth == 0 {
+			if open = open[:len(open)-1]; len(open) == 0 {
 				return p + 1, nil
 			}
 		}

@@ -77,3 +77,28 @@ func randomNumber(rng *rand.Rand) string {
 	}
 	return string(b)
 }
+
+func TestSkipValue(t *testing.T) {
+	nested := func(depth int) string { return strings.Repeat("[", depth) + strings.Repeat("]", depth) }
+	for _, c := range []struct {
+		value, rest string
+		err         error
+	}{
+		{`12`, `, 3`, nil},
+		{`"a\"]"`, `]`, nil},
+		{`{"a": ["}", {}]}`, `}`, nil},
+		{nested(MaxDepth), ``, nil},
+		{nested(MaxDepth + 1), ``, errDepth},
+		{`{"a": [1}}`, ``, errBrackets},
+		{`["a]`, ``, ErrUnclosed},
+		{`[[1]`, ``, ErrEnd},
+		{``, `, 1`, errNoValue},
+	} {
+		if end, err := SkipValue([]byte(c.value+c.rest), 0); err != c.err || err == nil && end != len(c.value) {
+			t.Errorf("%.20s ends at %d (%v), want %d (%v)", c.value, end, err, len(c.value), c.err)
+		}
+	}
+	if end, err := SkipDeepValue([]byte(nested(5000)), 0, 5000); end != 10_000 || err != nil {
+		t.Errorf("5000 levels end at %d (%v)", end, err)
+	}
+}

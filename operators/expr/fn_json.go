@@ -39,7 +39,7 @@ func validJSON(s string) (string, error) {
 // member returns the value of the first member with that name; null if there is none, or it
 // is null, or j is not an object.
 func member(j, name string) (string, error) {
-	sc := jsonScanner{text: j}
+	sc := jsonCursor{text: j}
 	if sc.space(); !sc.take('{') {
 		return "", errNull
 	}
@@ -70,7 +70,7 @@ func element(j string, i int64) (string, error) {
 		}
 		i += n
 	}
-	sc := jsonScanner{text: j}
+	sc := jsonCursor{text: j}
 	if sc.space(); !sc.take('[') {
 		return "", errNull
 	}
@@ -103,7 +103,7 @@ func notJSONNull(val string) (string, error) {
 // jsonCount counts the elements of an array or the members of an object; ok is
 // false if j is not one.
 func jsonCount(j string, open, end byte) (n int64, ok bool, err error) {
-	sc := jsonScanner{text: j}
+	sc := jsonCursor{text: j}
 	if sc.space(); !sc.take(open) {
 		return 0, false, nil
 	}

@@ -12,11 +12,11 @@ const maxJSONDepth = 10_000
 // decodeJSON returns a JSON value as a tagged value. Integers stay integers. Arrays, objects and
 // floats keep their text in s, so that what an expression only passes on stays as it was written.
 func decodeJSON(j string) (value, error) {
-	sc := jsonScanner{text: j}
+	sc := jsonCursor{text: j}
 	return sc.decode(0)
 }
 
-func (s *jsonScanner) decode(depth int) (v value, err error) {
+func (s *jsonCursor) decode(depth int) (v value, err error) {
 	s.space()
 	from := s.at
 	switch {
@@ -38,7 +38,7 @@ func (s *jsonScanner) decode(depth int) (v value, err error) {
 }
 
 // decodeParts reads the rest of an array or object.
-func (s *jsonScanner) decodeParts(end byte, depth int) (value, error) {
+func (s *jsonCursor) decodeParts(end byte, depth int) (value, error) {
 	var names []string
 	values := []value{}
 	for s.begun = false; s.more(end); s.begun = true {
@@ -94,7 +94,7 @@ func decodeScalar(text string) (value, error) {
 
 // jsonElements takes the text of a JSON array and returns its elements undecoded, for a column.
 func jsonElements(_ *Eval, args []value) (value, error) {
-	sc, elems := jsonScanner{text: trimJSON(args[0].s)}, []value{}
+	sc, elems := jsonCursor{text: trimJSON(args[0].s)}, []value{}
 	if sc.text == "null" {
 		return nullValue, nil
 	}

@@ -101,6 +101,7 @@ func FuzzJSON(f *testing.F) {
 	}
 	f.Add(`{"a":[{"b":"\u00e9\\\""}], "a" : 2}`, "a", int64(-1))
 	f.Add(`{"`, "", int64(0))
+	f.Add(strings.Repeat("[", 2000)+strings.Repeat("]", 2000), "", int64(0)) // deeper than a format accepts
 	f.Fuzz(func(t *testing.T, j, key string, i int64) {
 		got, err := member(j, key)
 		elem, eerr := element(j, i)

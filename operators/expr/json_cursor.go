@@ -1,0 +1,105 @@
+package expr
+
+import (
+	"bytes"
+	"math"
+	"strings"
+
+	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/scalar"
+)
+
+// jsonCursor walks over the members of a JSON value without decoding them. The text of a json
+// column was checked when it was decoded; on malformed text the cursor stops and reports failure.
+type jsonCursor struct {
+	text  string
+	at    int
+	begun bool // inside of an object or array, the first member has been seen
+	bad   bool
+}
+
+func (s *jsonCursor) space() { s.at = jsonscan.SkipSpace(scalar.Text(s.text), s.at) }
+
+func (s *jsonCursor) take(c byte) bool {
+	if s.at < len(s.text) && s.text[s.at] == c {
+		s.at++
+		return true
+	}
+	return false
+}
+
+// more steps to the next member of an object or array that ends with end. It reports
+// whether there is one.
+func (s *jsonCursor) more(end byte) bool {
+	s.space()
+	if s.take(end) {
+		return false
+	}
+	if s.begun && !s.take(',') {
+		s.bad = true
+		return false
+	}
+	s.begun = true
+	s.space()
+	if s.at == len(s.text) {
+		s.bad = true
+	}
+	return !s.bad
+}
+
+// missing returns the error of a lookup that came to the end.
+func (s *jsonCursor) missing() error {
+	if s.bad {
+		return errBadJSON
+	}
+	return errNull
+}
+
+// str returns the string at the cursor with its quotes.
+func (s *jsonCursor) str() (string, bool) {
+	from := s.at
+	if !s.take('"') {
+		return "", false
+	}
+	s.at = max(from, jsonscan.SkipString(scalar.Text(s.text), s.at))
+	return s.text[from:s.at], s.at > from
+}
+
+// value returns the raw value at the cursor.
+func (s *jsonCursor) value() (string, bool) {
+	from := s.at
+	end, err := jsonscan.SkipDeepValue(scalar.Text(s.text), from, math.MaxInt)
+	s.at = end
+	return s.text[from:end], err == nil
+}
+
+func trimJSON(j string) string { return strings.Trim(j, " \t\r\n") }
+
+// sameKey compares a quoted key with a name.
+func sameKey(quoted, name string) bool {
+	raw := quoted[1 : len(quoted)-1]
+	if strings.IndexByte(raw, '\\') < 0 {
+		return raw == name
+	}
+	decoded, err := unquoteJSON(nil, quoted)
+	return err == nil && string(decoded) == name
+}
+
+// unquoteJSON appends the text of a quoted JSON string. A lone surrogate becomes the
+// replacement character, as in encoding/json.
+func unquoteJSON(dst []byte, quoted string) ([]byte, error) {
+	if len(quoted) < 2 || quoted[len(quoted)-1] != '"' {
+		return nil, errBadJSON
+	}
+	for s := scalar.Text(quoted[1 : len(quoted)-1]); ; {
+		i := bytes.IndexByte(s, '\\')
+		if i < 0 {
+			return append(dst, s...), nil
+		}
+		var err error
+		if dst, i, err = jsonscan.Escape(append(dst, s[:i]...), s, i+1); err != nil {
+			return nil, errBadJSON
+		}
+		s = s[i:]
+	}
+}
