@@ -108,6 +108,7 @@ var Layers = []Placement{
 	{"log/record", 10},
 	{"internal/*", 10},
 	{"internal/testseed", 5},
+	{"internal/typo", 5},
 }
 
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.
