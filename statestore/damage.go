@@ -25,7 +25,7 @@ func (s *Store) openIntact(o Options) error {
 	}
 	if _, missing := o.FS.Stat(path.Join(o.Dir, databaseDir)); err != nil && missing == nil && isDamage(err) {
 		cause, _, _ := strings.Cut(err.Error(), "\n")
-		o.Logger.Warn("a checkpoint is damaged; restoring the state from the changelog", "set_aside", path.Join(o.Dir, damagedDir), "cause", cause)
+		o.Logger.Warn("a checkpoint is damaged; restoring the state from the changelog", "set_aside", path.Join(o.Dir, damagedDir), "error", cause)
 		if err = s.setAside(); err == nil {
 			s.health = newHealth(o.Logger, o.Fatal)
 			err = s.openDatabase(o)

@@ -73,7 +73,7 @@ func (h *health) background(err error) {
 	h.lastFailure = time.Now()
 	if h.lastFailure.Sub(h.lastWarning) > warnEvery && !pebble.IsCorruptionError(err) {
 		h.lastWarning = h.lastFailure
-		h.logger.Warn("state: a background write failed and is retried until it succeeds", "err", err.Error())
+		h.logger.Warn("state: a background write failed and is retried until it succeeds", "error", err)
 	}
 	h.notify(err)
 }

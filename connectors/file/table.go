@@ -212,7 +212,7 @@ func (r *tableReader) abandon(cause error) error {
 	r.seen = r.read
 	if text := cause.Error(); text != r.warned {
 		r.warned = text
-		r.logger.Warn("keeping the current table because its file cannot be read", "file", r.files.target, "cause", text)
+		r.logger.Warn("keeping the current table because its file cannot be read", "file", r.files.target, "error", text)
 	}
 	return nil
 }
