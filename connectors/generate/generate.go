@@ -46,8 +46,8 @@ var Spec = &connectors.SourceSpec{
 	Plan: plan,
 }
 
-// options is the checked configuration.
-type options struct {
+// source is the checked configuration. It never changes, so all readers share it.
+type source struct {
 	name   string
 	rows   int64 // 0: no end
 	splits int64
@@ -58,7 +58,7 @@ type options struct {
 }
 
 func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
-	o := &options{
+	s := &source{
 		name: in.Name, rows: in.Config.Get("rows").Int, splits: in.Config.Get("splits").Int,
 		rate: in.Config.Get("rate").Int, seed: uint64(in.Config.Get("seed").Int),
 	}
@@ -70,7 +70,7 @@ func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			faults = append(faults, err)
 			continue
 		}
-		o.fields = append(o.fields, f)
+		s.fields = append(s.fields, f)
 		columns = append(columns, columnar.Column{Name: f.name, Type: f.typ})
 	}
 	if len(faults) > 0 {
@@ -83,14 +83,12 @@ func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if in.Schema != nil && !in.Schema.Equal(schema) {
 		return nil, spec.Errorf(in.Config.Pos, "schema-mismatch", "the fields produce %s, but the schema is %s; leave the schema out", schema, in.Schema)
 	}
-	o.schema = schema
+	s.schema = schema
 	return &connectors.SourcePlan{
-		Schema: schema, Bounded: o.rows > 0, Rereads: true,
-		New: func(connectors.Env, []string) (connectors.Source, error) { return &source{o}, nil },
+		Schema: schema, Bounded: s.rows > 0, Rereads: true,
+		New: func(connectors.Env, []string) (connectors.Source, error) { return s, nil },
 	}, nil
 }
-
-type source struct{ *options }
 
 // Splits implements connectors.Source.
 func (s *source) Splits(context.Context) ([]connectors.Split, error) {
@@ -112,9 +110,9 @@ func (s *source) Replay(_ context.Context, split connectors.Split, from, until [
 	if err != nil {
 		return nil, err
 	}
-	o := *s.options
-	o.rate = 0
-	return (&source{&o}).open(split, from, end)
+	unlimited := *s
+	unlimited.rate = 0
+	return unlimited.open(split, from, end)
 }
 
 // Extent implements connectors.Replayer.
@@ -147,7 +145,7 @@ func (s *source) open(split connectors.Split, pos []byte, end int64) (connectors
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{options: s.options, split: int64(split.Partition), row: row, end: end, wait: time.NewTimer(0)}
+	r := &reader{source: s, split: int64(split.Partition), row: row, end: end, wait: time.NewTimer(0)}
 	for _, f := range s.fields {
 		r.cols = append(r.cols, columnar.NewBuffer(f.typ, batchRows))
 	}
@@ -164,7 +162,7 @@ const batchRows = 2048
 
 // reader generates one split. Row i of split s is row i*splits+s of the whole source.
 type reader struct {
-	*options
+	*source
 	split int64
 	row   int64 // next
 	end   int64 // exclusive

@@ -13,13 +13,13 @@ import (
 )
 
 func testSource(rows, splits int64) *source {
-	o := &options{name: "gen", rows: rows, splits: splits, seed: 7}
+	o := &source{name: "gen", rows: rows, splits: splits, seed: 7}
 	o.fields = []field{
 		{name: "n", typ: columnar.Type{Kind: columnar.Int64}, value: func(c *columnar.Buffer, _ *rng, row int64) { c.AppendInt64(row) }},
 		{name: "r", typ: columnar.Type{Kind: columnar.Int64, Nullable: true}, nulls: 0.2, value: func(c *columnar.Buffer, r *rng, _ int64) { c.AppendInt64(int64(r.next() % 1000)) }},
 	}
 	o.schema, _ = columnar.NewSchema(columnar.Column{Name: "n", Type: o.fields[0].typ}, columnar.Column{Name: "r", Type: o.fields[1].typ})
-	return &source{o}
+	return o
 }
 
 // readAll reads a split from a position, reopening it after every read if asked.
