@@ -75,7 +75,7 @@ func (c Catalog) verb(k Kind, name string) (verb, bool) {
 	return verb{}, false
 }
 
-// verbs lists the registered verbs of a kind of node, by name.
+// verbs lists the verbs of a kind of node that are not hidden, by name.
 func (c Catalog) verbs(k Kind) []string {
 	var names []string
 	switch k {
@@ -85,7 +85,9 @@ func (c Catalog) verbs(k Kind) []string {
 		}
 	case Operator:
 		for _, s := range c.Operators.List() {
-			names = append(names, s.Name)
+			if !s.Hidden {
+				names = append(names, s.Name)
+			}
 		}
 	case Sink:
 		for _, s := range c.Connectors.Sinks() {

@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"encoding/json"
+	"regexp"
 	"strings"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -68,6 +69,13 @@ func (c Catalog) nodeSchema(k Kind) object {
 		oneVerb = append(oneVerb, object{"required": []string{name}})
 	}
 	s := object{"type": "object", "additionalProperties": false, "properties": properties}
+	hidden := object{} // editors accept a key that matches a pattern, but do not offer it
+	for _, v := range c.Operators.List() {
+		if k == Operator && v.Hidden {
+			hidden["^"+regexp.QuoteMeta(v.Name)+"$"], s["patternProperties"] = verbSchema(v.Fields), hidden
+			oneVerb = append(oneVerb, object{"required": []string{v.Name}})
+		}
+	}
 	if len(oneVerb) > 0 {
 		s["oneOf"] = oneVerb
 	}
