@@ -93,27 +93,24 @@ func PlainPrefix(s []byte) int {
 // unterminated. It only looks for an unescaped quote and does not validate the contents.
 func SkipString(v []byte, p int) int {
 	for start := p; ; p++ {
-		if p = nextQuote(v, p); p == len(v) {
+		// Short strings are scanned inline, and long ones by IndexByte.
+		var hit uint64
+		for short := min(p+32, len(v)-8); p <= short; p += 8 {
+			if hit = zeroes(Word(v, p) ^ quote); hit != 0 {
+				break
+			}
+		}
+		if hit != 0 {
+			p += bits.TrailingZeros64(hit) / 8
+		} else if n := bytes.IndexByte(v[p:], '"'); n >= 0 {
+			p += n
+		} else {
 			return 0
 		}
 		if v[p-1] != '\\' || !escaped(v, start, p) {
 			return p + 1
 		}
 	}
-}
-
-// nextQuote returns the index of the first quote at or after p, or len(v). It scans short strings
-// inline and calls IndexByte for long ones.
-func nextQuote(v []byte, p int) int {
-	for short := min(p+32, len(v)-8); p <= short; p += 8 {
-		if hit := zeroes(Word(v, p) ^ quote); hit != 0 {
-			return p + bits.TrailingZeros64(hit)/8
-		}
-	}
-	if n := bytes.IndexByte(v[p:], '"'); n >= 0 {
-		return p + n
-	}
-	return len(v)
 }
 
 // escaped reports whether v[start:p] ends in an odd number of backslashes.
