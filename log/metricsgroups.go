@@ -29,7 +29,7 @@ var (
 )
 
 // collectGroups emits group metrics. It adds the offsets of other leaders to leaders.
-func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Image, leaders map[partitionKey]partitionOffsets) {
+func (n *Node) collectGroups(ctx context.Context, e metrics.Emitter, im *meta.Image, leaders map[partitionKey]partitionOffsets) {
 	// Partitions that are loading are missing; their groups come with the next scrape.
 	groups, _ := n.groups.Snapshot(ctx)
 	if n.peers != nil {
@@ -39,7 +39,7 @@ func collectGroups(ctx context.Context, e metrics.Emitter, n *Node, im *meta.Ima
 				topics[o.Topic] = true
 			}
 		}
-		addRemoteOffsets(ctx, n, im, topics, leaders)
+		n.addRemoteOffsets(ctx, im, topics, leaders)
 	}
 	states := map[string]int{}
 	for i := range groups {

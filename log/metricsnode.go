@@ -38,7 +38,7 @@ var (
 		"1 after the first failed sync: the node acknowledges nothing until it is restarted.")
 )
 
-func collectNode(e metrics.Emitter, n *Node, im *meta.Image) {
+func (n *Node) collectNode(e metrics.Emitter, im *meta.Image) {
 	e.Bool(nodeReady, n.Ready() == nil, nil)
 	q := n.meta.Quorum()
 	e.Value(metadataTerm, float64(q.Term), nil)

@@ -26,7 +26,7 @@ type ledOffsets struct {
 }
 
 // serveOffsets answers the scrapes of other nodes. A request lists topics in order.
-func serveOffsets(n *Node) {
+func (n *Node) serveOffsets() {
 	n.peers.Handle(methodOffsets, func(_ context.Context, _ int32, request []byte) ([]byte, error) {
 		var topics []string
 		if err := json.Unmarshal(request, &topics); err != nil {
@@ -44,7 +44,7 @@ func serveOffsets(n *Node) {
 
 // addRemoteOffsets adds to offsets the partitions of topics that other nodes lead. Those whose
 // leader does not answer stay missing.
-func addRemoteOffsets(ctx context.Context, n *Node, im *meta.Image, topics map[string]bool, offsets map[partitionKey]partitionOffsets) {
+func (n *Node) addRemoteOffsets(ctx context.Context, im *meta.Image, topics map[string]bool, offsets map[partitionKey]partitionOffsets) {
 	var others []int32
 	for b := range im.Brokers() {
 		if b.NodeID != n.opts.NodeID && !b.Fenced && len(topics) > 0 {

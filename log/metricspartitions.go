@@ -51,7 +51,7 @@ type partitionKey struct {
 }
 
 // collectPartitions emits partition metrics and returns the offsets of local leaders.
-func collectPartitions(e metrics.Emitter, n *Node, im *meta.Image) map[partitionKey]partitionOffsets {
+func (n *Node) collectPartitions(e metrics.Emitter, im *meta.Image) map[partitionKey]partitionOffsets {
 	led := n.replicas.Partitions()
 	open := make(map[partitionKey]*replica.Partition, len(led))
 	for _, p := range led {

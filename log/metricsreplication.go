@@ -61,7 +61,7 @@ var (
 		"Difference between this node's clock and the cluster's.")
 )
 
-func collectReplication(e metrics.Emitter, n *Node, im *meta.Image) {
+func (n *Node) collectReplication(e metrics.Emitter, im *meta.Image) {
 	led := status.Count(im, func(p *meta.Partition) bool { return p.Leader == n.opts.NodeID })
 	e.Value(underReplicated, float64(led.UnderReplicated), nil)
 	e.Value(underMinISR, float64(led.UnderMinISR), nil)
@@ -80,7 +80,7 @@ func collectReplication(e metrics.Emitter, n *Node, im *meta.Image) {
 }
 
 // collectFollowers emits the replicas that collectPartitions did not find among the leaders.
-func collectFollowers(e metrics.Emitter, n *Node, leaders map[partitionKey]partitionOffsets) {
+func (n *Node) collectFollowers(e metrics.Emitter, leaders map[partitionKey]partitionOffsets) {
 	replicas := n.replicas.Replicas()
 	e.Value(replicaCount, float64(len(replicas)), nil)
 	for _, r := range replicas {
@@ -92,7 +92,7 @@ func collectFollowers(e metrics.Emitter, n *Node, leaders map[partitionKey]parti
 	}
 }
 
-func collectController(e metrics.Emitter, n *Node, im *meta.Image) {
+func (n *Node) collectController(e metrics.Emitter, im *meta.Image) {
 	active := n.meta.Quorum().LeaderNode == n.opts.NodeID
 	unfenced, fenced := 0, 0
 	for b := range im.Brokers() {

@@ -49,7 +49,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	}
 	n.opened.Store(true)
 	if n.peers != nil {
-		serveOffsets(n)
+		n.serveOffsets()
 	}
 	return n, nil
 }

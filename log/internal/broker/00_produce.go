@@ -113,7 +113,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 		defer cancel()
 		if !c.opts.View.Alone() {
 			var stop context.CancelFunc
-			ctx, stop = route.Until(ctx, func() error { return anyInDoubt(c.Broker, all) })
+			ctx, stop = route.Until(ctx, func() error { return c.anyInDoubt(all) })
 			defer stop()
 		}
 		for i := range all {
@@ -192,7 +192,7 @@ func (w *batchWrite) begin(ctx context.Context, c *call, req *kmsg.ProduceReques
 		return nil, meta.Errorf(kerr.InvalidTopicException, "clients cannot write to internal topics")
 	case err != nil:
 		return nil, err
-	case inDoubt(c.Broker, w.topic, w.req.Partition):
+	case c.inDoubt(w.topic, w.req.Partition):
 		return nil, errInDoubt
 	}
 	pp.LogStartOffset = w.leader.LogStart()
@@ -282,9 +282,9 @@ func verifyAndAppend(ctx context.Context, c *call, req *kmsg.ProduceRequest, wri
 }
 
 // anyInDoubt ends the wait for commits that may never come.
-func anyInDoubt(b *Broker, all []appended) error {
+func (b *Broker) anyInDoubt(all []appended) error {
 	for _, a := range all {
-		if a.pending != nil && inDoubt(b, a.topic, a.resp.Partition) {
+		if a.pending != nil && b.inDoubt(a.topic, a.resp.Partition) {
 			return errInDoubt
 		}
 	}

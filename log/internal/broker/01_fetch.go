@@ -238,7 +238,7 @@ func (f *fetchState) redirectIdle() {
 		return
 	}
 	for i := range f.parts {
-		if part := &f.parts[i]; part.source != nil && len(part.resp.RecordBatches) == 0 && inDoubt(f.c.Broker, part.topic, part.req.Partition) {
+		if part := &f.parts[i]; part.source != nil && len(part.resp.RecordBatches) == 0 && f.c.inDoubt(part.topic, part.req.Partition) {
 			f.fail(part, errInDoubt)
 		}
 	}

@@ -30,7 +30,7 @@ func nearestReplica(c *call, p *replica.Partition, rack string, offset int64) in
 
 // openFollower serves a partition from this node's follower and reports whether it can.
 func (f *fetchState) openFollower(part *fetchPart, epoch int32) bool {
-	if f.req.Rack == "" || inDoubt(f.c.Broker, part.topic, part.req.Partition) {
+	if f.req.Rack == "" || f.c.inDoubt(part.topic, part.req.Partition) {
 		return false
 	}
 	v, err := f.c.opts.Replicas.Follower(part.topic.ID, part.req.Partition)

@@ -99,7 +99,7 @@ func awaitPartitions(c *call) {
 var errInDoubt error = meta.Errorf(kerr.NotLeaderForPartition, "this node is cut off from the controller, and another may lead the partition by now")
 
 // inDoubt reports whether another node may have taken a partition over unnoticed.
-func inDoubt(b *Broker, t *meta.Topic, index int32) bool {
+func (b *Broker) inDoubt(t *meta.Topic, index int32) bool {
 	if !b.opts.View.CutOff() {
 		return false
 	}

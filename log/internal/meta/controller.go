@@ -132,16 +132,16 @@ func (c *Controller) review(out *core.Duties) {
 		return
 	}
 	c.reviewAt = math.MaxInt64
-	c.initiate(out, planMoves)
-	c.initiate(out, startMoves)
-	c.initiate(out, finishRetirements)
-	c.initiate(out, returnLeaders)
+	c.initiate(out, c.planMoves)
+	c.initiate(out, c.startMoves)
+	c.initiate(out, c.finishRetirements)
+	c.initiate(out, c.returnLeaders)
 }
 
 // initiate proposes a change that nobody has requested.
-func (c *Controller) initiate(out *core.Duties, decide func(*Controller) ([]Record, error)) {
+func (c *Controller) initiate(out *core.Duties, decide func() ([]Record, error)) {
 	c.report = report{}
-	records, err := decide(c)
+	records, err := decide()
 	if err == nil && len(records) > 0 {
 		_, err = c.propose(out, records)
 	}

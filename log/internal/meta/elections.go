@@ -86,7 +86,7 @@ const leaderReturnPatience = 60
 
 // returnLeaders hands partitions back to their preferred leaders. A node gets them once all its
 // replicas are in sync: until then it is busy copying, and clients would switch many times.
-func returnLeaders(c *Controller) ([]Record, error) {
+func (c *Controller) returnLeaders() ([]Record, error) {
 	var displaced []*Partition
 	behind := map[int32]bool{}
 	for _, p := range partitionsOf(c.image) {

@@ -121,7 +121,7 @@ func (c *Controller) refused(out *core.Duties, p Probe) {
 
 // fence takes a node out of all ISRs and elects new leaders for its partitions, in one batch.
 func (c *Controller) fence(out *core.Duties, b *Broker, reason string) {
-	c.initiate(out, func(c *Controller) ([]Record, error) {
+	c.initiate(out, func() ([]Record, error) {
 		if b.Draining {
 			c.report.info("node has shut down", "node", b.NodeID)
 		} else {

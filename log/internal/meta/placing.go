@@ -67,7 +67,7 @@ func newPartition(im *Image, t *Topic, index int32, nodes []int32) *Partition {
 
 // planMoves queues the moves that need no operator: away from nodes that are retiring or were
 // removed, and those that give internal topics as many replicas as the cluster's size allows.
-func planMoves(c *Controller) ([]Record, error) {
+func (c *Controller) planMoves() ([]Record, error) {
 	c.report.info("reassigning partitions because nodes have joined or are leaving", "nodes", len(hosts(c.image)))
 	return dueMoves(c.image)
 }

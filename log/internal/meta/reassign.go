@@ -137,7 +137,7 @@ func (r *revision) finishMove() bool {
 
 // startMoves starts the queued moves whose nodes have room. Internal topics skip the queue:
 // they are small, and every group and transaction depends on them.
-func startMoves(c *Controller) ([]Record, error) {
+func (c *Controller) startMoves() ([]Record, error) {
 	var moving []*Partition
 	incoming, unfinished := map[int32]int{}, 0
 	for _, p := range partitionsOf(c.image) {

@@ -39,13 +39,13 @@ func (req RetireNode) decide(c *Controller) (any, []Record, error) {
 	case b == nil:
 		err = Errorf(kerr.BrokerIDNotRegistered, "the cluster has no node %d", req.NodeID)
 	case req.Cancel:
-		records, err = cancelRetirement(c, b)
+		records, err = c.cancelRetirement(b)
 	case !slices.ContainsFunc(hosts(c.image), func(n placement.Node) bool { return n.ID != b.NodeID }):
 		err = Errorf(kerr.InvalidRequest, "no node would remain after node %d: join another one first", b.NodeID)
 	case req.Dead:
-		records, err = removeDead(c, b, req.AcceptLoss)
+		records, err = c.removeDead(b, req.AcceptLoss)
 	case !b.Retiring:
-		records, err = startRetirement(c, b)
+		records, err = c.startRetirement(b)
 	}
 	if req.ValidateOnly {
 		records = nil
@@ -53,7 +53,7 @@ func (req RetireNode) decide(c *Controller) (any, []Record, error) {
 	return nil, records, err
 }
 
-func startRetirement(c *Controller, b *Broker) ([]Record, error) {
+func (c *Controller) startRetirement(b *Broker) ([]Record, error) {
 	if b.Fenced {
 		return nil, Errorf(kerr.InvalidRequest, `node %d is down: start it, or run "millrace cluster retire %[1]d --dead" if it is gone for good`, b.NodeID)
 	}
@@ -70,7 +70,7 @@ func startRetirement(c *Controller, b *Broker) ([]Record, error) {
 	return reviseReplicasOf(c.image, b.NodeID, []Record{state}, nil)
 }
 
-func cancelRetirement(c *Controller, b *Broker) ([]Record, error) {
+func (c *Controller) cancelRetirement(b *Broker) ([]Record, error) {
 	if !b.Retiring {
 		return nil, Errorf(kerr.InvalidRequest, "node %d is not being retired", b.NodeID)
 	}
@@ -85,7 +85,7 @@ func cancelRetirement(c *Controller, b *Broker) ([]Record, error) {
 }
 
 // finishRetirements removes the retiring nodes that hold nothing any more.
-func finishRetirements(c *Controller) ([]Record, error) {
+func (c *Controller) finishRetirements() ([]Record, error) {
 	var records []Record
 	for b := range c.image.Brokers() {
 		if b.Retiring && !holdsReplicas(c.image, b.NodeID) {
@@ -114,7 +114,7 @@ func removalOf(im *Image, node int32) []Record {
 	return records
 }
 
-func removeDead(c *Controller, b *Broker, acceptLoss bool) ([]Record, error) {
+func (c *Controller) removeDead(b *Broker, acceptLoss bool) ([]Record, error) {
 	if !b.Fenced {
 		return nil, Errorf(kerr.InvalidRequest, `node %d is up: run "millrace cluster retire %[1]d", which moves its replicas first`, b.NodeID)
 	}

@@ -369,7 +369,7 @@ func (m *Manager) Fail(cause error) {
 // source returns a partition for its followers, or nil unless this node leads it.
 func (m *Manager) source(key transport.Key) transport.Source {
 	if r := m.local(meta.PartitionRef{Topic: key.Topic, Index: key.Index}); r != nil && r.leader != nil {
-		return source{r.leader}
+		return r.leader
 	}
 	return nil
 }

@@ -10,10 +10,8 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// source is the side of a Partition that serves followers. It implements transport.Source.
-type source struct{ *Partition }
-
-func (p source) Fetched(s *transport.Subscription, f replication.Fetch) bool {
+// Fetched implements transport.Source.
+func (p *Partition) Fetched(s *transport.Subscription, f replication.Fetch) bool {
 	p.mu.Lock()
 	defer p.drain()
 	if !slices.Contains(p.followers, s) {
@@ -27,7 +25,8 @@ func (p source) Fetched(s *transport.Subscription, f replication.Fetch) bool {
 	return ok
 }
 
-func (p source) Answer(s *transport.Subscription, u replication.Urgency, frame *transport.Frame, maxBytes int) (a replication.Answer, batches []byte, ok bool) {
+// Answer implements transport.Source.
+func (p *Partition) Answer(s *transport.Subscription, u replication.Urgency, frame *transport.Frame, maxBytes int) (a replication.Answer, batches []byte, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.machine.Due(s.Node()) != u || !slices.Contains(p.followers, s) {
@@ -74,11 +73,13 @@ func verify(batches []byte) error {
 	return nil
 }
 
-func (p source) Unsubscribe(s *transport.Subscription) {
+// Unsubscribe implements transport.Source.
+func (p *Partition) Unsubscribe(s *transport.Subscription) {
 	p.step(func(l *replication.Leader) {
 		p.followers = slices.DeleteFunc(p.followers, func(other *transport.Subscription) bool { return other == s })
 		l.Disconnected(s.Node())
 	})
 }
 
-func (p source) Produced() int64 { return p.produced.Load() }
+// Produced implements transport.Source.
+func (p *Partition) Produced() int64 { return p.produced.Load() }

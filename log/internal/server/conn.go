@@ -130,7 +130,7 @@ func (c *conn) serve() {
 	w := worker{conn: c, login: login, authenticated: login == nil}
 	var wg sync.WaitGroup
 	wg.Go(w.work)
-	wg.Go((&writer{conn: c}).write)
+	wg.Go(c.writeReplies)
 	r.read()
 	wg.Wait()
 	_ = c.nc.Close()

@@ -14,36 +14,34 @@ import (
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
-// writer waits for a connection's responses in request order and writes them.
-type writer struct{ *conn }
-
-// write consumes every reply, even after a failure: their memory must be released, and
-// records were appended whether or not the producer gets the acknowledgement.
-func (w *writer) write() {
-	for r := range w.replies {
-		err := w.respond(r)
-		w.answered.add()
+// writeReplies is the connection's writer: it writes the responses in request order. It consumes
+// every reply, even after a failure: their memory must be released, and records were appended
+// whether or not the producer gets the acknowledgement.
+func (c *conn) writeReplies() {
+	for r := range c.replies {
+		err := c.respond(r)
+		c.answered.add()
 		switch {
 		case err == nil && r.last:
 			err = errLastResponse
 		case err == nil:
-			w.resumeReader(r.progress)
+			c.resumeReader(r.progress)
 		}
-		if err != nil && w.replying.Err() == nil {
-			w.fail(err)
+		if err != nil && c.replying.Err() == nil {
+			c.fail(err)
 		}
 	}
 }
 
 // respond waits for one response, writes it, releases its memory and records it.
-func (w *writer) respond(r *reply) error {
+func (c *conn) respond(r *reply) error {
 	if r.token != nil {
-		return w.sendToken(r.token)
+		return c.sendToken(r.token)
 	}
-	resp, err := r.response(w.replying)
+	resp, err := r.response(c.replying)
 	var sent int64
-	if err == nil && resp != nil && w.replying.Err() == nil {
-		if sent, err = w.sendResponse(r, resp); err != nil {
+	if err == nil && resp != nil && c.replying.Err() == nil {
+		if sent, err = c.sendResponse(r, resp); err != nil {
 			err = fmt.Errorf("write a %s response: %w", kmsg.NameForKey(resp.Key()), err)
 		}
 	}
@@ -54,10 +52,10 @@ func (w *writer) respond(r *reply) error {
 	return err
 }
 
-// tooSlow evicts the connection because others are waiting for its memory.
-func (w *writer) tooSlow() { w.evict(errSlowResponse) }
+// tooSlowToRead evicts the connection because others are waiting for its memory.
+func (c *conn) tooSlowToRead() { c.evict(errSlowResponse) }
 
-func (w *writer) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
+func (c *conn) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
 	buf := replyBuffers.Get().(*[]byte)
 	f, kept := wire.Encode(*buf, r.correlation, resp, r.Streamed)
 	defer func() {
@@ -66,15 +64,15 @@ func (w *writer) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
 		}
 		replyBuffers.Put(buf)
 	}()
-	p := progress{transfers: r.startTransfers(frameSize(f), w.tooSlow)}
+	p := progress{transfers: r.startTransfers(frameSize(f), c.tooSlowToRead)}
 	defer p.finish()
 	before, after := r.Streamed.Split(f)
-	err := w.sendFrame(before, &p)
+	err := c.sendFrame(before, &p)
 	if err == nil && after != nil {
-		err = w.sendStreamed(r.Streamed, &p)
+		err = c.sendStreamed(r.Streamed, &p)
 	}
 	if err == nil {
-		err = w.sendFrame(after, &p)
+		err = c.sendFrame(after, &p)
 	}
 	return p.sent, err
 }
@@ -101,26 +99,26 @@ func (p *progress) finish() {
 	}
 }
 
-func (w *writer) sendFrame(f net.Buffers, p *progress) (err error) {
+func (c *conn) sendFrame(f net.Buffers, p *progress) (err error) {
 	for len(f) > 0 && err == nil {
 		var n int64
-		n, err = w.send(takeFront(&f, ChunkBytes))
+		n, err = c.send(takeFront(&f, ChunkBytes))
 		p.add(n)
 	}
 	return err
 }
 
 // sendStreamed writes the part of a streamed batch that follows its Head.
-func (w *writer) sendStreamed(s *wire.Streamed, p *progress) error {
+func (c *conn) sendStreamed(s *wire.Streamed, p *progress) error {
 	buf := GetBuffer(ChunkBytes)
-	defer PutBuffer(buf, w.srv.opts.Strict)
+	defer PutBuffer(buf, c.srv.opts.Strict)
 	size := int64(s.Size)
 	for at := int64(len(s.Head)); at < size; {
 		piece := buf[:min(ChunkBytes, size-at)]
 		if _, err := s.Source.ReadAt(piece, at); err != nil {
 			return err
 		}
-		n, err := w.send(net.Buffers{piece})
+		n, err := c.send(net.Buffers{piece})
 		p.add(n)
 		if err != nil {
 			return err
@@ -154,32 +152,32 @@ func takeFront(f *net.Buffers, n int) net.Buffers {
 }
 
 // sendToken writes a bare SASL token, without a response header.
-func (w *writer) sendToken(token []byte) error {
+func (c *conn) sendToken(token []byte) error {
 	frame := binary.BigEndian.AppendUint32(nil, uint32(len(token)))
-	if _, err := w.send(net.Buffers{append(frame, token...)}); err != nil {
+	if _, err := c.send(net.Buffers{append(frame, token...)}); err != nil {
 		return fmt.Errorf("write a SASL token: %w", err)
 	}
 	return nil
 }
 
 // send writes f. Over TLS it coalesces the buffers, since each write becomes a record.
-func (w *writer) send(f net.Buffers) (int64, error) {
-	_ = w.nc.SetWriteDeadline(time.Now().Add(w.srv.opts.Limits.FrameTimeout))
+func (c *conn) send(f net.Buffers) (int64, error) {
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.srv.opts.Limits.FrameTimeout))
 	switch {
 	case len(f) == 1:
-		n, err := w.nc.Write(f[0])
+		n, err := c.nc.Write(f[0])
 		return int64(n), err
-	case w.encrypted:
-		return gather(w.nc, f)
+	case c.encrypted:
+		return gather(c.nc, f)
 	}
-	return f.WriteTo(w.nc)
+	return f.WriteTo(c.nc)
 }
 
 // resumeReader unblocks reader.awaitLogin. It never blocks: until the login completes, the
 // reader receives one value per frame.
-func (w *writer) resumeReader(p *loginProgress) {
+func (c *conn) resumeReader(p *loginProgress) {
 	if p != nil {
-		w.progress <- *p
+		c.progress <- *p
 	}
 }
 

@@ -268,7 +268,7 @@ func (lc *compactor) pin(group []*logSegment) (pinned []*handle, err error) {
 			return pinned, err
 		}
 		pinned = append(pinned, h)
-		if _, err := lc.log.indexes.get(h); err != nil {
+		if _, err := lc.log.indexOf(h); err != nil {
 			return pinned, err
 		}
 	}

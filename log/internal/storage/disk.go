@@ -76,9 +76,8 @@ type Disk struct {
 	cleaner     *cleaner
 	counters    counters
 
-	space      spaceMonitor
-	quarantine quarantine
-	replicas   Replicas
+	space    spaceMonitor
+	replicas Replicas
 
 	fatal  sync.Once
 	failed atomic.Pointer[error]
@@ -109,7 +108,7 @@ func Open(o Options) (*Disk, error) {
 	d.watched = vfs.Watch(o.FS)
 	d.files = &reclaimingFS{FS: d.watched, failed: d.Err}
 	d.o.FS = d.files
-	d.space.d, d.quarantine.d = d, d
+	d.space.d = d
 	d.replicas.d, d.replicas.writing = d, newIOLock()
 	if err := d.open(); err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -138,7 +137,7 @@ func (d *Disk) open() (err error) {
 		return err
 	}
 	defer contents.Close()
-	if err := d.quarantine.moveStrays(); err != nil {
+	if err := d.quarantineStrays(); err != nil {
 		return err
 	}
 	if err := d.finishDeletions(); err != nil {

@@ -46,8 +46,8 @@ func (r *Replica) Hold(offset int64) {
 
 // Restart durably empties the log, restarts it at offset at, and inherits the leader's horizon.
 func (r *Replica) Restart(at int64, h Horizon) error {
-	return r.log.rewrite("reset", func(t *truncation) error {
-		if err := t.resetTo(at); err != nil || h.Offset <= at {
+	return r.log.rewrite("reset", func() error {
+		if err := r.log.resetTo(at); err != nil || h.Offset <= at {
 			return err
 		}
 		if err := r.log.dir.writeHorizon(h); err != nil {

@@ -47,7 +47,6 @@ type Log struct {
 	commit       commitState
 	epochs       leaderEpochs
 	reader       reader
-	indexes      indexLoader
 	checkpointer checkpointer
 	compactor    compactor
 	replica      Replica
@@ -59,7 +58,7 @@ func newLog(d *Disk, id TopicPartition, c Config) *Log {
 	l.checkpointer = checkpointer{log: l, lastEnd: -1}
 	l.epochs = leaderEpochs{log: l, inFile: -1}
 	l.replica = Replica{log: l, hold: NoHold}
-	l.appender.log, l.reader.log, l.indexes.log, l.compactor.log = l, l, l, l
+	l.appender.log, l.reader.log, l.compactor.log = l, l, l
 	l.cfg.Store(&c)
 	return l
 }

@@ -137,7 +137,7 @@ func (ld *logDir) readSnapshot(s *logSegment) (t producerTable, found bool, err 
 
 // quarantineEntries copies the batches of some entries to quarantine/.
 func (ld *logDir) quarantineEntries(entries []journal.Entry) (kept string, err error) {
-	kept, err = ld.disk.quarantine.unusedPath(ld.id.fileName(journal.Dir))
+	kept, err = ld.disk.quarantinePath(ld.id.fileName(journal.Dir))
 	if err != nil {
 		return "", err
 	}
@@ -198,7 +198,7 @@ func (ld *logDir) create(existed bool) error {
 }
 
 func (ld *logDir) quarantineCache(path, name string, cause error) error {
-	kept, err := ld.disk.quarantine.move(path, ld.id.fileName(name))
+	kept, err := ld.disk.quarantine(path, ld.id.fileName(name))
 	if err != nil {
 		return onDisk("quarantine "+name, err)
 	}

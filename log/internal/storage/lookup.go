@@ -61,7 +61,7 @@ func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset,
 		return at, false, err
 	}
 	defer v.release()
-	x, err := rd.log.indexes.get(v.handle)
+	x, err := rd.log.indexOf(v.handle)
 	if err != nil {
 		return at, false, v.classify(err)
 	}
@@ -139,7 +139,7 @@ func (rd *reader) maxTimestamp(base, start int64) (at TimestampOffset, ok bool, 
 		return at, false, err
 	}
 	defer v.release()
-	x, err := rd.log.indexes.get(v.handle)
+	x, err := rd.log.indexOf(v.handle)
 	if err != nil {
 		return at, false, v.classify(err)
 	}

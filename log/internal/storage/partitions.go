@@ -140,7 +140,7 @@ func (d *Disk) QuarantineLog(topicID [16]byte, partition int32, reason string) e
 		return fmt.Errorf("quarantine log %v: %w", id, err)
 	}
 	defer d.unregister(id)
-	kept, err := d.quarantine.move(d.dirOf(id).path, id.fileName(""))
+	kept, err := d.quarantine(d.dirOf(id).path, id.fileName(""))
 	if err != nil && (!errors.Is(err, fs.ErrNotExist) || d.isDir(d.dirOf(id).path)) {
 		return fmt.Errorf("quarantine log %v: %w", id, d.ioError(err))
 	}

@@ -11,19 +11,15 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// quarantine keeps damaged and unexpected files, which are never deleted. They move to
-// quarantine/, named after their origin, for an operator. The node never reads them again.
-type quarantine struct{ d *Disk }
-
-// unusedPath returns an unused path in quarantine/.
-func (q *quarantine) unusedPath(what string) (string, error) {
-	name := q.d.o.Dir + "/" + quarantineDir + "/" + what
+// quarantinePath returns an unused path in quarantine/.
+func (d *Disk) quarantinePath(what string) (string, error) {
+	name := d.o.Dir + "/" + quarantineDir + "/" + what
 	for i := 0; ; i++ {
 		try := name
 		if i > 0 {
 			try = fmt.Sprintf("%s.%d", name, i)
 		}
-		if _, err := q.d.o.FS.Stat(try); errors.Is(err, fs.ErrNotExist) {
+		if _, err := d.o.FS.Stat(try); errors.Is(err, fs.ErrNotExist) {
 			return try, nil
 		} else if err != nil {
 			return "", err
@@ -31,28 +27,29 @@ func (q *quarantine) unusedPath(what string) (string, error) {
 	}
 }
 
-// move moves a file or directory to quarantine/, durably.
-func (q *quarantine) move(name, what string) (kept string, err error) {
-	kept, err = q.unusedPath(what)
+// quarantine durably moves a file or directory to quarantine/, named after its origin. Damaged and
+// unexpected files are never deleted but kept for an operator. The node never reads them again.
+func (d *Disk) quarantine(name, what string) (kept string, err error) {
+	kept, err = d.quarantinePath(what)
 	if err != nil {
 		return "", err
 	}
-	if err := q.d.o.FS.Rename(name, kept); err != nil {
+	if err := d.o.FS.Rename(name, kept); err != nil {
 		return "", err
 	}
-	if err := q.d.o.FS.SyncDir(path.Dir(kept)); err != nil {
+	if err := d.o.FS.SyncDir(path.Dir(kept)); err != nil {
 		return "", err
 	}
-	return kept, q.d.o.FS.SyncDir(path.Dir(name))
+	return kept, d.o.FS.SyncDir(path.Dir(name))
 }
 
-// copyTail durably copies a file's bytes from pos to size into quarantine/.
-func (q *quarantine) copyTail(from vfs.File, pos, size int64, what string) (kept string, err error) {
-	kept, err = q.unusedPath(what)
+// quarantineTail durably copies a file's bytes from pos to size into quarantine/.
+func (d *Disk) quarantineTail(from vfs.File, pos, size int64, what string) (kept string, err error) {
+	kept, err = d.quarantinePath(what)
 	if err != nil {
 		return "", err
 	}
-	to, err := q.d.o.FS.Create(kept)
+	to, err := d.o.FS.Create(kept)
 	if err != nil {
 		return "", err
 	}
@@ -69,18 +66,18 @@ func (q *quarantine) copyTail(from vfs.File, pos, size int64, what string) (kept
 	}
 	err = finishFile(to, err)
 	if err != nil {
-		_ = q.d.o.FS.Remove(kept) // the original is intact
+		_ = d.o.FS.Remove(kept) // the original is intact
 		return "", err
 	}
-	return kept, q.d.o.FS.SyncDir(path.Dir(kept))
+	return kept, d.o.FS.SyncDir(path.Dir(kept))
 }
 
-// moveStrays quarantines and logs entries under topics/ that are not topics, partitions
+// quarantineStrays quarantines and logs entries under topics/ that are not topics, partitions
 // or unfinished deletions. An operator's copy of a partition must not be opened as one or
 // deleted with its topic.
-func (q *quarantine) moveStrays() error {
-	root := q.d.o.Dir + "/" + topicsDir
-	names, err := q.d.o.FS.List(root)
+func (d *Disk) quarantineStrays() error {
+	root := d.o.Dir + "/" + topicsDir
+	names, err := d.o.FS.List(root)
 	if err != nil {
 		return err
 	}
@@ -88,19 +85,19 @@ func (q *quarantine) moveStrays() error {
 		if isDeletedTopic(name) {
 			continue
 		}
-		if _, ok := parseTopicName(name); !ok || !q.d.isDir(root+"/"+name) {
-			if err := q.moveStray(root+"/"+name, name); err != nil {
+		if _, ok := parseTopicName(name); !ok || !d.isDir(root+"/"+name) {
+			if err := d.quarantineStray(root+"/"+name, name); err != nil {
 				return err
 			}
 			continue
 		}
-		inside, err := q.d.o.FS.List(root + "/" + name)
+		inside, err := d.o.FS.List(root + "/" + name)
 		if err != nil {
 			return err
 		}
 		for _, p := range inside {
-			if _, ok := parsePartitionName(strings.TrimSuffix(p, deletedSuffix)); !ok || !q.d.isDir(root+"/"+name+"/"+p) {
-				if err := q.moveStray(root+"/"+name+"/"+p, name+"-"+p); err != nil {
+			if _, ok := parsePartitionName(strings.TrimSuffix(p, deletedSuffix)); !ok || !d.isDir(root+"/"+name+"/"+p) {
+				if err := d.quarantineStray(root+"/"+name+"/"+p, name+"-"+p); err != nil {
 					return err
 				}
 			}
@@ -121,11 +118,11 @@ func (d *Disk) isDir(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-func (q *quarantine) moveStray(name, what string) error {
-	kept, err := q.move(name, "stray-"+what)
+func (d *Disk) quarantineStray(name, what string) error {
+	kept, err := d.quarantine(name, "stray-"+what)
 	if err != nil {
 		return onDisk("move stray entry", err)
 	}
-	q.d.o.Logger.Warn("a stray entry in the topics directory was moved to quarantine", "name", name, "kept", kept)
+	d.o.Logger.Warn("a stray entry in the topics directory was moved to quarantine", "name", name, "kept", kept)
 	return nil
 }

@@ -156,7 +156,7 @@ func (rd *reader) open(s *logSegment) (*handle, *segment.Index, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	x, err := rd.log.indexes.get(h)
+	x, err := rd.log.indexOf(h)
 	if err != nil {
 		rd.log.disk.handles.release(h)
 		return nil, nil, err

@@ -294,7 +294,7 @@ func (r *recovery) summarize(s *logSegment) error {
 		return err
 	}
 	defer f.Close()
-	x, old, err := r.l.indexes.loadOrRebuild(s, f, func(producers []byte) error {
+	x, old, err := r.l.loadOrRebuildIndex(s, f, func(producers []byte) error {
 		err := segment.WriteFrame(r.fsys, s.path+segment.SnapshotSuffix, segment.KindProducers, producers)
 		if isTransient(err) {
 			return nil
@@ -306,7 +306,7 @@ func (r *recovery) summarize(s *logSegment) error {
 	}
 	if old != nil {
 		r.report.Scanned += s.Size
-		if err := r.l.indexes.replace(s, x, old); err != nil {
+		if err := r.l.replaceIndex(s, x, old); err != nil {
 			return err
 		}
 	}

@@ -199,7 +199,7 @@ func (r *recovery) quarantineSegment(s *logSegment) error {
 	if r.sizes[s.Base] == 0 {
 		return r.l.dir.removeSegment(s.path)
 	}
-	kept, err := r.l.disk.quarantine.move(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
+	kept, err := r.l.disk.quarantine(s.path+segment.LogSuffix, r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix))
 	if err != nil {
 		return onDisk("quarantine segment", err)
 	}
@@ -218,7 +218,7 @@ func (r *recovery) cutTail(s *logSegment) error {
 	if err != nil {
 		return onDisk("open segment", err)
 	}
-	kept, err := r.l.disk.quarantine.copyTail(f, s.Size, size, fmt.Sprintf("%s-at-%d", r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix), s.Size))
+	kept, err := r.l.disk.quarantineTail(f, s.Size, size, fmt.Sprintf("%s-at-%d", r.l.id.fileName(segment.Name(s.Base)+segment.LogSuffix), s.Size))
 	if err == nil {
 		err = f.Truncate(s.Size)
 	}

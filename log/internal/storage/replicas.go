@@ -134,7 +134,7 @@ func (rs *Replicas) load() error {
 	saved, err := rs.readWatermarks()
 	if segment.IsUndecodable(err) {
 		rs.d.o.Logger.Warn("a cache file is damaged; quarantining and rebuilding it", "file", watermarksFile, "cause", err)
-		_, err = rs.d.quarantine.move(rs.path(watermarksFile), watermarksFile)
+		_, err = rs.d.quarantine(rs.path(watermarksFile), watermarksFile)
 		return err
 	}
 	for id, w := range saved {

@@ -27,7 +27,7 @@ func (l *Log) Truncate(to int64) error {
 	if err != nil || to >= end {
 		return l.wrapError("truncate", err)
 	}
-	return l.rewrite("truncate", func(t *truncation) error {
+	return l.rewrite("truncate", func() error {
 		compacted, err := l.compactor.firstDirty()
 		l.mu.Lock()
 		start, end := l.start, l.end
@@ -36,18 +36,18 @@ func (l *Log) Truncate(to int64) error {
 		case err != nil || to >= end:
 			return err
 		case to < start || to < compacted:
-			return t.resetTo(min(to, start))
+			return l.resetTo(min(to, start))
 		}
-		return t.truncateTo(to)
+		return l.truncateTo(to)
 	})
 }
 
-// rewrite runs a truncation under lockAll.
-func (l *Log) rewrite(op string, change func(t *truncation) error) error {
+// rewrite runs change under lockAll, which all the methods below require.
+func (l *Log) rewrite(op string, change func() error) error {
 	l.lockAll()
 	err := l.checkUsable()
 	if err == nil {
-		err = change(&truncation{l})
+		err = change()
 	}
 	l.unlockAll()
 	l.disk.commit.add(l) // the commit loop may have skipped the log
@@ -59,53 +59,49 @@ func (l *Log) rewrite(op string, change func(t *truncation) error) error {
 	return l.wrapError(op, err)
 }
 
-// truncation moves a log's end backwards. It exists only inside rewrite, so all its
-// methods run under lockAll.
-type truncation struct{ log *Log }
-
 // leaveJournal syncs the segments and voids the log's journal entries.
-func (t *truncation) leaveJournal() error {
-	if err := t.log.commit.syncNow(); err != nil {
+func (l *Log) leaveJournal() error {
+	if err := l.commit.syncNow(); err != nil {
 		return err
 	}
-	return t.log.disk.commit.void(t.log.id)
+	return l.disk.commit.void(l.id)
 }
 
-func (t *truncation) truncateTo(to int64) error {
-	if err := t.leaveJournal(); err != nil {
+func (l *Log) truncateTo(to int64) error {
+	if err := l.leaveJournal(); err != nil {
 		return err
 	}
-	s, pos, newEnd, err := t.findPosition(to)
+	s, pos, newEnd, err := l.findCut(to)
 	if err != nil {
 		return err
 	}
-	t.log.mu.Lock()
-	segments, checkpoint := slices.Clone(t.log.segments), t.log.checkpointer.lastEnd
-	t.log.mu.Unlock()
+	l.mu.Lock()
+	segments, checkpoint := slices.Clone(l.segments), l.checkpointer.lastEnd
+	l.mu.Unlock()
 	if checkpoint < 0 || checkpoint > newEnd {
-		if err := t.log.dir.removeCheckpoint(); err != nil {
+		if err := l.dir.removeCheckpoint(); err != nil {
 			return err
 		}
 	}
-	t.lowerEnd(newEnd)
-	t.log.commit.closeActive()
+	l.lowerEnd(newEnd)
+	l.commit.closeActive()
 	for i := len(segments) - 1; segments[i] != s; i-- {
-		if err := t.log.dir.dropSegment(segments[i]); err != nil {
+		if err := l.dir.dropSegment(segments[i]); err != nil {
 			return fatalError(err)
 		}
 	}
-	if err := t.log.dir.truncateSegment(s, pos); err != nil {
+	if err := l.dir.truncateSegment(s, pos); err != nil {
 		return fatalError(err)
 	}
 	if s != segments[len(segments)-1] { // it had index files
-		if err := t.log.disk.o.FS.SyncDir(t.log.dir.path); err != nil {
+		if err := l.disk.o.FS.SyncDir(l.dir.path); err != nil {
 			return fatalError(err)
 		}
 	}
-	if err := t.reload(); err != nil {
+	if err := l.reload(); err != nil {
 		return fatalError(err)
 	}
-	return t.log.epochs.truncate()
+	return l.epochs.truncate()
 }
 
 // fatalError makes any error in a half-finished change fail the disk, even ENOSPC.
@@ -116,9 +112,9 @@ func fatalError(err error) error {
 	return &diskError{fmt.Errorf("change left incomplete: %v", err)}
 }
 
-// findPosition locates the first batch that ends at or above to.
-func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, err error) {
-	v, err := t.log.reader.view(to, to+1, false)
+// findCut locates the first batch that ends at or above to.
+func (l *Log) findCut(to int64) (s *logSegment, pos, newEnd int64, err error) {
+	v, err := l.reader.view(to, to+1, false)
 	if v == nil {
 		return nil, 0, 0, err
 	}
@@ -139,78 +135,77 @@ func (t *truncation) findPosition(to int64) (s *logSegment, pos, newEnd int64, e
 }
 
 // lowerEnd publishes the new end to readers and waiters before any file changes.
-func (t *truncation) lowerEnd(end int64) {
-	t.log.mu.Lock()
-	defer t.log.mu.Unlock()
-	t.log.reader.removals++
-	t.log.end = end
-	t.log.compactor.truncate(end)
-	t.log.replica.truncate(end)
-	t.log.start = min(t.log.start, end)
-	t.log.commit.truncate(end)
+func (l *Log) lowerEnd(end int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reader.removals++
+	l.end = end
+	l.compactor.truncate(end)
+	l.replica.truncate(end)
+	l.start = min(l.start, end)
+	l.commit.truncate(end)
 }
 
 // resetTo removes all segments. It persists the new start first, so data left by a crash
 // lies below the start or is quarantined by recovery.
-func (t *truncation) resetTo(at int64) error {
+func (l *Log) resetTo(at int64) error {
 	if at < 0 {
 		return fmt.Errorf("%w: %d", ErrOffsetOutOfRange, at)
 	}
-	if t.isNewAt(at) {
-		return t.log.epochs.truncate()
+	if l.isNewAt(at) {
+		return l.epochs.truncate()
 	}
-	if err := t.leaveJournal(); err != nil {
+	if err := l.leaveJournal(); err != nil {
 		return err
 	}
-	if err := t.log.dir.remove(checkpointFile, cleanerFile); err != nil {
+	if err := l.dir.remove(checkpointFile, cleanerFile); err != nil {
 		return err
 	}
-	if err := t.log.dir.writeStart(at); err != nil {
+	if err := l.dir.writeStart(at); err != nil {
 		return err
 	}
-	if err := vfs.WriteFile(t.log.disk.o.FS, t.log.dir.file(acceptFile), nil); err != nil {
+	if err := vfs.WriteFile(l.disk.o.FS, l.dir.file(acceptFile), nil); err != nil {
 		return onDisk("write "+acceptFile, err)
 	}
-	t.log.mu.Lock()
-	segments := slices.Clone(t.log.segments)
-	t.log.mu.Unlock()
-	t.lowerEnd(at)
-	t.log.commit.closeActive()
+	l.mu.Lock()
+	segments := slices.Clone(l.segments)
+	l.mu.Unlock()
+	l.lowerEnd(at)
+	l.commit.closeActive()
 	for i := len(segments) - 1; i >= 0; i-- {
-		if err := t.log.dir.dropSegment(segments[i]); err != nil {
+		if err := l.dir.dropSegment(segments[i]); err != nil {
 			return fatalError(err)
 		}
 	}
-	if err := t.reload(); err != nil {
+	if err := l.reload(); err != nil {
 		return fatalError(err)
 	}
-	return t.log.epochs.truncate()
+	return l.epochs.truncate()
 }
 
 // isNewAt reports whether the log is already what a reset to this offset would leave.
-func (t *truncation) isNewAt(at int64) bool {
-	l := t.log
+func (l *Log) isNewAt(at int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.segments[0].Base == at && l.end == at && len(l.producers.byID) == 0 && l.replica.horizon == Horizon{}
 }
 
 // reload reruns recovery on the directory and adopts the result.
-func (t *truncation) reload() error {
-	fresh := newLog(t.log.disk, t.log.id, *t.log.cfg.Load())
+func (l *Log) reload() error {
+	fresh := newLog(l.disk, l.id, *l.cfg.Load())
 	fresh.reloading = true
 	if err := fresh.recover(nil); err != nil {
 		return err
 	}
-	t.log.mu.Lock()
-	defer t.log.mu.Unlock()
-	t.log.reader.removals++
-	t.log.segments, t.log.start, t.log.logState = fresh.segments, fresh.start, fresh.logState
-	t.log.epochs.history, t.log.epochs.inFile, t.log.epochs.unsaved = fresh.epochs.history, fresh.epochs.inFile, fresh.epochs.unsaved
-	t.log.replica.horizon = fresh.replica.horizon
-	t.log.replica.truncate(fresh.end) // below the cut if that was in a gap
-	t.log.commit.reset(fresh.end)
-	t.log.compactor.recoveredEnd = fresh.compactor.recoveredEnd
-	t.log.checkpointer.lastEnd, t.log.checkpointer.lastTime = fresh.checkpointer.lastEnd, fresh.checkpointer.lastTime
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reader.removals++
+	l.segments, l.start, l.logState = fresh.segments, fresh.start, fresh.logState
+	l.epochs.history, l.epochs.inFile, l.epochs.unsaved = fresh.epochs.history, fresh.epochs.inFile, fresh.epochs.unsaved
+	l.replica.horizon = fresh.replica.horizon
+	l.replica.truncate(fresh.end) // below the cut if that was in a gap
+	l.commit.reset(fresh.end)
+	l.compactor.recoveredEnd = fresh.compactor.recoveredEnd
+	l.checkpointer.lastEnd, l.checkpointer.lastTime = fresh.checkpointer.lastEnd, fresh.checkpointer.lastTime
 	return nil
 }
