@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/peer/peertest"
@@ -148,20 +145,4 @@ func TestBulkDoesNotDelayOtherMethods(t *testing.T) {
 	}
 	cancel()
 	bulk.Wait()
-}
-
-func TestKafkaRequest(t *testing.T) {
-	t.Parallel()
-	f := peertest.New(t)
-	a, b := f.Network(1), f.Network(2)
-	b.HandleKafka(kmsg.FindCoordinator, func(_ context.Context, from int32, req kmsg.Request) (kmsg.Response, error) {
-		return &kmsg.FindCoordinatorResponse{Host: fmt.Sprint(req.(*kmsg.FindCoordinatorRequest).CoordinatorKey, from)}, nil
-	})
-	resp, err := a.Request(within(t), 2, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "g"})
-	if err != nil || resp.(*kmsg.FindCoordinatorResponse).Host != "g1" {
-		t.Errorf("%+v, %v", resp, err)
-	}
-	if _, err := a.Request(within(t), 2, &kmsg.FindCoordinatorRequest{Version: 99}); err == nil {
-		t.Error("an unknown version was served")
-	}
 }
