@@ -81,7 +81,7 @@ func (c *Client) topic(ctx context.Context, name string) (*Topic, error) {
 // findTopic is like topic but retries transient errors.
 func (c *Client) findTopic(ctx context.Context, name string) (*Topic, error) {
 	var t *Topic
-	warn := func(err error) { c.logger.Warn("cannot find a topic, still trying", "topic", name, "cause", err) }
+	warn := func(err error) { c.logger.Warn("cannot find a topic, still trying", "topic", name, "error", err) }
 	err := retry(ctx, warn, func() (err error) {
 		t, err = c.topic(ctx, name)
 		return err

@@ -188,7 +188,7 @@ func (a *accumulator) backOff(q *queue, cause error) {
 	q.retryAt = now.Add(q.retries.next())
 	if q.retries.n >= warnAfter && cause != nil && now.Sub(a.sending.lastWarning) > warnInterval {
 		a.sending.lastWarning = now
-		a.o.Logger.Warn("cannot write, still trying", "partition", q.tp.String(), "attempts", q.retries.n, "cause", cause)
+		a.o.Logger.Warn("cannot write, still trying", "partition", q.tp.String(), "attempts", q.retries.n, "error", cause)
 	}
 }
 

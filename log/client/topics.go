@@ -113,12 +113,12 @@ func (c *Client) createTuned(ctx context.Context, spec TopicSpec) error {
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		spec.Tuning[name] = wanted[name]
 		if err := c.createTopics(ctx, true, spec); rejectsConfig(err) {
-			c.logger.Info("the cluster rejected an optional topic config; creating the topic without it", "topic", spec.Name, "config", name, "cause", err)
+			c.logger.Info("the cluster rejected an optional topic config; creating the topic without it", "topic", spec.Name, "config", name, "error", err)
 			delete(spec.Tuning, name)
 		}
 	}
 	if err = c.CreateTopics(ctx, spec); len(spec.Tuning) > 0 && rejectsConfig(err) {
-		c.logger.Info("the cluster rejected configs that it had validated; creating the topic without them", "topic", spec.Name, "settings", spec.Tuning, "cause", err)
+		c.logger.Info("the cluster rejected configs that it had validated; creating the topic without them", "topic", spec.Name, "settings", spec.Tuning, "error", err)
 		spec.Tuning = nil
 		err = c.CreateTopics(ctx, spec)
 	}

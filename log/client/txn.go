@@ -153,7 +153,7 @@ func (p *TxnProducer) commitOffsets(ctx context.Context, g GroupMeta, offsets ma
 // retry calls f until the result is definitive, and warns if that takes long.
 func (p *TxnProducer) retry(ctx context.Context, f func() error) error {
 	return retry(ctx, func(err error) {
-		p.a.o.Logger.Warn("the transaction waits for its coordinator", "transactional.id", p.o.TransactionalID, "cause", err)
+		p.a.o.Logger.Warn("the transaction waits for its coordinator", "transactional.id", p.o.TransactionalID, "error", err)
 	}, f)
 }
 

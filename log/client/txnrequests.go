@@ -66,7 +66,7 @@ func (c *Client) initProducerID(ctx context.Context, txnID *string, timeout time
 		what = "initialise transactional id " + *txnID
 	}
 	var id identity
-	warn := func(err error) { c.logger.Warn("no producer id yet, still trying", "what", what, "cause", err) }
+	warn := func(err error) { c.logger.Warn("no producer id yet, still trying", "what", what, "error", err) }
 	err := retry(ctx, warn, func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = txnID, int32(timeout.Milliseconds())

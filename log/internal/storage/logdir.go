@@ -203,7 +203,7 @@ func (ld *logDir) quarantineCache(path, name string, cause error) error {
 		return onDisk("quarantine "+name, err)
 	}
 	ld.disk.o.Logger.Warn("a cache file is damaged; quarantining and rebuilding it",
-		"log", ld.id.String(), "file", name, "kept", kept, "cause", cause)
+		"log", ld.id.String(), "file", name, "kept", kept, "error", cause)
 	return nil
 }
 

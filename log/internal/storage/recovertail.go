@@ -190,7 +190,7 @@ func (r *recovery) cut(i int, cause error) error {
 		return err
 	}
 	l.disk.o.Logger.Warn("the torn tail of a partition was cut off",
-		"log", l.id.String(), "offset", l.end, "bytes", r.report.CutBytes, "kept", r.report.Kept, "cause", cause)
+		"log", l.id.String(), "offset", l.end, "bytes", r.report.CutBytes, "kept", r.report.Kept, "error", cause)
 	return nil
 }
 

@@ -133,7 +133,7 @@ func (rs *Replicas) load() error {
 
 	saved, err := rs.readWatermarks()
 	if segment.IsUndecodable(err) {
-		rs.d.o.Logger.Warn("a cache file is damaged; quarantining and rebuilding it", "file", watermarksFile, "cause", err)
+		rs.d.o.Logger.Warn("a cache file is damaged; quarantining and rebuilding it", "file", watermarksFile, "error", err)
 		_, err = rs.d.quarantine(rs.path(watermarksFile), watermarksFile)
 		return err
 	}
