@@ -63,11 +63,12 @@ func TestMetadataCreatesTopics(t *testing.T) {
 }
 
 func TestAGroupOfTwoSharesAndGoesOn(t *testing.T) {
+	t.Parallel()
 	_, addr := newNode(t)
 	createTopic(t, addr, "shared", 4, nil)
 	ctx := within(t)
 	join := func() *kgo.Client {
-		return client(t, addr, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shared"), kgo.DisableAutoCommit())
+		return client(t, addr, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shared"), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond))
 	}
 	first := join()
 	producer := client(t, addr, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
@@ -79,7 +80,7 @@ func TestAGroupOfTwoSharesAndGoesOn(t *testing.T) {
 	second := join()
 	// Both have partitions once the group has rebalanced.
 	adm := admin(t, addr)
-	for {
+	for ; ; time.Sleep(10 * time.Millisecond) {
 		groups, err := adm.DescribeGroups(ctx, "g")
 		if err != nil {
 			t.Fatal(err)
@@ -169,6 +170,7 @@ func TestTransactions(t *testing.T) {
 
 // Consume, transform, produce: offsets and outputs commit or abort together.
 func TestExactlyOnceSession(t *testing.T) {
+	t.Parallel()
 	for name, pin := range map[string][]kgo.Opt{"version 2": nil, "version 1": {kgo.MaxVersions(kversion.V3_6_0())}} {
 		t.Run(name, func(t *testing.T) {
 			_, addr := newNode(t)
@@ -315,6 +317,7 @@ func TestOffsetsAndRecordDeletion(t *testing.T) {
 }
 
 func TestGroupsAreListedResetAndDeleted(t *testing.T) {
+	t.Parallel()
 	_, addr := newNode(t)
 	createTopic(t, addr, "t", 1, nil)
 	produce(t, client(t, addr), "t", numbered("v", 5)...)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"net"
@@ -20,13 +19,12 @@ import (
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	logclient "github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
-
-var failoversFlag = flag.Int("failovers", 2, "nodes that fail in TestTransactionsThroughFailovers")
 
 // flow feeds numbered rows into topic "in" with an idempotent producer, and checks that each
 // comes out of every output topic exactly once for a read_committed consumer.
@@ -132,7 +130,7 @@ func TestTransactionsThroughFailovers(t *testing.T) {
 	f := newFlow(t, c, "version1", "version2")
 	copyInTransactions(t, c, "version1", kversion.V3_7_0())
 	copyInTransactions(t, c, "version2", kversion.Stable())
-	for i := range int32(*failoversFlag) {
+	for i := range int32(testseed.Size(2, 6)) {
 		f.await(6)
 		c.crash(1 + i%3)
 		f.await(6)

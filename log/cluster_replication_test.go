@@ -31,7 +31,7 @@ type copies struct {
 // newCopyingCluster starts three nodes whose leaders move only when they fail.
 func newCopyingCluster(t *testing.T, change ...func(*Options)) *testCluster {
 	t.Parallel()
-	return newCluster(t, 3, append(change, func(o *Options) {
+	return newCluster(t, 3, slices.Insert(change, 0, func(o *Options) {
 		o.Cluster.maxLag = 3 * time.Second
 		o.Cluster.timing.LeaderReturn, o.Cluster.timing.SessionTimeout = time.Hour, 20*time.Second
 	})...)
@@ -147,7 +147,7 @@ func (p copies) fill(node int32) {
 }
 
 func TestFollowersCopyAndTakeOver(t *testing.T) {
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, func(o *Options) { o.Cluster.timing.SessionTimeout = 6 * time.Second }) // one has to run out
 	p := newCopies(c, "a", []int32{2, 3, 1}, "max.message.bytes=6000000")
 	p.commit("deleted", 10)
 	p.commit("larger than a fetch", 5<<20)

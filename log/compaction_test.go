@@ -2,7 +2,6 @@ package log
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +20,7 @@ import (
 // again repeats a request as long as the coordinator asks for it.
 func again(t *testing.T, ask func() int16) {
 	t.Helper()
-	for ctx := within(t); ; runtime.Gosched() {
+	for ctx := within(t); ; time.Sleep(time.Millisecond) {
 		switch code := ask(); code {
 		case 0:
 			return
@@ -135,7 +134,7 @@ func smallSegments(t *testing.T, n *Node) {
 		if ctx.Err() != nil {
 			t.Fatal("the metadata does not know which partitions have files")
 		}
-		runtime.Gosched()
+		time.Sleep(time.Millisecond)
 	}
 	if err := n.replicas.Sync(ctx, n.meta.Image().Index()); err != nil {
 		t.Fatal(err)
@@ -164,6 +163,7 @@ func compactAll(t *testing.T, n *Node) (removed int64) {
 // and stay open, and beside them; the coordinators' logs are compacted in between.
 // After a restart they know what they knew, and the open transaction can be ended.
 func TestCoordinatorsReadCompactedLogs(t *testing.T) {
+	t.Parallel()
 	rng := seeded(t)
 	fs := vfstest.NewMem()
 	n := openNode(t, fs)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -19,7 +20,7 @@ func TestChangeRecordsThatCompressWell(t *testing.T) {
 	smallSegments(t, n)
 	w := dial(t, addr)
 	schema := bytes.Repeat([]byte(`{"type":"string","optional":true,"field":"name"},`), 80)
-	const count = 3000
+	count := testseed.Size(1000, 3000)
 	for round := range 3 { // the last segment is not compacted
 		var b record.Builder
 		for i := range count {
@@ -39,7 +40,7 @@ func TestChangeRecordsThatCompressWell(t *testing.T) {
 	if got := ask[*kmsg.ListOffsetsResponse](w, 7, req).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.Offset != 500 {
 		t.Errorf("the record of that time: %+v", got)
 	}
-	if removed := compactAll(t, n); removed < count {
+	if removed := compactAll(t, n); removed < int64(count) {
 		t.Errorf("%d records were removed", removed)
 	}
 }

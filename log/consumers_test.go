@@ -80,6 +80,7 @@ func collect(t *testing.T, want int, clients ...*kgo.Client) map[string]int {
 }
 
 func TestConsumerGroupsShareAndGoOn(t *testing.T) {
+	t.Parallel()
 	for name, balancer := range map[string]kgo.GroupBalancer{"uniform": kgo.StickyBalancer(), "range": kgo.RangeBalancer()} {
 		t.Run(name, func(t *testing.T) {
 			_, addr := newNode(t, briskGroups)
@@ -197,6 +198,7 @@ func byInstance(g kmsg.ConsumerGroupDescribeResponseGroup) map[string][]int32 {
 // moves when the first of the new ones comes and, when they are taken back, when the
 // last of them goes. Everything is read on the way.
 func TestGroupMovesBetweenProtocols(t *testing.T) {
+	t.Parallel()
 	_, addr := newNode(t, briskGroups)
 	createTopic(t, addr, "t", 4, nil)
 	watcher := client(t, addr, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))

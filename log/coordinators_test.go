@@ -1,8 +1,8 @@
 package log
 
 import (
-	"runtime"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,7 +15,7 @@ import (
 // commit puts a group at an offset of a topic's first partition.
 func commit(t *testing.T, s *Session, id [16]byte, offset int64) {
 	t.Helper()
-	for ctx := within(t); ; runtime.Gosched() {
+	for ctx := within(t); ; time.Sleep(time.Millisecond) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.Generation = "g", -1
 		rt := kmsg.NewOffsetCommitRequestTopic()
@@ -42,7 +42,7 @@ func commit(t *testing.T, s *Session, id [16]byte, offset int64) {
 // by name: by id it would not be told of a topic that is gone.
 func remembered(t *testing.T, n *Node) []string {
 	t.Helper()
-	for ctx := within(t); ; runtime.Gosched() {
+	for ctx := within(t); ; time.Sleep(time.Millisecond) {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group = 7, "g"
 		resp, err := n.groups.Handle(ctx, coord.Meta{}, req)
@@ -102,7 +102,7 @@ func TestOffsetsOfATopicThatIsGoneAtTheStart(t *testing.T) {
 	after := openNode(t, fs.CrashClone(seeded(t)))
 	ctx := within(t)
 	for len(remembered(t, after)) > 0 && ctx.Err() == nil {
-		runtime.Gosched()
+		time.Sleep(time.Millisecond)
 	}
 	if names := remembered(t, after); len(names) > 0 {
 		t.Fatalf("after the start the group has offsets of %v", names)

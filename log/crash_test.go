@@ -8,9 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
@@ -44,6 +46,7 @@ func (l *ledger) snapshot() told {
 // told is there afterwards, in order; nobody had read what is not; and no leader
 // epoch is used again.
 func TestPowerCuts(t *testing.T) {
+	t.Parallel()
 	rng := seeded(t)
 	fs := vfstest.NewMem()
 	first := openNode(t, fs)
@@ -52,7 +55,7 @@ func TestPowerCuts(t *testing.T) {
 
 	known := told{values: map[int32][]string{}, committed: -1}
 	last := map[int32]int32{}
-	for life := range 12 {
+	for life := range testseed.Size(4, 12) {
 		n, err := Open(t.Context(), Options{DataDir: "data", FS: fs, Logger: discard(), strict: true, journalFileBytes: 256 << 10})
 		if err != nil {
 			t.Fatalf("life %d: %v", life, err)
@@ -173,7 +176,7 @@ func committedOffset(t *testing.T, s *Session) int64 {
 		}
 		switch g := resp.Groups[0]; {
 		case g.ErrorCode == 14: // the coordinator is loading
-			runtime.Gosched()
+			time.Sleep(time.Millisecond)
 			continue
 		case len(g.Topics) > 0:
 			return g.Topics[0].Partitions[0].Offset

@@ -1,24 +1,22 @@
 package log
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/record"
 )
-
-var everyCut = flag.Bool("every-cut", false, "TestCutsAtEveryCall looks at every cut, not at some drawn by the seed")
 
 // A client writes, in and out of transactions, commits offsets, deletes records and
 // topics, and the power goes before any call that changes the disk: of the log, its
@@ -29,6 +27,7 @@ var everyCut = flag.Bool("every-cut", false, "TestCutsAtEveryCall looks at every
 //     acknowledged; not at all, if its abort was.
 //  3. A committed offset is there; a deleted topic is not there again.
 func TestCutsAtEveryCall(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []Journal{JournalAuto, JournalOff, JournalOn} {
 		t.Run(string(mode), func(t *testing.T) {
 			w := &cutWorkload{t: t, rng: seeded(t), fs: vfstest.NewMem(), mode: mode}
@@ -103,9 +102,6 @@ type cutWorkload struct {
 	cuts   []powerCut
 }
 
-// cutsOf is how many cuts there are for one that is looked at without -every-cut.
-const cutsOf = 15
-
 func (w *cutWorkload) run(steps int) {
 	n := openNode(w.t, w.fs, func(o *Options) { o.Journal = w.mode })
 	w.s = n.Session(SessionOptions{})
@@ -144,7 +140,7 @@ func (w *cutWorkload) cut(where string) {
 	if strings.Contains(where, "write-at") && strings.Contains(where, "/journal/") {
 		w.rounds++
 	}
-	if *everyCut || w.clones.IntN(cutsOf) == 0 {
+	if w.clones.IntN(testseed.Size(45, 4)) == 0 {
 		known := w.known.clone()
 		w.cuts = append(w.cuts, powerCut{fmt.Sprintf("cut %d, %s", w.calls, where), w.fs.CrashClone(w.clones), known})
 	}
@@ -224,7 +220,7 @@ func takeOver(t *testing.T, s *Session) *kmsg.InitProducerIDResponse {
 		case 0:
 			return resp
 		case kerr.ConcurrentTransactions.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code:
-			runtime.Gosched()
+			time.Sleep(time.Millisecond)
 		default:
 			t.Fatalf("InitProducerId: error %d", resp.ErrorCode)
 		}

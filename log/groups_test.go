@@ -54,6 +54,7 @@ func joinRequest(group, member string) *kmsg.JoinGroupRequest {
 // not leave ghosts behind; a static member has its name for that. A rebalance
 // timeout of 0 means the session timeout.
 func TestJoiningAGroup(t *testing.T) {
+	t.Parallel()
 	_, addr := newNode(t)
 	w := dial(t, addr)
 	req := joinRequest("g", "")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/record"
@@ -120,7 +121,7 @@ func TestHostileFrames(t *testing.T) {
 	for range 4 {
 		worker := rand.New(rand.NewPCG(rng.Uint64(), rng.Uint64()))
 		wg.Go(func() {
-			for range 400 {
+			for range testseed.Size(100, 400) {
 				throw(t, addr, mutate(worker))
 			}
 		})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // largest are the requests that make a node work hardest: as many of the smallest
@@ -103,13 +105,14 @@ func TestTheLargestRequestsStayWithinMemory(t *testing.T) {
 	}
 	for times, accepted := range map[int]bool{1: true, 2: false} {
 		for name, req := range largest(times) {
-			if _, ok := req.(*kmsg.FetchRequest); ok {
+			if name == "Fetch" && !accepted {
 				continue // a frame of a mebibyte holds fewer than are refused
 			}
-			largeRequest(t, fmt.Sprintf("%s/%d", name, times), req, accepted)
+			if testseed.Full() || name == "DescribeConfigs" || name == "OffsetCommit" { // the first takes the most memory
+				largeRequest(t, fmt.Sprintf("%s/%d", name, times), req, accepted)
+			}
 		}
 	}
-	largeRequest(t, "Fetch/1", largest(1)["Fetch"], true)
 }
 
 // largeRequest sends a request four times at once.

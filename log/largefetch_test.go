@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -48,7 +49,7 @@ func TestLargeBatchesTakeLittleMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for v := int16(4); v <= 18; v++ {
+	for v := int16(4); v <= 18; v += int16(testseed.Size(14, 1)) {
 		p := fetched(ask[*kmsg.FetchResponse](w, v, fetchRequest("t", id, 1)))
 		if !bytes.Equal(p.RecordBatches, want.RecordBatches[:len(p.RecordBatches)]) || len(p.RecordBatches) < 20<<20 {
 			t.Errorf("v%d: %d bytes, error %d", v, len(p.RecordBatches), p.ErrorCode)

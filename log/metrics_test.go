@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -85,7 +84,7 @@ func busyNode(t *testing.T) (*Node, string) {
 		return slices.ContainsFunc(keys, func(k broker.KeyStats) bool { return k.Key == 19 && len(k.Errors) > 0 }) &&
 			slices.ContainsFunc(keys, func(k broker.KeyStats) bool { return k.Key == 1 && k.BytesOut > 0 })
 	}
-	for ctx := within(t); !counted(); runtime.Gosched() {
+	for ctx := within(t); !counted(); time.Sleep(time.Millisecond) {
 		if ctx.Err() != nil {
 			t.Fatal("the last answers were not counted")
 		}
@@ -189,7 +188,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	}
 	in, out := value(t, scraped, "millrace_request_bytes_total", "api", "Produce"), value(t, scraped, "millrace_response_bytes_total", "api", "Fetch")
 	stored = value(t, scraped, "millrace_topic_produced_bytes_total", "topic", "orders")
-	for ctx := within(t); out <= stored && ctx.Err() == nil; runtime.Gosched() { // the last fetch may not be counted yet
+	for ctx := within(t); out <= stored && ctx.Err() == nil; time.Sleep(time.Millisecond) { // the last fetch may not be counted yet
 		out = value(t, scrape(t, n), "millrace_response_bytes_total", "api", "Fetch")
 	}
 	if in <= stored || out <= stored {
@@ -351,6 +350,6 @@ func TestFailedAuthenticationIsCounted(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatal("a failed authentication was not counted")
 		}
-		runtime.Gosched()
+		time.Sleep(time.Millisecond)
 	}
 }

@@ -2,7 +2,6 @@ package log
 
 import (
 	"fmt"
-	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -165,7 +164,7 @@ func TestClientsSeeThrottling(t *testing.T) {
 			t.Fatalf("%s: the client was never told to wait", c.quota)
 		}
 		// The counter moves once the answer has left, so a scrape may come before it.
-		for ctx := within(t); countThrottled(scrape(t, n), c.api) == 0; runtime.Gosched() {
+		for ctx := within(t); countThrottled(scrape(t, n), c.api) == 0; time.Sleep(time.Millisecond) {
 			if ctx.Err() != nil {
 				t.Fatalf("%s: no request was counted as throttled", c.quota)
 			}

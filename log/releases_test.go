@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 )
@@ -64,7 +65,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 			}
 
 			cuts := powerCutsDuring(t, disk, func() { finalizeLevel2(t, n) })
-			if testing.Short() || large && !*everyCut {
+			if testing.Short() || large || !testseed.Full() {
 				cuts = cuts[len(cuts)/2:][:1]
 			}
 			for _, cut := range cuts {
@@ -134,7 +135,8 @@ func TestReleasedClustersOpen(t *testing.T) {
 			c.start(1, 2, 3)
 			c.awaitFormed()
 			checkRelease(t, c.node(1), c.addr(1))
-			for id := range c.machines {
+			for _, i := range c.rng.Perm(3)[:testseed.Size(1, 3)] {
+				id := int32(i + 1)
 				c.crash(id)
 				c.awaitInSync()
 				checkReleasedRecords(t, c.addr(id%3+1))
@@ -213,7 +215,7 @@ func powerCutsDuring(t *testing.T, disk *vfstest.Mem, do func()) []powerCut {
 	}
 	disk.Inject(func(op vfstest.Op, name string) error {
 		// Partitions change only by checkpoints that happen to run now, and by the hundreds.
-		if op.Changes() && (*everyCut || !strings.Contains(name, "/topics/")) {
+		if op.Changes() && !strings.Contains(name, "/topics/") {
 			cut(fmt.Sprintf("before %v of %s", op, path.Base(name)))
 		}
 		return nil

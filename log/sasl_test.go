@@ -47,6 +47,7 @@ func saslNode(t *testing.T, change ...func(*Options)) (*Node, *logged) {
 }
 
 func TestSASL(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	n, seen := saslNode(t, func(o *Options) { o.Authorize, o.SuperUsers = true, []string{"User:anna"} })
 	for _, l := range []ListenerOptions{{SASL: everyMechanism}, {SASL: &SASLOptions{}, TLS: a.server()}} {
@@ -70,12 +71,12 @@ func TestSASL(t *testing.T) {
 			}
 		}
 		// Of many logins in a short time only some are logged: until it is, once more.
-		for ctx := within(t); !seen.has("client authenticated", "principal=User:anna", "by=SCRAM-SHA-256", "listener="+l.Protocol()); {
+		for ctx := within(t); !seen.has("client authenticated", "principal=User:anna", "by=SCRAM-SHA-256", "listener="+l.Protocol()); time.Sleep(100 * time.Millisecond) {
 			if err := client(t, addr, append(security, kgo.SASL(mechanisms("anna", "correct horse")[1]))...).Ping(ctx); err != nil {
 				t.Fatalf("%v\n%s", err, seen)
 			}
 		}
-		for ctx := within(t); !seen.has("level=WARN", "authentication failed", "user=nobody", "by=PLAIN", "listener="+l.Protocol(), "client=127.0.0.1"); {
+		for ctx := within(t); !seen.has("level=WARN", "authentication failed", "user=nobody", "by=PLAIN", "listener="+l.Protocol(), "client=127.0.0.1"); time.Sleep(100 * time.Millisecond) {
 			if err := client(t, addr, append(security, kgo.SASL(mechanisms("nobody", "x")[0]))...).Ping(ctx); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 				t.Fatalf("%v\n%s", err, seen)
 			}
@@ -128,6 +129,7 @@ func enter(w *wire, version int16, user, password string) *kmsg.SASLAuthenticate
 
 // TestNothingBeforeAuthentication: an unauthenticated client may ask three keys, in small frames.
 func TestNothingBeforeAuthentication(t *testing.T) {
+	t.Parallel()
 	n, seen := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: everyMechanism})
 	for _, req := range []kmsg.Request{kmsg.NewPtrMetadataRequest(), kmsg.NewPtrProduceRequest(), kmsg.NewPtrFetchRequest()} {
@@ -198,6 +200,7 @@ func TestPipelinedLogin(t *testing.T) {
 // TestRawTokens: clients of the time before Kafka 1.0, and Sarama for long after it,
 // send tokens without a request around them.
 func TestRawTokens(t *testing.T) {
+	t.Parallel()
 	n, _ := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: everyMechanism})
 	login := func(token string) *wire {
@@ -225,6 +228,7 @@ func TestRawTokens(t *testing.T) {
 // TestReauthentication: a client that renews its session continues producing on its
 // connections, and one that does not is cut off.
 func TestReauthentication(t *testing.T) {
+	t.Parallel()
 	n, seen := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: &SASLOptions{Mechanisms: everyMechanism.Mechanisms, Session: minSession}})
 	w := dial(t, addr)
@@ -243,7 +247,7 @@ func TestReauthentication(t *testing.T) {
 	produce(t, cl, "clicks", "x")
 	accepted := func() int64 { return n.broker.Stats().Listeners[0].Accepted }
 	first, connections := logins(), accepted()
-	for ctx := within(t); logins() < first+2; {
+	for ctx := within(t); logins() < first+2; time.Sleep(20 * time.Millisecond) {
 		produce(t, cl, "clicks", "x")
 		if ctx.Err() != nil {
 			t.Fatalf("after %d logins: %v", logins(), ctx.Err())
@@ -252,7 +256,7 @@ func TestReauthentication(t *testing.T) {
 	if now := accepted(); now != connections {
 		t.Errorf("%d connections became %d", connections, now)
 	}
-	for {
+	for ; ; time.Sleep(20 * time.Millisecond) {
 		w.send(9, kmsg.NewPtrMetadataRequest())
 		if _, err := w.receive(kmsg.NewPtrMetadataRequest()); errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 			break
@@ -263,6 +267,7 @@ func TestReauthentication(t *testing.T) {
 
 // TestUsersOverTheWire makes, describes, changes and deletes users as admin tools do.
 func TestUsersOverTheWire(t *testing.T) {
+	t.Parallel()
 	n, seen := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: everyMechanism})
 	adm := kadm.NewClient(client(t, addr, kgo.SASL(mechanisms("anna", "correct horse")[1])))
@@ -312,6 +317,7 @@ func TestUsersOverTheWire(t *testing.T) {
 
 // TestUsersStay over a restart, and the first user is made once.
 func TestUsersStay(t *testing.T) {
+	t.Parallel()
 	fs := vfstest.NewMem()
 	n := openNode(t, fs)
 	if _, err := n.AddUser(t.Context(), "anna", "one"); err != nil {
@@ -353,6 +359,7 @@ func TestUsersNeedRights(t *testing.T) {
 
 // TestKcat: the client of Debian, with librdkafka 2.0.2 and its doubled nonce.
 func TestKcat(t *testing.T) {
+	t.Parallel()
 	kcat, err := exec.LookPath("kcat")
 	if err != nil {
 		t.Skip("kcat is not installed")

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,7 +43,7 @@ func create(t testing.TB, s *Session, topic string, partitions int32) [16]byte {
 // after the start clients are told to ask again.
 func awaitCoordinator(t testing.TB, s *Session, group string) {
 	t.Helper()
-	for ctx := within(t); ; runtime.Gosched() {
+	for ctx := within(t); ; time.Sleep(time.Millisecond) {
 		req := kmsg.NewPtrDescribeGroupsRequest()
 		req.Groups = []string{group}
 		resp, err := req.RequestWith(ctx, s)

@@ -124,6 +124,7 @@ func TestCertificatesAreUsers(t *testing.T) {
 // TestCertificatesAreReplaced under load: connections come and go while the node's
 // certificate changes, none fails, and in the end it is the new one that they see.
 func TestCertificatesAreReplaced(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	n := openNode(t, vfstest.NewMem())
 	addr := serveOn(t, n, ListenerOptions{TLS: a.server()})
@@ -144,7 +145,7 @@ func TestCertificatesAreReplaced(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			for now := before; now == before; {
+			for ; ; time.Sleep(20 * time.Millisecond) {
 				if now, err := serial(); err != nil {
 					t.Error(err)
 					return
@@ -164,6 +165,7 @@ func TestCertificatesAreReplaced(t *testing.T) {
 // TestHandshakesEnd: who connects and says nothing, or nothing to the point, does not
 // stay.
 func TestHandshakesEnd(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.authTimeout = 50 * time.Millisecond })
 	for _, o := range []ListenerOptions{{TLS: a.server()}, {SASL: &SASLOptions{}}} {

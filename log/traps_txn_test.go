@@ -63,6 +63,7 @@ func TestTransactionAbortableIsForThoseWhoKnowIt(t *testing.T) {
 // that moment. INVALID_TXN_STATE killed Streams threads; a producer that is fenced
 // starts again (KAFKA-20785).
 func TestACommitThatATimeoutOvertook(t *testing.T) {
+	t.Parallel()
 	_, addr := newNode(t)
 	createTopic(t, addr, "t", 1, nil)
 	w := dial(t, addr)

@@ -29,6 +29,7 @@ func held(gen *Generation) []string {
 }
 
 func TestGroupAlone(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"in": 3}, groupAlone)
 }
 
@@ -67,6 +68,7 @@ func groupAlone(t *testing.T, cluster Cluster) {
 // TestStaticMemberReturns: a worker that restarts within its session has its
 // partitions back at once, and its earlier life is fenced.
 func TestStaticMemberReturns(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"in": 2}, staticMemberReturns)
 }
 
@@ -111,6 +113,7 @@ func staticMemberReturns(t *testing.T, cluster Cluster) {
 // TestGroupRebalances: members come and go; whenever all stand in one generation,
 // their parts are disjoint and complete.
 func TestGroupRebalances(t *testing.T) {
+	t.Parallel()
 	t.Run("fake", func(t *testing.T) {
 		fake, cluster := fakeKafka(t, kfake.SeedTopics(5, "in"))
 		// Joins wait in line on a connection: two members, two clients.

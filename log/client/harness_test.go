@@ -58,6 +58,7 @@ type topics map[string]int32
 func eachCluster(t *testing.T, need topics, f func(t *testing.T, cluster Cluster)) {
 	run := func(name string, open func(t *testing.T) Cluster) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			cluster := open(t)
 			for name, n := range need {
 				if err := newTestClient(cluster).EnsureTopics(testContext(t), TopicSpec{Name: name, Partitions: n}); err != nil {
@@ -134,12 +135,14 @@ type flaky struct {
 	rate float64    // of requests that something happens to; guarded by mu
 	only map[int16]bool
 	hits map[string]int
+	// streak counts the faults in a row by API key. Each doubles the client's pause.
+	streak map[int16]int
 }
 
 var errLost = errors.New("connection lost")
 
 func newFlaky(c Cluster, rng *rand.Rand, rate float64, only ...int16) *flaky {
-	f := &flaky{Cluster: c, rng: rng, rate: rate, hits: map[string]int{}}
+	f := &flaky{Cluster: c, rng: rng, rate: rate, hits: map[string]int{}, streak: map[int16]int{}}
 	if len(only) > 0 {
 		f.only = map[int16]bool{}
 		for _, k := range only {
@@ -160,9 +163,11 @@ func (f *flaky) calm() {
 func (f *flaky) fate(key int16) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.only != nil && !f.only[key] || f.rng.Float64() >= f.rate {
+	if f.only != nil && !f.only[key] || f.rng.Float64() >= f.rate || f.streak[key] == testseed.Size(2, 100) {
+		f.streak[key] = 0
 		return 0
 	}
+	f.streak[key]++
 	fate := 1 + f.rng.IntN(3)
 	f.hits[fmt.Sprintf("%s/%d", kmsg.NameForKey(key), fate)]++
 	return fate

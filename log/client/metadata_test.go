@@ -20,6 +20,7 @@ func grow(t *testing.T, cluster Cluster, topic string, partitions int32) {
 // A pipeline ended 30 s after its topic had got another partition: the new one was seen,
 // and then asked for by metadata that did not know it.
 func TestPartitionsAddedAfterTheFirstUse(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"t": 1}, func(t *testing.T, cluster Cluster) {
 		c, ctx := newTestClient(cluster), testContext(t)
 		p := c.NewProducer(ProducerOptions{})

@@ -18,6 +18,7 @@ import (
 // TestProduceAndFetch writes with every codec from several goroutines and reads
 // with this client and with franz-go's.
 func TestProduceAndFetch(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"none": 3, "gzip": 3, "snappy": 3, "lz4": 3, "zstd": 3}, produceAndFetch)
 }
 
@@ -91,6 +92,7 @@ func TestUnknownCompressionIsRefused(t *testing.T) {
 // TestProduceThroughFaults loses requests and answers: nothing is lost, doubled
 // or reordered.
 func TestProduceThroughFaults(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"t": 4}, produceThroughFaults)
 }
 
@@ -124,6 +126,7 @@ func produceThroughFaults(t *testing.T, cluster Cluster) {
 
 // TestFetchThroughFaults reads all records in order although fetches fail.
 func TestFetchThroughFaults(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"t": 3}, fetchThroughFaults)
 }
 

@@ -61,6 +61,7 @@ func ways(t *testing.T) map[string]Cluster {
 // append: a pipeline repeated its epoch forever. The records of a topic with a small
 // max.message.bytes did the same at any size.
 func TestBatchesFitTheirTopic(t *testing.T) {
+	t.Parallel()
 	for name, cluster := range ways(t) {
 		t.Run(name, func(t *testing.T) {
 			c, ctx, rng := newTestClient(cluster), testContext(t), random(t)

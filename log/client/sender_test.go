@@ -56,6 +56,7 @@ func TestRequestsStaySmall(t *testing.T) {
 
 // A response that names topics by id gave the error "/0: ILLEGAL_GENERATION".
 func TestRefusedOffsetsNameTheirTopic(t *testing.T) {
+	t.Parallel()
 	eachCluster(t, topics{"orders": 1}, func(t *testing.T, cluster Cluster) {
 		c, ctx := newTestClient(cluster), testContext(t)
 		p := c.NewTxnProducer(TxnOptions{TransactionalID: "t"})

@@ -58,6 +58,7 @@ func testTopics(t *testing.T, cluster Cluster) {
 // A pipeline ended at its first start, because the broker that it asked for the topic it
 // had just created had not heard of it yet.
 func TestEveryBrokerKnowsANewTopic(t *testing.T) {
+	t.Parallel()
 	fake, cluster := fakeKafka(t)
 	var late atomic.Int32 // how often the second broker does not know the topic
 	late.Store(8)

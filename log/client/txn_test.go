@@ -145,6 +145,7 @@ func TestFenced(t *testing.T) {
 // outcome it initialises and lets the committed offset say what happened. Every
 // input is counted once.
 func TestTransactionsThroughFaults(t *testing.T) {
+	t.Parallel()
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
 		rng := random(t)
 		flaky := newFlaky(cluster, rand.New(rand.NewPCG(rng.Uint64(), 0)), 0.2, 0, 22, 26, 3, 24, 25)
@@ -226,6 +227,7 @@ func writeEpoch(ctx context.Context, p *TxnProducer, g GroupMeta, at TopicPartit
 // TestFetchOffsetsWaitsForStability: while a transaction carries offsets of the
 // group, a stable fetch waits for its end.
 func TestFetchOffsetsWaitsForStability(t *testing.T) {
+	t.Parallel()
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
 		c, ctx := newTestClient(cluster), testContext(t)
 		p := newTxn(t, c, "txn")
@@ -258,6 +260,7 @@ func TestFetchOffsetsWaitsForStability(t *testing.T) {
 // A consumer that started right after a pipeline had ended found nothing now and then: the
 // coordinator answers a commit before its markers are written.
 func TestCommittedIsVisible(t *testing.T) {
+	t.Parallel()
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
 		c, ctx := newTestClient(cluster), testContext(t)
 		p := newTxn(t, c, "seen")

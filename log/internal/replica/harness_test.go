@@ -32,7 +32,7 @@ func openNode(fs vfs.FS, policy storage.SyncPolicy, change ...func(*Options)) (n
 			n.close()
 		}
 	}()
-	n.disk, err = storage.Open(storage.Options{FS: fs, Dir: "data", Entries: []string{"metadata"}, Policy: policy, Logger: quiet})
+	n.disk, err = storage.Open(storage.Options{FS: fs, Dir: "data", Entries: []string{"metadata"}, Policy: policy, JournalFileBytes: 256 << 10, Logger: quiet})
 	if err != nil {
 		return n, err
 	}

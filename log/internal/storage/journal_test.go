@@ -470,7 +470,7 @@ func TestDeletionKeepsWhatReplayNeeds(t *testing.T) {
 func TestTopicDeletionSurvivesCrashes(t *testing.T) {
 	rng := randomSource(t)
 	m := vfstest.NewMem()
-	journaled := func(o *Options) { o.Journal, o.JournalAge = JournalOn, time.Hour }
+	journaled := func(o *Options) { o.Journal, o.JournalAge, o.JournalFileBytes = JournalOn, time.Hour, testJournalBytes }
 	n := openDisk(t, m, journaled)
 	const partitions, records = 3, 5
 	stays, gone := [16]byte{1}, []DeletedTopic{{[16]byte{2}, partitions}, {[16]byte{3}, partitions}}
