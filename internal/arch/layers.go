@@ -42,6 +42,10 @@ var Layers = []Placement{
 	// What the contracts are for: verbs.
 	{"connectors/*", 60},
 	{"operators/builtin", 60},
+	{"operators/builtin/internal/*", 58},
+	{"operators/builtin/internal/table", 56},
+	{"operators/builtin/internal/window", 56},
+	{"operators/builtin/internal/verb", 54},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
 
