@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -72,12 +72,12 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		return planTrailing(in)
 	}
 	schema := in.Inputs[0]
-	by, errs := planBy(in.Config.Get("by"), schema)
+	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
 	w, err := planWindows(in.Config.Get("window"))
-	errs = appendErrors(errs, err)
+	errs = verb.AppendErrors(errs, err)
 	if err == nil {
 		if w.fill, err = planFill(in.Config.Get("fill"), w); err != nil {
-			errs = appendErrors(errs, err)
+			errs = verb.AppendErrors(errs, err)
 		}
 	}
 	emit := in.Config.Get("emit").Text
@@ -85,7 +85,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		errs = append(errs, checkEarly(in, w)...)
 	}
 	compute, err := planCompute(in.Config.Get("compute"), schema, by, w)
-	errs = appendErrors(errs, err)
+	errs = verb.AppendErrors(errs, err)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -93,12 +93,12 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, _ := keyColumns(by, schema)
+	key, _ := verb.KeyColumns(by, schema)
 	plan := &operators.Plan{
 		Output:         output,
-		Columns:        [][]string{columnsOf(schema, compute.programs, key...)},
+		Columns:        [][]string{verb.ColumnsOf(schema, compute.programs, key...)},
 		Class:          operators.Exact,
-		MayFail:        compute.mayFail || anyMayFail(compute.programs),
+		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Key:            [][]string{key},
 		Timing:         &operators.Timing{FirstEnd: w.firstEnd, Lateness: w.lateness, Hold: w.lateness},
 		StateVersion:   windowsVersion,
@@ -123,32 +123,6 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Class, plan.KeepsEventTime = operators.Convergent, false
 	}
 	return plan, nil
-}
-
-// planBy checks the key's columns.
-func planBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, errs spec.Errors) {
-	seen := map[string]bool{}
-	for _, name := range v.Names {
-		i := schema.Index(name.Text)
-		switch {
-		case i < 0:
-			e := unknownColumn(name, schema)
-			if p, err := expr.Compile(name.Text, schema, expr.Options{}); strings.Contains(name.Text, "(") || err == nil && len(p.Columns()) > 0 {
-				e.Hint = computeFirst(name.Text)
-			}
-			errs = append(errs, e)
-		case seen[name.Text]:
-			errs = append(errs, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
-		case schema.Columns[i].Type.Nested():
-			e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values())
-			e.Hint = "extract a value from it with map first"
-			errs = append(errs, e)
-		default:
-			by = append(by, schema.Columns[i])
-		}
-		seen[name.Text] = true
-	}
-	return by, errs
 }
 
 // resultSchema returns the key, window and computed columns.
@@ -189,7 +163,7 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 
 // stateLayout describes everything that the meaning of the state depends on.
 func stateLayout(by []columnar.Column, w windows, c *computation) string {
-	return fmt.Sprintf("by {%s} %s compute %s", keyText(by), w, c.layoutText())
+	return fmt.Sprintf("by {%s} %s compute %s", verb.KeyText(by), w, c.layoutText())
 }
 
 // layoutText describes the calls, and the time zone that they depend on, for a state layout.

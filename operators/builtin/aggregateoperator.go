@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
@@ -19,11 +20,11 @@ import (
 // Processing is vectorized: evaluate the arguments for the batch, group the rows by window (usually
 // there is one), look up each window's keys in one call, then run each accumulator over the slots.
 type aggregate struct {
-	noHooks
+	verb.NoHooks
 	windows windows
 	compute *computation
 	accs    []aggfunc.Accumulator
-	eval    *evaluator
+	eval    *verb.Evaluator
 	grouper grouper
 	part    aggfunc.Input
 	emitter resultEmitter
@@ -45,7 +46,7 @@ type windowStrategy interface {
 }
 
 func newAggregate(output *columnar.Schema, by []columnar.Column, w windows, c *computation, emit string) *aggregate {
-	a := &aggregate{windows: w, compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), watermark: math.MinInt64}
+	a := &aggregate{windows: w, compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), watermark: math.MinInt64}
 	a.emitter = newResultEmitter(output, by, w, &a.traces)
 	switch {
 	case w.panes > 1:
@@ -110,7 +111,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("aggregate: a batch without event time or keys")
 	}
-	args, sel, err := a.eval.run(b, out)
+	args, sel, err := a.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}

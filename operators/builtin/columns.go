@@ -2,12 +2,12 @@ package builtin
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -57,10 +57,10 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 			if specErr := (*expr.Error)(nil); explain != nil && errors.As(err, &specErr) {
 				explain(e.Value.Text, specErr)
 			}
-			errs = appendErrors(errs, withPosition(e.Value, 0, err))
+			errs = verb.AppendErrors(errs, verb.WithPosition(e.Value, 0, err))
 			continue
 		}
-		notes = append(notes, note(e.Key, p))
+		notes = append(notes, verb.Note(e.Key, p))
 		c := outColumn{Column: columnar.Member(p.Type(), schema.Place(e.Key)...), entry: e.Key, program: p}
 		if name, ok := p.Column(); ok {
 			c.input, c.program = schema.Index(name), nil
@@ -68,28 +68,6 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 		columns = append(columns, c)
 	}
 	return columns, notes, errs
-}
-
-// appendErrors appends err, which must be nil, a *spec.Error or spec.Errors.
-func appendErrors(errs spec.Errors, err error) spec.Errors {
-	if many, ok := err.(spec.Errors); ok || err == nil {
-		return append(errs, many...)
-	}
-	var one *spec.Error
-	if !errors.As(err, &one) {
-		panic(fmt.Sprintf("builtin: error without a position: %v", err))
-	}
-	return append(errs, one)
-}
-
-// unknownColumn returns the error for a name that is not in schema.
-func unknownColumn(name spec.Value, schema *columnar.Schema) *spec.Error {
-	e := spec.Errorf(name.Pos, "unknown-column", "unknown column %q", name.Text)
-	e.Hint = spec.DidYouMean(name.Text, schema.Names())
-	if members := schema.Find(name.Text); members != nil {
-		e.Hint = fmt.Sprintf("%s is an object: name its members, such as %s", name.Text, schema.Columns[members[0]].Name)
-	}
-	return e
 }
 
 // planColumns plans a projection with the given output columns.
@@ -113,31 +91,31 @@ func planColumns(in *columnar.Schema, columns []outColumn, notes []operators.Not
 	}
 	return &operators.Plan{
 		Output:         output,
-		Columns:        [][]string{columnsOf(in, programs)},
+		Columns:        [][]string{verb.ColumnsOf(in, programs)},
 		Through:        []map[string]string{through},
 		InPlace:        true,
 		Class:          operators.Exact,
-		MayFail:        anyMayFail(programs),
+		MayFail:        verb.AnyMayFail(programs),
 		Notes:          notes,
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return &projector{schema: output, from: from, eval: newEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
+			return &projector{schema: output, from: from, eval: verb.NewEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
 		},
 	}, nil
 }
 
 // projector runs a projection.
 type projector struct {
-	noHooks
+	verb.NoHooks
 	schema *columnar.Schema
 	from   []int // by column: a column of the input, or -1-i for what the i-th program computes
-	eval   *evaluator
+	eval   *verb.Evaluator
 	cols   []arrow.Array
 }
 
 func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	computed, sel, err := r.eval.run(b, out)
+	computed, sel, err := r.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}

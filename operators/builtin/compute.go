@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
@@ -70,14 +71,14 @@ func planCompute(v spec.Value, schema *columnar.Schema, by []columnar.Column, w 
 	if w.gap > 0 {
 		c.reserved = spanWords
 	}
-	c.key = kindsOf(by)
+	c.key = verb.KindsOf(by)
 	var errs spec.Errors
 	if len(v.Map) == 0 {
 		return nil, spec.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
 	for _, e := range v.Map {
 		if err := c.add(e, schema); err != nil {
-			errs = appendErrors(errs, err)
+			errs = verb.AppendErrors(errs, err)
 		}
 	}
 	if len(errs) > 0 {
@@ -90,7 +91,7 @@ func planCompute(v spec.Value, schema *columnar.Schema, by []columnar.Column, w 
 func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	parsed, err := expr.ParseCall(e.Value.Text)
 	if err != nil {
-		return withPosition(e.Value, 0, err)
+		return verb.WithPosition(e.Value, 0, err)
 	}
 	at := slices.IndexFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == parsed.Name })
 	if at < 0 {
@@ -170,7 +171,7 @@ func innerAggregate(outer *expr.Call) string {
 func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args [2]aggfunc.Argument, err error) {
 	args[0].Program, args[1].Program = -1, -1
 	if parsed.Where.Text != "" {
-		if _, err := compile(v, parsed.Where.Text, parsed.Where.From, schema, columnar.Bool); err != nil {
+		if _, err := verb.Compile(v, parsed.Where.Text, parsed.Where.From, schema, columnar.Bool); err != nil {
 			return args, err
 		}
 	}
@@ -178,13 +179,13 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 		if args[i].Text = a.Text; i == 1 && f.TakesConstant() {
 			break // a number
 		}
-		p, err := compile(v, a.Text, a.From, schema, columnar.Invalid)
+		p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid)
 		if err != nil {
 			return args, err
 		}
 		args[i].Type = p.Type()
 		if parsed.Where.Text != "" {
-			if p, err = compile(v, fmt.Sprintf("(%s) ? (%s) : nil", parsed.Where.Text, a.Text), 0, schema, columnar.Invalid); err != nil {
+			if p, err = verb.Compile(v, fmt.Sprintf("(%s) ? (%s) : nil", parsed.Where.Text, a.Text), 0, schema, columnar.Invalid); err != nil {
 				return args, err
 			}
 			args[i].Type.Nullable = true
@@ -192,7 +193,7 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 		args[i].Program = c.program(p, shown(a.Text, parsed))
 	}
 	if len(parsed.Args) == 0 && parsed.Where.Text != "" {
-		p, err := compile(v, fmt.Sprintf("(%s) ? true : nil", parsed.Where.Text), 0, schema, columnar.Invalid)
+		p, err := verb.Compile(v, fmt.Sprintf("(%s) ? true : nil", parsed.Where.Text), 0, schema, columnar.Invalid)
 		if err != nil {
 			return args, err
 		}
@@ -206,7 +207,7 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
 	var list []string
 	for i, a := range parsed.Args {
-		text := unspaced(a.Text)
+		text := verb.Unspaced(a.Text)
 		if args[i].Program >= 0 {
 			text += ": " + args[i].Type.Values()
 		}
@@ -217,17 +218,9 @@ func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
 	}
 	text := fmt.Sprintf("%s(%s)", name, strings.Join(list, ", "))
 	if parsed.Where.Text != "" {
-		text += " where " + unspaced(parsed.Where.Text)
+		text += " where " + verb.Unspaced(parsed.Where.Text)
 	}
 	return text
-}
-
-// unspaced normalizes the white space of an expression, unless it contains string literals.
-func unspaced(text string) string {
-	if strings.ContainsAny(text, "\"'`") {
-		return text
-	}
-	return strings.Join(strings.Fields(text), " ")
 }
 
 // shown returns an argument as explain shows it, with its condition.

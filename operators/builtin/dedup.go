@@ -4,9 +4,9 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/spec"
@@ -21,10 +21,6 @@ const (
 	onArrival = "on_arrival"
 )
 
-// latenessField is shared by operators that process rows in event-time order.
-var latenessField = spec.Field{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
-	Doc: "how far behind the watermark a row may arrive, in event time; buffered rows wait this much longer"}
-
 //go:embed dedup.md
 var dedupDoc string
 
@@ -35,7 +31,7 @@ var dedupSpec = &operators.Spec{
 	Fields: []spec.Field{
 		{Name: "by", Type: spec.Names, Required: true, Doc: "the columns that identify duplicates", Example: "[shop, sold_at]"},
 		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a row suppresses its duplicates, in event time", Example: "1h"},
-		latenessField,
+		verb.LatenessField,
 		{Name: "emit", Type: spec.Enum, Values: []string{inOrder, onArrival}, Default: inOrder, Doc: "whether to emit rows in event-time order or as they arrive"},
 	},
 	Example: `once:
@@ -47,25 +43,25 @@ var dedupSpec = &operators.Spec{
 
 func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	by, errs := planBy(in.Config.Get("by"), schema)
+	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
 	if len(errs) == 0 && len(by) == 0 {
 		errs = spec.Errors{spec.Errorf(in.Config.Get("by").Pos, "empty", "dedup needs at least one column")}
 	}
-	within, err := ticks(in.Config.Get("within"))
-	errs = appendErrors(errs, err)
-	lateness, err := ticks(in.Config.Get("lateness"))
-	errs = appendErrors(errs, err)
+	within, err := verb.Ticks(in.Config.Get("within"))
+	errs = verb.AppendErrors(errs, err)
+	lateness, err := verb.Ticks(in.Config.Get("lateness"))
+	errs = verb.AppendErrors(errs, err)
 	if len(errs) > 0 {
 		return nil, errs
 	}
-	key, columns := keyColumns(by, schema)
+	key, columns := verb.KeyColumns(by, schema)
 	waits := in.Config.Get("emit").Text == inOrder
 	plan := &operators.Plan{
 		Output: schema, PassesThrough: true, Columns: [][]string{key}, Class: operators.Exact, Key: [][]string{key}, Positions: true,
-		Timing:       pointTiming(lateness, 0),
-		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", keyText(by), in.Config.Get("within").Duration),
+		Timing:       verb.PointTiming(lateness, 0),
+		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", verb.KeyText(by), in.Config.Get("within").Duration),
 		KeepsEventTime: true,
-		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", pastText(lateness), spec.DurationText(micros(within))),
+		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Micros(within))),
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
 			return &dedup{schema: schema, by: key, key: columns, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
@@ -73,64 +69,20 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	if !waits {
 		plan.Class = operators.Arrival
-		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(micros(within))
+		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(verb.Micros(within))
 	}
 	return plan, nil
 }
 
-// pointTiming returns the Timing of an operator that works on points in time instead of
-// windows. Its results can trail the watermark by lateness + behind.
-func pointTiming(lateness, behind int64) *operators.Timing {
-	return &operators.Timing{FirstEnd: func(t int64) int64 { return t + 1 }, Lateness: lateness, Hold: lateness + behind}
-}
-
-// pastText describes for explain how far the watermark must pass rows before they are evicted.
-func pastText(t int64) string {
-	if t == 0 {
-		return "past them"
-	}
-	return spec.DurationText(micros(t)) + " past them"
-}
-
-// keyColumns returns the names and indexes of the key columns.
-func keyColumns(by []columnar.Column, schema *columnar.Schema) (names []string, columns []int) {
-	names = make([]string, len(by))
-	for i, c := range by {
-		names[i] = c.Name
-		columns = append(columns, schema.Index(c.Name))
-	}
-	return names, columns
-}
-
-// keyText formats key columns for a state layout.
-func keyText(by []columnar.Column) string {
-	parts := make([]string, len(by))
-	for i, b := range by {
-		parts[i] = b.Name + ": " + b.Type.Values()
-	}
-	return strings.Join(parts, ", ")
-}
-
-// cutoff returns the event time before which no more rows are accepted.
-func cutoff(watermark, lateness int64) int64 {
-	switch {
-	case watermark == columnar.MaxTime:
-		return watermark
-	case watermark < columnar.MinTime+lateness:
-		return columnar.MinTime
-	}
-	return watermark - lateness
-}
-
 // dedup runs the dedup operator. State space 0 holds buffered rows, space 1 the keys seen.
 type dedup struct {
-	noHooks
+	verb.NoHooks
 	schema   *columnar.Schema
 	by       []string
 	key      []int // indexes of those columns
 	lateness int64
 	waits    bool
-	pruner   *pruner
+	pruner   *verb.Pruner
 	rows     *held.Rows // used if waits is set
 	seen     seen
 }
@@ -139,10 +91,10 @@ func (d *dedup) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("dedup: opened without state")
 	}
-	if d.pruner, err = newPruner(d.schema, ctx.WantedOf(0), d.by); err != nil {
+	if d.pruner, err = verb.NewPruner(d.schema, ctx.WantedOf(0), d.by); err != nil {
 		return err
 	}
-	if d.rows, err = held.Open(ctx.State, 0, d.pruner.held, d.pruner.columns(d.key)); err != nil {
+	if d.rows, err = held.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key)); err != nil {
 		return err
 	}
 	d.seen.tables, err = ctx.State.Tables(1, statestore.Layout{Words: 1})
@@ -153,7 +105,7 @@ func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("dedup: a batch without event time or keys")
 	}
-	b = d.pruner.prune(b)
+	b = d.pruner.Prune(b)
 	if d.waits {
 		return d.rows.Add(d.seen.prefilter(b))
 	}
@@ -165,13 +117,13 @@ func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
 }
 
 func (d *dedup) emit(b *columnar.Batch, out operators.Output) error {
-	b = d.pruner.expand(b)
+	b = d.pruner.Expand(b)
 	b.Keys = nil
-	return emitWhole(b, func(column int) bool { return d.pruner.lacking(column, b.Cols[column]) }, out)
+	return verb.EmitWhole(b, func(column int) bool { return d.pruner.Lacking(column, b.Cols[column]) }, out)
 }
 
 func (d *dedup) Watermark(t int64, out operators.Output) error {
-	t = cutoff(t, d.lateness)
+	t = verb.Cutoff(t, d.lateness)
 	if err := d.rows.ReleaseSome(t, d.seen.first, func(b *columnar.Batch) error { return d.emit(b, out) }); err != nil {
 		return err
 	}
@@ -181,10 +133,3 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 
 // FlushEpoch implements operators.EpochFlusher.
 func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }
-
-func kindsOf(columns []columnar.Column) (kinds []columnar.Kind) {
-	for _, c := range columns {
-		kinds = append(kinds, c.Type.Kind)
-	}
-	return kinds
-}

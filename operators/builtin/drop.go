@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -32,7 +33,7 @@ func planDrop(in operators.PlanInput) (*operators.Plan, error) {
 	for _, name := range names.Names {
 		dropped := schema.Find(name.Text)
 		if dropped == nil {
-			errs = append(errs, unknownColumn(name, schema))
+			errs = append(errs, verb.UnknownColumn(name, schema))
 		}
 		columns = slices.DeleteFunc(columns, func(c outColumn) bool { return slices.Contains(dropped, c.input) })
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
@@ -158,7 +159,7 @@ func (e *early) add(t *statestore.Table, s statestore.Slot, r earlyResult, end i
 		})
 	}
 	e.cols[len(e.cols)-1].AppendBool(r.final)
-	if e.pending = append(e.pending, r); len(e.pending) < resultBatch {
+	if e.pending = append(e.pending, r); len(e.pending) < verb.ResultBatch {
 		return nil
 	}
 	return e.flush(out)

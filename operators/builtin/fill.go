@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
@@ -34,7 +35,7 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 	if !span.Set {
 		return nil, spec.Errorf(v.Pos, "fill-for", "fill needs for: how long to keep emitting rows for an idle key")
 	}
-	length, err := ticks(span)
+	length, err := verb.Ticks(span)
 	if err != nil {
 		return nil, err
 	}

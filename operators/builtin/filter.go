@@ -4,6 +4,7 @@ import (
 	_ "embed"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -32,18 +33,18 @@ var filterSpec = &operators.Spec{
 func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 	where := in.Config.Get("where")
 	schema := in.Inputs[0]
-	p, err := compile(where, where.Text, 0, schema, columnar.Bool)
+	p, err := verb.Compile(where, where.Text, 0, schema, columnar.Bool)
 	if err != nil {
 		return nil, err
 	}
 	return &operators.Plan{
 		Output:         schema,
-		Columns:        [][]string{columnsOf(schema, []*expr.Program{p})},
+		Columns:        [][]string{verb.ColumnsOf(schema, []*expr.Program{p})},
 		PassesThrough:  true,
 		InPlace:        true,
 		Class:          operators.Exact,
 		MayFail:        p.MayFail(),
-		Notes:          []operators.Note{note("filter", p)},
+		Notes:          []operators.Note{verb.Note("filter", p)},
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		New:            func() (operators.Operator, error) { return &filter{eval: p.New()}, nil },
@@ -51,7 +52,7 @@ func planFilter(in operators.PlanInput) (*operators.Plan, error) {
 }
 
 type filter struct {
-	noHooks
+	verb.NoHooks
 	eval *expr.Eval
 	sel  []int32
 }

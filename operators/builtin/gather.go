@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -41,7 +42,7 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 
 // gather runs the gather operator. It holds only the current epoch's changes.
 type gather struct {
-	noHooks
+	verb.NoHooks
 	columns []int
 	rows    encoded
 	changes netChanges

@@ -4,9 +4,9 @@ import (
 	_ "embed"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -42,7 +42,7 @@ var joinSpec = &operators.Spec{
 		}},
 		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull}, Default: keepInner, Doc: "the join type: which side's unmatched rows are emitted too"},
 		{Name: "prefix", Type: spec.String, Doc: "a prefix for the names of the right columns", Example: "payment_"},
-		latenessField,
+		verb.LatenessField,
 	},
 	Example: `paid_orders:
   from: {left: orders, right: payments}
@@ -66,9 +66,9 @@ func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	on, errs := planOn(in.Config.Get("on"), in.Inputs)
 	before, after, err := planWithin(in.Config)
-	errs = appendErrors(errs, err)
-	lateness, err := ticks(in.Config.Get("lateness"))
-	errs = appendErrors(errs, err)
+	errs = verb.AppendErrors(errs, err)
+	lateness, err := verb.Ticks(in.Config.Get("lateness"))
+	errs = verb.AppendErrors(errs, err)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -85,9 +85,9 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 			behind = max(behind, sides[i].ahead)
 		}
 		sides[i].schema = in.Inputs[i]
-		keys[i], sides[i].key = keyColumns(on[i], in.Inputs[i])
+		keys[i], sides[i].key = verb.KeyColumns(on[i], in.Inputs[i])
 		sides[i].on = keys[i]
-		layout += fmt.Sprintf("{%s} ", keyText(on[i]))
+		layout += fmt.Sprintf("{%s} ", verb.KeyText(on[i]))
 	}
 	through := make([]map[string]string, 2)
 	for i, in := range in.Inputs {
@@ -99,18 +99,16 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		}
 	}
 	return &operators.Plan{
-		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: pointTiming(lateness, behind),
+		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
 		StateVersion:   1,
-		StateLayout:    fmt.Sprintf("join %son %s before and %s after, keep %s", layout, micros(before), micros(after), keep),
+		StateLayout:    fmt.Sprintf("join %son %s before and %s after, keep %s", layout, verb.Micros(before), verb.Micros(after), keep),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
-			pastText(lateness+retention(sides, 0)), pastText(lateness+retention(sides, 1))),
+			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
 		KeepsTraces: true,
 		New:         func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
 	}, nil
 }
-
-func micros(t int64) time.Duration { return time.Duration(t) * time.Microsecond }
 
 // planOn returns the columns that are compared, per input.
 func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, errs spec.Errors) {
@@ -127,7 +125,7 @@ func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, e
 		return on, spec.Errors{e}
 	}
 	for i, side := range sides {
-		columns, found := planBy(side, inputs[i])
+		columns, found := verb.PlanBy(side, inputs[i])
 		on[i], errs = columns, append(errs, found...)
 	}
 	if len(errs) > 0 {
@@ -166,10 +164,10 @@ func planWithin(c spec.Config) (before, after int64, err error) {
 	case !b.Set && !a.Set:
 		return 0, 0, spec.Errorf(v.Pos, "range", "within needs a duration, for instance within: 1h")
 	}
-	if before, err = ticks(b); err != nil {
+	if before, err = verb.Ticks(b); err != nil {
 		return 0, 0, err
 	}
-	after, err = ticks(a)
+	after, err = verb.Ticks(a)
 	return before, after, err
 }
 

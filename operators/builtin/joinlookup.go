@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -19,7 +20,7 @@ import (
 // persisted: a restart resets the watermark, and a late row must not be buffered in a range
 // that was already released.
 type tableJoin struct {
-	noHooks
+	verb.NoHooks
 	stream int // index of the input
 	schema *columnar.Schema
 	key    []int // columns of the stream that are matched
@@ -213,7 +214,7 @@ func newMatches(shape *pairShape, stream int) matches {
 
 // add appends a row of b and its match.
 func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, out operators.Output) error {
-	if len(m.rows) == resultBatch || m.bytes >= resultBytes {
+	if len(m.rows) == verb.ResultBatch || m.bytes >= verb.ResultBytes {
 		if err := m.flush(b, out); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
 )
@@ -63,7 +64,7 @@ func TestJoinsBoundTheirBatches(t *testing.T) {
 			c.Rows = append(c.Rows, operatortest.Row{Values: []any{1, id}, At: 2})
 		}
 		c.Rows = append(c.Rows, operatortest.Row{Values: []any{1, long}, At: 1, Input: 1})
-		if operatortest.Run(t, c); got.rows != matches || got.mostBytes > resultBytes+2*len(long) {
+		if operatortest.Run(t, c); got.rows != matches || got.mostBytes > verb.ResultBytes+2*len(long) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

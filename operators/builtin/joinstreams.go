@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
 )
@@ -18,7 +19,7 @@ type joinSide struct {
 	key         []int // indexes of those columns
 	back, ahead int64
 	outer       bool // its unmatched rows are emitted too
-	pruner      *pruner
+	pruner      *verb.Pruner
 	rows        *held.Index
 }
 
@@ -36,7 +37,7 @@ func retention(sides [2]joinSide, input int) int64 {
 // Whether an outer row has matched is not stored but recomputed after a restart. The other
 // side's rows are therefore retained as long as any row that they may have matched.
 type join struct {
-	noHooks
+	verb.NoHooks
 	sides    [2]joinSide
 	lateness int64
 	shape    *pairShape
@@ -58,14 +59,14 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 	length := max(1, (j.sides[0].back+j.sides[0].ahead)/panesWithin)
 	for i := range j.sides {
 		s := &j.sides[i]
-		if s.pruner, err = newPruner(s.schema, ctx.WantedOf(i), s.on); err != nil {
+		if s.pruner, err = verb.NewPruner(s.schema, ctx.WantedOf(i), s.on); err != nil {
 			return err
 		}
-		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.held, s.pruner.columns(s.key), length, s.outer); err != nil {
+		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.Held, s.pruner.Columns(s.key), length, s.outer); err != nil {
 			return err
 		}
 	}
-	j.out = newPairs(j.shape, [2]*pruner{j.sides[0].pruner, j.sides[1].pruner})
+	j.out = newPairs(j.shape, [2]*verb.Pruner{j.sides[0].pruner, j.sides[1].pruner})
 	if !j.sides[0].outer && !j.sides[1].outer {
 		return nil
 	}
@@ -78,7 +79,7 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 }
 
 func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error {
-	return j.sides[input].rows.Add(j.sides[input].pruner.prune(b), func(p *held.Pane, from int) error { return j.match(input, p, from, out) })
+	return j.sides[input].rows.Add(j.sides[input].pruner.Prune(b), func(p *held.Pane, from int) error { return j.match(input, p, from, out) })
 }
 
 // match finds the matches of a pane's rows, starting at from. If out is nil it only marks
@@ -101,7 +102,7 @@ func (j *join) match(input int, p *held.Pane, from int, out operators.Output) er
 		for row = int32(from); row < int32(p.Len()); row++ {
 			t := p.Times[row]
 			q.Find(p, row, t-s.back, t+s.ahead, met)
-			if j.out.len() >= resultBatch {
+			if j.out.len() >= verb.ResultBatch {
 				if err := j.out.emit(input, p, q, out); err != nil {
 					return err
 				}
@@ -118,7 +119,7 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 	for i := range j.sides {
 		s := &j.sides[i]
 		if s.outer {
-			err := s.rows.Unmatched(cutoff(t, j.lateness+s.ahead), func(p *held.Pane, rows []int32) error { return j.out.emitUnmatched(i, p, rows, out) })
+			err := s.rows.Unmatched(verb.Cutoff(t, j.lateness+s.ahead), func(p *held.Pane, rows []int32) error { return j.out.emitUnmatched(i, p, rows, out) })
 			if err != nil {
 				return err
 			}
@@ -130,7 +131,7 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 		return nil
 	}
 	for i := range j.sides {
-		j.sides[i].rows.Evict(cutoff(t, j.lateness+retention(j.sides, i)))
+		j.sides[i].rows.Evict(verb.Cutoff(t, j.lateness+retention(j.sides, i)))
 	}
 	return nil
 }
@@ -143,8 +144,8 @@ func (j *join) FlushEpoch(operators.Output) error {
 // pairs collects a join's matches as row indexes into one pane per side, and owns the output batch.
 type pairs struct {
 	shape   *pairShape
-	pruners [2]*pruner // by input
-	rows    [2][]int32 // by input
+	pruners [2]*verb.Pruner // by input
+	rows    [2][]int32      // by input
 	cols    []*columnar.Buffer
 	nulls   []*columnar.Constant // for unread columns and the missing side
 	batch   columnar.Batch
@@ -152,7 +153,7 @@ type pairs struct {
 	traces  columnar.Traces
 }
 
-func newPairs(shape *pairShape, pruners [2]*pruner) pairs {
+func newPairs(shape *pairShape, pruners [2]*verb.Pruner) pairs {
 	p := pairs{shape: shape, pruners: pruners, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
 	for _, c := range shape.schema.Columns {
 		p.cols = append(p.cols, columnar.NewBuffer(c.Type, 0))
@@ -165,7 +166,7 @@ func newPairs(shape *pairShape, pruners [2]*pruner) pairs {
 func (p *pairs) from(column int, panes *[2]*held.Pane) (input, at int) {
 	for input, at := range p.shape.from[column] {
 		if panes[input] != nil && at >= 0 {
-			return input, p.pruners[input].at[at]
+			return input, p.pruners[input].At[at]
 		}
 	}
 	return 0, -1
@@ -189,8 +190,8 @@ func (p *pairs) emit(input int, own, other *held.Pane, out operators.Output) err
 	}
 	all := p.rows
 	for from, to := 0, 0; from < len(all[0]); from = to { // one row may have any number of matches
-		to = min(from+resultBatch, len(all[0]))
-		for to-from > 1 && paneBytes(panes[0], all[0][from:to])+paneBytes(panes[1], all[1][from:to]) > resultBytes {
+		to = min(from+verb.ResultBatch, len(all[0]))
+		for to-from > 1 && paneBytes(panes[0], all[0][from:to])+paneBytes(panes[1], all[1][from:to]) > verb.ResultBytes {
 			to = from + (to-from)/2
 		}
 		p.rows = [2][]int32{all[0][from:to], all[1][from:to]}
@@ -259,8 +260,8 @@ func (p *pairs) send(panes [2]*held.Pane, out operators.Output) error {
 		p.batch.Cols[i] = c.Array()
 	}
 	p.batch.Rows, p.batch.EventTime = len(p.times), p.times
-	return emitWhole(&p.batch, func(column int) bool {
+	return verb.EmitWhole(&p.batch, func(column int) bool {
 		input, at := p.from(column, &panes)
-		return at >= 0 && p.pruners[input].lacking(p.shape.from[column][input], p.batch.Cols[column])
+		return at >= 0 && p.pruners[input].Lacking(p.shape.from[column][input], p.batch.Cols[column])
 	}, out)
 }

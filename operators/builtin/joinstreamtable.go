@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -32,8 +33,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		specErr.Hint = "use keep: " + side + " to emit unmatched stream rows"
 		errs = append(errs, specErr)
 	}
-	lateness, err := ticks(in.Config.Get("lateness"))
-	errs = appendErrors(errs, err)
+	lateness, err := verb.Ticks(in.Config.Get("lateness"))
+	errs = verb.AppendErrors(errs, err)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -45,7 +46,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	keys, columns := make([][]string, 2), [2][]int{}
 	for i := range on {
-		keys[i], columns[i] = keyColumns(on[i], in.Inputs[i])
+		keys[i], columns[i] = verb.KeyColumns(on[i], in.Inputs[i])
 	}
 	timed, changes := in.EventTime[stream], in.Changes[table]
 	whole, derived := changes && in.Whole != nil && in.Whole[table], changes && in.Derived != nil && in.Derived[table]
@@ -54,7 +55,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
 		StateVersion:   1,
-		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", keyText(on[stream]), in.Inputs[table]),
+		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", verb.KeyText(on[stream]), in.Inputs[table]),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 	}
@@ -66,19 +67,19 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Class, plan.SetClass = operators.Exact, true // package dsl lowers it for a file that is read again
 	}
 	if timed && (!plan.Lookup || lateness > 0) {
-		plan.Timing = pointTiming(lateness, 0)
+		plan.Timing = verb.PointTiming(lateness, 0)
 	}
 	if !plan.Lookup {
 		plan.Keeps = "the latest row of each key of the table"
 		if lateness > 0 {
-			plan.Keeps += fmt.Sprintf(", and those of the last %v", micros(lateness))
+			plan.Keeps += fmt.Sprintf(", and those of the last %v", verb.Micros(lateness))
 		}
 		plan.Keeps += "; the stream's rows until the table has caught up to their time"
 	}
 	// Each join keeps the layout under which version 1 stored it. That version held a derived
 	// table's rows without times, which makes them valid since ever.
 	if timed && changes && !derived {
-		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", keyText(on[stream]), in.Inputs[table])
+		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", verb.KeyText(on[stream]), in.Inputs[table])
 	}
 	if plan.Lookup || derived {
 		plan.StateVersion, plan.OldestState = 2, 1

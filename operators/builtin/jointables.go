@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -28,7 +29,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	keep := in.Config.Get("keep")
 	single := [2]bool{}
 	for i := range on {
-		names, _ := keyColumns(on[i], in.Inputs[i])
+		names, _ := verb.KeyColumns(on[i], in.Inputs[i])
 		key := in.Tables[i].Key
 		single[i] = len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(key)))
 	}
@@ -59,7 +60,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	shapes := tablesShape{many: many, outer: kept[many], full: full, pairs: shape, inputs: in.Inputs}
 	keys := make([][]string, 2)
 	for i := range on {
-		keys[i], shapes.on[i] = keyColumns(on[i], in.Inputs[i])
+		keys[i], shapes.on[i] = verb.KeyColumns(on[i], in.Inputs[i])
 	}
 	known := &operators.Table{Key: []string{}}
 	for _, name := range in.Tables[many].Key {
@@ -71,7 +72,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	return &operators.Plan{
 		Output: shape.schema, Table: known, Class: operators.Convergent, Key: keys,
 		StateVersion: 1,
-		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", keyText(on[0]), keyText(on[1]), sides[many],
+		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", verb.KeyText(on[0]), verb.KeyText(on[1]), sides[many],
 			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1], keep.Text),
 		KeepsTraces: true,
 		New:         func() (operators.Operator, error) { return newTablesJoin(shapes), nil },

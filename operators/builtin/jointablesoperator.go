@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -28,7 +29,7 @@ type tablesShape struct {
 // At the end of an epoch, each many-side row that changed, or whose match did, retracts its
 // old result and emits the new one.
 type tablesJoin struct {
-	noHooks
+	verb.NoHooks
 	tablesShape
 	tables  [2]*statestore.Tables // by input
 	changes [2]netChanges

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
@@ -175,7 +176,7 @@ func (p *versionedTable) find(partition int32, key []byte, t int64) ([]byte, boo
 // advance promotes the changes before the new horizon, except at the end of input, which
 // may grow before the next run.
 func (p *versionedTable) advance(watermark int64) error {
-	to := cutoff(watermark, p.lateness)
+	to := verb.Cutoff(watermark, p.lateness)
 	if to <= p.horizon || to == columnar.MaxTime {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -36,7 +37,7 @@ func planRename(in operators.PlanInput) (*operators.Plan, error) {
 		renamed := schema.Rename(e.Key, e.Value.Text)
 		switch {
 		case len(renamed) == 0:
-			specErr := unknownColumn(spec.Value{Text: e.Key, Pos: e.Pos}, schema)
+			specErr := verb.UnknownColumn(spec.Value{Text: e.Key, Pos: e.Pos}, schema)
 			if schema.Index(e.Value.Text) >= 0 {
 				specErr.Hint = fmt.Sprintf("the old name comes first: {%s: %s}", e.Value.Text, e.Key)
 			}

@@ -6,13 +6,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
-
-// resultBatch is the maximum number of rows in an output batch.
-const resultBatch = 4096
 
 // resultEmitter turns the rows of a window's table into result rows. It owns the memory of
 // the batches that it emits.
@@ -58,7 +56,7 @@ func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Ac
 // emitSlots sends the results of some keys, each with the bounds of its window.
 func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
-		n := min(len(slots), resultBatch)
+		n := min(len(slots), verb.ResultBatch)
 		if c.contexts.Reset(); c.traces.table(label) != nil {
 			for i, s := range slots[:n] {
 				c.contexts.Add(i, c.traces.of(label, t, s))

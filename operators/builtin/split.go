@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -63,20 +64,20 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 		case plan.Ports[e.Key] != nil:
 			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "port %q appears twice", e.Key))
 		}
-		p, err := compile(e.Value, e.Value.Text, 0, schema, columnar.Bool)
+		p, err := verb.Compile(e.Value, e.Value.Text, 0, schema, columnar.Bool)
 		if err != nil {
-			errs = appendErrors(errs, err)
+			errs = verb.AppendErrors(errs, err)
 			continue
 		}
 		programs, names = append(programs, p), append(names, e.Key)
 		plan.Ports[e.Key] = schema
-		plan.Notes = append(plan.Notes, note(e.Key, p))
+		plan.Notes = append(plan.Notes, verb.Note(e.Key, p))
 	}
 	if len(errs) > 0 {
 		return nil, errs
 	}
-	plan.Columns = [][]string{columnsOf(schema, programs)}
-	plan.MayFail = anyMayFail(programs)
+	plan.Columns = [][]string{verb.ColumnsOf(schema, programs)}
+	plan.MayFail = verb.AnyMayFail(programs)
 	plan.New = func() (operators.Operator, error) {
 		s := &splitter{names: names}
 		for _, p := range programs {
@@ -89,7 +90,7 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 
 // splitter evaluates each condition on the rows that no earlier condition took.
 type splitter struct {
-	noHooks
+	verb.NoHooks
 	names []string
 	evals []*expr.Eval
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -38,11 +39,11 @@ var tableSpec = &operators.Spec{
 
 func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	key, errs := planBy(in.Config.Get("key"), schema)
+	key, errs := verb.PlanBy(in.Config.Get("key"), schema)
 	if len(key) == 0 && len(errs) == 0 {
 		errs = append(errs, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs at least one key column"))
 	}
-	known, at := keyColumns(key, schema)
+	known, at := verb.KeyColumns(key, schema)
 	plan := &operators.Plan{
 		Output: schema, Table: &operators.Table{Key: known},
 		Class: operators.Convergent, Key: [][]string{known},
@@ -62,21 +63,21 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		if !v.Set {
 			continue
 		}
-		p, err := compile(v, v.Text, 0, schema, e.want)
+		p, err := verb.Compile(v, v.Text, 0, schema, e.want)
 		if err != nil {
-			errs = appendErrors(errs, err)
+			errs = verb.AppendErrors(errs, err)
 			continue
 		}
 		*e.at = len(programs)
 		programs = append(programs, p)
-		plan.Notes = append(plan.Notes, note(e.name, p))
+		plan.Notes = append(plan.Notes, verb.Note(e.name, p))
 	}
 	if order >= 0 {
 		p := programs[order]
 		if p.Type().Nested() {
 			errs = append(errs, spec.Errorf(in.Config.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values()))
 		}
-		layout += fmt.Sprintf(" order %s: %s", unspaced(p.Text()), p.Type().Values())
+		layout += fmt.Sprintf(" order %s: %s", verb.Unspaced(p.Text()), p.Type().Values())
 		if p.Zone() != "" {
 			layout += " in " + p.Zone()
 		}
@@ -85,7 +86,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, errs
 	}
 	plan.StateLayout = layout
-	plan.MayFail = anyMayFail(programs)
+	plan.MayFail = verb.AnyMayFail(programs)
 	if in.Tables[0] != nil {
 		plan.StateLayout = "rows of a " + layout
 		plan.Positions, plan.RisingTimes = false, false

@@ -4,6 +4,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -29,7 +30,7 @@ func newTableChanges(schema *columnar.Schema) tableChanges {
 
 // reserve flushes if needed, so that the next n rows end up in one batch.
 func (c *tableChanges) reserve(n int, out operators.Output) error {
-	if len(c.retract)+n <= resultBatch && c.bytes < resultBytes {
+	if len(c.retract)+n <= verb.ResultBatch && c.bytes < verb.ResultBytes {
 		return nil
 	}
 	return c.flush(out)

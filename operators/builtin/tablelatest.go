@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/statestore"
@@ -25,9 +26,9 @@ import (
 // A deleted key keeps a tombstone as long as an older row can arrive: until the watermark
 // passes the delete or, with `order`, forever.
 type latest struct {
-	noHooks
+	verb.NoHooks
 	others []int // columns that are not in the key
-	eval   *evaluator
+	eval   *verb.Evaluator
 	order  int // index of the program; -1 for none
 	remove int
 
@@ -80,7 +81,7 @@ func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 
 
 // newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *latest {
-	l := &latest{eval: newEvaluator(programs), order: order, remove: remove, out: newTableChanges(schema)}
+	l := &latest{eval: verb.NewEvaluator(programs), order: order, remove: remove, out: newTableChanges(schema)}
 	for _, p := range programs {
 		l.omitted.read = append(l.omitted.read, p.Columns()...)
 	}
@@ -113,7 +114,7 @@ func (l *latest) openRows(v *statestore.View) (err error) {
 }
 
 func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	computed, sel, err := l.eval.run(b, out)
+	computed, sel, err := l.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}

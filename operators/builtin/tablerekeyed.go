@@ -62,7 +62,7 @@ func (r *rekeyed) Open(ctx *operators.Context) error {
 }
 
 func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	computed, sel, err := r.eval.run(b, out)
+	computed, sel, err := r.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 )
 
 // ScanTable implements operators.TableScanner.
@@ -30,7 +31,7 @@ func (t *totals) ScanTable(out operators.Output) error {
 	t.state.at(0, &t.part.Groups)
 	table := t.part.Table
 	t.out.trace = nil
-	for groups := range slices.Chunk(table.Slots(nil), resultBatch) {
+	for groups := range slices.Chunk(table.Slots(nil), verb.ResultBatch) {
 		t.now.reset()
 		for _, s := range groups {
 			t.now.add(s, s)

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/held"
@@ -53,18 +54,18 @@ func tumblingFields() []spec.Field {
 
 func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	by, errs := planBy(in.Config.Get("by"), schema)
+	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
 	window := in.Config.Get("window")
 	var w windows
 	var err error
 	if window.Set {
 		w, err = planWindows(window)
 	}
-	errs = appendErrors(errs, err)
+	errs = verb.AppendErrors(errs, err)
 	order := &rowOrder{}
 	for _, v := range in.Config.Get("order").Names {
 		if err := order.add(v, schema); err != nil {
-			errs = appendErrors(errs, err)
+			errs = verb.AppendErrors(errs, err)
 		}
 	}
 	if schema.Index(rankColumn) >= 0 {
@@ -79,7 +80,7 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, columns := keyColumns(by, schema)
+	key, columns := verb.KeyColumns(by, schema)
 	limit := int(in.Config.Get("rows").Int)
 	if !window.Set {
 		return planTopTable(in, by, order, limit, output)
@@ -88,21 +89,21 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	for _, c := range schema.Columns {
 		through[c.Name] = c.Name
 	}
-	reads := columnsOf(schema, order.programs, key...)
+	reads := verb.ColumnsOf(schema, order.programs, key...)
 	plan := &operators.Plan{
-		Output: output, Columns: [][]string{reads}, Through: []map[string]string{through}, Class: operators.Exact, MayFail: anyMayFail(order.programs), Key: [][]string{key}, Positions: true,
+		Output: output, Columns: [][]string{reads}, Through: []map[string]string{through}, Class: operators.Exact, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{key}, Positions: true,
 		Timing:       &operators.Timing{FirstEnd: w.firstEnd, Lateness: w.lateness, Hold: w.lateness},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, keyText(by), w, strings.Join(order.texts, ", ")),
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, verb.KeyText(by), w, strings.Join(order.texts, ", ")),
 		KeepsEventTime: true,
 		Warnings:       windowWarnings(window),
 		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return &top{input: schema, output: output, reads: reads, key: columns, limit: limit, windows: w, eval: newEvaluator(order.programs), order: order.sorter()}, nil
+			return &top{input: schema, output: output, reads: reads, key: columns, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
 		},
 	}
 	for _, p := range order.programs {
-		plan.Notes = append(plan.Notes, note("order", p))
+		plan.Notes = append(plan.Notes, verb.Note("order", p))
 	}
 	return plan, nil
 }
@@ -120,7 +121,7 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 	if !desc {
 		bare = strings.TrimSuffix(text, " asc")
 	}
-	p, err := compile(v, bare, 0, schema, columnar.Invalid)
+	p, err := verb.Compile(v, bare, 0, schema, columnar.Invalid)
 	if err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 	if p.Type().Kind == columnar.List {
 		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by a list; extract a value, for instance with len(...)")
 	}
-	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, unspaced(text))
+	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, verb.Unspaced(text))
 	return nil
 }
 
@@ -180,16 +181,16 @@ func (s *rowSorter) encode(cols []arrow.Array, rows int, sel []int32) *columnar.
 
 // top runs a windowed top. State space 0 holds the candidate rows.
 type top struct {
-	noHooks
+	verb.NoHooks
 	input, output *columnar.Schema
 	reads         []string // columns of the key and of the order
 	key           []int
 	limit         int
 	windows       windows
-	eval          *evaluator
+	eval          *verb.Evaluator
 	order         *rowSorter
 	grouper       grouper
-	pruner        *pruner
+	pruner        *verb.Pruner
 	rows          *held.Ranked
 
 	cols   []*columnar.Buffer // of the rows held, and the rank
@@ -202,15 +203,15 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("top: opened without state")
 	}
-	if t.pruner, err = newPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
+	if t.pruner, err = verb.NewPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
 		return err
 	}
-	for _, c := range t.pruner.held.Columns {
+	for _, c := range t.pruner.Held.Columns {
 		t.cols = append(t.cols, columnar.NewBuffer(c.Type, 0))
 	}
 	t.cols = append(t.cols, columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
-	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.held, t.pruner.columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
-		cols, sel, err := t.eval.run(t.pruner.expand(b), nil) // these rows succeeded on arrival, so none fails
+	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
+		cols, sel, err := t.eval.Run(t.pruner.Expand(b), nil) // these rows succeeded on arrival, so none fails
 		return t.order.encode(cols, b.Rows, sel), err
 	})
 	return err
@@ -220,7 +221,7 @@ func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if b.EventTime == nil {
 		return errors.New("top: a batch without event time")
 	}
-	cols, sel, err := t.eval.run(b, out)
+	cols, sel, err := t.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}
@@ -229,7 +230,7 @@ func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err != nil {
 		return err
 	}
-	b = t.pruner.prune(b)
+	b = t.pruner.Prune(b)
 	for _, g := range groups {
 		if err := t.rows.Add(g.label, b, g.rows, order); err != nil {
 			return err
@@ -253,7 +254,7 @@ func (t *top) Watermark(now int64, out operators.Output) error {
 }
 
 func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out operators.Output) error {
-	b := &columnar.Batch{Schema: t.pruner.held, Rows: len(rows), Traces: t.traces.Gather(&w.Traces, rows)}
+	b := &columnar.Batch{Schema: t.pruner.Held, Rows: len(rows), Traces: t.traces.Gather(&w.Traces, rows)}
 	for i, c := range t.cols {
 		if c.Reset(c.Type); i < len(w.Cols) {
 			c.Gather(w.Cols[i].Array(), rows)
@@ -263,15 +264,15 @@ func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out o
 			c.SetLen(len(ranks))
 		}
 	}
-	b = t.pruner.expand(b)
+	b = t.pruner.Expand(b)
 	b.Schema, b.Cols = t.output, append(b.Cols, t.cols[len(w.Cols)].Array())
 	t.times = t.times[:0]
 	for range rows {
 		t.times = append(t.times, at)
 	}
 	b.EventTime, b.Pos = t.times, t.rows.Positions(&t.pos, w, rows)
-	return emitWhole(b, func(column int) bool {
-		return column < len(t.input.Columns) && t.pruner.lacking(column, b.Cols[column])
+	return verb.EmitWhole(b, func(column int) bool {
+		return column < len(t.input.Columns) && t.pruner.Lacking(column, b.Cols[column])
 	}, out)
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
@@ -17,18 +18,18 @@ import (
 // planTopTable plans top without a window: a table by key and rank.
 func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	key, _ := keyColumns(by, schema)
+	key, _ := verb.KeyColumns(by, schema)
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: append(slices.Clone(key), rankColumn)},
-		Class: operators.Convergent, MayFail: anyMayFail(order.programs), Key: [][]string{key},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, keyText(by), schema, strings.Join(order.texts, ", ")),
+		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{key},
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, verb.KeyText(by), schema, strings.Join(order.texts, ", ")),
 		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			return newTopTable(output, by, limit, in.Tables[0] != nil, order), nil
 		},
 	}
 	for _, p := range order.programs {
-		plan.Notes = append(plan.Notes, note("order", p))
+		plan.Notes = append(plan.Notes, verb.Note("order", p))
 	}
 	return plan, nil
 }
@@ -37,11 +38,11 @@ func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder,
 // values, sort key length. The top rows are also stored in the group, so the undo log has the
 // previous ranking. Streams have no retractions, so for them only the top rows are kept.
 type topTable struct {
-	noHooks
+	verb.NoHooks
 	all     aggfunc.Multiset
 	group   []byte
 	changed []statestore.Changed
-	eval    *evaluator
+	eval    *verb.Evaluator
 	order   *rowSorter
 	limit   int
 	ofTable bool
@@ -64,8 +65,8 @@ type topTable struct {
 var topTableLayout = statestore.Layout{Words: 3, Blobs: 2}
 
 func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *rowOrder) *topTable {
-	l := &topTable{eval: newEvaluator(order.programs), order: order.sorter(), limit: limit, ofTable: ofTable, out: newTableChanges(output)}
-	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: kindsOf(by)})
+	l := &topTable{eval: verb.NewEvaluator(order.programs), order: order.sorter(), limit: limit, ofTable: ofTable, out: newTableChanges(output)}
+	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: verb.KindsOf(by)})
 	for i, c := range output.Columns[:len(output.Columns)-1] {
 		l.columns, l.kinds = append(l.columns, i), append(l.kinds, c.Type.Kind)
 	}
@@ -83,7 +84,7 @@ func (l *topTable) Open(ctx *operators.Context) error {
 }
 
 func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	cols, sel, err := l.eval.run(b, out)
+	cols, sel, err := l.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/spec"
@@ -22,13 +23,13 @@ const totalsVersion = 1
 // planTotals plans an aggregate without window: a table with one row per key.
 func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	schema, list := in.Inputs[0], in.Config.Get("compute")
-	by, errs := planBy(in.Config.Get("by"), schema)
+	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
 	if fill := in.Config.Get("fill"); fill.Set {
 		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill requires a tumbling window"))
 	}
 	compute, err := planCompute(list, schema, by, windows{})
 	if err != nil {
-		return nil, appendErrors(errs, err)
+		return nil, verb.AppendErrors(errs, err)
 	}
 	key, columns := make([]string, len(by)), append([]columnar.Column{}, by...)
 	taken := map[string]bool{}
@@ -70,10 +71,10 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	if compute.elements > compute.maxElements {
 		return nil, spec.Errorf(list.Pos, "range", "an aggregate over a table has at most %d functions that keep values", compute.maxElements)
 	}
-	layout := fmt.Sprintf("by {%s} compute %s", keyText(by), compute.layoutText())
+	layout := fmt.Sprintf("by {%s} compute %s", verb.KeyText(by), compute.layoutText())
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
-		Columns: [][]string{columnsOf(schema, compute.programs, key...)},
+		Columns: [][]string{verb.ColumnsOf(schema, compute.programs, key...)},
 		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
 		StateVersion: totalsVersion, StateLayout: layout,
 		KeepsTraces: true,
@@ -83,7 +84,7 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
 	}
 	for _, p := range compute.programs {
-		plan.Notes = append(plan.Notes, note("argument", p))
+		plan.Notes = append(plan.Notes, verb.Note("argument", p))
 	}
 	return plan, nil
 }
@@ -91,10 +92,10 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 // totals runs an aggregate without a window. Its state is one group of tables, with the
 // number of rows in the first word of each key.
 type totals struct {
-	noHooks
+	verb.NoHooks
 	compute    *computation
 	accs       []aggfunc.Accumulator
-	eval       *evaluator
+	eval       *verb.Evaluator
 	part       aggfunc.Input
 	rows       [2][]int32 // inserts and retractions
 	state      windowTables
@@ -110,7 +111,7 @@ type totals struct {
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
-	t := &totals{compute: c, accs: c.accumulators(), eval: newEvaluator(c.programs), limits: make([]float64, len(c.programs)),
+	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), limits: make([]float64, len(c.programs)),
 		old: newResults(output, keys), now: newResults(output, keys), out: newTableChanges(output)}
 	for i, call := range c.calls {
 		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
@@ -134,7 +135,7 @@ func (t *totals) Open(ctx *operators.Context) error {
 }
 
 func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	args, sel, err := t.eval.run(b, out)
+	args, sel, err := t.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}
@@ -202,7 +203,7 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 	was, changed := table.Changed(t.changed[:0])
 	t.changed = changed
 	for len(changed) > 0 {
-		n := min(len(changed), resultBatch/2)
+		n := min(len(changed), verb.ResultBatch/2)
 		if err := t.emit(was, table, changed[:n], out); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -47,10 +48,10 @@ func planTrailingWindow(v spec.Value) (w trailingWindow, err error) {
 	}
 	if w.rows = kind == lastRows; w.rows {
 		w.size = length.Int
-	} else if w.size, err = ticks(length); err != nil {
+	} else if w.size, err = verb.Ticks(length); err != nil {
 		return w, err
 	}
-	w.lateness, err = ticks(v.Sub.Get("lateness"))
+	w.lateness, err = verb.Ticks(v.Sub.Get("lateness"))
 	return w, err
 }
 
@@ -58,15 +59,15 @@ func (w trailingWindow) String() string {
 	if w.rows {
 		return fmt.Sprintf("last %d rows", w.size)
 	}
-	return "last " + spec.DurationText(micros(w.size))
+	return "last " + spec.DurationText(verb.Micros(w.size))
 }
 
 // planTrailing plans an aggregate with a trailing window.
 func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	schema := in.Inputs[0]
-	by, errs := planBy(in.Config.Get("by"), schema)
+	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
 	w, err := planTrailingWindow(in.Config.Get("window"))
-	errs = appendErrors(errs, err)
+	errs = verb.AppendErrors(errs, err)
 	if fill := in.Config.Get("fill"); fill.Set {
 		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill requires a tumbling window"))
 	}
@@ -75,10 +76,10 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	compute, err := planCompute(in.Config.Get("compute"), schema, by, windows{panes: 1})
 	if err != nil {
-		return nil, appendErrors(errs, err)
+		return nil, verb.AppendErrors(errs, err)
 	}
 	output, err := trailingSchema(in.Config.Get("compute"), schema, compute)
-	errs = appendErrors(errs, err)
+	errs = verb.AppendErrors(errs, err)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -86,24 +87,24 @@ func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, columns := keyColumns(by, schema)
+	key, columns := verb.KeyColumns(by, schema)
 	through := map[string]string{}
 	for _, c := range schema.Columns {
 		through[c.Name] = c.Name
 	}
 	return &operators.Plan{
-		Output: output, Columns: [][]string{columnsOf(schema, compute.programs, key...)}, Through: []map[string]string{through}, Class: operators.Exact, Key: [][]string{key}, Positions: true,
-		MayFail:        compute.mayFail || anyMayFail(compute.programs),
-		Timing:         pointTiming(w.lateness, 0),
+		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, key...)}, Through: []map[string]string{through}, Class: operators.Exact, Key: [][]string{key}, Positions: true,
+		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
+		Timing:         verb.PointTiming(w.lateness, 0),
 		StateVersion:   1,
-		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", keyText(by), w, strings.Join(compute.notes, ", ")),
+		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", verb.KeyText(by), w, strings.Join(compute.notes, ", ")),
 		KeepsEventTime: true,
-		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", pastText(w.lateness), w),
+		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", verb.PastText(w.lateness), w),
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return newTrailing(waiting, output, columns, args, newEvaluator(computed), w, compute), nil
+			return newTrailing(waiting, output, columns, args, verb.NewEvaluator(computed), w, compute), nil
 		},
 	}, nil
 }

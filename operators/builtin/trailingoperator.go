@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/statestore"
@@ -16,13 +17,13 @@ import (
 // trailing runs an aggregate with trailing windows. State space 0 holds rows waiting for
 // the watermark, space 1 the history of emitted rows.
 type trailing struct {
-	noHooks
+	verb.NoHooks
 	waiting, output *columnar.Schema
 	key             []int
 	args            []int // by program: its column in waiting
-	eval            *evaluator
+	eval            *verb.Evaluator
 	window          trailingWindow
-	pruner          *pruner
+	pruner          *verb.Pruner
 	rows            *held.Rows
 	past            trail
 
@@ -32,7 +33,7 @@ type trailing struct {
 	slot   [1]statestore.Slot
 }
 
-func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *evaluator, w trailingWindow, c *computation) *trailing {
+func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w trailingWindow, c *computation) *trailing {
 	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, window: w, past: newTrail(w, c)}
 	for _, col := range c.columns {
 		t.added = append(t.added, columnar.NewBuffer(col.Type, 0))
@@ -48,28 +49,28 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	for _, c := range append(slices.Clone(t.key), t.args...) {
 		own = append(own, t.waiting.Columns[c].Name)
 	}
-	if t.pruner, err = newPruner(t.waiting, ctx.WantedOf(0), own); err != nil {
+	if t.pruner, err = verb.NewPruner(t.waiting, ctx.WantedOf(0), own); err != nil {
 		return err
 	}
-	if t.rows, err = held.Open(ctx.State, 0, t.pruner.held, t.pruner.columns(t.key)); err != nil {
+	if t.rows, err = held.Open(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
 		return err
 	}
 	return t.past.open(ctx.State, 1)
 }
 
 func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	computed, sel, err := t.eval.run(b, out)
+	computed, sel, err := t.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
 	}
 	b = b.Select(sel)
 	t.cols = append(append(t.cols[:0], b.Cols...), computed...)
 	b.Cols = t.cols
-	return t.rows.Add(t.pruner.prune(b))
+	return t.rows.Add(t.pruner.Prune(b))
 }
 
 func (t *trailing) Watermark(now int64, out operators.Output) error {
-	now = cutoff(now, t.window.lateness)
+	now = verb.Cutoff(now, t.window.lateness)
 	if err := t.rows.Release(now, func(b *columnar.Batch) error { return t.emit(b, out) }); err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (t *trailing) Watermark(now int64, out operators.Output) error {
 
 // emit sends a sorted batch downstream, each row with the results of its window.
 func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
-	b = t.pruner.expand(b)
+	b = t.pruner.Expand(b)
 	t.values = t.values[:0]
 	for _, c := range t.args {
 		t.values = append(t.values, b.Cols[c])
@@ -106,20 +107,20 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		t.cols = append(t.cols, c.Array())
 	}
 	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime, Pos: b.Pos, Traces: b.Traces}
-	out = wholeRows{out, func(column int) bool { return column < inputs && t.pruner.lacking(column, t.cols[column]) }}
+	out = wholeRows{out, func(column int) bool { return column < inputs && t.pruner.Lacking(column, t.cols[column]) }}
 	if len(errs) > 0 {
 		return (&resultEmitter{errs: errs}).emitValid(result, out)
 	}
 	return out.Emit(result)
 }
 
-// wholeRows is an output for rows that may lack a value, see emitWhole.
+// wholeRows is an output for rows that may lack a value, see verb.EmitWhole.
 type wholeRows struct {
 	operators.Output
 	lacking func(column int) bool
 }
 
-func (w wholeRows) Emit(b *columnar.Batch) error { return emitWhole(b, w.lacking, w.Output) }
+func (w wholeRows) Emit(b *columnar.Batch) error { return verb.EmitWhole(b, w.lacking, w.Output) }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (t *trailing) FlushEpoch(operators.Output) error {

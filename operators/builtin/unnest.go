@@ -4,19 +4,16 @@ import (
 	_ "embed"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
-
-// resultBytes is about the most that an operator which repeats values puts into one batch.
-const resultBytes = 4 << 20
 
 func init() { operators.Register(unnestSpec) }
 
@@ -42,9 +39,9 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 	schema, name := in.Inputs[0], in.Config.Get("list")
 	at := schema.Index(name.Text)
 	if at < 0 {
-		e := unknownColumn(name, schema)
+		e := verb.UnknownColumn(name, schema)
 		if _, err := expr.Compile(name.Text, schema, expr.Options{Want: columnar.List}); err == nil {
-			e.Hint = computeFirst(name.Text)
+			e.Hint = verb.ComputeFirst(name.Text)
 		}
 		return nil, e
 	}
@@ -100,24 +97,19 @@ func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 		New: func() (operators.Operator, error) {
 			with := slices.Repeat([]bool{true}, len(schema.Columns))
 			with[at] = false
-			return &unnest{schema: output, list: at, elem: elem, with: with, eval: newEvaluator([]*expr.Program{program})}, nil
+			return &unnest{schema: output, list: at, elem: elem, with: with, eval: verb.NewEvaluator([]*expr.Program{program})}, nil
 		},
 	}, nil
 }
 
-// computeFirst is the hint for an expression in place of a column's name.
-func computeFirst(expression string) string {
-	return fmt.Sprintf("only a column can stand here; compute it in an operator before this one: set: {name: '%s'}", strings.ReplaceAll(expression, "'", "''"))
-}
-
 type unnest struct {
-	noHooks
+	verb.NoHooks
 	schema *columnar.Schema
 	list   int
 	elem   *columnar.Schema
 	with   []bool // by column of the input: all but the list
 
-	eval *evaluator // of the list
+	eval *verb.Evaluator // of the list
 
 	rows     []int32 // by element: its input row
 	elements []int32
@@ -127,7 +119,7 @@ type unnest struct {
 }
 
 func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	computed, sel, err := u.eval.run(b, out)
+	computed, sel, err := u.eval.Run(b, out)
 	if err != nil {
 		return err
 	}
@@ -140,7 +132,7 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		each := u.repeatedBytes(b, row)
 		for from, to := lists.ValueOffsets(int(row)); from < to; from++ {
 			u.rows, u.elements = append(u.rows, row), append(u.elements, int32(from))
-			if size += each; len(u.rows) < resultBatch && size < resultBytes {
+			if size += each; len(u.rows) < verb.ResultBatch && size < verb.ResultBytes {
 				continue
 			}
 			if err := u.emit(b, lists, out); err != nil {

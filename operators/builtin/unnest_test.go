@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
 )
@@ -96,7 +97,7 @@ func TestUnnestBoundsItsBatches(t *testing.T) {
 	for _, c := range []struct {
 		note, tag string
 		samples   int
-	}{{long, "", 200}, {"", long, 200}, {"", "", 3 * resultBatch}} {
+	}{{long, "", 200}, {"", long, 200}, {"", "", 3 * verb.ResultBatch}} {
 		b := &columnar.Batch{Schema: schema, Rows: 1}
 		samples := make([]any, c.samples)
 		for i := range samples {
@@ -109,7 +110,7 @@ func TestUnnestBoundsItsBatches(t *testing.T) {
 		}
 		op, _ := operatortest.Case{Spec: unnestSpec, Config: operatortest.Config{"list": "samples"}, Schema: schema}.Plan(t).New()
 		var got batchSizes
-		if err := op.Process(0, b, &got); err != nil || got.rows != c.samples || got.mostRows > resultBatch || got.mostBytes > resultBytes+2*len(long) {
+		if err := op.Process(0, b, &got); err != nil || got.rows != c.samples || got.mostRows > verb.ResultBatch || got.mostBytes > verb.ResultBytes+2*len(long) {
 			t.Errorf("%d samples: %+v, %v", c.samples, got, err)
 		}
 	}

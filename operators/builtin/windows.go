@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -87,7 +88,7 @@ func planWindows(v spec.Value) (windows, error) {
 	if w.panes, err = ratio(size, slide, zone); err != nil {
 		return w, err
 	}
-	w.lateness, err = ticks(v.Sub.Get("lateness"))
+	w.lateness, err = verb.Ticks(v.Sub.Get("lateness"))
 	return w, err
 }
 
@@ -167,14 +168,6 @@ func ratio(size, slide spec.Value, zone *time.Location) (int64, error) {
 		return 0, spec.Errorf(slide.Pos, "window", "every row would count in %d windows; at most %d may overlap", whole.Count/part.Count, maxOverlap)
 	}
 	return whole.Count / part.Count, nil
-}
-
-// ticks returns a duration in microseconds.
-func ticks(v spec.Value) (int64, error) {
-	if v.Duration < 0 || v.Duration%time.Microsecond != 0 {
-		return 0, spec.Errorf(v.Pos, "range", "%s is not a whole, non-negative number of microseconds", v.Duration)
-	}
-	return v.Duration.Microseconds(), nil
 }
 
 // firstEnd returns the exclusive end of the first window that contains t. It is monotonic

@@ -1,4 +1,4 @@
-package builtin
+package verb
 
 import (
 	"fmt"
@@ -10,63 +10,63 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// pruner strips unread columns from rows before they are buffered, and restores them as
+// Pruner strips unread columns from rows before they are buffered, and restores them as
 // nulls afterwards.
 //
 // State stores columns by name, so a new version of the pipeline can read rows buffered by
 // one that needed other columns. Missing values are null; if the column is not nullable,
 // the row goes to the error port on release.
-type pruner struct {
-	full, held *columnar.Schema
-	at         []int // by column of full: its index in held, or -1 if pruned
+type Pruner struct {
+	full, Held *columnar.Schema
+	At         []int // by column of full: its index in Held, or -1 if pruned
 	cols, all  []arrow.Array
 	nulls      []*columnar.Constant // by column of full
 }
 
-// newPruner keeps the columns in wanted (all if nil) and in own, which the operator itself reads.
-func newPruner(full *columnar.Schema, wanted, own []string) (*pruner, error) {
-	s := &pruner{full: full, all: make([]arrow.Array, len(full.Columns)), nulls: make([]*columnar.Constant, len(full.Columns))}
+// NewPruner keeps the columns in wanted (all if nil) and in own, which the operator itself reads.
+func NewPruner(full *columnar.Schema, wanted, own []string) (*Pruner, error) {
+	s := &Pruner{full: full, all: make([]arrow.Array, len(full.Columns)), nulls: make([]*columnar.Constant, len(full.Columns))}
 	var held []columnar.Column
 	for i, c := range full.Columns {
 		s.nulls[i] = columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull)
 		if wanted != nil && !slices.Contains(wanted, c.Name) && !slices.Contains(own, c.Name) {
-			s.at = append(s.at, -1)
+			s.At = append(s.At, -1)
 			continue
 		}
 		c.Type.Nullable = c.Type.Nullable || !slices.Contains(own, c.Name)
-		s.at, held = append(s.at, len(held)), append(held, c)
+		s.At, held = append(s.At, len(held)), append(held, c)
 	}
 	s.cols = make([]arrow.Array, len(held))
 	var err error
-	s.held, err = columnar.NewSchema(held...)
+	s.Held, err = columnar.NewSchema(held...)
 	return s, err
 }
 
-// columns maps column indexes from the full schema to the pruned one.
-func (s *pruner) columns(full []int) []int {
+// Columns maps column indexes from the full schema to the pruned one.
+func (s *Pruner) Columns(full []int) []int {
 	held := make([]int, len(full))
 	for i, c := range full {
-		held[i] = s.at[c]
+		held[i] = s.At[c]
 	}
 	return held
 }
 
-// prune returns b with only the kept columns. The result is valid until the next call.
-func (s *pruner) prune(b *columnar.Batch) *columnar.Batch {
+// Prune returns b with only the kept columns. The result is valid until the next call.
+func (s *Pruner) Prune(b *columnar.Batch) *columnar.Batch {
 	c := *b
-	for i, at := range s.at {
+	for i, at := range s.At {
 		if at >= 0 {
 			s.cols[at] = b.Cols[i]
 		}
 	}
-	c.Schema, c.Cols = s.held, s.cols
+	c.Schema, c.Cols = s.Held, s.cols
 	return &c
 }
 
-// expand reverses prune. The result is valid until the next call.
-func (s *pruner) expand(b *columnar.Batch) *columnar.Batch {
+// Expand reverses Prune. The result is valid until the next call.
+func (s *Pruner) Expand(b *columnar.Batch) *columnar.Batch {
 	c := *b
-	for i, at := range s.at {
+	for i, at := range s.At {
 		if at >= 0 {
 			s.all[i] = b.Cols[at]
 		} else {
@@ -77,14 +77,14 @@ func (s *pruner) expand(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// lacking reports whether a kept, non-nullable column contains nulls.
-func (s *pruner) lacking(column int, values arrow.Array) bool {
-	return s.at[column] >= 0 && !s.full.Columns[column].Type.Nullable && values.NullN() > 0
+// Lacking reports whether a kept, non-nullable column contains nulls.
+func (s *Pruner) Lacking(column int, values arrow.Array) bool {
+	return s.At[column] >= 0 && !s.full.Columns[column].Type.Nullable && values.NullN() > 0
 }
 
-// emitWhole emits a batch, diverting to the error port any row with a null in a column for
+// EmitWhole emits a batch, diverting to the error port any row with a null in a column for
 // which lacking is true.
-func emitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.Output) error {
+func EmitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.Output) error {
 	var lost map[int32]bool
 	for i, values := range b.Cols {
 		if !lacking(i) {
