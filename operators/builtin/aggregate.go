@@ -65,53 +65,49 @@ func withFunctions(doc string) string {
 }
 
 func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
-	if !in.Config.Get("window").Set {
-		return planTotals(in)
+	c := verb.Read(in)
+	by := c.Key("by")
+	if !c.Get("window").Set {
+		return planTotals(c, in, by)
 	}
-	if isTrailing(in.Config.Get("window")) {
-		return planTrailing(in)
+	if isTrailing(c.Get("window")) {
+		return planTrailing(c, by)
 	}
-	schema := in.Inputs[0]
-	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
-	w, err := planWindows(in.Config.Get("window"))
-	errs = verb.AppendErrors(errs, err)
+	w, err := planWindows(c.Get("window"))
 	if err == nil {
-		if w.fill, err = planFill(in.Config.Get("fill"), w); err != nil {
-			errs = verb.AppendErrors(errs, err)
-		}
+		w.fill, err = planFill(c.Get("fill"), w)
 	}
-	emit := in.Config.Get("emit").Text
+	c.Add(err)
+	emit := c.Get("emit").Text
 	if err == nil && emit == onChange {
-		errs = append(errs, checkEarly(in, w)...)
+		checkEarly(c, w)
 	}
-	compute, err := planCompute(in.Config.Get("compute"), schema, by, w)
-	errs = verb.AppendErrors(errs, err)
-	if len(errs) > 0 {
-		return nil, errs
+	compute := planCompute(c, by.Columns, w)
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
-	output, err := resultSchema(in.Config.Get("compute"), by, w, compute, emit == onChange)
+	output, err := resultSchema(c.Get("compute"), by.Columns, w, compute, emit == onChange)
 	if err != nil {
 		return nil, err
 	}
-	key, _ := verb.KeyColumns(by, schema)
 	plan := &operators.Plan{
 		Output:         output,
-		Columns:        [][]string{verb.ColumnsOf(schema, compute.programs, key...)},
+		Columns:        [][]string{verb.ColumnsOf(c.Schema, compute.programs, by.Names...)},
 		Class:          operators.Exact,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
-		Key:            [][]string{key},
+		Key:            [][]string{by.Names},
 		Timing:         &operators.Timing{FirstEnd: w.firstEnd, Lateness: w.lateness, Hold: w.lateness},
 		StateVersion:   windowsVersion,
-		StateLayout:    stateLayout(by, w, compute),
+		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, compute.layoutText()),
 		KeepsEventTime: true,
 		Positions:      compute.positions,
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
 		KeepsTraces:    true,
-		New:            func() (operators.Operator, error) { return newAggregate(output, by, w, compute, emit), nil },
+		New:            func() (operators.Operator, error) { return newAggregate(output, by.Columns, w, compute, emit), nil },
 	}
-	plan.Warnings = append(plan.Warnings, windowWarnings(in.Config.Get("window"))...)
-	plan.Warnings = append(plan.Warnings, w.fill.warnings(in.Config.Get("compute"), compute)...)
+	plan.Warnings = append(plan.Warnings, windowWarnings(c.Get("window"))...)
+	plan.Warnings = append(plan.Warnings, w.fill.warnings(c.Get("compute"), compute)...)
 	if w.panes > 1 {
 		plan.StateVersion, plan.OldestState = panesVersion, windowsVersion
 	}
@@ -119,7 +115,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		plan.StateVersion, plan.OldestState = histogramVersion, windowsVersion
 	}
 	if emit == onChange {
-		plan.Table = &operators.Table{Key: append(slices.Clone(key), windowStart)}
+		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}
 		plan.Class, plan.KeepsEventTime = operators.Convergent, false
 	}
 	return plan, nil
@@ -159,11 +155,6 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 		columns = append(columns, columnar.Column{Name: finalColumn, Type: columnar.Type{Kind: columnar.Bool}})
 	}
 	return columnar.NewSchema(columns...)
-}
-
-// stateLayout describes everything that the meaning of the state depends on.
-func stateLayout(by []columnar.Column, w windows, c *computation) string {
-	return fmt.Sprintf("by {%s} %s compute %s", verb.KeyText(by), w, c.layoutText())
 }
 
 // layoutText describes the calls, and the time zone that they depend on, for a state layout.

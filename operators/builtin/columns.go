@@ -36,11 +36,11 @@ func passThrough(schema *columnar.Schema) []outColumn {
 
 // computed plans the columns of a name-to-expression mapping. explain, if not nil, may
 // improve an error's text.
-func computed(entries spec.Value, schema *columnar.Schema, explain func(text string, e *expr.Error)) (columns []outColumn, notes []operators.Note, errs spec.Errors) {
-	seen := map[string]bool{}
+func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *expr.Error)) (columns []outColumn, notes []operators.Note) {
+	schema, seen := c.Schema, map[string]bool{}
 	for _, e := range entries.Map {
 		if seen[e.Key] {
-			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "column %q appears twice", e.Key))
+			c.Errorf(e.Pos, "duplicate", "column %q appears twice", e.Key)
 			continue
 		}
 		seen[e.Key] = true
@@ -57,17 +57,17 @@ func computed(entries spec.Value, schema *columnar.Schema, explain func(text str
 			if specErr := (*expr.Error)(nil); explain != nil && errors.As(err, &specErr) {
 				explain(e.Value.Text, specErr)
 			}
-			errs = verb.AppendErrors(errs, verb.WithPosition(e.Value, 0, err))
+			c.Add(verb.WithPosition(e.Value, 0, err))
 			continue
 		}
 		notes = append(notes, verb.Note(e.Key, p))
-		c := outColumn{Column: columnar.Member(p.Type(), schema.Place(e.Key)...), entry: e.Key, program: p}
+		column := outColumn{Column: columnar.Member(p.Type(), schema.Place(e.Key)...), entry: e.Key, program: p}
 		if name, ok := p.Column(); ok {
-			c.input, c.program = schema.Index(name), nil
+			column.input, column.program = schema.Index(name), nil
 		}
-		columns = append(columns, c)
+		columns = append(columns, column)
 	}
-	return columns, notes, errs
+	return columns, notes
 }
 
 // planColumns plans a projection with the given output columns.

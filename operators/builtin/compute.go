@@ -61,31 +61,28 @@ type call struct {
 	shared bool
 }
 
-// planCompute reads the `compute` mapping over the rows of a schema, grouped by the
-// columns by and by windows.
-func planCompute(v spec.Value, schema *columnar.Schema, by []columnar.Column, w windows) (*computation, error) {
-	c := &computation{maxElements: statestore.OperatorSpaces - elementSpace}
+// planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
+// returns nil if the mapping has errors.
+func planCompute(r *verb.Reader, by []columnar.Column, w windows) *computation {
+	c := &computation{key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
 	if w.panes > 1 || w.steps != nil || w.fill != nil {
 		c.maxElements -= paneSpace
 	}
 	if w.gap > 0 {
 		c.reserved = spanWords
 	}
-	c.key = verb.KindsOf(by)
-	var errs spec.Errors
+	v, before := r.Get("compute"), r.ErrorCount()
 	if len(v.Map) == 0 {
-		return nil, spec.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
+		r.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
 	for _, e := range v.Map {
-		if err := c.add(e, schema); err != nil {
-			errs = verb.AppendErrors(errs, err)
-		}
+		r.Add(c.add(e, r.Schema))
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if r.ErrorCount() > before {
+		return nil
 	}
 	c.assignState()
-	return c, nil
+	return c
 }
 
 func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {

@@ -42,34 +42,30 @@ var dedupSpec = &operators.Spec{
 }
 
 func planDedup(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
-	if len(errs) == 0 && len(by) == 0 {
-		errs = spec.Errors{spec.Errorf(in.Config.Get("by").Pos, "empty", "dedup needs at least one column")}
+	c, schema := verb.Read(in), in.Inputs[0]
+	key := c.Key("by")
+	if len(c.Get("by").Names) == 0 {
+		c.Errorf(c.Get("by").Pos, "empty", "dedup needs at least one column")
 	}
-	within, err := verb.Ticks(in.Config.Get("within"))
-	errs = verb.AppendErrors(errs, err)
-	lateness, err := verb.Ticks(in.Config.Get("lateness"))
-	errs = verb.AppendErrors(errs, err)
-	if len(errs) > 0 {
-		return nil, errs
+	within, lateness := c.Micros("within"), c.Micros("lateness")
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
-	key, columns := verb.KeyColumns(by, schema)
-	waits := in.Config.Get("emit").Text == inOrder
+	waits := c.Get("emit").Text == inOrder
 	plan := &operators.Plan{
-		Output: schema, PassesThrough: true, Columns: [][]string{key}, Class: operators.Exact, Key: [][]string{key}, Positions: true,
+		Output: schema, PassesThrough: true, Columns: [][]string{key.Names}, Class: operators.Exact, Key: [][]string{key.Names}, Positions: true,
 		Timing:       verb.PointTiming(lateness, 0),
-		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", verb.KeyText(by), in.Config.Get("within").Duration),
+		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
 		KeepsEventTime: true,
-		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Micros(within))),
+		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return &dedup{schema: schema, by: key, key: columns, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
+			return &dedup{schema: schema, key: key, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
 		},
 	}
 	if !waits {
 		plan.Class = operators.Arrival
-		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(verb.Micros(within))
+		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(verb.Duration(within))
 	}
 	return plan, nil
 }
@@ -78,8 +74,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 type dedup struct {
 	verb.NoHooks
 	schema   *columnar.Schema
-	by       []string
-	key      []int // indexes of those columns
+	key      verb.Key
 	lateness int64
 	waits    bool
 	pruner   *verb.Pruner
@@ -91,10 +86,10 @@ func (d *dedup) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("dedup: opened without state")
 	}
-	if d.pruner, err = verb.NewPruner(d.schema, ctx.WantedOf(0), d.by); err != nil {
+	if d.pruner, err = verb.NewPruner(d.schema, ctx.WantedOf(0), d.key.Names); err != nil {
 		return err
 	}
-	if d.rows, err = held.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key)); err != nil {
+	if d.rows, err = held.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key.Indexes)); err != nil {
 		return err
 	}
 	d.seen.tables, err = ctx.State.Tables(1, statestore.Layout{Words: 1})

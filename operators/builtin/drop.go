@@ -26,21 +26,20 @@ var dropSpec = &operators.Spec{
 }
 
 func planDrop(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	names := in.Config.Get("columns")
+	c, schema := verb.Read(in), in.Inputs[0]
+	names := c.Get("columns")
 	columns := passThrough(schema)
-	var errs spec.Errors
 	for _, name := range names.Names {
 		dropped := schema.Find(name.Text)
 		if dropped == nil {
-			errs = append(errs, verb.UnknownColumn(name, schema))
+			c.UnknownColumn(name, schema)
 		}
 		columns = slices.DeleteFunc(columns, func(c outColumn) bool { return slices.Contains(dropped, c.input) })
 	}
-	switch {
-	case len(errs) > 0:
-		return nil, errs
-	case len(columns) == 0:
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	if len(columns) == 0 {
 		return nil, spec.Errorf(names.Pos, "empty", "no column is left")
 	}
 	return planColumns(schema, columns, nil)

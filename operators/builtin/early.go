@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
-	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -22,20 +21,17 @@ const finalColumn = "final"
 const onChange = "on_change"
 
 // checkEarly rejects windows that do not support early results.
-func checkEarly(in operators.PlanInput, w windows) (errs spec.Errors) {
-	emit, fill := in.Config.Get("emit"), in.Config.Get("fill")
+func checkEarly(c *verb.Reader, w windows) {
+	emit, fill := c.Get("emit"), c.Get("fill")
 	switch {
 	case w.panes > 1:
-		e := spec.Errorf(emit.Pos, "emit", "hopping windows have no early results")
-		e.Hint = "cumulative windows emit exact results at each step"
-		errs = append(errs, e)
+		c.Errorf(emit.Pos, "emit", "hopping windows have no early results").Hint = "cumulative windows emit exact results at each step"
 	case w.steps != nil:
-		errs = append(errs, spec.Errorf(emit.Pos, "emit", "cumulative windows already emit results at each step; remove emit"))
+		c.Errorf(emit.Pos, "emit", "cumulative windows already emit results at each step; remove emit")
 	}
 	if fill.Set {
-		errs = append(errs, spec.Errorf(fill.Pos, "emit", "fill requires emit: on_close"))
+		c.Errorf(fill.Pos, "emit", "fill requires emit: on_close")
 	}
-	return errs
 }
 
 // early emits the results of open windows as a table by key and window.

@@ -35,7 +35,7 @@ func planFill(v spec.Value, w windows) (*fill, error) {
 	if !span.Set {
 		return nil, spec.Errorf(v.Pos, "fill-for", "fill needs for: how long to keep emitting rows for an idle key")
 	}
-	length, err := verb.Ticks(span)
+	length, err := verb.Micros(span)
 	if err != nil {
 		return nil, err
 	}

@@ -64,30 +64,27 @@ func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 
 // planStreams plans a join of two streams.
 func planStreams(in operators.PlanInput) (*operators.Plan, error) {
-	on, errs := planOn(in.Config.Get("on"), in.Inputs)
+	c := verb.Read(in)
+	on := planOn(c, in.Inputs)
 	before, after, err := planWithin(in.Config)
-	errs = verb.AppendErrors(errs, err)
-	lateness, err := verb.Ticks(in.Config.Get("lateness"))
-	errs = verb.AppendErrors(errs, err)
-	if len(errs) > 0 {
-		return nil, errs
+	c.Add(err)
+	lateness := c.Micros("lateness")
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
-	keep := in.Config.Get("keep").Text
+	keep := c.Get("keep").Text
 	kept := [2]bool{keep == keepLeft || keep == keepFull, keep == keepRight || keep == keepFull}
 	shape, err := planPairs(in.Config, in.Inputs, on, kept)
 	if err != nil {
 		return nil, err
 	}
 	sides := [2]joinSide{{ahead: after, back: before, outer: kept[0]}, {ahead: before, back: after, outer: kept[1]}}
-	behind, keys, layout := int64(0), make([][]string, 2), ""
+	behind, keys := int64(0), [][]string{on[0].Names, on[1].Names}
 	for i := range sides {
 		if kept[i] {
 			behind = max(behind, sides[i].ahead)
 		}
-		sides[i].schema = in.Inputs[i]
-		keys[i], sides[i].key = verb.KeyColumns(on[i], in.Inputs[i])
-		sides[i].on = keys[i]
-		layout += fmt.Sprintf("{%s} ", verb.KeyText(on[i]))
+		sides[i].schema, sides[i].on = in.Inputs[i], on[i]
 	}
 	through := make([]map[string]string, 2)
 	for i, in := range in.Inputs {
@@ -101,7 +98,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	return &operators.Plan{
 		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
 		StateVersion:   1,
-		StateLayout:    fmt.Sprintf("join %son %s before and %s after, keep %s", layout, verb.Micros(before), verb.Micros(after), keep),
+		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
@@ -110,39 +107,43 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	}, nil
 }
 
-// planOn returns the columns that are compared, per input.
-func planOn(v spec.Value, inputs []*columnar.Schema) (on [2][]columnar.Column, errs spec.Errors) {
+// planOn returns the columns that are compared, per input. Call it before reading other fields.
+func planOn(c *verb.Reader, inputs []*columnar.Schema) (on [2]verb.Key) {
+	v := c.Get("on")
 	sides := [2]spec.Value{v.Sub.Get("left"), v.Sub.Get("right")}
 	if both := v.Sub.Get("columns"); both.Set {
 		if sides[0].Set || sides[1].Set {
-			return on, spec.Errors{spec.Errorf(both.Pos, "join-on", "set either columns, or left and right")}
+			c.Errorf(both.Pos, "join-on", "set either columns, or left and right")
+			return on
 		}
 		sides = [2]spec.Value{both, both}
 	}
 	if n := len(sides[0].Names); n == 0 || n != len(sides[1].Names) {
-		e := spec.Errorf(v.Pos, "join-on", "on has %d columns of the left input and %d of the right one", n, len(sides[1].Names))
-		e.Hint = "for instance on: {left: id, right: order_id}, or on: id if both have the name"
-		return on, spec.Errors{e}
+		c.Errorf(v.Pos, "join-on", "on has %d columns of the left input and %d of the right one", n, len(sides[1].Names)).
+			Hint = "for instance on: {left: id, right: order_id}, or on: id if both have the name"
+		return on
 	}
-	for i, side := range sides {
-		columns, found := verb.PlanBy(side, inputs[i])
-		on[i], errs = columns, append(errs, found...)
+	on = [2]verb.Key{c.KeyOf(sides[0], inputs[0]), c.KeyOf(sides[1], inputs[1])}
+	if c.ErrorCount() > 0 {
+		return on
 	}
-	if len(errs) > 0 {
-		return on, errs
-	}
-	for i, l := range on[0] {
-		r := on[1][i]
+	for i, l := range on[0].Columns {
+		r := on[1].Columns[i]
 		if l.Type.SameValues(r.Type) {
 			continue
 		}
-		e := spec.Errorf(sides[0].Names[i].Pos, "type-mismatch", "on compares %s (%s) with %s (%s)", l.Name, l.Type.Values(), r.Name, r.Type.Values())
+		e := c.Errorf(sides[0].Names[i].Pos, "type-mismatch", "on compares %s (%s) with %s (%s)", l.Name, l.Type.Values(), r.Name, r.Type.Values())
 		if f, ok := conversions[r.Type.Kind]; ok {
 			e.Hint = fmt.Sprintf("convert one, for instance set: {%s: %s(%s)}", l.Name, f, l.Name)
 		}
-		errs = append(errs, e)
 	}
-	return on, errs
+	return on
+}
+
+// isKey reports whether the join columns are a table's key. Otherwise a row of the other input
+// could match many rows, and the result would have no key.
+func isKey(on verb.Key, key []string) bool {
+	return len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(on.Names)), slices.Sorted(slices.Values(key)))
 }
 
 // conversions names the conversion function to suggest for each kind.
@@ -164,10 +165,10 @@ func planWithin(c spec.Config) (before, after int64, err error) {
 	case !b.Set && !a.Set:
 		return 0, 0, spec.Errorf(v.Pos, "range", "within needs a duration, for instance within: 1h")
 	}
-	if before, err = verb.Ticks(b); err != nil {
+	if before, err = verb.Micros(b); err != nil {
 		return 0, 0, err
 	}
-	after, err = verb.Ticks(a)
+	after, err = verb.Micros(a)
 	return before, after, err
 }
 
@@ -178,14 +179,14 @@ type pairShape struct {
 	from [][2]int
 }
 
-func planPairs(c spec.Config, inputs []*columnar.Schema, on [2][]columnar.Column, kept [2]bool) (*pairShape, error) {
+func planPairs(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept [2]bool) (*pairShape, error) {
 	s := &pairShape{}
 	var columns []columnar.Column
 	for i, col := range inputs[0].Columns {
 		from := [2]int{i, -1}
-		if at := slices.IndexFunc(on[0], func(o columnar.Column) bool { return o.Name == col.Name }); at >= 0 {
-			from[1] = inputs[1].Index(on[1][at].Name)
-			col.Type.Nullable = col.Type.Nullable || kept[1] && on[1][at].Type.Nullable
+		if at := slices.Index(on[0].Indexes, i); at >= 0 {
+			from[1] = on[1].Indexes[at]
+			col.Type.Nullable = col.Type.Nullable || kept[1] && on[1].Columns[at].Type.Nullable
 		} else {
 			col.Type.Nullable = col.Type.Nullable || kept[1]
 		}
@@ -193,7 +194,7 @@ func planPairs(c spec.Config, inputs []*columnar.Schema, on [2][]columnar.Column
 	}
 	prefix := c.Get("prefix").Text
 	for i, col := range inputs[1].Columns {
-		if slices.ContainsFunc(on[1], func(o columnar.Column) bool { return o.Name == col.Name }) {
+		if slices.Contains(on[1].Indexes, i) {
 			continue
 		}
 		col.Name = prefix + col.Name

@@ -15,8 +15,7 @@ import (
 // and t+ahead.
 type joinSide struct {
 	schema      *columnar.Schema
-	on          []string
-	key         []int // indexes of those columns
+	on          verb.Key
 	back, ahead int64
 	outer       bool // its unmatched rows are emitted too
 	pruner      *verb.Pruner
@@ -59,10 +58,10 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 	length := max(1, (j.sides[0].back+j.sides[0].ahead)/panesWithin)
 	for i := range j.sides {
 		s := &j.sides[i]
-		if s.pruner, err = verb.NewPruner(s.schema, ctx.WantedOf(i), s.on); err != nil {
+		if s.pruner, err = verb.NewPruner(s.schema, ctx.WantedOf(i), s.on.Names); err != nil {
 			return err
 		}
-		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.Held, s.pruner.Columns(s.key), length, s.outer); err != nil {
+		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), length, s.outer); err != nil {
 			return err
 		}
 	}

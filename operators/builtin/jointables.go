@@ -14,25 +14,19 @@ import (
 // other has at most one match and the result has the other's key. If both are matched by
 // their keys, a full outer join is possible.
 func planTables(in operators.PlanInput) (*operators.Plan, error) {
-	on, errs := planOn(in.Config.Get("on"), in.Inputs)
+	c := verb.Read(in)
+	on := planOn(c, in.Inputs)
 	for _, name := range []string{"within", "lateness"} {
-		if v := in.Config.Get(name); v.Set {
-			specErr := spec.Errorf(v.Pos, "join-within", "a join of two tables uses their current rows, regardless of time")
-			specErr.Hint = "remove " + name
-			errs = append(errs, specErr)
+		if v := c.Get(name); v.Set {
+			c.Errorf(v.Pos, "join-within", "a join of two tables uses their current rows, regardless of time").Hint = "remove " + name
 		}
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	sides := [2]string{keepLeft, keepRight}
-	keep := in.Config.Get("keep")
-	single := [2]bool{}
-	for i := range on {
-		names, _ := verb.KeyColumns(on[i], in.Inputs[i])
-		key := in.Tables[i].Key
-		single[i] = len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(key)))
-	}
+	keep := c.Get("keep")
+	single := [2]bool{isKey(on[0], in.Tables[0].Key), isKey(on[1], in.Tables[1].Key)}
 	many := 0 // the "many" input of the many-to-one join
 	if !single[1] || single[0] && keep.Text == keepRight {
 		many = 1
@@ -40,12 +34,12 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	full := keep.Text == keepFull && single[0] && single[1]
 	switch {
 	case !single[1-many]:
-		specErr := spec.Errorf(in.Config.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left key is %s, the right key is %s",
+		specErr := spec.Errorf(c.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left key is %s, the right key is %s",
 			strings.Join(in.Tables[0].Key, ", "), strings.Join(in.Tables[1].Key, ", "))
 		specErr.Hint = "match one side by its key, or first re-key it with table by the on columns"
 		return nil, specErr
 	case in.Tables[many].Key == nil:
-		return nil, spec.Errorf(in.Config.Pos, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", sides[many])
+		return nil, spec.Errorf(c.Pos, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", sides[many])
 	case keep.Text != keepInner && keep.Text != sides[many] && !full:
 		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table without a match in the %s table would have no key", sides[1-many], sides[many])
 		specErr.Hint = "use keep: " + sides[many] + ", or match both tables by their keys"
@@ -57,11 +51,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	shapes := tablesShape{many: many, outer: kept[many], full: full, pairs: shape, inputs: in.Inputs}
-	keys := make([][]string, 2)
-	for i := range on {
-		keys[i], shapes.on[i] = verb.KeyColumns(on[i], in.Inputs[i])
-	}
+	shapes := tablesShape{many: many, outer: kept[many], full: full, pairs: shape, inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
 	known := &operators.Table{Key: []string{}}
 	for _, name := range in.Tables[many].Key {
 		at := in.Inputs[many].Index(name)
@@ -70,9 +60,9 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 		known.Key = append(known.Key, shape.schema.Columns[out].Name)
 	}
 	return &operators.Plan{
-		Output: shape.schema, Table: known, Class: operators.Convergent, Key: keys,
+		Output: shape.schema, Table: known, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: 1,
-		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", verb.KeyText(on[0]), verb.KeyText(on[1]), sides[many],
+		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", on[0], on[1], sides[many],
 			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1], keep.Text),
 		KeepsTraces: true,
 		New:         func() (operators.Operator, error) { return newTablesJoin(shapes), nil },

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -28,14 +29,14 @@ var mapSpec = &operators.Spec{
 }
 
 func planMap(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	entries := in.Config.Get("columns")
+	c, schema := verb.Read(in), in.Inputs[0]
+	entries := c.Get("columns")
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "map needs at least one column")
 	}
-	columns, notes, errs := computed(entries, schema, nil)
-	if len(errs) > 0 {
-		return nil, errs
+	columns, notes := computed(c, entries, nil)
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	return planColumns(schema, columns, notes)
 }

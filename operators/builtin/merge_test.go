@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/operatortest"
@@ -40,8 +41,9 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 			t.Errorf("%s takes none of %v", f.Name, calls)
 		}
 	}
-	c, err := planCompute(v, schema, by, windows{})
-	if err != nil {
+	r := &verb.Reader{Config: spec.Config{Values: map[string]spec.Value{"compute": v}}, Schema: schema}
+	c := planCompute(r, by, windows{})
+	if err := r.Err(); err != nil {
 		t.Fatal(err)
 	}
 	return c

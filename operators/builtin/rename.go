@@ -26,42 +26,38 @@ var renameSpec = &operators.Spec{
 }
 
 func planRename(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	entries := in.Config.Get("columns")
+	c, schema := verb.Read(in), in.Inputs[0]
+	entries := c.Get("columns")
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "rename needs at least one column")
 	}
 	columns := passThrough(schema)
-	var errs spec.Errors
 	for _, e := range entries.Map {
 		renamed := schema.Rename(e.Key, e.Value.Text)
 		switch {
 		case len(renamed) == 0:
-			specErr := verb.UnknownColumn(spec.Value{Text: e.Key, Pos: e.Pos}, schema)
+			unknown := c.UnknownColumn(spec.Value{Text: e.Key, Pos: e.Pos}, schema)
 			if schema.Index(e.Value.Text) >= 0 {
-				specErr.Hint = fmt.Sprintf("the old name comes first: {%s: %s}", e.Value.Text, e.Key)
+				unknown.Hint = fmt.Sprintf("the old name comes first: {%s: %s}", e.Value.Text, e.Key)
 			}
-			errs = append(errs, specErr)
 		case e.Value.Text == "":
-			errs = append(errs, spec.Errorf(e.Pos, "name", "column %q needs a new name", e.Key))
+			c.Errorf(e.Pos, "name", "column %q needs a new name", e.Key)
 		default:
-			for i, c := range renamed {
-				columns[i].Column = c
+			for i, column := range renamed {
+				columns[i].Column = column
 			}
 		}
 	}
 	taken := map[string]string{} // from the new name to the old one
-	for i, c := range columns {
+	for i, column := range columns {
 		old := schema.Columns[i].Name
-		if other, dup := taken[c.Name]; dup && len(errs) == 0 {
-			specErr := spec.Errorf(entries.Pos, "duplicate", "both %s and %s would be named %s", other, old, c.Name)
-			specErr.Hint = "drop or rename one of them first"
-			errs = append(errs, specErr)
+		if other, dup := taken[column.Name]; dup && c.ErrorCount() == 0 {
+			c.Errorf(entries.Pos, "duplicate", "both %s and %s would be named %s", other, old, column.Name).Hint = "drop or rename one of them first"
 		}
-		taken[c.Name] = old
+		taken[column.Name] = old
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	return planColumns(schema, columns, nil)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -31,8 +32,8 @@ var setSpec = &operators.Spec{
 }
 
 func planSet(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	entries := in.Config.Get("columns")
+	c, schema := verb.Read(in), in.Inputs[0]
+	entries := c.Get("columns")
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "set needs at least one column")
 	}
@@ -40,13 +41,13 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 	for _, e := range entries.Map {
 		others[e.Key] = true
 	}
-	made, notes, errs := computed(entries, schema, func(text string, e *expr.Error) {
+	made, notes := computed(c, entries, func(text string, e *expr.Error) {
 		if name := string([]rune(text)[e.From:e.To]); e.Rule == "unknown-column" && others[name] {
 			e.Msg, e.Hint = fmt.Sprintf("column %q does not exist yet", name), "columns of one set do not see each other: use a second set"
 		}
 	})
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	replaced := map[int]string{} // by column: the entry that replaces it
 	for _, e := range entries.Map {

@@ -38,8 +38,8 @@ var splitSpec = &operators.Spec{
 }
 
 func planSplit(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	entries := in.Config.Get("ports")
+	c, schema := verb.Read(in), in.Inputs[0]
+	entries := c.Get("ports")
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "split needs at least one condition")
 	}
@@ -48,33 +48,27 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 		PassesThrough: true, InPlace: true, Class: operators.Exact, KeepsEventTime: true,
 		KeepsTraces: true,
 	}
-	var errs spec.Errors
 	var programs []*expr.Program
 	var names []string
 	for _, e := range entries.Map {
 		switch {
 		case slices.Contains([]string{restPort, "late", "errors"}, e.Key):
-			specErr := spec.Errorf(e.Pos, "name", "%s is a reserved port name", e.Key)
-			specErr.Hint = "choose another name"
-			errs = append(errs, specErr)
+			c.Errorf(e.Pos, "name", "%s is a reserved port name", e.Key).Hint = "choose another name"
 		case !portName.MatchString(e.Key):
-			specErr := spec.Errorf(e.Pos, "name", "%q cannot be the name of a port", e.Key)
-			specErr.Hint = "use letters, digits, _ and -, beginning with a letter"
-			errs = append(errs, specErr)
+			c.Errorf(e.Pos, "name", "%q cannot be the name of a port", e.Key).Hint = "use letters, digits, _ and -, beginning with a letter"
 		case plan.Ports[e.Key] != nil:
-			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "port %q appears twice", e.Key))
+			c.Errorf(e.Pos, "duplicate", "port %q appears twice", e.Key)
 		}
-		p, err := verb.Compile(e.Value, e.Value.Text, 0, schema, columnar.Bool)
-		if err != nil {
-			errs = verb.AppendErrors(errs, err)
+		p := c.Compile(e.Value, columnar.Bool)
+		if p == nil {
 			continue
 		}
 		programs, names = append(programs, p), append(names, e.Key)
 		plan.Ports[e.Key] = schema
 		plan.Notes = append(plan.Notes, verb.Note(e.Key, p))
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	plan.Columns = [][]string{verb.ColumnsOf(schema, programs)}
 	plan.MayFail = verb.AnyMayFail(programs)

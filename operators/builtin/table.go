@@ -38,63 +38,55 @@ var tableSpec = &operators.Spec{
 }
 
 func planTable(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	key, errs := verb.PlanBy(in.Config.Get("key"), schema)
-	if len(key) == 0 && len(errs) == 0 {
-		errs = append(errs, spec.Errorf(in.Config.Get("key").Pos, "empty", "a table needs at least one key column"))
+	c, schema := verb.Read(in), in.Inputs[0]
+	key := c.Key("key")
+	if len(c.Get("key").Names) == 0 {
+		c.Errorf(c.Get("key").Pos, "empty", "a table needs at least one key column")
 	}
-	known, at := verb.KeyColumns(key, schema)
 	plan := &operators.Plan{
-		Output: schema, Table: &operators.Table{Key: known},
-		Class: operators.Convergent, Key: [][]string{known},
+		Output: schema, Table: &operators.Table{Key: key.Names},
+		Class: operators.Convergent, Key: [][]string{key.Names},
 		Positions: true, RisingTimes: true,
 		StateVersion: tableStateVersion,
 		KeepsTraces:  true,
 	}
-	layout := fmt.Sprintf("table by {%s} of %s", strings.Join(known, ", "), schema)
+	layout := fmt.Sprintf("table by {%s} of %s", strings.Join(key.Names, ", "), schema)
 	var programs []*expr.Program
-	order, remove := -1, -1
-	for _, e := range []struct {
-		name string
-		want columnar.Kind
-		at   *int
-	}{{"order", columnar.Invalid, &order}, {"delete", columnar.Bool, &remove}} {
-		v := in.Config.Get(e.name)
-		if !v.Set {
-			continue
+	optional := func(field string, want columnar.Kind) (index int) {
+		if v := c.Get(field); v.Set {
+			if p := c.Compile(v, want); p != nil {
+				programs, plan.Notes = append(programs, p), append(plan.Notes, verb.Note(field, p))
+				return len(programs) - 1
+			}
 		}
-		p, err := verb.Compile(v, v.Text, 0, schema, e.want)
-		if err != nil {
-			errs = verb.AppendErrors(errs, err)
-			continue
-		}
-		*e.at = len(programs)
-		programs = append(programs, p)
-		plan.Notes = append(plan.Notes, verb.Note(e.name, p))
+		return -1
 	}
+	order, remove := optional("order", columnar.Invalid), optional("delete", columnar.Bool)
 	if order >= 0 {
 		p := programs[order]
 		if p.Type().Nested() {
-			errs = append(errs, spec.Errorf(in.Config.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values()))
+			c.Errorf(c.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values())
 		}
 		layout += fmt.Sprintf(" order %s: %s", verb.Unspaced(p.Text()), p.Type().Values())
 		if p.Zone() != "" {
 			layout += " in " + p.Zone()
 		}
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	plan.StateLayout = layout
 	plan.MayFail = verb.AnyMayFail(programs)
 	if in.Tables[0] != nil {
 		plan.StateLayout = "rows of a " + layout
 		plan.Positions, plan.RisingTimes = false, false
-		plan.New = func() (operators.Operator, error) { return newRekeyed(schema, at, programs, order, remove), nil }
+		plan.New = func() (operators.Operator, error) {
+			return newRekeyed(schema, key.Indexes, programs, order, remove), nil
+		}
 		return plan, nil
 	}
 	plan.New = func() (operators.Operator, error) {
-		return newLatest(schema, at, programs, order, remove), nil
+		return newLatest(schema, key.Indexes, programs, order, remove), nil
 	}
 	return plan, nil
 }

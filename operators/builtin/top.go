@@ -53,59 +53,46 @@ func tumblingFields() []spec.Field {
 }
 
 func planTop(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
-	window := in.Config.Get("window")
+	c, schema := verb.Read(in), in.Inputs[0]
+	by, window := c.Key("by"), c.Get("window")
 	var w windows
 	var err error
 	if window.Set {
 		w, err = planWindows(window)
+		c.Add(err)
 	}
-	errs = verb.AppendErrors(errs, err)
 	order := &rowOrder{}
-	for _, v := range in.Config.Get("order").Names {
-		if err := order.add(v, schema); err != nil {
-			errs = verb.AppendErrors(errs, err)
-		}
+	for _, v := range c.Get("order").Names {
+		c.Add(order.add(v, schema))
 	}
 	if schema.Index(rankColumn) >= 0 {
-		e := spec.Errorf(in.Config.Pos, "duplicate", "top adds a column %q, which already exists", rankColumn)
-		e.Hint = "rename it first"
-		errs = append(errs, e)
+		c.Errorf(c.Pos, "duplicate", "top adds a column %q, which already exists", rankColumn).Hint = "rename it first"
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	output, err := columnar.NewSchema(append(slices.Clone(schema.Columns), columnar.Column{Name: rankColumn, Type: columnar.Type{Kind: columnar.Int64}})...)
 	if err != nil {
 		return nil, err
 	}
-	key, columns := verb.KeyColumns(by, schema)
-	limit := int(in.Config.Get("rows").Int)
+	limit := int(c.Get("rows").Int)
 	if !window.Set {
 		return planTopTable(in, by, order, limit, output)
 	}
-	through := map[string]string{}
-	for _, c := range schema.Columns {
-		through[c.Name] = c.Name
-	}
-	reads := verb.ColumnsOf(schema, order.programs, key...)
-	plan := &operators.Plan{
-		Output: output, Columns: [][]string{reads}, Through: []map[string]string{through}, Class: operators.Exact, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{key}, Positions: true,
+	reads := verb.ColumnsOf(schema, order.programs, by.Names...)
+	return &operators.Plan{
+		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names}, Positions: true,
 		Timing:       &operators.Timing{FirstEnd: w.firstEnd, Lateness: w.lateness, Hold: w.lateness},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, verb.KeyText(by), w, strings.Join(order.texts, ", ")),
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, by, w, strings.Join(order.texts, ", ")),
 		KeepsEventTime: true,
 		Warnings:       windowWarnings(window),
 		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
+		Notes:          order.notes,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return &top{input: schema, output: output, reads: reads, key: columns, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
+			return &top{input: schema, output: output, reads: reads, key: by.Indexes, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
 		},
-	}
-	for _, p := range order.programs {
-		plan.Notes = append(plan.Notes, verb.Note("order", p))
-	}
-	return plan, nil
+	}, nil
 }
 
 // rowOrder is the `order` list, planned.
@@ -113,6 +100,7 @@ type rowOrder struct {
 	programs []*expr.Program
 	desc     []bool
 	texts    []string
+	notes    []operators.Note
 }
 
 func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
@@ -132,6 +120,7 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by a list; extract a value, for instance with len(...)")
 	}
 	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, verb.Unspaced(text))
+	o.notes = append(o.notes, verb.Note("order", p))
 	return nil
 }
 

@@ -16,22 +16,16 @@ import (
 )
 
 // planTopTable plans top without a window: a table by key and rank.
-func planTopTable(in operators.PlanInput, by []columnar.Column, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	key, _ := verb.KeyColumns(by, schema)
-	plan := &operators.Plan{
-		Output: output, Table: &operators.Table{Key: append(slices.Clone(key), rankColumn)},
-		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{key},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, verb.KeyText(by), schema, strings.Join(order.texts, ", ")),
-		KeepsTraces: true,
+func planTopTable(in operators.PlanInput, by verb.Key, order *rowOrder, limit int, output *columnar.Schema) (*operators.Plan, error) {
+	return &operators.Plan{
+		Output: output, Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
+		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names},
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.texts, ", ")),
+		Notes: order.notes, KeepsTraces: true,
 		New: func() (operators.Operator, error) {
-			return newTopTable(output, by, limit, in.Tables[0] != nil, order), nil
+			return newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order), nil
 		},
-	}
-	for _, p := range order.programs {
-		plan.Notes = append(plan.Notes, verb.Note("order", p))
-	}
-	return plan, nil
+	}, nil
 }
 
 // topTable runs top without a window. Each row is an element of its group's multiset: sort key,
@@ -66,7 +60,7 @@ var topTableLayout = statestore.Layout{Words: 3, Blobs: 2}
 
 func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *rowOrder) *topTable {
 	l := &topTable{eval: verb.NewEvaluator(order.programs), order: order.sorter(), limit: limit, ofTable: ofTable, out: newTableChanges(output)}
-	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: verb.KindsOf(by)})
+	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: verb.Kinds(by)})
 	for i, c := range output.Columns[:len(output.Columns)-1] {
 		l.columns, l.kinds = append(l.columns, i), append(l.kinds, c.Type.Kind)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -21,21 +22,15 @@ import (
 const totalsVersion = 1
 
 // planTotals plans an aggregate without window: a table with one row per key.
-func planTotals(in operators.PlanInput) (*operators.Plan, error) {
-	schema, list := in.Inputs[0], in.Config.Get("compute")
-	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
-	if fill := in.Config.Get("fill"); fill.Set {
-		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill requires a tumbling window"))
+func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators.Plan, error) {
+	if fill := c.Get("fill"); fill.Set {
+		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
 	}
-	compute, err := planCompute(list, schema, by, windows{})
-	if err != nil {
-		return nil, verb.AppendErrors(errs, err)
+	list, compute := c.Get("compute"), planCompute(c, by.Columns, windows{})
+	if compute == nil {
+		return nil, c.Err()
 	}
-	key, columns := make([]string, len(by)), append([]columnar.Column{}, by...)
-	taken := map[string]bool{}
-	for i, c := range by {
-		key[i], taken[c.Name] = c.Name, true
-	}
+	key, taken := by.Names, slices.Clone(by.Names)
 	ofTable := in.Tables[0] != nil
 	if ofTable {
 		compute.overTable()
@@ -43,26 +38,22 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	for i, e := range list.Map {
 		name, _, _ := strings.Cut(e.Value.Text, "(")
 		switch f := compute.calls[i].plan; {
-		case taken[e.Key]:
-			errs = append(errs, spec.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key))
+		case slices.Contains(taken, e.Key):
+			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)
 		case ofTable && f.Positions:
-			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s needs event time, which table rows do not have", name)
-			specErr.Hint = "order by a column instead, for instance max_by(status, changed_at)"
-			errs = append(errs, specErr)
+			c.Errorf(e.Value.Pos, "table-function", "%s needs event time, which table rows do not have", name).
+				Hint = "order by a column instead, for instance max_by(status, changed_at)"
 		case ofTable && !f.Retractable && !f.Elements:
-			specErr := spec.Errorf(e.Value.Pos, "table-function", "%s cannot retract a row when a table replaces it", name)
-			specErr.Hint = "count_distinct can, and is exact"
-			errs = append(errs, specErr)
+			c.Errorf(e.Value.Pos, "table-function", "%s cannot retract a row when a table replaces it", name).Hint = "count_distinct can, and is exact"
 		case f.Positions && !in.EventTime[0]:
-			errs = append(errs, spec.Errorf(e.Value.Pos, "event-time", "%s needs event time, which the input does not have", name))
+			c.Errorf(e.Value.Pos, "event-time", "%s needs event time, which the input does not have", name)
 		}
-		taken[e.Key] = true
-		columns = append(columns, compute.columns[i])
+		taken = append(taken, e.Key)
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
-	output, err := columnar.NewSchema(columns...)
+	output, err := columnar.NewSchema(slices.Concat(by.Columns, compute.columns)...)
 	if err != nil {
 		return nil, err
 	}
@@ -71,14 +62,14 @@ func planTotals(in operators.PlanInput) (*operators.Plan, error) {
 	if compute.elements > compute.maxElements {
 		return nil, spec.Errorf(list.Pos, "range", "an aggregate over a table has at most %d functions that keep values", compute.maxElements)
 	}
-	layout := fmt.Sprintf("by {%s} compute %s", verb.KeyText(by), compute.layoutText())
+	layout := fmt.Sprintf("by {%s} compute %s", by, compute.layoutText())
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
-		Columns: [][]string{verb.ColumnsOf(schema, compute.programs, key...)},
+		Columns: [][]string{verb.ColumnsOf(c.Schema, compute.programs, key...)},
 		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
 		StateVersion: totalsVersion, StateLayout: layout,
 		KeepsTraces: true,
-		New:         func() (operators.Operator, error) { return newTotals(output, len(by), compute), nil },
+		New:         func() (operators.Operator, error) { return newTotals(output, len(key), compute), nil },
 	}
 	if compute.hasHistograms() {
 		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion

@@ -48,10 +48,10 @@ func planTrailingWindow(v spec.Value) (w trailingWindow, err error) {
 	}
 	if w.rows = kind == lastRows; w.rows {
 		w.size = length.Int
-	} else if w.size, err = verb.Ticks(length); err != nil {
+	} else if w.size, err = verb.Micros(length); err != nil {
 		return w, err
 	}
-	w.lateness, err = verb.Ticks(v.Sub.Get("lateness"))
+	w.lateness, err = verb.Micros(v.Sub.Get("lateness"))
 	return w, err
 }
 
@@ -59,76 +59,61 @@ func (w trailingWindow) String() string {
 	if w.rows {
 		return fmt.Sprintf("last %d rows", w.size)
 	}
-	return "last " + spec.DurationText(verb.Micros(w.size))
+	return "last " + spec.DurationText(verb.Duration(w.size))
 }
 
 // planTrailing plans an aggregate with a trailing window.
-func planTrailing(in operators.PlanInput) (*operators.Plan, error) {
-	schema := in.Inputs[0]
-	by, errs := verb.PlanBy(in.Config.Get("by"), schema)
-	w, err := planTrailingWindow(in.Config.Get("window"))
-	errs = verb.AppendErrors(errs, err)
-	if fill := in.Config.Get("fill"); fill.Set {
-		errs = append(errs, spec.Errorf(fill.Pos, "window", "fill requires a tumbling window"))
+func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
+	w, err := planTrailingWindow(c.Get("window"))
+	c.Add(err)
+	if fill := c.Get("fill"); fill.Set {
+		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
 	}
-	if emit := in.Config.Get("emit"); emit.Text == onChange {
-		errs = append(errs, spec.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit"))
+	if emit := c.Get("emit"); emit.Text == onChange {
+		c.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit")
 	}
-	compute, err := planCompute(in.Config.Get("compute"), schema, by, windows{panes: 1})
-	if err != nil {
-		return nil, verb.AppendErrors(errs, err)
+	schema, compute := c.Schema, planCompute(c, by.Columns, windows{panes: 1})
+	if compute == nil {
+		return nil, c.Err()
 	}
-	output, err := trailingSchema(in.Config.Get("compute"), schema, compute)
-	errs = verb.AppendErrors(errs, err)
-	if len(errs) > 0 {
-		return nil, errs
+	output := trailingSchema(c, compute)
+	if err := c.Err(); err != nil {
+		return nil, err
 	}
 	waiting, args, computed, err := trailingArguments(schema, compute.programs)
 	if err != nil {
 		return nil, err
 	}
-	key, columns := verb.KeyColumns(by, schema)
-	through := map[string]string{}
-	for _, c := range schema.Columns {
-		through[c.Name] = c.Name
-	}
 	return &operators.Plan{
-		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, key...)}, Through: []map[string]string{through}, Class: operators.Exact, Key: [][]string{key}, Positions: true,
+		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Timing:         verb.PointTiming(w.lateness, 0),
 		StateVersion:   1,
-		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", verb.KeyText(by), w, strings.Join(compute.notes, ", ")),
+		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, strings.Join(compute.notes, ", ")),
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", verb.PastText(w.lateness), w),
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return newTrailing(waiting, output, columns, args, verb.NewEvaluator(computed), w, compute), nil
+			return newTrailing(waiting, output, by.Indexes, args, verb.NewEvaluator(computed), w, compute), nil
 		},
 	}, nil
 }
 
 // trailingSchema returns the input's columns and those of compute.
-func trailingSchema(compute spec.Value, schema *columnar.Schema, c *computation) (*columnar.Schema, error) {
-	columns := slices.Clone(schema.Columns)
-	var errs spec.Errors
-	for i, e := range compute.Map {
-		if schema.Index(e.Key) >= 0 {
-			specErr := spec.Errorf(e.Pos, "duplicate", "column %q already exists", e.Key)
-			specErr.Hint = "choose another name: a row keeps its columns"
-			errs = append(errs, specErr)
+func trailingSchema(c *verb.Reader, compute *computation) *columnar.Schema {
+	list, before := c.Get("compute"), c.ErrorCount()
+	for _, e := range list.Map {
+		if c.Schema.Index(e.Key) >= 0 {
+			c.Errorf(e.Pos, "duplicate", "column %q already exists", e.Key).Hint = "choose another name: a row keeps its columns"
 		}
-		columns = append(columns, c.columns[i])
 	}
-	if len(errs) > 0 {
-		return nil, errs
+	output, err := columnar.NewSchema(slices.Concat(c.Schema.Columns, compute.columns)...)
+	if err != nil && c.ErrorCount() == before {
+		c.Errorf(list.Pos, "duplicate", "%s", err)
 	}
-	output, err := columnar.NewSchema(columns...)
-	if err != nil {
-		return nil, spec.Errorf(compute.Pos, "duplicate", "%s", err)
-	}
-	return output, nil
+	return output
 }
 
 // trailingArguments returns the schema of buffered rows: the input columns, then the computed

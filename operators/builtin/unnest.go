@@ -36,10 +36,11 @@ var unnestSpec = &operators.Spec{
 }
 
 func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
-	schema, name := in.Inputs[0], in.Config.Get("list")
+	c := verb.Read(in)
+	schema, name := c.Schema, c.Get("list")
 	at := schema.Index(name.Text)
 	if at < 0 {
-		e := verb.UnknownColumn(name, schema)
+		e := c.UnknownColumn(name, schema)
 		if _, err := expr.Compile(name.Text, schema, expr.Options{Want: columnar.List}); err == nil {
 			e.Hint = verb.ComputeFirst(name.Text)
 		}

@@ -88,7 +88,7 @@ func planWindows(v spec.Value) (windows, error) {
 	if w.panes, err = ratio(size, slide, zone); err != nil {
 		return w, err
 	}
-	w.lateness, err = verb.Ticks(v.Sub.Get("lateness"))
+	w.lateness, err = verb.Micros(v.Sub.Get("lateness"))
 	return w, err
 }
 

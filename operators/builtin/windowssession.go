@@ -17,7 +17,7 @@ func planSessions(v spec.Value) (windows, error) {
 	}
 	w := windows{panes: 1}
 	var err error
-	if w.gap, err = verb.Ticks(gap); err != nil {
+	if w.gap, err = verb.Micros(gap); err != nil {
 		return w, err
 	}
 	w.size = calendar.Period{Count: w.gap, Unit: calendar.Elapsed}
@@ -26,13 +26,13 @@ func planSessions(v spec.Value) (windows, error) {
 	}
 	w.longest = max(calendar.Day, 2*w.gap)
 	if longest.Set {
-		if w.longest, err = verb.Ticks(longest); err != nil {
+		if w.longest, err = verb.Micros(longest); err != nil {
 			return w, err
 		}
 		if w.longest < 2*w.gap {
 			return w, spec.Errorf(longest.Pos, "range", "longest must be at least twice the gap, %s", calendar.Period{Count: 2 * w.gap, Unit: calendar.Elapsed})
 		}
 	}
-	w.lateness, err = verb.Ticks(v.Sub.Get("lateness"))
+	w.lateness, err = verb.Micros(v.Sub.Get("lateness"))
 	return w, err
 }

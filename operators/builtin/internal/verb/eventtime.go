@@ -12,15 +12,16 @@ import (
 var LatenessField = spec.Field{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
 	Doc: "how far behind the watermark a row may arrive, in event time; buffered rows wait this much longer"}
 
-// Ticks returns a duration in microseconds.
-func Ticks(v spec.Value) (int64, error) {
+// Micros returns a duration in microseconds.
+func Micros(v spec.Value) (int64, error) {
 	if v.Duration < 0 || v.Duration%time.Microsecond != 0 {
 		return 0, spec.Errorf(v.Pos, "range", "%s is not a whole, non-negative number of microseconds", v.Duration)
 	}
 	return v.Duration.Microseconds(), nil
 }
 
-func Micros(t int64) time.Duration { return time.Duration(t) * time.Microsecond }
+// Duration converts microseconds to a duration.
+func Duration(t int64) time.Duration { return time.Duration(t) * time.Microsecond }
 
 // PointTiming returns the Timing of an operator that works on points in time instead of
 // windows. Its results can trail the watermark by lateness + behind.
@@ -33,7 +34,7 @@ func PastText(t int64) string {
 	if t == 0 {
 		return "past them"
 	}
-	return spec.DurationText(Micros(t)) + " past them"
+	return spec.DurationText(Duration(t)) + " past them"
 }
 
 // Cutoff returns the event time before which no more rows are accepted.

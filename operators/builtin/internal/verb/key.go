@@ -9,61 +9,59 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// PlanBy checks the key's columns.
-func PlanBy(v spec.Value, schema *columnar.Schema) (by []columnar.Column, errs spec.Errors) {
-	seen := map[string]bool{}
+// Key is the columns by which an operator groups or matches rows.
+type Key struct {
+	Columns []columnar.Column
+	Names   []string // not nil, even if there are no columns
+	Indexes []int    // in the input's schema
+}
+
+// Key reads a list of columns of the first input.
+func (r *Reader) Key(field string) Key { return r.KeyOf(r.Get(field), r.Schema) }
+
+// KeyOf reads a list of columns of a schema.
+func (r *Reader) KeyOf(v spec.Value, schema *columnar.Schema) Key {
+	k, seen := Key{Names: make([]string, 0, len(v.Names))}, map[string]bool{}
 	for _, name := range v.Names {
-		i := schema.Index(name.Text)
-		switch {
+		switch i := schema.Index(name.Text); {
 		case i < 0:
-			e := UnknownColumn(name, schema)
+			e := r.UnknownColumn(name, schema)
 			if p, err := expr.Compile(name.Text, schema, expr.Options{}); strings.Contains(name.Text, "(") || err == nil && len(p.Columns()) > 0 {
 				e.Hint = ComputeFirst(name.Text)
 			}
-			errs = append(errs, e)
 		case seen[name.Text]:
-			errs = append(errs, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
+			r.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text)
 		case schema.Columns[i].Type.Nested():
-			e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values())
-			e.Hint = "extract a value from it with map first"
-			errs = append(errs, e)
+			r.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values()).
+				Hint = "extract a value from it with map first"
 		default:
-			by = append(by, schema.Columns[i])
+			k.Columns, k.Names, k.Indexes = append(k.Columns, schema.Columns[i]), append(k.Names, schema.Columns[i].Name), append(k.Indexes, i)
 		}
 		seen[name.Text] = true
 	}
-	return by, errs
+	return k
 }
 
-// KeyColumns returns the names and indexes of the key columns.
-func KeyColumns(by []columnar.Column, schema *columnar.Schema) (names []string, columns []int) {
-	names = make([]string, len(by))
-	for i, c := range by {
-		names[i] = c.Name
-		columns = append(columns, schema.Index(c.Name))
-	}
-	return names, columns
-}
-
-// KeyText formats key columns for a state layout.
-func KeyText(by []columnar.Column) string {
-	parts := make([]string, len(by))
-	for i, b := range by {
-		parts[i] = b.Name + ": " + b.Type.Values()
+// String formats the key for a state layout.
+func (k Key) String() string {
+	parts := make([]string, len(k.Columns))
+	for i, c := range k.Columns {
+		parts[i] = c.Name + ": " + c.Type.Values()
 	}
 	return strings.Join(parts, ", ")
 }
 
-func KindsOf(columns []columnar.Column) (kinds []columnar.Kind) {
+// Kinds returns the kinds of columns.
+func Kinds(columns []columnar.Column) (kinds []columnar.Kind) {
 	for _, c := range columns {
 		kinds = append(kinds, c.Type.Kind)
 	}
 	return kinds
 }
 
-// UnknownColumn returns the error for a name that is not in schema.
-func UnknownColumn(name spec.Value, schema *columnar.Schema) *spec.Error {
-	e := spec.Errorf(name.Pos, "unknown-column", "unknown column %q", name.Text)
+// UnknownColumn records and returns the error for a name that is not in schema.
+func (r *Reader) UnknownColumn(name spec.Value, schema *columnar.Schema) *spec.Error {
+	e := r.Errorf(name.Pos, "unknown-column", "unknown column %q", name.Text)
 	e.Hint = spec.DidYouMean(name.Text, schema.Names())
 	if members := schema.Find(name.Text); members != nil {
 		e.Hint = fmt.Sprintf("%s is an object: name its members, such as %s", name.Text, schema.Columns[members[0]].Name)

@@ -59,6 +59,15 @@ func ColumnsOf(schema *columnar.Schema, programs []*expr.Program, extra ...strin
 	return columns
 }
 
+// AllThrough returns the Plan.Through of an operator that keeps all columns of its one input.
+func AllThrough(schema *columnar.Schema) []map[string]string {
+	through := map[string]string{}
+	for _, c := range schema.Columns {
+		through[c.Name] = c.Name
+	}
+	return []map[string]string{through}
+}
+
 // AnyMayFail reports whether one of the programs can fail on a row.
 func AnyMayFail(programs []*expr.Program) bool {
 	for _, p := range programs {

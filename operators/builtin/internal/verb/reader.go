@@ -1,20 +1,58 @@
 package verb
 
 import (
-	"errors"
-	"fmt"
-
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// AppendErrors appends err, which must be nil, a *spec.Error or spec.Errors.
-func AppendErrors(errs spec.Errors, err error) spec.Errors {
-	if many, ok := err.(spec.Errors); ok || err == nil {
-		return append(errs, many...)
+// Reader reads an operator's configuration and collects its errors in order, so that the user
+// sees them all at once. What its methods return is valid only if Err returns nil.
+type Reader struct {
+	spec.Config
+	Schema *columnar.Schema // of the first input
+	errs   spec.Errors
+}
+
+// Read returns a Reader of in's configuration.
+func Read(in operators.PlanInput) *Reader { return &Reader{Config: in.Config, Schema: in.Inputs[0]} }
+
+// Micros reads a duration in microseconds.
+func (r *Reader) Micros(field string) int64 {
+	t, err := Micros(r.Get(field))
+	r.Add(err)
+	return t
+}
+
+// Compile compiles an expression over the first input. It returns nil if that fails.
+func (r *Reader) Compile(v spec.Value, want columnar.Kind) *expr.Program {
+	p, err := Compile(v, v.Text, 0, r.Schema, want)
+	r.Add(err)
+	return p
+}
+
+// Errorf records an error and returns it, so that the caller can set a hint.
+func (r *Reader) Errorf(at spec.Pos, rule, format string, args ...any) *spec.Error {
+	e := spec.Errorf(at, rule, format, args...)
+	r.errs = append(r.errs, e)
+	return e
+}
+
+// Add records err, which must be nil or a *spec.Error.
+func (r *Reader) Add(err error) {
+	if err != nil {
+		r.errs = append(r.errs, err.(*spec.Error))
 	}
-	var one *spec.Error
-	if !errors.As(err, &one) {
-		panic(fmt.Sprintf("builtin: error without a position: %v", err))
+}
+
+// ErrorCount returns the number of errors so far.
+func (r *Reader) ErrorCount() int { return len(r.errs) }
+
+// Err returns the errors so far as a spec.Errors, or nil.
+func (r *Reader) Err() error {
+	if len(r.errs) == 0 {
+		return nil
 	}
-	return append(errs, one)
+	return r.errs
 }
