@@ -80,7 +80,7 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 	if err := a.state.open(ctx.State, space, a.compute); err != nil {
 		return err
 	}
-	if err := a.traces.openBeside(ctx.State, a.compute); err != nil {
+	if err := a.compute.openTraces(ctx.State, &a.traces); err != nil {
 		return err
 	}
 	if a.early == nil && space == rowSpace {

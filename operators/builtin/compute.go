@@ -278,6 +278,14 @@ func (c *computation) overTable() {
 	}
 }
 
+// openTraces opens t, unless elements occupy every state space.
+func (c *computation) openTraces(v *statestore.View, t *groupTraces) error {
+	if c.elements >= c.maxElements {
+		return nil
+	}
+	return t.open(v)
+}
+
 // accumulators creates an accumulator for each call.
 func (c *computation) accumulators() []aggfunc.Accumulator {
 	accs := make([]aggfunc.Accumulator, len(c.calls))

@@ -265,3 +265,33 @@ func (j *tablesJoin) unmatched(input int, row []byte) error {
 	}
 	return columnar.DecodeKey(row, j.into[input])
 }
+
+// ScanTable implements operators.TableScanner.
+func (j *tablesJoin) ScanTable(out operators.Output) error {
+	many, single := j.tables[j.many].At(0), j.tables[1-j.many].At(0)
+	j.out.trace = nil
+	var key []byte
+	for _, s := range many.Slots(nil) {
+		var match partner
+		key = many.Key(key[:0], s)
+		if at, ok := single.Find(many.Partition(s), key[:many.Words()[s]]); ok {
+			match.is = single.Blob(at, 0)
+		}
+		if err := j.emit(nil, many.Blob(s, 0), match, out); err != nil {
+			return err
+		}
+	}
+	if !j.full {
+		return j.out.flush(out)
+	}
+	for _, s := range single.Slots(nil) {
+		key = single.Key(key[:0], s)
+		if _, matched := many.FirstUnder(single.Partition(s), key); matched {
+			continue
+		}
+		if err := j.emit(nil, nil, partner{is: single.Blob(s, 0)}, out); err != nil {
+			return err
+		}
+	}
+	return j.out.flush(out)
+}

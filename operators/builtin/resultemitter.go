@@ -50,14 +50,20 @@ func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Ac
 	if err := c.emitSlots(t, label, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out); err != nil {
 		return err
 	}
-	return c.traces.closeWindow(c.windows, label)
+	defer c.traces.drop(label)
+	if !c.traces.has(label) {
+		return nil
+	}
+	next := c.windows.next(label)
+	since, _ := c.windows.bounds(next)
+	return c.traces.carry(label, next, since) // some rows may be in the next window too
 }
 
 // emitSlots sends the results of some keys, each with the bounds of its window.
 func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
 		n := min(len(slots), verb.ResultBatch)
-		if c.contexts.Reset(); c.traces.table(label) != nil {
+		if c.contexts.Reset(); c.traces.has(label) {
 			for i, s := range slots[:n] {
 				c.contexts.Add(i, c.traces.of(label, t, s))
 			}

@@ -42,17 +42,6 @@ func (c *tableChanges) begin(retract bool) {
 	c.retract = append(c.retract, retract)
 }
 
-// copy adds a row of results; -1 is none.
-func (c *tableChanges) copy(r *results, row int32, retract bool) {
-	if row < 0 {
-		return
-	}
-	c.begin(retract)
-	for i, col := range c.cols {
-		col.AppendFrom(r.batch.Cols[i], int(row))
-	}
-}
-
 // flush emits the rows so far.
 func (c *tableChanges) flush(out operators.Output) error {
 	if len(c.retract) == 0 {

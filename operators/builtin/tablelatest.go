@@ -66,7 +66,8 @@ const (
 	isDeleted = 2
 )
 
-const deletesSpace = 1
+// State spaces of a table.
+const latestSpace, deletesSpace = 0, 1
 
 // deletesSpan is the event-time interval covered by one table of tombstones.
 const deletesSpan = int64(3600_000_000)
@@ -106,10 +107,10 @@ func (l *latest) Open(ctx *operators.Context) error {
 
 // openRows opens a table that is only looked up. It emits no changes, so it keeps no traces.
 func (l *latest) openRows(v *statestore.View) (err error) {
-	if l.state, err = v.Tables(rowSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
+	if l.state, err = v.Tables(latestSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
 		return err
 	}
-	l.deletes, err = v.Tables(deletesSpace, elementLayout)
+	l.deletes, err = v.Tables(deletesSpace, statestore.Layout{})
 	return err
 }
 
@@ -140,7 +141,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		return err
 	}
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
-	traced := b.Traces != nil || l.traces.table(thisEpoch) != nil
+	traced := b.Traces != nil || l.traces.has(thisEpoch)
 	for j, i := range sel {
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.keys.Key(i), nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
@@ -274,4 +275,23 @@ func (l *latest) Watermark(t int64, _ operators.Output) error {
 		l.deletes.Drop(end)
 	}
 	return nil
+}
+
+// ScanTable implements operators.TableScanner.
+func (l *latest) ScanTable(out operators.Output) error {
+	rows := l.state.At(0)
+	l.out.trace = nil
+	for _, s := range rows.Slots(nil) {
+		if rows.Words()[s+latestKind] != holdsRow {
+			continue
+		}
+		if err := l.out.reserve(1, out); err != nil {
+			return err
+		}
+		l.key = rows.Key(l.key[:0], s)
+		if err := l.emit(rows, s, false); err != nil {
+			return err
+		}
+	}
+	return l.out.flush(out)
 }

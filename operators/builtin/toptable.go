@@ -43,7 +43,8 @@ type topTable struct {
 	columns []int // 0, 1, 2, ...
 	kinds   []columnar.Kind
 
-	state  windowTables
+	groups, elements *statestore.Tables // in state spaces 0 and 1
+
 	part   aggfunc.Input
 	values encoded
 	row    []byte
@@ -67,14 +68,24 @@ func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTab
 	return l
 }
 
-func (l *topTable) Open(ctx *operators.Context) error {
+func (l *topTable) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("top: opened without state")
 	}
 	if err := l.traces.open(ctx.State); err != nil {
 		return err
 	}
-	return l.state.open(ctx.State, rowSpace, &computation{layout: topTableLayout, elements: 1, multisets: true})
+	if l.groups, err = ctx.State.Tables(0, topTableLayout); err != nil {
+		return err
+	}
+	l.elements, err = ctx.State.Tables(1, statestore.Layout{Words: 1})
+	return err
+}
+
+// state returns l.part with the current tables.
+func (l *topTable) state() *aggfunc.Input {
+	l.part.Table, l.part.Elements = l.groups.At(0), append(l.part.Elements[:0], l.elements.At(0))
+	return &l.part
 }
 
 func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -94,8 +105,7 @@ func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error
 
 // apply applies either the retractions or the inserts among sel.
 func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, retract bool) error {
-	p := &l.part
-	l.state.at(0, &p.Groups)
+	p := l.state()
 	p.Retract, p.Rows = retract, p.Rows[:0]
 	for _, i := range sel {
 		if retract == (b.Back != nil && b.Back[i]) {
@@ -123,8 +133,7 @@ func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, r
 // FlushEpoch ranks the rows of groups that have changed, and emits what is different.
 func (l *topTable) FlushEpoch(out operators.Output) error {
 	defer l.traces.drop(thisEpoch)
-	g := &l.part.Groups
-	l.state.at(0, g)
+	g := &l.state().Groups
 	if err := l.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 		return err
 	}
@@ -225,4 +234,16 @@ func (l *topTable) next(list []byte) (row, rest []byte) {
 	}
 	n := columnar.KeyLen(list, l.kinds)
 	return list[:n], list[n:]
+}
+
+// ScanTable implements operators.TableScanner.
+func (l *topTable) ScanTable(out operators.Output) error {
+	groups := l.state().Table
+	l.out.trace = nil
+	for _, s := range groups.Slots(nil) {
+		if err := l.emit(nil, groups.Blob(s, 0), out); err != nil {
+			return err
+		}
+	}
+	return l.out.flush(out)
 }

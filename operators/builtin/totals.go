@@ -119,7 +119,7 @@ func (t *totals) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("aggregate: opened without state")
 	}
-	if err := t.traces.openBeside(ctx.State, t.compute); err != nil {
+	if err := t.compute.openTraces(ctx.State, &t.traces); err != nil {
 		return err
 	}
 	return t.state.open(ctx.State, rowSpace, t.compute)
@@ -239,8 +239,32 @@ func (t *totals) emit(was, table *statestore.Table, changed []statestore.Changed
 			continue
 		}
 		t.out.trace = t.traces.of(thisEpoch, table, c.Is)
-		t.out.copy(&t.old, had, true)
-		t.out.copy(&t.now, has, false)
+		t.old.copyTo(&t.out, had, true)
+		t.now.copyTo(&t.out, has, false)
 	}
 	return t.out.flush(out)
+}
+
+// ScanTable implements operators.TableScanner. A result that has failed is no row of the table.
+func (t *totals) ScanTable(out operators.Output) error {
+	t.state.at(0, &t.part.Groups)
+	table := t.part.Table
+	t.out.trace = nil
+	for groups := range slices.Chunk(table.Slots(nil), verb.ResultBatch) {
+		t.now.reset()
+		for _, s := range groups {
+			t.now.add(s, s)
+		}
+		if err := t.now.compute(table, table, t.accs); err != nil {
+			return err
+		}
+		at := 0
+		for _, s := range groups {
+			t.now.copyTo(&t.out, t.now.next(&at, s), false)
+		}
+		if err := t.out.flush(out); err != nil {
+			return err
+		}
+	}
+	return nil
 }

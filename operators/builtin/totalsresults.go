@@ -72,3 +72,14 @@ func (r *results) next(at *int, key statestore.Slot) int32 {
 	}
 	return int32(*at - 1)
 }
+
+// copyTo adds a row to out; -1 is none.
+func (r *results) copyTo(out *tableChanges, row int32, retract bool) {
+	if row < 0 {
+		return
+	}
+	out.begin(retract)
+	for i, col := range out.cols {
+		col.AppendFrom(r.batch.Cols[i], int(row))
+	}
+}

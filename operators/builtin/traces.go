@@ -37,14 +37,6 @@ func (g *groupTraces) open(v *statestore.View) (err error) {
 	return err
 }
 
-// openBeside is like open, unless the elements of c occupy every state space.
-func (g *groupTraces) openBeside(v *statestore.View, c *computation) error {
-	if c.elements >= c.maxElements {
-		return nil
-	}
-	return g.open(v)
-}
-
 // add offers the contexts of rows of b, or of all its rows if rows is nil, under the given keys.
 // In a table, whose rows have no time, an insert outranks a retraction.
 func (g *groupTraces) add(label int64, b *columnar.Batch, keys *columnar.Keys, rows []int32) error {
@@ -106,17 +98,14 @@ func (g *groupTraces) of(label int64, groups *statestore.Table, s statestore.Slo
 	return g.get(label, groups.Partition(s), g.key)
 }
 
-// closeWindow drops the contexts of a window, passing on those whose rows are in the next one too.
-func (g *groupTraces) closeWindow(w windows, label int64) error {
-	defer g.drop(label)
+// carry passes the contexts of rows from an event time on to another label.
+func (g *groupTraces) carry(label, into, since int64) error {
 	t := g.table(label)
 	if t == nil {
 		return nil
 	}
-	next := w.next(label)
-	start, _ := w.bounds(next)
-	g.moved = slices.DeleteFunc(t.Slots(g.moved[:0]), func(s statestore.Slot) bool { return columnar.FromOrderedInt64(t.Words()[s]) < start })
-	return g.offerMoved(t, next)
+	g.moved = slices.DeleteFunc(t.Slots(g.moved[:0]), func(s statestore.Slot) bool { return columnar.FromOrderedInt64(t.Words()[s]) < since })
+	return g.offerMoved(t, into)
 }
 
 // merge passes the contexts of the keys in some slots of groups on to another label.
@@ -140,6 +129,9 @@ func (g *groupTraces) drop(label int64) {
 		g.tables.Drop(label)
 	}
 }
+
+// has reports whether a label has any context.
+func (g *groupTraces) has(label int64) bool { return g.table(label) != nil }
 
 // table returns the contexts under a label, or nil if there are none.
 func (g *groupTraces) table(label int64) *statestore.Table {
