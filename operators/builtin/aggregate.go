@@ -74,19 +74,20 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		return planTrailing(c, by)
 	}
 	w, err := planWindows(c.Get("window"))
+	var f *fill
 	if err == nil {
-		w.fill, err = planFill(c.Get("fill"), w)
+		f, err = planFill(c.Get("fill"), w)
 	}
 	c.Add(err)
 	emit := c.Get("emit").Text
 	if err == nil && emit == onChange {
 		checkEarly(c, w)
 	}
-	compute := planCompute(c, by.Columns, w)
+	compute := planCompute(c, by.Columns, w, f)
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	output, err := resultSchema(c.Get("compute"), by.Columns, w, compute, emit == onChange)
+	output, err := resultSchema(c.Get("compute"), by.Columns, w, f, compute, emit == onChange)
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +105,12 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		Notes:          compute.explained,
 		Warnings:       compute.warnings,
 		KeepsTraces:    true,
-		New:            func() (operators.Operator, error) { return newAggregate(output, by.Columns, w, compute, emit), nil },
+		New: func() (operators.Operator, error) {
+			return newAggregate(output, len(by.Names), w, f, compute, emit), nil
+		},
 	}
 	plan.Warnings = append(plan.Warnings, windowWarnings(c.Get("window"))...)
-	plan.Warnings = append(plan.Warnings, w.fill.warnings(c.Get("compute"), compute)...)
+	plan.Warnings = append(plan.Warnings, f.warnings(c.Get("compute"), compute)...)
 	if w.panes > 1 {
 		plan.StateVersion, plan.OldestState = panesVersion, windowsVersion
 	}
@@ -122,7 +125,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 }
 
 // resultSchema returns the key, window and computed columns.
-func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *computation, early bool) (*columnar.Schema, error) {
+func resultSchema(compute spec.Value, by []columnar.Column, w windows, f *fill, c *computation, early bool) (*columnar.Schema, error) {
 	unit := w.unit()
 	columns := append([]columnar.Column{}, by...)
 	columns = append(columns,
@@ -146,8 +149,8 @@ func resultSchema(compute spec.Value, by []columnar.Column, w windows, c *comput
 		}
 		taken[entry.Key] = "compute"
 		column := c.columns[i]
-		if w.fill != nil {
-			column.Type = w.fill.column(c.calls[i].plan, column.Type)
+		if f != nil {
+			column.Type = f.column(c.calls[i].plan, column.Type)
 		}
 		columns = append(columns, column)
 	}

@@ -21,23 +21,28 @@ import (
 // there is one), look up each window's keys in one call, then run each accumulator over the slots.
 type aggregate struct {
 	verb.NoHooks
-	windows windows
-	compute *computation
-	accs    []aggfunc.Accumulator
+	windowState
 	eval    *verb.Evaluator
 	grouper grouper
 	part    aggfunc.Input
 	emitter resultEmitter
-	traces  groupTraces
 
-	state     windowTables
 	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
 	early     interface{ emitChanges(operators.Output) error } // strategy, if it emits early results; else nil
-	spans     *span                                            // nil unless windows are sessions
+	filled    bool                                             // empty windows have results
 	watermark int64                                            // used only to detect late rows
 }
 
-// windowStrategy turns the panes or windows that the aggregate fills into results.
+// windowState is the panes or windows that the aggregate fills, and all that a strategy knows.
+type windowState struct {
+	windows windows
+	compute *computation
+	accs    []aggfunc.Accumulator
+	panes   *windowTables
+	traces  *groupTraces
+}
+
+// windowStrategy turns a windowState into results.
 type windowStrategy interface {
 	open(v *statestore.View) error
 	// advance emits what is final at a watermark.
@@ -45,25 +50,25 @@ type windowStrategy interface {
 	discard()
 }
 
-func newAggregate(output *columnar.Schema, by []columnar.Column, w windows, c *computation, emit string) *aggregate {
-	a := &aggregate{windows: w, compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), watermark: math.MinInt64}
-	a.emitter = newResultEmitter(output, by, w, &a.traces)
+func newAggregate(output *columnar.Schema, keys int, w windows, f *fill, c *computation, emit string) *aggregate {
+	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &groupTraces{}}
+	a := &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), emitter: newResultEmitter(output, keys, w, state.traces),
+		filled: f != nil, watermark: math.MinInt64}
 	switch {
 	case w.panes > 1:
-		a.strategy = &sliding{windows: w, compute: c, accs: a.accs, panes: &a.state}
+		a.strategy = &sliding{windowState: state}
 	case w.steps != nil:
-		a.strategy = &cumulative{windows: w, compute: c, accs: a.accs, panes: &a.state}
-	case w.fill != nil:
-		a.strategy = &filling{windows: w, compute: c, accs: a.accs, blank: w.fill.accumulators(c, a.accs), panes: &a.state}
+		a.strategy = &cumulative{windowState: state}
+	case f != nil:
+		a.strategy = &filling{windowState: state, fill: f, blank: f.accumulators(c, state.accs)}
+	case w.gap > 0 && emit == onChange:
+		e := &earlySessions{early: *newEarly(output, keys, state)}
+		e.sessions = sessions{windowState: state, finished: e.end}
+		a.strategy, a.early = e, e
 	case w.gap > 0:
-		s := &sessions{windows: w, compute: c, accs: a.accs, panes: &a.state, traces: &a.traces}
-		a.strategy, a.spans = s, &span{}
-		if emit == onChange {
-			s.early = &earlySessions{early: *newEarly(output, len(by), a), sessions: s}
-			a.strategy, a.early = s.early, s.early
-		}
+		a.strategy = &sessions{windowState: state}
 	case emit == onChange:
-		e := newEarly(output, len(by), a)
+		e := newEarly(output, keys, state)
 		a.strategy, a.early = e, e
 	}
 	return a
@@ -77,10 +82,10 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 	if a.windows.panes > 1 || a.windows.steps != nil {
 		space = paneSpace
 	}
-	if err := a.state.open(ctx.State, space, a.compute); err != nil {
+	if err := a.panes.open(ctx.State, space, a.compute); err != nil {
 		return err
 	}
-	if err := a.compute.openTraces(ctx.State, &a.traces); err != nil {
+	if err := a.compute.openTraces(ctx.State, a.traces); err != nil {
 		return err
 	}
 	if a.early == nil && space == rowSpace {
@@ -88,7 +93,7 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 			return err
 		}
 	}
-	if a.windows.fill == nil && a.windows.gap == 0 && space == rowSpace {
+	if !a.filled && a.windows.gap == 0 && space == rowSpace {
 		if err := dropCarried(ctx.State, a.compute); err != nil {
 			return err
 		}
@@ -130,7 +135,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 				continue
 			}
 		}
-		if err := a.add(&a.state, b, g.rows, g.label, args); err != nil {
+		if err := a.add(a.panes, b, g.rows, g.label, args); err != nil {
 			return err
 		}
 	}
@@ -147,8 +152,8 @@ func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label
 	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
-	if a.spans != nil {
-		a.spans.add(p)
+	if a.windows.gap > 0 {
+		addSpans(p)
 	}
 	if err := a.traces.add(label, b, b.Keys, rows); err != nil {
 		return err
@@ -163,14 +168,14 @@ func (a *aggregate) Watermark(t int64, out operators.Output) error {
 		return a.strategy.advance(t, out, &a.emitter)
 	}
 	for {
-		label, found := a.state.rows.First()
+		label, found := a.panes.rows.First()
 		if !found || !a.windows.due(label, t) {
 			return nil
 		}
-		if err := a.emitter.emit(a.state.rows.At(label), label, a.accs, out); err != nil {
+		if err := a.emitter.emit(a.panes.rows.At(label), label, a.accs, out); err != nil {
 			return err
 		}
-		a.state.drop(label)
+		a.panes.drop(label)
 	}
 }
 

@@ -63,9 +63,9 @@ type call struct {
 
 // planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
 // returns nil if the mapping has errors.
-func planCompute(r *verb.Reader, by []columnar.Column, w windows) *computation {
+func planCompute(r *verb.Reader, by []columnar.Column, w windows, f *fill) *computation {
 	c := &computation{key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
-	if w.panes > 1 || w.steps != nil || w.fill != nil {
+	if w.panes > 1 || w.steps != nil || f != nil {
 		c.maxElements -= paneSpace
 	}
 	if w.gap > 0 {

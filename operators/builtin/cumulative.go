@@ -11,11 +11,8 @@ import (
 // its pane is merged into the window's running totals and all keys are emitted. Each row
 // and each key of a pane is therefore looked up once.
 type cumulative struct {
-	view    *statestore.View
-	windows windows
-	compute *computation
-	accs    []aggfunc.Accumulator
-	panes   *windowTables          // filled by the aggregate operator
+	view *statestore.View
+	windowState
 	sums    windowTables           // running totals per window
 	reached map[int64]*lastEmitted // the last step emitted, per window in sums
 	pairs   aggfunc.Merge

@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -41,12 +40,8 @@ func checkEarly(c *verb.Reader, w windows) {
 // can merge sessions or move a start earlier. Each input row belongs to one session, so
 // each emitted row is retracted once.
 type early struct {
-	windows windows
-	compute *computation
-	accs    []aggfunc.Accumulator
-	panes   *windowTables // filled by the aggregate operator
-	traces  *groupTraces  // likewise
-	keys    int           // number of leading key columns
+	windowState
+	keys    int // number of leading key columns
 	emitted *statestore.View
 
 	now      columnar.Batch // results that are not compared yet
@@ -78,9 +73,8 @@ type earlyResult struct {
 // emittedSpace is the state namespace of emitted rows.
 const emittedSpace = 0
 
-func newEarly(output *columnar.Schema, keys int, a *aggregate) *early {
-	e := &early{windows: a.windows, compute: a.compute, accs: a.accs, panes: &a.state, traces: &a.traces, keys: keys,
-		now: columnar.Batch{Schema: output}, out: newTableChanges(output)}
+func newEarly(output *columnar.Schema, keys int, state windowState) *early {
+	e := &early{windowState: state, keys: keys, now: columnar.Batch{Schema: output}, out: newTableChanges(output)}
 	for i, c := range output.Columns {
 		e.cols = append(e.cols, columnar.NewBuffer(c.Type, 0))
 		if i >= keys {

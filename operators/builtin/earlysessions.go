@@ -14,7 +14,7 @@ import (
 // and by the same rule.
 type earlySessions struct {
 	early
-	sessions *sessions
+	sessions sessions
 	scratch  *statestore.View
 	whole    windowTables
 	pairs    aggfunc.Merge

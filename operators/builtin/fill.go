@@ -107,11 +107,9 @@ func (b blank) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.
 // filling implements tumbling windows with fill. A closing window carries its keys over to
 // the next, along with each key's last non-empty window and, for with: previous, its state.
 type filling struct {
-	windows windows
-	compute *computation
-	accs    []aggfunc.Accumulator
+	windowState
+	fill    *fill
 	blank   []aggfunc.Accumulator // replaces accs for empty windows
-	panes   *windowTables         // filled by the aggregate operator
 	carried *statestore.Tables    // keys carried over, per window
 	last    uint32                // the word with a key's last window
 	idle    []statestore.Slot
@@ -202,7 +200,7 @@ func (f *filling) close(label int64, out operators.Output, c *resultEmitter) err
 // earlier, if not nil, holds what was carried into this window.
 func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
 	m, next := &f.pairs, f.windows.grid.Next(label, 1)
-	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.windows.fill.span })
+	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.fill.span })
 	if len(m.Src) == 0 {
 		return nil
 	}
@@ -213,7 +211,7 @@ func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []st
 	for i, s := range m.Src {
 		m.Into.Table.Words()[m.Dst[i]+f.last] = uint64(last(s))
 	}
-	if f.windows.fill.with != "previous" {
+	if f.fill.with != "previous" {
 		return nil
 	}
 	if earlier == nil {

@@ -3,30 +3,37 @@ package builtin
 import (
 	"bytes"
 
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
-
-// currentTable holds the current rows of a table. Only a computed table uses apply.
-//
-// Inserts and retractions can arrive from several tasks in any order, so a row is removed
-// only when an identical row has been retracted as often as it was inserted.
-type currentTable struct{ rows *latest }
 
 // currentCopies is the word that counts how often a row was added beyond the first time.
 // Rows of a computed table have no offset, so that word is free.
 const currentCopies = latestOffset
 
-func (p *currentTable) open(v *statestore.View) error {
-	return p.rows.openRows(v)
+// newLookup returns a table by the given columns that is only looked up. Open it with openRows.
+func newLookup(schema *columnar.Schema, key []int) *latest {
+	return newLatest(schema, key, nil, -1, -1)
 }
 
-func (p *currentTable) known() int64 { return columnar.MaxTime }
+// begin must precede a series of calls to find.
+func (l *latest) begin() { l.rows = l.state.At(0) }
 
-func (p *currentTable) apply(b *columnar.Batch, _ operators.Output) error {
-	l := p.rows
-	p.begin()
+// find returns the row of a key, without the key's columns. It is the same at any time.
+func (l *latest) find(partition int32, key []byte, _ int64) ([]byte, bool) {
+	at, ok := l.rows.Find(partition, key)
+	if !ok || l.rows.Words()[at+latestKind] != holdsRow {
+		return nil, false
+	}
+	return l.rows.Blob(at, latestValues), true
+}
+
+// applyComputed replaces Process for the changes of a table that the pipeline computes.
+//
+// Inserts and retractions can arrive from several tasks in any order, so a row is removed
+// only when an identical row has been retracted as often as it was inserted.
+func (l *latest) applyComputed(b *columnar.Batch) error {
+	l.begin()
 	l.values.of(b, l.others)
 	for i := range b.Selected() {
 		row := l.values.keys.Key(i)
@@ -59,21 +66,4 @@ func (p *currentTable) apply(b *columnar.Batch, _ operators.Output) error {
 		}
 	}
 	return nil
-}
-
-func (p *currentTable) begin() { p.rows.rows = p.rows.state.At(0) }
-
-func (p *currentTable) find(partition int32, key []byte, _ int64) ([]byte, bool) {
-	return p.rows.find(partition, key)
-}
-
-func (p *currentTable) advance(int64) error { return nil }
-
-// find returns the row of a key, without the key's columns.
-func (l *latest) find(partition int32, key []byte) ([]byte, bool) {
-	at, ok := l.rows.Find(partition, key)
-	if !ok || l.rows.Words()[at+latestKind] != holdsRow {
-		return nil, false
-	}
-	return l.rows.Blob(at, latestValues), true
 }

@@ -11,14 +11,14 @@ import (
 // planWithTable plans a stream-table join. A source table with versions is joined as of each
 // row's event time. Any other table, or a stream without event time, makes it a lookup.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
-	stream, table := 0, 1
+	stream, other := 0, 1
 	if in.Tables[0] != nil {
-		stream, table = 1, 0
+		stream, other = 1, 0
 	}
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
-	if key := in.Tables[table].Key; c.ErrorCount() == 0 && !isKey(on[table], key) {
-		names, known := strings.Join(on[table].Names, ", "), "its key is "+strings.Join(key, ", ")
+	if key := in.Tables[other].Key; c.ErrorCount() == 0 && !isKey(on[other], key) {
+		names, known := strings.Join(on[other].Names, ", "), "its key is "+strings.Join(key, ", ")
 		if len(key) == 0 {
 			known = "it has no key"
 		}
@@ -44,20 +44,20 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	timed, changes := in.EventTime[stream], in.Changes[table]
-	whole, derived := changes && in.Whole != nil && in.Whole[table], changes && in.Derived != nil && in.Derived[table]
+	timed, changes := in.EventTime[stream], in.Changes[other]
+	whole, derived := changes && in.Whole != nil && in.Whole[other], changes && in.Derived != nil && in.Derived[other]
 	plan := &operators.Plan{
 		Output: shape.schema, Class: operators.Arrival, Key: [][]string{on[0].Names, on[1].Names}, Positions: true,
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
 		StateVersion:   1,
-		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[table]),
+		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 	}
 	if changes {
 		plan.Changes = make([]bool, 2)
-		plan.Changes[table] = true
+		plan.Changes[other] = true
 	}
 	if timed && changes {
 		plan.Class, plan.SetClass = operators.Exact, true // package dsl lowers it for a file that is read again
@@ -75,24 +75,21 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	// Each join keeps the layout under which version 1 stored it. That version held a derived
 	// table's rows without times, which makes them valid since ever.
 	if timed && changes && !derived {
-		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[table])
+		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[other])
 	}
 	if plan.Lookup || derived {
 		plan.StateVersion, plan.OldestState = 2, 1
 	}
 	plan.New = func() (operators.Operator, error) {
-		j := &tableJoin{stream: stream, schema: in.Inputs[stream], key: on[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
-		rows := newLatest(in.Inputs[table], on[table].Indexes, nil, -1, -1)
-		if !plan.Lookup {
-			j.table = &versionedTable{lateness: lateness, rows: rows}
-			return j, nil
+		m := matcher{stream: stream, schema: in.Inputs[stream], key: on[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
+		if plan.Lookup {
+			rows := newLookup(in.Inputs[other], on[other].Indexes)
+			m.table = rows
+			return &lookupJoin{matcher: m, rows: rows, computed: !changes, timed: timed}, nil
 		}
-		j.table = &currentTable{rows: rows}
-		lookup := &lookupJoin{tableJoin: j, timed: timed}
-		if changes {
-			lookup.source = rows
-		}
-		return lookup, nil
+		versions := newVersioned(in.Inputs[other], on[other].Indexes, lateness)
+		m.table = versions
+		return &temporalJoin{matcher: m, versions: versions}, nil
 	}
 	return plan, nil
 }

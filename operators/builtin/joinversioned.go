@@ -52,6 +52,11 @@ var laterLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 const changeOrder = 24
 
+// newVersioned returns a table by the given columns, for lookups up to lateness behind the watermark.
+func newVersioned(schema *columnar.Schema, key []int, lateness int64) *versionedTable {
+	return &versionedTable{lateness: lateness, rows: newLookup(schema, key)}
+}
+
 func (p *versionedTable) open(v *statestore.View) (err error) {
 	if err := p.rows.openRows(v); err != nil {
 		return err
@@ -66,8 +71,6 @@ func (p *versionedTable) open(v *statestore.View) (err error) {
 	}
 	return nil
 }
-
-func (p *versionedTable) known() int64 { return columnar.MinTime }
 
 func (p *versionedTable) begin() {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
@@ -152,7 +155,7 @@ func (p *versionedTable) keep(b *columnar.Batch, out operators.Output) error {
 func (p *versionedTable) lastRead(partition int32, key []byte) ([]byte, bool) {
 	list := p.by[string(key)]
 	if len(list) == 0 {
-		return p.rows.find(partition, key)
+		return p.rows.find(partition, key, p.horizon)
 	}
 	slot := slices.MaxFunc(list, func(a, b change) int { return cmp.Compare(a.offset, b.offset) }).slot
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
@@ -167,7 +170,7 @@ func (p *versionedTable) find(partition int32, key []byte, t int64) ([]byte, boo
 		return 1
 	})
 	if n == 0 {
-		return p.rows.find(partition, key)
+		return p.rows.find(partition, key, t)
 	}
 	slot := list[n-1].slot
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow

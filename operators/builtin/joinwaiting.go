@@ -1,7 +1,10 @@
 package builtin
 
 import (
+	"errors"
+
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
 )
@@ -12,15 +15,20 @@ import (
 // All sources start together, so the first rows would see an empty table, or after a restart a
 // stale one. They wait in state until the table is loaded.
 type lookupJoin struct {
-	*tableJoin
-	source  *latest // nil if the table is computed
-	timed   bool    // the stream has event time
-	waiting *held.Queue
-	loaded  bool
+	verb.NoHooks
+	matcher
+	rows     *latest
+	computed bool // the table is not a source
+	timed    bool // the stream has event time
+	waiting  *held.Queue
+	loaded   bool
 }
 
 func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
-	if err := j.tableJoin.Open(ctx); err != nil {
+	if ctx.State == nil {
+		return errors.New("join: opened without state")
+	}
+	if err := j.rows.openRows(ctx.State); err != nil {
 		return err
 	}
 	j.waiting, err = held.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
@@ -29,10 +37,10 @@ func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	switch {
-	case input != j.stream && j.source != nil:
-		return j.source.Process(0, b, out)
+	case input != j.stream && j.computed:
+		return j.rows.applyComputed(b)
 	case input != j.stream:
-		return j.table.apply(b, out)
+		return j.rows.Process(0, b, out)
 	case j.loaded:
 		return j.join(b, out)
 	}
@@ -46,14 +54,14 @@ func (j *lookupJoin) TableLoaded(out operators.Output) error {
 }
 
 // Complete implements operators.Completer.
-func (j *lookupJoin) Complete(reading int64) error { return j.source.Complete(reading) }
+func (j *lookupJoin) Complete(reading int64) error { return j.rows.Complete(reading) }
 
 // TableWatermark implements operators.TableWatcher.
 func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
-	if j.source == nil {
+	if j.computed {
 		return nil
 	}
-	return j.source.Watermark(t, out)
+	return j.rows.Watermark(t, out)
 }
 
 // FlushEpoch implements operators.EpochFlusher.

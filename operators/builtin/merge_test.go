@@ -42,7 +42,7 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 		}
 	}
 	r := &verb.Reader{Config: spec.Config{Values: map[string]spec.Value{"compute": v}}, Schema: schema}
-	c := planCompute(r, by, windows{})
+	c := planCompute(r, by, windows{}, nil)
 	if err := r.Err(); err != nil {
 		t.Fatal(err)
 	}

@@ -23,21 +23,14 @@ type resultEmitter struct {
 	times   []int64
 	sorter  statestore.Sorter
 	key     []byte
-	errs    []resultError
-	sel     []int32
+	errs    []verb.Failure
 
 	traces   *groupTraces    // filled by the aggregate operator
 	contexts columnar.Traces // of the batch
 }
 
-// resultError is a result that could not be computed.
-type resultError struct {
-	row   int32
-	cause error
-}
-
-func newResultEmitter(output *columnar.Schema, by []columnar.Column, w windows, traces *groupTraces) resultEmitter {
-	c := resultEmitter{schema: output, keys: len(by), windows: w, traces: traces, arrs: make([]arrow.Array, len(output.Columns))}
+func newResultEmitter(output *columnar.Schema, keys int, w windows, traces *groupTraces) resultEmitter {
+	c := resultEmitter{schema: output, keys: keys, windows: w, traces: traces, arrs: make([]arrow.Array, len(output.Columns))}
 	for _, col := range output.Columns {
 		c.cols = append(c.cols, columnar.NewBuffer(col.Type, 0))
 	}
@@ -95,36 +88,12 @@ func (c *resultEmitter) emitBatch(t *statestore.Table, slots []statestore.Slot, 
 	}
 	for i := range rest[1:] {
 		accs[i].Emit(t, slots, rest[1+i], func(j int, cause error) {
-			c.errs = append(c.errs, resultError{int32(j), fmt.Errorf("%s: %w", c.schema.Columns[c.keys+2+i].Name, cause)})
+			c.errs = append(c.errs, verb.Failure{Row: int32(j), Cause: fmt.Errorf("%s: %w", c.schema.Columns[c.keys+2+i].Name, cause)})
 		})
 	}
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
 	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(slots), EventTime: c.times, Traces: c.contexts.OrNil()}
-	if len(c.errs) > 0 {
-		return c.emitValid(b, out)
-	}
-	return out.Emit(b)
-}
-
-// emitValid reports the failed results and emits the rest.
-func (c *resultEmitter) emitValid(b *columnar.Batch, out operators.Output) error {
-	lost := make(map[int32]bool, len(c.errs))
-	for _, f := range c.errs {
-		if !lost[f.row] {
-			lost[f.row] = true
-			out.RowError(b, f.row, f.cause)
-		}
-	}
-	c.sel = c.sel[:0]
-	for i := range int32(b.Rows) {
-		if !lost[i] {
-			c.sel = append(c.sel, i)
-		}
-	}
-	if len(c.sel) == 0 {
-		return nil
-	}
-	return out.Emit(b.Select(c.sel))
+	return verb.EmitValid(b, c.errs, out)
 }

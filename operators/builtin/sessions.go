@@ -22,23 +22,18 @@ import (
 //     merges, so its order by last row is final.
 //  2. A decided fragment is removed from its pane. An empty pane is dropped with its elements.
 type sessions struct {
-	windows windows
-	compute *computation
-	accs    []aggfunc.Accumulator
-	panes   *windowTables               // filled by the aggregate operator
-	traces  *groupTraces                // likewise
-	ending  map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
-	over    []statestore.Slot
-	key     []byte
-	pairs   aggfunc.Merge
-	early   *earlySessions // receives finished sessions; nil without early results
+	windowState
+	ending map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
+	over   []statestore.Slot
+	key    []byte
+	pairs  aggfunc.Merge
+	// finished, if not nil, takes the finished sessions in place of the emitter.
+	finished func(t *statestore.Table, pane int64, over []statestore.Slot, out operators.Output) error
 }
 
-// span maintains a group's leading words: the times of a fragment's first and last row, and
+// A group's leading words are the times of a fragment's first and last row, and
 // the session's start. All are encoded as positive values of which the maximum wins, so a
 // new key needs no initialization.
-type span struct{}
-
 const (
 	spanFirst = iota // inverted, like spanStart
 	spanLast
@@ -46,7 +41,8 @@ const (
 	spanWords
 )
 
-func (*span) add(p *aggfunc.Input) {
+// addSpans extends the spans of the groups by their new rows.
+func addSpans(p *aggfunc.Input) {
 	w := p.Table.Words()
 	for j, s := range p.Slots {
 		at := columnar.OrderedInt64(p.Batch.EventTime[p.Rows[j]])
@@ -139,8 +135,8 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 
 // emit sends the results of the keys in s.over.
 func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c *resultEmitter) error {
-	if s.early != nil {
-		return s.early.end(t, pane, s.over, out)
+	if s.finished != nil {
+		return s.finished(t, pane, s.over, out)
 	}
 	w := t.Words()
 	return c.emitSlots(t, pane, s.over, func(slot statestore.Slot) (start, end int64) {

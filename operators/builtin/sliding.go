@@ -30,11 +30,8 @@ import (
 //     windows are reopened with a table each.
 //  3. Per-window state from before panesVersion is merged into its window and dropped with it.
 type sliding struct {
-	windows windows
-	compute *computation
-	accs    []aggfunc.Accumulator
-	panes   *windowTables // filled by the aggregate operator
-	old     windowTables
+	windowState
+	old windowTables
 
 	closed lastEmitted
 
@@ -165,7 +162,7 @@ func (s *sliding) merge(label int64) (*statestore.Table, error) {
 	if s.elements == nil {
 		return result, nil
 	}
-	return result, s.elements.count(s, label, result)
+	return result, s.elements.count(s.panes, &s.old, s.labels(s.elements.entered, label), label, result)
 }
 
 // flip builds a new suffix from the panes first to last, and empties the prefix.

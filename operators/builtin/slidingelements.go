@@ -44,17 +44,18 @@ func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accum
 	return e, nil
 }
 
-// count writes a window's distinct counts into its results.
-func (e *slidingElements) count(s *sliding, label int64, result *statestore.Table) error {
-	for _, pane := range s.labels(e.entered, label) {
-		if err := e.move(s.panes, pane, 1); err != nil {
+// count writes a window's distinct counts into its results. added lists its panes after
+// e.entered, and whole holds the windows that have tables of their own.
+func (e *slidingElements) count(panes, whole *windowTables, added []int64, label int64, result *statestore.Table) error {
+	for _, pane := range added {
+		if err := e.move(panes, pane, 1); err != nil {
 			return err
 		}
 	}
 	e.entered = label
-	old := s.old.rows.Lookup(label) != nil
+	old := whole.rows.Lookup(label) != nil
 	if old {
-		if err := e.move(&s.old, label, 1); err != nil {
+		if err := e.move(whole, label, 1); err != nil {
 			return err
 		}
 	}
@@ -71,7 +72,7 @@ func (e *slidingElements) count(s *sliding, label int64, result *statestore.Tabl
 		}
 	}
 	if old {
-		return e.move(&s.old, label, -1)
+		return e.move(whole, label, -1)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	if fill := c.Get("fill"); fill.Set {
 		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
 	}
-	list, compute := c.Get("compute"), planCompute(c, by.Columns, windows{})
+	list, compute := c.Get("compute"), planCompute(c, by.Columns, windows{}, nil)
 	if compute == nil {
 		return nil, c.Err()
 	}

@@ -72,7 +72,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	if emit := c.Get("emit"); emit.Text == onChange {
 		c.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit")
 	}
-	schema, compute := c.Schema, planCompute(c, by.Columns, windows{panes: 1})
+	schema, compute := c.Schema, planCompute(c, by.Columns, windows{}, nil)
 	if compute == nil {
 		return nil, c.Err()
 	}

@@ -88,9 +88,9 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		c.Reset(c.Type)
 	}
 	inputs := len(t.output.Columns) - len(t.added)
-	row, column, errs := int32(0), 0, []resultError(nil)
+	row, column, errs := int32(0), 0, []verb.Failure(nil)
 	fail := func(_ int, cause error) {
-		errs = append(errs, resultError{row, fmt.Errorf("%s: %w", t.output.Columns[inputs+column].Name, cause)})
+		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+column].Name, cause)})
 	}
 	err := t.past.process(b, t.values, func(i int32, window statestore.Slot) {
 		row, t.slot[0] = i, window
@@ -107,20 +107,8 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		t.cols = append(t.cols, c.Array())
 	}
 	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime, Pos: b.Pos, Traces: b.Traces}
-	out = wholeRows{out, func(column int) bool { return column < inputs && t.pruner.Lacking(column, t.cols[column]) }}
-	if len(errs) > 0 {
-		return (&resultEmitter{errs: errs}).emitValid(result, out)
-	}
-	return out.Emit(result)
+	return verb.EmitWhole(result, func(column int) bool { return column < inputs && t.pruner.Lacking(column, t.cols[column]) }, out, errs...)
 }
-
-// wholeRows is an output for rows that may lack a value, see verb.EmitWhole.
-type wholeRows struct {
-	operators.Output
-	lacking func(column int) bool
-}
-
-func (w wholeRows) Emit(b *columnar.Batch) error { return verb.EmitWhole(b, w.lacking, w.Output) }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (t *trailing) FlushEpoch(operators.Output) error {

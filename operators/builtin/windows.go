@@ -26,7 +26,6 @@ type windows struct {
 	steps    *steps          // of a cumulative window; else nil
 	gap      int64           // session gap and pane length; else 0
 	longest  int64           // of a session
-	fill     *fill           // nil if empty windows emit nothing
 	lateness int64           // microseconds
 }
 

@@ -82,35 +82,19 @@ func (s *Pruner) Lacking(column int, values arrow.Array) bool {
 	return s.At[column] >= 0 && !s.full.Columns[column].Type.Nullable && values.NullN() > 0
 }
 
-// EmitWhole emits a batch, diverting to the error port any row with a null in a column for
-// which lacking is true.
-func EmitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.Output) error {
-	var lost map[int32]bool
+// EmitWhole is like EmitValid, but a row also fails if it has a null in a column for which lacking
+// is true.
+func EmitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.Output, failed ...Failure) error {
 	for i, values := range b.Cols {
 		if !lacking(i) {
 			continue
 		}
+		cause := fmt.Errorf("the version of the pipeline that read this row did not keep its column %s, which nothing needed then", b.Schema.Columns[i].Name)
 		for row := range b.Selected() {
-			if values.IsNull(int(row)) && !lost[row] {
-				if lost == nil {
-					lost = map[int32]bool{}
-				}
-				lost[row] = true
-				out.RowError(b, row, fmt.Errorf("the version of the pipeline that read this row did not keep its column %s, which nothing needed then", b.Schema.Columns[i].Name))
+			if values.IsNull(int(row)) {
+				failed = append(failed, Failure{row, cause})
 			}
 		}
 	}
-	if lost == nil {
-		return out.Emit(b)
-	}
-	var sel []int32
-	for row := range b.Selected() {
-		if !lost[row] {
-			sel = append(sel, row)
-		}
-	}
-	if len(sel) == 0 {
-		return nil
-	}
-	return out.Emit(b.Select(sel))
+	return EmitValid(b, failed, out)
 }
