@@ -74,13 +74,8 @@ type earlyResult struct {
 const emittedSpace = 0
 
 func newEarly(output *columnar.Schema, keys int, state windowState) *early {
-	e := &early{windowState: state, keys: keys, now: columnar.Batch{Schema: output}, out: newTableChanges(output)}
-	for i, c := range output.Columns {
-		e.cols = append(e.cols, columnar.NewBuffer(c.Type, 0))
-		if i >= keys {
-			e.others = append(e.others, i)
-		}
-	}
+	e := &early{windowState: state, keys: keys, now: columnar.Batch{Schema: output}, out: newTableChanges(output),
+		cols: verb.NewBuffers(output.Columns), others: verb.AllColumns(output)[keys:]}
 	e.oldKeys, e.oldOthers = e.out.cols[:keys], e.out.cols[keys:]
 	return e
 }
@@ -193,7 +188,7 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	if err != nil {
 		return err
 	}
-	text := e.text.keys.Key(row)
+	text := e.text.Key(row)
 	if len(e.old) == 1 && r.cause == nil && bytes.Equal(e.old[0][0][at:], e.key[at:]) && bytes.Equal(e.old[0][1], text) {
 		return nil
 	}

@@ -35,7 +35,7 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion: 1, StateLayout: "gather",
 		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
-			return &gather{columns: allColumns(schema), out: newTableChanges(schema)}, nil
+			return &gather{columns: verb.AllColumns(schema), out: newTableChanges(schema)}, nil
 		},
 	}, nil
 }
@@ -60,7 +60,7 @@ func (g *gather) Open(ctx *operators.Context) error {
 func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	g.rows.of(b, g.columns)
 	for i := range b.Selected() {
-		g.changes.add(b.Keys.Partition[i], b.Keys.Hash[i], b.Keys.Key(i), 0, g.rows.keys.Key(i), b.Back != nil && b.Back[i])
+		g.changes.add(b.Keys.Partition[i], b.Keys.Hash[i], b.Keys.Key(i), 0, g.rows.Key(i), b.Back != nil && b.Back[i])
 	}
 	return g.traces.add(thisEpoch, b, b.Keys, nil)
 }
@@ -78,7 +78,7 @@ func (g *gather) FlushEpoch(out operators.Output) error {
 			}
 			g.out.trace = g.traces.get(thisEpoch, g.changes.keys.Partition[row], g.changes.key(row))
 			g.out.begin(i == 0)
-			if err := columnar.DecodeKey(g.changes.rows.get(int(row)), g.out.cols); err != nil {
+			if err := columnar.DecodeKey(g.changes.row(row), g.out.cols); err != nil {
 				return err
 			}
 		}

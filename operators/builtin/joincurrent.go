@@ -36,7 +36,7 @@ func (l *latest) applyComputed(b *columnar.Batch) error {
 	l.begin()
 	l.values.of(b, l.others)
 	for i := range b.Selected() {
-		row := l.values.keys.Key(i)
+		row := l.values.Key(i)
 		retract := b.Back != nil && b.Back[i]
 		if retract {
 			at, ok := l.rows.Find(b.Keys.Partition[i], b.Keys.Key(i))

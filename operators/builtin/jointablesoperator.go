@@ -52,7 +52,7 @@ var joinedLayout = statestore.Layout{Words: 2, Blobs: 1}
 func newTablesJoin(s tablesShape) *tablesJoin {
 	j := &tablesJoin{tablesShape: s, out: newTableChanges(s.pairs.schema)}
 	for i, schema := range s.inputs {
-		j.columns[i] = allColumns(schema)
+		j.columns[i] = verb.AllColumns(schema)
 		j.into[i] = make([]*columnar.Buffer, len(schema.Columns))
 		for c, from := range s.pairs.from {
 			if from[i] >= 0 {
@@ -88,14 +88,14 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 	keys := b.Keys
 	if input == j.many {
 		j.keys.of(b, append(j.on[input][:len(j.on[input]):len(j.on[input])], j.key...))
-		keys = &j.keys.keys
+		keys = &j.keys.Keys
 	}
 	for i := range b.Selected() {
 		// Null equals nothing, except in a full join: the two rows alone would have the same key.
 		if input != j.many && !j.full && hasNull(b, j.on[input], i) {
 			continue
 		}
-		j.changes[input].add(b.Keys.Partition[i], keys.Hash[i], keys.Key(i), len(b.Keys.Key(i)), j.rows.keys.Key(i), b.Back != nil && b.Back[i])
+		j.changes[input].add(b.Keys.Partition[i], keys.Hash[i], keys.Key(i), len(b.Keys.Key(i)), j.rows.Key(i), b.Back != nil && b.Back[i])
 	}
 	placed := *keys
 	placed.Partition = b.Keys.Partition
@@ -118,7 +118,7 @@ func (j *tablesJoin) apply(input int) (*statestore.Table, error) {
 			return err
 		}
 		t.Words()[slot[0]] = uint64(n.prefix[now])
-		return t.SetBlob(slot[0], 0, n.rows.get(int(now)))
+		return t.SetBlob(slot[0], 0, n.row(now))
 	})
 	return t, err
 }

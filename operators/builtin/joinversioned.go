@@ -129,7 +129,7 @@ func (p *versionedTable) keep(b *columnar.Batch, out operators.Output) error {
 	}
 	p.rows.values.of(b, p.rows.others)
 	for n, i := range p.ahead {
-		slot, row := slots[n], p.rows.values.keys.Key(i)
+		slot, row := slots[n], p.rows.values.Key(i)
 		kind := &p.later.Words()[slot]
 		if *kind = holdsRow; b.Back != nil && b.Back[i] {
 			*kind, row = isDeleted, nil

@@ -30,11 +30,7 @@ type resultEmitter struct {
 }
 
 func newResultEmitter(output *columnar.Schema, keys int, w windows, traces *groupTraces) resultEmitter {
-	c := resultEmitter{schema: output, keys: keys, windows: w, traces: traces, arrs: make([]arrow.Array, len(output.Columns))}
-	for _, col := range output.Columns {
-		c.cols = append(c.cols, columnar.NewBuffer(col.Type, 0))
-	}
-	return c
+	return resultEmitter{schema: output, keys: keys, windows: w, traces: traces, cols: verb.NewBuffers(output.Columns), arrs: make([]arrow.Array, len(output.Columns))}
 }
 
 // emit sends the results of a window in the order of the key's bytes. Call it once per window.

@@ -21,11 +21,7 @@ type tableChanges struct {
 }
 
 func newTableChanges(schema *columnar.Schema) tableChanges {
-	c := tableChanges{schema: schema, arrs: make([]arrow.Array, len(schema.Columns))}
-	for _, column := range schema.Columns {
-		c.cols = append(c.cols, columnar.NewBuffer(column.Type, 0))
-	}
-	return c
+	return tableChanges{schema: schema, cols: verb.NewBuffers(schema.Columns), arrs: make([]arrow.Array, len(schema.Columns))}
 }
 
 // reserve flushes if needed, so that the next n rows end up in one batch.

@@ -75,10 +75,10 @@ const deletesSpan = int64(3600_000_000)
 // encoded holds columns of a batch as bytes, one string per row.
 type encoded struct {
 	encoder columnar.KeyEncoder
-	keys    columnar.Keys
+	columnar.Keys
 }
 
-func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.keys) }
+func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.Keys) }
 
 // newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *latest {
@@ -114,19 +114,27 @@ func (l *latest) openRows(v *statestore.View) (err error) {
 	return err
 }
 
-func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
+// evaluate sets l.values and l.ranks. It returns the rows that did not fail, and the result of the
+// delete expression if there is one.
+func (l *latest) evaluate(b *columnar.Batch, out operators.Output) (sel []int32, remove *array.Boolean, err error) {
 	computed, sel, err := l.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
-		return err
+		return nil, nil, err
 	}
-	chosen := b.Select(sel)
-	l.values.of(chosen, l.others)
+	l.values.of(b.Select(sel), l.others)
 	if l.order >= 0 {
 		l.ranks.of(&columnar.Batch{Cols: []arrow.Array{computed[l.order]}, Rows: b.Rows, Sel: sel}, []int{0})
 	}
-	var remove *array.Boolean
 	if l.remove >= 0 {
 		remove = computed[l.remove].(*array.Boolean)
+	}
+	return sel, remove, nil
+}
+
+func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	sel, remove, err := l.evaluate(b, out)
+	if err != nil || len(sel) == 0 {
+		return err
 	}
 	l.rows = l.state.At(0)
 	if b.Pos != nil && b.Pos.Reading != 0 {
@@ -143,7 +151,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
 	traced := b.Traces != nil || l.traces.has(thisEpoch)
 	for j, i := range sel {
-		next.words[latestKind], next.values, next.rank = holdsRow, l.values.keys.Key(i), nil
+		next.words[latestKind], next.values, next.rank = holdsRow, l.values.Key(i), nil
 		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
 			next.words[latestKind], next.values = isDeleted, nil
 		}
@@ -154,7 +162,7 @@ func (l *latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 			next.words[latestOrigin], next.words[latestOffset] = origins.At(i).Rank(), uint64(b.Pos.Offset[i])
 		}
 		if l.order >= 0 {
-			next.rank = l.ranks.keys.Key(i)
+			next.rank = l.ranks.Key(i)
 		}
 		if len(b.Unchanged) > 0 && !l.completeRow(b, i, slots[j], &next, out) {
 			continue

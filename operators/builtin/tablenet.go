@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -36,6 +35,10 @@ func (n *netChanges) add(partition int32, hash uint64, key []byte, prefix int, r
 	n.retract = append(n.retract, retract)
 }
 
+// row returns the encoded row of a change.
+func (n *netChanges) row(i int32) []byte { return n.rows.get(int(i)) }
+
+// key returns the key of a change.
 func (n *netChanges) key(i int32) []byte { return n.keys.Data[n.keys.Off[i]:n.keys.Off[i+1]] }
 
 // each calls do for each changed key in key order, with the indexes of its net retraction
@@ -46,13 +49,13 @@ func (n *netChanges) each(do func(old, now int32) error) error {
 		n.order = append(n.order, int32(i))
 	}
 	slices.SortFunc(n.order, func(a, b int32) int {
-		return cmp.Or(bytes.Compare(n.key(a), n.key(b)), bytes.Compare(n.rows.get(int(a)), n.rows.get(int(b))), cmp.Compare(a, b))
+		return cmp.Or(bytes.Compare(n.key(a), n.key(b)), bytes.Compare(n.row(a), n.row(b)), cmp.Compare(a, b))
 	})
 	for rest := n.order; len(rest) > 0; {
 		key, old, now := n.key(rest[0]), int32(-1), int32(-1)
 		for len(rest) > 0 && bytes.Equal(n.key(rest[0]), key) {
 			first, sum := rest[0], 0
-			for len(rest) > 0 && bytes.Equal(n.key(rest[0]), key) && bytes.Equal(n.rows.get(int(rest[0])), n.rows.get(int(first))) {
+			for len(rest) > 0 && bytes.Equal(n.key(rest[0]), key) && bytes.Equal(n.row(rest[0]), n.row(first)) {
 				if sum++; n.retract[rest[0]] {
 					sum -= 2
 				}
@@ -74,13 +77,4 @@ func (n *netChanges) each(do func(old, now int32) error) error {
 	n.keys.Off, n.keys.Data, n.keys.Hash, n.keys.Partition = n.keys.Off[:0], n.keys.Data[:0], n.keys.Hash[:0], n.keys.Partition[:0]
 	n.rows.ends, n.rows.data, n.retract, n.prefix = n.rows.ends[:0], n.rows.data[:0], n.retract[:0], n.prefix[:0]
 	return nil
-}
-
-// allColumns returns the indexes of a schema's columns.
-func allColumns(s *columnar.Schema) []int {
-	all := make([]int, len(s.Columns))
-	for i := range all {
-		all[i] = i
-	}
-	return all
 }

@@ -3,9 +3,6 @@ package builtin
 import (
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -62,25 +59,17 @@ func (r *rekeyed) Open(ctx *operators.Context) error {
 }
 
 func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	computed, sel, err := r.eval.Run(b, out)
+	sel, remove, err := r.evaluate(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
-	}
-	r.values.of(b.Select(sel), r.others)
-	if r.order >= 0 {
-		r.ranks.of(&columnar.Batch{Cols: []arrow.Array{computed[r.order]}, Rows: b.Rows, Sel: sel}, []int{0})
-	}
-	var remove *array.Boolean
-	if r.remove >= 0 {
-		remove = computed[r.remove].(*array.Boolean)
 	}
 	r.keys.Reset()
 	for _, i := range sel {
 		r.value = r.value[:0]
 		if r.order >= 0 {
-			r.value = append(r.value, r.ranks.keys.Key(i)...)
+			r.value = append(r.value, r.ranks.Key(i)...)
 		}
-		r.value = append(r.value, r.values.keys.Key(i)...)
+		r.value = append(r.value, r.values.Key(i)...)
 		invert(r.value)
 		r.keys.Add(b.Keys.Partition[i], b.Keys.Key(i), r.value)
 	}

@@ -65,7 +65,7 @@ func (l *latest) read(b *columnar.Batch, sel []int32) {
 	r := &l.snapshot
 	for _, i := range sel {
 		gone := b.Back != nil && b.Back[i]
-		key, values := b.Keys.Key(i), l.values.keys.Key(i)
+		key, values := b.Keys.Key(i), l.values.Key(i)
 		if at, ok := l.rows.Find(b.Keys.Partition[i], key); ok && !r.waits.has(at) {
 			if !gone && l.rows.Words()[at+latestKind] == holdsRow && bytes.Equal(l.rows.Blob(at, latestValues), values) {
 				r.same.add(at)

@@ -195,10 +195,7 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	if t.pruner, err = verb.NewPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
 		return err
 	}
-	for _, c := range t.pruner.Held.Columns {
-		t.cols = append(t.cols, columnar.NewBuffer(c.Type, 0))
-	}
-	t.cols = append(t.cols, columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
+	t.cols = append(verb.NewBuffers(t.pruner.Held.Columns), columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
 	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
 		cols, sel, err := t.eval.Run(t.pruner.Expand(b), nil) // these rows succeeded on arrival, so none fails
 		return t.order.encode(cols, b.Rows, sel), err

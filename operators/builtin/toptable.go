@@ -62,9 +62,8 @@ var topTableLayout = statestore.Layout{Words: 3, Blobs: 2}
 func newTopTable(output *columnar.Schema, by []columnar.Column, limit int, ofTable bool, order *rowOrder) *topTable {
 	l := &topTable{eval: verb.NewEvaluator(order.programs), order: order.sorter(), limit: limit, ofTable: ofTable, out: newTableChanges(output)}
 	l.all = aggfunc.NewMultiset(aggfunc.Location{Key: verb.Kinds(by)})
-	for i, c := range output.Columns[:len(output.Columns)-1] {
-		l.columns, l.kinds = append(l.columns, i), append(l.kinds, c.Type.Kind)
-	}
+	rank := len(output.Columns) - 1
+	l.columns, l.kinds = verb.AllColumns(output)[:rank], verb.Kinds(output.Columns[:rank])
 	return l
 }
 
@@ -121,7 +120,7 @@ func (l *topTable) apply(b *columnar.Batch, sel []int32, order *columnar.Keys, r
 	p.CountRows()
 	l.all.Reset()
 	for j, i := range p.Rows {
-		l.row = append(append(l.row[:0], order.Key(i)...), l.values.keys.Key(i)...)
+		l.row = append(append(l.row[:0], order.Key(i)...), l.values.Key(i)...)
 		l.row = binary.BigEndian.AppendUint32(l.row, uint32(len(order.Key(i))))
 		if last := p.Table.Blob(p.Slots[j], 1); last == nil || bytes.Compare(l.row, last) < 0 {
 			l.all.Stage(p, j, l.row)

@@ -235,7 +235,7 @@ func (t *totals) emit(was, table *statestore.Table, changed []statestore.Changed
 	old, now := 0, 0
 	for _, c := range changed {
 		had, has := t.old.next(&old, c.Is), t.now.next(&now, c.Is)
-		if had >= 0 && has >= 0 && string(t.old.text.keys.Key(had)) == string(t.now.text.keys.Key(has)) {
+		if had >= 0 && has >= 0 && string(t.old.text.Key(had)) == string(t.now.text.Key(has)) {
 			continue
 		}
 		t.out.trace = t.traces.of(thisEpoch, table, c.Is)

@@ -3,6 +3,7 @@ package builtin
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
@@ -22,12 +23,7 @@ type results struct {
 }
 
 func newResults(schema *columnar.Schema, keys int) results {
-	r := results{keys: keys, batch: columnar.Batch{Schema: schema}}
-	for i, c := range schema.Columns {
-		r.cols = append(r.cols, columnar.NewBuffer(c.Type, 0))
-		r.all = append(r.all, i)
-	}
-	return r
+	return results{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, all: verb.AllColumns(schema)}
 }
 
 func (r *results) reset() { r.slots, r.of = r.slots[:0], r.of[:0] }

@@ -34,11 +34,7 @@ type trailing struct {
 }
 
 func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w trailingWindow, c *computation) *trailing {
-	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, window: w, past: newTrail(w, c)}
-	for _, col := range c.columns {
-		t.added = append(t.added, columnar.NewBuffer(col.Type, 0))
-	}
-	return t
+	return &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, window: w, past: newTrail(w, c), added: verb.NewBuffers(c.columns)}
 }
 
 func (t *trailing) Open(ctx *operators.Context) (err error) {

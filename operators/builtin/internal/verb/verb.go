@@ -47,3 +47,20 @@ func EmitValid(b *columnar.Batch, failed []Failure, out operators.Output) error 
 	}
 	return out.Emit(b.Select(sel))
 }
+
+// NewBuffers returns an empty buffer for each column.
+func NewBuffers(columns []columnar.Column) (buffers []*columnar.Buffer) {
+	for _, c := range columns {
+		buffers = append(buffers, columnar.NewBuffer(c.Type, 0))
+	}
+	return buffers
+}
+
+// AllColumns returns the indexes of a schema's columns.
+func AllColumns(s *columnar.Schema) []int {
+	all := make([]int, len(s.Columns))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
