@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -48,27 +47,5 @@ func TestEarlyFaults(t *testing.T) {
 		}
 		_, err := operatortest.Case{Spec: aggregateSpec, Config: config, Schema: operatortest.Schema(t, "n: int64")}.TryPlan()
 		checkFault(t, want, err, want)
-	}
-}
-
-// TestEarlyResultsAreTakenAway: what a pipeline gave while it had early results is not
-// retracted by one that has them again later, for its sinks have got other rows since.
-func TestEarlyResultsAreTakenAway(t *testing.T) {
-	schema := operatortest.Schema(t, eventSchema)
-	plan := func(emit string) *operators.Plan {
-		return operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{"window": operatortest.Config{"tumbling": "1s"},
-			"by": []string{"ad", "page"}, "emit": emit, "compute": operatortest.Map{{"n", "count()"}}}}.Plan(t)
-	}
-	m := merger{t: t, schema: schema}
-	r := newSlidingRun(t, plan(onChange))
-	for _, emit := range []string{"on_close", onChange} {
-		r.process(m.batch([]event{{ad: "a", at: 1}}))
-		m.fail(r.op.(operators.EpochFlusher).FlushEpoch(r))
-		r.task.Commit()
-		r.start(plan(emit))
-		r.task.Commit()
-	}
-	if rows := r.end(); len(rows) != 2 || r.back != 0 {
-		t.Errorf("%d rows are taken back, want none:\n%s", r.back, strings.Join(rows, "\n"))
 	}
 }

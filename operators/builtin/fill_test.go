@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/operatortest"
 )
 
@@ -85,31 +84,5 @@ func TestFillWithZero(t *testing.T) {
 	want := "compute.mean:1:1: mean is 0 in empty windows, which looks like a real result; use with: null or with: previous in fill [fill-zero]"
 	if got := plan.Warnings.Error(); got != want {
 		t.Errorf("lint says %q, want %q", got, want)
-	}
-}
-
-// TestFillIsTakenAway: a pipeline that no longer fills has no results of keys that were
-// silent when it still did, nor has it them if it fills again later.
-func TestFillIsTakenAway(t *testing.T) {
-	schema := operatortest.Schema(t, eventSchema)
-	plan := func(with operatortest.Config) *operators.Plan {
-		with["window"], with["by"] = operatortest.Config{"tumbling": "1s"}, []string{"ad", "page"}
-		with["compute"] = operatortest.Map{{"n", "count()"}}
-		return operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: with}.Plan(t)
-	}
-	filled, plain := plan(operatortest.Config{"fill": operatortest.Config{"for": "1h"}}), plan(operatortest.Config{})
-	if filled.StateLayout != plain.StateLayout {
-		t.Errorf("the layouts are %q and %q", filled.StateLayout, plain.StateLayout)
-	}
-	m := merger{t: t, schema: schema}
-	r := newSlidingRun(t, filled)
-	r.process(m.batch([]event{{ad: "a", at: 1}}))
-	m.fail(r.op.Watermark(2_500_000, r))
-	r.task.Commit()
-	r.start(plain)
-	r.task.Commit()
-	r.start(filled)
-	if rows := r.end(); len(rows) != 2 {
-		t.Errorf("%d results, want the window of the row and one behind it:\n%s", len(rows), strings.Join(rows, "\n"))
 	}
 }

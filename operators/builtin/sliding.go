@@ -256,6 +256,3 @@ func (s *sliding) close(label int64) error {
 	}
 	return nil
 }
-
-// first returns the first pane of the window with a label.
-func (w windows) first(label int64) int64 { return w.grid.Next(label, 1-w.panes) }

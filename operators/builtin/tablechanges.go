@@ -55,3 +55,11 @@ func (c *tableChanges) flush(out operators.Output) error {
 	}
 	return err
 }
+
+// encoded holds columns of a batch as bytes, one string per row.
+type encoded struct {
+	encoder columnar.KeyEncoder
+	columnar.Keys
+}
+
+func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.Keys) }

@@ -72,14 +72,6 @@ const latestSpace, deletesSpace = 0, 1
 // deletesSpan is the event-time interval covered by one table of tombstones.
 const deletesSpan = int64(3600_000_000)
 
-// encoded holds columns of a batch as bytes, one string per row.
-type encoded struct {
-	encoder columnar.KeyEncoder
-	columnar.Keys
-}
-
-func (e *encoded) of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.Keys) }
-
 // newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *latest {
 	l := &latest{eval: verb.NewEvaluator(programs), order: order, remove: remove, out: newTableChanges(schema)}

@@ -43,15 +43,6 @@ var topSpec = &operators.Spec{
 	Plan: planTop,
 }
 
-// tumblingFields returns the fields of a window that can only be tumbling.
-func tumblingFields() []spec.Field {
-	fields := slices.DeleteFunc(slices.Clone(windowFields), func(f spec.Field) bool {
-		return !slices.Contains([]string{"tumbling", "offset", "zone", "lateness"}, f.Name)
-	})
-	fields[0].Required = true
-	return fields
-}
-
 func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	c, schema := verb.Read(in), in.Inputs[0]
 	by, window := c.Key("by"), c.Get("window")

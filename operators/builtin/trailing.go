@@ -9,58 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
-	"github.com/millrace/millrace/operators/spec"
 )
-
-// Trailing windows: each row has its own, covering the rows of its key up to itself.
-const (
-	lastTime = "last"
-	lastRows = "last_rows"
-)
-
-// trailingFields are the `window` fields for trailing windows.
-var trailingFields = []spec.Field{
-	{Name: lastTime, Type: spec.Duration, Min: "1us", Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added", Example: "10m"},
-	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
-}
-
-// isTrailing reports whether a `window` mapping describes a trailing window.
-func isTrailing(window spec.Value) bool {
-	return window.Sub.Get(lastTime).Set || window.Sub.Get(lastRows).Set
-}
-
-// trailingWindow is a planned trailing window.
-type trailingWindow struct {
-	size     int64 // microseconds, or rows
-	rows     bool
-	lateness int64
-}
-
-func planTrailingWindow(v spec.Value) (w trailingWindow, err error) {
-	kind, length, err := windowKind(v)
-	if err != nil {
-		return w, err
-	}
-	for _, name := range []string{"longest", "offset", "zone"} {
-		if given := v.Sub.Get(name); given.Set {
-			return w, spec.Errorf(given.Pos, "window", "a %s window ends with its row, so %s does not apply", kind, name)
-		}
-	}
-	if w.rows = kind == lastRows; w.rows {
-		w.size = length.Int
-	} else if w.size, err = verb.Micros(length); err != nil {
-		return w, err
-	}
-	w.lateness, err = verb.Micros(v.Sub.Get("lateness"))
-	return w, err
-}
-
-func (w trailingWindow) String() string {
-	if w.rows {
-		return fmt.Sprintf("last %d rows", w.size)
-	}
-	return "last " + spec.DurationText(verb.Duration(w.size))
-}
 
 // planTrailing plans an aggregate with a trailing window.
 func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
@@ -163,6 +166,113 @@ func TestWindowsOpenAgain(t *testing.T) {
 			}
 			if r.counted != want {
 				t.Fatalf("%v: %d rows count %d times, want %d", window, len(events), r.counted, want)
+			}
+		}
+	}
+}
+
+// TestEarlyResultsAreTakenAway: what a pipeline gave while it had early results is not
+// retracted by one that has them again later, for its sinks have got other rows since.
+func TestEarlyResultsAreTakenAway(t *testing.T) {
+	schema := operatortest.Schema(t, eventSchema)
+	plan := func(emit string) *operators.Plan {
+		return operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{"window": operatortest.Config{"tumbling": "1s"},
+			"by": []string{"ad", "page"}, "emit": emit, "compute": operatortest.Map{{"n", "count()"}}}}.Plan(t)
+	}
+	m := merger{t: t, schema: schema}
+	r := newSlidingRun(t, plan(onChange))
+	for _, emit := range []string{"on_close", onChange} {
+		r.process(m.batch([]event{{ad: "a", at: 1}}))
+		m.fail(r.op.(operators.EpochFlusher).FlushEpoch(r))
+		r.task.Commit()
+		r.start(plan(emit))
+		r.task.Commit()
+	}
+	if rows := r.end(); len(rows) != 2 || r.back != 0 {
+		t.Errorf("%d rows are taken back, want none:\n%s", r.back, strings.Join(rows, "\n"))
+	}
+}
+
+// TestFillIsTakenAway: a pipeline that no longer fills has no results of keys that were
+// silent when it still did, nor has it them if it fills again later.
+func TestFillIsTakenAway(t *testing.T) {
+	schema := operatortest.Schema(t, eventSchema)
+	plan := func(with operatortest.Config) *operators.Plan {
+		with["window"], with["by"] = operatortest.Config{"tumbling": "1s"}, []string{"ad", "page"}
+		with["compute"] = operatortest.Map{{"n", "count()"}}
+		return operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: with}.Plan(t)
+	}
+	filled, plain := plan(operatortest.Config{"fill": operatortest.Config{"for": "1h"}}), plan(operatortest.Config{})
+	if filled.StateLayout != plain.StateLayout {
+		t.Errorf("the layouts are %q and %q", filled.StateLayout, plain.StateLayout)
+	}
+	m := merger{t: t, schema: schema}
+	r := newSlidingRun(t, filled)
+	r.process(m.batch([]event{{ad: "a", at: 1}}))
+	m.fail(r.op.Watermark(2_500_000, r))
+	r.task.Commit()
+	r.start(plain)
+	r.task.Commit()
+	r.start(filled)
+	if rows := r.end(); len(rows) != 2 {
+		t.Errorf("%d results, want the window of the row and one behind it:\n%s", len(rows), strings.Join(rows, "\n"))
+	}
+}
+
+// localResults collects the bounds and counts of windows, in hours since 1970.
+type localResults struct {
+	operators.Output
+	rows []string
+}
+
+func (r *localResults) Emit(b *columnar.Batch) error {
+	for i := range b.Selected() {
+		at := func(column int) int64 { return columnar.Int64s(b.Cols[column])[i] }
+		r.rows = append(r.rows, fmt.Sprintf("%d-%d: %d", at(0)/calendar.Hour, at(1)/calendar.Hour, at(2)))
+	}
+	if len(r.rows) > 1000 {
+		return fmt.Errorf("the results do not end: %v", r.rows[:50])
+	}
+	return nil
+}
+
+// TestWindowsOpenAcrossNewZoneData: an open window keeps its date and its rows, and ends where the
+// new data say. Here they move midnight from 08:00 to 06:00 UTC, which the watermark has passed.
+func TestWindowsOpenAcrossNewZoneData(t *testing.T) {
+	schema := operatortest.Schema(t, "n: int64")
+	for _, c := range []struct {
+		kind   string
+		length any
+		want   []string // among the results after the change
+	}{
+		{"tumbling", "1d", []string{"6-30: 2", "30-54: 1"}},
+		{"hopping", operatortest.Config{"size": "2d", "slide": "1d"}, []string{"-18-30: 2", "6-54: 3", "30-78: 1"}},
+		{"cumulative", operatortest.Config{"size": "1d", "step": "1h"}, []string{"6-30: 2", "30-54: 1"}},
+	} {
+		plan := func(zone string) *operators.Plan {
+			return operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{
+				"window": operatortest.Config{c.kind: c.length, "zone": zone}, "compute": operatortest.Map{{"n", "count()"}}}}.Plan(t)
+		}
+		run, out := newSlidingRun(t, plan("Etc/GMT+8")), &localResults{}
+		step := func(watermark int64, hours ...int64) {
+			for _, hour := range hours {
+				b := &columnar.Batch{Schema: schema, Cols: []arrow.Array{columnar.NullArray(schema.Columns[0].Type, 1)}, Rows: 1,
+					EventTime: []int64{hour * calendar.Hour}, Keys: &columnar.Keys{}}
+				new(columnar.KeyEncoder).Encode(b, nil, 4, b.Keys)
+				run.process(b)
+			}
+			if err := run.op.Watermark(watermark*calendar.Hour, out); err != nil {
+				t.Fatalf("%s: %v", c.kind, err)
+			}
+		}
+		step(31, 10, 30)
+		out.rows = nil
+		run.start(plan("Etc/GMT+6"))
+		step(100, 31)
+		run.end()
+		for _, want := range c.want {
+			if !slices.Contains(out.rows, want) {
+				t.Errorf("%s: no result %s in %v", c.kind, want, out.rows)
 			}
 		}
 	}
